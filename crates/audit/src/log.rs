@@ -34,6 +34,8 @@ pub const PAYLOAD_BYTES_MAX: usize = 256 * 1024;
 pub const FRAME_BYTES_MAX: usize = LENGTH_BYTES + PAYLOAD_BYTES_MAX + CHECK_BYTES;
 /// A segment that has grown to this many bytes is followed by another.
 pub const SEGMENT_BYTES_MAX: u64 = 16 << 20;
+/// The operation of the first record of a log that replaces one which a restored backup omitted.
+pub const RESTORE_EVENT: &str = "RestoreServerBackup";
 /// The link before a writer's first frame.
 pub const FIRST_LINK: Link = [0; 32];
 

@@ -62,6 +62,8 @@ pub(crate) struct Config {
     pub(crate) metrics: Option<Metrics>,
     /// Where the audit log is delivered to; nowhere without it.
     pub(crate) delivery: Option<Configured>,
+    /// The backups that the server makes by itself; none without it.
+    pub(crate) backup: Option<crate::backup_schedule::Configured>,
     /// How often accounts may call, and how much they may have; without it only IAM has quotas, AWS's own.
     pub(crate) quotas: Option<quotas::Written>,
     /// Where HSMs for applications are reached.
@@ -251,6 +253,9 @@ pub(crate) fn read(path: &Path) -> Result<Config, Failed> {
     }
     if let Some(delivery) = &mut config.delivery {
         delivery.place(folder)?;
+    }
+    if let Some(backup) = &mut config.backup {
+        backup.place(folder)?;
     }
     if let Some(sockets) = &mut config.hsm.sockets {
         place_folder(folder, "[hsm] sockets", sockets)?;

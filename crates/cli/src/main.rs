@@ -1,5 +1,6 @@
 //! The `strongroom` binary: one file per command in `commands/`. The key process is the same file,
 //! executed again as `strongroom hsm`.
+mod backup_schedule;
 mod cluster;
 mod commands;
 mod config;

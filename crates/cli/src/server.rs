@@ -138,7 +138,7 @@ pub(crate) fn start_logging(format: LogFormat, level: Level) {
 pub(crate) async fn run(
     listen: Listen,
     mut options: Options,
-    ready: impl FnOnce(Addresses, &Server) -> Result<(), Failed>,
+    ready: impl FnOnce(Addresses, &Arc<Server>) -> Result<(), Failed>,
 ) -> Result<(), Failed> {
     let listener = bind(listen.address).await?;
     let metrics = match listen.metrics {

@@ -124,4 +124,5 @@ const RECORD_LISTS: &[&[(&str, Reencode)]] = &[
     iam::records::ALL,
     s3::object_store::ALL,
     strongroom_core::identity::access_key_ids::ALL,
+    crate::server::backups::ALL,
 ];

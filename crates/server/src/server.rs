@@ -1,6 +1,7 @@
 //! The life of the service: opening the data folder, keeping a key process running, and being open
 //! only while the domain is unsealed.
 
+pub mod backups;
 pub mod gateway_health;
 mod hsms;
 pub(crate) mod node;
@@ -193,6 +194,7 @@ pub struct Server {
     /// The cluster, from unsealing until this node has left it.
     running_node: ArcSwapOption<Nodes>,
     pub(crate) standby_hsms: Standby,
+    pub(crate) backups: backups::Backups,
     pub(crate) workers: Workers,
     key_process: KeyProcess,
     /// The process that runs now: dropping it ends it. Nothing after an operator sealed the service.
@@ -279,6 +281,7 @@ impl Server {
             local_engine,
             running_node: ArcSwapOption::empty(),
             standby_hsms: Standby::default(),
+            backups: backups::Backups::default(),
             workers: parts.workers,
             key_process,
             process: std::sync::Mutex::default(),

@@ -180,6 +180,8 @@ pub enum Table {
     AcmeAccountKeys = 134,
     /// Id of an ACME endpoint, id -> order.
     AcmeOrders = 135,
+    /// Nothing -> the last scheduled backup.
+    Backups = 140,
 }
 
 /// What a record is stored under, in clear.

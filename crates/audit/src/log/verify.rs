@@ -132,6 +132,8 @@ pub enum Note {
         /// The records it covers.
         sequence: u64,
     },
+    /// The log began at this time, with the restore of a backup that omitted the earlier log.
+    Restored(UnixMillis),
     /// An intact record cannot be read by this version.
     Unreadable {
         /// The segment.
@@ -385,6 +387,12 @@ impl<'k> Verifier<'k> {
         if let Some(place) = &mut self.place {
             place.sequence = covered;
             place.keep(Covered { link, time });
+        }
+        if sequence == 0
+            && let Ok(first) = Record::decode(payload)
+            && first.operation == super::RESTORE_EVENT
+        {
+            self.note(Note::Restored(first.time));
         }
         each(Item::Record {
             sequence: Some(sequence),

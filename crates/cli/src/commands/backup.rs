@@ -10,7 +10,7 @@ use strongroom_aws::time::iso8601;
 use strongroom_base::Env;
 use strongroom_core::nodes::files::NODE_FILE;
 use strongroom_server::operators::admin::{Answer, Question};
-use strongroom_server::operators::backup::{Backup, NotMade, Summary};
+use strongroom_server::operators::backup::{Backup, LogChoice, NotMade, Summary};
 
 use crate::files::{Existing, Output, Readers};
 use crate::operator::Server;
@@ -32,6 +32,9 @@ pub(crate) struct Arguments {
     /// Also back up the S3 objects in this gateway folder; the backup is then a directory
     #[arg(long, value_name = "DIR", conflicts_with = "force")]
     objects: Option<PathBuf>,
+    /// Omit the audit log; a restored server then begins a new one
+    #[arg(long)]
+    omit_audit_log: bool,
     /// Back up a cluster node that is not serving, although its copy may lack recent changes
     #[arg(long)]
     allow_stale: bool,
@@ -53,12 +56,16 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
         let data = arguments.server.data()?;
         check_current(arguments, &data).map(|()| data)
     };
+    let log = match arguments.omit_audit_log {
+        true => LogChoice::Omitted,
+        false => LogChoice::Included,
+    };
     match (&arguments.action, &arguments.file) {
         (Some(Action::Verify { file }), _) => verify::run(file),
         (None, Some(file)) if files::is_standard(file) => match arguments.objects {
             None => {
                 let data = data()?;
-                print(&data).map(|()| note_omitted_samples(&data))
+                print(&data, log).map(|()| note_omitted_samples(&data))
             }
             Some(_) => Err(
                 "a backup with --objects is a directory\n  pass a directory name instead of -"
@@ -67,7 +74,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
         },
         (None, Some(target)) => {
             let data = data()?;
-            let server = |file: &Path| make(&data, file, arguments.force.into());
+            let server = |file: &Path| make(&data, file, arguments.force.into(), log);
             let (made, length) = match &arguments.objects {
                 Some(folder) => {
                     // An unusable data folder is reported before the objects are copied.
@@ -120,13 +127,13 @@ fn check_current(arguments: &Arguments, data: &Path) -> Result<(), Failed> {
 }
 
 /// Backs the data folder `data` up in the file `target`.
-fn make(data: &Path, target: &Path, existing: Existing) -> Result<Summary, Failed> {
+fn make(data: &Path, target: &Path, existing: Existing, log: LogChoice) -> Result<Summary, Failed> {
     files::check(target, existing)?;
     let env = Env::system();
     let mut runtime = tokio::runtime::Builder::new_multi_thread();
     let signals = runtime.worker_threads(1).enable_all().build()?;
     let mut output = files::make(target, Readers::Owner, existing, signals.handle())?;
-    let backup = Backup::begin(data, &env)?;
+    let backup = Backup::begin(data, &env)?.with_log(log);
     let mut meter = Meter::begin(Some(backup.length()), &env);
     let mut read = |bytes| meter.advance(bytes);
     let store = backup.write_store(&mut output, &mut read);
@@ -138,7 +145,7 @@ fn make(data: &Path, target: &Path, existing: Existing) -> Result<Summary, Faile
 }
 
 /// Writes the backup to standard output.
-fn print(data: &Path) -> Result<(), Failed> {
+fn print(data: &Path, log: LogChoice) -> Result<(), Failed> {
     if files::is_output_seen() {
         return Err(
             "cannot write a backup to a terminal\n  name a file, or redirect standard output"
@@ -147,7 +154,7 @@ fn print(data: &Path) -> Result<(), Failed> {
     }
     let env = Env::system();
     let mut output = Output::standard()?;
-    let backup = Backup::begin(data, &env)?;
+    let backup = Backup::begin(data, &env)?.with_log(log);
     let mut meter = Meter::begin(Some(backup.length()), &env);
     let mut read = |bytes| meter.advance(bytes);
     // The server's log grows while its store is read: that must not wait for whoever takes the backup.

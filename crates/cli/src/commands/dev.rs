@@ -18,6 +18,7 @@ use strongroom_server::http::Gateway;
 use strongroom_server::http::cors::AllowedOrigins;
 use strongroom_server::http::places::CONNECTIONS_MAX;
 use strongroom_server::operators::admin;
+use strongroom_server::operators::backup::DEV_KEY_FILE;
 use strongroom_server::server::{Options, Unsealing, renewal};
 use strongroom_service_cloudtrail::delivery::{Delivery, INTERVAL_IN_DEVELOPMENT};
 use strongroom_store::{Folder, Kind};
@@ -35,7 +36,7 @@ use crate::{
     webhooks, xks_endpoints,
 };
 
-pub(crate) const KEY_FILE: &str = "dev.key";
+pub(crate) const KEY_FILE: &str = DEV_KEY_FILE;
 const ENV_FILE: &str = "aws.env";
 
 #[derive(clap::Args)]
@@ -79,6 +80,8 @@ pub(crate) struct Arguments {
     /// Deliver the audit log as set by the [delivery] table of this TOML file
     #[arg(long, value_name = "FILE", hide = true, conflicts_with = "delivery")]
     delivery_config: Option<PathBuf>,
+    #[command(flatten)]
+    backup: crate::backup_schedule::BackupArguments,
     /// Serve metrics, health and readiness at this address, without authentication
     #[arg(long, value_name = "ADDR", value_parser = input::listen)]
     metrics: Option<SocketAddr>,
@@ -165,6 +168,7 @@ async fn start(arguments: &Arguments, env: Env, data: &Path) -> Result<(), Faile
     let webhooks = webhooks::open(&arguments.webhook)?;
     let xks_endpoints = arguments.xks.open()?;
     let tokens = tokens::open(&arguments.token)?;
+    let backups = arguments.backup.open()?;
     check_encoding(arguments, data)?;
     // Rejects a path that is too long before the folder is created.
     admin::socket_path(data)?;
@@ -226,6 +230,9 @@ async fn start(arguments: &Arguments, env: Env, data: &Path) -> Result<(), Faile
             .folder()
             .remake_file(ENV_FILE, variables.as_bytes())?;
         pkcs11::write_files(service.folder(), &hsm_socket)?;
+        if let Some(backups) = backups {
+            backups.start(service);
+        }
         announce(arguments, addresses, &variables, &path)
     })
     .await

@@ -31,8 +31,9 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     } = arguments;
     let data = server.data()?;
     let file = &server_file(source, objects.as_deref())?;
-    let input = Progress::of(files::open(file)?, &Env::system());
-    let restored = backup::restore(BufReader::new(input), &data).map_err(|error| {
+    let env = Env::system();
+    let input = Progress::of(files::open(file)?, &env);
+    let restored = backup::restore(&env, BufReader::new(input), &data).map_err(|error| {
         let path = match error {
             NotRead::Folder(_) => &data,
             NotRead::Backup(_) | NotRead::Strange => file,
@@ -47,6 +48,12 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
             )
         })?;
         writeln!(Standard, "Restored the S3 objects to {}.", folder.display())?;
+    }
+    if restored.omitted_log.is_some() {
+        writeln!(
+            Standard,
+            "This backup omits the audit log, so a new log begins. Keep the old one if you have it."
+        )?;
     }
     let (made, option) = (iso8601(restored.made), server.option());
     writeln!(

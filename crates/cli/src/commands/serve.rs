@@ -80,6 +80,11 @@ async fn start(path: &Path, mut config: Config) -> Result<(), Failed> {
         connections_max: config.connections_max,
         origins: AllowedOrigins::Listed(config.cors.allowed_origins.clone()),
     };
+    let backups = config
+        .backup
+        .as_ref()
+        .map(|table| table.open(&Env::system()));
+    let backups = backups.transpose()?;
     let threads = Threads::for_processors()?;
     let options = options(config, secrets, &key_sets, threads.workers(), node)?;
     let mut renewals = renewals(certificate.clone(), key_sets, &options.settings);
@@ -98,6 +103,9 @@ async fn start(path: &Path, mut config: Config) -> Result<(), Failed> {
         }
         if let Some(address) = addresses.console {
             warn_of_clear(scheme, address);
+        }
+        if let Some(backups) = backups {
+            backups.start(service);
         }
         greet(scheme, addresses, &next);
         Ok(())

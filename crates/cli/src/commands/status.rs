@@ -1,5 +1,6 @@
 //! `strongroom status`: how a server is, and which protections hold on its machine.
 
+mod backup;
 mod nodes;
 
 use std::io::{self, Write};
@@ -116,6 +117,9 @@ fn show(status: &StatusAnswer) -> io::Result<()> {
     }
     if let Some(anchor) = &status.anchor {
         writeln!(Standard, "anchor       DOES NOT FIT: {}", anchor.text)?;
+    }
+    if let Some(schedule) = &status.backup {
+        backup::show(schedule)?;
     }
     show_audit(&status.audit)?;
     show_processes(status)?;

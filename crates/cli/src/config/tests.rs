@@ -44,6 +44,18 @@ ca = "ca.pem"
 [delivery.syslog]
 address = "syslog.example.com:601"
 socket = "/dev/log"
+[backup]
+interval = "1d"
+keep = 7
+include_audit_log = true
+folder = "backups"
+bucket = "backups"
+prefix = "kms"
+[backup.s3]
+endpoint = "https://s3.example.com"
+region = "us-east-1"
+access_key_id_file = "id"
+secret_access_key_file = "secret"
 [quotas]
 defaults = "aws"
 requests = { CreateKey = 5 }

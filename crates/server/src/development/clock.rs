@@ -46,6 +46,9 @@ pub(crate) fn move_ahead<'r>(request: &'r ControlRequest<'r>) -> Running<'r> {
         let _moving = request.development.moving_clock.lock().await;
         let to = destination(&wanted, request.kms.domain_time()).map_err(invalid)?;
         travel(request.kms, to).await?;
+        if let Some(server) = request.server {
+            server.backups.catch_up().await;
+        }
         Ok(shown(request.kms))
     })
 }

@@ -35,6 +35,7 @@ const PREFIX: &str = "strongroom";
 /// None that can occur: the text is written to memory.
 pub(crate) fn openmetrics(server: &Server) -> Result<String, fmt::Error> {
     let page = Page {
+        last_backup: server.last_backup_time().map(|time| time.seconds() as f64),
         counted: server.metrics(),
         standing: Standing::of(server),
         processes: Processes::of(server),
@@ -48,6 +49,8 @@ pub(crate) fn openmetrics(server: &Server) -> Result<String, fmt::Error> {
 
 /// What one scrape tells.
 struct Page {
+    /// In seconds since the epoch.
+    last_backup: Option<f64>,
     counted: Arc<Metrics>,
     standing: Standing,
     processes: Processes,
@@ -65,6 +68,11 @@ impl Collector for Page {
         tell_requests(&self.counted, &mut families)?;
         tell_key_process(&self.counted, &mut families)?;
         tell_caches(&self.counted, &mut families)?;
+        families.seconds(
+            "backup_last_success_timestamp",
+            "When the last verified scheduled backup was made; 0 before the first.",
+            self.last_backup,
+        )?;
         tell_store(&self.counted, &mut families)?;
         self.processes.encode(&mut families)?;
         self.standing.tell(&mut families)

@@ -45,6 +45,7 @@ use crate::operators::read_only;
 use crate::operators::usage_report::StandingKey;
 use crate::operators::{proof, recovery, slots};
 use crate::server::Server;
+use crate::server::backups::BackupStatus;
 use crate::server::notices::ForClients;
 use crate::services::explain::{self, ExplainQuestion, Explanation, Unexplained};
 pub use strongroom_service_s3::adoption::Adoption;
@@ -412,6 +413,9 @@ pub struct StatusAnswer {
     /// Both clocks; absent if they agree, and while sealed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clock: Option<ClockStatus>,
+    /// Scheduled backups; absent without a schedule, and while sealed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub backup: Option<BackupStatus>,
     /// How the audit log is.
     pub audit: AuditAnswer,
     /// How it takes part in its cluster; absent on a single server, and while sealed.
@@ -1038,6 +1042,7 @@ async fn status(server: &Server) -> StatusAnswer {
             store,
             anchor,
             clock,
+            backup: server.backup_status(),
             audit,
             node,
             processes,
@@ -1066,6 +1071,7 @@ async fn status(server: &Server) -> StatusAnswer {
         store,
         anchor,
         clock,
+        backup: server.backup_status(),
         audit,
         node,
         processes,

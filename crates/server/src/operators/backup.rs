@@ -3,10 +3,13 @@
 
 mod disk;
 mod making;
+mod omitted_log;
 mod origin;
 mod reading;
+pub mod schedule;
 
-pub use making::{Backup, Beside, NotMade};
+pub use making::{Backup, Beside, LogChoice, NotMade};
+pub use omitted_log::OmittedLog;
 pub use origin::Origin;
 pub(crate) use origin::go_back;
 pub use reading::{NotRead, read, restore};
@@ -19,7 +22,10 @@ use strongroom_core::kms::deletion_grace;
 use strongroom_hsm_api::anchor::{Position, Statement};
 use strongroom_hsm_api::wire::decode;
 use strongroom_service_cloudhsm::hsm_hosting::roster;
-use strongroom_store::Head;
+use strongroom_store::{Head, Kind};
+
+/// The key that seals a development server, in its data folder and in its backups.
+pub const DEV_KEY_FILE: &str = "dev.key";
 
 /// What a backup is of.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -34,6 +40,10 @@ pub struct Summary {
     pub position: Position,
     /// How many sealed records that has.
     pub records: u64,
+    /// The audit log, if the backup omits it.
+    pub omitted_log: Option<OmittedLog>,
+    /// The kind of its data folder.
+    pub kind: Kind,
 }
 
 impl Summary {
@@ -48,6 +58,8 @@ impl Summary {
             domain,
             position,
             records: head.store.rows,
+            omitted_log: None,
+            kind: Kind::Server,
         })
     }
 }
@@ -61,6 +73,10 @@ pub enum Part {
     HsmRoster,
     /// The note that a full store postpones deletions.
     DeletionGrace,
+    /// The key that seals a development server.
+    DevKey,
+    /// The note that stands for an omitted audit log.
+    OmittedLog,
     /// A public key of the audit log.
     PublicKey,
     /// The segment of the audit log with this number.
@@ -78,6 +94,12 @@ impl Part {
         }
         if name == deletion_grace::FILE {
             return Some(Self::DeletionGrace);
+        }
+        if name == DEV_KEY_FILE {
+            return Some(Self::DevKey);
+        }
+        if name == omitted_log::FILE {
+            return Some(Self::OmittedLog);
         }
         let name = name.strip_prefix(AUDIT_FOLDER)?.strip_prefix('/')?;
         let key = name.strip_prefix(PUBLIC_KEYS_FOLDER);

@@ -249,6 +249,11 @@ fn told(note: &Note) -> String {
             "the key process's clock had moved back slightly at the checkpoint of {sequence} \
              records"
         ),
+        Note::Restored(time) => format!(
+            "this log began at {}, when a backup without the earlier log was restored; its first \
+             record names both",
+            iso8601(*time)
+        ),
         Note::Unreadable { segment, offset } => format!(
             "segment {segment}: this version cannot read the intact record at byte {offset}"
         ),

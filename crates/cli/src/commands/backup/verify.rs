@@ -44,11 +44,13 @@ fn verify_server(file: &Path) -> Result<(), Failed> {
             fault = verified.err();
         }
         Part::Segment(_) | Part::Seal | Part::HsmRoster | Part::DeletionGrace => {}
+        Part::DevKey | Part::OmittedLog => {}
     });
     let summary = read.map_err(|error| format!("{}: {error}", file.display()))?;
     let bytes = input.into_inner().bytes();
     show(&summary, bytes)?;
     match fault {
+        None if summary.omitted_log.is_some() => writeln!(Standard, "audit log  omitted")?,
         None => show_log(log.finish())?,
         Some(Stop::Fault(fault)) => show_log(Err(fault))?,
         Some(Stop::Read(error)) => return Err(error.into()),

@@ -78,6 +78,7 @@ fn settings(config: &Config) -> impl Fn() -> BTreeMap<String, String> + use<> {
         .collect();
     // Left out if there are none, so that nodes of earlier versions do not seem to differ.
     let tokens = (!tokens.is_empty()).then(|| ("[[token]]", json!(tokens)));
+    let backup = config.backup.as_ref().map(|_| ("[backup]", json!(true)));
     let providers = config.oidc.iter();
     let providers =
         providers.map(|it| (it.issuer.clone(), (it.audiences.clone(), it.keys.clone())));
@@ -90,7 +91,11 @@ fn settings(config: &Config) -> impl Fn() -> BTreeMap<String, String> + use<> {
             ("[[oidc]]", providers.collect()),
             ("attestation_roots", json!(roots.as_deref().map(content))),
         ];
-        let all = fixed.iter().chain(&tokens).chain(&from_files);
+        let all = fixed
+            .iter()
+            .chain(&tokens)
+            .chain(&backup)
+            .chain(&from_files);
         all.map(|(name, value)| ((*name).to_owned(), digest(value.to_string().as_bytes())))
             .collect()
     }

@@ -3,6 +3,7 @@
 use std::fmt;
 use std::fs::File;
 use std::io::{self, ErrorKind, Write};
+use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
 use rustix::fs::fstatvfs;
@@ -29,6 +30,17 @@ impl Disk {
             folder,
             free_bytes_min: FREE_BYTES_MIN.min(free.saturating_sub(FREE_BYTES_TAKEN)),
         })
+    }
+
+    /// Returns whether `file` is on this disk.
+    pub(super) fn holds(&self, file: &File) -> io::Result<bool> {
+        Ok(file.metadata()?.dev() == self.folder.metadata()?.dev())
+    }
+
+    /// Returns whether the server would have enough room after `bytes` more were written. Unlike
+    /// [`Self::watch`], it allows no exception, because scheduled backups would repeat it.
+    pub(super) fn has_room(&self, bytes: u64) -> io::Result<bool> {
+        Ok(free_bytes(&self.folder)? >= FREE_BYTES_MIN.saturating_add(bytes))
     }
 
     pub(super) fn watch<'w>(&'w self, out: &'w mut dyn Write) -> Watched<'w> {

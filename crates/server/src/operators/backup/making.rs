@@ -7,7 +7,7 @@ use std::io::{self, ErrorKind, Read, Write};
 use std::path::{Path, PathBuf};
 
 use strongroom_audit::{LogError, LogReader};
-use strongroom_base::Env;
+use strongroom_base::{Env, Secret, UnixMillis};
 use strongroom_core::audit::keys::PUBLIC_KEYS_FOLDER;
 use strongroom_core::audit::log::segments;
 use strongroom_core::audit::{AUDIT_FOLDER, audit_folder};
@@ -20,10 +20,21 @@ use strongroom_store::{
 };
 
 use super::disk::Disk;
-use super::{Part, Summary, domain_of, segment_name};
+use super::omitted_log::{self, OmittedLog};
+use super::{DEV_KEY_FILE, Part, Summary, domain_of, segment_name};
 
 /// How often the domain key may be replaced just when a backup begins.
 const ATTEMPTS_MAX: usize = 10;
+const DEV_KEY_BYTES_MAX: u64 = 64;
+
+/// Whether a backup contains the audit log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LogChoice {
+    /// It does, and a restored server continues that log.
+    Included,
+    /// It holds only the log's public keys, and a restored server begins a new log.
+    Omitted,
+}
 
 /// A backup that begins: all that was answered before is in it.
 pub struct Backup {
@@ -43,6 +54,7 @@ pub struct Beside {
 /// What lies beside the store.
 struct Files {
     seal: Vec<u8>,
+    dev_key: Option<Secret<Vec<u8>>>,
     hsm_roster: Option<Vec<u8>>,
     deletion_grace: Option<Vec<u8>>,
     public_keys: Vec<(String, PathBuf)>,
@@ -76,6 +88,8 @@ pub enum NotMade {
     Changing,
     /// A file beside the store cannot be read.
     File(PathBuf, io::Error),
+    /// The backup would leave too little room on the disk of the data folder.
+    NoRoom,
     /// The backup cannot be written.
     Write(io::Error),
 }
@@ -100,6 +114,9 @@ impl fmt::Display for NotMade {
             ),
             Self::Changing => out.write_str("the domain key is being replaced; try again"),
             Self::File(path, error) => write!(out, "{}: {error}", path.display()),
+            Self::NoRoom => out.write_str(
+                "it would leave the server too little space on the data folder's disk",
+            ),
             Self::Write(error) => error.fmt(out),
         }
     }
@@ -124,24 +141,29 @@ impl Backup {
     /// Begins a backup of the data folder `data`. Until its store is written, the write-ahead log of a server that uses the folder
     /// only grows.
     pub fn begin(data: &Path, env: &Env) -> Result<Self, NotMade> {
-        Folder::check(data, Kind::Server).map_err(NotMade::Folder)?;
+        Self::begin_as(data, Kind::Server, env.clock.now())
+    }
+
+    /// As [`Self::begin`], for a folder of any kind. The backup states that it was made at `made`.
+    pub(super) fn begin_as(data: &Path, kind: Kind, made: UnixMillis) -> Result<Self, NotMade> {
+        Folder::check(data, kind).map_err(NotMade::Folder)?;
         for _ in 0..ATTEMPTS_MAX {
             let seal = read_seal(data)?;
             let snapshot = Snapshot::take(data).map_err(NotMade::Store)?;
             // After the store: what has left its outbox by then is in the log.
-            let files = Files::find(data, seal)?;
+            let files = Files::find(data, kind, seal)?;
             // INVARIANT: the seal has the domain key of every record. A new key is in the file before a record needs it, and an
             // old one until none does: so it must have been the same before and after.
             if read_seal(data)? == files.seal {
-                return Self::of(snapshot, files, env);
+                return Self::of(snapshot, files, kind, made);
             }
         }
         Err(NotMade::Changing)
     }
 
-    fn of(snapshot: Snapshot, files: Files, env: &Env) -> Result<Self, NotMade> {
+    fn of(snapshot: Snapshot, files: Files, kind: Kind, made: UnixMillis) -> Result<Self, NotMade> {
         let head = Head {
-            made: env.clock.now(),
+            made,
             program: env!("CARGO_PKG_VERSION").to_owned(),
             store: snapshot.inventory().clone(),
         };
@@ -152,9 +174,26 @@ impl Backup {
         Ok(Self {
             snapshot,
             head,
-            summary,
+            summary: Summary { kind, ..summary },
             files,
         })
+    }
+
+    /// Drops the audit log from the backup, if `log` says so.
+    #[must_use]
+    pub fn with_log(mut self, log: LogChoice) -> Self {
+        if log == LogChoice::Omitted {
+            let segments = std::mem::take(&mut self.files.segments);
+            let newest_first = segments.iter().rev();
+            let found = newest_first.map(|segment| (segment.number, segment.path.as_path()));
+            self.summary.omitted_log = Some(OmittedLog::of(found));
+        }
+        self
+    }
+
+    /// Returns an upper estimate of the bytes that [`Self::write_store`] writes.
+    pub(super) fn store_length(&self) -> u64 {
+        self.snapshot.length()
     }
 
     /// How many bytes are to be read, about.
@@ -195,6 +234,7 @@ impl Beside {
     ) -> Result<Summary, NotMade> {
         let Files {
             seal,
+            dev_key,
             hsm_roster,
             deletion_grace,
             public_keys,
@@ -208,6 +248,12 @@ impl Beside {
             written.map_err(NotMade::Write)
         };
         put(SEAL_FILE, seal)?;
+        if let Some(key) = dev_key {
+            put(DEV_KEY_FILE, key.expose())?;
+        }
+        if let Some(log) = &self.summary.omitted_log {
+            put(omitted_log::FILE, log.text().as_bytes())?;
+        }
         if let Some(content) = hsm_roster {
             put(roster::FILE, content)?;
         }
@@ -238,11 +284,16 @@ impl Beside {
 
 impl Files {
     /// Those of the data folder `data`, as far as they are now.
-    fn find(data: &Path, seal: Vec<u8>) -> Result<Self, NotMade> {
+    fn find(data: &Path, kind: Kind, seal: Vec<u8>) -> Result<Self, NotMade> {
         let log = audit_folder(data);
         let keys = log.join(PUBLIC_KEYS_FOLDER);
+        let dev_key = match kind {
+            Kind::Dev => read_optional(data.join(DEV_KEY_FILE), DEV_KEY_BYTES_MAX)?,
+            Kind::Server => None,
+        };
         Ok(Self {
             seal,
+            dev_key: dev_key.map(Secret::new),
             hsm_roster: read_optional(data.join(roster::FILE), roster::BYTES_MAX)?,
             deletion_grace: read_optional(
                 data.join(deletion_grace::FILE),
@@ -257,6 +308,11 @@ impl Files {
 
 fn read_optional(path: PathBuf, bytes_max: u64) -> Result<Option<Vec<u8>>, NotMade> {
     read_file(&path, bytes_max).map_err(|error| NotMade::File(path, error))
+}
+
+/// Returns the ID of the domain in the data folder `data`.
+pub(super) fn read_domain(data: &Path) -> Result<[u8; 16], NotMade> {
+    domain_of(&read_seal(data)?).ok_or(NotMade::OtherSeal)
 }
 
 fn read_seal(data: &Path) -> Result<Vec<u8>, NotMade> {

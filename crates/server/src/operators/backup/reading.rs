@@ -5,6 +5,7 @@ use std::fmt;
 use std::io::{self, Read};
 use std::path::Path;
 
+use strongroom_base::Env;
 use strongroom_core::audit::audit_folder;
 use strongroom_core::audit::keys::PUBLIC_KEYS_FOLDER;
 use strongroom_store::{
@@ -12,7 +13,7 @@ use strongroom_store::{
     make_store, replace_file,
 };
 
-use super::{Origin, Part, Summary, domain_of};
+use super::{OmittedLog, Origin, Part, Summary, domain_of};
 
 /// Why a backup was not read, or no data folder made of it.
 #[derive(Debug)]
@@ -68,21 +69,27 @@ pub fn read(source: impl Read, each: &mut dyn FnMut(Part, BackupFile)) -> Result
 
 /// Makes the data folder `data`, which must not be there or be empty, of the backup in `source`. When this returns it is
 /// durable; after an error all is as it was.
-pub fn restore(source: impl Read, data: &Path) -> Result<Summary, NotRead> {
+pub fn restore(env: &Env, source: impl Read, data: &Path) -> Result<Summary, NotRead> {
     let draft = FolderDraft::begin(data)?;
     let content = draft.content();
     let log = audit_folder(content);
     make_folder(&log)?;
     make_folder(&log.join(PUBLIC_KEYS_FOLDER))?;
-    let mut put = |_, file: BackupFile| {
+    let mut put = |part: Part, file: BackupFile| {
+        if part == Part::OmittedLog {
+            return Ok(());
+        }
         // Only names of parts come here.
         let path = content.join(&file.name);
         let name = path.file_name().and_then(|name| name.to_str());
         replace_file(folder_of(&path), name.unwrap_or_default(), &file.content)
     };
     let summary = go_through(source, Some(content), &mut put)?;
+    if let Some(omitted) = &summary.omitted_log {
+        omitted.begin_successor(env, &log, summary.made)?;
+    }
     Origin::of(&summary).write(content)?;
-    draft.finish(Kind::Server)?;
+    draft.finish(summary.kind)?;
     Ok(summary)
 }
 
@@ -94,14 +101,14 @@ fn go_through(
 ) -> Result<Summary, NotRead> {
     let mut reader = BackupReader::open(source)?;
     let head = reader.head().clone();
-    let summary = Summary::of(&head).ok_or(NotRead::Strange)?;
+    let mut summary = Summary::of(&head).ok_or(NotRead::Strange)?;
     match folder {
         Some(folder) => make_store(folder, &head.store, |put| {
             reader.rows(|row| Ok::<_, NotRead>(put(row)?))
         })?,
         None => reader.rows(|_| Ok::<_, NotRead>(()))?,
     }
-    let mut seals = 0_u32;
+    let (mut seals, mut has_segments) = (0_u32, false);
     while let Some(file) = reader.file()? {
         let part = Part::of(&file.name).ok_or(NotRead::Strange)?;
         if part == Part::Seal {
@@ -110,10 +117,17 @@ fn go_through(
                 return Err(NotRead::Strange);
             }
         }
+        if part == Part::DevKey {
+            summary.kind = Kind::Dev;
+        }
+        if part == Part::OmittedLog {
+            summary.omitted_log = Some(OmittedLog::parse(&file.content).ok_or(NotRead::Strange)?);
+        }
+        has_segments |= matches!(part, Part::Segment(_));
         each(part, file)?;
     }
     match seals {
-        1 => Ok(summary),
+        1 if !has_segments || summary.omitted_log.is_none() => Ok(summary),
         _ => Err(NotRead::Strange),
     }
 }

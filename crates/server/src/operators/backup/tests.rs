@@ -1,7 +1,7 @@
 use std::fs;
 use std::path::Path;
 
-use strongroom_audit::Chain;
+use strongroom_audit::{Begins, Chain, CheckpointKeyId, Note, Verifier};
 use strongroom_base::Env;
 use strongroom_hsm_api::wire::encode;
 use strongroom_store::{
@@ -11,7 +11,7 @@ use tempfile::TempDir;
 
 use super::*;
 
-const DOMAIN: [u8; 16] = [7; 16];
+pub(super) const DOMAIN: [u8; 16] = [7; 16];
 const KEY: &str = "audit/keys/000102030405060708090a0b0c0d0e0f.pem";
 const SEGMENT: &str = "audit/000000000001.log";
 
@@ -29,12 +29,12 @@ fn statement() -> Vec<u8> {
     })
 }
 
-fn seal(domain: [u8; 16]) -> Vec<u8> {
+pub(super) fn seal(domain: [u8; 16]) -> Vec<u8> {
     [&b"SRSEAL\0\x02"[..], &domain, b"sealed"].concat()
 }
 
 /// A data folder with an empty store that was used, and these files.
-fn folder(files: &[(&str, &[u8])]) -> TempDir {
+pub(super) fn folder(files: &[(&str, &[u8])]) -> TempDir {
     let folder = tempfile::tempdir().unwrap();
     let draft = FolderDraft::begin(folder.path()).unwrap();
     let store = Inventory {
@@ -83,7 +83,7 @@ fn a_folder_comes_back_with_what_opens_its_domain_and_nothing_else() {
     ]);
     let backup = back_up(data.path()).unwrap();
     let restored = tempfile::tempdir().unwrap();
-    let summary = restore(backup.as_slice(), restored.path()).unwrap();
+    let summary = restore(&Env::system(), backup.as_slice(), restored.path()).unwrap();
     assert_eq!((summary.domain, summary.records), (DOMAIN, 0));
     assert_eq!(summary.position.sequence, 12);
 
@@ -111,6 +111,37 @@ fn a_folder_comes_back_with_what_opens_its_domain_and_nothing_else() {
     assert!(origin.is_at(1, 12) && !origin.is_at(2, 12) && !origin.is_at(1, 13));
     assert!(Origin::read(data.path()).unwrap().is_none());
     Folder::open(restored.path(), Kind::Server).unwrap();
+}
+
+#[test]
+fn an_omitted_log_is_named_and_its_successor_takes_the_next_number() {
+    let data = folder(&[
+        ("hsm.seal", &seal(DOMAIN)),
+        (KEY, b"public"),
+        (SEGMENT, &frame()),
+        ("audit/000000000007.log", b""),
+    ]);
+    let (env, mut backup) = (Env::system(), Vec::new());
+    let begun = Backup::begin(data.path(), &env)
+        .unwrap()
+        .with_log(LogChoice::Omitted);
+    let beside = begun.write_store(&mut backup, &mut |_| {}).unwrap();
+    beside.write(&mut backup, &mut |_| {}).unwrap();
+    let restored = tempfile::tempdir().unwrap();
+    let summary = restore(&env, backup.as_slice(), restored.path()).unwrap();
+    assert_eq!(
+        summary.omitted_log.unwrap().text(),
+        "strongroom-audit-omitted 1 7 01010101010101010101010101010101\n"
+    );
+    assert!(restored.path().join(KEY).exists() && !restored.path().join(SEGMENT).exists());
+
+    let first = fs::read(restored.path().join("audit/000000000008.log")).unwrap();
+    let no_keys = |_: &CheckpointKeyId| None::<Vec<u8>>;
+    let mut verifier = Verifier::new(&no_keys, Begins::AtTheStart);
+    verifier.segment(8, first.as_slice(), &mut |_| {}).unwrap();
+    let report = verifier.finish().unwrap();
+    assert!(matches!(report.notes.as_slice(), [Note::Restored(_)]));
+    assert_ne!(report.writer, Some([1; 16]));
 }
 
 #[test]
@@ -202,12 +233,17 @@ fn backups_that_no_strongroom_makes_are_refused() {
         ("another's seal", made(statement(), &[("hsm.seal", &wrong)])),
         ("a way out", made(statement(), &[sealed, ("../out", b"x")])),
     ] {
-        let refused = restore(backup.as_slice(), &data).unwrap_err();
+        let refused = restore(&Env::system(), backup.as_slice(), &data).unwrap_err();
         assert!(matches!(refused, NotRead::Strange), "{what}: {refused}");
         let mut ignore = |_, _: BackupFile| {};
         let refused = read(backup.as_slice(), &mut ignore).unwrap_err();
         assert!(matches!(refused, NotRead::Strange), "{what}: {refused}");
         assert_eq!(fs::read_dir(parent.path()).unwrap().count(), 0, "{what}");
     }
-    restore(made(statement(), &[sealed]).as_slice(), &data).unwrap();
+    restore(
+        &Env::system(),
+        made(statement(), &[sealed]).as_slice(),
+        &data,
+    )
+    .unwrap();
 }

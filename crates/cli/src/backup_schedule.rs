@@ -1,0 +1,177 @@
+//! The table `[backup]` of a configuration, and the options of `dev` that stand for it.
+
+use std::ops::RangeInclusive;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use serde::Deserialize;
+use strongroom_aws::time::typed;
+use strongroom_base::{Env, input};
+use strongroom_client::S3Client;
+use strongroom_server::operators::backup::LogChoice;
+use strongroom_server::operators::backup::schedule::{
+    BucketTarget, FolderTarget, Schedule, Target,
+};
+
+use crate::config_paths::place_file;
+use crate::input::fields::Scalar;
+use crate::{Failed, delivery};
+
+const DAY_SECONDS: u64 = 24 * 60 * 60;
+const INTERVAL_SECONDS: RangeInclusive<u64> = 1..=366 * DAY_SECONDS;
+const INTERVAL_DEFAULT: Duration = Duration::from_secs(DAY_SECONDS);
+const KEEP: RangeInclusive<usize> = 1..=10_000;
+const KEEP_DEFAULT: usize = 7;
+/// S3 User Guide, "Bucket naming rules".
+const BUCKET_BYTES: RangeInclusive<usize> = 3..=63;
+/// Leaves room for the name of a backup in a key of 1,024 bytes.
+const PREFIX_BYTES_MAX: usize = 512;
+const S3_TABLE: &str = "[backup.s3]";
+
+/// The table as written.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Configured {
+    /// A number is read too, so that the error can ask for its unit.
+    interval: Option<Scalar>,
+    keep: Option<Scalar>,
+    #[serde(default)]
+    include_audit_log: bool,
+    folder: Option<PathBuf>,
+    bucket: Option<String>,
+    prefix: Option<String>,
+    s3: Option<delivery::S3>,
+}
+
+/// The options of `dev`.
+#[derive(clap::Args)]
+pub(crate) struct BackupArguments {
+    /// Make scheduled backups in this folder
+    #[arg(long, value_name = "DIR")]
+    backup_folder: Option<PathBuf>,
+    /// The time between backups on the development clock [default: 1d]
+    #[arg(long, value_name = "DURATION", value_parser = parse_interval, requires = "backup_folder")]
+    backup_interval: Option<Duration>,
+    /// How many backups to keep [default: 7]
+    #[arg(long, value_name = "N", value_parser = parse_keep, requires = "backup_folder")]
+    backup_keep: Option<usize>,
+}
+
+impl Configured {
+    /// Resolves paths relative to `base`.
+    pub(crate) fn place(&mut self, base: &Path) -> Result<(), Failed> {
+        if let Some(folder) = &mut self.folder {
+            place_file(base, "[backup] folder", folder)?;
+        }
+        match &mut self.s3 {
+            Some(s3) => s3.place(base, S3_TABLE),
+            None => Ok(()),
+        }
+    }
+
+    /// Checks the settings. The target is not contacted, so that it cannot prevent a start.
+    pub(crate) fn open(&self, env: &Env) -> Result<Schedule, Failed> {
+        let interval = self
+            .interval
+            .as_ref()
+            .map(|Scalar(text)| parse_interval(text));
+        let interval = interval.transpose().map_err(invalid("interval"))?;
+        let keep = self.keep.as_ref().map(|Scalar(text)| parse_keep(text));
+        let keep = keep.transpose().map_err(invalid("keep"))?;
+        Ok(Schedule {
+            interval: interval.unwrap_or(INTERVAL_DEFAULT),
+            keep: keep.unwrap_or(KEEP_DEFAULT),
+            log: match self.include_audit_log {
+                true => LogChoice::Included,
+                false => LogChoice::Omitted,
+            },
+            target: self.target(env)?,
+        })
+    }
+
+    fn target(&self, env: &Env) -> Result<Box<dyn Target>, Failed> {
+        match (&self.folder, &self.bucket, &self.s3) {
+            (Some(folder), None, None) if self.prefix.is_none() => folder_target(folder),
+            (None, Some(bucket), Some(s3)) => {
+                let bucket = parse_bucket(bucket).map_err(invalid("bucket"))?;
+                let prefix = parse_prefix(self.prefix.as_deref().unwrap_or_default());
+                let prefix = prefix.map_err(invalid("prefix"))?;
+                let client = S3Client::new(s3.options(env, S3_TABLE)?);
+                let client = client.map_err(|error| format!("{S3_TABLE} endpoint: {error}"))?;
+                Ok(Box::new(BucketTarget::new(client, bucket, prefix)))
+            }
+            _ => Err(
+                "[backup]: set either `folder`, or `bucket` with a [backup.s3] table and an \
+                 optional `prefix`"
+                    .into(),
+            ),
+        }
+    }
+}
+
+impl BackupArguments {
+    /// Returns the schedule, if a folder was given.
+    pub(crate) fn open(&self) -> Result<Option<Schedule>, Failed> {
+        let Some(folder) = &self.backup_folder else {
+            return Ok(None);
+        };
+        Ok(Some(Schedule {
+            interval: self.backup_interval.unwrap_or(INTERVAL_DEFAULT),
+            keep: self.backup_keep.unwrap_or(KEEP_DEFAULT),
+            log: LogChoice::Omitted,
+            target: folder_target(folder)?,
+        }))
+    }
+}
+
+fn folder_target(folder: &Path) -> Result<Box<dyn Target>, Failed> {
+    if folder.to_string_lossy().contains("s3://") {
+        return Err("a backup folder cannot be an S3 URL; set [backup] bucket instead".into());
+    }
+    // The same folder must have the same name after a start from another working directory.
+    Ok(Box::new(FolderTarget::new(std::path::absolute(folder)?)))
+}
+
+fn invalid(setting: &'static str) -> impl Fn(&'static str) -> String {
+    move |reason| format!("[backup] {setting}: {reason}")
+}
+
+fn parse_interval(text: &str) -> Result<Duration, &'static str> {
+    let interval = typed::duration(text);
+    let interval = interval.filter(|interval| INTERVAL_SECONDS.contains(&interval.as_secs()));
+    interval.ok_or("expected a duration from 1s to 366d with its unit, such as 6h, 1d or 2w")
+}
+
+fn parse_keep(text: &str) -> Result<usize, &'static str> {
+    let keep = input::trim(text).parse::<usize>().ok();
+    let keep = keep.filter(|keep| KEEP.contains(keep));
+    keep.ok_or("expected the number of backups to keep, from 1 to 10000")
+}
+
+fn parse_bucket(text: &str) -> Result<String, &'static str> {
+    let name = input::trim(text);
+    let is_allowed = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || ".-".contains(c);
+    match BUCKET_BYTES.contains(&name.len()) && name.chars().all(is_allowed) {
+        true => Ok(name.to_owned()),
+        false => Err("expected only the name: 3 to 63 lower-case letters, digits, dots or hyphens"),
+    }
+}
+
+/// Returns the prefix with one slash at its end, unless it is empty.
+fn parse_prefix(text: &str) -> Result<String, &'static str> {
+    let prefix = input::trim(text).trim_matches('/');
+    if prefix.is_empty() {
+        return Ok(String::new());
+    }
+    // A store or proxy may read these as another path.
+    let is_ambiguous = prefix
+        .split('/')
+        .any(|part| matches!(part, "" | "." | ".."));
+    if is_ambiguous || prefix.len() > PREFIX_BYTES_MAX || prefix.contains(char::is_control) {
+        return Err("expected a path such as kms/daily, of at most 512 bytes");
+    }
+    Ok(format!("{prefix}/"))
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,55 @@
+use super::*;
+
+const S3: &str = "[s3]\nendpoint = 'http://127.0.0.1:1'\nregion = 'r'\n\
+                  access_key_id_file = 'id'\nsecret_access_key_file = 'secret'";
+
+fn open(table: &str) -> Result<Schedule, Failed> {
+    let mut configured: Configured = toml::from_str(table).unwrap();
+    configured.place(Path::new("/etc"))?;
+    configured.open(&Env::system())
+}
+
+#[test]
+fn a_folder_alone_means_seven_daily_backups_without_the_log() {
+    let usual = open("folder = 'b'").unwrap();
+    assert_eq!((usual.interval.as_secs(), usual.keep), (86_400, 7));
+    assert_eq!(usual.log, LogChoice::Omitted);
+    assert_eq!(usual.target.to_string(), "/etc/b");
+    let other = open("folder = 'b'\ninterval = '2 weeks'\nkeep = 1\ninclude_audit_log = true");
+    let other = other.unwrap();
+    assert_eq!((other.interval.as_secs(), other.keep), (14 * 86_400, 1));
+    assert_eq!(other.log, LogChoice::Included);
+}
+
+#[test]
+fn invalid_settings_are_refused_by_name() {
+    for (table, more, expected) in [
+        ("folder = 'b'\nkeep = 0", "", "[backup] keep"),
+        ("folder = 'b'\nkeep = -1", "", "[backup] keep"),
+        ("folder = 'b'\nkeep = 10001", "", "[backup] keep"),
+        ("folder = 'b'\nkeep = '7d'", "", "[backup] keep"),
+        ("folder = 'b'\ninterval = '0s'", "", "[backup] interval"),
+        ("folder = 'b'\ninterval = '999ms'", "", "[backup] interval"),
+        ("folder = 'b'\ninterval = '-1d'", "", "[backup] interval"),
+        ("folder = 'b'\ninterval = '367d'", "", "[backup] interval"),
+        (
+            "folder = 'b'\ninterval = '1 month'",
+            "",
+            "[backup] interval",
+        ),
+        ("folder = 'b'\ninterval = 3600", "", "with its unit"),
+        ("folder = ''", "", "[backup] folder is empty"),
+        ("folder = 's3://abc'", "", "set [backup] bucket"),
+        ("", "", "set either"),
+        ("", S3, "set either"),
+        ("bucket = 'abc'", "", "set either"),
+        ("folder = 'b'\nprefix = 'p'", "", "set either"),
+        ("folder = 'b'\nbucket = 'abc'", S3, "set either"),
+        ("bucket = 's3://abc'", S3, "[backup] bucket"),
+        ("bucket = 'abc'\nprefix = 'a/../b'", S3, "[backup] prefix"),
+        ("bucket = 'abc'\nprefix = 'a//b'", S3, "[backup] prefix"),
+    ] {
+        let error = open(&format!("{table}\n{more}")).err().unwrap().to_string();
+        assert!(error.contains(expected), "{table}: {error}");
+    }
+}

@@ -1,0 +1,293 @@
+//! Makes backups on a schedule: on a single server, or on the leader of a cluster.
+//!
+//! A round stores a backup, reads it back, records it, and only then removes older ones. A round
+//! that is cut short at any point is continued by the next. A target may hang, so it is used only
+//! on threads that nothing else waits for, and the records are not held meanwhile.
+
+mod bucket;
+mod fault;
+mod folder;
+mod name;
+mod series;
+mod source;
+mod target;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use strongroom_audit::{Outcome, Record, Value};
+use strongroom_base::UnixMillis;
+use strongroom_core::audit::log::Durability;
+use strongroom_core::audit::server_events::{self, encoded};
+use strongroom_core::failure::{Cause, Failure};
+use strongroom_core::kms::Kms;
+use strongroom_core::state::Clocks;
+use strongroom_health::Finding;
+use strongroom_store::{Kind, StoreError};
+use tokio::sync::{mpsc, oneshot};
+
+pub use bucket::BucketTarget;
+pub use folder::FolderTarget;
+pub use name::{Domain, Name};
+pub use source::Source;
+pub use target::Target;
+
+use super::making::{LogChoice, read_domain};
+use crate::server::Server;
+use crate::server::backups::{BackupRecord, Plan, read_clocks};
+use fault::Fault;
+
+/// The time between two rounds, and the first pause after a failure.
+const TICK: Duration = Duration::from_secs(1);
+/// The longest pause after a failure, unless the interval is shorter.
+const PAUSE_MAX: Duration = Duration::from_secs(5 * 60);
+
+const CREATE_EVENT: &str = "CreateServerBackup";
+const DELETE_EVENT: &str = "DeleteServerBackup";
+
+/// The backups that a server makes by itself.
+pub struct Schedule {
+    /// The time between two backups.
+    pub interval: Duration,
+    /// How many backups remain in the target; at least one.
+    pub keep: usize,
+    /// Whether they contain the audit log.
+    pub log: LogChoice,
+    /// Where they are stored.
+    pub target: Box<dyn Target>,
+}
+
+impl Schedule {
+    /// Makes backups of `server` from now on, whenever it is unsealed.
+    pub fn start(self, server: &Arc<Server>) {
+        tokio::spawn(run(Arc::clone(server), Arc::new(self)));
+    }
+}
+
+/// A backup that this server should make now.
+struct Due {
+    /// The number of the last recorded backup, or 0.
+    last_number: u64,
+    now: Clocks,
+    kind: Kind,
+}
+
+struct Runner<'r> {
+    server: &'r Server,
+    plan: &'r Plan,
+    schedule: Arc<Schedule>,
+    /// The last backup, until the older ones are removed.
+    unpruned: Option<Name>,
+}
+
+async fn run(server: Arc<Server>, schedule: Arc<Schedule>) {
+    let (rounds, mut requests) = mpsc::channel(1);
+    let plan = server.backups.adopt(Plan {
+        interval: schedule.interval,
+        target: schedule.target.to_string(),
+        rounds,
+    });
+    let pause_max = schedule.interval.clamp(TICK, PAUSE_MAX);
+    let mut runner = Runner {
+        server: &server,
+        plan,
+        schedule,
+        unpruned: None,
+    };
+    runner.sweep();
+    let mut pause = Duration::ZERO;
+    let mut request: Option<oneshot::Sender<()>> = None;
+    loop {
+        let failure = runner.round().await.err();
+        let failure = failure.map(|fault| fault.finding(&*runner.schedule.target));
+        runner.report(failure.as_ref()).await;
+        drop(request);
+        pause = match failure {
+            Some(_) => pause.saturating_mul(2).clamp(TICK, pause_max),
+            None => Duration::ZERO,
+        };
+        let asked = tokio::time::timeout(pause.max(TICK), requests.recv()).await;
+        request = asked.ok().flatten();
+    }
+}
+
+impl Runner<'_> {
+    /// Removes what a kill left in the target, even if this node never leads again.
+    fn sweep(&self) {
+        let data = self.server.folder().path().to_owned();
+        // Every backup begins with another sweep, and reports what is wrong with the target.
+        drop(self.spawn(move |schedule| {
+            schedule.target.sweep(&read_domain(&data)?);
+            Ok(())
+        }));
+    }
+
+    async fn round(&mut self) -> Result<(), Fault> {
+        if let Some(due) = self.due()? {
+            let name = self.back_up(due).await?;
+            self.unpruned = Some(name);
+        }
+        if let Some(name) = &self.unpruned {
+            self.prune(name).await?;
+        }
+        self.unpruned = None;
+        Ok(())
+    }
+
+    fn due(&self) -> Result<Option<Due>, Failure> {
+        let (backups, monotonic) = (&self.server.backups, self.server.env.clock.monotonic());
+        let Some(kms) = self.server.kms().filter(|kms| kms.is_current()) else {
+            backups.set_waiting(None, monotonic);
+            return Ok(None);
+        };
+        // Before the record is read, so that it is not one from before the election.
+        let lead = kms.lead();
+        let last = BackupRecord::read(&kms)?.map(|stored| stored.record);
+        let (now, last_number) = (
+            read_clocks(&kms),
+            last.as_ref().map_or(0, |last| last.number),
+        );
+        let is_due = last.is_none_or(|last| self.plan.is_due(&last, node_name(&kms), now));
+        backups.set_waiting(is_due.then_some(last_number), monotonic);
+        let kind = match kms.hooks() {
+            Some(_) => Kind::Dev,
+            None => Kind::Server,
+        };
+        Ok((is_due && lead.is_some()).then_some(Due {
+            last_number,
+            now,
+            kind,
+        }))
+    }
+
+    async fn back_up(&self, due: Due) -> Result<Name, Fault> {
+        let Due {
+            last_number,
+            now,
+            kind,
+        } = due;
+        let source = Source {
+            data: self.server.folder().path().to_owned(),
+            kind,
+            made: now.system,
+            log: self.schedule.log,
+        };
+        let produce = move |schedule: &Schedule| {
+            series::produce(&*schedule.target, &source, last_number, schedule.interval)
+        };
+        let name = self.run_on_thread(produce).await?;
+        self.record(&name, now).await?;
+        tracing::info!(backup = name.as_str(), place = %self.plan.target, "backup created and verified");
+        Ok(name)
+    }
+
+    /// Stores `name` as the last backup, together with its audit record. `now` is the beginning of
+    /// the round.
+    async fn record(&self, name: &Name, now: Clocks) -> Result<(), Failure> {
+        let kms = self.server.kms().ok_or(StoreError::Closed)?;
+        // An earlier round may have stored the backup.
+        let age_millis = now.system.0.saturating_sub(name.time().0);
+        let record = BackupRecord {
+            number: name.number(),
+            name: name.as_str().to_owned(),
+            target: self.plan.target.clone(),
+            node: node_name(&kms).map(str::to_owned),
+            system_time: name.time().into(),
+            domain_time: UnixMillis(now.domain.0.saturating_sub(age_millis)).into(),
+        };
+        let event = self.event(CREATE_EVENT, Some(name))?;
+        let changes = record.changes(&kms)?;
+        let changes = changes.put_outbox(&event.event_id, &encoded(&event)?);
+        // Another node may lead by now.
+        kms.records.commit_from_any_node(changes).await
+    }
+
+    /// Removes the backups before `verified` that are not to be kept. One that cannot be removed
+    /// does not protect the others.
+    async fn prune(&self, verified: &Name) -> Result<(), Fault> {
+        let verified = verified.clone();
+        let list = move |schedule: &Schedule| {
+            series::surplus(&*schedule.target, &verified, schedule.keep).map_err(Fault::Removal)
+        };
+        let mut outcome = Ok(());
+        for name in self.run_on_thread(list).await? {
+            let removed = self.remove(name).await;
+            outcome = outcome.and(removed);
+        }
+        outcome
+    }
+
+    async fn remove(&self, name: Name) -> Result<(), Fault> {
+        let removed = name.clone();
+        let remove =
+            move |schedule: &Schedule| schedule.target.remove(&removed).map_err(Fault::Removal);
+        self.run_on_thread(remove).await?;
+        tracing::info!(backup = name.as_str(), "old backup removed");
+        self.audit(DELETE_EVENT, Some(&name), Outcome::Success)
+            .await;
+        Ok(())
+    }
+
+    /// Publishes the outcome of a round. A failure is logged and audited once, not for each retry.
+    async fn report(&self, failure: Option<&Finding>) {
+        let is_new = self.server.backups.set_failure(failure);
+        let Some(failure) = failure.filter(|_| is_new) else {
+            return;
+        };
+        tracing::warn!(cause = %failure.cause, "the scheduled backup failed; retrying");
+        let outcome = Outcome::Exception {
+            code: "BackupFailed".to_owned(),
+            message: failure.cause.clone(),
+        };
+        self.audit(CREATE_EVENT, None, outcome).await;
+    }
+
+    async fn audit(&self, operation: &str, name: Option<&Name>, outcome: Outcome) {
+        let event = self.event(operation, name);
+        let payload = event.and_then(|event| encoded(&Record { outcome, ..event }));
+        let is_written = match (self.server.kms(), payload) {
+            (Some(kms), Ok(payload)) => kms.audit.append(payload, Durability::Synced).await.is_ok(),
+            _ => false,
+        };
+        if !is_written {
+            tracing::warn!(
+                operation,
+                "the audit record of a scheduled backup was not written"
+            );
+        }
+    }
+
+    fn event(&self, operation: &str, name: Option<&Name>) -> Result<Record, Failure> {
+        let target = [("target", self.plan.target.as_str())];
+        let name = name.map(|name| ("name", name.as_str()));
+        Ok(Record {
+            details: Some(Value::texts(target.into_iter().chain(name))),
+            ..server_events::of_server(&self.server.env, operation)?
+        })
+    }
+
+    async fn run_on_thread<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&Schedule) -> Result<T, Fault> + Send + 'static,
+    ) -> Result<T, Fault> {
+        let result = self.spawn(work)?.await;
+        result.map_err(|_| Failure::from(Cause::Task("making a backup")))?
+    }
+
+    /// Starts `work` on a thread of its own, because the runtime would wait for a blocking task
+    /// when the server stops.
+    fn spawn<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&Schedule) -> Result<T, Fault> + Send + 'static,
+    ) -> Result<oneshot::Receiver<Result<T, Fault>>, Fault> {
+        let (sender, receiver) = oneshot::channel();
+        let schedule = Arc::clone(&self.schedule);
+        let thread = std::thread::Builder::new().name("backup".into());
+        let spawned = thread.spawn(move || drop(sender.send(work(&schedule))));
+        spawned.map(|_| receiver).map_err(Fault::Thread)
+    }
+}
+
+fn node_name(kms: &Kms) -> Option<&str> {
+    kms.nodes().map(|nodes| nodes.name())
+}

@@ -1,0 +1,148 @@
+//! A folder as the target of backups. Other files, other domains and other nodes may share it.
+
+use std::fmt;
+use std::fs::{self, File, OpenOptions, TryLockError};
+use std::io::{self, ErrorKind, Read};
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use rustix::fs::{Advice, fadvise};
+use strongroom_store::make_folder;
+
+use super::name::{Domain, Name};
+use super::source::Source;
+use super::target::{Target, check_listed};
+use crate::operators::backup::making::NotMade;
+
+/// Ends the name of a backup while it is written. Its writer holds a lock on the file.
+const PARTIAL: &str = ".partial";
+
+/// A folder that stores backups.
+pub struct FolderTarget {
+    path: PathBuf,
+    /// A folder that disappears is not created again, because its disk may have been unmounted.
+    has_existed: AtomicBool,
+}
+
+impl FolderTarget {
+    /// Returns the target at `path`, which the first backup creates if its parent exists.
+    pub fn new(path: PathBuf) -> Self {
+        Self {
+            path,
+            has_existed: AtomicBool::new(false),
+        }
+    }
+
+    /// Returns the backups of `domain` that are regular files with `suffix` after their name.
+    fn find(&self, domain: &Domain, suffix: &str) -> io::Result<Vec<Name>> {
+        let mut names = Vec::new();
+        for entry in fs::read_dir(&self.path)? {
+            let entry = entry?;
+            let file = entry.file_name();
+            let text = file.to_str().and_then(|file| file.strip_suffix(suffix));
+            if let Some(name) = text.and_then(|text| Name::parse(domain, text))
+                && entry.file_type()?.is_file()
+            {
+                names.push(name);
+                check_listed(&names)?;
+            }
+        }
+        Ok(names)
+    }
+
+    fn partial(&self, name: &Name) -> PathBuf {
+        self.path.join(format!("{}{PARTIAL}", name.as_str()))
+    }
+
+    fn publish(&self, file: &File, name: &Name) -> io::Result<()> {
+        file.sync_all()?;
+        fs::rename(self.partial(name), self.path.join(name.as_str()))?;
+        File::open(&self.path)?.sync_all()
+    }
+}
+
+impl Target for FolderTarget {
+    fn list(&self, domain: &Domain) -> io::Result<Vec<Name>> {
+        if !self.has_existed.load(Ordering::Relaxed) {
+            make_folder(&self.path)?;
+        }
+        let names = self.find(domain, "")?;
+        self.has_existed.store(true, Ordering::Relaxed);
+        Ok(names)
+    }
+
+    fn store(&self, name: &Name, source: &Source) -> Result<(), NotMade> {
+        let partial = self.partial(name);
+        let mut options = OpenOptions::new();
+        let created = options
+            .write(true)
+            .create_new(true)
+            .mode(0o600)
+            .open(&partial);
+        let mut file = created.map_err(NotMade::Write)?;
+        // Without locks, a node that starts may remove the file, which only fails this attempt.
+        let _unsupported = file.try_lock();
+        let written = source.write(&mut file);
+        let stored = written.and_then(|()| self.publish(&file, name).map_err(NotMade::Write));
+        if stored.is_err() {
+            // The next sweep tries again.
+            let _left = fs::remove_file(&partial);
+        }
+        stored
+    }
+
+    fn open(&self, name: &Name) -> io::Result<Box<dyn Read>> {
+        let file = File::open(self.path.join(name.as_str()))?;
+        // Drops the cached pages, so that the disk is verified instead of memory. It is only advice.
+        let _ignored = fadvise(&file, 0, None, Advice::DontNeed);
+        Ok(Box::new(file))
+    }
+
+    fn remove(&self, name: &Name) -> io::Result<()> {
+        match fs::remove_file(self.path.join(name.as_str())) {
+            Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
+            removed => removed,
+        }
+    }
+
+    fn sweep(&self, domain: &Domain) {
+        for name in self.find(domain, PARTIAL).unwrap_or_default() {
+            let path = self.partial(&name);
+            if !is_locked(&path)
+                && let Err(error) = fs::remove_file(&path)
+                && error.kind() != ErrorKind::NotFound
+            {
+                tracing::warn!(%error, path = %path.display(), "cannot remove an incomplete backup");
+            }
+        }
+    }
+
+    fn remedy(&self, error: &io::Error) -> &'static str {
+        match error.kind() {
+            ErrorKind::StorageFull | ErrorKind::QuotaExceeded => {
+                "free space there: the disk needs room for one backup more than `keep`"
+            }
+            ErrorKind::ReadOnlyFilesystem => {
+                "make the folder writable; under systemd, add it to the unit's ReadWritePaths="
+            }
+            ErrorKind::PermissionDenied => "let the server's user read and write the folder",
+            ErrorKind::NotFound | ErrorKind::NotADirectory => {
+                "mount its disk, or create the folder for the server's user"
+            }
+            _ => "check the folder and its disk",
+        }
+    }
+}
+
+impl fmt::Display for FolderTarget {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(out, "{}", self.path.display())
+    }
+}
+
+fn is_locked(path: &Path) -> bool {
+    // flock(2): on NFS, an exclusive lock needs a file that is open for writing.
+    let file = OpenOptions::new().write(true).open(path);
+    file.is_ok_and(|file| matches!(file.try_lock(), Err(TryLockError::WouldBlock)))
+}

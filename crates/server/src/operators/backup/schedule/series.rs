@@ -1,0 +1,80 @@
+//! The backups of one domain in a target: how the next is added, and which ones are surplus.
+
+use std::io::{self, BufReader};
+use std::time::Duration;
+
+use strongroom_store::BackupFault;
+
+use super::fault::Fault;
+use super::name::Name;
+use super::source::Source;
+use super::target::Target;
+use crate::operators::backup::making::read_domain;
+use crate::operators::backup::reading::{self, NotRead};
+use crate::server::backups::distance;
+
+/// Returns a verified backup that follows the one numbered `last_number`.
+///
+/// If an earlier round has stored one within `interval`, but could not verify or record it, no
+/// other is made: retries must not fill the target or displace older backups.
+pub(super) fn produce(
+    target: &dyn Target,
+    source: &Source,
+    last_number: u64,
+    interval: Duration,
+) -> Result<Name, Fault> {
+    let domain = read_domain(&source.data)?;
+    let newest = target
+        .list(&domain)
+        .map_err(Fault::Target)?
+        .into_iter()
+        .max();
+    let name = match newest {
+        Some(name)
+            if name.number() > last_number && distance(name.time(), source.made) < interval =>
+        {
+            name
+        }
+        newest => {
+            // After a restore, the target is ahead of the record.
+            let number = newest.map_or(0, |name| name.number()).max(last_number);
+            let name = Name::new(&domain, number.saturating_add(1), source.made);
+            target.sweep(&domain);
+            target.store(&name, source)?;
+            name
+        }
+    };
+    match verify(target, &name) {
+        Ok(()) => Ok(name),
+        Err(NotRead::Backup(BackupFault::Read(error))) => Err(Fault::Unread(error)),
+        // It is intact for the version that made it.
+        Err(error @ NotRead::Backup(BackupFault::Newer { .. })) => Err(Fault::Damaged(error)),
+        Err(error) => {
+            if let Err(error) = target.remove(&name) {
+                tracing::warn!(%error, backup = name.as_str(), "cannot remove a damaged backup");
+            }
+            Err(Fault::Damaged(error))
+        }
+    }
+}
+
+/// Returns the backups to remove so that `keep` remain up to `verified`, the oldest first.
+pub(super) fn surplus(target: &dyn Target, verified: &Name, keep: usize) -> io::Result<Vec<Name>> {
+    let mut names = target.list(verified.domain())?;
+    names.sort();
+    names.dedup();
+    // If the verified backup has gone, all others stay.
+    let count = names.binary_search(verified).map_or(0, |index| index + 1);
+    names.truncate(count.saturating_sub(keep.max(1)));
+    Ok(names)
+}
+
+fn verify(target: &dyn Target, name: &Name) -> Result<(), NotRead> {
+    let stored = target.open(name).map_err(BackupFault::Read)?;
+    let summary = reading::read(BufReader::new(stored), &mut |_, _| {})?;
+    let is_named = Name::new(&summary.domain, name.number(), summary.made) == *name;
+    is_named.then_some(()).ok_or(NotRead::Strange)
+}
+
+#[cfg(test)]
+mod tests;
