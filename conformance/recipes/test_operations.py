@@ -79,7 +79,7 @@ def test_rotation_backup_restore_and_upgrade(reader: Reader) -> None:
         reader.step("backup", "verify /backup/strongroom"),
         reader.step("backup", "ssh "),
         "strongroom key create --alias later; stop; mv var/lib/strongroom/data old-data",
-        "{ " + reader.step("backup", "strongroom restore") + "} > restored",
+        "{ " + reader.step("backup", "restore /backup") + "} > restored",
         f"start; {UNSEAL} || true",
         reader.step("backup", "anchor accept").replace("2026-12-01T02:00:00Z", "$(awk 'END { print $NF }' restored)"),
         READ_BACK,
