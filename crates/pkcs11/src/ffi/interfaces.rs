@@ -5,13 +5,14 @@ use std::ffi::{CStr, c_char};
 use std::ptr;
 
 use cryptoki_sys::{
-    CK_FLAGS, CK_FUNCTION_LIST, CK_FUNCTION_LIST_3_0, CK_FUNCTION_LIST_3_2, CK_INTERFACE,
-    CK_UTF8CHAR, CK_VERSION,
+    CK_FLAGS, CK_FUNCTION_LIST, CK_FUNCTION_LIST_3_0, CK_FUNCTION_LIST_3_2, CK_INFO, CK_INTERFACE,
+    CK_RV, CK_UTF8CHAR, CK_VERSION, CKR_OK,
 };
 
+use super::arguments::value_mut;
 use super::exports::*;
 
-/// The version that C_GetInfo reports, because every application accepts it.
+/// The version that the exported C_GetInfo reports, because every application accepts it.
 pub(crate) const VERSION_2_40: CK_VERSION = CK_VERSION {
     major: 2,
     minor: 40,
@@ -28,7 +29,7 @@ macro_rules! list {
             version: $version,
             C_Initialize: Some(C_Initialize),
             C_Finalize: Some(C_Finalize),
-            C_GetInfo: Some(C_GetInfo),
+            C_GetInfo: Some(get_info::<{ $version.major }, { $version.minor }>),
             C_GetFunctionList: Some(C_GetFunctionList),
             C_GetSlotList: Some(C_GetSlotList),
             C_GetSlotInfo: Some(C_GetSlotInfo),
@@ -196,6 +197,21 @@ const fn interface(functions: *const std::ffi::c_void) -> CK_INTERFACE {
         pFunctionList: functions.cast_mut(),
         flags: 0,
     }
+}
+
+/// The C_GetInfo of one function list, whose version `cryptokiVersion` should match (PKCS#11 3.2
+/// §3.6).
+unsafe extern "C" fn get_info<const MAJOR: u8, const MINOR: u8>(info: *mut CK_INFO) -> CK_RV {
+    let rv = from_c!(C_GetInfo(info));
+    if rv == CKR_OK
+        && let Ok(info) = from_c!(value_mut(info))
+    {
+        info.cryptokiVersion = CK_VERSION {
+            major: MAJOR,
+            minor: MINOR,
+        };
+    }
+    rv
 }
 
 /// Returns the function list of version 2.40. It is read-only, but the C API has no `const`.

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use cryptoki_sys::{
-    CK_FLAGS, CK_SESSION_HANDLE, CK_SESSION_INFO, CK_SLOT_ID, CK_STATE, CKF_RW_SESSION,
-    CKF_SERIAL_SESSION, CKR_ARGUMENTS_BAD, CKR_SESSION_PARALLEL_NOT_SUPPORTED,
-    CKR_SESSION_READ_WRITE_SO_EXISTS, CKS_RO_PUBLIC_SESSION, CKS_RO_USER_FUNCTIONS,
-    CKS_RW_PUBLIC_SESSION, CKS_RW_SO_FUNCTIONS, CKS_RW_USER_FUNCTIONS,
+    CK_FLAGS, CK_SESSION_HANDLE, CK_SESSION_INFO, CK_SLOT_ID, CK_STATE, CKF_ASYNC_SESSION,
+    CKF_RW_SESSION, CKF_SERIAL_SESSION, CKR_ARGUMENTS_BAD, CKR_SESSION_ASYNC_NOT_SUPPORTED,
+    CKR_SESSION_PARALLEL_NOT_SUPPORTED, CKR_SESSION_READ_WRITE_SO_EXISTS, CKS_RO_PUBLIC_SESSION,
+    CKS_RO_USER_FUNCTIONS, CKS_RW_PUBLIC_SESSION, CKS_RW_SO_FUNCTIONS, CKS_RW_USER_FUNCTIONS,
 };
 use strongroom_hsm_api::application::Role;
 
@@ -19,9 +19,9 @@ use crate::sync::lock;
 /// Implements C_OpenSession.
 ///
 /// # Errors
-/// `CKR_SLOT_ID_INVALID`, `CKR_SESSION_PARALLEL_NOT_SUPPORTED`, `CKR_TOKEN_NOT_PRESENT`,
-/// `CKR_SESSION_COUNT`, or `CKR_SESSION_READ_WRITE_SO_EXISTS` for a read-only session while the
-/// security officer is logged in.
+/// `CKR_SLOT_ID_INVALID`, `CKR_SESSION_PARALLEL_NOT_SUPPORTED`, `CKR_SESSION_ASYNC_NOT_SUPPORTED`,
+/// `CKR_TOKEN_NOT_PRESENT`, `CKR_SESSION_COUNT`, or `CKR_SESSION_READ_WRITE_SO_EXISTS` for a
+/// read-only session while the security officer is logged in.
 pub(crate) fn open(
     library: &Library,
     slot: CK_SLOT_ID,
@@ -30,6 +30,10 @@ pub(crate) fn open(
     let slot = library.slot(slot)?;
     if flags & CKF_SERIAL_SESSION == 0 {
         return Err(Rv(CKR_SESSION_PARALLEL_NOT_SUPPORTED));
+    }
+    // PKCS#11 3.2 §5.6.1.
+    if flags & CKF_ASYNC_SESSION != 0 {
+        return Err(Rv(CKR_SESSION_ASYNC_NOT_SUPPORTED));
     }
     slot.greeting()?;
     let is_read_write = flags & CKF_RW_SESSION != 0;

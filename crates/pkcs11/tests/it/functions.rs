@@ -48,6 +48,27 @@ fn only_the_function_lists_work_before_initialization() {
 }
 
 #[test]
+fn get_info_reports_the_version_of_its_interface() {
+    let _service = Service::start();
+    for (major, minor) in [(2, 40), (3, 0), (3, 2)] {
+        let (mut version, mut interface) = (CK_VERSION { major, minor }, null_mut());
+        let rv = unsafe { C_GetInterface(null_mut(), &mut version, &mut interface, 0) };
+        assert_eq!(rv, CKR_OK);
+        // Every list begins like that of version 2.40.
+        let list = unsafe { &*(*interface).pFunctionList.cast::<CK_FUNCTION_LIST>() };
+        let get_info = list.C_GetInfo.unwrap();
+        let mut info = unsafe { std::mem::zeroed::<CK_INFO>() };
+        assert_eq!(unsafe { get_info(&mut info) }, CKR_OK);
+        for found in [list.version, info.cryptokiVersion] {
+            assert_eq!((found.major, found.minor), (major, minor));
+        }
+        assert!(info.manufacturerID.starts_with(b"Strongroom "));
+        assert_eq!(unsafe { get_info(null_mut()) }, CKR_ARGUMENTS_BAD);
+    }
+    assert_eq!(unsafe { C_Finalize(null_mut()) }, CKR_OK);
+}
+
+#[test]
 fn sessions_and_logins_follow_the_state_model() {
     let _service = Service::start();
     assert_eq!(
@@ -57,6 +78,9 @@ fn sessions_and_logins_follow_the_state_model() {
     let mut session = 0;
     let parallel = unsafe { C_OpenSession(0, 0, null_mut(), None, &mut session) };
     assert_eq!(parallel, CKR_SESSION_PARALLEL_NOT_SUPPORTED);
+    let flags = CKF_SERIAL_SESSION | CKF_ASYNC_SESSION;
+    let asynchronous = unsafe { C_OpenSession(0, flags, null_mut(), None, &mut session) };
+    assert_eq!(asynchronous, CKR_SESSION_ASYNC_NOT_SUPPORTED);
     let flags = CKF_SERIAL_SESSION;
     let no_slot = unsafe { C_OpenSession(9, flags, null_mut(), None, &mut session) };
     assert_eq!(no_slot, CKR_SLOT_ID_INVALID);
