@@ -25,6 +25,7 @@ pub fn next_window(
 /// Returns the name or prefix of the secrets that a request to the Vault listener selects.
 pub fn vault_name(method: &Method, uri: &Uri) -> Option<String> {
     match Route::parse(method, uri).ok()? {
+        Route::Token => None,
         Route::Mount(name)
         | Route::Read { name, .. }
         | Route::Write { name }

@@ -8,6 +8,7 @@ mod error;
 mod leader;
 mod reading;
 pub(crate) mod route;
+mod status;
 mod writing;
 
 use http::header::AUTHORIZATION;
@@ -34,18 +35,14 @@ const UNSUPPORTED_HEADERS: [&str; 2] = ["x-vault-namespace", "x-vault-wrap-ttl"]
 /// Answers a request to the Vault listener.
 pub(crate) async fn answer(server: &Server, request: &Request) -> Reply {
     let request_id = uuid(&*server.env.random);
-    let result = match server.kms() {
-        Some(kms) if !kms.accepts_calls() => Err(Error::Unavailable(text::NO_LEASE)),
-        Some(kms) => answer_open(&kms, request, &request_id).await,
-        None => Err(Error::Unavailable("Vault is sealed")),
+    let (status, mut body) = match status::answer(server, &request.method, &request.uri).await {
+        Some(result) => result.unwrap_or_else(|error| respond(server, Err(error), &request_id)),
+        None => answer_with_token(server, request, &request_id).await,
     };
-    let (status, body) = match result {
-        Err(Error::Call(failure)) if failure.is_not_leader() => {
-            let forwarded = leader::forward(server, request).await;
-            forwarded.unwrap_or_else(|error| respond(server, Err(error), &request_id))
-        }
-        result => respond(server, result, &request_id),
-    };
+    // RFC 9110 §9.3.2, which hyper enforces only for HTTP/1.
+    if request.method == Method::HEAD {
+        body.clear();
+    }
     Reply {
         status,
         content_type: "application/json",
@@ -53,6 +50,25 @@ pub(crate) async fn answer(server: &Server, request: &Request) -> Reply {
         request_id,
         body,
         is_lost: false,
+    }
+}
+
+async fn answer_with_token(
+    server: &Server,
+    request: &Request,
+    request_id: &str,
+) -> (StatusCode, Vec<u8>) {
+    let result = match server.kms() {
+        Some(kms) if !kms.accepts_calls() => Err(Error::Unavailable(text::NO_LEASE)),
+        Some(kms) => answer_open(&kms, request, request_id).await,
+        None => Err(Error::Unavailable("Vault is sealed")),
+    };
+    match result {
+        Err(Error::Call(failure)) if failure.is_not_leader() => {
+            let forwarded = leader::forward(server, request).await;
+            forwarded.unwrap_or_else(|error| respond(server, Err(error), request_id))
+        }
+        result => respond(server, result, request_id),
     }
 }
 
@@ -75,8 +91,8 @@ async fn answer_open(kms: &Kms, request: &Request, request_id: &str) -> Result<V
     // Before the caller is read, so that a write is decided within one term.
     let lead =
         (request.method == Method::POST || request.method == Method::PUT).then(|| kms.lead());
-    let token = token(&request.headers).and_then(BearerToken::parse);
-    let token = token.ok_or(Error::InvalidToken)?;
+    let presented = token(&request.headers).ok_or(Error::InvalidToken)?;
+    let token = BearerToken::parse(presented).ok_or(Error::InvalidToken)?;
     let caller = kms.signers.verify_bearer(kms, &token).await?;
     let client = Client {
         kms,
@@ -97,6 +113,7 @@ async fn answer_open(kms: &Kms, request: &Request, request_id: &str) -> Result<V
         ));
     }
     match Route::parse(&request.method, &request.uri)? {
+        Route::Token => Ok(describe_token(&client, presented)?),
         Route::Mount(name) => Ok(mount(&name)),
         Route::Read { name, version } => reading::read(&client, &name, version).await,
         Route::List { prefix } => reading::list(&client, &prefix).await,
@@ -110,6 +127,39 @@ async fn answer_open(kms: &Kms, request: &Request, request_id: &str) -> Result<V
 fn token(headers: &HeaderMap) -> Option<&str> {
     header(headers, "x-vault-token")
         .or_else(|| header(headers, AUTHORIZATION)?.strip_prefix("Bearer "))
+}
+
+/// Describes the caller's token, which never expires and has IAM's policies instead of Vault's.
+fn describe_token(client: &Client<'_>, token: &str) -> Result<Vec<u8>, Failure> {
+    client.respond(|out| {
+        out.object(|out| {
+            for (name, value) in [
+                // `vault login` stores this member, not the token that it was given.
+                ("id", token),
+                ("accessor", client.caller.access_key_id.as_str()),
+                ("display_name", client.caller.arn.as_str()),
+                ("type", "service"),
+            ] {
+                out.name(name);
+                out.string(value);
+            }
+            // `vault login` crashes without this list.
+            out.name("policies");
+            out.array(|_| {});
+            for (name, value) in [
+                ("meta", "null"),
+                ("expire_time", "null"),
+                ("ttl", "0"),
+                ("num_uses", "0"),
+                ("orphan", "true"),
+                ("renewable", "false"),
+            ] {
+                out.name(name);
+                out.literal(value);
+            }
+        });
+        Ok(())
+    })
 }
 
 /// Every name is a mount. As in Vault, the description is both at the top and in `data`.

@@ -9,6 +9,8 @@ use super::error::Error;
 /// What a request asks for. Names and prefixes are valid names of secrets.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Route {
+    /// The description of the caller's token.
+    Token,
     /// The description of a mount.
     Mount(String),
     /// A version of a secret, or its current version.
@@ -34,6 +36,7 @@ impl Route {
         }
         let query = uri.query().unwrap_or_default();
         match (method.as_str(), kind, query) {
+            ("GET", "token", "") if name == "auth/lookup-self" => Ok(Self::Token),
             ("GET", "mounts" | "internal", "") if mount == "sys" => mount_of(kind, rest),
             ("GET", "data", _) if !rest.is_empty() => Ok(Self::Read {
                 name,

@@ -3,8 +3,10 @@ use strongroom_aws::sigv4::BearerToken;
 use strongroom_service_iam as iam;
 use strongroom_workbench::causes::CAUSES;
 
+use super::status::HealthCodes;
 use super::{Error, answer_open};
 use crate::protocol::{Channel, Peer, Request};
+use crate::server::readiness::Obstacle;
 use crate::workbench::Bench;
 
 struct Database {
@@ -135,6 +137,7 @@ async fn a_token_has_the_rights_of_its_user_until_it_is_revoked() {
     ] {
         client.token = token;
         assert_eq!(client.get("sys/mounts/db").await, Err(403));
+        assert_eq!(client.get("auth/token/lookup-self").await, Err(403));
     }
     client.token = valid;
     let input = [
@@ -161,6 +164,8 @@ async fn what_is_not_supported_is_refused() {
     for (line, body, status) in [
         ("DELETE db/data/a", Value::Null, 405),
         ("GET db/metadata/a", Value::Null, 405),
+        ("POST auth/token/renew-self", Value::Null, 405),
+        ("GET db/token/lookup-self", Value::Null, 405),
         ("GET db/data/a?version=x", Value::Null, 400),
         ("GET db/data/a%00", Value::Null, 400),
         ("GET arn:aws:secretsmanager/data/a", Value::Null, 400),
@@ -172,6 +177,26 @@ async fn what_is_not_supported_is_refused() {
         ),
     ] {
         assert_eq!(client.send(line, body).await, Err(status), "{line}");
+    }
+}
+
+#[test]
+fn health_reports_success_only_if_the_server_serves_or_the_client_asks_for_it() {
+    use Obstacle::{Anchor, AuditLog, Cluster, KeyProcess, Sealed};
+    let check = |query, obstacles: &[Obstacle]| {
+        let codes = HealthCodes::parse(query).ok()?;
+        Some(codes.select(obstacles).as_u16())
+    };
+    assert_eq!(check("", &[]), Some(200));
+    assert_eq!(check("", &[Sealed]), Some(503));
+    let query = "activecode=201&sealedcode=299&standbyok&haunhealhty=299";
+    assert_eq!(check(query, &[]), Some(201));
+    assert_eq!(check(query, &[Sealed, Anchor]), Some(299));
+    for obstacle in [KeyProcess, AuditLog, Cluster] {
+        assert_eq!(check(query, &[obstacle]), Some(503));
+    }
+    for query in ["activecode", "activecode=101", "sealedcode=600", "other=1"] {
+        assert_eq!(check(query, &[]), None, "{query}");
     }
 }
 

@@ -1,0 +1,113 @@
+//! The endpoints that need no token and also answer while the server is sealed. They reveal only
+//! the version, the time, and whether the server is sealed or serving.
+
+use http::{Method, StatusCode, Uri};
+use serde_json::{Value, json};
+
+use super::error::Error;
+use crate::server::Server;
+use crate::server::readiness::{self, Obstacle};
+
+const VERSION: &str = env!("CARGO_PKG_VERSION");
+
+/// Parameters of `sys/health` for states that never occur: a server is initialized before it
+/// listens, and every node of a cluster takes every request.
+const PARAMETERS_OF_OTHER_STATES: [&str; 9] = [
+    "drsecondarycode",
+    "haunhealthycode",
+    // The spelling of Vault's Go client.
+    "haunhealhty",
+    "performancestandbycode",
+    "perfstandbyok",
+    "removedcode",
+    "standbycode",
+    "standbyok",
+    "uninitcode",
+];
+
+/// Returns the status and the body, or `None` if the request is for another endpoint.
+pub(super) async fn answer(
+    server: &Server,
+    method: &Method,
+    uri: &Uri,
+) -> Option<Result<(StatusCode, Vec<u8>), Error>> {
+    let query = uri.query().unwrap_or_default();
+    let result = match (method.as_str(), uri.path(), query) {
+        ("GET" | "HEAD", "/v1/sys/health", _) => health(server, query).await,
+        ("GET", "/v1/sys/seal-status", "") => Ok((StatusCode::OK, seal_status(server))),
+        ("GET", "/v1/sys/init", "") => Ok((StatusCode::OK, json!({"initialized": true}))),
+        // `vault status` asks for it. With `ha_enabled`, clients would look for an active node.
+        ("GET", "/v1/sys/leader", "") => Ok((
+            StatusCode::OK,
+            json!({"ha_enabled": false, "is_self": false, "leader_address": ""}),
+        )),
+        _ => return None,
+    };
+    Some(result.map(|(status, body)| (status, body.to_string().into_bytes())))
+}
+
+/// Omits Vault's counts of shares, because nobody can unseal the server through this listener.
+fn seal_status(server: &Server) -> Value {
+    json!({
+        "type": "strongroom",
+        "initialized": true,
+        "sealed": server.kms().is_none(),
+        "version": VERSION,
+    })
+}
+
+async fn health(server: &Server, query: &str) -> Result<(StatusCode, Value), Error> {
+    let codes = HealthCodes::parse(query)?;
+    let obstacles = readiness::obstacles(server).await;
+    let body = json!({
+        "initialized": true,
+        "sealed": obstacles.contains(&Obstacle::Sealed),
+        "standby": false,
+        "server_time_utc": server.env.clock.now().seconds(),
+        "version": VERSION,
+    });
+    Ok((codes.select(&obstacles), body))
+}
+
+/// The status codes that a client of `sys/health` wants.
+pub(super) struct HealthCodes {
+    active: StatusCode,
+    sealed: StatusCode,
+}
+
+impl HealthCodes {
+    pub(super) fn parse(query: &str) -> Result<Self, Error> {
+        let mut codes = Self {
+            active: StatusCode::OK,
+            sealed: StatusCode::SERVICE_UNAVAILABLE,
+        };
+        for parameter in query.split('&').filter(|parameter| !parameter.is_empty()) {
+            match parameter.split_once('=').unwrap_or((parameter, "")) {
+                ("activecode", code) => codes.active = status_code(code)?,
+                ("sealedcode", code) => codes.sealed = status_code(code)?,
+                (name, _) if PARAMETERS_OF_OTHER_STATES.contains(&name) => {}
+                _ => {
+                    return Err(Error::Invalid(
+                        "unknown query parameter; use activecode or sealedcode",
+                    ));
+                }
+            }
+        }
+        Ok(codes)
+    }
+
+    /// No parameter hides a server that is unsealed but cannot serve, such as a node without a lease.
+    pub(super) fn select(&self, obstacles: &[Obstacle]) -> StatusCode {
+        match obstacles {
+            [] => self.active,
+            _ if obstacles.contains(&Obstacle::Sealed) => self.sealed,
+            _ => StatusCode::SERVICE_UNAVAILABLE,
+        }
+    }
+}
+
+fn status_code(text: &str) -> Result<StatusCode, Error> {
+    let code = text.parse::<StatusCode>().ok();
+    code.filter(|code| (200..600).contains(&code.as_u16()))
+        .ok_or(Error::Invalid("a status code must be from 200 to 599"))
+}
