@@ -5,9 +5,12 @@ import pathlib
 import re
 
 import boto3
+import clients
 import yaml
+from authorities import policy
 from mongodb import Database
 from pages import DISABLE, Shell, blocks, development, free_ports, user_of_key
+from secret_clients import create_user
 
 HERE = "unset AWS_ENDPOINT_URL AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY"
 
@@ -36,7 +39,7 @@ def test_coming_from_aws_emulator(tmp_path: pathlib.Path) -> None:
 
 def test_sops(tmp_path: pathlib.Path) -> None:
     shell = Shell(tmp_path)
-    create, encrypt, replace = blocks("recipes/sops.md")
+    create, encrypt, replace, _, _ = blocks("recipes/sops.md")
     user = user_of_key(shell, "sops", create)
     assert shell.run(encrypt, **user).splitlines() == ["password: correct horse", "the password is correct horse"]
     assert "correct horse" not in (tmp_path / "secrets/app.yaml").read_text()
@@ -44,6 +47,22 @@ def test_sops(tmp_path: pathlib.Path) -> None:
     opened = shell.run(replace, DISABLE, "sops decrypt secrets/app.yaml", KEY=user["KEY"], ROOT=user["ROOT"])
     assert "correct horse" in opened
     assert user["KEY"] not in (tmp_path / ".sops.yaml").read_text()
+
+
+def test_sops_with_a_role(tmp_path: pathlib.Path) -> None:
+    shell = Shell(tmp_path)
+    create, encrypt, _, assume, name_role = blocks("recipes/sops.md")
+    key = shell.run(create, 'echo "$KEY"').strip()
+    iam = clients.iam(shell.environment["AWS_ACCESS_KEY_ID"])
+    user = create_user(iam)
+    trust = policy({"Principal": {"AWS": user["Arn"]}, "Action": "sts:AssumeRole"})
+    role = iam.create_role(RoleName="sops", AssumeRolePolicyDocument=trust)["Role"]["Arn"]
+    allowed = policy({"Action": ["kms:Encrypt", "kms:Decrypt"], "Resource": key})
+    iam.put_role_policy(RoleName="sops", PolicyName="key", PolicyDocument=allowed)
+    caller = {"AWS_ACCESS_KEY_ID": user["AccessKeyId"], "AWS_SECRET_ACCESS_KEY": user["SecretAccessKey"]}
+    assert "the password is correct horse" in shell.run(assume, encrypt, ROLE=role, **caller)
+    assert "correct horse" in shell.run(name_role, "sops decrypt secrets/team.yaml", KEY=key, ROLE=role, **caller)
+    assert "AccessDenied" in shell.run("! sops decrypt secrets/app.yaml", **caller)
 
 
 def test_mongodb(tmp_path: pathlib.Path) -> None:
