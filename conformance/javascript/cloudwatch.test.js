@@ -1,5 +1,6 @@
 // The AWS SDK for JavaScript v3 reads the metrics of AWS/KMS.
 
+import "./support/endpoint.js";
 import assert from "node:assert/strict";
 import { before, test } from "node:test";
 import {

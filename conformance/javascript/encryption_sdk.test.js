@@ -1,5 +1,6 @@
 // The AWS Encryption SDK for JavaScript and `strongroom encrypt` and `decrypt`: each opens what the other sealed.
 
+import "./support/endpoint.js";
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { randomBytes } from "node:crypto";

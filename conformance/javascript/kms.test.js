@@ -1,5 +1,6 @@
 // The AWS SDK for JavaScript v3: replies become its types, and refusals its error classes.
 
+import "./support/endpoint.js";
 import assert from "node:assert/strict";
 import { before, test } from "node:test";
 import {

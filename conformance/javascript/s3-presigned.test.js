@@ -1,5 +1,6 @@
 // Presigned URLs and forms, as the AWS SDK for JavaScript v3 makes them with its default settings.
 
+import "./support/endpoint.js";
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { before, test } from "node:test";

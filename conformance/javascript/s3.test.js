@@ -1,5 +1,6 @@
 // The AWS SDK for JavaScript v3 with buckets: what it sends of its own accord, such as checksums in trailers, is understood.
 
+import "./support/endpoint.js";
 import assert from "node:assert/strict";
 import { Readable } from "node:stream";
 import { before, test } from "node:test";
