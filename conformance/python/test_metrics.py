@@ -7,7 +7,7 @@ import pytest
 from botocore.exceptions import ClientError
 from prometheus_client.openmetrics.parser import text_string_to_metric_families
 
-METRICS = os.environ.get("STRONGROOM_METRICS", "http://127.0.0.1:4600/metrics")
+METRICS = os.environ["STRONGROOM_METRICS"]
 
 
 def scrape():

@@ -16,7 +16,7 @@ from botocore.config import Config
 from botocore.exceptions import ClientError
 
 # Where S3 is: the server's address, or a gateway's own.
-ENDPOINT = os.environ.get("STRONGROOM_S3_ENDPOINT") or os.environ.get("AWS_ENDPOINT_URL", "http://127.0.0.1:4599")
+ENDPOINT = os.environ.get("STRONGROOM_S3_ENDPOINT") or os.environ["AWS_ENDPOINT_URL"]
 # Stores of others have ETags of their own, which are no digests of the content.
 IS_REMOTE = os.environ.get("STRONGROOM_S3_STORE") == "remote"
 REGION = os.environ.get("AWS_REGION", "us-east-1")

@@ -11,7 +11,7 @@ from botocore.exceptions import ClientError
 
 import model
 
-ENDPOINT = os.environ.get("AWS_ENDPOINT_URL", "http://127.0.0.1:4599")
+ENDPOINT = os.environ["AWS_ENDPOINT_URL"]
 REGION = os.environ.get("AWS_REGION", "us-east-1")
 ROOT_ACCOUNT = "000000000000"
 UNSEEN = (

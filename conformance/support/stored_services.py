@@ -1,5 +1,6 @@
 """Data with keys, secrets, CAs, alarms and a key store, and the responses of the version that wrote it.
 
+To add one, with the variables of a development server in the environment:
 STRONGROOM=BINARY python stored_services.py NAME
 
 A name that ends in `-etcd` selects a cluster of one node with a snapshot of its etcd, and any other a single server.

@@ -1,4 +1,7 @@
-"""The own tests of Python packages, which only their source packages have."""
+"""The own tests of Python packages, which only their source packages have.
+
+usage: suites.py PACKAGE...     downloads the sources, for tests that run without a network
+"""
 
 import collections
 import importlib.metadata
@@ -31,7 +34,7 @@ class Suite:
         """Runs the suite in a new folder, and tells the result; fails where that is not as expected."""
         # The tarfile module of Debian 12 has no extraction filters.
         place.mkdir(parents=True, exist_ok=True)
-        subprocess.run(["tar", "--extract", "--no-same-owner", "--file", self._source()], cwd=place, check=True)
+        subprocess.run(["tar", "--extract", "--no-same-owner", "--file", source(self.package)], cwd=place, check=True)
         [root] = place.iterdir()
         for file in (root / self.folder).rglob("*.py"):
             text = file.read_text()
@@ -68,13 +71,20 @@ class Suite:
         assert found, f"the suite skips a test: {message}"
         return found[0]
 
-    def _source(self) -> pathlib.Path:
-        version = importlib.metadata.version(self.package)
-        folder = SOURCES / f"{self.package}-{version}"
-        if not folder.exists():
-            pip = [sys.executable, "-m", "pip", "download", "--quiet", "--disable-pip-version-check", "--no-deps"]
-            wanted = ["--no-binary", self.package, "--dest", f"{folder}.new", f"{self.package}=={version}"]
-            subprocess.run([*pip, *wanted], check=True)
-            pathlib.Path(f"{folder}.new").rename(folder)
-        [source] = folder.iterdir()
-        return source
+
+def source(package: str) -> pathlib.Path:
+    """The source archive of an installed package, which is downloaded once."""
+    version = importlib.metadata.version(package)
+    folder = SOURCES / f"{package}-{version}"
+    if not folder.exists():
+        pip = [sys.executable, "-m", "pip", "download", "--quiet", "--disable-pip-version-check", "--no-deps"]
+        wanted = ["--no-binary", package, "--dest", f"{folder}.new", f"{package}=={version}"]
+        subprocess.run([*pip, *wanted], check=True)
+        pathlib.Path(f"{folder}.new").rename(folder)
+    [archive] = folder.iterdir()
+    return archive
+
+
+if __name__ == "__main__":
+    for name in sys.argv[1:]:
+        source(name)

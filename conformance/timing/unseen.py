@@ -22,7 +22,7 @@ from botocore.auth import SigV4Auth
 from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
 
-ENDPOINT = os.environ.get("AWS_ENDPOINT_URL", "http://127.0.0.1:4599")
+ENDPOINT = os.environ["AWS_ENDPOINT_URL"]
 REGION = "us-east-1"
 OWNER, CALLER = "455000000001", "455000000002"
 T_MAX = 10

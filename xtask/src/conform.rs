@@ -1,5 +1,5 @@
 //! Real clients against a running server, and the twin of the policy evaluator. Each suite of clients gets a
-//! server of its own; all install what they need from the project's pinned lists.
+//! server and a network of its own, after it has installed what it needs from the project's pinned lists.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -9,10 +9,13 @@ use std::time::Duration;
 use crate::Outcome;
 use crate::console;
 use crate::count::Count;
+use crate::network::Network;
 use crate::parts;
 use crate::python::{environment, install};
 use crate::queue::{self, Job};
-use crate::run::{cargo, exists, root, run, run_and_keep, run_beside, run_buffered, target};
+use crate::run::{
+    cargo, exists, output, root, run, run_and_keep, run_beside, run_buffered, target,
+};
 use crate::server::{Server, build, build_tools};
 use crate::silence;
 use crate::tools;
@@ -201,10 +204,20 @@ fn run_client(name: &str, client: Client, way: Way, programs: &Path) -> Outcome<
     if matches!(client, Client::Twin) {
         command.env("STRONGROOM_DECIDE", programs.join(DECIDE));
         command.env("STRONGROOM_TWIN_DECISIONS", way.decisions.to_string());
-        return (way.run)(&mut command);
     }
-    let server = Server::start(name, programs)?;
-    (way.run)(server.point(&mut command))
+    run_isolated(name, programs, command, way.run)
+}
+
+/// Runs `command` with `run` against a new server of `programs`. Both can reach only each other.
+pub(crate) fn run_isolated(
+    name: &str,
+    programs: &Path,
+    command: Command,
+    run: fn(&mut Command) -> Outcome<(String, bool)>,
+) -> Outcome<(String, bool)> {
+    let network = Network::isolate(name)?;
+    let server = Server::start(&network, name, programs)?;
+    run(server.point(&mut network.enter(command)))
 }
 
 /// The command that runs the client, whatever it needs being installed.
@@ -212,6 +225,7 @@ fn command(client: Client) -> Outcome<Command> {
     match client {
         Client::Python("programs") => {
             install(&python_programs()?, &folder_of("programs/requirements.txt"))?;
+            download_crates(&root().join("recipes/rust"))?;
             let mut path = tools::install_seaweedfs()?.into_os_string();
             path.push(":");
             path.push(std::env::var_os("PATH").unwrap_or_default());
@@ -234,6 +248,17 @@ fn command(client: Client) -> Outcome<Command> {
         Client::Python(folder @ ("hardware" | "hardware/long")) => {
             tools::install_for_hardware()?;
             pytest(folder)
+        }
+        Client::Python("hsm") => {
+            download_crates(root())?;
+            let mut sources = Command::new(python()?);
+            sources.arg(folder_of("support/suites.py"));
+            run_buffered(sources.args(["python-pkcs11", "PyKCS11"]))?;
+            pytest("hsm")
+        }
+        Client::Python("python/vectors") => {
+            download_crates(root())?;
+            pytest("python/vectors")
         }
         Client::Python("secrets") => {
             tools::install_databases()?;
@@ -268,6 +293,14 @@ fn command(client: Client) -> Outcome<Command> {
             Ok(command)
         }
     }
+}
+
+/// Downloads the crates of the workspace in `folder`, which a test compiles or reads vectors from.
+fn download_crates(folder: &Path) -> Outcome<()> {
+    let mut command = cargo();
+    command.args(["metadata", "--format-version=1", "--locked"]);
+    command.arg("--filter-platform=host-tuple");
+    output(command.current_dir(folder)).map(drop)
 }
 
 fn pytest(folder: &str) -> Outcome<Command> {

@@ -19,6 +19,7 @@ mod fuzz;
 mod group;
 mod lanes;
 mod limit;
+mod network;
 mod options;
 mod package;
 mod parts;

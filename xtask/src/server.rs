@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use crate::Outcome;
 use crate::group::Group;
+use crate::network::Network;
 use crate::run::{cargo, root, run, target};
 
 const START_SECONDS_MAX: u64 = 60;
@@ -39,16 +40,18 @@ pub(crate) struct Server {
 }
 
 impl Server {
-    /// Starts the server of the folder `programs`, with its data under `name` in the target folder.
-    pub(crate) fn start(name: &str, programs: &Path) -> Outcome<Self> {
-        let target = target()?;
-        let mut command = Command::new(programs.join("strongroom"));
+    /// Starts the server of the folder `programs` in `network`, with its data under `name` in the target folder.
+    pub(crate) fn start(network: &Network, name: &str, programs: &Path) -> Outcome<Self> {
+        let (target, binary) = (target()?, programs.join("strongroom"));
+        let mut command = Command::new(&binary);
         command
             .args(["dev", "--attestation-roots"])
             .arg(root().join("conformance/support/attestation-root.pem"))
             .arg("--oidc")
             .arg(root().join("conformance/support/oidc.toml"));
-        Self::run(command, &target.join("conform").join(name))
+        let mut server = Self::run(network.enter(command), &target.join("conform").join(name))?;
+        server.binary = binary;
+        Ok(server)
     }
 
     /// Starts `command`, a `strongroom dev`, with fresh data and its log in `folder`.

@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 use std::process::Command;
+use std::sync::OnceLock;
 
 use crate::Outcome;
 use crate::run::{exists, output, run, run_buffered, target};
@@ -121,11 +122,15 @@ const CERTIFICATE_CLIENTS: &[Tool] = &[
 const FOR_PROOF: &[Tool] = &[
     VALGRIND,
     tool(&["c++", "--version"], "g++", "a C++ compiler"),
+];
+/// The programs that create and enter a network namespace.
+const FOR_ISOLATION: &[Tool] = &[
     tool(
-        &["unshare", "--version"],
+        &["sh", "-c", "unshare --version && nsenter --version"],
         "util-linux",
-        "unshare of util-linux",
+        "unshare and nsenter of util-linux",
     ),
+    tool(&["ip", "-Version"], "iproute2", "ip of iproute2"),
 ];
 const PYTHON: Tool = tool(
     &["python3", "-c", "import venv, ensurepip"],
@@ -172,8 +177,16 @@ const VALGRIND: Tool = tool(
 /// Makes sure of what `cargo xtask test` needs.
 pub(crate) fn install_for_tests() -> Outcome<()> {
     install(FOR_TESTS)?;
+    install_for_isolation()?;
     install_certificate_clients()?;
     install_databases()
+}
+
+/// Installs what runs a suite in its own network namespace.
+pub(crate) fn install_for_isolation() -> Outcome<()> {
+    // Suites start concurrently, and only one apt-get can run at a time.
+    static INSTALLED: OnceLock<Outcome<()>> = OnceLock::new();
+    INSTALLED.get_or_init(|| install(FOR_ISOLATION)).clone()
 }
 
 /// Installs what the `certificates` suite runs.
@@ -190,6 +203,7 @@ pub(crate) fn install_databases() -> Outcome<()> {
 pub(crate) fn install_for_proof() -> Outcome<()> {
     install(FOR_TESTS)?;
     install(FOR_PROOF)?;
+    install_for_isolation()?;
     install_kube_apiserver()?;
     install_seaweedfs().map(drop)
 }
@@ -304,6 +318,10 @@ fn is_there(tool: &Tool) -> bool {
 
 /// Whether this is root on a system with Debian's packages.
 fn may_install() -> bool {
-    let is_root = output(Command::new("id").arg("-u")).is_ok_and(|id| id.trim() == "0");
-    is_root && exists(Command::new("apt-get").arg("--version"))
+    is_root() && exists(Command::new("apt-get").arg("--version"))
+}
+
+/// Returns whether xtask runs as root.
+pub(crate) fn is_root() -> bool {
+    output(Command::new("id").arg("-u")).is_ok_and(|id| id.trim() == "0")
 }

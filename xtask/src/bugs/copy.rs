@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use crate::Outcome;
-use crate::conform::python_programs;
+use crate::conform::{python_programs, run_isolated};
 use crate::run::{cargo, files_of_git, output, root, run, run_beside, shown, target};
 use crate::server::SERVER;
 use crate::tools;
@@ -98,9 +98,8 @@ impl Copy {
         let mut testing = Command::new(python_programs()?.join("python"));
         testing.args(["-m", "pytest", &format!("{}::{}", test.binary, test.name)]);
         testing.current_dir(self.tree.join(CONFORMANCE));
-        testing.env("STRONGROOM", self.target.join("debug").join(SERVER));
-        testing.env("NO_PROXY", "127.0.0.1");
-        let (printed, succeeded) = run_beside(&mut testing)?;
+        let programs = self.target.join("debug");
+        let (printed, succeeded) = run_isolated("bugs", &programs, testing, run_beside)?;
         let is_violation = |line: &str| line.starts_with('E') && line.contains(VIOLATION);
         Ok(match (succeeded, printed.lines().any(is_violation)) {
             (true, _) => Ended::Passed,
