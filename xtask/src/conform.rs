@@ -35,6 +35,7 @@ const SUITES: &[(&str, Client)] = &[
     ("recipes", Client::Recipes),
     ("nodes", Client::Python("nodes")),
     ("secrets", Client::Python("secrets")),
+    ("terraform", Client::Python("terraform")),
     ("console", Client::Python("console")),
     ("s3", Client::Python("s3")),
     ("certificates", Client::Python("certificates")),
@@ -55,6 +56,7 @@ const SUITES: &[(&str, Client)] = &[
 const LONG: &[(&str, &str)] = &[
     ("nodes-long", "nodes/long"),
     ("hardware-long", "hardware/long"),
+    ("terraform-long", "terraform/long"),
     ("table", "python/table"),
     ("vectors", "python/vectors"),
     ("programs", "programs"),
@@ -259,6 +261,14 @@ fn command(client: Client) -> Outcome<Command> {
         Client::Python("python/vectors") => {
             download_crates(root())?;
             pytest("python/vectors")
+        }
+        Client::Python(folder @ ("terraform" | "terraform/long")) => {
+            let mut command = pytest(folder)?;
+            // Without the variable, the tests that run OpenTofu count as skipped.
+            if folder == "terraform/long" || tools::has_micromamba() {
+                command.env("OPENTOFU_PREFIX", tools::install_opentofu()?);
+            }
+            Ok(command)
         }
         Client::Python("secrets") => {
             tools::install_databases()?;

@@ -26,6 +26,8 @@ const fn tool(probe: &'static [&'static str], package: &'static str, named: &'st
 
 const SEAWEEDFS_VERSION: &str = "4.18";
 const KUBERNETES_VERSION: &str = "1.34.3";
+const OPENTOFU_VERSION: &str = "1.11.5";
+const AWS_PROVIDER_VERSION: &str = "6.46.0";
 const NODE_PROBE: &str = "process.exit(Number(process.versions.node.split('.')[0]) >= 20 ? 0 : 1)";
 
 const FOR_TESTS: &[Tool] = &[
@@ -119,6 +121,16 @@ const CERTIFICATE_CLIENTS: &[Tool] = &[
         "dehydrated",
     ),
 ];
+/// What the `terraform` suites need to set up their network namespace.
+const FOR_OPENTOFU: &[Tool] = &[
+    OPENSSL,
+    tool(
+        &["sh", "-c", "PATH=$PATH:/sbin ip -Version"],
+        "iproute2",
+        "ip of iproute2",
+    ),
+    tool(&["mount", "--version"], "mount", "mount of util-linux"),
+];
 const FOR_PROOF: &[Tool] = &[
     VALGRIND,
     tool(&["c++", "--version"], "g++", "a C++ compiler"),
@@ -205,42 +217,62 @@ pub(crate) fn install_for_proof() -> Outcome<()> {
     install(FOR_PROOF)?;
     install_for_isolation()?;
     install_kube_apiserver()?;
+    install_opentofu()?;
     install_seaweedfs().map(drop)
 }
 
 /// Installs conda-forge's SeaweedFS, which Debian lacks, and returns the directory of `weed`.
 pub(crate) fn install_seaweedfs() -> Outcome<PathBuf> {
-    install_from_conda_forge("seaweedfs", SEAWEEDFS_VERSION, ["weed", "version"])
+    install_from_conda_forge(&[("seaweedfs", SEAWEEDFS_VERSION)], ["weed", "version"])
 }
 
 /// Installs the Kubernetes API server and etcd, and returns the directory of `kube-apiserver`.
 pub(crate) fn install_kube_apiserver() -> Outcome<PathBuf> {
     install(&[ETCD, ETCDCTL])?;
     let probe = ["kube-apiserver", "--version"];
-    install_from_conda_forge("kubernetes-server", KUBERNETES_VERSION, probe)
+    install_from_conda_forge(&[("kubernetes-server", KUBERNETES_VERSION)], probe)
 }
 
-/// Installs `package` unless its program already runs, and returns the directory of its programs.
+/// Installs OpenTofu and the AWS provider, and returns the directory with `bin` and `plugins`.
+pub(crate) fn install_opentofu() -> Outcome<PathBuf> {
+    install(FOR_OPENTOFU)?;
+    let packages = [
+        ("opentofu", OPENTOFU_VERSION),
+        ("terraform-provider-aws", AWS_PROVIDER_VERSION),
+    ];
+    let mut prefix = install_from_conda_forge(&packages, ["tofu", "version"])?;
+    prefix.pop();
+    Ok(prefix)
+}
+
+/// Whether packages of conda-forge can be installed.
+pub(crate) fn has_micromamba() -> bool {
+    exists(Command::new("micromamba").arg("--version"))
+}
+
+/// Installs these versions of `packages` together unless their program already runs, and returns
+/// the directory of their programs.
 fn install_from_conda_forge(
-    package: &str,
-    version: &str,
+    packages: &[(&str, &str)],
     [program, argument]: [&str; 2],
 ) -> Outcome<PathBuf> {
-    let prefix = target()?.join(format!("{package}-{version}"));
+    let pinned = |(name, version): &(&str, &str)| format!("{name}={version}");
+    let packages: Vec<String> = packages.iter().map(pinned).collect();
+    let prefix = target()?.join(packages.join("-").replace('=', "-"));
     let programs = prefix.join("bin");
     if exists(Command::new(programs.join(program)).arg(argument)) {
         return Ok(programs);
     }
-    if !exists(Command::new("micromamba").arg("--version")) {
+    if !has_micromamba() {
         return Err(format!(
-            "missing, install: micromamba (for {package} from conda-forge)"
+            "missing, install: micromamba (for {program} from conda-forge)"
         ));
     }
     run(Command::new("micromamba")
         .args(["create", "--yes", "--quiet", "--override-channels"])
         .args(["--channel", "conda-forge", "--prefix"])
         .arg(&prefix)
-        .arg(format!("{package}={version}")))?;
+        .args(packages))?;
     Ok(programs)
 }
 

@@ -1,0 +1,1 @@
+data "aws_resourcegroupstaggingapi_required_tags" "main" {}
