@@ -10,7 +10,7 @@ from programs import answers
 
 # How many operations are served, which is all that botocore knows of KMS.
 SERVED = {"kms": 56, "iam": 130, "sts": 7, "cloudtrail": 16, "cloudwatch": 19, "cloudhsmv2": 18}
-SERVED |= {"secretsmanager": 26, "resourcegroupstaggingapi": 3, "acm-pca": 15, "acm": 22}
+SERVED |= {"secretsmanager": 26, "resourcegroupstaggingapi": 5, "acm-pca": 15, "acm": 22}
 # Whose exceptions are one set of ours.
 FAMILIES = {
     "kms": ["kms"],
@@ -71,6 +71,9 @@ def in_our_names(name: str, shape: Shape) -> Shape:
         ]
     if name in SECRET:
         shape["sensitive"] = True
+    # The tagging API also returns the codes of other services, which its enumeration lacks.
+    if name == "ErrorCode":
+        shape.pop("enum", None)
     # Our models have one kind of integer.
     if shape["type"] == "long":
         shape["type"] = "integer"

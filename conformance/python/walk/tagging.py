@@ -2,7 +2,7 @@
 
 from functools import cached_property
 
-from .engine import Account, Case, Changes, Fails, Service, Value
+from .engine import Account, Case, Changes, Fails, Service, Value, reading
 
 
 class Tags(Account):
@@ -19,7 +19,13 @@ class Tags(Account):
 
 SERVICE = Service(
     Tags,
-    values={"Key": "team", "TagFilters": [{"Key": "tag1"}]},
+    values={
+        "Key": "team",
+        "TagFilters": [{"Key": "tag1"}],
+        "ResourceARNList": ["$key"],
+        "Tags": {"stage": "prod"},
+        "TagKeys": ["team"],
+    },
     variants={
         "ExcludeCompliantResources": Changes(True, IncludeComplianceDetails=True),
         "IncludeComplianceDetails": True,
@@ -27,10 +33,15 @@ SERVICE = Service(
         "GetTagValues.Key": "tag1",
         "PaginationToken": Fails("wrong"),
         "ResourceARNList": ["$key"],
+        "TagResources.ResourceARNList": Fails(["key"]),
+        "UntagResources.ResourceARNList": Fails(["key"]),
         "ResourceTypeFilters": ["kms:key"],
         "ResourcesPerPage": 1,
+        "TagKeys": ["absent"],
+        "Tags": {"stage": "test"},
         "TagsPerPage": 100,
         "Values": ["a"],
     },
     cases={name: Case("key") for name in ("GetResources", "GetTagKeys", "GetTagValues")},
+    observe=reading("GetResources", ResourceTypeFilters=["kms"]),
 )

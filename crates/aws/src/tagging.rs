@@ -2,26 +2,34 @@
 //! of botocore's model. They contain no Strongroom logic.
 
 use crate::shape::OperationModel;
-use crate::{boolean, integer, list, structure, text};
+use crate::{boolean, integer, list, map, structure, text};
 
 boolean!(ComplianceStatus);
 boolean!(ExcludeCompliantResources);
 boolean!(IncludeComplianceDetails);
 integer!(ResourcesPerPage);
+integer!(StatusCode);
 integer!(TagsPerPage);
 text!(AmazonResourceType, 0..=256, r"[\s\S]*", |_| true);
+// The model lists two values, but the member also carries the codes of other services.
+text!(ErrorCode);
+text!(ErrorMessage);
 text!(PaginationToken, 0..=2048, r"[\s\S]*", |_| true);
 text!(ResourceARN, 1..=1011, r"[\s\S]*", |_| true);
 text!(TagKey, 1..=128, r"[\s\S]*", |_| true);
 text!(TagValue, 0..=256, r"[\s\S]*", |_| true);
 list!(ResourceARNListForGet of ResourceARN, 1..=100);
+list!(ResourceARNListForTagUntag of ResourceARN, 1..=20);
 list!(ResourceTagMappingList of ResourceTagMapping);
 list!(ResourceTypeFilterList of AmazonResourceType);
 list!(TagFilterList of TagFilter, 0..=50);
 list!(TagKeyList of TagKey);
+list!(TagKeyListForUntag of TagKey, 1..=50);
 list!(TagList of Tag);
 list!(TagValueList of TagValue, 0..=20);
 list!(TagValuesOutputList of TagValue);
+map!(FailedResourcesMap, ResourceARN => FailureInfo);
+map!(TagMap, TagKey => TagValue);
 
 structure! {
     #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -111,6 +119,45 @@ structure! {
     }
 }
 
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    TagResourcesInput {
+        resource_arn_list: ResourceARNListForTagUntag = "ResourceARNList", required;
+        tags: TagMap = "Tags", required;
+    }
+}
+
+structure! {
+    #[derive(Clone, Debug, Default, PartialEq, Eq)]
+    TagResourcesOutput {
+        failed_resources_map: FailedResourcesMap = "FailedResourcesMap";
+    }
+}
+
+structure! {
+    #[derive(Clone, Debug, Default, PartialEq, Eq)]
+    FailureInfo {
+        status_code: StatusCode = "StatusCode";
+        error_code: ErrorCode = "ErrorCode";
+        error_message: ErrorMessage = "ErrorMessage";
+    }
+}
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    UntagResourcesInput {
+        resource_arn_list: ResourceARNListForTagUntag = "ResourceARNList", required;
+        tag_keys: TagKeyListForUntag = "TagKeys", required;
+    }
+}
+
+structure! {
+    #[derive(Clone, Debug, Default, PartialEq, Eq)]
+    UntagResourcesOutput {
+        failed_resources_map: FailedResourcesMap = "FailedResourcesMap";
+    }
+}
+
 /// The prefix of X-Amz-Target, and the service name in the paths of Smithy RPC v2 CBOR.
 pub const TARGET_PREFIX: &str = "ResourceGroupsTaggingAPI_20170126";
 
@@ -119,4 +166,6 @@ pub const OPERATIONS: &[OperationModel] = &[
     OperationModel::new::<GetResourcesInput, GetResourcesOutput>("GetResources"),
     OperationModel::new::<GetTagKeysInput, GetTagKeysOutput>("GetTagKeys"),
     OperationModel::new::<GetTagValuesInput, GetTagValuesOutput>("GetTagValues"),
+    OperationModel::new::<TagResourcesInput, TagResourcesOutput>("TagResources"),
+    OperationModel::new::<UntagResourcesInput, UntagResourcesOutput>("UntagResources"),
 ];

@@ -17,3 +17,18 @@ pub const UNSUPPORTED_TYPE: &str =
 /// OWN.
 pub const INVALID_TOKEN: &str =
     "PaginationToken is not valid. Repeat the other parameters of the previous call.";
+/// MEM, with a remedy of our own.
+pub const TYPE_WITHOUT_TAGS: &str = "Unrecognized service or resource type for tagging. This API tags only KMS keys and secrets. For other resources, call their own service.";
+
+/// OBS.
+pub fn invalid_arn(arn: &str) -> String {
+    format!("{arn} is not a valid AmazonResourceName (ARN)")
+}
+
+/// OBS for the `field` Region, OWN for Partition and Account.
+pub fn arn_elsewhere(field: &str, arn: &str, operation: &str) -> String {
+    let lowercase = field.to_lowercase();
+    format!(
+        "{field} in the ARN {arn} does not match with the {lowercase} in which {operation} API is invoked"
+    )
+}

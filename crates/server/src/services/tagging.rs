@@ -1,4 +1,4 @@
-//! The Resource Groups Tagging API: finds the caller's keys and secrets by their tags.
+//! The Resource Groups Tagging API: tags the caller's keys and secrets, and finds them by their tags.
 
 use strongroom_aws::error::SecretsException;
 use strongroom_aws::kms::CONTENT_TYPE;
@@ -12,6 +12,7 @@ use strongroom_core::operation::{ErrorForm, JsonForm, Place, Service};
 use strongroom_core::request::each_protocol;
 use strongroom_core::{page_tokens, table};
 
+mod changes;
 mod index;
 mod names;
 mod resources;
@@ -44,6 +45,8 @@ table! {
     "GetResources" each_protocol::<resources::GetResources>, Account ["tag:GetResources"], Read;
     "GetTagKeys" each_protocol::<names::GetTagKeys>, Account ["tag:GetTagKeys"], Read;
     "GetTagValues" each_protocol::<names::GetTagValues>, Account ["tag:GetTagValues"], Read;
+    "TagResources" each_protocol::<changes::TagResources>, Account ["tag:TagResources"], Mutation, Noted;
+    "UntagResources" each_protocol::<changes::UntagResources>, Account ["tag:UntagResources"], Mutation, Noted;
 }
 
 /// The known differences from AWS, by operation.
@@ -54,6 +57,14 @@ const DIFFERENCES: &[(&str, &str)] = &[
     ),
     ("GetTagKeys", "Covers only KMS keys and secrets."),
     ("GetTagValues", "Covers only KMS keys and secrets."),
+    (
+        "TagResources",
+        "Covers only KMS keys and secrets; other resources are listed as failed.",
+    ),
+    (
+        "UntagResources",
+        "Covers only KMS keys and secrets; other resources are listed as failed.",
+    ),
 ];
 
 /// Identifies a list for its pagination tokens.
