@@ -66,7 +66,7 @@ def smallest(shape: Shape) -> object:
 
 
 @pytest.mark.parametrize("title", SERVICES)
-def test_other_operations_fail_with_a_final_error(server: Server, title: str) -> None:
+def test_other_operations_fail_by_name_with_a_final_error(server: Server, title: str) -> None:
     service = SERVICES[title]
     model, client = service.model, service.account(server).client
     assert set(service.cases) <= set(served(title))
@@ -76,8 +76,8 @@ def test_other_operations_fail_with_a_final_error(server: Server, title: str) ->
         assert isinstance(request, dict)
         error = error_of(client, operation, request)
         assert error, operation
-        # Clients do not sign AssumeRoleWithSAML.
-        assert re.match("InvalidAction|(Unknown|Unsupported)Operation|MissingAuth", error["Code"]), (operation, error)
+        assert error["Code"] in ("InvalidAction", "UnknownOperationException"), (operation, error)
+        assert operation in error["Message"], error
 
 
 @pytest.mark.parametrize(("title", "operation"), [(title, name) for title in SERVICES for name in served(title)])

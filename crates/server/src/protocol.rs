@@ -51,6 +51,8 @@ static TARGET_HEADER: HeaderName = HeaderName::from_static("x-amz-target");
 static PROTOCOL_HEADER: HeaderName = HeaderName::from_static(cbor::PROTOCOL_HEADER);
 /// Where a denied call has the message that STS decodes for administrators (DecodeAuthorizationMessage).
 const DENIAL_HEADER: &str = "x-strongroom-encoded-authorization-message";
+/// An unsupported operation that clients never sign. Asking them for a signature would mislead.
+const UNSIGNED_ACTION: &str = "AssumeRoleWithSAML";
 
 /// A received request.
 pub struct Request {
@@ -168,6 +170,24 @@ impl Parsed<'_> {
             }
         };
         services::find(service, name)
+    }
+
+    /// Returns the error for a request that is not served. It names an operation that is missing.
+    fn into_unknown(self) -> Unanswered {
+        let (service, is_missing) = (self.service(), self.row().is_none());
+        match self {
+            Self::Json { operation, .. } | Self::Cbor { operation, .. } => {
+                let message = (is_missing && !operation.is_empty()).then(|| {
+                    cloudwatch::text::unsupported_operation(operation)
+                        .unwrap_or_else(|| text::unknown_operation(service.title, operation))
+                });
+                Unanswered::Refused(Refusal {
+                    exception: KmsException::UnknownOperation.into(),
+                    message,
+                })
+            }
+            Self::Query { form, .. } => Unanswered::UnknownAction(form),
+        }
     }
 }
 
@@ -393,6 +413,13 @@ async fn answer_open(
     let row = parsed
         .row()
         .filter(|_| parsed.is_made_by(&request.method, request.uri.path()));
+    if row.is_none()
+        && parsed
+            .form()
+            .is_some_and(|form| form.action == UNSIGNED_ACTION)
+    {
+        return Err(parsed.into_unknown());
+    }
     let sent = Sent {
         request,
         json: parsed.json(),
@@ -405,15 +432,7 @@ async fn answer_open(
     let (caller, region) = sent.caller(kms).await?;
     let lead = lead?;
     let Some(Row { op, run }) = row else {
-        return Err(match parsed {
-            Parsed::Json { operation, .. } | Parsed::Cbor { operation, .. } => {
-                Unanswered::Refused(Refusal {
-                    exception: KmsException::UnknownOperation.into(),
-                    message: cloudwatch::text::unsupported_operation(operation),
-                })
-            }
-            Parsed::Query { form, .. } => Unanswered::UnknownAction(form),
-        });
+        return Err(parsed.into_unknown());
     };
     let input = match parsed {
         Parsed::Json { input, .. } => Input::Json(input),

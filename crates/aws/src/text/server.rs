@@ -4,9 +4,16 @@
 pub const THROTTLED: &str =
     "You have exceeded the rate at which you may call KMS. Reduce the frequency of your calls.";
 
-/// DOC, Query, InvalidAction.
+const SEE_REFERENCE: &str = "The API reference of Strongroom lists the supported operations.";
+
+/// DOC, Query, InvalidAction, with a remedy of our own.
 pub fn unknown_action(action: &str, version: &str) -> String {
-    format!("Could not find operation {action} for version {version}")
+    format!("Could not find operation {action} for version {version}. {SEE_REFERENCE}")
+}
+
+/// OWN, UnknownOperationException, which has no text on AWS.
+pub fn unknown_operation(service: &str, operation: &str) -> String {
+    format!("Strongroom does not support the {service} operation {operation}. {SEE_REFERENCE}")
 }
 
 /// DOC, Query, MissingAction.

@@ -192,17 +192,24 @@ fn requests_without_a_signature() {
 fn operations_that_are_none() {
     let (_folder, data) = scratch();
     let server = Server::dev(&program(), &data);
+    for operation in ["NoSuchOperation", "listKeys", "GetCallerIdentity"] {
+        let target = format!("TrentService.{operation}");
+        let message = format!(
+            "Strongroom does not support the Key Management Service operation {operation}. \
+             The API reference of Strongroom lists the supported operations."
+        );
+        let spoil = |request: &mut Request| request.set("x-amz-target", &target);
+        let expected = common("UnknownOperationException", &message);
+        check(&server, operation, spoil, 400, &expected);
+    }
     let check = |name: &str, spoil: &dyn Fn(&mut Request)| {
         check(&server, name, spoil, 400, &unknown_operation());
     };
     for target in [
-        "TrentService.NoSuchOperation",
-        "TrentService.listKeys",
         "TrentService.",
         "ListKeys",
         "Trent.ListKeys",
         "TrentServiceXListKeys",
-        "TrentService.GetCallerIdentity",
     ] {
         check(target, &|request| request.set("x-amz-target", target));
     }
@@ -500,7 +507,7 @@ fn forms_that_are_none() {
             "Action=AssumeRoot&Version=2011-06-15",
             400,
             "InvalidAction",
-            "Could not find operation AssumeRoot for version 2011-06-15",
+            "Could not find operation AssumeRoot for version 2011-06-15. The API reference of Strongroom lists the supported operations.",
         ),
         (
             // The version says which service is meant, and the signature is for another.
@@ -513,7 +520,7 @@ fn forms_that_are_none() {
             "Action=%3Ca%3E&Version=1",
             400,
             "InvalidAction",
-            "Could not find operation &lt;a&gt; for version 1",
+            "Could not find operation &lt;a&gt; for version 1. The API reference of Strongroom lists the supported operations.",
         ),
     ] {
         let reply = client.query(body);
