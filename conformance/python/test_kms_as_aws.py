@@ -124,10 +124,12 @@ def test_keys_of_no_account(kms: BaseClient, account: str, operation: str, actio
         "arn:aws:kms",
         "arn:aws:kms:us-east-1:111122223333",
         f"arn:aws:s3:us-east-1:111122223333:key/{ABSENT}",
+        f"arn:aws:kms::us-east-1:111122223333:key/{ABSENT}",
+        f"arn:aws:kms::111122223333:key/{ABSENT}",
     ],
 )
 def test_arns_that_are_none(kms: BaseClient, arn: str) -> None:
-    for operation in (kms.describe_key, kms.disable_key, kms.get_key_policy):
+    for operation in (kms.describe_key, kms.disable_key, kms.get_key_policy, kms.get_key_last_usage):
         refused(operation, "NotFoundException", f"Invalid arn {arn}", KeyId=arn)
 
 

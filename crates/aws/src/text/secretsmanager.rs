@@ -86,10 +86,16 @@ pub const INVALID_TOKEN: &str =
 pub const IDS_OR_FILTERS: &str = "You must include Filters or SecretIdList, but not both.";
 /// OWN.
 pub const PAGES_NEED_FILTERS: &str = "You can use MaxResults and NextToken only with Filters.";
+/// OWN; the code CAP.
+pub const DUPLICATE_ID: &str = "SecretIdList can't contain the same ID more than once.";
+/// OWN; the code CAP.
+pub const BATCH_TOO_LARGE: &str = "MaxResults can't be greater than 20.";
 /// OWN.
 pub const INCOMPLETE_FILTER: &str = "Each filter must have a Key and Values.";
 /// OWN.
-pub const INVALID_TAGS: &str = "Each tag needs a unique key that does not begin with aws:. Keys and values can contain letters, digits, spaces and _.:/=+-@";
+pub const INVALID_TAG_KEY: &str = "Each tag needs a unique key that does not begin with aws:.";
+/// MEM, with a remedy of our own.
+pub const INVALID_TAG_CHARACTER: &str = "Request rejected by the downstream tagging service. Please check that you're only using allowed characters. Keys and values can contain letters, digits, spaces and _.:/=+-@";
 /// OWN.
 pub const NO_CHARACTERS: &str = "All characters are excluded, or all characters of a required type. Exclude fewer, or set RequireEachIncludedType to false.";
 /// MEM.
@@ -161,6 +167,11 @@ pub fn has_replicas(arn: &str, replicas: &str) -> String {
 /// OWN.
 pub fn too_many(what: &str, limit: usize) -> String {
     format!("The request would exceed the limit of {limit} {what}.")
+}
+
+/// CAP. `cause` is the message of KMS.
+pub fn invalid_key(cause: &str) -> String {
+    format!("The operation failed because of an invalid KMS key: {cause}")
 }
 
 /// MEM.

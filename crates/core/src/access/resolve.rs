@@ -62,7 +62,7 @@ impl Reference {
     fn parse_arn(text: &str, region: &Region) -> Result<Self, Refusal> {
         let invalid = || not_found(text::invalid_arn(text));
         let arn = ArnParts::parse(text).map_err(|_| invalid())?;
-        if arn.service != "kms" {
+        if arn.service != "kms" || arn.region.is_empty() {
             return Err(invalid());
         }
         if arn.region != region.as_str() || arn.partition != region.partition() {
@@ -155,7 +155,7 @@ pub fn is_nobodys(text: &str, region: &Region) -> bool {
 /// Whether `text` is an ARN of another Region than `region`.
 pub(crate) fn is_elsewhere(text: &str, region: &Region) -> bool {
     text.parse()
-        .is_ok_and(|arn: Arn| arn.region() != region.as_str())
+        .is_ok_and(|arn: Arn| !arn.region().is_empty() && arn.region() != region.as_str())
 }
 
 /// The key in `region` to which the key of another Region that `text` names is related, if `caller`'s

@@ -434,6 +434,10 @@ fn decryption_failure(failure: Failure) -> Failure {
 }
 
 fn encryption_failure(failure: Failure) -> Failure {
+    if failure.refusal().exception == KmsException::NotFound.into() {
+        let exception = SecretsException::InvalidParameter;
+        return relay(failure, exception, text::invalid_key);
+    }
     relay(
         failure,
         SecretsException::EncryptionFailure,

@@ -186,7 +186,7 @@ const LIMITS: &[Limit] = &[
     Limit(
         "tags of a secret",
         Most::Count(&tags::TAGS_MAX),
-        "InvalidParameterException",
+        "InvalidRequestException",
     ),
     Limit(
         "replicas of a secret",
@@ -197,6 +197,9 @@ const LIMITS: &[Limit] = &[
 
 /// Only ValidationException has its text in a lowercase `message`.
 fn refuse_input(error: &NotShape) -> Refusal {
+    if let Some(refusal) = reading::refuse_large_batch(error) {
+        return refusal;
+    }
     let mut refusal = error.json();
     if refusal.exception == KmsException::Validation.into() {
         refusal.exception = SecretsException::Validation.into();

@@ -1,5 +1,8 @@
 //! GetSecretValue and BatchGetSecretValue.
 
+use std::collections::BTreeSet;
+
+use strongroom_aws::error::{Refusal, SecretsException};
 use strongroom_aws::json::Json;
 use strongroom_aws::secretsmanager::{
     APIErrorListType, APIErrorType, BatchGetSecretValueRequest, BatchGetSecretValueResponse,
@@ -7,6 +10,7 @@ use strongroom_aws::secretsmanager::{
     SecretBinaryType, SecretIdType, SecretStringType, SecretValueEntry, SecretValuesType,
     SortByType, SortOrderType,
 };
+use strongroom_aws::shape::{Constraint, NotShape};
 use strongroom_aws::text::secretsmanager as text;
 use strongroom_base::Secret;
 use strongroom_base::id::uuid;
@@ -26,7 +30,7 @@ use super::rules::{
 };
 use super::{accesses, description};
 
-/// The number of secrets in a batch, unless MaxResults says otherwise.
+/// The default and maximum number of secrets in a batch.
 const BATCH_SIZE: i32 = 20;
 
 /// Secrets Manager API, GetSecretValue.
@@ -143,6 +147,22 @@ impl Operation for BatchGetSecretValue {
     }
 }
 
+/// Returns AWS's error if the only fault of an input is a batch's MaxResults, which is too large.
+/// The MaxResults of other operations has another bound, and is a ValidationException.
+pub(super) fn refuse_large_batch(error: &NotShape) -> Option<Refusal> {
+    let NotShape::Violated(violations) = error else {
+        return None;
+    };
+    let [violation] = violations.all() else {
+        return None;
+    };
+    let Constraint::ValueMax(max) = violation.constraint() else {
+        return None;
+    };
+    let is_large_batch = violation.path() == "maxResults" && *max == i64::from(BATCH_SIZE);
+    is_large_batch.then(|| Refusal::new(SecretsException::InvalidRequest, text::BATCH_TOO_LARGE))
+}
+
 async fn select_batch(
     call: &Call<'_>,
     input: &BatchGetSecretValueRequest,
@@ -150,6 +170,9 @@ async fn select_batch(
     let is_paged = input.max_results.is_some() || input.next_token.is_some();
     match (&input.secret_id_list, &input.filters) {
         (Some(_), None) if is_paged => Err(invalid_parameter(text::PAGES_NEED_FILTERS)),
+        (Some(ids), None) if ids.0.iter().collect::<BTreeSet<_>>().len() < ids.0.len() => {
+            Err(invalid_request(text::DUPLICATE_ID))
+        }
         (Some(ids), None) => Ok((ids.0.clone(), None)),
         (None, Some(filters)) => {
             require_on_arn(call, "secretsmanager:ListSecrets", "*")?;

@@ -15,7 +15,7 @@ use strongroom_core::tags::{self, KeyCase, is_reserved, is_tag_character};
 use super::change::{lock, save};
 use super::draft::Draft;
 use super::policies::require_kept_permission;
-use super::rules::{invalid_parameter, require_manageable, targets};
+use super::rules::{invalid_parameter, invalid_request, require_manageable, targets};
 
 /// The maximum number of tags of a secret.
 pub(super) const TAGS_MAX: usize = 50;
@@ -73,17 +73,21 @@ pub(super) fn condition_keys<'i>(tags: Option<&'i TagListType>, keys: &mut Keys<
     keys.request_tag_texts(tags.iter().flat_map(|tags| &tags.0).map(pair));
 }
 
-/// Adds tags to a secret, or replaces their values. Errors: InvalidParameterException.
+/// Adds tags to a secret, or replaces their values. Errors: InvalidParameterException,
+/// InvalidRequestException.
 pub(super) fn add(record: &mut SecretRecord, tags: &TagListType) -> Result<(), Failure> {
     let mut seen = BTreeSet::new();
     for (key, value) in tags.0.iter().map(pair) {
-        if !is_valid(key, value) || !seen.insert(key) {
-            return Err(invalid_parameter(text::INVALID_TAGS));
+        if key.is_empty() || is_reserved(key) || !seen.insert(key) {
+            return Err(invalid_parameter(text::INVALID_TAG_KEY));
+        }
+        if !key.chars().chain(value.chars()).all(is_tag_character) {
+            return Err(invalid_request(text::INVALID_TAG_CHARACTER));
         }
         // One at a time, so that the first faulty tag determines the error.
         let added = [TagRecord::from((key, value))];
         tags::merge(&mut record.tags, added, KeyCase::Sensitive, TAGS_MAX)
-            .map_err(|_| invalid_parameter(text::too_many("tags", TAGS_MAX)))?;
+            .map_err(|_| invalid_request(text::too_many("tags", TAGS_MAX)))?;
     }
     Ok(())
 }
@@ -115,8 +119,4 @@ fn pair(tag: &Tag) -> (&str, &str) {
         tag.key.as_ref().map_or("", |key| key.as_str()),
         tag.value.as_ref().map_or("", |value| value.as_str()),
     )
-}
-
-fn is_valid(key: &str, value: &str) -> bool {
-    !key.is_empty() && !is_reserved(key) && key.chars().chain(value.chars()).all(is_tag_character)
 }

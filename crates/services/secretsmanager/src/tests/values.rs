@@ -103,7 +103,7 @@ async fn bad_input_leaves_the_secret_unchanged() {
         (
             "UpdateSecret",
             json!({"SecretString": "a", "KmsKeyId": "alias/missing"}),
-            "EncryptionFailure",
+            parameter,
         ),
         (
             stage,
