@@ -31,6 +31,7 @@ def running(folder: pathlib.Path) -> Iterator[dict[str, str]]:
             "--rotation": f"{ROTATION_FUNCTION}={function.url}",
             "--webhook": f"{TOPIC}={WEBHOOK}",
             "--oidc": ROOT / "conformance/support/oidc.toml",
+            "--delivery": folder / "delivery",
             "--crl": f"127.0.0.1:{crl_port}",
         }
         with dev_server.running(folder, *(f"{name}={value}" for name, value in options.items()), port=PORT) as endpoint:

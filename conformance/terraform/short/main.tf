@@ -43,6 +43,17 @@ resource "aws_iam_role" "main" {
   })
 }
 
+resource "aws_s3_bucket" "main" {
+  bucket = "audit-trail"
+  tags   = local.tags
+}
+
+resource "aws_cloudtrail" "main" {
+  name           = "main"
+  s3_bucket_name = aws_s3_bucket.main.id
+  s3_key_prefix  = "revision-${var.revision}"
+}
+
 resource "aws_cloudwatch_metric_alarm" "main" {
   alarm_name          = "failed-orders"
   alarm_description   = local.description
@@ -84,11 +95,13 @@ data "aws_resourcegroupstaggingapi_resources" "main" {
 output "imports" {
   value = {
     "aws_acmpca_certificate_authority.main"  = aws_acmpca_certificate_authority.main.id
+    "aws_cloudtrail.main"                    = aws_cloudtrail.main.arn
     "aws_cloudwatch_metric_alarm.main"       = aws_cloudwatch_metric_alarm.main.id
     "aws_iam_role.main"                      = aws_iam_role.main.id
     "aws_kms_alias.main"                     = aws_kms_alias.main.id
     "aws_kms_key.main[0]"                    = aws_kms_key.main[0].id
     "aws_kms_key.main[1]"                    = aws_kms_key.main[1].id
+    "aws_s3_bucket.main"                     = aws_s3_bucket.main.id
     "aws_secretsmanager_secret.main"         = aws_secretsmanager_secret.main.id
     "aws_secretsmanager_secret_version.main" = aws_secretsmanager_secret_version.main.id
   }

@@ -316,7 +316,7 @@ output "import_differences" {
     "aws_kms_grant.retired"      = ["retire_on_delete"]
     "aws_kms_key.described"      = ["deletion_window_in_days"]
     aws_kms_custom_key_store     = ["xks_proxy_authentication_credential"]
-    aws_kms_external_key         = ["deletion_window_in_days", "key_material_base64"]
+    aws_kms_external_key         = ["deletion_window_in_days", "key_material_base64", "key_spec"]
     aws_kms_replica_external_key = ["deletion_window_in_days", "key_material_base64"]
     aws_kms_replica_key          = ["deletion_window_in_days"]
   }
