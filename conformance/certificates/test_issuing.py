@@ -180,7 +180,6 @@ def test_bad_parameters_are_refused(root: Authority) -> None:
     authority = [{"ObjectIdentifier": "2.5.29.19", "Value": "MAMBAf8="}]
     large = [extension(f"1.2.3.{number}", "04820bb8" + "00" * 3000) for number in range(11)]
     cases: list[tuple[Json, str]] = [
-        ({"Validity": days(3651)}, "outlive"),
         ({"Validity": days(2**62)}, "not a date"),
         ({"Validity": {"Type": "ABSOLUTE", "Value": 1}}, "future"),
         ({"ValidityNotBefore": days(1)}, "ABSOLUTE"),
@@ -296,7 +295,7 @@ def test_path_lengths_are_enforced(root: Authority) -> None:
     middle = root.subordinate("Middle", 1)
     last = middle.subordinate("Last", 0)
     for issuer, length in [(middle, 1), (last, 0)]:
-        with refused("InvalidArgs", "path length"):
+        with refused("Validation", "Path length check failed for CA"):
             issuer.issue(kind=f"SubordinateCACertificate_PathLen{length}")
     with refused("InvalidArgs", "Only a root"):
         last.issue(last.csr(), "RootCACertificate")

@@ -4,6 +4,7 @@
 //! Each text names its source: CAP recorded from live AWS in 2026, LS recorded before, OBS seen in
 //! public logs, DOC documentation, MEM remembered, OWN ours because AWS's is unknown.
 
+pub mod acm_pca;
 pub mod auth;
 pub mod cloudhsm;
 pub mod cloudtrail;

@@ -102,8 +102,8 @@ impl CertificateRequest<'_> {
     /// it is a root certificate.
     ///
     /// # Errors
-    /// [`Error::Csr`] or [`Error::Argument`] if the issuer must not sign it, and [`Error::Issuer`]
-    /// if it must sign none.
+    /// [`Error::Csr`], [`Error::Argument`] or [`Error::BeyondIssuer`] if the issuer must not sign
+    /// it, and [`Error::Issuer`] if it must sign none.
     pub fn draft(
         &self,
         issuer: &Issuer,
@@ -181,17 +181,17 @@ impl CertificateRequest<'_> {
     fn check_limits(&self, issuer: &Issuer) -> Result<(), Error> {
         let expiry = issuer.validity.not_after;
         if !self.template.is_root() && self.validity.not_after > expiry {
-            return Err(Error::argument(format!(
-                "The certificate would outlive its CA, which expires at {}. Request a shorter \
-                 Validity.",
+            return Err(Error::BeyondIssuer(format!(
+                "The certificate validity specified exceeds the certificate authority validity. \
+                 The CA expires at {}. Request a shorter Validity.",
                 validity::rfc3339(expiry)
             )));
         }
         match (self.template.role, issuer.path_length) {
             (Role::Subordinate(length), Some(limit)) if length >= limit => {
-                Err(Error::argument(format!(
-                    "The path length of a subordinate CA must be less than that of its issuer, \
-                     which is {limit}."
+                Err(Error::BeyondIssuer(format!(
+                    "Path length check failed for CA. The path length of a subordinate CA must be \
+                     less than that of its issuer, which is {limit}."
                 )))
             }
             _ => Ok(()),

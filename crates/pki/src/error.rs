@@ -9,6 +9,8 @@ pub enum Error {
     Csr(String),
     /// Another parameter is unacceptable.
     Argument(String),
+    /// The certificate would exceed the validity or the path length of its issuer.
+    BeyondIssuer(String),
     /// A certificate or its chain is unacceptable.
     Certificate(String),
     /// A certificate does not belong to the CA.
@@ -43,6 +45,7 @@ impl fmt::Display for Error {
         match self {
             Self::Csr(message)
             | Self::Argument(message)
+            | Self::BeyondIssuer(message)
             | Self::Certificate(message)
             | Self::Mismatch(message)
             | Self::Issuer(message) => out.write_str(message),

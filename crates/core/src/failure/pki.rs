@@ -16,6 +16,7 @@ pub fn refusal(error: pki::Error) -> Refusal {
     let (exception, message) = match error {
         pki::Error::Csr(message) => (CertificateException::MalformedCsr, message),
         pki::Error::Argument(message) => (CertificateException::InvalidArgs, message),
+        pki::Error::BeyondIssuer(message) => (CertificateException::Validation, message),
         pki::Error::Certificate(message) => (CertificateException::MalformedCertificate, message),
         pki::Error::Mismatch(message) => (CertificateException::CertificateMismatch, message),
         pki::Error::Issuer(message) => (CertificateException::InvalidState, message),

@@ -12,6 +12,7 @@ use strongroom_aws::acm_pca::{
 };
 use strongroom_aws::error::{CertificateException, Refusal};
 use strongroom_aws::shape::NoOutput;
+use strongroom_aws::text::acm_pca as text;
 use strongroom_base::{UnixMillis, hex};
 use strongroom_core::access::authorize::{Authorized, Operation, Target};
 use strongroom_core::failure::{Failure, refuse_with};
@@ -106,7 +107,7 @@ impl Operation for UpdateCertificateAuthority {
         let mut authority =
             authority::find(request.call(), input.certificate_authority_arn.as_str())?;
         let record = &mut authority.record;
-        record.require_status(request.kms(), &[Active, Disabled])?;
+        record.require_status_or(request.kms(), &[Active, Disabled], text::CANNOT_UPDATE)?;
         // Only disabling may use the store's reserve, so repeated calls cannot exhaust it.
         if record.is_disabled || input.status != Some(Disabled) {
             request.kms().check_room()?;
@@ -142,9 +143,10 @@ impl Operation for DeleteCertificateAuthority {
         let (kms, input) = (request.kms(), request.input());
         let mut authority =
             authority::find(request.call(), input.certificate_authority_arn.as_str())?;
+        let allowed = [Disabled, Expired, PendingCertificate];
         authority
             .record
-            .require_status(kms, &[Disabled, Expired, PendingCertificate])?;
+            .require_status_or(kms, &allowed, text::CANNOT_DELETE)?;
         let days = input.permanent_deletion_time_in_days;
         let days = days.map_or(RESTORATION_DAYS_DEFAULT, |days| days.0.unsigned_abs());
         authority.record.restorable_until = Some(end_of_window(kms, days));

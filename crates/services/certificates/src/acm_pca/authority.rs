@@ -4,6 +4,7 @@ use strongroom_aws::acm_pca::{
     Arn, CertificateAuthorityConfiguration, CertificateAuthorityStatus, KeyAlgorithm,
 };
 use strongroom_aws::error::CertificateException;
+use strongroom_aws::text::acm_pca as text;
 use strongroom_aws::{pem, shape};
 use strongroom_base::UnixMillis;
 use strongroom_core::access::authorize::{Entity, NamedResource, Target};
@@ -161,17 +162,38 @@ impl AuthorityRecord {
         kms: &Kms,
         allowed: &[CertificateAuthorityStatus],
     ) -> Result<(), Failure> {
+        match self.status_mismatch(kms, allowed) {
+            None => Ok(()),
+            Some(cause) if self.restorable_until.is_none() => Err(invalid_state(cause)),
+            Some(cause) => Err(invalid_state(format!("{} {cause}", text::DELETED))),
+        }
+    }
+
+    /// As [`Self::require_status`], for an operation whose message AWS begins with `summary`.
+    pub(crate) fn require_status_or(
+        &self,
+        kms: &Kms,
+        allowed: &[CertificateAuthorityStatus],
+        summary: &str,
+    ) -> Result<(), Failure> {
+        match self.status_mismatch(kms, allowed) {
+            None => Ok(()),
+            Some(cause) => Err(invalid_state(format!("{summary} {cause}"))),
+        }
+    }
+
+    fn status_mismatch(&self, kms: &Kms, allowed: &[CertificateAuthorityStatus]) -> Option<String> {
         let status = self.status(kms.later_time());
         if allowed.contains(&status) {
-            return Ok(());
+            return None;
         }
         let allowed: Vec<&str> = allowed.iter().map(|status| status.as_str()).collect();
-        Err(invalid_state(format!(
+        Some(format!(
             "The CA {} is {}. This request needs it to be {}.",
             self.arn(),
             status.as_str(),
             allowed.join(" or ")
-        )))
+        ))
     }
 
     /// Returns it as the issuer of certificates other than its own. Errors: InvalidStateException
@@ -182,13 +204,15 @@ impl AuthorityRecord {
         if kms.env.clock.now().seconds() < issuer.validity.not_before {
             let start = rfc3339(issuer.validity.not_before);
             return Err(invalid_state(format!(
-                "The CA's certificate is not valid before {start}."
+                "{} The CA's certificate is not valid before {start}.",
+                text::CANNOT_ISSUE
             )));
         }
         match revoked_path::find(kms, &self.name, &issuer).await? {
             Some(subject) => Err(invalid_state(format!(
-                "The certificate of {subject} is revoked. The CA issues nothing until you import \
-                 a certificate and chain without it."
+                "{} The certificate of {subject} is revoked. The CA issues nothing until you \
+                 import a certificate and chain without it.",
+                text::CANNOT_ISSUE
             ))),
             None => Ok(issuer),
         }

@@ -5,10 +5,11 @@ use strongroom_aws::acm_pca::CertificateAuthorityStatus::{
     Active, Disabled, Expired, PendingCertificate,
 };
 use strongroom_aws::acm_pca::{
-    Arn, GetCertificateRequest, GetCertificateResponse, IssueCertificateRequest,
-    IssueCertificateResponse, IssueCertificateReturnValue,
+    Arn, CertificateAuthorityStatus, GetCertificateRequest, GetCertificateResponse,
+    IssueCertificateRequest, IssueCertificateResponse, IssueCertificateReturnValue,
 };
 use strongroom_aws::error::CertificateException;
+use strongroom_aws::text::acm_pca as text;
 use strongroom_aws::{pem, shape};
 use strongroom_base::{UnixMillis, hex};
 use strongroom_core::access::authorize::{Authorized, Keys, Operation, Target};
@@ -115,7 +116,8 @@ impl Operation for GetCertificate {
         let (kms, input) = (request.kms(), request.input());
         let record =
             authority::find(request.call(), input.certificate_authority_arn.as_str())?.record;
-        record.require_status(kms, &[PendingCertificate, Active, Disabled, Expired])?;
+        let allowed = [PendingCertificate, Active, Disabled, Expired];
+        record.require_status_or(kms, &allowed, &text::no_issued_certificates(&record.arn()))?;
         let arn = input.certificate_arn.as_str();
         let serial = arn.rsplit('/').next().and_then(Serial::parse);
         let found = match serial.filter(|serial| record.certificate_arn(*serial) == arn) {
@@ -212,16 +214,19 @@ fn check_authority(
     request: &CertificateRequest<'_>,
     now: UnixMillis,
 ) -> Result<(), Failure> {
+    let require = |allowed: &[CertificateAuthorityStatus]| {
+        record.require_status_or(call.kms, allowed, text::CANNOT_ISSUE)
+    };
     if request.template.is_root() {
         if !record.is_root {
             return Err(invalid_args("Only a root CA can issue a root certificate.").into());
         }
         if record.is_disabled {
-            return record.require_status(call.kms, &[Active]);
+            return require(&[Active]);
         }
-        return record.require_status(call.kms, &[PendingCertificate, Active, Expired]);
+        return require(&[PendingCertificate, Active, Expired]);
     }
-    record.require_status(call.kms, &[Active])?;
+    require(&[Active])?;
     if record.is_short_lived && request.validity.not_after - now.seconds() > SHORT_LIVED_SECONDS_MAX
     {
         let message = "A CA for short-lived certificates issues them for at most 7 days.";

@@ -11,6 +11,7 @@ use strongroom_aws::acm_pca::{
 use strongroom_aws::error::CertificateException;
 use strongroom_aws::pem;
 use strongroom_aws::shape::NoOutput;
+use strongroom_aws::text::acm_pca as text;
 use strongroom_core::access::authorize::{Authorized, Operation, Target};
 use strongroom_core::failure::{Cause, Failure, refuse_with};
 use strongroom_core::kms::Kms;
@@ -36,10 +37,8 @@ impl Operation for GetCertificateAuthorityCsr {
     async fn run(request: Authorized<'_, Self>) -> Result<Self::Output, Failure> {
         let arn = request.input().certificate_authority_arn.as_str();
         let record = authority::find(request.call(), arn)?.record;
-        record.require_status(
-            request.kms(),
-            &[PendingCertificate, Active, Disabled, Expired],
-        )?;
+        let allowed = [PendingCertificate, Active, Disabled, Expired];
+        record.require_status_or(request.kms(), &allowed, &text::no_signing_request(arn))?;
         Ok(GetCertificateAuthorityCsrResponse {
             csr: Some(pem::encode(pem::CERTIFICATE_REQUEST, &record.csr).into()),
         })
@@ -60,7 +59,8 @@ impl Operation for GetCertificateAuthorityCertificate {
     async fn run(request: Authorized<'_, Self>) -> Result<Self::Output, Failure> {
         let arn = request.input().certificate_authority_arn.as_str();
         let record = authority::find(request.call(), arn)?.record;
-        record.require_status(request.kms(), &[Active, Disabled, Expired])?;
+        let allowed = [Active, Disabled, Expired];
+        record.require_status_or(request.kms(), &allowed, &text::no_signing_request(arn))?;
         let missing = Cause::Inconsistent("a CA has an expiry but no certificate");
         let certificate = record.path.first().ok_or(missing)?;
         Ok(GetCertificateAuthorityCertificateResponse {

@@ -4,6 +4,7 @@ use strongroom_aws::acm_pca::CertificateAuthorityStatus::{Active, Disabled, Expi
 use strongroom_aws::acm_pca::{RevocationReason, RevokeCertificateRequest};
 use strongroom_aws::error::CertificateException;
 use strongroom_aws::shape::NoOutput;
+use strongroom_aws::text::acm_pca as text;
 use strongroom_core::access::authorize::{Authorized, Operation, Target};
 use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::kms::Kms;
@@ -102,7 +103,10 @@ pub(crate) fn revoke(
     reason: RevocationReason,
 ) -> Result<Changes, Failure> {
     if certificate.is_self_signed {
-        let message = "A root certificate cannot be revoked. Remove it from the trust stores.";
+        let message = format!(
+            "{} Remove the root from the trust stores.",
+            text::SELF_SIGNED
+        );
         return Err(refuse_with(CertificateException::InvalidRequest, message));
     }
     let (serial, expires) = (certificate.serial.to_vec(), certificate.expires);
