@@ -1,6 +1,6 @@
 //! What an account is also called, and what passwords its users may have.
 
-use strongroom_aws::error::QueryException;
+use strongroom_aws::error::{QueryException, Refusal};
 use strongroom_aws::iam::{
     AccountAliasListType, BooleanObjectType, BooleanType, CreateAccountAliasRequest,
     DeleteAccountAliasRequest, GetAccountPasswordPolicyResponse, ListAccountAliasesRequest,
@@ -9,6 +9,7 @@ use strongroom_aws::iam::{
 };
 use strongroom_aws::shape::NoOutput;
 use strongroom_aws::text::iam::account_settings as text;
+use strongroom_base::id::AccountId;
 use strongroom_core::access::authorize::{Authorized, Operation, Target};
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Cause, Failure, Unreadable, refuse_with};
@@ -53,6 +54,16 @@ struct CreateAccountAlias;
 impl Operation for CreateAccountAlias {
     type Input = CreateAccountAliasRequest;
     type Output = NoOutput;
+
+    fn check(input: &CreateAccountAliasRequest) -> Result<(), Refusal> {
+        match input.account_alias.as_str().parse::<AccountId>() {
+            Ok(_) => Err(Refusal::new(
+                QueryException::Validation,
+                text::ALIAS_IS_ACCOUNT_ID,
+            )),
+            Err(_) => Ok(()),
+        }
+    }
 
     fn targets(_: &CreateAccountAliasRequest) -> Vec<Target<'_>> {
         vec![Target::Account]

@@ -4,15 +4,16 @@
 mod changes;
 mod lifecycle;
 
-use strongroom_aws::error::QueryException;
+use strongroom_aws::error::{QueryException, Refusal};
 use strongroom_aws::iam::{self as wire, TagListType};
-use strongroom_aws::text::iam::oidc_providers as text;
+use strongroom_aws::text::iam::{INVALID_ARN, oidc_providers as text};
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::identity::oidc::provider_with_arn;
 use strongroom_core::request::query;
 use strongroom_core::storage::records::{OidcProviderRecord, Stored};
 use strongroom_core::table;
+use strongroom_policy::Arn;
 
 use super::{SERVICE, tags};
 
@@ -35,8 +36,15 @@ table! {
 /// IAM API, CreateOpenIDConnectProvider: thumbprints of one provider.
 const THUMBPRINTS_MAX: usize = 5;
 
-/// The provider with this ARN. Errors: NoSuchEntity.
+/// Refuses a text that is not an ARN. Errors: InvalidInput.
+fn check_arn(arn: &str) -> Result<(), Refusal> {
+    let invalid = |_| Refusal::new(QueryException::InvalidInput, INVALID_ARN);
+    arn.parse::<Arn>().map(drop).map_err(invalid)
+}
+
+/// The provider with this ARN. Errors: InvalidInput, NoSuchEntity.
 fn get(call: &Call<'_>, arn: &str) -> Result<Stored<OidcProviderRecord>, Failure> {
+    check_arn(arn)?;
     let found = provider_with_arn(&call.kms.records, &call.caller, arn)?;
     found.ok_or_else(|| refuse_with(QueryException::NoSuchEntity, text::no_such_provider(arn)))
 }

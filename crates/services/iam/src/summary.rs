@@ -9,6 +9,7 @@ use strongroom_aws::shape::NoOutput;
 use strongroom_core::access::authorize::{Authorized, Operation, Target};
 use strongroom_core::call::Call;
 use strongroom_core::failure::Failure;
+use strongroom_core::identity::oidc::providers_of;
 use strongroom_core::storage::records::{
     GroupRecord, InstanceProfileRecord, ManagedPolicyRecord, RoleRecord, UserRecord,
 };
@@ -88,9 +89,10 @@ async fn counts(call: &Call<'_>) -> Result<[(SummaryKeyType, usize); 6], Failure
     ])
 }
 
-async fn belongings(call: &Call<'_>) -> Result<[(SummaryKeyType, usize); 5], Failure> {
+async fn belongings(call: &Call<'_>) -> Result<[(SummaryKeyType, usize); 6], Failure> {
     let (records, account) = (&call.kms.records, &call.caller.account);
     let devices = scan::all(|after, limit| records.list_mfa_devices(account, after, limit)).await?;
+    let providers = providers_of(records, account).await?;
     let in_use = devices.iter().filter(|device| device.holder.is_some());
     let profiles = pages::count::<InstanceProfileRecord>(call, usize::MAX).await?;
     let most_profiles =
@@ -100,6 +102,7 @@ async fn belongings(call: &Call<'_>) -> Result<[(SummaryKeyType, usize); 5], Fai
         (SummaryKeyType::InstanceProfilesQuota, most_profiles),
         (SummaryKeyType::MfaDevicesInUse, in_use.count()),
         (SummaryKeyType::MfaDevices, devices.len()),
+        (SummaryKeyType::Providers, providers.len()),
         (
             SummaryKeyType::AccountSigningCertificatesPresent,
             usize::from(root_has_certificates(call)?),
@@ -165,5 +168,4 @@ const NEVER: &[(SummaryKeyType, usize)] = &[
     (SummaryKeyType::ServerCertificatesQuota, 0),
     (SummaryKeyType::AccountMfaEnabled, 0),
     (SummaryKeyType::AccountPasswordPresent, 0),
-    (SummaryKeyType::Providers, 0),
 ];

@@ -5,6 +5,10 @@ pub fn account_alias_exists(alias: &str) -> String {
     format!("The account alias {alias} already exists.")
 }
 
+/// OWN: ValidationError, after IAM User Guide, "IAM name requirements".
+pub const ALIAS_IS_ACCOUNT_ID: &str =
+    "An account alias must not be a 12-digit number, which could be mistaken for an account ID.";
+
 /// MEM: NoSuchEntity.
 pub fn no_such_account_alias(alias: &str) -> String {
     format!("The account alias {alias} cannot be found.")

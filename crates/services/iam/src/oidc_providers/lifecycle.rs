@@ -21,11 +21,10 @@ use strongroom_core::identity::oidc::{
 use strongroom_core::storage::records::OidcProviderRecord;
 use strongroom_core::storage::repository::Changes;
 use strongroom_core::usage::quotas;
-use strongroom_policy::Arn;
 use strongroom_store::Expect;
 
 use super::super::{in_turn, over_quota, tags};
-use super::{THUMBPRINTS_MAX, get, shown_tags};
+use super::{THUMBPRINTS_MAX, check_arn, get, shown_tags};
 
 /// IAM API, CreateOpenIDConnectProvider. Errors: InvalidInput, EntityAlreadyExists, LimitExceeded.
 pub(crate) struct CreateProvider;
@@ -194,11 +193,7 @@ impl Operation for DeleteProvider {
     type Output = NoOutput;
 
     fn check(input: &DeleteOpenIDConnectProviderRequest) -> Result<(), Refusal> {
-        let arn = input.open_id_connect_provider_arn.as_str();
-        let parsed: Result<Arn, _> = arn.parse();
-        let text = strongroom_aws::text::iam::INVALID_ARN;
-        let invalid = |_| Refusal::new(QueryException::InvalidInput, text);
-        parsed.map(drop).map_err(invalid)
+        check_arn(input.open_id_connect_provider_arn.as_str())
     }
 
     fn targets(input: &DeleteOpenIDConnectProviderRequest) -> Vec<Target<'_>> {

@@ -48,7 +48,6 @@ impl Limits {
 impl<'i> RequestedLimits<'i> {
     /// Refuses what no account could have. Errors: ValidationError, MalformedPolicyDocument.
     pub(super) fn check(&self) -> Result<(), Refusal> {
-        self.check_sizes()?;
         for arn in self.arns()? {
             arn.parse::<Arn>().map_err(|_| invalid_arn(arn))?;
         }
@@ -59,7 +58,9 @@ impl<'i> RequestedLimits<'i> {
         Ok(())
     }
 
-    fn check_sizes(&self) -> Result<(), Refusal> {
+    /// Refuses a policy that is too long, and too many managed policies. Unlike the other checks,
+    /// this one precedes authorization. Errors: ValidationError.
+    pub(super) fn check_sizes(&self) -> Result<(), Refusal> {
         let mut violations = Violations::default();
         if let Some(policy) = self.policy
             && policy.chars().count() > POLICY_CHARACTERS_MAX

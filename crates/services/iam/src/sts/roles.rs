@@ -27,6 +27,10 @@ impl Operation for AssumeRole {
     type Input = AssumeRoleRequest;
     type Output = AssumeRoleResponse;
 
+    fn check(input: &AssumeRoleRequest) -> Result<(), Refusal> {
+        requested_limits(input).check_sizes()
+    }
+
     fn targets(input: &AssumeRoleRequest) -> Vec<Target<'_>> {
         vec![Target::Role(input.role_arn.as_str())]
     }
@@ -46,6 +50,8 @@ impl Operation for AssumeRole {
     }
 
     async fn prepare(call: &Call<'_>, input: &AssumeRoleRequest) -> Result<(), Failure> {
+        // AWS reports a changed source identity even if the role would deny the caller.
+        source_identity(input, &call.caller)?;
         // Trust policies may ask for it.
         let (serial_number, code) = (input.serial_number.as_ref(), input.token_code.as_ref());
         super::verify_second_factor(call, serial_number, code).await

@@ -1,7 +1,7 @@
 //! Sessions of users and of accounts' roots, and those of federated users. None of them may do more than who
 //! asked for it.
 
-use strongroom_aws::error::QueryException;
+use strongroom_aws::error::{QueryException, Refusal};
 use strongroom_aws::sts::{
     DurationSecondsType, FederatedUser, GetFederationTokenRequest, GetFederationTokenResponse,
     GetSessionTokenRequest, GetSessionTokenResponse, NonNegativeIntegerType,
@@ -80,6 +80,10 @@ pub(crate) struct GetFederationToken;
 impl Operation for GetFederationToken {
     type Input = GetFederationTokenRequest;
     type Output = GetFederationTokenResponse;
+
+    fn check(input: &GetFederationTokenRequest) -> Result<(), Refusal> {
+        requested_limits(input).check_sizes()
+    }
 
     fn targets(input: &GetFederationTokenRequest) -> Vec<Target<'_>> {
         let user = || Target::Entity(Entity::FederatedUser(input.name.as_str()));

@@ -43,6 +43,7 @@ impl Operation for AssumeRoleWithWebIdentity {
             let text = text::unknown_identity_provider(provider.as_str());
             return Err(Refusal::new(QueryException::InvalidIdentityToken, text));
         }
+        requested_limits(input).check_sizes()?;
         requested_limits(input).check()
     }
 
