@@ -182,6 +182,21 @@ def test_each_protocol_answers_the_same(cloudwatch, used, protocol):
     assert told["Error"]["Message"] == "The parameter MetricName is required."
 
 
+@pytest.mark.parametrize("protocol", ["json", "query", "smithy-rpc-v2-cbor"])
+def test_each_protocol_names_the_invalid_parameter(cloudwatch, protocol):
+    wire, path = Wire(cloudwatch, protocol), "MetricData.member.1"
+    for item, code, text in [
+        ({"Value": float("nan")}, "InvalidParameterValue", f"The value NaN for parameter {path}.Value is invalid."),
+        ({"Value": float("-inf")}, "InvalidParameterValue", f"The value -Infinity for parameter {path}.Value"),
+        ({"Unit": "count"}, "InvalidParameterValue", f"The parameter {path}.Unit must be a value in the set"),
+        ({"Dimensions": dimensions(a="")}, "MissingParameter", f"The parameter {path}.Dimensions.member.1.Value is"),
+    ]:
+        data = [{"MetricName": "m", "Value": 1.0} | item]
+        raw, told = wire.call("PutMetricData", {"Namespace": "Test", "MetricData": data})
+        assert told["Error"]["Message"].startswith(text)
+        assert raw["headers"].get("x-amzn-query-error", told["Error"]["Code"]).removesuffix(";Sender") == code
+
+
 def test_cbor_must_say_so_and_be_whole(cloudwatch):
     wire = Wire(cloudwatch, "smithy-rpc-v2-cbor")
     raw, _ = wire.call("ListMetrics", {}, **{"content-type": "application/json"})

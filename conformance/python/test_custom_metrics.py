@@ -132,15 +132,22 @@ def test_an_account_has_ten_thousand_custom_metrics(owner: Account) -> None:
     ("item", "code", "text"),
     [
         ({}, "InvalidParameterCombination", "exactly one of"),
-        ({"Value": 1, "Values": [1]}, "InvalidParameterCombination", "exactly one of"),
+        ({"Value": 1, "Values": [1]}, "InvalidParameterCombination", "2.Values are mutually exclusive"),
         ({"Value": 1, "Counts": [1]}, "InvalidParameterCombination", "Counts requires Values"),
         ({"Values": []}, "InvalidParameterValue", "at least one value"),
         ({"Values": [1] * 151}, "InvalidParameterValue", "at most 150"),
         ({"Values": [1], "Counts": [1, 1]}, "InvalidParameterValue", "as many Counts"),
         ({"Values": [1], "Counts": [0.5]}, "InvalidParameterValue", "whole numbers"),
         ({"Value": 1e200}, "InvalidParameterValue", "2^360"),
+        ({"Values": [1, math.inf]}, "InvalidParameterValue", "MetricData.member.2.Values.member.2 is invalid"),
+        ({"Values": [1], "Counts": [math.nan]}, "InvalidParameterValue", "Counts.member.1 is invalid"),
+        ({"Value": 1, "Unit": "count"}, "InvalidParameterValue", "2.Unit must be a value in the set [ Seconds, "),
+        ({"Value": 1, "MetricName": "m" * 256}, "InvalidParameterValue", "greater than 255"),
+        ({"Value": 1, "Dimensions": dimensions(a="1") * 31}, "InvalidParameterValue", "greater than 30"),
+        ({"Value": 1, "Dimensions": dimensions(a="é")}, "InvalidParameterValue", "1.Value must contain only ASCII"),
+        ({"Value": 1, "Dimensions": dimensions(**{":a": "1"})}, "InvalidParameterValue", "begin with a colon"),
         ({"Value": 1, "Timestamp": 1}, "InvalidParameterValue", "past two weeks"),
-        ({"Value": 1, "Timestamp": time.time() + 9 * HOUR}, "InvalidParameterValue", "next two hours"),
+        ({"Value": 1, "Timestamp": time.time() + 9 * HOUR}, "InvalidParameterValue", "two hours in the future"),
         ({"Value": 1, "StorageResolution": 1}, "InvalidParameterValue", "High-resolution"),
         ({"Value": 1, "MetricName": "a\nb"}, "InvalidParameterValue", "control characters"),
         ({"Value": 1, "Dimensions": dimensions(a="1") * 2}, "InvalidParameterValue", "more than once"),
@@ -160,7 +167,7 @@ def test_one_invalid_item_rejects_the_request(owner: Account, item: Json, code: 
 
 def test_namespaces_are_protected(owner: Account) -> None:
     data = [{"MetricName": "DeniedCalls", "Value": -100}]
-    for namespace in ("Strongroom", "AWS/KMS"):
+    for namespace in ("Strongroom", "AWS/KMS", "aws/kms", "Aws/"):
         refused(
             owner.cloudwatch.put_metric_data, "InvalidParameterValue", "reserved", Namespace=namespace, MetricData=data
         )

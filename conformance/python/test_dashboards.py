@@ -67,7 +67,7 @@ def test_dashboards_are_global_and_stored_verbatim(owner: Account) -> None:
         ({"widgets": [], "end": "PT0H"}, "/start"),
         ({"widgets": [{"type": "text"}]}, "/widgets/0/properties: Should be an object"),
         ({"widgets": [{"type": "text", "properties": {}}]}, "/widgets/0/properties/markdown"),
-        ({"widgets": [{"type": "map", "properties": {}}]}, "/widgets/0/type"),
+        ({"widgets": [{"type": 1, "properties": {}}]}, "/widgets/0/type"),
         ({"widgets": [{"type": "alarm", "properties": {"alarms": ["a"]}}]}, "ARN of an alarm"),
         ({"widgets": [WIDGETS[0] | {"width": 25}]}, "/widgets/0/width"),
         ({"widgets": [WIDGETS[1] | {"x": 1}]}, "both x and y"),
@@ -99,6 +99,14 @@ def test_parts_without_effect_cause_warnings(owner: Account) -> None:
         *(f"/widgets/0/properties/{name}" for name in ("yAxis", "view", "stat")),
         "/widgets/1/type",
     ]
+
+
+@pytest.mark.parametrize("widget", [{"type": "map", "properties": {"zoom": 3}}, {"type": "chart"}])
+def test_a_widget_of_an_unknown_type_is_stored_with_a_warning(owner: Account, widget: Json) -> None:
+    body = json.dumps({"widgets": [widget]})
+    [message] = owner.cloudwatch.put_dashboard(DashboardName="d", DashboardBody=body)["DashboardValidationMessages"]
+    assert message["DataPath"] == "/widgets/0/type"
+    assert owner.cloudwatch.get_dashboard(DashboardName="d")["DashboardBody"] == body
 
 
 def test_names_are_validated(owner: Account) -> None:

@@ -164,10 +164,7 @@ fn number(source: &mut Source<'_>) -> Result<Json<'static>, decode::Error> {
         Type::F64 => source.f64()?,
         _ => return Ok(Json::Number(source.int()?.to_string().into())),
     };
-    match value.is_finite() {
-        true => Ok(Json::Number(format!("{value:?}").into())),
-        false => Err(refused("not a number")),
-    }
+    Ok(Json::of_double(value))
 }
 
 /// RFC 8949, Appendix D: sign (1), exponent (5), fraction (10).
@@ -182,6 +179,7 @@ fn half(source: &mut Source<'_>) -> Result<f64, decode::Error> {
     let fraction = f64::from(u16::from(high & 3) << 8 | u16::from(low));
     let size = match exponent {
         0 => fraction * 2_f64.powi(-24),
+        31 if fraction == 0.0 => f64::INFINITY,
         31 => f64::NAN,
         _ => (1.0 + fraction / 1024.0) * 2_f64.powi(exponent.saturating_sub(15)),
     };

@@ -12,6 +12,7 @@ mod dashboards;
 mod data;
 mod descriptions;
 mod metrics;
+mod parameters;
 mod statistics;
 mod tags;
 pub mod text;
@@ -89,13 +90,13 @@ pub fn error_type(exception: QueryException) -> String {
 }
 
 /// What a client is told of an input that does not fit its shape: SerializationException, MissingParameter of the first required
-/// member that is absent, or ValidationError with every violated constraint.
+/// member that is absent, the error of a request for metrics, or ValidationError with every violated constraint.
 pub fn refuse_input(error: &NotShape) -> Refusal {
     match error {
         NotShape::NotJson | NotShape::Malformed(_) => error.json(),
         NotShape::Violated(violations) => match violations.first_absent() {
             Some(path) => Refusal::new(QueryException::MissingParameter, text::required(path)),
-            None => error.query(),
+            None => parameters::refusal(violations).unwrap_or_else(|| error.query()),
         },
     }
 }

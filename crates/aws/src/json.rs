@@ -67,6 +67,16 @@ impl NotJson {
 }
 
 impl<'t> Json<'t> {
+    /// Returns a double as AWS JSON writes it: one that is not finite is a string.
+    pub fn of_double(value: f64) -> Self {
+        match value {
+            _ if value.is_finite() => Self::Number(format!("{value:?}").into()),
+            f64::INFINITY => Self::String("Infinity".into()),
+            f64::NEG_INFINITY => Self::String("-Infinity".into()),
+            _ => Self::String("NaN".into()),
+        }
+    }
+
     /// The value of the member `name`, when this is an object that has it.
     pub fn get(&self, name: &str) -> Option<&Self> {
         match self {

@@ -150,7 +150,7 @@ pub fn decode<S: Shape>(body: &[u8]) -> Result<S, NotShape> {
 
 /// Reads a request that is already a JSON tree; otherwise as [`decode`].
 pub fn decode_json<S: Shape>(json: &Json<'_>) -> Result<S, NotShape> {
-    let mut violations = Violations::default();
+    let mut violations = Violations::of_shape(S::MODEL.name);
     let value = S::decode(json, &Path::Root, &mut violations).map_err(NotShape::Malformed)?;
     match value {
         Some(value) if violations.is_empty() => Ok(value),

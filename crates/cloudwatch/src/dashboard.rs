@@ -101,18 +101,16 @@ impl Report {
         self.known_members(widget, WIDGET_MEMBERS);
         self.position(widget);
         let (kind, properties) = (widget.member("type"), widget.member("properties"));
-        if !self.object(&properties) {
-            return;
-        }
         self.optional_texts(&properties, &["title"]);
         match kind.value.as_str() {
+            Some("metric" | "text" | "alarm") if !properties.value.is_object() => {
+                self.error(&properties, "Should be an object");
+            }
             Some("metric") => self.metric_widget(&properties),
             Some("text") => self.text(&properties.member("markdown")),
             Some("alarm") => self.alarms(&properties.member("alarms"), ALARMS_PER_WIDGET_MAX),
-            Some(name @ ("log" | "explorer" | "custom")) => {
-                self.warn(&kind, format!("Widgets of type {name} are not displayed"));
-            }
-            _ => self.error(&kind, "Should be metric, text or alarm"),
+            Some(_) => self.warn(&kind, "Only metric, text and alarm widgets are displayed"),
+            None => self.error(&kind, "Should be a string"),
         }
     }
 

@@ -47,6 +47,19 @@ fn what_clients_may_write_is_read() {
 }
 
 #[test]
+fn numbers_that_are_not_finite_are_read_as_their_names() {
+    for (cbor, name) in [
+        ("a16161f97e00", "NaN"),
+        ("a16161f97c00", "Infinity"),
+        ("a16161f9fc00", "-Infinity"),
+        ("a16161fb7ff0000000000000", "Infinity"),
+    ] {
+        let read = parse(&hex::decode(cbor).unwrap()).unwrap();
+        assert_eq!(read.get("a"), Some(&Json::String(name.into())), "{cbor}");
+    }
+}
+
+#[test]
 fn what_could_be_understood_in_two_ways_is_refused() {
     for cbor in [
         "00",               // no map
@@ -61,12 +74,9 @@ fn what_could_be_understood_in_two_ways_is_refused() {
         "a16161c000",       // another tag
         "a16161c2420100",   // another tag
         "a16161c16161",     // a time that is no number
-        "a16161f97e00",     // not a number
-        "a16161f97c00",     // infinity
-        "a16161fb7ff0000000000000",
-        "a16161ff",   // an end of nothing
-        "a16161e0",   // a simple value without meaning
-        "a1616161ff", // no UTF-8
+        "a16161ff",         // an end of nothing
+        "a16161e0",         // a simple value without meaning
+        "a1616161ff",       // no UTF-8
         "a161619bffffffffffffffff",
     ] {
         let read = parse(&hex::decode(cbor).unwrap());

@@ -51,12 +51,9 @@ fn what_is_absent_is_named_first() {
     );
     check(
         &format!("{TIMES}&Namespace=:a&MetricName=m&Period=0"),
-        QueryException::Validation,
-        "2 validation errors detected: \
-         Value ':a' at 'namespace' failed to satisfy constraint: \
-         Member must satisfy regular expression pattern: [^:].*; \
-         Value '0' at 'period' failed to satisfy constraint: \
-         Member must have value greater than or equal to 1",
+        QueryException::InvalidParameterValue,
+        "The value :a for parameter Namespace is invalid. \
+         Member must satisfy regular expression pattern: [^:].*.",
     );
 }
 

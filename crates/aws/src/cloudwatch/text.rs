@@ -20,7 +20,30 @@ pub fn too_many_datapoints(asked: i64, max: i64) -> String {
 pub const NO_STATISTICS: &str =
     "At least one of the parameters Statistics and ExtendedStatistics must be specified.";
 
+/// OBS: two members of the item at `path`.
+pub fn mutually_exclusive(path: &str, one: &str, other: &str) -> String {
+    format!(
+        "The parameters {path}.{one} and {path}.{other} are mutually exclusive and you have specified both."
+    )
+}
+
 // --- InvalidParameterValue; of GetMetricData ValidationError ---
+
+/// OBS
+pub fn invalid_value(parameter: &str, value: &str) -> String {
+    format!("The value {value} for parameter {parameter} is invalid.")
+}
+
+/// OBS
+pub fn not_in_set(parameter: &str, names: &[&str]) -> String {
+    let names = names.join(", ");
+    format!("The parameter {parameter} must be a value in the set [ {names} ].")
+}
+
+/// OWN: a text or a list.
+pub fn too_long(parameter: &str, max: i64) -> String {
+    format!("The parameter {parameter} must not have a size greater than {max}.")
+}
 
 /// OBS
 pub const NO_TIME_RANGE: &str = "The parameter StartTime must not equal parameter EndTime.";

@@ -197,10 +197,7 @@ fn integer(text: &str) -> Option<Json<'_>> {
 }
 
 fn double(text: &str) -> Option<Json<'_>> {
-    let value: f64 = text.parse().ok()?;
-    value
-        .is_finite()
-        .then(|| Json::Number(format!("{value:?}").into()))
+    text.parse().ok().map(Json::of_double)
 }
 
 fn boolean(text: &str) -> Option<Json<'_>> {

@@ -93,14 +93,24 @@ pub fn decode_integer<N: Copy + Display + FromStr + Into<i64>>(
     Ok(None)
 }
 
-/// A finite number.
-pub fn decode_double(json: &Json<'_>) -> Result<Option<f64>, Malformed> {
+/// A finite number. The others, which [`Json::of_double`] writes as strings, are violations.
+pub fn decode_double(
+    json: &Json<'_>,
+    path: &Path<'_>,
+    violations: &mut Violations,
+) -> Result<Option<f64>, Malformed> {
     let wrong = || Malformed::new("Double", json);
-    let Json::Number(literal) = json else {
-        return Err(wrong());
+    let literal = match json {
+        Json::Number(literal) => literal,
+        Json::String(name) if matches!(&**name, "NaN" | "Infinity" | "-Infinity") => name,
+        _ => return Err(wrong()),
     };
     let value: f64 = literal.parse().map_err(|_| wrong())?;
-    Ok(Some(value).filter(|value| value.is_finite()))
+    if value.is_finite() {
+        return Ok(Some(value));
+    }
+    violations.add(path, literal, &Constraint::Finite);
+    Ok(None)
 }
 
 /// Writes a number with a decimal point or an exponent. What is not finite, which no metric measures, is null.
@@ -414,8 +424,8 @@ macro_rules! double {
         $crate::shape! {
             $name,
             Double,
-            |json, _path, _violations| {
-                Ok($crate::shape::parts::decode_double(json)?.map(Self))
+            |json, path, violations| {
+                Ok($crate::shape::parts::decode_double(json, path, violations)?.map(Self))
             },
             |value, out| $crate::shape::parts::encode_double(value.0, out)
         }

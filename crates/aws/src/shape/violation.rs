@@ -60,6 +60,8 @@ pub enum Constraint {
     ValueMin(i64),
     /// Be at most so great.
     ValueMax(i64),
+    /// Be neither NaN nor infinite.
+    Finite,
     /// Be one of these.
     OneOf(&'static [&'static str]),
     /// Match this expression.
@@ -80,6 +82,7 @@ impl fmt::Display for Constraint {
 #[derive(Debug)]
 pub struct Violation {
     path: String,
+    parameter: String,
     value: Shown,
     constraint: Constraint,
 }
@@ -96,6 +99,19 @@ impl Violation {
     /// Where, as in `tags.1.member.key`.
     pub fn path(&self) -> &str {
         &self.path
+    }
+
+    /// Returns the path as Query writes it, such as `Tags.member.1.Key`.
+    pub fn parameter(&self) -> &str {
+        &self.parameter
+    }
+
+    /// Returns the value, unless it is null or secret.
+    pub fn value(&self) -> Option<&str> {
+        match &self.value {
+            Shown::Whole(value) => Some(value),
+            Shown::Null | Shown::Hidden => None,
+        }
     }
 
     /// What does not hold.
@@ -130,6 +146,7 @@ const VIOLATIONS_MAX: usize = 100;
 /// The violations of one request, in the order they were found.
 #[derive(Debug, Default)]
 pub struct Violations {
+    shape: &'static str,
     found: Vec<Violation>,
     /// How many there are beyond those.
     more: usize,
@@ -137,6 +154,19 @@ pub struct Violations {
 }
 
 impl Violations {
+    /// Returns an empty list for a request of the shape with this name.
+    pub(super) fn of_shape(shape: &'static str) -> Self {
+        Self {
+            shape,
+            ..Self::default()
+        }
+    }
+
+    /// Returns the name of the request's shape.
+    pub fn shape(&self) -> &'static str {
+        self.shape
+    }
+
     /// Whether there is none.
     pub fn is_empty(&self) -> bool {
         self.found.is_empty()
@@ -180,6 +210,7 @@ impl Violations {
         }
         self.found.push(Violation {
             path: path.to_string(),
+            parameter: path.in_query(),
             value,
             constraint: constraint.clone(),
         });

@@ -27,7 +27,7 @@ pub fn violations(violations: &[String]) -> String {
     format!("{count} validation error{plural} detected: {all}")
 }
 
-/// LS; the forms for items and values MEM.
+/// LS; the forms for items and values MEM, that for finite numbers OWN.
 pub fn constraint(constraint: &Constraint, out: &mut fmt::Formatter<'_>) -> fmt::Result {
     match constraint {
         Constraint::NotNull => out.write_str("Member must not be null"),
@@ -44,6 +44,7 @@ pub fn constraint(constraint: &Constraint, out: &mut fmt::Formatter<'_>) -> fmt:
         Constraint::ValueMax(max) => {
             write!(out, "Member must have value less than or equal to {max}")
         }
+        Constraint::Finite => out.write_str("Member must be a finite number"),
         Constraint::OneOf(names) => write!(
             out,
             "Member must satisfy enum value set: [{}]",

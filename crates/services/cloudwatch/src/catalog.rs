@@ -13,6 +13,8 @@ use crate::tables::CloudWatchQueries;
 /// The condition key of what is asked for: CloudWatch User Guide, "Using condition keys to limit access to CloudWatch
 /// namespaces".
 pub(super) const NAMESPACE_KEY: &str = "cloudwatch:namespace";
+/// The prefix of the namespaces of AWS's services.
+const AWS_PREFIX: &str = "AWS/";
 
 /// The account and Region whose metrics are read.
 pub(super) type Home<'h> = (AccountId, &'h Region);
@@ -29,7 +31,7 @@ pub(super) fn find(
     };
     let (namespace, name) = (namespace.as_str(), name.as_str());
     let dimensions = metric.dimensions.as_ref();
-    let found = match is_reserved(namespace) {
+    let found = match is_built_in(namespace) {
         true => built_in(home, namespace, name, dimensions),
         false => {
             let series = custom(home, custom_name(namespace, name, dimensions));
@@ -41,9 +43,18 @@ pub(super) fn find(
     Ok(found.filter(|(_, unit)| wanted.is_none_or(|wanted| wanted == *unit)))
 }
 
-/// Returns whether only the server can publish to `namespace`.
-pub(super) fn is_reserved(namespace: &str) -> bool {
-    namespace.starts_with("AWS/") || namespace == OWN_NAMESPACE
+/// Returns whether `namespace` has only the server's metrics. Letter case matters here, because a
+/// store may hold custom metrics under `aws/`.
+fn is_built_in(namespace: &str) -> bool {
+    namespace.starts_with(AWS_PREFIX) || namespace == OWN_NAMESPACE
+}
+
+/// Returns the name or prefix that keeps clients from publishing to `namespace`, if there is one.
+pub(super) fn reservation(namespace: &str) -> Option<&'static str> {
+    match namespace.get(..AWS_PREFIX.len()) {
+        Some(prefix) if prefix.eq_ignore_ascii_case(AWS_PREFIX) => Some(AWS_PREFIX),
+        _ => (namespace == OWN_NAMESPACE).then_some(OWN_NAMESPACE),
+    }
 }
 
 /// Returns the name of a metric in a form that does not depend on the order of its dimensions.

@@ -65,12 +65,13 @@ impl Operation for PutMetricData {
     }
 
     fn check(input: &PutMetricDataInput) -> Result<(), Refusal> {
-        if catalog::is_reserved(input.namespace.as_str()) {
-            return Err(invalid_value(
-                "The namespace Strongroom and those that begin with AWS/ are reserved.",
-            ));
+        if let Some(reserved) = catalog::reservation(input.namespace.as_str()) {
+            return Err(invalid_value(format!(
+                "{} It is reserved. Use another namespace.",
+                text::invalid_value("Namespace", reserved)
+            )));
         }
-        datum::require_printable("Namespace", input.namespace.as_str())?;
+        datum::require_ascii("Namespace", input.namespace.as_str())?;
         if input.entity_metric_data.iter().any(|it| !it.0.is_empty()) {
             return Err(invalid_value(
                 "EntityMetricData is not supported. Use MetricData.",

@@ -230,8 +230,10 @@ fn validate(body: &str) -> Result<DashboardValidationMessages, Refusal> {
             "" => error.text.clone(),
             path => format!("{path}: {}", error.text),
         });
-        let errors = errors.collect::<Vec<_>>().join("; ");
-        return Err(refuse(format!("The dashboard body is invalid. {errors}.")));
+        let (count, errors) = (report.errors.len(), errors.collect::<Vec<_>>().join("; "));
+        return Err(refuse(format!(
+            "The dashboard body is invalid, there are {count} validation errors: {errors}."
+        )));
     }
     let warnings = report.warnings.into_iter();
     let warnings = warnings.map(|warning| DashboardValidationMessage {

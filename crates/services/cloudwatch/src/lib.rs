@@ -121,7 +121,7 @@ const DIFFERENCES: &[(&str, &str)] = &[
     ),
     (
         "PutDashboard",
-        "Returns a warning for log, explorer and custom widgets. An update applies Tags instead of ignoring them.",
+        "Returns a warning for widgets other than metric, text and alarm. An update applies Tags instead of ignoring them.",
     ),
     (
         "PutMetricAlarm",

@@ -20,12 +20,17 @@ export const GRID_COLUMNS = 24;
 export const DEFAULT_SIZE = 6;
 const DEFAULT_PERIOD_SECONDS = 300;
 const POINTS_MAX = 400;
+const DEFAULT_TITLES = new Map([
+  ["text", "Text"],
+  ["alarm", "Alarms"],
+  ["metric", "Metrics"],
+]);
 
 /** @param {Widget} widget */
 export function widgetTitle({ type, properties }) {
   return typeof properties?.title === "string" && properties.title
     ? properties.title
-    : ({ text: "Text", alarm: "Alarms", metric: "Metrics" }[String(type)] ?? "Widget");
+    : (DEFAULT_TITLES.get(String(type)) ?? "Widget");
 }
 
 /**

@@ -201,7 +201,7 @@ fn rule(input: &PutMetricAlarmInput) -> Result<Rule, Refusal> {
     let datapoints = input.datapoints_to_alarm.map_or(periods, |count| count.0);
     if datapoints > periods {
         return Err(validation_error(
-            "DatapointsToAlarm must not exceed EvaluationPeriods.",
+            "DatapointsToAlarm must be less than or equal to EvaluationPeriods.",
         ));
     }
     let missing_data = input.treat_missing_data.as_ref();
@@ -306,7 +306,7 @@ fn watched(queries: &Queries) -> Result<usize, Refusal> {
             "An alarm cannot watch an array of time series. Reduce it with SUM, AVG, MIN or MAX.",
         )),
         _ => Err(validation_error(
-            "Exactly one element of Metrics must return data. Set ReturnData to false in the others.",
+            "Exactly one element of the metrics list should return data. Set ReturnData to false in the others.",
         )),
     }
 }

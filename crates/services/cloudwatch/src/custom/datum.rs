@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use strongroom_aws::cloudwatch::{DatapointValue, MetricDatum, StatisticSet, StorageResolution};
+use strongroom_aws::cloudwatch::{
+    DatapointValue, Dimension, MetricDatum, StatisticSet, StorageResolution, text,
+};
 use strongroom_aws::error::{QueryException, Refusal};
 use strongroom_base::UnixMillis;
 use strongroom_core::storage::records::Sample;
@@ -26,10 +28,9 @@ pub(super) fn read(
 ) -> Result<(Minute, Sample), Refusal> {
     require_printable(&format!("{path}.MetricName"), item.metric_name.as_str())?;
     require_unique(item.dimensions.as_ref())?;
-    for dimension in item.dimensions.iter().flat_map(|all| &all.0) {
-        for text in [dimension.name.as_str(), dimension.value.as_str()] {
-            require_printable(&format!("{path}.Dimensions"), text)?;
-        }
+    let dimensions = item.dimensions.iter().flat_map(|all| &all.0);
+    for (number, dimension) in (1_usize..).zip(dimensions) {
+        check_dimension(&format!("{path}.Dimensions.member.{number}"), dimension)?;
     }
     if !matches!(item.storage_resolution, None | Some(StorageResolution(60))) {
         return Err(invalid_value(format!(
@@ -37,16 +38,31 @@ pub(super) fn read(
         )));
     }
     let time = item.timestamp.map_or(now, |time| time.0);
-    if time.plus(PAST_MAX) < now || time > now.plus(FUTURE_MAX) {
+    if time.plus(PAST_MAX) < now {
         return Err(invalid_value(format!(
-            "The parameter {path}.Timestamp must be within the past two weeks or the next two hours."
+            "The parameter {path}.Timestamp must specify a time within the past two weeks."
+        )));
+    }
+    if time > now.plus(FUTURE_MAX) {
+        return Err(invalid_value(format!(
+            "The parameter {path}.Timestamp must specify a time no more than two hours in the future."
         )));
     }
     Ok((Minute::of(time), sample(path, item)?))
 }
 
+/// Refuses text that is blank, or has other than printable ASCII characters.
+pub(super) fn require_ascii(parameter: &str, text: &str) -> Result<(), Refusal> {
+    match text.is_ascii() {
+        true => require_printable(parameter, text),
+        false => Err(invalid_value(format!(
+            "The parameter {parameter} must contain only ASCII characters."
+        ))),
+    }
+}
+
 /// Refuses text that is blank or has control characters.
-pub(super) fn require_printable(parameter: &str, text: &str) -> Result<(), Refusal> {
+fn require_printable(parameter: &str, text: &str) -> Result<(), Refusal> {
     match text.trim().is_empty() || text.contains(char::is_control) {
         true => Err(invalid_value(format!(
             "The parameter {parameter} must not be blank or contain control characters."
@@ -58,6 +74,19 @@ pub(super) fn require_printable(parameter: &str, text: &str) -> Result<(), Refus
 /// Returns an InvalidParameterValue error.
 pub(super) fn invalid_value(text: impl Into<String>) -> Refusal {
     Refusal::new(QueryException::InvalidParameterValue, text)
+}
+
+/// CloudWatch API, Dimension.
+fn check_dimension(path: &str, dimension: &Dimension) -> Result<(), Refusal> {
+    let (parameter, name) = (format!("{path}.Name"), dimension.name.as_str());
+    require_ascii(&parameter, name)?;
+    if name.starts_with(':') {
+        let summary = text::invalid_value(&parameter, name);
+        return Err(invalid_value(format!(
+            "{summary} It must not begin with a colon."
+        )));
+    }
+    require_ascii(&format!("{path}.Value"), dimension.value.as_str())
 }
 
 fn sample(path: &str, item: &MetricDatum) -> Result<Sample, Refusal> {
@@ -73,13 +102,28 @@ fn sample(path: &str, item: &MetricDatum) -> Result<Sample, Refusal> {
             let ones = vec![DatapointValue(1.0); values.0.len()];
             of_values(path, &values.0, counts.as_ref().map_or(&ones, |it| &it.0))
         }
-        _ => Err(Refusal::new(
-            QueryException::InvalidParameterCombination,
-            format!(
-                "The parameter {path} must have exactly one of Value, StatisticValues and Values. Counts requires Values."
-            ),
-        )),
+        _ => Err(invalid_combination(path, item)),
     }
+}
+
+fn invalid_combination(path: &str, item: &MetricDatum) -> Refusal {
+    let forms = [
+        item.value.is_some().then_some("Value"),
+        item.values.is_some().then_some("Values"),
+        item.statistic_values.is_some().then_some("StatisticValues"),
+    ];
+    let mut forms = forms.into_iter().flatten();
+    let advice = "An item must have exactly one of Value, StatisticValues and Values.";
+    let message = match (forms.next(), forms.next()) {
+        (None, _) => {
+            format!("At least one of the parameters must be specified in {path}. {advice}")
+        }
+        (Some(_), None) => format!("The parameter {path}.Counts requires Values."),
+        (Some(one), Some(other)) => {
+            format!("{} {advice}", text::mutually_exclusive(path, one, other))
+        }
+    };
+    Refusal::new(QueryException::InvalidParameterCombination, message)
 }
 
 fn of_set(path: &str, set: &StatisticSet) -> Result<Sample, Refusal> {
