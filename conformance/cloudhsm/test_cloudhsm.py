@@ -167,7 +167,7 @@ def test_hsms_are_watched(owner: Owner, cluster: Cluster) -> None:
 def test_the_stock_command_line(owner: Owner, cluster: Cluster) -> None:
     wanted = ["--hsm-type", "hsm1.medium", "--subnet-ids", *SUBNETS]
     made = owner.aws("create-cluster", *wanted, "--tag-list", "Key=use,Value=tutorial")["Cluster"]
-    assert (made["State"], made["HsmType"]) == ("CREATE_IN_PROGRESS", "hsm2m.medium")
+    assert (made["State"], made["HsmType"]) == ("CREATE_IN_PROGRESS", "hsm1.medium")
     tags = owner.aws("list-tags", "--resource-id", made["ClusterId"])["TagList"]
     assert tags == [{"Key": "use", "Value": "tutorial"}]
     shown = owner.aws("describe-clusters", "--max-items", "100")["Clusters"]

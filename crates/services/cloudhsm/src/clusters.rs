@@ -36,7 +36,8 @@ use crate::queries::HsmWrites;
 pub(super) const LISTED_MAX: usize = 500;
 /// The default for MaxResults.
 const PAGE_SIZE: usize = 25;
-/// The only HSM type, and the type in older tutorials, which is accepted as an alias.
+/// The HSM types. They behave alike, but a cluster must report the one that was requested, or
+/// Terraform replaces it on every apply.
 const HSM_TYPE: &str = "hsm2m.medium";
 const LEGACY_HSM_TYPE: &str = "hsm1.medium";
 /// AWS CloudHSM API, BackupRetentionPolicy.
@@ -170,7 +171,7 @@ fn new_cluster(
             None => ClusterStage::Available,
         },
         hsms: Vec::new(),
-        hsm_type: HSM_TYPE.to_owned(),
+        hsm_type: input.hsm_type.as_str().to_owned(),
         is_fips: match &source {
             Some(source) => source.is_fips,
             None => input.mode != Some(ClusterMode::NonFips),
@@ -319,7 +320,7 @@ impl Operation for InitializeCluster {
     }
 }
 
-/// AWS CloudHSM API, ModifyCluster. There is only one HSM type, so HsmType is only validated.
+/// AWS CloudHSM API, ModifyCluster. The HSM types behave alike, so a migration is immediate.
 pub(crate) struct ModifyCluster;
 
 impl Operation for ModifyCluster {
@@ -333,9 +334,6 @@ impl Operation for ModifyCluster {
     fn check(input: &ModifyClusterRequest) -> Result<(), Refusal> {
         if let Some(hsm_type) = &input.hsm_type {
             check_type(hsm_type)?;
-            if hsm_type.as_str() != HSM_TYPE {
-                return Err(invalid(text::NO_ROLLBACK));
-            }
         }
         let days = retention_days(input.backup_retention_policy.as_ref())?;
         match days.is_some() || input.hsm_type.is_some() {
@@ -357,6 +355,12 @@ impl Operation for ModifyCluster {
                 "any other state",
             ))
             .into());
+        }
+        if let Some(hsm_type) = input.hsm_type.as_ref().map(HsmType::as_str) {
+            if hsm_type == LEGACY_HSM_TYPE && stored.record.hsm_type == HSM_TYPE {
+                return Err(invalid(text::NO_ROLLBACK).into());
+            }
+            hsm_type.clone_into(&mut stored.record.hsm_type);
         }
         if let Some(days) = retention_days(input.backup_retention_policy.as_ref())? {
             stored.record.retention_days = days;

@@ -120,13 +120,16 @@ table! {
 const DIFFERENCES: &[(&str, &str)] = &[
     (
         "CreateCluster",
-        "HSMs are processes of this server, without a VPC. Any well-formed subnet id is accepted, and each gets its own Availability Zone. hsm1.medium is created as hsm2m.medium. Mode FIPS is recorded, but restricts no algorithm.",
+        "HSMs are processes of this server, without a VPC. Any well-formed subnet id is accepted, and each gets its own Availability Zone. HsmType and Mode are recorded, but restrict no algorithm.",
     ),
     (
         "CreateHsm",
         "Without auto-unseal, a new HSM starts with the next `strongroom unseal`. Its IP addresses identify it, but are not reachable.",
     ),
-    ("ModifyCluster", "HsmType cannot be changed."),
+    (
+        "ModifyCluster",
+        "A migration to hsm2m.medium is immediate, and cannot be rolled back.",
+    ),
     (
         "PutResourcePolicy",
         "The policy applies to other accounts only, and needs no resource share of AWS RAM.",

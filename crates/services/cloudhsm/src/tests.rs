@@ -108,7 +108,7 @@ async fn describe_clusters_returns_the_creation_parameters() {
     let described = bench.cluster(id).await;
     for (member, value) in [
         ("State", json!("UNINITIALIZED")),
-        ("HsmType", json!("hsm2m.medium")),
+        ("HsmType", json!("hsm1.medium")),
         ("Mode", json!("NON_FIPS")),
         ("Hsms", json!([])),
         (
@@ -125,6 +125,24 @@ async fn describe_clusters_returns_the_creation_parameters() {
     }
     let elsewhere = bench.hsm_in(ELSEWHERE, "DescribeClusters", json!({})).await;
     assert_eq!(elsewhere.unwrap()["Clusters"], json!([]));
+}
+
+#[tokio::test]
+async fn a_cluster_migrates_only_to_the_newer_type() {
+    let bench = Bench::new().await;
+    let input = json!({"HsmType": "hsm1.medium", "SubnetIds": ["subnet-0123abcd"]});
+    let created = bench.hsm("CreateCluster", input).await.unwrap();
+    let id = created["Cluster"]["ClusterId"].as_str().unwrap();
+    for (requested, reported) in [
+        ("hsm1.medium", "hsm1.medium"),
+        ("hsm2m.medium", "hsm2m.medium"),
+        ("hsm1.medium", "hsm2m.medium"),
+    ] {
+        let input = json!({"ClusterId": id, "HsmType": requested});
+        let result = bench.hsm("ModifyCluster", input).await;
+        assert_eq!(result.is_ok(), requested == reported);
+        assert_eq!(bench.cluster(id).await["HsmType"], reported);
+    }
 }
 
 #[tokio::test]
