@@ -101,7 +101,7 @@ def test_a_trail_is_changed_at_home(trail, account):
         {"LookupAttributes": [{"AttributeKey": "ReadOnly", "AttributeValue": "a"}] * 2},
         "InvalidLookupAttributesException",
     ),
-    ({"LookupAttributes": [{"AttributeKey": "Colour", "AttributeValue": "a"}]}, "ValidationException"),
+    ({"LookupAttributes": [{"AttributeKey": "Colour", "AttributeValue": "a"}]}, "InvalidLookupAttributesException"),
 ])
 def test_lookups_that_make_no_sense(trails, arguments, code):
     refused(trails.lookup_events, code, **arguments)

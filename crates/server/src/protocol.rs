@@ -518,7 +518,11 @@ fn named_by_target(target: &str) -> Option<(&'static AwsService, &str)> {
     let (prefix, operation) = target.rsplit_once('.')?;
     let service = services::service(|service| {
         let json = service.json.as_ref();
-        json.is_some_and(|json| json.target_prefix == prefix)
+        // SDKs that are generated from Smithy models omit the namespace, which CloudTrail has.
+        json.is_some_and(|json| {
+            let namespace = json.target_prefix.strip_suffix(prefix);
+            namespace.is_some_and(|namespace| namespace.is_empty() || namespace.ends_with('.'))
+        })
     })?;
     Some((service, operation))
 }

@@ -183,6 +183,13 @@ pub fn invalid_max_results(value: &str, max: usize) -> String {
 pub const READ_ONLY_VALUE: &str =
     "The value of the lookup attribute ReadOnly must be true or false.";
 
+/// OWN, InvalidLookupAttributesException
+pub fn lookup_value_too_long(max: usize) -> String {
+    format!(
+        "The value of a lookup attribute can have at most {max} characters. Underscores, spaces, commas and line feeds count as two."
+    )
+}
+
 /// OWN, InvalidTimeRangeException
 pub const START_AFTER_END: &str = "The start time must not be after the end time.";
 

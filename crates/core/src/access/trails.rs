@@ -36,7 +36,8 @@ impl TrailName {
         };
         let (name, kind) = split(arn).ok_or_else(invalid)?;
         if kind != "trail" {
-            return Err(Refusal::bare(CloudTrailException::ResourceTypeNotSupported));
+            let exception = CloudTrailException::ResourceTypeNotSupported;
+            return Err(Refusal::new(exception, text::invalid_arn(arn)));
         }
         match check_name(&name.name) {
             Ok(()) if name.arn() == arn => Ok(name),

@@ -9,7 +9,7 @@ use strongroom_aws::cloudtrail::{
 };
 use strongroom_aws::error::{CloudTrailException, Refusal};
 use strongroom_aws::json::Json;
-use strongroom_aws::shape::{self, Shape as _};
+use strongroom_aws::shape::{self, NotShape, Shape as _};
 use strongroom_aws::text::cloudtrail as text;
 use strongroom_base::UnixMillis;
 use strongroom_core::access::authorize::{Authorized, Operation, Target};
@@ -28,6 +28,9 @@ use crate::history::{Cursor, Found, Lookups, NotRead, Page, Query};
 const HISTORY: Duration = Duration::from_secs(90 * 24 * 60 * 60);
 /// CloudTrail API, LookupEvents, MaxResults: the most, and what counts when it is not given.
 pub(super) const RESULTS_MAX: usize = 50;
+/// CloudTrail API, LookupAttribute: the maximum length of a value, in which [`WIDE`] count twice.
+const VALUE_CHARACTERS_MAX: usize = 2000;
+const WIDE: [char; 4] = ['_', ' ', ',', '\n'];
 
 /// CloudTrail API, LookupEvents. Of a call that succeeds the answer may be empty and have a token all the same.
 pub(crate) struct LookupEvents;
@@ -39,13 +42,30 @@ pub(crate) fn lookup_events<'r>(call: &'r Call<'r>) -> Running<'r> {
     };
     Box::pin(async move {
         let decoded = shape::decode_json::<LookupEventsRequest>(&with_max_results_capped(input)?);
-        let decoded = decoded.map_err(|error| (call.op.service.refuse_input)(&error))?;
+        let decoded = decoded.map_err(|error| refuse_input(&error))?;
         // The audit record shows the value that the client sent.
         let model = LookupEventsRequest::MODEL;
         call.note_parameters(recorded::input(call.op.service, model, input));
         let output = request::run::<LookupEvents>(call, &decoded).await?;
         Ok(shape::encode(&output))
     })
+}
+
+/// Reports an invalid category or attribute with the exception that CloudTrail has for it.
+fn refuse_input(error: &NotShape) -> Refusal {
+    let path = match error {
+        NotShape::Violated(violations) => violations.all().first().map(|first| first.path()),
+        NotShape::NotJson | NotShape::Malformed(_) => None,
+    };
+    let exception = match path.and_then(|path| path.split('.').next()) {
+        Some("eventCategory") => CloudTrailException::InvalidEventCategory,
+        Some("lookupAttributes") => CloudTrailException::InvalidLookupAttributes,
+        _ => return error.json(),
+    };
+    Refusal {
+        exception: exception.into(),
+        ..error.json()
+    }
 }
 
 /// Returns `input` with a MaxResults of at most [`RESULTS_MAX`], as AWS reads it.
@@ -140,14 +160,22 @@ fn attribute(input: &LookupEventsRequest) -> Option<&LookupAttribute> {
 
 /// Errors: InvalidLookupAttributesException.
 fn check_attribute(attribute: Option<&LookupAttribute>) -> Result<(), Refusal> {
-    let read_only = attribute.filter(|one| one.attribute_key == LookupAttributeKey::ReadOnly);
-    match read_only.map(|one| one.attribute_value.as_str()) {
-        None | Some("true" | "false") => Ok(()),
-        Some(_) => Err(Refusal::new(
-            CloudTrailException::InvalidLookupAttributes,
-            text::READ_ONLY_VALUE,
-        )),
-    }
+    let Some(attribute) = attribute else {
+        return Ok(());
+    };
+    let value = attribute.attribute_value.as_str();
+    let length = value.chars().count() + value.matches(WIDE).count();
+    let message = match attribute.attribute_key {
+        LookupAttributeKey::ReadOnly if !matches!(value, "true" | "false") => {
+            text::READ_ONLY_VALUE.to_owned()
+        }
+        _ if length > VALUE_CHARACTERS_MAX => text::lookup_value_too_long(VALUE_CHARACTERS_MAX),
+        _ => return Ok(()),
+    };
+    Err(Refusal::new(
+        CloudTrailException::InvalidLookupAttributes,
+        message,
+    ))
 }
 
 /// Returns the first millisecond of the second that contains `time`.

@@ -78,6 +78,19 @@ fn too_many() -> Refusal {
     )
 }
 
+/// The tag operations have ResourceNotFoundException in place of TrailNotFoundException.
+fn as_resource_error(failure: Failure) -> Failure {
+    match failure {
+        Failure::Refused(mut refusal)
+            if refusal.exception == CloudTrailException::TrailNotFound.into() =>
+        {
+            refusal.exception = CloudTrailException::ResourceNotFound.into();
+            Failure::Refused(refusal)
+        }
+        other => other,
+    }
+}
+
 /// CloudTrail API, AddTags. A tag whose key is there gets the new value.
 pub(crate) struct AddTags;
 
@@ -101,7 +114,7 @@ impl Operation for AddTags {
     async fn run(request: Authorized<'_, Self>) -> Result<AddTagsResponse, Failure> {
         let (_turn, request) = in_turn(request).await?;
         let input = request.input();
-        let old = changeable(request.call(), &input.resource_id)?;
+        let old = changeable(request.call(), &input.resource_id).map_err(as_resource_error)?;
         let mut record = old.record;
         let added = records(Some(&input.tags_list));
         tags::merge(&mut record.tags, added, KeyCase::Sensitive, TAGS_MAX)
@@ -138,7 +151,7 @@ impl Operation for RemoveTags {
     async fn run(request: Authorized<'_, Self>) -> Result<RemoveTagsResponse, Failure> {
         let (_turn, request) = in_turn(request).await?;
         let input = request.input();
-        let old = changeable(request.call(), &input.resource_id)?;
+        let old = changeable(request.call(), &input.resource_id).map_err(as_resource_error)?;
         let removed = input.tags_list.0.iter().map(|tag| tag.key.as_str());
         let mut record = old.record;
         tags::remove(&mut record.tags, removed, KeyCase::Sensitive);
@@ -183,7 +196,7 @@ impl Operation for ListTags {
         }
         let mut listed = Vec::new();
         for arn in &input.resource_id_list.0 {
-            let trail = found(request.call(), arn)?.record;
+            let trail = found(request.call(), arn).map_err(as_resource_error)?.record;
             listed.push(ResourceTag {
                 resource_id: Some(arn.clone()),
                 tags_list: Some(TagsList(trail.tags.iter().map(shown).collect())),

@@ -789,7 +789,7 @@ async fn lookups_that_make_no_sense_are_refused() {
         ),
         (
             json!({"LookupAttributes": [{"AttributeKey": "Colour", "AttributeValue": "red"}]}),
-            "ValidationException",
+            "InvalidLookupAttributesException",
         ),
         (
             json!({"StartTime": 2, "EndTime": 1}),
@@ -797,7 +797,7 @@ async fn lookups_that_make_no_sense_are_refused() {
         ),
         (json!({"NextToken": token}), "InvalidNextTokenException"),
         (json!({"NextToken": "AAAA"}), "InvalidNextTokenException"),
-        (json!({"EventCategory": "data"}), "ValidationException"),
+        (json!({"EventCategory": "data"}), "InvalidEventCategoryException"),
     ] {
         bench.clock.run(Duration::from_secs(1));
         let (found, _) = refused(bench.trail("LookupEvents", input.clone()).await);

@@ -140,7 +140,11 @@ fn check_reached(op: &Op, who: Who, found: Result<(), (&str, String)>, cell: &st
     match (who, op.resource) {
         (Who::Foreigner, ResourceKind::Trail) => {
             let (name, _) = found.unwrap_err();
-            assert_eq!(name, "TrailNotFoundException", "{cell}");
+            let expected = match op.name.ends_with("Tags") {
+                true => "ResourceNotFoundException",
+                false => "TrailNotFoundException",
+            };
+            assert_eq!(name, expected, "{cell}");
         }
         _ => assert_eq!(found, Ok(()), "{cell}"),
     }
