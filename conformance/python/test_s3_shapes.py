@@ -12,7 +12,7 @@ from programs import answers
 Shape = dict[str, Any]
 
 # How many operations the service carries out.
-SERVED = 38
+SERVED = 41
 # Members of what is not served: directory buckets, and who pays for requests.
 OMITTED = {
     ("Bucket", "CreateBucketConfiguration"),
@@ -31,8 +31,8 @@ def ours() -> Shape:
 
 @pytest.fixture(scope="module")
 def theirs() -> Shape:
-    model: Shape = Loader().load_service_model("s3", "service-2")
-    return model
+    control, s3 = (Loader().load_service_model(service, "service-2") for service in ("s3control", "s3"))
+    return {part: control[part] | s3[part] for part in ("operations", "shapes")}
 
 
 def members(name: str, shape: Shape) -> dict[str, Shape]:
@@ -68,7 +68,7 @@ def test_members_stand_where_the_model_has_them(ours: Shape, theirs: Shape) -> N
     for name, shape in ours["model"]["shapes"].items():
         model = theirs["shapes"].get(name, {})
         if shape["type"] == "list":
-            item = None if model.get("flattened") else model["member"]["locationName"]
+            item = None if model.get("flattened") else model["member"].get("locationName")
             assert tables["lists"].get(name) == item, name
         if shape["type"] != "structure" or not name:
             continue
@@ -82,6 +82,6 @@ def test_members_stand_where_the_model_has_them(ours: Shape, theirs: Shape) -> N
                 case "querystring":
                     assert tables["parameters"][member] == told, (name, member)
                 case "uri":
-                    assert member == "Bucket", (name, member)
+                    assert member in ("Bucket", "ResourceArn"), (name, member)
                 case _:
                     assert renamed.get((name, member), member) == told, (name, member)

@@ -13,7 +13,7 @@ import botocore.session
 import pytest
 from botocore import xform_name
 from botocore.exceptions import ClientError
-from buckets import Client, client, new_key, policy, read
+from buckets import Client, client, new_key, policy, read, refused
 
 MODEL = botocore.session.get_session().get_service_model("s3")
 # The SDK sends these to other hosts or signs them for other services.
@@ -48,6 +48,8 @@ VALUES: dict[str, object] = {
     "CopySourceIfModifiedSince": FUTURE,
     "CopySourceIfNoneMatch": "*",
     "EncodingType": "unknown",
+    "ExpectedBucketOwner": "999999999999",
+    "ExpectedSourceBucketOwner": "999999999999",
     "IfModifiedSince": FUTURE,
     "IfNoneMatch": "*",
     "LocationConstraint": "nowhere",
@@ -207,6 +209,10 @@ def test_unserved_operations_are_refused_without_effect(s3: Client, bucket: str,
         s3.put_object(Bucket=bucket, Key=arguments["Key"], Body=b"content")
     expected = "AccessControlListNotSupported" if operation.endswith("Acl") else "MethodNotAllowed"
     assert call(s3, operation, **arguments) == expected
+    if expected == "MethodNotAllowed":
+        # Two deprecated operations send the same request as their successors.
+        named = rf"The specified method is not allowed against this resource\. .* {operation}(Configuration)?\."
+        refused(getattr(s3, xform_name(operation)), 405, expected, named, **arguments)
     s3.head_bucket(Bucket=bucket)
     if "Key" in arguments:
         assert read(s3, bucket, arguments["Key"]) == b"content"

@@ -28,7 +28,7 @@ from test_forms import HTTP
         ("DELETE", "?uploads", {}, 405),
         ("DELETE", "?versionId=", {}, 400),
         ("DELETE", "", {"if_unmodified_since": "Mon, 01 Jan 2001 00:00:00 GMT"}, 501),
-        ("DELETE", "", {"x_amz_expected_bucket_owner": "ä"}, 403),
+        ("DELETE", "", {"x_amz_expected_bucket_owner": "ä"}, 400),
     ],
 )
 def test_a_request_is_not_taken_for_a_simpler_one(

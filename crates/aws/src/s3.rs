@@ -3,6 +3,7 @@
 
 pub mod address;
 pub mod admission;
+pub mod control;
 pub mod document;
 pub mod error;
 mod form;
@@ -16,6 +17,7 @@ pub mod shapes;
 mod sigv2;
 mod source;
 pub mod tags;
+mod unsupported;
 pub mod wire;
 
 pub use address::Address;

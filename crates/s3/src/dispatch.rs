@@ -5,9 +5,10 @@ use std::sync::Arc;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use http::HeaderName;
 use strongroom_aws::s3::address::percent_decode;
 use strongroom_aws::s3::admission::{FindRegion, Outcome};
-use strongroom_aws::s3::{Address, Code, Error, Executor, header_value};
+use strongroom_aws::s3::{Address, Code, Error, Executor, control, header_value};
 use strongroom_aws::{sigv4, unsupported};
 use strongroom_base::hex;
 
@@ -55,8 +56,11 @@ pub(crate) async fn handle(
     if !expects_continue && !has_timed_out {
         drainer.drain().await;
     }
+    let header_names = parts.headers.keys().map(HeaderName::as_str);
+    let is_for_control = control::is_request(parts.uri.path(), header_names);
     let mut reply = match reply {
         Ok(reply) => reply,
+        Err(error) if is_for_control => reply::control_error(&error, &ids),
         Err(error) => {
             let error = with_region(gateway, error, parts.uri.path(), host_bucket.as_deref()).await;
             let resource = percent_decode(parts.uri.path());

@@ -39,9 +39,7 @@ pub(crate) fn result(xml: Xml) -> Reply {
 
 /// Returns an S3 error response. hyper omits the body in response to HEAD.
 pub(crate) fn error(error: &Error, resource: &str, ids: &Ids) -> Reply {
-    let status = StatusCode::from_u16(error.code.status());
-    let status = status.unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
-    let mut reply = with_xml(status, error.body(resource, &ids.request, &ids.host));
+    let mut reply = with_xml(status(error), error.body(resource, &ids.request, &ids.host));
     if let Some(region) = error.region.as_deref().and_then(header_value) {
         reply.headers_mut().insert("x-amz-bucket-region", region);
     }
@@ -49,6 +47,15 @@ pub(crate) fn error(error: &Error, resource: &str, ids: &Ids) -> Reply {
     // headers.
     reply.extensions_mut().insert(error.clone());
     reply
+}
+
+/// Returns an S3 Control error response.
+pub(crate) fn control_error(error: &Error, ids: &Ids) -> Reply {
+    with_xml(status(error), error.control_body(&ids.request, &ids.host))
+}
+
+fn status(error: &Error) -> StatusCode {
+    StatusCode::from_u16(error.code.status()).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR)
 }
 
 pub(crate) fn with_xml(status: StatusCode, body: String) -> Reply {

@@ -11,8 +11,8 @@ use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 
-use super::Error;
 use super::tags::Tags;
+use super::{Error, control};
 
 /// A message from the gateway to the service.
 pub trait Message: Serialize + for<'d> Deserialize<'d> {
@@ -98,6 +98,14 @@ pub struct Head {
     /// The fields of PostObject that precede the file, with `${filename}` expanded.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub form: Option<Vec<(String, String)>>,
+}
+
+impl Head {
+    /// Returns whether the request is for S3 Control.
+    pub fn is_for_control(&self) -> bool {
+        let header_names = self.headers.iter().map(|(name, _)| name.as_str());
+        control::is_request(&self.target, header_names)
+    }
 }
 
 /// A TLS version. Only a front end can report versions before 1.2.

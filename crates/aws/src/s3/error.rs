@@ -4,6 +4,10 @@ use std::fmt::Write as _;
 
 use serde::{Deserialize, Serialize};
 
+use crate::xml::escape;
+
+const DECLARATION: &str = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n";
+
 macro_rules! codes {
     ($($name:ident $(= $text:literal)? $status:literal $message:literal;)*) => {
         /// An S3 error code.
@@ -48,16 +52,19 @@ codes! {
     EntityTooSmall 400 "Your proposed upload is smaller than the minimum allowed size";
     ExpiredToken 400 "The provided token has expired.";
     IllegalLocationConstraintException 400 "The specified location-constraint is not valid";
+    IllegalVersioningConfigurationException 400 "The versioning configuration specified in the request is not valid. Set Status to Enabled or Suspended.";
     IncompleteBody 400 "You did not provide the number of bytes specified by the Content-Length HTTP header";
     InternalError 500 "We encountered an internal error. Please try again.";
     InvalidAccessKeyId 403 "The AWS Access Key Id you provided does not exist in our records.";
     InvalidArgument 400 "Invalid Argument";
     InvalidBucketAclWithObjectOwnership 400 "Bucket cannot have ACLs set with ObjectOwnership's BucketOwnerEnforced setting";
     InvalidBucketName 400 "The specified bucket is not valid.";
+    InvalidBucketOwnerAwsAccountId = "InvalidBucketOwnerAWSAccountID" 400 "The value of the expected bucket owner parameter must be an AWS account ID.";
     InvalidDigest 400 "The Content-MD5 you specified was invalid.";
     InvalidEncryptionAlgorithmError 400 "The encryption request you specified is not valid. The valid value is AES256.";
     InvalidLocationConstraint 400 "The specified location-constraint is not valid";
     InvalidPart 400 "One or more of the specified parts could not be found.  The part may not have been uploaded, or the specified entity tag may not match the part's entity tag.";
+    InvalidPartNumber 416 "The requested partnumber is not satisfiable";
     InvalidPartOrder 400 "The list of parts was not in ascending order. Parts must be ordered by part number.";
     InvalidPolicyDocument 400 "The content of the form does not meet the conditions specified in the policy document.";
     InvalidRange 416 "The requested range is not satisfiable";
@@ -75,6 +82,7 @@ codes! {
     MetadataTooLarge 400 "Your metadata headers exceed the maximum allowed metadata size";
     MethodNotAllowed 405 "The specified method is not allowed against this resource.";
     MissingContentLength 411 "You must provide the Content-Length HTTP header.";
+    MissingRequestBodyError 400 "Request Body is empty";
     MissingSecurityHeader 400 "Your request was missing a required header";
     NoSuchBucket 404 "The specified bucket does not exist";
     NoSuchBucketPolicy 404 "The bucket policy does not exist";
@@ -82,6 +90,7 @@ codes! {
     NoSuchKey 404 "The specified key does not exist.";
     NoSuchLifecycleConfiguration 404 "The lifecycle configuration does not exist";
     NoSuchPublicAccessBlockConfiguration 404 "The public access block configuration was not found";
+    NoSuchResource 404 "The specified resource doesn't exist.";
     NoSuchTagSet 404 "The TagSet does not exist";
     NoSuchUpload 404 "The specified upload does not exist. The upload ID may be invalid, or the upload may have been aborted or completed.";
     NoSuchVersion 404 "The specified version does not exist.";
@@ -91,12 +100,14 @@ codes! {
     OwnershipControlsNotFoundError 404 "The bucket ownership controls were not found";
     PreconditionFailed 412 "At least one of the pre-conditions you specified did not hold";
     ReplicationConfigurationNotFoundError 404 "The replication configuration was not found";
+    RequestIsNotMultiPartContent 412 "Bucket POST must be of the enclosure-type multipart/form-data.";
     RequestTimeTooSkewed 403 "The difference between the request time and the current time is too large.";
     RequestTimeout 400 "Your socket connection to the server was not read from or written to within the timeout period.";
     ServiceUnavailable 503 "Service is unable to handle request.";
     SignatureDoesNotMatch 403 "The request signature we calculated does not match the signature you provided. Check your key and signing method.";
     SlowDown 503 "Please reduce your request rate.";
     TooManyBuckets 400 "You have attempted to create more buckets than allowed";
+    TooManyTags 400 "The number of tags exceeds the limit of 50 tags.";
     XAmzContentSha256Mismatch = "XAmzContentSHA256Mismatch" 400 "The provided 'x-amz-content-sha256' header does not match what was computed.";
     // A KMS error. The name of the exception is appended to the code.
     Kms = "KMS." 400 "";
@@ -183,21 +194,24 @@ impl Error {
 
     /// Returns the XML body. Unlike results, it has no namespace.
     pub fn body(&self, resource: &str, request_id: &str, host_id: &str) -> String {
-        let mut out = String::from("<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<Error>");
-        let first = [("Code", self.name()), ("Message", self.message.clone())];
-        let own = self.details.iter().cloned();
-        let last = [
-            ("Resource", resource),
-            ("RequestId", request_id),
-            ("HostId", host_id),
-        ];
-        let first = first.map(|(name, text)| (name.to_owned(), text));
-        let last = last.map(|(name, text)| (name.to_owned(), text.to_owned()));
-        for (name, text) in first.into_iter().chain(own).chain(last) {
+        let (fields, ids) = (self.fields(), ids(request_id, host_id));
+        let resource = escape(resource);
+        format!("{DECLARATION}<Error>{fields}<Resource>{resource}</Resource>{ids}</Error>")
+    }
+
+    /// Returns the XML body for S3 Control, whose clients expect a wrapper around the error.
+    pub fn control_body(&self, request_id: &str, host_id: &str) -> String {
+        let (fields, ids) = (self.fields(), ids(request_id, host_id));
+        format!("{DECLARATION}<ErrorResponse><Error>{fields}</Error>{ids}</ErrorResponse>")
+    }
+
+    fn fields(&self) -> String {
+        let (code, message) = (escape(&self.name()), escape(&self.message));
+        let mut out = format!("<Code>{code}</Code><Message>{message}</Message>");
+        for (name, text) in &self.details {
             // Writing to a string cannot fail.
-            let _ = write!(out, "<{name}>{}</{name}>", crate::xml::escape(&text));
+            let _ = write!(out, "<{name}>{}</{name}>", escape(text));
         }
-        out.push_str("</Error>");
         out
     }
 }
@@ -206,6 +220,11 @@ impl From<Code> for Error {
     fn from(code: Code) -> Self {
         Self::new(code, code.message())
     }
+}
+
+fn ids(request_id: &str, host_id: &str) -> String {
+    let (request_id, host_id) = (escape(request_id), escape(host_id));
+    format!("<RequestId>{request_id}</RequestId><HostId>{host_id}</HostId>")
 }
 
 #[cfg(test)]

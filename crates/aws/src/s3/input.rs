@@ -1,5 +1,7 @@
 //! The typed inputs that both authorization and execution depend on. Neither parses them again.
 
+use strongroom_base::id::AccountId;
+
 use super::form::Form;
 use super::headers::{Headers, decode};
 use super::operation::{Operation, Route};
@@ -79,6 +81,7 @@ impl Input {
         form: Option<&Form>,
     ) -> Result<Self, Error> {
         check_storage_class(headers)?;
+        check_expected_owners(headers)?;
         check_content_range(route, headers)?;
         one_of(
             headers,
@@ -179,6 +182,18 @@ fn check_storage_class(headers: &Headers) -> Result<(), Error> {
             Err(Error::from(Code::InvalidStorageClass).with("StorageClassRequested", class))
         }
         _ => Ok(()),
+    }
+}
+
+fn check_expected_owners(headers: &Headers) -> Result<(), Error> {
+    let names = [
+        "x-amz-expected-bucket-owner",
+        "x-amz-source-expected-bucket-owner",
+    ];
+    let mut owners = names.into_iter().filter_map(|name| headers.get(name));
+    match owners.all(|owner| owner.is_empty() || owner.parse::<AccountId>().is_ok()) {
+        true => Ok(()),
+        false => Err(Code::InvalidBucketOwnerAwsAccountId.into()),
     }
 }
 

@@ -10,6 +10,8 @@ pub enum Level {
     Bucket,
     /// An object.
     Object,
+    /// The tags of a bucket, in S3 Control.
+    Control,
 }
 
 /// The process that executes an operation.
@@ -109,6 +111,10 @@ operations! {
     GetBucketNotificationConfiguration GET Bucket ["notification"] => "s3:GetBucketNotification" by Service;
     GetBucketRequestPayment GET Bucket ["requestPayment"] => "s3:GetBucketRequestPayment" by Service;
     GetBucketAccelerateConfiguration GET Bucket ["accelerate"] => "s3:GetAccelerateConfiguration" by Service;
+
+    ListTagsForResource GET Control [] => "s3:ListTagsForResource" by Service;
+    TagResource POST Control [] => "s3:TagResource" by Service;
+    UntagResource DELETE Control [] => "s3:UntagResource" by Service;
 
     ListMultipartUploads GET Bucket ["uploads"] => "s3:ListBucketMultipartUploads" by Gateway;
     ListObjectVersions GET Bucket ["versions"] => "s3:ListBucketVersions" by Gateway;

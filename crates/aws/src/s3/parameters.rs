@@ -7,8 +7,10 @@ use super::address::{InvalidUri, percent_decode};
 
 /// Maximum number of parameters, including the headers that a presigner moves into the URL.
 const PARAMETERS_MAX: usize = 512;
+/// The only parameter that is sent once for each item of its list.
+const LIST_VALUED: &str = "tagKeys";
 
-/// Decoded query parameters, in order. Names are unique, ignoring case.
+/// Decoded query parameters, in order. Names other than `tagKeys` are unique, ignoring case.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Parameters(Vec<(String, String)>);
 
@@ -19,7 +21,8 @@ impl Parameters {
         let mut found = Self::default();
         for (name, value) in pairs(query)? {
             // Compare without case, because parameters can stand for headers.
-            if found.0.len() == PARAMETERS_MAX || found.get_ignoring_case(&name).is_some() {
+            let is_repeated = name != LIST_VALUED && found.get_ignoring_case(&name).is_some();
+            if found.0.len() == PARAMETERS_MAX || is_repeated {
                 return Err(InvalidUri);
             }
             found.0.push((name, value));

@@ -13,7 +13,7 @@ use super::input::Input;
 use super::members::{Treatment, check_parameters, treatment};
 use super::operation::{Level, Operation, Route};
 use super::parameters::Parameters;
-use super::{Code, Error};
+use super::{Code, Error, control, unsupported};
 
 /// A request without its body.
 pub struct Request {
@@ -48,11 +48,9 @@ impl Request {
         let method =
             Method::from_bytes(head.method.as_bytes()).map_err(|_| Code::MethodNotAllowed)?;
         let parameters = Parameters::parse(uri.query().unwrap_or_default()).map_err(invalid)?;
-        let mut address =
-            Address::parse(uri.path(), head.host_bucket.as_deref()).map_err(invalid)?;
         let headers = header_map(&head.headers)?;
         let mut effective = Headers::from_http(&headers, &parameters)?;
-        let route = route(&method, &address, &parameters, &effective)?;
+        let (mut address, route) = route(head, uri.path(), &parameters, &effective)?;
         let form = match (&head.form, &address.bucket) {
             (Some(fields), Some(bucket)) if route.operation == Operation::PostObject => {
                 Some(Form::parse(bucket, fields)?)
@@ -101,26 +99,38 @@ impl Request {
 }
 
 fn route(
-    method: &Method,
-    address: &Address,
+    head: &Head,
+    path: &str,
+    parameters: &Parameters,
+    headers: &Headers,
+) -> Result<(Address, &'static Route), Error> {
+    let method = head.method.as_str();
+    let find = |level| find_route(method, level, parameters, headers);
+    let explain = |target, error| unsupported::explain(error, method, target, parameters);
+    if head.is_for_control() {
+        let address = control::address(path).map_err(|error| explain(path, error))?;
+        return Ok((address, find(Level::Control)?));
+    }
+    let address = Address::parse(path, head.host_bucket.as_deref());
+    let address = address.map_err(|InvalidUri| Code::InvalidUri)?;
+    let route = match (&address.bucket, &address.key) {
+        (None, None) => find(Level::Account),
+        (None, Some(_)) => Err(Code::InvalidUri.into()),
+        (Some(_), None) => find(Level::Bucket).map_err(|error| explain("BUCKET", error)),
+        (Some(_), Some(_)) => find(Level::Object).map_err(|error| explain("OBJECT", error)),
+    };
+    Ok((address, route?))
+}
+
+fn find_route(
+    method: &str,
+    level: Level,
     parameters: &Parameters,
     headers: &Headers,
 ) -> Result<&'static Route, Error> {
-    let level = match (&address.bucket, &address.key) {
-        (None, None) => Level::Account,
-        (None, Some(_)) => return Err(Code::InvalidUri.into()),
-        (Some(_), None) => Level::Bucket,
-        (Some(_), Some(_)) => Level::Object,
-    };
     let has_header = |name: &str| headers.get(name).is_some();
-    let route = Operation::find_route(
-        method.as_str(),
-        level,
-        |name| parameters.has(name),
-        has_header,
-    );
-    let route =
-        route.ok_or_else(|| Error::from(Code::MethodNotAllowed).with("Method", method.as_str()))?;
+    let route = Operation::find_route(method, level, |name| parameters.has(name), has_header);
+    let route = route.ok_or_else(|| Error::from(Code::MethodNotAllowed).with("Method", method))?;
     check_parameters(route, parameters)?;
     Ok(route)
 }

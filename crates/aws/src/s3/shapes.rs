@@ -1,5 +1,5 @@
-//! The shapes of bucket operations, named as in botocore's model. Enumerations that AWS often
-//! extends, and for which S3 has specific errors, are plain strings here.
+//! The shapes of bucket operations, named as in botocore's models of S3 and S3 Control.
+//! Enumerations that AWS often extends, and for which S3 has specific errors, are plain strings here.
 
 use crate::shape::{NoOutput, OperationModel};
 use crate::{boolean, enumeration, integer, list, structure, text, timestamp};
@@ -27,13 +27,15 @@ text!(ID);
 text!(Location);
 text!(MFA);
 text!(NextToken);
-text!(ObjectKey, 1..);
+text!(ObjectKey);
 text!(Policy);
 text!(Prefix);
 text!(Region);
 text!(RequestPayer);
 text!(S3RegionalOrS3ExpressBucketArnString);
+text!(S3ResourceArn);
 text!(SSEKMSKeyId);
+text!(TagKeyString);
 text!(Token);
 text!(URI);
 text!(Value);
@@ -105,6 +107,8 @@ list!(EncryptionTypeList of EncryptionType);
 list!(Grants of Grant);
 list!(OwnershipControlsRules of OwnershipControlsRule);
 list!(ServerSideEncryptionRules of ServerSideEncryptionRule);
+list!(TagKeyList of TagKeyString);
+list!(TagList of Tag);
 list!(TagSet of Tag);
 
 structure! {
@@ -518,6 +522,39 @@ structure! {
     }
 }
 
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    ListTagsForResourceRequest {
+        account_id: AccountId = "AccountId", required;
+        resource_arn: S3ResourceArn = "ResourceArn", required;
+    }
+}
+
+structure! {
+    #[derive(Clone, Debug, Default, PartialEq, Eq)]
+    ListTagsForResourceResult {
+        tags: TagList = "Tags";
+    }
+}
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    TagResourceRequest {
+        account_id: AccountId = "AccountId", required;
+        resource_arn: S3ResourceArn = "ResourceArn", required;
+        tags: TagList = "Tags", required;
+    }
+}
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    UntagResourceRequest {
+        account_id: AccountId = "AccountId", required;
+        resource_arn: S3ResourceArn = "ResourceArn", required;
+        tag_keys: TagKeyList = "TagKeys", required;
+    }
+}
+
 /// Defines requests that consist only of a bucket name and an expected owner.
 macro_rules! bucket_requests {
     ($($name:ident),* $(,)?) => {
@@ -636,6 +673,7 @@ operations! {
     GetPublicAccessBlock GetPublicAccessBlockRequest GetPublicAccessBlockOutput;
     HeadBucket HeadBucketRequest HeadBucketOutput;
     ListBuckets ListBucketsRequest ListBucketsOutput;
+    ListTagsForResource ListTagsForResourceRequest ListTagsForResourceResult;
     PutBucketAbac PutBucketAbacRequest NoOutput;
     PutBucketAcl PutBucketAclRequest NoOutput;
     PutBucketCors PutBucketCorsRequest NoOutput;
@@ -645,4 +683,6 @@ operations! {
     PutBucketTagging PutBucketTaggingRequest NoOutput;
     PutBucketVersioning PutBucketVersioningRequest NoOutput;
     PutPublicAccessBlock PutPublicAccessBlockRequest NoOutput;
+    TagResource TagResourceRequest NoOutput;
+    UntagResource UntagResourceRequest NoOutput;
 }

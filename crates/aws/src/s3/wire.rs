@@ -5,15 +5,17 @@ use std::borrow::Cow;
 use std::fmt::Write as _;
 
 use super::document::{Element, Malformed, TYPE};
-use super::{Code, Error, NAMESPACE, Request};
+use super::operation::Level;
+use super::{Code, Error, NAMESPACE, Request, control};
 use crate::json::{self, Json};
-use crate::shape::{Kind, Member, Model};
+use crate::shape::{Kind, Member, Model, Presence};
 use crate::time::iso8601;
 use crate::xml::escape;
 
 /// Request members that are bound to headers.
 pub const HEADERS: &[(&str, &str)] = &[
     ("ACL", "x-amz-acl"),
+    ("AccountId", control::ACCOUNT_HEADER),
     ("BucketNamespace", "x-amz-bucket-namespace"),
     ("ChecksumAlgorithm", "x-amz-sdk-checksum-algorithm"),
     (
@@ -40,6 +42,7 @@ pub const PARAMETERS: &[(&str, &str)] = &[
     ("ContinuationToken", "continuation-token"),
     ("MaxBuckets", "max-buckets"),
     ("Prefix", "prefix"),
+    ("TagKeys", "tagKeys"),
 ];
 /// Response members that are bound to headers, for responses without a body.
 pub const RESPONSE_HEADERS: &[(&str, &str)] = &[
@@ -68,6 +71,7 @@ pub const RENAMED: &[(&str, &str, &str)] = &[
 pub const LISTS: &[(&str, &str)] = &[
     ("Buckets", "Bucket"),
     ("Grants", "Grant"),
+    ("TagList", "Tag"),
     ("TagSet", "Tag"),
 ];
 
@@ -76,6 +80,8 @@ pub const LISTS: &[(&str, &str)] = &[
 enum Layout {
     /// The members are children of a root element with this name.
     Wrapped(&'static str),
+    /// Like `Wrapped`, in the namespace of S3 Control.
+    Control(&'static str),
     /// The only member is the root element, or the text of the body.
     Body,
     /// The members are headers.
@@ -97,6 +103,7 @@ fn layout(operation: &str) -> Option<Layout> {
         "GetBucketTagging" => Layout::Wrapped("Tagging"),
         "GetBucketVersioning" => Layout::Wrapped("VersioningConfiguration"),
         "ListBuckets" => Layout::Wrapped("ListAllMyBucketsResult"),
+        "ListTagsForResource" => Layout::Control("ListTagsForResourceResult"),
         "GetBucketAbac"
         | "GetBucketEncryption"
         | "GetBucketOwnershipControls"
@@ -107,12 +114,13 @@ fn layout(operation: &str) -> Option<Layout> {
     })
 }
 
-/// Deserializes an operation's input of shape `model`. Fails with MalformedXML for the body, and
-/// with InvalidArgument for a header or parameter.
+/// Deserializes an operation's input of shape `model`. Fails with MalformedXML or
+/// MissingRequestBodyError for the body, and with InvalidArgument for a header or parameter.
 pub fn input(request: &Request, body: &[u8], model: &Model) -> Result<Json<'static>, Error> {
     let Kind::Structure(members) = &model.kind else {
         return Ok(Json::Object(Vec::new()));
     };
+    let wrapper = (request.route.level == Level::Control).then_some(model.name);
     let mut found = Vec::new();
     for member in *members {
         let value = match (
@@ -123,9 +131,18 @@ pub fn input(request: &Request, body: &[u8], model: &Model) -> Result<Json<'stat
                 let bucket = request.address.bucket.clone();
                 bucket.map(|bucket| Json::String(bucket.into()))
             }
+            _ if member.name == "ResourceArn" => {
+                let arn = control::resource_arn(request.uri.path());
+                arn.map(|arn| Json::String(arn.into_owned().into()))
+            }
             (Some(name), _) => scalar_member(member, name, request.header(name))?,
+            (None, Some(name)) if matches!(member.model.kind, Kind::List(..)) => {
+                let items = request.parameters.all().filter(|(sent, _)| *sent == name);
+                let items = items.map(|(_, item)| Json::String(item.to_owned().into()));
+                Some(Json::Array(items.collect()))
+            }
             (None, Some(name)) => scalar_member(member, name, request.parameters.get(name))?,
-            (None, None) => payload(member, body)?,
+            (None, None) => payload(member, wrapper, body)?,
         };
         found.extend(value.map(|value| (Cow::Borrowed(member.name), value)));
     }
@@ -162,6 +179,9 @@ fn scalar_member(
     };
     let is_known = match &member.model.kind {
         Kind::Enumeration(names) => names.contains(&text),
+        Kind::Integer(Some(bounds)) => text
+            .parse::<i64>()
+            .is_ok_and(|number| (bounds.min..=bounds.max).contains(&number)),
         _ => true,
     };
     let value = scalar(member.model, text).ok().filter(|_| is_known);
@@ -174,19 +194,31 @@ fn scalar_member(
 }
 
 /// Parses the member that is bound to the body: plain text, or a document named after the member.
-fn payload(member: &Member, body: &[u8]) -> Result<Option<Json<'static>>, Error> {
-    let malformed = |Malformed| Error::from(Code::MalformedXml);
-    if body.is_empty() {
-        return Ok(None);
-    }
+/// In S3 Control, that element is the only child of the root `wrapper`.
+fn payload(
+    member: &Member,
+    wrapper: Option<&str>,
+    body: &[u8],
+) -> Result<Option<Json<'static>>, Error> {
     if let Kind::Text(..) = member.model.kind {
-        let text = str::from_utf8(body).map_err(|_| malformed(Malformed))?;
+        let text = str::from_utf8(body).map_err(|_| Malformed)?;
         return Ok(Some(Json::String(text.to_owned().into())));
     }
-    let root = Element::parse(body).map_err(malformed)?;
-    match root.name == member.name {
-        true => value(member.model, &root).map(Some).map_err(malformed),
-        false => Err(malformed(Malformed)),
+    if body.is_empty() {
+        return match member.presence {
+            Presence::Required => Err(Code::MissingRequestBodyError.into()),
+            Presence::Optional => Ok(None),
+        };
+    }
+    let root = Element::parse(body)?;
+    let element = match (wrapper, root.children.as_slice()) {
+        (None, _) => &root,
+        (Some(wrapper), [only]) if root.name == wrapper => only,
+        (Some(_), _) => return Err(Malformed.into()),
+    };
+    match element.name == member.name {
+        true => Ok(Some(value(member.model, element)?)),
+        false => Err(Malformed.into()),
     }
 }
 
@@ -309,6 +341,11 @@ pub fn response(operation: &str, model: &Model, output: &[u8]) -> Response {
             let mut content = String::new();
             write(model, &output, &mut content);
             xml_response(element(name, NAMESPACE, &content))
+        }
+        (Some(Layout::Control(name)), _) => {
+            let mut content = String::new();
+            write(model, &output, &mut content);
+            xml_response(element(name, control::NAMESPACE, &content))
         }
         (Some(Layout::Body), [only]) => match (&only.model.kind, output.get(only.name)) {
             (Kind::Text(..), Some(text)) => Response {

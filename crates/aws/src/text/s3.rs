@@ -110,8 +110,23 @@ pub fn cors_too_large(rules_max: usize, bytes_max: usize) -> String {
 /// MEM
 pub const INVALID_PRINCIPAL: &str = "Invalid principal in policy";
 /// OWN
-pub const TAGS_DECIDE: &str =
-    "The tags of this bucket control access to it. Disable ABAC (PutBucketAbac) to change them.";
+pub const TAGS_DECIDE: &str = "The tags of this bucket control access to it. Change them with TagResource and UntagResource of S3 Control.";
+/// MEM
+pub const INVALID_TAG_KEY: &str = "The TagKey you have provided is invalid";
+/// MEM
+pub const INVALID_TAG_VALUE: &str = "The TagValue you have provided is invalid";
+/// MEM
+pub const SYSTEM_TAG: &str = "System tags cannot be added/updated by requester";
+/// MEM
+pub const REPEATED_TAG_KEY: &str = "Cannot provide multiple Tags with the same key";
+/// DOC, then OWN
+pub const TAG_CHARACTERS: &str = "This request contains a tag key or value that isn't valid. Use only letters, digits, spaces and the characters _ . : / = + - @.";
+/// DOC
+pub const INVALID_PARTITION: &str = "The AWS partition in the resourceArn is invalid.";
+/// MEM
+pub const INVALID_CONTINUATION_TOKEN: &str = "The continuation token provided is incorrect";
+/// OWN
+pub const NO_NAMESPACES: &str = "Only the global bucket namespace is implemented.";
 /// OWN
 pub const NO_MFA_DELETE: &str = "MFA delete is not implemented.";
 

@@ -24,16 +24,15 @@ pub(crate) struct FormData {
 }
 
 impl FormData {
-    /// Fails with MethodNotAllowed if the body is not a form, and with MalformedPOSTRequest if the
-    /// boundary is invalid.
+    /// Fails with RequestIsNotMultiPartContent if the body is not a form, and with
+    /// MalformedPOSTRequest if the boundary is invalid.
     pub(crate) fn new(content_type: &str, stream: BodyStream) -> Result<Self, Error> {
         let media_type = content_type.split(';').next().unwrap_or_default();
         if !media_type
             .trim()
             .eq_ignore_ascii_case("multipart/form-data")
         {
-            let message = "Bucket POST must be of the enclosure-type multipart/form-data.";
-            return Err(Error::new(Code::MethodNotAllowed, message));
+            return Err(Code::RequestIsNotMultiPartContent.into());
         }
         let boundary = parameter(content_type, "boundary");
         let boundary = boundary.filter(|it| (1..=BOUNDARY_BYTES_MAX).contains(&it.len()));

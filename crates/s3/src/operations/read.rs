@@ -230,12 +230,7 @@ fn part_range(
     length: u64,
     part: u16,
 ) -> Result<Range<u64>, Error> {
-    let missing = || {
-        Error::new(
-            Code::InvalidRange,
-            "The requested partnumber is not satisfiable",
-        )
-    };
+    let missing = || Error::from(Code::InvalidPartNumber);
     let Some(index) = index else {
         return (part == 1).then_some(0..length).ok_or_else(missing);
     };

@@ -175,7 +175,7 @@ impl Bench {
         let put = self
             .execute(&root(), "PUT", &put, &policy(statements))
             .await;
-        assert_eq!(put.status, 200, "{}", put.body);
+        assert_eq!(put.status, 204, "{}", put.body);
     }
 
     /// Requests admission for `head` without signing it.

@@ -196,7 +196,9 @@ impl Operation for ListTags {
         }
         let mut listed = Vec::new();
         for arn in &input.resource_id_list.0 {
-            let trail = found(request.call(), arn).map_err(as_resource_error)?.record;
+            let trail = found(request.call(), arn)
+                .map_err(as_resource_error)?
+                .record;
             listed.push(ResourceTag {
                 resource_id: Some(arn.clone()),
                 tags_list: Some(TagsList(trail.tags.iter().map(shown).collect())),

@@ -797,7 +797,10 @@ async fn lookups_that_make_no_sense_are_refused() {
         ),
         (json!({"NextToken": token}), "InvalidNextTokenException"),
         (json!({"NextToken": "AAAA"}), "InvalidNextTokenException"),
-        (json!({"EventCategory": "data"}), "InvalidEventCategoryException"),
+        (
+            json!({"EventCategory": "data"}),
+            "InvalidEventCategoryException",
+        ),
     ] {
         bench.clock.run(Duration::from_secs(1));
         let (found, _) = refused(bench.trail("LookupEvents", input.clone()).await);

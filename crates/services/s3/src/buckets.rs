@@ -12,7 +12,7 @@ use strongroom_aws::s3::shapes::{
     AccessPointAlias, Bucket as ApiBucket, Buckets, CreateBucketOutput, CreateBucketRequest,
     CreationDate, DeleteBucketRequest, GetBucketLocationOutput, GetBucketLocationRequest,
     HeadBucketOutput, HeadBucketRequest, ListBucketsOutput, ListBucketsRequest, MaxBuckets,
-    ObjectLockEnabledForBucket, ObjectOwnership, TagSet,
+    ObjectLockEnabledForBucket, ObjectOwnership, Tag,
 };
 use strongroom_aws::shape::NoOutput;
 use strongroom_aws::text::s3 as text;
@@ -32,7 +32,7 @@ use strongroom_core::storage::scan;
 use strongroom_store::Cursor;
 
 use super::bucket_operation::{owner, refusal, targets};
-use super::{encryption, settings};
+use super::{encryption, tags};
 
 /// Maximum number of buckets per account (S3 User Guide, "General purpose bucket quotas").
 pub(super) const BUCKETS_MAX: usize = 10_000;
@@ -71,7 +71,7 @@ impl Operation for CreateBucket {
         let name = input.bucket.as_str();
         let target = |action| Target::NewBucket { name, action };
         let mut targets = vec![target("s3:CreateBucket")];
-        if tags(input).is_some_and(|tags| !tags.0.is_empty()) {
+        if !initial_tags(input).is_empty() {
             targets.push(target("s3:TagResource"));
         }
         if input.object_ownership.is_some() {
@@ -95,7 +95,7 @@ impl Operation for CreateBucket {
             "s3:x-amz-object-ownership",
             ownership.map(|one| one.as_str()),
         );
-        settings::condition_keys(tags(input), keys);
+        tags::condition_keys(initial_tags(input), keys);
     }
 
     fn check(input: &CreateBucketRequest) -> Result<(), Refusal> {
@@ -111,7 +111,7 @@ impl Operation for CreateBucket {
             .as_ref()
             .is_some_and(|one| one.as_str() != "global")
         {
-            return not_implemented(Code::NotImplemented.message());
+            return not_implemented(text::NO_NAMESPACES);
         }
         match input.object_ownership {
             None | Some(ObjectOwnership::BucketOwnerEnforced) => {}
@@ -131,7 +131,7 @@ impl Operation for CreateBucket {
         if !is_private || grants.contains(&true) {
             return Err(refusal(Code::InvalidBucketAclWithObjectOwnership));
         }
-        settings::check_tags(tags(input))
+        tags::check(initial_tags(input))
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<CreateBucketOutput, Failure> {
@@ -143,7 +143,7 @@ impl Operation for CreateBucket {
         let region = bucket_region(input, &call.region)?;
         let name = input.bucket.as_str();
         if let Some(known) = call.kms.records.bucket(name)? {
-            return existing_bucket(call, &known);
+            return existing_bucket(call, input, &known);
         }
         let count = call.kms.records.count_buckets(&call.caller.account).await?;
         if count >= BUCKETS_MAX {
@@ -157,8 +157,10 @@ impl Operation for CreateBucket {
     }
 }
 
-fn tags(input: &CreateBucketRequest) -> Option<&TagSet> {
-    input.create_bucket_configuration.as_ref()?.tags.as_ref()
+fn initial_tags(input: &CreateBucketRequest) -> &[Tag] {
+    let configuration = input.create_bucket_configuration.as_ref();
+    let given = configuration.and_then(|all| all.tags.as_ref());
+    given.map_or(&[], |given| given.0.as_slice())
 }
 
 /// Returns the Region of the new bucket. A request to us-east-1 may name any Region; other requests
@@ -191,13 +193,20 @@ fn bucket_region(input: &CreateBucketRequest, endpoint_region: &Region) -> Resul
 }
 
 /// S3 API, CreateBucket, "Errors": in us-east-1, creating a bucket that you already own succeeds.
-fn existing_bucket(call: &Call<'_>, known: &Arc<Bucket>) -> Result<CreateBucketOutput, Failure> {
+/// It changes nothing, so it fails if the bucket lacks the requested tags.
+fn existing_bucket(
+    call: &Call<'_>,
+    input: &CreateBucketRequest,
+    known: &Arc<Bucket>,
+) -> Result<CreateBucketOutput, Failure> {
     let record = &known.record;
     if record.account != call.caller.account {
         return Err(refusal(Code::BucketAlreadyExists).into());
     }
     let is_default = |region: &Region| region.as_str() == DEFAULT_REGION;
-    match is_default(&call.region) && is_default(&record.region) {
+    let requested = tags::records(initial_tags(input));
+    let has_tags = requested.iter().all(|tag| record.tags.contains(tag));
+    match is_default(&call.region) && is_default(&record.region) && has_tags {
         true => Ok(created(record)),
         false => Err(refusal(Code::BucketAlreadyOwnedByYou).into()),
     }
@@ -205,7 +214,7 @@ fn existing_bucket(call: &Call<'_>, known: &Arc<Bucket>) -> Result<CreateBucketO
 
 fn new_bucket(call: &Call<'_>, input: &CreateBucketRequest, region: Region) -> BucketRecord {
     BucketRecord {
-        tags: settings::records(tags(input)),
+        tags: tags::records(initial_tags(input)),
         ..default_record(call.kms, call.caller.account, region, input.bucket.as_str())
     }
 }
@@ -228,7 +237,7 @@ pub(super) fn default_record(
         policy: None,
         public_access: Some(PublicAccessRecord::ALL),
         ownership: Some(OwnershipRecord::BucketOwnerEnforced),
-        tags: settings::records(None),
+        tags: Vec::new(),
         versioning: VersioningRecord::Never,
         tags_decide: false,
         cors: None,
@@ -358,5 +367,5 @@ impl Operation for ListBuckets {
 fn decode_token(token: &str) -> Result<String, Failure> {
     let name = URL_SAFE_NO_PAD.decode(token).ok();
     let name = name.and_then(|name| String::from_utf8(name).ok());
-    name.ok_or_else(|| refusal(Code::InvalidArgument).into())
+    name.ok_or_else(|| refuse_with(Code::InvalidArgument, text::INVALID_CONTINUATION_TOKEN))
 }

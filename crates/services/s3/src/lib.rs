@@ -31,6 +31,7 @@ pub(crate) mod owned_keys;
 mod permissions;
 mod policies;
 mod settings;
+mod tags;
 mod unsupported_settings;
 
 /// The operations and background work of S3.
@@ -83,7 +84,7 @@ table! {
     "DeleteBucketEncryption" json::<encryption::DeleteBucketEncryption>, Bucket ["s3:PutEncryptionConfiguration"], Mutation;
     "DeleteBucketOwnershipControls" json::<settings::DeleteBucketOwnershipControls>, Bucket ["s3:PutBucketOwnershipControls"], Mutation;
     "DeleteBucketPolicy" json::<policies::DeleteBucketPolicy>, Bucket ["s3:DeleteBucketPolicy"], Mutation;
-    "DeleteBucketTagging" json::<settings::DeleteBucketTagging>, Bucket ["s3:PutBucketTagging"], Mutation;
+    "DeleteBucketTagging" json::<tags::DeleteBucketTagging>, Bucket ["s3:PutBucketTagging"], Mutation;
     "DeletePublicAccessBlock" json::<policies::DeletePublicAccessBlock>, Bucket ["s3:PutBucketPublicAccessBlock"], Mutation;
     "GetBucketAbac" json::<settings::GetBucketAbac>, Bucket ["s3:GetBucketAbac"], Read;
     "GetBucketAccelerateConfiguration" json::<unsupported_settings::EmptySetting<shapes::GetBucketAccelerateConfigurationRequest>>, Bucket ["s3:GetAccelerateConfiguration"], Read;
@@ -99,22 +100,25 @@ table! {
     "GetBucketPolicyStatus" json::<policies::GetBucketPolicyStatus>, Bucket ["s3:GetBucketPolicyStatus"], Read;
     "GetBucketReplication" json::<unsupported_settings::MissingSetting<shapes::GetBucketReplicationRequest>>, Bucket ["s3:GetReplicationConfiguration"], Read;
     "GetBucketRequestPayment" json::<settings::GetBucketRequestPayment>, Bucket ["s3:GetBucketRequestPayment"], Read;
-    "GetBucketTagging" json::<settings::GetBucketTagging>, Bucket ["s3:GetBucketTagging"], Read;
+    "GetBucketTagging" json::<tags::GetBucketTagging>, Bucket ["s3:GetBucketTagging"], Read;
     "GetBucketVersioning" json::<settings::GetBucketVersioning>, Bucket ["s3:GetBucketVersioning"], Read;
     "GetBucketWebsite" json::<unsupported_settings::MissingSetting<shapes::GetBucketWebsiteRequest>>, Bucket ["s3:GetBucketWebsite"], Read;
     "GetObjectLockConfiguration" json::<unsupported_settings::MissingSetting<shapes::GetObjectLockConfigurationRequest>>, Bucket ["s3:GetBucketObjectLockConfiguration"], Read;
     "GetPublicAccessBlock" json::<policies::GetPublicAccessBlock>, Bucket ["s3:GetBucketPublicAccessBlock"], Read;
     "HeadBucket" json::<buckets::HeadBucket>, Bucket ["s3:ListBucket"], Read;
     "ListBuckets" json::<buckets::ListBuckets>, Account ["s3:ListAllMyBuckets"], Read;
+    "ListTagsForResource" json::<tags::ListTagsForResource>, Bucket ["s3:ListTagsForResource"], Read;
     "PutBucketAbac" json::<settings::PutBucketAbac>, Bucket ["s3:PutBucketAbac"], Mutation;
     "PutBucketAcl" json::<settings::PutBucketAcl>, Bucket ["s3:PutBucketAcl"], Mutation;
     "PutBucketCors" json::<cors::PutBucketCors>, Bucket ["s3:PutBucketCORS"], Mutation;
     "PutBucketEncryption" json::<encryption::PutBucketEncryption>, Bucket ["s3:PutEncryptionConfiguration"], Mutation;
     "PutBucketOwnershipControls" json::<settings::PutBucketOwnershipControls>, Bucket ["s3:PutBucketOwnershipControls"], Mutation;
     "PutBucketPolicy" json::<policies::PutBucketPolicy>, Bucket ["s3:PutBucketPolicy"], Mutation;
-    "PutBucketTagging" json::<settings::PutBucketTagging>, Bucket ["s3:PutBucketTagging"], Mutation;
+    "PutBucketTagging" json::<tags::PutBucketTagging>, Bucket ["s3:PutBucketTagging"], Mutation;
     "PutBucketVersioning" json::<settings::PutBucketVersioning>, Bucket ["s3:PutBucketVersioning"], Mutation;
     "PutPublicAccessBlock" json::<policies::PutPublicAccessBlock>, Bucket ["s3:PutBucketPublicAccessBlock"], Mutation;
+    "TagResource" json::<tags::TagResource>, Bucket ["s3:TagResource"], Mutation;
+    "UntagResource" json::<tags::UntagResource>, Bucket ["s3:UntagResource"], Mutation;
 }
 use strongroom_aws::s3::shapes;
 
@@ -152,10 +156,6 @@ const DIFFERENCES: &[(&str, &str)] = &[
         "Audited as a management event; AWS treats it as a data event.",
     ),
     (
-        "PutBucketAbac",
-        "TagResource and UntagResource are not supported. To change the tags, disable ABAC temporarily.",
-    ),
-    (
         "PutBucketAcl",
         "Always fails with AccessControlListNotSupported, as under BucketOwnerEnforced.",
     ),
@@ -182,8 +182,8 @@ const LIMITS: &[Limit] = &[
     ),
     Limit(
         "tags per bucket",
-        Most::Count(&settings::TAGS_MAX),
-        "InvalidTag",
+        Most::Count(&tags::TAGS_MAX),
+        "InvalidTag, TooManyTags",
     ),
     Limit(
         "size of a bucket policy",

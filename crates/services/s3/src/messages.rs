@@ -13,7 +13,7 @@ use strongroom_aws::s3::admission::{
     GenerateOwnedKey, Head, MatchCors, Message, OwnedKey, ReportOutcome, STORE_HEADER,
     UnwrapOwnedKey, VerifyChunks,
 };
-use strongroom_aws::s3::operation::{Executor, Level};
+use strongroom_aws::s3::operation::{Executor, Level, Route};
 use strongroom_aws::s3::wire::{self, Response};
 use strongroom_aws::s3::{Address, Code, Error, Operation, Request};
 use strongroom_aws::sigv4::s3::Chunks;
@@ -257,7 +257,10 @@ fn error_response(
     let mut body = String::new();
     if message.head.method != "HEAD" {
         headers.push(("content-type".to_owned(), "application/xml".to_owned()));
-        body = error.body(path, request_id, host_id);
+        body = match message.head.is_for_control() {
+            true => error.control_body(request_id, host_id),
+            false => error.body(path, request_id, host_id),
+        };
     }
     BucketResponse {
         status: error.code.status(),
@@ -321,11 +324,7 @@ async fn execute(
     })?;
     let Response { headers, body } = wire::response(name, model.output, &output);
     Ok(BucketResponse {
-        status: if message.head.method == "DELETE" {
-            204
-        } else {
-            200
-        },
+        status: success_status(route),
         headers,
         body,
         bucket: match route.operation {
@@ -337,7 +336,16 @@ async fn execute(
     })
 }
 
-/// Looks up the operation's bucket, except for CreateBucket. Fails with NoSuchBucket.
+fn success_status(route: &Route) -> u16 {
+    match route.operation {
+        Operation::PutBucketPolicy | Operation::PutBucketTagging | Operation::TagResource => 204,
+        _ if route.method == "DELETE" => 204,
+        _ => 200,
+    }
+}
+
+/// Looks up the operation's bucket, except for CreateBucket. Fails with NoSuchBucket, or in S3
+/// Control with NoSuchResource.
 fn existing_bucket(
     kms: &Kms,
     request: &Request,
@@ -348,6 +356,10 @@ fn existing_bucket(
         Some(name) if level == Level::Bucket && operation != Operation::CreateBucket => {
             find(kms, name).map(Some)
         }
+        Some(name) if level == Level::Control => match find(kms, name) {
+            Err(error) if error.code == Code::NoSuchBucket => Err(Code::NoSuchResource.into()),
+            found => found.map(Some),
+        },
         _ => Ok(None),
     }
 }

@@ -1,143 +1,24 @@
-//! Bucket settings: tags, ABAC, versioning, object ownership, the fixed ACL and request payment.
-
-use std::collections::BTreeSet;
+//! Bucket settings: ABAC, versioning, object ownership, the fixed ACL and request payment.
 
 use strongroom_aws::error::Refusal;
 use strongroom_aws::s3::Code;
 use strongroom_aws::s3::shapes::{
     AbacStatus, BucketAbacStatus, BucketVersioningStatus, DeleteBucketOwnershipControlsRequest,
-    DeleteBucketTaggingRequest, GetBucketAbacOutput, GetBucketAbacRequest, GetBucketAclOutput,
-    GetBucketAclRequest, GetBucketOwnershipControlsOutput, GetBucketOwnershipControlsRequest,
-    GetBucketRequestPaymentOutput, GetBucketRequestPaymentRequest, GetBucketTaggingOutput,
-    GetBucketTaggingRequest, GetBucketVersioningOutput, GetBucketVersioningRequest, Grant, Grantee,
-    Grants, MFADelete, ObjectOwnership, OwnershipControls, OwnershipControlsRule,
-    OwnershipControlsRules, Payer, Permission, PutBucketAbacRequest, PutBucketAclRequest,
-    PutBucketOwnershipControlsRequest, PutBucketTaggingRequest, PutBucketVersioningRequest, Tag,
-    TagSet, Type,
+    GetBucketAbacOutput, GetBucketAbacRequest, GetBucketAclOutput, GetBucketAclRequest,
+    GetBucketOwnershipControlsOutput, GetBucketOwnershipControlsRequest,
+    GetBucketRequestPaymentOutput, GetBucketRequestPaymentRequest, GetBucketVersioningOutput,
+    GetBucketVersioningRequest, Grant, Grantee, Grants, MFADelete, ObjectOwnership,
+    OwnershipControls, OwnershipControlsRule, OwnershipControlsRules, Payer, Permission,
+    PutBucketAbacRequest, PutBucketAclRequest, PutBucketOwnershipControlsRequest,
+    PutBucketVersioningRequest, Type,
 };
 use strongroom_aws::shape::NoOutput;
 use strongroom_aws::text::s3 as text;
 use strongroom_core::access::authorize::{Authorized, Keys, Operation, Target};
 use strongroom_core::failure::Failure;
-use strongroom_core::storage::records::{OwnershipRecord, TagRecord, VersioningRecord};
+use strongroom_core::storage::records::{OwnershipRecord, VersioningRecord};
 
 use super::bucket_operation::{change, owner, refusal, targets};
-
-/// Maximum number of tags on a bucket (S3 User Guide, "Using cost allocation S3 bucket tags").
-pub(super) const TAGS_MAX: usize = 50;
-const TAG_KEY_CHARACTERS_MAX: usize = 128;
-const TAG_VALUE_CHARACTERS_MAX: usize = 256;
-
-/// Fills in aws:RequestTag and aws:TagKeys.
-pub(super) fn condition_keys<'i>(tags: Option<&'i TagSet>, keys: &mut Keys<'i>) {
-    let tags = tags.into_iter().flat_map(|tags| &tags.0);
-    keys.request_tag_texts(tags.map(|tag| (tag.key.as_str(), tag.value.as_str())));
-}
-
-/// Validates bucket tags. Fails with InvalidTag.
-pub(super) fn check_tags(tags: Option<&TagSet>) -> Result<(), Refusal> {
-    let tags = tags.map_or(&[][..], |tags| &tags.0);
-    let keys: BTreeSet<&str> = tags.iter().map(|tag| tag.key.as_str()).collect();
-    let is_valid = |tag: &Tag| {
-        let (key, value) = (tag.key.as_str(), tag.value.as_str());
-        key.chars().count() <= TAG_KEY_CHARACTERS_MAX
-            && value.chars().count() <= TAG_VALUE_CHARACTERS_MAX
-            && !key.to_ascii_lowercase().starts_with("aws:")
-    };
-    let are_valid = tags.len() <= TAGS_MAX && keys.len() == tags.len() && tags.iter().all(is_valid);
-    match are_valid {
-        true => Ok(()),
-        false => Err(refusal(Code::InvalidTag)),
-    }
-}
-
-/// Converts tags into their stored form.
-pub(super) fn records(tags: Option<&TagSet>) -> Vec<TagRecord> {
-    let tags = tags.into_iter().flat_map(|tags| &tags.0);
-    let record = |tag: &Tag| TagRecord {
-        key: tag.key.as_str().to_owned(),
-        value: tag.value.as_str().to_owned(),
-    };
-    tags.map(record).collect()
-}
-
-/// S3 API, GetBucketTagging.
-pub(crate) struct GetBucketTagging;
-
-impl Operation for GetBucketTagging {
-    type Input = GetBucketTaggingRequest;
-    type Output = GetBucketTaggingOutput;
-
-    fn targets(input: &GetBucketTaggingRequest) -> Vec<Target<'_>> {
-        targets(input)
-    }
-
-    async fn run(request: Authorized<'_, Self>) -> Result<GetBucketTaggingOutput, Failure> {
-        let tags = &request.bucket()?.record.tags;
-        if tags.is_empty() {
-            return Err(refusal(Code::NoSuchTagSet).into());
-        }
-        let tags = tags.iter().map(|tag| Tag {
-            key: tag.key.as_str().into(),
-            value: tag.value.as_str().into(),
-        });
-        Ok(GetBucketTaggingOutput {
-            tag_set: TagSet(tags.collect()),
-        })
-    }
-}
-
-/// S3 API, PutBucketTagging. It replaces all existing tags.
-pub(crate) struct PutBucketTagging;
-
-impl Operation for PutBucketTagging {
-    type Input = PutBucketTaggingRequest;
-    type Output = NoOutput;
-
-    fn targets(input: &PutBucketTaggingRequest) -> Vec<Target<'_>> {
-        targets(input)
-    }
-
-    fn condition_keys<'i>(input: &'i PutBucketTaggingRequest, _: usize, keys: &mut Keys<'i>) {
-        condition_keys(Some(&input.tagging.tag_set), keys);
-    }
-
-    fn check(input: &PutBucketTaggingRequest) -> Result<(), Refusal> {
-        check_tags(Some(&input.tagging.tag_set))
-    }
-
-    async fn run(request: Authorized<'_, Self>) -> Result<NoOutput, Failure> {
-        require_abac_disabled(&request)?;
-        let tags = records(Some(&request.input().tagging.tag_set));
-        change(&request, |record| record.tags = tags).await
-    }
-}
-
-/// S3 API, DeleteBucketTagging.
-pub(crate) struct DeleteBucketTagging;
-
-impl Operation for DeleteBucketTagging {
-    type Input = DeleteBucketTaggingRequest;
-    type Output = NoOutput;
-
-    fn targets(input: &DeleteBucketTaggingRequest) -> Vec<Target<'_>> {
-        targets(input)
-    }
-
-    async fn run(request: Authorized<'_, Self>) -> Result<NoOutput, Failure> {
-        require_abac_disabled(&request)?;
-        change(&request, |record| record.tags.clear()).await
-    }
-}
-
-/// S3 API, PutBucketAbac: while tags control access, the ordinary tagging permission must not be
-/// enough to change them.
-fn require_abac_disabled<O: Operation>(request: &Authorized<'_, O>) -> Result<(), Failure> {
-    match request.bucket()?.record.tags_decide {
-        true => Err(Refusal::new(Code::InvalidRequest, text::TAGS_DECIDE).into()),
-        false => Ok(()),
-    }
-}
 
 /// S3 API, GetBucketAbac.
 pub(crate) struct GetBucketAbac;
@@ -224,7 +105,7 @@ impl Operation for PutBucketVersioning {
         }
         match configuration.status {
             Some(_) => Ok(()),
-            None => Err(refusal(Code::MalformedXml)),
+            None => Err(refusal(Code::IllegalVersioningConfigurationException)),
         }
     }
 
@@ -232,7 +113,7 @@ impl Operation for PutBucketVersioning {
         let versioning = match request.input().versioning_configuration.status {
             Some(BucketVersioningStatus::Enabled) => VersioningRecord::Enabled,
             Some(BucketVersioningStatus::Suspended) => VersioningRecord::Suspended,
-            None => return Err(refusal(Code::MalformedXml).into()),
+            None => return Err(refusal(Code::IllegalVersioningConfigurationException).into()),
         };
         change(&request, |record| record.versioning = versioning).await
     }

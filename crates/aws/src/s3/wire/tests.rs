@@ -97,7 +97,6 @@ fn unknown_members_are_rejected() {
     };
     let tag = "<Tag><Key>a</Key><Value>b</Value></Tag>";
     for body in [
-        "",
         "<Tagging/>",
         "<TagSet/>",
         &format!("<Tagging><TagSet>{tag}</TagSet><TagSet/></Tagging>"),
@@ -108,6 +107,8 @@ fn unknown_members_are_rejected() {
     ] {
         check(body);
     }
+    let refused = read::<PutBucketTaggingRequest>("/b?tagging", &[], "");
+    assert_eq!(refused.err(), Some(Code::MissingRequestBodyError));
     let owner = ("x-amz-object-ownership", "Nobody");
     let refused = read::<CreateBucketRequest>("/b", &[owner], "");
     assert_eq!(refused.err(), Some(Code::InvalidArgument));

@@ -197,7 +197,8 @@ async fn settings_have_defaults_and_can_be_changed() {
         let read = || bench.execute(&who, "GET", &target, "");
         let found = read().await.body;
         assert!(found.contains(first), "{setting}: {found}");
-        check(&bench, &root(), "PUT", &target, change, (200, "")).await;
+        let status = if setting == "tagging" { 204 } else { 200 };
+        check(&bench, &root(), "PUT", &target, change, (status, "")).await;
         let found = read().await.body;
         assert!(found.contains(then), "{setting}: {found}");
         if let Some(deleted) = deleted {
@@ -323,7 +324,7 @@ async fn policies_must_name_the_bucket_and_existing_principals() {
             "{document}"
         );
     }
-    assert_eq!(put(read(&arn, bucket)).await.status, 200);
+    assert_eq!(put(read(&arn, bucket)).await.status, 204);
     let returned = bench.execute(&root(), "GET", "/orders?policy", "").await;
     assert!(
         returned.body.starts_with(r#"{"Statement":[{"#) && returned.body.contains(&arn),
@@ -354,7 +355,7 @@ async fn policies_must_name_the_bucket_and_existing_principals() {
     assert!(denied.body.contains(&text), "{}", denied.body);
     // The owner's root user cannot be locked out.
     let locked = policy(&json!([to("*", deny("s3:*", bucket))]));
-    assert_eq!(put(locked).await.status, 200);
+    assert_eq!(put(locked).await.status, 204);
     check(
         &bench,
         &root(),
