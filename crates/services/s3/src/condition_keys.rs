@@ -33,6 +33,7 @@ pub(super) fn fill<'r>(
     let operation = request.parsed.route.operation;
     keys.maybe("s3:versionid", permission.version);
     keys.maybe("s3:if-match", permission.if_match);
+    keys.maybe("s3:prefix", permission.prefix);
     for key in HEADER_KEYS {
         keys.maybe(key, request.policy_header(key.trim_start_matches("s3:")));
     }

@@ -22,6 +22,8 @@ pub(super) struct Permission<'r> {
     pub version: Option<&'r str>,
     pub existing_tags: &'r [(String, String)],
     pub if_match: Option<&'r str>,
+    /// The value of `s3:prefix`, for a listing that the request only implies.
+    pub prefix: Option<&'r str>,
 }
 
 impl<'r> Permission<'r> {
@@ -34,6 +36,7 @@ impl<'r> Permission<'r> {
             version: None,
             existing_tags: &[],
             if_match: None,
+            prefix: None,
         }
     }
 
@@ -110,7 +113,8 @@ pub(super) fn of_deletion<'r>(bucket: &'r Bucket, object: &'r Deletion) -> Vec<P
     })
 }
 
-/// Returns the permission to learn that the object is missing, if the request found none.
+/// Returns the permission to learn that the object is missing, if the request found none. It is that
+/// of a listing with the key as its prefix, which would reveal the same.
 pub(super) fn to_learn_absence<'r>(request: &'r ObjectRequest<'r>) -> Option<Permission<'r>> {
     let route = request.parsed.route;
     let needs_object = match route.operation {
@@ -120,9 +124,14 @@ pub(super) fn to_learn_absence<'r>(request: &'r ObjectRequest<'r>) -> Option<Per
         Operation::DeleteObject => false,
         _ => route.version_action.is_some(),
     };
-    let bucket = request.source_bucket.as_deref().unwrap_or(request.bucket);
-    (needs_object && request.admission.object.is_none())
-        .then(|| Permission::new("s3:ListBucket", bucket, bucket.arn().into()))
+    let (bucket, prefix) = match request.copy_source() {
+        Some((bucket, source)) => (bucket, Some(source.key.as_str())),
+        None => (request.bucket, request.parsed.address.key.as_deref()),
+    };
+    (needs_object && request.admission.object.is_none()).then(|| Permission {
+        prefix,
+        ..Permission::new("s3:ListBucket", bucket, bucket.arn().into())
+    })
 }
 
 /// Returns the permission to receive `x-amz-tagging-count`, if the response would have it.
