@@ -3,10 +3,13 @@
 //!
 //! Source: Amazon S3 API Reference, "Authenticating Requests (AWS Signature Version 4)".
 
-use std::borrow::Cow;
+mod mismatch;
 
-use http::HeaderValue;
+use std::borrow::Cow;
+use std::collections::BTreeSet;
+
 use http::header::AUTHORIZATION;
+use http::{HeaderMap, HeaderValue};
 use strongroom_base::hex;
 use strongroom_base::id::Region;
 use strongroom_crypto::digest::sha256;
@@ -172,12 +175,13 @@ fn claim<'a>(
 ) -> Result<Claim<'a>, Error> {
     let names = &authorization.signed_headers;
     require_signed(request, names)?;
-    let mut headers = Cow::Borrowed(&request.headers);
-    if !headers.contains_key(&CONTENT_HASH) {
-        let declared = request.header(CONTENT_HASH.as_str()).unwrap_or(UNSIGNED);
-        let declared = HeaderValue::from_str(declared).map_err(|_| Code::InvalidArgument)?;
-        headers.to_mut().insert(&CONTENT_HASH, declared);
+    // A name that is repeated would let a small request expand to a huge canonical request.
+    if !names.is_sorted_by(|name, next| name < next)
+        && BTreeSet::from_iter(names).len() < names.len()
+    {
+        return Err(Code::SignatureDoesNotMatch.into());
     }
+    let headers = with_content_hash(request)?;
     let signed = Signed {
         method: &request.method,
         uri: uri.unwrap_or(&request.uri),
@@ -199,6 +203,17 @@ fn claim<'a>(
         string_to_sign: string_to_sign.map_err(|_| Code::SignatureDoesNotMatch)?,
         signature: hex::decode_lower(authorization.signature).ok_or(Code::SignatureDoesNotMatch)?,
     })
+}
+
+/// Returns the request's headers with the payload hash, which a presigned URL only implies.
+fn with_content_hash(request: &Request) -> Result<Cow<'_, HeaderMap>, Error> {
+    let mut headers = Cow::Borrowed(&request.headers);
+    if !headers.contains_key(&CONTENT_HASH) {
+        let declared = request.header(CONTENT_HASH.as_str()).unwrap_or(UNSIGNED);
+        let declared = HeaderValue::from_str(declared).map_err(|_| Code::InvalidArgument)?;
+        headers.to_mut().insert(&CONTENT_HASH, declared);
+    }
+    Ok(headers)
 }
 
 /// The `x-amz-…` headers must be signed, and the host.
@@ -275,7 +290,7 @@ fn extended(seconds: i64) -> String {
 
 impl Claim<'_> {
     /// What S3 answers when the claim is not proven: with what should have been signed, so that its maker can compare.
-    pub fn refused_by_s3(&self, failure: &AuthFailure) -> Error {
+    pub fn refused_by_s3(&self, request: &Request, failure: &AuthFailure) -> Error {
         let key = self.access_key_id;
         match failure {
             AuthFailure::ExpiredSession => Code::ExpiredToken.into(),
@@ -285,13 +300,19 @@ impl Claim<'_> {
             AuthFailure::UnknownAccessKey => {
                 Error::from(Code::InvalidAccessKeyId).with("AWSAccessKeyId", key)
             }
-            _ => Error::from(Code::SignatureDoesNotMatch)
-                .with("AWSAccessKeyId", key)
-                .with(
-                    "StringToSign",
-                    String::from_utf8_lossy(&self.string_to_sign),
-                )
-                .with("SignatureProvided", hex::encode(&self.signature)),
+            _ => {
+                let error = Error::from(Code::SignatureDoesNotMatch)
+                    .with("AWSAccessKeyId", key)
+                    .with(
+                        "StringToSign",
+                        String::from_utf8_lossy(&self.string_to_sign),
+                    )
+                    .with("SignatureProvided", hex::encode(&self.signature));
+                match mismatch::canonical_request(request) {
+                    Some(canonical) => error.with("CanonicalRequest", canonical),
+                    None => error,
+                }
+            }
         }
     }
 

@@ -104,10 +104,10 @@ impl Authentication {
     async fn verify_v4(kms: &Kms, request: &Request, claim: &Claim<'_>) -> Result<Self, Error> {
         let verified = kms.signers.verify(kms, claim, &claim.region).await;
         let verified = verified.map_err(|unverified| match unverified {
-            Unverified::Refused(failure) => claim.refused_by_s3(&failure),
+            Unverified::Refused(failure) => claim.refused_by_s3(request, &failure),
             Unverified::Failed(failure) => s3_error(&failure),
         })?;
-        let unknown = || claim.refused_by_s3(&AuthFailure::UnknownAccessKey);
+        let unknown = || claim.refused_by_s3(request, &AuthFailure::UnknownAccessKey);
         let signed_at = claim.timestamp.saturating_mul(1000);
         Ok(Self {
             caller: Some(verified.ok_or_else(unknown)?),

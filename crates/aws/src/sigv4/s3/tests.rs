@@ -40,7 +40,7 @@ fn proven(request: &Request, now: &str) -> Result<(), Error> {
     match read(request, seconds(now))? {
         Signature::Version4(claim) => claim
             .verify(&key())
-            .map_err(|failure| claim.refused_by_s3(&failure)),
+            .map_err(|failure| claim.refused_by_s3(request, &failure)),
         Signature::None | Signature::Version2(_) => panic!("not by version 4"),
     }
 }
@@ -75,6 +75,20 @@ fn a_signature_in_a_header_is_proven() {
     let late = proven(&get, "20130524T001501Z").unwrap_err();
     assert_eq!(late.code, Code::RequestTimeTooSkewed);
     assert_eq!(late.details[1].1, "2013-05-24T00:15:01Z");
+}
+
+#[test]
+fn repeated_signed_headers_are_refused_before_they_are_expanded() {
+    let authorization = authorization("host;x-amz-content-sha256;x-amz-date;host", GET);
+    let headers = [
+        ("host", "h"),
+        ("authorization", authorization.as_str()),
+        ("x-amz-content-sha256", NOTHING),
+        ("x-amz-date", "20130524T000000Z"),
+    ];
+    let sent = request("GET", "/b/k", &headers);
+    let refused = read(&sent, seconds("20130524T000000Z")).err();
+    assert_eq!(refused, Some(Code::SignatureDoesNotMatch.into()));
 }
 
 #[test]
@@ -241,7 +255,7 @@ fn refusals_are_those_of_s3() {
         (AuthFailure::ExpiredSession, Code::ExpiredToken),
         (AuthFailure::SignatureMismatch, Code::SignatureDoesNotMatch),
     ] {
-        assert_eq!(claim.refused_by_s3(&failure).code, code);
+        assert_eq!(claim.refused_by_s3(&sent, &failure).code, code);
     }
     let region = |name: &str| name.parse().unwrap();
     let error = wrong_region(&region("us-east-1"), &region("eu-west-1"));
