@@ -102,15 +102,18 @@ pub(super) async fn copy(gateway: &Arc<Gateway>, request: &Request) -> Result<Re
     let existing = existing.map_err(|it| request.store_error(it))?;
     let requested = algorithm(request)?;
     let (written, envelope, checksum) = match &existing {
-        Some((existing, kind))
+        Some((existing, ChecksumType::FullObject))
             if requested.is_none_or(|requested| requested == existing.algorithm) =>
         {
             let (written, envelope) =
                 copy_ciphertext(gateway, request, &source, attributes, customer.as_ref()).await?;
-            (written, envelope, Some((existing.clone(), *kind)))
+            (written, envelope, Some(existing.clone()))
         }
         _ => {
-            let requested = requested.unwrap_or(Algorithm::Crc64Nvme);
+            // S3 API, CopyObject: the copy keeps the algorithm. It has one part, so its checksum
+            // covers the whole content.
+            let inherited = existing.as_ref().map(|(existing, _)| existing.algorithm);
+            let requested = requested.or(inherited).unwrap_or(Algorithm::Crc64Nvme);
             rewrite(
                 gateway,
                 request,
@@ -156,7 +159,7 @@ async fn copy_ciphertext(
     Ok((written, envelope))
 }
 
-/// Decrypts and re-encrypts the content, to compute a checksum with another algorithm.
+/// Decrypts and re-encrypts the content, to compute a checksum that the source lacks.
 async fn rewrite(
     gateway: &Gateway,
     request: &Request,
@@ -164,7 +167,7 @@ async fn rewrite(
     attributes: Attributes,
     customer: Option<&CustomerKey>,
     requested: Algorithm,
-) -> Result<(WriteResult, Envelope, Option<(Checksum, ChecksumType)>), Error> {
+) -> Result<(WriteResult, Envelope, Option<Checksum>), Error> {
     let (admitted, length) = (&source.admitted, source.stored.size);
     let key = gateway.keys.generate_content_key();
     let envelope = gateway
@@ -181,12 +184,7 @@ async fn rewrite(
     let new_object = new_object(request, admitted, attributes, &envelope, length, condition);
     let written = gateway.store.put(new_object, &mut stream).await;
     let written = written.map_err(|it| request.store_error(it))?;
-    let checksum = stream.checksum().cloned();
-    Ok((
-        written,
-        envelope,
-        checksum.map(|it| (it, ChecksumType::FullObject)),
-    ))
+    Ok((written, envelope, stream.checksum().cloned()))
 }
 
 /// Parses the checksum algorithm requested for the copy.
@@ -242,14 +240,14 @@ fn respond(
     source: &OpenSource,
     written: &WriteResult,
     envelope: &Envelope,
-    checksum: Option<(Checksum, ChecksumType)>,
+    checksum: Option<Checksum>,
 ) -> Result<Reply, Error> {
     let mut xml = Xml::result("CopyObjectResult");
     xml.text("LastModified", iso8601(written.modified));
     xml.text("ETag", format!("\"{}\"", written.etag));
-    if let Some((checksum, kind)) = checksum {
+    if let Some(checksum) = checksum {
         write_checksum(&mut xml, &checksum);
-        xml.text("ChecksumType", kind.name());
+        xml.text("ChecksumType", ChecksumType::FullObject.name());
     }
     let mut reply = reply::result(xml);
     let headers = reply.headers_mut();
