@@ -38,7 +38,7 @@ def test_seaweedfs_behind_the_gateway(tmp_path: pathlib.Path, site: Deployment) 
         "STRONGROOM_S3_SEAWEEDFS": store,
     }
     files = ["test_objects.py", "test_multipart.py", "test_encryption.py", "test_access.py", "test_buckets.py"]
-    files += ["test_bad_input.py", "test_data.py", "test_versions.py"]
+    files += ["test_bad_input.py", "test_data.py", "test_versions.py", "test_customer_uploads.py"]
     suite = [sys.executable, "-m", "pytest", *(f"s3/{name}" for name in files)]
     done = subprocess.run(suite, cwd=SUITE, env=environment, capture_output=True, text=True, check=False)
     print(done.stdout)

@@ -149,7 +149,11 @@ pub(crate) fn object_state(
 
 /// Decodes an object's envelope.
 pub(crate) fn envelope(attributes: &Attributes) -> Result<Envelope, Error> {
-    Envelope::decode(&attributes.envelope).map_err(|_| {
+    decode_envelope(&attributes.envelope)
+}
+
+pub(crate) fn decode_envelope(bytes: &[u8]) -> Result<Envelope, Error> {
+    Envelope::decode(bytes).map_err(|_| {
         tracing::error!("the envelope of an object is damaged");
         Code::InternalError.into()
     })

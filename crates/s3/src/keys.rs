@@ -106,6 +106,18 @@ impl Keys {
         Ok(Envelope::seal(id, name, wrapped, &wrapping, content))
     }
 
+    /// Wraps `key` as for SSE-S3, whatever encryption the request has.
+    pub(crate) async fn seal_owned(
+        &self,
+        bucket: &Bucket,
+        name: ObjectName<'_>,
+        key: &ContentKey,
+    ) -> Result<Envelope, Error> {
+        let (wrapping, wrapped) = self.owned_wrapping_key(bucket).await?;
+        let id = self.env.random_bytes();
+        Ok(Envelope::seal(id, name, wrapped, &wrapping, key))
+    }
+
     async fn owned_wrapping_key(&self, bucket: &Bucket) -> Result<(WrappingKey, Wrapped), Error> {
         let generate = async || {
             let message = GenerateOwnedKey {

@@ -12,7 +12,7 @@ mod seal;
 
 pub use envelope::{Envelope, ObjectName, Wrapped, WrappingKey};
 pub use frame::{ContentKey, FRAME_BYTES, Piece, SALT_BYTES, aligned, content_bytes, stored_bytes};
-pub use index::{FOOTER_BYTES, Footer, Index, ObjectChecksum, Part};
+pub use index::{FOOTER_BYTES, Footer, Index, ObjectChecksum, Part, index_key};
 pub use open::{Layout, Opener, ReadPlan, Step, open_bytes};
 pub use seal::{Sealer, seal_bytes};
 

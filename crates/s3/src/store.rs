@@ -204,6 +204,10 @@ pub struct Upload {
     /// Set by a remote store if only parts with a receipt count. Older records lack it.
     #[n(8)]
     pub has_receipts: Option<bool>,
+    /// For an SSE-C upload without a checksum algorithm: an SSE-S3 envelope of its
+    /// [`index_key`](crate::object::index_key). Older records lack it.
+    #[cbor(n(9), with = "minicbor::bytes")]
+    pub index_envelope: Option<Vec<u8>>,
 }
 
 /// A stored part of a multipart upload.

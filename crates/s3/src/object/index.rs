@@ -2,7 +2,11 @@
 //! gives the object a length that no single piece can have, so a listing can recognize multipart
 //! objects by length alone.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
+use strongroom_crypto::hmac::HmacSha256;
+use strongroom_crypto::kdf::derive_key;
 
 use super::encoding::{Reader, write_prefixed};
 use super::frame::{ContentKey, Piece, SALT_BYTES, SEALED_FRAME_BYTES, stored_bytes};
@@ -12,6 +16,7 @@ use super::{Corrupt, content_bytes};
 use crate::checksum::{Algorithm, Checksum, ChecksumType};
 
 const VERSION: u8 = 1;
+const KEY_LABEL: &[u8] = b"strongroom s3 index key v1";
 /// Bounds the memory that a damaged footer can claim. 10,000 parts with SHA-512 take 761 kB.
 const INDEX_BYTES_MAX: u32 = 1 << 20;
 /// The size of the footer that ends a multipart object.
@@ -57,6 +62,15 @@ pub struct Footer {
     padding: u32,
 }
 
+/// Derives a key that can seal the index in place of the content key, but opens no other piece.
+pub fn index_key(content: &ContentKey) -> ContentKey {
+    Arc::new(derive_key(
+        &HmacSha256::new(content.expose()),
+        KEY_LABEL,
+        &[],
+    ))
+}
+
 impl Footer {
     /// Parses the last bytes of an object of `stored` bytes. Returns `None` for a single-part
     /// object.
@@ -92,7 +106,8 @@ impl Index {
         Layout::from_parts(self.parts.iter().map(|part| (part.number, part.size)))
     }
 
-    /// Returns the tail that follows the parts: sealed index, padding and footer.
+    /// Returns the tail that follows the parts: sealed index, padding and footer. `key` is the
+    /// content key or its [`index_key`].
     pub fn seal(&self, key: &ContentKey, salt: &[u8; SALT_BYTES]) -> Bytes {
         let mut tail = seal_bytes(key, Piece::Index, salt, &self.encode());
         let index = tail.len() as u64;
@@ -130,7 +145,9 @@ impl Index {
         let (tail, last) = tail.split_last_chunk().ok_or(Corrupt)?;
         let length = usize::try_from(footer.index).map_err(|_| Corrupt)?;
         let (sealed, padding) = tail.split_at_checked(length).ok_or(Corrupt)?;
-        let index = Self::decode(&open_bytes(key, Piece::Index, sealed)?)?;
+        let plaintext = open_bytes(key, Piece::Index, sealed)
+            .or_else(|Corrupt| open_bytes(&index_key(key), Piece::Index, sealed))?;
+        let index = Self::decode(&plaintext)?;
         let is_consistent = Footer::parse(stored, last)? == Some(*footer)
             && padding.len() as u64 == u64::from(footer.padding)
             && padding.iter().all(|byte| *byte == 0)

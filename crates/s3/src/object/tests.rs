@@ -13,8 +13,8 @@ use strongroom_base::{Secret, hex};
 
 use super::{
     ContentKey, Corrupt, Envelope, FOOTER_BYTES, FRAME_BYTES, Footer, Index, Layout,
-    ObjectChecksum, ObjectName, Part, Piece, Sealer, Step, Wrapped, content_bytes, open_bytes,
-    seal_bytes, stored_bytes,
+    ObjectChecksum, ObjectName, Part, Piece, Sealer, Step, Wrapped, content_bytes, index_key,
+    open_bytes, seal_bytes, stored_bytes,
 };
 use crate::checksum::{Algorithm, Checksum, ChecksumType};
 
@@ -139,6 +139,26 @@ fn index_matches_golden_bytes() {
         (hex::encode(sealed), hex::encode(footer)),
         ("02020202020202020202020202020202020202020202020202020202020202025a4361ce964530aeac05fc3ee492035ee95e8b68a0ab7d42085d36415087769bc1c6".to_owned(), "0000000000000005000000420000ffaa".to_owned())
     );
+}
+
+#[test]
+fn the_index_key_seals_only_the_index() {
+    let derived = index_key(&key(1));
+    assert_eq!(
+        hex::encode(derived.expose()),
+        "71514a4dcdf856adaaa1c02fad0ad2bcc0c73eee9d535d388d98e39ba803d45d"
+    );
+    let (_, _, index) = parts(&[5]);
+    let part = seal(Piece::Part(1), &content(5));
+    assert_eq!(open_bytes(&derived, Piece::Part(1), &part), Err(Corrupt));
+    for (sealing_key, expected) in [
+        (derived, Ok(index.clone())),
+        (index_key(&key(2)), Err(Corrupt)),
+    ] {
+        let mut stored = part.clone();
+        stored.extend_from_slice(&index.seal(&sealing_key, &[8; 32]));
+        assert_eq!(read_index(&stored), expected);
+    }
 }
 
 #[test]

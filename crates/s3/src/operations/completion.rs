@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use strongroom_aws::s3::admission::Versioning;
+use strongroom_aws::s3::admission::{Admitted, Versioning};
 use strongroom_aws::s3::{Code, Error};
 use strongroom_base::hex;
 use strongroom_crypto::legacy_digest::Md5;
@@ -10,19 +10,19 @@ use strongroom_crypto::legacy_digest::Md5;
 use super::checksums::{open_checksums, upload_checksums};
 use super::conditions;
 use super::elements::{set_once, unquoted};
-use super::parts::{self, OpenUpload};
+use super::parts;
 use super::upload_admission::admit_completed;
 use super::write::{add_write_headers, needs_md5, new_object};
 use crate::body::{Incoming, mismatch};
 use crate::checksum::{Algorithm, Checksum, ChecksumType};
 use crate::documents::{self, DOCUMENT_BYTES_MAX};
-use crate::gateway::{Gateway, envelope};
+use crate::gateway::{Gateway, decode_envelope, envelope};
 use crate::keys::{CustomerKey, OBJECT};
-use crate::object::{Envelope, Index, ObjectChecksum, Part};
+use crate::object::{ContentKey, Envelope, Index, ObjectChecksum, Part, Wrapped};
 use crate::reader::Opened;
 use crate::reply::{self, Reply};
 use crate::request::Request;
-use crate::store::{Completion, Lookup, StoreError, StoredPart, WriteResult};
+use crate::store::{Completion, Lookup, StoreError, StoredPart, Upload, WriteResult};
 use crate::xml::{self, Xml};
 
 /// Minimum size of all parts but the last (S3 User Guide, "Amazon S3 multipart upload limits").
@@ -37,13 +37,29 @@ pub(crate) struct ListedPart {
     checksums: Vec<Checksum>,
 }
 
+/// An admitted completion.
+struct Completing {
+    admitted: Admitted,
+    upload: Upload,
+    envelope: Envelope,
+    key: UploadKey,
+}
+
+/// The key that seals the object's index.
+enum UploadKey {
+    /// The content key, which also opens the checksums of the parts.
+    Content(ContentKey),
+    /// The index key, for an SSE-C upload that is completed without the customer's key.
+    Index(ContentKey),
+}
+
 pub(super) async fn complete(
     gateway: &Arc<Gateway>,
     request: &Request,
     body: Incoming,
 ) -> Result<Reply, Error> {
     let document = documents::read(gateway, request, body, DOCUMENT_BYTES_MAX).await?;
-    let open = match parts::open(gateway, request).await {
+    let open = match open(gateway, request).await {
         // Once the upload is gone, a policy that depends on its settings denies the request.
         Err(error) if matches!(error.code, Code::NoSuchUpload | Code::AccessDenied) => {
             let id = request.parameter("uploadId").unwrap_or_default();
@@ -70,13 +86,27 @@ pub(super) async fn complete(
         stored => stored?,
     };
     let selected = select_parts(&listed, stored)?;
-    let index = index(&open, &listed, &selected);
-    let index = index.map_err(|it| request.store_error(it))?;
-    check_object(request, &index)?;
-    let tail = index.seal(&open.key, &gateway.env.random_bytes());
+    let (key, index, etag) = match &open.key {
+        UploadKey::Content(key) => {
+            let index = index(&open.upload, key, &listed, &selected);
+            let index = index.map_err(|it| request.store_error(it))?;
+            (key, index, etag(gateway, &open.envelope, &listed))
+        }
+        UploadKey::Index(key) => {
+            refuse_checksums(&listed)?;
+            (
+                key,
+                index_without_checksums(&selected),
+                etag_of_parts(&listed),
+            )
+        }
+    };
+    let content = index.layout().content_bytes();
+    check_size(request, content)?;
+    check_checksums(request, Some(&index))?;
+    let tail = index.seal(key, &gateway.env.random_bytes());
     let attributes = open.upload.attributes.clone();
     let condition = conditions::for_completion(request, &open.upload)?;
-    let content = index.layout().content_bytes();
     let new_object = new_object(
         request,
         &open.admitted,
@@ -89,14 +119,37 @@ pub(super) async fn complete(
         new_object,
         parts: &selected,
         tail,
-        etag: etag(gateway, &open.envelope, &listed),
+        etag,
     };
     let written = gateway
         .store
         .complete_upload(&open.upload, completion)
         .await;
     let written = written.map_err(|it| request.store_error(it))?;
-    respond(request, &open.envelope, &index, &written)
+    respond(request, &open.envelope, Some(&index), &written)
+}
+
+async fn open(gateway: &Gateway, request: &Request) -> Result<Completing, Error> {
+    let (admitted, upload) = parts::admit(gateway, request).await?;
+    let envelope = envelope(&upload.attributes)?;
+    let key = match &upload.index_envelope {
+        Some(bytes) if lacks_customer_key(request, &envelope) => {
+            let sealed = decode_envelope(bytes)?;
+            UploadKey::Index(gateway.open(request, &admitted, &sealed, None).await?)
+        }
+        _ => UploadKey::Content(parts::content_key(gateway, request, &admitted, &envelope).await?),
+    };
+    Ok(Completing {
+        admitted,
+        upload,
+        envelope,
+        key,
+    })
+}
+
+fn lacks_customer_key(request: &Request, envelope: &Envelope) -> bool {
+    matches!(envelope.wrapped, Wrapped::Customer { .. })
+        && request.headers_with_prefix(OBJECT).next().is_none()
 }
 
 /// Answers a retried completion like the original one, as long as the object exists. The object is
@@ -118,6 +171,21 @@ async fn replay(
         return Err(error);
     }
     let admitted = admit_completed(gateway, request, &stored.attributes).await?;
+    let written = WriteResult {
+        etag: stored.etag.clone(),
+        version: (admitted.bucket.versioning != Versioning::Never).then(|| stored.version.clone()),
+        modified: stored.modified,
+    };
+    if lacks_customer_key(request, &envelope) {
+        // The index cannot be read, so only the ETag shows that these are the same parts.
+        if stored.etag != etag_of_parts(listed) {
+            return Err(error);
+        }
+        refuse_checksums(listed)?;
+        check_size(request, stored.size)?;
+        check_checksums(request, None)?;
+        return respond(request, &envelope, None, &written);
+    }
     let customer = CustomerKey::from_request(request, OBJECT)?;
     let key = gateway.open(request, &admitted, &envelope, customer.as_ref());
     let opened = Opened::read(&stored, key.await?)
@@ -129,20 +197,16 @@ async fn replay(
     let index = opened
         .index
         .filter(|index| has_etags && is_index_of(index, listed));
-    let written = WriteResult {
-        etag: stored.etag,
-        version: Some(stored.version).filter(|_| admitted.bucket.versioning != Versioning::Never),
-        modified: stored.modified,
-    };
     let index = index.ok_or(error)?;
-    check_object(request, &index)?;
-    respond(request, &envelope, &index, &written)
+    check_size(request, stored.size)?;
+    check_checksums(request, Some(&index))?;
+    respond(request, &envelope, Some(&index), &written)
 }
 
 fn respond(
     request: &Request,
     envelope: &Envelope,
-    index: &Index,
+    index: Option<&Index>,
     written: &WriteResult,
 ) -> Result<Reply, Error> {
     let mut xml = Xml::result("CompleteMultipartUploadResult");
@@ -150,7 +214,9 @@ fn respond(
     xml.text("Bucket", &request.bucket)
         .text("Key", &request.key);
     xml.text("ETag", format!("\"{}\"", written.etag));
-    if let Some(ObjectChecksum { checksum, kind }) = &index.checksum {
+    if let Some(index) = index
+        && let Some(ObjectChecksum { checksum, kind }) = &index.checksum
+    {
         let parts = match kind {
             ChecksumType::Composite => format!("-{}", index.parts.len()),
             ChecksumType::FullObject => String::new(),
@@ -242,16 +308,17 @@ fn check_lengths(parts: &[StoredPart]) -> Result<(), Error> {
 
 /// Builds the object's index, including the part checksums.
 fn index(
-    open: &OpenUpload,
+    upload: &Upload,
+    key: &ContentKey,
     listed: &[ListedPart],
     selected: &[StoredPart],
 ) -> Result<Index, StoreError> {
-    let (algorithm, kind) = upload_checksums(&open.upload);
+    let (algorithm, kind) = upload_checksums(upload);
     let parts = listed.iter().zip(selected).map(|(listed, part)| {
         Ok(Part {
             number: part.number,
             size: part.size,
-            checksum: part_checksum(open, listed, part)?,
+            checksum: part_checksum(upload, key, listed, part)?,
         })
     });
     let parts: Vec<Part> = parts.collect::<Result<_, StoreError>>()?;
@@ -263,21 +330,44 @@ fn index(
     })
 }
 
+fn index_without_checksums(selected: &[StoredPart]) -> Index {
+    let parts = selected.iter().map(|part| Part {
+        number: part.number,
+        size: part.size,
+        checksum: Vec::new(),
+    });
+    Index {
+        parts: parts.collect(),
+        checksum: None,
+    }
+}
+
+/// Part checksums are encrypted, so they cannot be compared without the customer's key.
+fn refuse_checksums(listed: &[ListedPart]) -> Result<(), Error> {
+    if listed.iter().all(|part| part.checksums.is_empty()) {
+        return Ok(());
+    }
+    let message = "The checksums of the parts cannot be verified without the customer-provided \
+        key. Send the encryption parameters, or omit the checksums.";
+    Err(Error::new(Code::InvalidRequest, message))
+}
+
 /// Returns a part's stored checksum, which must match those that the client lists for it.
 fn part_checksum(
-    open: &OpenUpload,
+    upload: &Upload,
+    key: &ContentKey,
     listed: &ListedPart,
     part: &StoredPart,
 ) -> Result<Vec<u8>, StoreError> {
-    let (algorithm, _) = upload_checksums(&open.upload);
-    let stored = open_checksums(&open.key, &part.checksum)?;
+    let (algorithm, _) = upload_checksums(upload);
+    let stored = open_checksums(key, &part.checksum)?;
     let own = stored
         .first()
         .filter(|stored| stored.algorithm == algorithm);
     // Parts from earlier releases lack the client's checksum, which UploadPart verified.
     let is_unknown = |claimed: &Checksum| match claimed.algorithm == algorithm {
         true => own.is_none(),
-        false => open.upload.checksums.0 == 0 && stored.len() < 2,
+        false => upload.checksums.0 == 0 && stored.len() < 2,
     };
     let is_right = |claimed: &Checksum| stored.contains(claimed) || is_unknown(claimed);
     match listed.checksums.iter().all(is_right) {
@@ -307,19 +397,25 @@ fn is_index_of(index: &Index, listed: &[ListedPart]) -> bool {
     index.parts.len() == listed.len() && index.parts.iter().zip(listed).all(agrees)
 }
 
-/// Checks the object's size and checksum against the request headers.
-fn check_object(request: &Request, index: &Index) -> Result<(), Error> {
+/// Checks the object's size against the request headers.
+fn check_size(request: &Request, content: u64) -> Result<(), Error> {
     let size = request.header("x-amz-mp-object-size");
-    let content = index.layout().content_bytes();
     if size.is_some_and(|size| size.parse() != Ok(content)) {
         return Err(Error::new(
             Code::InvalidRequest,
             "The provided 'x-amz-mp-object-size' header does not match what was computed.",
         ));
     }
+    Ok(())
+}
+
+/// Checks the object's checksum, if it is known, against the request headers.
+fn check_checksums(request: &Request, index: Option<&Index>) -> Result<(), Error> {
+    let whole = index.and_then(|index| index.checksum.as_ref());
+    let parts = index.map_or(0, |index| index.parts.len());
     let kind = conditions::parsed(request, "x-amz-checksum-type", ChecksumType::from_name)?;
     if kind
-        .zip(index.checksum.as_ref())
+        .zip(whole)
         .is_some_and(|(kind, whole)| kind != whole.kind)
     {
         let message = "The checksum type differs from that of CreateMultipartUpload.";
@@ -327,17 +423,19 @@ fn check_object(request: &Request, index: &Index) -> Result<(), Error> {
     }
     for algorithm in Algorithm::all() {
         if let Some(claimed) = request.header(algorithm.header()) {
-            check_checksum(index, algorithm, &claimed)?;
+            check_checksum(whole, parts, algorithm, &claimed)?;
         }
     }
     Ok(())
 }
 
-fn check_checksum(index: &Index, algorithm: Algorithm, claimed: &str) -> Result<(), Error> {
-    let whole = index
-        .checksum
-        .as_ref()
-        .filter(|it| it.checksum.algorithm == algorithm);
+fn check_checksum(
+    whole: Option<&ObjectChecksum>,
+    parts: usize,
+    algorithm: Algorithm,
+    claimed: &str,
+) -> Result<(), Error> {
+    let whole = whole.filter(|it| it.checksum.algorithm == algorithm);
     let Some(ObjectChecksum { checksum, kind }) = whole else {
         let name = algorithm.name();
         let message =
@@ -345,7 +443,7 @@ fn check_checksum(index: &Index, algorithm: Algorithm, claimed: &str) -> Result<
         return Err(Error::new(Code::InvalidRequest, message));
     };
     // A composite checksum may be followed by the number of parts.
-    let value = claimed.strip_suffix(&format!("-{}", index.parts.len()));
+    let value = claimed.strip_suffix(&format!("-{parts}"));
     match value
         .filter(|_| *kind == ChecksumType::Composite)
         .unwrap_or(claimed)
@@ -356,15 +454,19 @@ fn check_checksum(index: &Index, algorithm: Algorithm, claimed: &str) -> Result<
     }
 }
 
-/// Returns the MD5 of the parts' MD5s, followed by the part count (S3 API,
-/// CompleteMultipartUpload). The digest is random if the part ETags are not MD5s.
+/// Returns the object's ETag. Its digest is random if the part ETags are not MD5s.
 fn etag(gateway: &Gateway, envelope: &Envelope, parts: &[ListedPart]) -> String {
+    match needs_md5(gateway, envelope) {
+        true => etag_of_parts(parts),
+        false => format!("{}-{}", hex::encode(&gateway.env.id::<16>()), parts.len()),
+    }
+}
+
+/// Returns the MD5 of the parts' ETags, followed by the part count (S3 API,
+/// CompleteMultipartUpload).
+fn etag_of_parts(parts: &[ListedPart]) -> String {
     let mut digest = Md5::new();
     let digests = parts.iter().map(|part| hex::decode(&part.etag));
     digests.flatten().for_each(|md5| digest.update(&md5));
-    let digest = match needs_md5(gateway, envelope) {
-        true => digest.finish(),
-        false => gateway.env.id(),
-    };
-    format!("{}-{}", hex::encode(&digest), parts.len())
+    format!("{}-{}", hex::encode(&digest.finish()), parts.len())
 }

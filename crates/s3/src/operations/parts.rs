@@ -31,19 +31,22 @@ const NUMBER_MAX: u16 = 10_000;
 const PART_BYTES_MAX: u64 = 5 << 30;
 
 /// An admitted request for a multipart upload, with the upload's content key.
-pub(super) struct OpenUpload {
-    pub(super) admitted: Admitted,
-    pub(super) upload: Upload,
-    pub(super) envelope: Envelope,
-    pub(super) key: ContentKey,
+struct OpenUpload {
+    admitted: Admitted,
+    upload: Upload,
+    envelope: Envelope,
+    key: ContentKey,
 }
 
-/// Looks up the request's upload, has the service authorize the request, and unwraps the key.
-pub(super) async fn open(gateway: &Gateway, request: &Request) -> Result<OpenUpload, Error> {
+/// Looks up the request's upload, and has the service authorize the request.
+pub(super) async fn admit(
+    gateway: &Gateway,
+    request: &Request,
+) -> Result<(Admitted, Upload), Error> {
     let upload = find(gateway, request).await;
     let details = upload_admission::details(request, upload.as_ref().ok())?;
     let admitted = gateway.admit_with(request, None, details).await?;
-    open_for(gateway, request, admitted, upload?).await
+    Ok((admitted, upload?))
 }
 
 pub(super) async fn find(gateway: &Gateway, request: &Request) -> Result<Upload, Error> {
@@ -61,17 +64,8 @@ async fn open_for(
     admitted: Admitted,
     upload: Upload,
 ) -> Result<OpenUpload, Error> {
-    let customer = CustomerKey::from_request(request, OBJECT)?.map(CustomerKey::repeated);
     let envelope = envelope(&upload.attributes)?;
-    if matches!(envelope.wrapped, Wrapped::Customer { .. }) && customer.is_none() {
-        return Err(Error::new(
-            Code::InvalidRequest,
-            "The multipart upload initiate requested encryption. Subsequent part requests must include the appropriate encryption parameters.",
-        ));
-    }
-    let key = gateway
-        .open(request, &admitted, &envelope, customer.as_ref())
-        .await?;
+    let key = content_key(gateway, request, &admitted, &envelope).await?;
     Ok(OpenUpload {
         admitted,
         upload,
@@ -80,12 +74,32 @@ async fn open_for(
     })
 }
 
+/// Unwraps the content key in the envelope of an upload.
+pub(super) async fn content_key(
+    gateway: &Gateway,
+    request: &Request,
+    admitted: &Admitted,
+    envelope: &Envelope,
+) -> Result<ContentKey, Error> {
+    let customer = CustomerKey::from_request(request, OBJECT)?.map(CustomerKey::repeated);
+    if matches!(envelope.wrapped, Wrapped::Customer { .. }) && customer.is_none() {
+        return Err(Error::new(
+            Code::InvalidRequest,
+            "The multipart upload initiate requested encryption. Subsequent part requests must include the appropriate encryption parameters.",
+        ));
+    }
+    gateway
+        .open(request, admitted, envelope, customer.as_ref())
+        .await
+}
+
 pub(super) async fn upload(
     gateway: &Arc<Gateway>,
     request: &Request,
     body: Incoming,
 ) -> Result<Reply, Error> {
-    let open = open(gateway, request).await?;
+    let (admitted, upload) = admit(gateway, request).await?;
+    let open = open_for(gateway, request, admitted, upload).await?;
     let number = number(request)?;
     let (stored_algorithm, _) = upload_checksums(&open.upload);
     let mut declared = Declared::parse(request, stored_algorithm)?;
@@ -191,10 +205,7 @@ fn require_algorithm(upload: &Upload, claimed: Option<Algorithm>) -> Result<(), 
 }
 
 pub(super) async fn list(gateway: &Arc<Gateway>, request: &Request) -> Result<Reply, Error> {
-    let upload = find(gateway, request).await;
-    let details = upload_admission::details(request, upload.as_ref().ok())?;
-    let admitted = gateway.admit_with(request, None, details).await?;
-    let upload = upload?;
+    let (admitted, upload) = admit(gateway, request).await?;
     let max = request.number("max-parts", PAGE_ENTRIES_MAX, PAGE_ENTRIES_MAX)?;
     let after = request.number("part-number-marker", 0, usize::from(u16::MAX))?;
     let after = u16::try_from(after).unwrap_or(u16::MAX);

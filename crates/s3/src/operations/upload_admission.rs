@@ -10,6 +10,7 @@ use crate::request::Request;
 use crate::store::{Attributes, Upload};
 
 const ALGORITHM: &str = "x-amz-server-side-encryption";
+const CUSTOMER_ALGORITHM: &str = "x-amz-server-side-encryption-customer-algorithm";
 const KMS_KEY: &str = "x-amz-server-side-encryption-aws-kms-key-id";
 
 /// Returns the headers of CreateMultipartUpload to store with the upload.
@@ -48,7 +49,7 @@ pub(super) async fn admit_completed(
         Wrapped::Kms { key, .. } => {
             vec![(ALGORITHM.into(), "aws:kms".into()), (KMS_KEY.into(), key)]
         }
-        Wrapped::Customer { .. } => Vec::new(),
+        Wrapped::Customer { .. } => vec![(CUSTOMER_ALGORITHM.into(), "AES256".into())],
     };
     let state = object_state(request.name(), object)?;
     let admit = |headers| {

@@ -13,6 +13,7 @@ use crate::checksum::{Algorithm, ChecksumType};
 use crate::gateway::Gateway;
 use crate::headers::insert_header;
 use crate::keys::{CustomerKey, OBJECT};
+use crate::object::index_key;
 use crate::reply::{self, Reply};
 use crate::request::Request;
 use crate::store::{Entry, PageMarker, Upload};
@@ -32,6 +33,17 @@ pub(super) async fn create(gateway: &Arc<Gateway>, request: &Request) -> Result<
         .seal(&admitted, request.name(), customer.as_ref(), &key);
     let envelope = sealed.await?;
     attributes.envelope = envelope.encode();
+    // S3 API, CompleteMultipartUpload: only an upload with a checksum algorithm needs the
+    // customer's key again.
+    let index_envelope = if customer.is_some() && checksums.is_none() {
+        let key = index_key(&key);
+        let sealed = gateway
+            .keys
+            .seal_owned(&admitted.bucket, request.name(), &key);
+        Some(sealed.await?.encode())
+    } else {
+        None
+    };
     let upload = Upload {
         // The timestamp sorts the uploads of a key in order of creation.
         id: format!(
@@ -40,6 +52,7 @@ pub(super) async fn create(gateway: &Arc<Gateway>, request: &Request) -> Result<
             hex::encode(&envelope.id)
         ),
         has_receipts: None,
+        index_envelope,
         bucket: request.bucket.clone(),
         key: request.key.clone(),
         initiated: 0,

@@ -312,6 +312,7 @@ fn upload(key: &str) -> Upload {
         checksums: (1, 1),
         policy_headers: None,
         has_receipts: None,
+        index_envelope: None,
     }
 }
 
