@@ -5,6 +5,7 @@ use http::header::{AUTHORIZATION, CONTENT_TYPE};
 use http::{HeaderMap, HeaderValue, Response, StatusCode, Uri};
 
 use crate::error::{self, Origin};
+use crate::s3::control;
 use crate::sigv4::{S3, TERMINATOR};
 use crate::{cbor, query, xml};
 
@@ -91,6 +92,9 @@ impl Format {
         // A REST request without a body does not reveal its protocol, so XML services are listed.
         match service {
             "ec2" => Self::Ec2,
+            "s3" | "s3express" | "s3-outposts" if uri.path().starts_with(control::PATH_PREFIX) => {
+                Self::Xml
+            }
             "s3" | "s3express" | "s3-object-lambda" => Self::S3,
             "cloudfront" | "route53" => Self::Xml,
             _ if headers.contains_key(cbor::PROTOCOL_HEADER) => Self::Cbor,

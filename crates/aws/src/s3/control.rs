@@ -10,8 +10,9 @@ use super::{Code, Error};
 pub const ACCOUNT_HEADER: &str = "x-amz-account-id";
 /// The XML namespace of results.
 pub(super) const NAMESPACE: &str = "http://awss3control.amazonaws.com/doc/2018-08-20/";
+/// The beginning of every path.
+pub const PATH_PREFIX: &str = "/v20180820/";
 
-const PATH_PREFIX: &str = "/v20180820/";
 const TAGS_PREFIX: &str = "/v20180820/tags/";
 
 /// Returns whether a request with these header names is for S3 Control. The path alone does not

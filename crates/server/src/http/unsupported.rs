@@ -6,6 +6,7 @@ use http::header::{CONNECTION, EXPECT, TRANSFER_ENCODING};
 use http::{HeaderValue, Request, Response};
 use http_body_util::{BodyExt, Full};
 use hyper::body::Incoming;
+use strongroom_aws::s3::control;
 use strongroom_aws::sigv4::S3;
 use strongroom_aws::unsupported;
 use strongroom_base::id::uuid;
@@ -31,7 +32,8 @@ pub(super) fn rejection<B>(server: &Server, request: &Request<B>) -> Option<Resp
     let request_id = uuid(&*server.env.random);
     server.metrics().note_rejection(Rejection::UnknownOperation);
     tracing::debug!(request_id, "request for an unsupported service rejected");
-    let mut response = unsupported::response(uri, headers, name, &message(name), &request_id);
+    let message = message(name, uri.path());
+    let mut response = unsupported::response(uri, headers, name, &message, &request_id);
     if headers.contains_key(TRANSFER_ENCODING) || headers.contains_key(EXPECT) {
         // RFC 9112 §6.3: a proxy may disagree about where the next request starts.
         response
@@ -51,11 +53,16 @@ pub(super) async fn discard(request: Request<Incoming>) {
     while let Some(Ok(_)) = body.frame().await {}
 }
 
-fn message(name: &str) -> String {
+fn message(name: &str, path: &str) -> String {
     if name == S3 {
-        return "Strongroom does not provide the service 's3' at this endpoint. Run `strongroom s3` \
-                and set AWS_ENDPOINT_URL_S3 to its address."
-            .to_owned();
+        let variable = match path.starts_with(control::PATH_PREFIX) {
+            true => "AWS_ENDPOINT_URL_S3_CONTROL",
+            false => "AWS_ENDPOINT_URL_S3",
+        };
+        return format!(
+            "Strongroom does not provide the service 's3' at this endpoint. Run `strongroom s3` \
+             and set {variable} to its address."
+        );
     }
     let provided: Vec<_> = services::services().map(|service| service.name).collect();
     format!(

@@ -37,21 +37,24 @@ pub(crate) struct MissingSetting<I>(PhantomData<I>);
 pub(crate) trait MissingSettingInput: BucketInput {
     /// The error to return.
     const CODE: Code;
+    /// The name of the feature, for the message.
+    const FEATURE: &'static str;
 }
 
 macro_rules! missing_settings {
-    ($($request:ident $code:ident;)*) => {
+    ($($request:ident $code:ident $feature:literal;)*) => {
         $(impl MissingSettingInput for $request {
             const CODE: Code = Code::$code;
+            const FEATURE: &'static str = $feature;
         })*
     };
 }
 
 missing_settings! {
-    GetBucketLifecycleConfigurationRequest NoSuchLifecycleConfiguration;
-    GetBucketReplicationRequest ReplicationConfigurationNotFoundError;
-    GetBucketWebsiteRequest NoSuchWebsiteConfiguration;
-    GetObjectLockConfigurationRequest ObjectLockConfigurationNotFoundError;
+    GetBucketLifecycleConfigurationRequest NoSuchLifecycleConfiguration "lifecycle rules";
+    GetBucketReplicationRequest ReplicationConfigurationNotFoundError "replication";
+    GetBucketWebsiteRequest NoSuchWebsiteConfiguration "websites";
+    GetObjectLockConfigurationRequest ObjectLockConfigurationNotFoundError "Object Lock";
 }
 
 impl<I: MissingSettingInput + Shape + Send + Sync + 'static> Operation for MissingSetting<I> {
@@ -63,6 +66,8 @@ impl<I: MissingSettingInput + Shape + Send + Sync + 'static> Operation for Missi
     }
 
     async fn run(_: Authorized<'_, Self>) -> Result<NoOutput, Failure> {
-        Err(refuse_with(I::CODE, I::CODE.message()))
+        let (missing, feature) = (I::CODE.message(), I::FEATURE);
+        let message = format!("{missing}. Strongroom does not support {feature}.");
+        Err(refuse_with(I::CODE, message))
     }
 }
