@@ -103,7 +103,7 @@ def test_every_service_reports_a_full_disk_under_its_own_name(server: Server) ->
         ("iam", "create_user", {"UserName": "dave"}, "ServiceFailure"),
         ("s3", "put_bucket_tagging", {"Bucket": "small", "Tagging": {"TagSet": []}}, "InternalError"),
         ("cloudtrail", "create_trail", {"Name": "all", "S3BucketName": "small"}, "InternalFailure"),
-        ("cloudwatch", "delete_alarms", {"AlarmNames": ["a"]}, "InternalServiceError"),
+        ("cloudwatch", "enable_alarm_actions", {"AlarmNames": ["a"]}, "InternalServiceError"),
         ("cloudhsmv2", "create_cluster", cluster, "CloudHsmInternalFailureException"),
         ("secretsmanager", "create_secret", {"Name": "s"}, "InternalServiceError"),
     ]

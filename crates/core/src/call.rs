@@ -23,6 +23,7 @@ use crate::storage::managed_keys::service_endpoint;
 use crate::storage::records::decisions::DecisionRecord;
 use crate::storage::records::{DenialRecord, GrantId};
 use crate::storage::repository::Changes;
+use crate::storage_priority::StoragePriority;
 
 mod address;
 pub mod identity;
@@ -357,6 +358,10 @@ impl<'c> Call<'c> {
         if self.is_dry_run {
             return Ok(());
         }
+        let changes = match StoragePriority::of(self.op) {
+            StoragePriority::Ordinary => changes,
+            StoragePriority::Withdrawal | StoragePriority::Cancellation => changes.using_reserve(),
+        };
         let record = self.encoded_record(time, &Outcome::Success)?;
         let changes = changes.put_outbox(&self.event_id, &record);
         self.kms.records.commit(changes).await?;

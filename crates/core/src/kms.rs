@@ -252,21 +252,23 @@ impl Kms {
         }
     }
 
-    /// Errors when there is no room for changes: they need the audit log's reserve whole, for what is left of a full disk is for
-    /// telling of the rest.
+    /// Returns whether the disk has room for ordinary changes, which may use no reserve.
+    pub fn has_disk_room(&self) -> bool {
+        self.audit.has_room() && !self.records.is_disk_full()
+    }
+
+    /// Errors when the disk or etcd has no room for ordinary changes.
     pub fn check_room(&self) -> Result<(), Failure> {
-        match self.audit.has_room() {
+        match self.has_disk_room() {
             true => Ok(self.nodes().map_or(Ok(()), |nodes| nodes.check_room())?),
             false => Err(StoreError::Full.into()),
         }
     }
 
-    /// As [`Self::check_room`], for a change that ends access. It may use the reserve of etcd.
+    /// As [`Self::check_room`], for a change that ends access. It may use the reserves of etcd and
+    /// of the store, and needs no room in the audit log: its record waits in the outbox.
     pub fn check_reserve(&self) -> Result<(), Failure> {
-        match self.nodes() {
-            Some(nodes) if self.audit.has_room() => Ok(nodes.check_reserve()?),
-            _ => self.check_room(),
-        }
+        Ok(self.nodes().map_or(Ok(()), |nodes| nodes.check_reserve())?)
     }
 
     /// Errors when there is no room for a change by `op`.

@@ -30,6 +30,24 @@ const WITHDRAWALS: &[&str] = &[
     "UpdateAccessKey",
     "UpdateAcmeAccount",
     "UpdateCertificateAuthority",
+    "UpdateSSHPublicKey",
+    "UpdateSigningCertificate",
+];
+
+/// Operations that replace a policy. Some access ends in no other way: a key policy cannot be
+/// deleted, and only an explicit denial ends the sessions of a role that stays in use.
+const POLICY_REPLACEMENTS: &[&str] = &[
+    "PutBucketPolicy",
+    "PutGroupPolicy",
+    "PutKeyPolicy",
+    "PutPublicAccessBlock",
+    "PutResourcePolicy",
+    "PutRolePermissionsBoundary",
+    "PutRolePolicy",
+    "PutUserPermissionsBoundary",
+    "PutUserPolicy",
+    "SetDefaultPolicyVersion",
+    "UpdateAssumeRolePolicy",
 ];
 
 /// How much free space a change needs.
@@ -37,7 +55,7 @@ const WITHDRAWALS: &[&str] = &[
 pub enum StoragePriority {
     /// It may not use any reserve.
     Ordinary,
-    /// It ends access or frees space, and may use the reserve of etcd.
+    /// It ends access or frees space, and may use the reserves of etcd and of the disk.
     Withdrawal,
     /// It cancels a scheduled deletion, and is attempted as long as the store accepts writes.
     Cancellation,
@@ -48,7 +66,10 @@ impl StoragePriority {
         let has_verb = |verb: &&str| op.name.starts_with(verb);
         if CANCELLATIONS.contains(&op.name) {
             Self::Cancellation
-        } else if WITHDRAWALS.contains(&op.name) || WITHDRAWING_VERBS.iter().any(has_verb) {
+        } else if WITHDRAWALS.contains(&op.name)
+            || POLICY_REPLACEMENTS.contains(&op.name)
+            || WITHDRAWING_VERBS.iter().any(has_verb)
+        {
             Self::Withdrawal
         } else {
             Self::Ordinary

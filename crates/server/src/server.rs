@@ -42,7 +42,7 @@ use strongroom_hsm_api::status::{Phase, Status};
 use strongroom_service_cloudhsm::hsm_hosting::{self, Hosting, Standby};
 use strongroom_service_cloudtrail::delivery::{self, Delivery};
 use strongroom_store::{
-    Engine, Folder, FolderError, OpenError, SealedStore, Sqlite, SqliteOptions,
+    Engine, Folder, FolderError, LOG_BYTES_RESERVE, OpenError, SealedStore, Sqlite, SqliteOptions,
 };
 use strongroom_workers::BoxFuture;
 use tokio::runtime::Handle;
@@ -228,8 +228,11 @@ impl Server {
         let key_processes = Ahead::start(options.program, sockets_for(&options.workers));
         let key_processes = key_processes.map_err(StartError::KeyProcess)?;
         seed_ahead();
-        let engine =
-            Sqlite::open(&options.folder, SqliteOptions::default()).map_err(StartError::Store)?;
+        let store_options = SqliteOptions {
+            log_bytes_reserve: LOG_BYTES_RESERVE,
+            ..SqliteOptions::default()
+        };
+        let engine = Sqlite::open(&options.folder, store_options).map_err(StartError::Store)?;
         let audit = AuditLog::open(
             &audit_folder(options.folder.path()),
             &options.env,

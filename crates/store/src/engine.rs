@@ -198,6 +198,15 @@ impl Commit {
     }
 }
 
+/// The disk space that a commit may use.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Room {
+    /// It is refused while [`Engine::is_full`].
+    Ordinary,
+    /// See [`Engine::commit_with_reserve`].
+    Reserved,
+}
+
 /// How a commit ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome {
@@ -297,8 +306,15 @@ pub trait Engine: Send + Sync {
         self.commit(commit)
     }
 
+    /// As [`Engine::commit_with_note`], but also while [`Engine::is_full`], until the reserved disk
+    /// space is used up.
+    fn commit_with_reserve(&self, commit: Commit, note: &dyn Fn() -> Vec<u8>) -> Pending {
+        self.commit_with_note(commit, note)
+    }
+
     /// Replaces any number of rows in one atomic step, whatever their versions. An error among
     /// `rows` undoes all of it. An engine that cannot be the copy of a shared store refuses.
+    /// It may use the reserve, because a revocation reaches a copy only after all earlier commits.
     fn overwrite(&self, _rows: Overwrites) -> Pending {
         Pending::ready(Err(StoreError::Closed))
     }
@@ -306,7 +322,7 @@ pub trait Engine: Send + Sync {
     /// What the engine can still promise.
     fn health(&self) -> Health;
 
-    /// Returns whether the disk has too little free space for any commit.
+    /// Returns whether the disk has too little free space for an ordinary commit.
     fn is_full(&self) -> bool {
         false
     }

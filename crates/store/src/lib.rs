@@ -34,5 +34,6 @@ pub use shared::{
     SharedError, SharedPage, SharedRow, SharedStore, SharedTransaction, SharedUsage, SharedWrite,
 };
 pub use sqlite::{
-    FREE_BYTES_RESERVE, Inventory, OpenError, Row, Snapshot, Sqlite, SqliteOptions, make_store,
+    FREE_BYTES_RESERVE, Inventory, LOG_BYTES_RESERVE, OpenError, Row, Snapshot, Sqlite,
+    SqliteOptions, make_store,
 };

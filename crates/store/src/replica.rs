@@ -24,7 +24,9 @@ pub use head::Position;
 pub use terms::Relation;
 
 use crate::anchor::{Anchor, Measured, Statement};
-use crate::engine::{Commit, Engine, Entry, Health, Page, Pending, QUEUE_COMMITS_MAX, StoreError};
+use crate::engine::{
+    Commit, Engine, Entry, Health, Page, Pending, QUEUE_COMMITS_MAX, Room, StoreError,
+};
 use crate::sealed::{SealedStore, StoreKeys, Table};
 use crate::shared::{Revision, SharedRow, SharedStore};
 use head::Head;
@@ -332,11 +334,15 @@ impl Engine for Replica {
     }
 
     fn commit(&self, commit: Commit) -> Pending {
-        self.propose(commit, None)
+        self.propose(commit, None, Room::Ordinary)
     }
 
     fn commit_with_note(&self, commit: Commit, note: &dyn Fn() -> Vec<u8>) -> Pending {
-        self.propose(commit, Some(note()))
+        self.propose(commit, Some(note()), Room::Ordinary)
+    }
+
+    fn commit_with_reserve(&self, commit: Commit, note: &dyn Fn() -> Vec<u8>) -> Pending {
+        self.propose(commit, Some(note()), Room::Reserved)
     }
 
     fn health(&self) -> Health {

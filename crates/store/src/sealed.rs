@@ -376,6 +376,11 @@ impl SealedStore {
         self.engine.commit_with_note(commit, note)
     }
 
+    /// As [`SealedStore::commit_with_note`], see [`Engine::commit_with_reserve`].
+    pub fn commit_with_reserve(&self, commit: Commit, note: &dyn Fn() -> Vec<u8>) -> Pending {
+        self.engine.commit_with_reserve(commit, note)
+    }
+
     /// Deletes all records but those of the tables `kept`, in as many commits as it takes, after every commit that was started
     /// before. Whoever calls sees to it that no other is started meanwhile: it would be [`StoreError::Busy`], or stay.
     pub async fn clear(&self, kept: &[Table]) -> Result<(), StoreError> {
@@ -417,7 +422,7 @@ impl SealedStore {
         self.engine.health()
     }
 
-    /// Returns whether the disk has too little free space for any commit.
+    /// Returns whether the disk has too little free space for an ordinary commit.
     pub fn is_full(&self) -> bool {
         self.engine.is_full()
     }

@@ -15,7 +15,7 @@ use tokio::sync::{Notify, oneshot};
 use crate::anchor::{Anchor, Measured, Root, Rooted, Statement};
 use crate::engine::{
     Commit, Engine, Entry, Health, Overwrites, Page, Pending, QUEUE_BYTES_MAX, QUEUE_COMMITS_MAX,
-    StoreError,
+    Room, StoreError,
 };
 use crate::folder::{Folder, Lock};
 
@@ -26,22 +26,25 @@ mod manifest;
 mod mark;
 mod open;
 mod readers;
+mod reserve;
 mod snapshot;
 mod survey;
 mod writer;
 
 pub use open::OpenError;
+pub use reserve::LOG_BYTES_RESERVE;
 pub(crate) use snapshot::Tally;
 pub use snapshot::{Inventory, Row, Snapshot, make_store};
 
 use keys::KeySet;
 use manifest::Manifest;
 use readers::Readers;
+use reserve::Reserve;
 use survey::{Finding, Survey};
 use writer::{Request, Task, Writer};
 
-/// With less free space than this, changes are refused before they start, so that checkpoints,
-/// the audit log and an operator still have room to work in.
+/// With less free space than this, ordinary changes are refused before they start, so that
+/// checkpoints, the audit log and an operator still have room to work in.
 pub const FREE_BYTES_RESERVE: u64 = 16 * 1024 * 1024;
 /// Fewer rows are read in less time than anybody notices.
 const MANIFEST_ROWS_MIN: usize = 1 << 16;
@@ -55,8 +58,11 @@ const MARK_FILE: &str = "store.mark";
 /// What a test may want different.
 #[derive(Clone, Copy)]
 pub struct SqliteOptions {
-    /// Free bytes below which changes are refused.
+    /// Free bytes below which ordinary changes are refused.
     pub free_bytes_reserve: u64,
+    /// Bytes that stay allocated for [`Engine::commit_with_reserve`], at most
+    /// [`LOG_BYTES_RESERVE`]. None by default.
+    pub log_bytes_reserve: u64,
     /// With fewer rows no manifest is left for the next start.
     pub manifest_rows_min: usize,
     /// The first survey of a store, which keeps the write-ahead log from being moved, ends when that holds so many pages.
@@ -70,6 +76,7 @@ impl Default for SqliteOptions {
     fn default() -> Self {
         Self {
             free_bytes_reserve: FREE_BYTES_RESERVE,
+            log_bytes_reserve: 0,
             manifest_rows_min: MANIFEST_ROWS_MIN,
             surveyed_pages_max: SURVEYED_PAGES_MAX,
             fatal: failure::end_process,
@@ -224,6 +231,7 @@ impl Sqlite {
             connection: opened.connection,
             folder: File::open(folder.path())?,
             mark: opened.mark,
+            reserve: Reserve::new(folder.path(), options.log_bytes_reserve),
             totals: opened.totals,
             writable: opened.writable,
             shared: Arc::clone(&shared),
@@ -308,6 +316,14 @@ impl Sqlite {
         sent.map(|()| Pending::waiting(receiver))
     }
 
+    fn begin_commit(&self, commit: Commit, room: Room) -> Pending {
+        if let Err(error) = commit.check_limits().and_then(|()| self.list()) {
+            return Pending::ready(Err(error));
+        }
+        let size = commit.size();
+        self.pending(Task::Commit(commit, room), size)
+    }
+
     fn pending(&self, task: Task, size: usize) -> Pending {
         let queued = self.enqueue(task, size);
         queued.unwrap_or_else(|error| Pending::ready(Err(error)))
@@ -326,11 +342,11 @@ impl Engine for Sqlite {
     }
 
     fn commit(&self, commit: Commit) -> Pending {
-        if let Err(error) = commit.check_limits().and_then(|()| self.list()) {
-            return Pending::ready(Err(error));
-        }
-        let size = commit.size();
-        self.pending(Task::Commit(commit), size)
+        self.begin_commit(commit, Room::Ordinary)
+    }
+
+    fn commit_with_reserve(&self, commit: Commit, _note: &dyn Fn() -> Vec<u8>) -> Pending {
+        self.begin_commit(commit, Room::Reserved)
     }
 
     fn overwrite(&self, rows: Overwrites) -> Pending {

@@ -106,6 +106,7 @@ impl Steps {
         match call.name {
             "fsync" | "fdatasync" => Some(Change::Sync(path)),
             "ftruncate" => Some(Change::Length(path, number(1))),
+            "fallocate" if call.words(1).contains("KEEP_SIZE") => None,
             "fallocate" => Some(Change::Reach(path, number(2) + number(3))),
             "pwrite64" => Some(Change::Write(path, number(3), whole(call))),
             "write" | "writev" => Some(self.write(call, path)),

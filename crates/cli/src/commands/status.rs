@@ -227,8 +227,8 @@ fn show_process(label: &str, process: &ProcessStatus) -> io::Result<()> {
 fn show_audit(audit: &AuditAnswer) -> io::Result<()> {
     let reserve = match audit.reserve.as_str() {
         "whole" => "intact",
-        "in-use" => "IN USE: the disk is full, changes are refused",
-        _ => "USED UP: the disk is full, every call fails",
+        "in-use" => "IN USE: the disk is full, most changes are refused",
+        _ => "USED UP: the disk is full, only calls that end access work",
     };
     writeln!(
         Standard,

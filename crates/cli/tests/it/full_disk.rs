@@ -1,4 +1,4 @@
-//! A full disk: changes are refused in words, nothing succeeds without its audit record, nothing is lost.
+//! A full disk: ordinary changes are refused in words, nothing succeeds without its audit record, nothing is lost.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{ErrorKind, Write};
@@ -112,7 +112,7 @@ impl Kept {
         }
     }
 
-    /// Mutations, each of which would succeed if there were room.
+    /// Ordinary mutations, each of which would succeed if there were room.
     fn mutations(&self) -> Vec<(&'static str, Value)> {
         let key = &self.key;
         vec![
@@ -125,12 +125,10 @@ impl Kept {
                 "TagResource",
                 json!({"KeyId": key, "Tags": [{"TagKey": "t", "TagValue": "v"}]}),
             ),
-            ("DisableKey", json!({"KeyId": key})),
             (
                 "UpdateKeyDescription",
                 json!({"KeyId": key, "Description": "new"}),
             ),
-            ("ScheduleKeyDeletion", json!({"KeyId": key})),
         ]
     }
 

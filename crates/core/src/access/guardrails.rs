@@ -68,6 +68,7 @@ pub(crate) async fn change_account(
     change(&mut record);
     let event = server_events::of_account(&kms.env, operation, &account).map_err(Failure::from)?;
     let changes = Changes::default()
+        .using_reserve()
         .put_account(expect, &record)
         .put_outbox(&event.event_id, &encoded(&event)?);
     Ok(kms.records.commit(changes).await?)

@@ -109,7 +109,7 @@ impl AuditLog {
     /// When the folder cannot be read, or no segment can be begun.
     pub fn open(folder: &Path, env: &Env, options: AuditOptions) -> io::Result<Self> {
         make_folder(folder)?;
-        let reserve = Reserve::take(folder, options.reserve_bytes)?;
+        let mut reserve = Reserve::take(folder, options.reserve_bytes)?;
         let ending = Ending::read(folder)?;
         let mut chain = match ending.chain {
             Some(chain) => chain,
@@ -119,7 +119,11 @@ impl AuditLog {
         let cells = Arc::new(Cells::new(Arc::clone(&env.clock)));
         cells.begin(chain.sequence(), ending.last_checkpoint, reserve.state());
         let number = ending.last_number.saturating_add(1);
-        let segment = Segment::create(folder, number, &mut chain, env.clock.now())?;
+        let mut create = || Segment::create(folder, number, &mut chain, env.clock.now());
+        let segment = match create() {
+            Err(error) if reserve::is_full(&error) && reserve.give_back() => create()?,
+            created => created?,
+        };
 
         let (sender, messages) = mpsc::sync_channel(MESSAGES_MAX);
         let sender = Arc::new(sender);
@@ -267,7 +271,7 @@ impl AuditLog {
         self.shared.cells.status()
     }
 
-    /// Whether the reserve is whole: changes are refused while it is not.
+    /// Whether the reserve is whole: ordinary changes are refused while it is not.
     pub fn has_room(&self) -> bool {
         self.shared.cells.reserve() == ReserveState::Whole
     }

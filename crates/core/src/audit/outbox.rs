@@ -72,7 +72,8 @@ async fn move_all(state: &State, log: &AuditLog, entries: Vec<OutboxEntry>) -> R
     if entries.is_empty() {
         return Ok(());
     }
-    let mut changes = Changes::default();
+    // On a full disk, this frees pages for the records of further revocations.
+    let mut changes = Changes::default().using_reserve();
     for entry in &entries {
         changes = changes.delete_outbox(entry);
     }

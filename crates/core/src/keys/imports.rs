@@ -189,7 +189,7 @@ pub(crate) async fn expire(state: &State, key: &Arc<Key>) -> Result<(), Failure>
         ]);
         changes = noted(state, changes, "DeleteExpiredKeyMaterial", key, details)?;
     }
-    state.records.commit(changes).await?;
+    state.records.commit(changes.using_reserve()).await?;
     tracing::info!(key = %key.arn, "imported key material expired");
     Ok(())
 }

@@ -135,6 +135,7 @@ pub struct Changes {
     relied_on: Vec<KeyName>,
     /// Audit records by event id, which [`Changes::with_outbox`] adds to the transaction.
     outbox: Vec<(String, Vec<u8>)>,
+    uses_reserve: bool,
 }
 
 /// A cached record that a commit replaces. Other nodes receive it, so never reuse a number.
@@ -210,9 +211,14 @@ impl Repository {
         self.store.health()
     }
 
-    /// Returns whether the disk or etcd is too full for any commit.
+    /// Returns whether the disk or etcd is so full that any commit may fail.
     pub(crate) fn is_full(&self) -> bool {
-        self.store.is_full() || self.nodes().is_some_and(|nodes| nodes.is_full())
+        self.is_disk_full() || self.nodes().is_some_and(|nodes| nodes.is_full())
+    }
+
+    /// Returns whether the disk has room only for [`Changes::using_reserve`].
+    pub(crate) fn is_disk_full(&self) -> bool {
+        self.store.is_full()
     }
 
     /// The key, unless there is none.
@@ -484,7 +490,7 @@ impl Repository {
         let begun = Instant::now();
         let recount = self.counts.begin(&changes.recounted);
         let outcome = self
-            .begin_commit(changes.transaction, &changes.touched)
+            .begin_commit(changes.transaction, &changes.touched, changes.uses_reserve)
             .await;
         let result = match &outcome {
             Ok(Outcome::Committed { .. }) => CommitResult::Committed,
@@ -532,17 +538,24 @@ impl Repository {
     /// Commits `changes` to the store alone, so that a test can see the caches before they learn of it.
     #[cfg(debug_assertions)]
     pub fn commit_behind_the_caches(&self, changes: Changes) -> Pending {
-        self.begin_commit(changes.transaction, &[])
+        self.begin_commit(changes.transaction, &[], changes.uses_reserve)
     }
 
-    fn begin_commit(&self, transaction: Transaction, touched: &[Touched]) -> Pending {
+    fn begin_commit(
+        &self,
+        transaction: Transaction,
+        touched: &[Touched],
+        uses_reserve: bool,
+    ) -> Pending {
         // Held until the store has the commit: who closes the records knows of all that were begun.
         let closed = self.closed.read().unwrap_or_else(PoisonError::into_inner);
         if *closed {
             return Pending::ready(Err(StoreError::Closed));
         }
+        let note = || replication::note(touched);
         match self.store.seal_transaction(transaction) {
-            Ok(commit) => (self.store).commit_with_note(commit, &|| replication::note(touched)),
+            Ok(commit) if uses_reserve => self.store.commit_with_reserve(commit, &note),
+            Ok(commit) => self.store.commit_with_note(commit, &note),
             Err(error) => Pending::ready(Err(error)),
         }
     }
@@ -914,6 +927,12 @@ impl Changes {
     /// Increments the [`Repository::revision`] of `group` on every node, for a change of `member`.
     pub fn revising(self, group: &str, member: &[u8]) -> Self {
         self.touching(Touched::Revision(group.to_owned(), Some(member.to_vec())))
+    }
+
+    /// Lets the commit succeed on a full disk, from the space that is reserved for ending access.
+    pub fn using_reserve(mut self) -> Self {
+        self.uses_reserve = true;
+        self
     }
 
     fn touching(mut self, touched: Touched) -> Self {

@@ -453,7 +453,7 @@ pub struct PositionAnswer {
 /// How the audit log is.
 #[derive(Serialize, Deserialize)]
 pub struct AuditAnswer {
-    /// `whole`; `in-use`: changes are refused; `used-up`: every call fails.
+    /// `whole`; `in-use`: most changes are refused; `used-up`: only calls that end access work.
     pub reserve: String,
     /// Records since the log began.
     pub records: u64,

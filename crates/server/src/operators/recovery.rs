@@ -181,7 +181,8 @@ fn audit_success(kms: &Kms, record: &Record, response: Option<Value>) -> Result<
         response,
         ..record.clone()
     };
-    Ok(Changes::default().put_outbox(&record.event_id, &encoded(&record)?))
+    let changes = Changes::default().using_reserve();
+    Ok(changes.put_outbox(&record.event_id, &encoded(&record)?))
 }
 
 /// A recovery leaves the guardrail alone, although it too can lock the root out.

@@ -283,8 +283,8 @@ async fn follow_records(server: Weak<Server>, kms: Weak<Kms>, mut watched: Watch
             let written = files::write_other_lease(server.folder.path(), lease);
             noted_lease = written.is_ok().then_some(lease);
         }
-        nodes.set_has_room(kms.audit.has_room());
         nodes.set_has_steady_clock(kms.differing_clocks().is_none());
+        nodes.set_has_room(kms.has_disk_room());
         let lead = nodes.lead();
         // A wrong clock must not become this node's domain time while it has no lease.
         let is_following = lead.is_none() && (nodes.check_lease() || nodes.is_clock_wrong());

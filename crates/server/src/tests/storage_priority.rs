@@ -22,3 +22,17 @@ fn a_change_with_a_new_verb_needs_a_decision() {
         assert!(is_known || has_priority, "{}", op.name);
     }
 }
+
+#[test]
+fn calls_that_can_end_access_may_use_the_reserve() {
+    let names = "DeleteAccessKey DetachRolePolicy DisableKey PutBucketPolicy PutGroupPolicy \
+            PutKeyPolicy PutPublicAccessBlock PutResourcePolicy PutRolePermissionsBoundary \
+            PutRolePolicy PutUserPermissionsBoundary PutUserPolicy RevokeGrant ScheduleKeyDeletion \
+            SetDefaultPolicyVersion UpdateAccessKey UpdateAssumeRolePolicy \
+            UpdateCertificateAuthority UpdateSSHPublicKey UpdateSigningCertificate";
+    for name in names.split(' ') {
+        let found = operations().find(|op| op.name == name);
+        let priority = found.map(StoragePriority::of);
+        assert_eq!(priority, Some(StoragePriority::Withdrawal), "{name}");
+    }
+}

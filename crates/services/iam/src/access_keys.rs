@@ -250,6 +250,10 @@ impl Operation for UpdateAccessKey {
         let owner = Owner::find(call, input.user_name.as_ref())?;
         let (version, mut key) = owner.key(call, &input.access_key_id)?;
         key.inactive = input.status != StatusType::Active;
+        // Only deactivation may use the store's reserve.
+        if !key.inactive {
+            call.kms.check_room()?;
+        }
         let changes = Changes::default().put_access_key(Expect::At(version), &key);
         request.commit(changes).await?;
         Ok(NoOutput)

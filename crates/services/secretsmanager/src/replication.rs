@@ -276,7 +276,8 @@ pub(super) async fn synchronize(kms: &Kms, name: &SecretName) -> Result<(), Fail
         let changes = kms
             .records
             .change_secret(changes, Some(&primary), Some(&record))?;
-        match kms.records.commit(changes).await {
+        // The change of the primary may have ended access.
+        match kms.records.commit(changes.using_reserve()).await {
             // An access date was stored meanwhile.
             Err(Failure::Conflict) if conflicts < ATTEMPTS_MAX => conflicts += 1,
             result => result?,

@@ -12,7 +12,8 @@ use tokio::time::Instant;
 use super::head::{Head, Position, digest};
 use super::{Fault, Replica, layout, locked};
 use crate::anchor::{Identity, Root, Rooted};
-use crate::engine::{Change, Commit, Entry, Expect, Outcome, Pending, StoreError, Write};
+use crate::engine::{Change, Commit, Entry, Expect, Outcome, Pending, Room, StoreError, Write};
+use crate::sealed::Table;
 use crate::shared::{
     Revision, SHARED_BYTES_MAX, SHARED_WRITES_MAX, SharedError, SharedTransaction, SharedWrite,
 };
@@ -159,11 +160,12 @@ impl Replica {
             .send_if_modified(|progress| std::mem::take(&mut progress.is_leading));
     }
 
-    pub(super) fn propose(&self, commit: Commit, note: Option<Vec<u8>>) -> Pending {
+    pub(super) fn propose(&self, commit: Commit, note: Option<Vec<u8>>, room: Room) -> Pending {
         let progress = self.progress();
         let refusal = match commit.check_limits() {
             Ok(()) if shared_size(&commit) > GROUP_BYTES_MAX => Some(StoreError::TooLarge),
             Ok(()) if !progress.is_leading => Some(StoreError::NotLeader),
+            Ok(()) if is_ordinary(&commit, room) && self.copy.is_full() => Some(StoreError::Full),
             checked => checked.err(),
         };
         if let Some(error) = refusal {
@@ -413,6 +415,13 @@ impl Replica {
         let entry = self.copy.get(key)?;
         Ok(entry.map(|entry| Identity::of(key, entry.version, &entry.value)))
     }
+}
+
+/// Returns whether a full disk refuses `commit`. The list of nodes can always change: a revocation
+/// needs a leader that was admitted, and waits for nodes that are not marked absent.
+fn is_ordinary(commit: &Commit, room: Room) -> bool {
+    let is_of_nodes = |write: &Write| write.key.first() == Some(&(Table::Nodes as u8));
+    room == Room::Ordinary && !commit.writes.is_empty() && !commit.writes.iter().any(is_of_nodes)
 }
 
 fn shared_size(commit: &Commit) -> usize {

@@ -19,7 +19,7 @@ use super::keys::{KeyDigest, KeySet};
 use super::listing;
 use super::manifest::Manifest;
 use super::mark::Mark;
-use super::{MARK_FILE, STORE_FILE, WAL_FILE, store_path};
+use super::{LOG_BYTES_RESERVE, MARK_FILE, STORE_FILE, WAL_FILE, store_path};
 
 /// `SRst`: marks the file as ours.
 const APPLICATION_ID: i64 = 0x5352_7374;
@@ -29,7 +29,7 @@ const PAGE_BYTES: u32 = 4096;
 const QUICK_CHECK_BYTES_MAX: u64 = 64 * 1024 * 1024;
 const CACHE_KIBIBYTES: i64 = 8 * 1024;
 /// A log that a burst made longer is cut to this when it starts anew.
-const LOG_BYTES_KEPT: i64 = 32 * 1024 * 1024;
+const LOG_BYTES_KEPT: i64 = LOG_BYTES_RESERVE.cast_signed();
 const UNFINISHED_FILE: &str = "store.db.new";
 /// How long whoever writes waits for those who read, where the log is to be cut: a backup reads much longer, and everybody
 /// else would wait with it.

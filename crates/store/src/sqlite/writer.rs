@@ -15,7 +15,7 @@ use rusqlite::{Connection, Error, OptionalExtension, params};
 use tokio::sync::oneshot;
 
 use crate::anchor::{Anchor, Identity, Statement};
-use crate::engine::{Change, Commit, Expect, Outcome, Overwrites, StoreError, Write};
+use crate::engine::{Change, Commit, Expect, Outcome, Overwrites, Room, StoreError, Write};
 
 use super::failure::{self, Failure};
 use super::keys::{KeyHash, Known};
@@ -23,6 +23,7 @@ use super::listing::read_head;
 use super::manifest;
 use super::mark::Mark;
 use super::open::{Totals, write_statement, write_totals};
+use super::reserve::Reserve;
 use super::survey::Survey;
 use super::{Anchorage, Fastened, Shared, SqliteOptions, Stated, Unread, free_bytes, store_path};
 
@@ -41,7 +42,7 @@ const FIND: &str = "SELECT t.rowid, t.key, t.version, substr(t.value, 1, 25) \
 
 /// What the writer is asked for.
 pub(super) enum Task {
-    Commit(Commit),
+    Commit(Commit, Room),
     Fasten {
         anchor: Arc<dyn Anchor>,
         statement: Statement,
@@ -61,6 +62,7 @@ pub(super) struct Writer {
     pub(super) connection: Connection,
     pub(super) folder: File,
     pub(super) mark: Mark,
+    pub(super) reserve: Reserve,
     pub(super) totals: Totals,
     pub(super) writable: bool,
     pub(super) shared: Arc<Shared>,
@@ -78,6 +80,7 @@ pub(super) struct Writer {
 /// A commit of a batch.
 struct Waiting {
     commit: Commit,
+    room: Room,
     reply: Reply,
 }
 
@@ -133,10 +136,16 @@ impl Writer {
     pub(super) fn run(mut self, requests: &Receiver<Request>) {
         while let Some((first, waited)) = self.next(requests) {
             self.dequeue(first.size);
+            self.reserve.take();
             match first.task {
-                Task::Commit(commit) => {
+                Task::Commit(commit, room) => {
                     let reply = first.reply;
-                    let mut batch = Batch::of(Waiting { commit, reply }, first.size);
+                    let waiting = Waiting {
+                        commit,
+                        room,
+                        reply,
+                    };
+                    let mut batch = Batch::of(waiting, first.size);
                     self.gather(&mut batch, || requests.try_recv().ok());
                     // Those that were just answered are likely to come again, beside those that waited for it: whoever
                     // comes a moment too late would have to wait for a transaction of its own.
@@ -176,7 +185,7 @@ impl Writer {
             let Some(request) = next() else {
                 return;
             };
-            let Task::Commit(commit) = request.task else {
+            let Task::Commit(commit, room) = request.task else {
                 self.held = Some(request);
                 return;
             };
@@ -184,6 +193,7 @@ impl Writer {
             batch.bytes += request.size;
             batch.commits.push(Waiting {
                 commit,
+                room,
                 reply: request.reply,
             });
         }
@@ -191,11 +201,12 @@ impl Writer {
 
     fn serve(&mut self, mut batch: Vec<Waiting>) {
         if let Some(refusal) = self.refusal() {
-            let (changing, reading) = batch
-                .into_iter()
-                .partition(|waiting: &Waiting| !waiting.commit.writes.is_empty());
-            answer_all(changing, refusal);
-            batch = reading;
+            let is_exempt = |room| refusal == StoreError::Full && room == Room::Reserved;
+            let (refused, admitted) = batch.into_iter().partition(|waiting: &Waiting| {
+                !waiting.commit.writes.is_empty() && !is_exempt(waiting.room)
+            });
+            answer_all(refused, refusal);
+            batch = admitted;
         }
         match self.attempt(&batch) {
             Ok(outcomes) => answer_each(batch, outcomes),
@@ -221,7 +232,7 @@ impl Writer {
             return Err(StoreError::Unanchored);
         }
         if anchorage.statement.as_ref() != Some(&statement.bytes) {
-            self.refusal().map_or(Ok(()), Err)?;
+            self.check_writable()?;
             self.begin()?;
             self.commit_statement(&statement)?;
         }
@@ -246,7 +257,7 @@ impl Writer {
     fn restate(&mut self) -> Result<Outcome, StoreError> {
         let shared = Arc::clone(&self.shared);
         let mut anchorage = shared.anchorage();
-        self.refusal().map_or(Ok(()), Err)?;
+        self.check_writable()?;
         if let Some(stated) = anchorage.advance(|rooted| rooted.root)? {
             self.begin()?;
             self.commit_statement(&stated.statement)?;
@@ -261,7 +272,11 @@ impl Writer {
         }
     }
 
-    /// Why no change may start now.
+    fn check_writable(&self) -> Result<(), StoreError> {
+        self.writable.then_some(()).ok_or(StoreError::Damaged)
+    }
+
+    /// Why no ordinary change may start now.
     fn refusal(&self) -> Option<StoreError> {
         if !self.writable {
             return Some(StoreError::Damaged);
@@ -391,12 +406,12 @@ impl Writer {
                 self.surveyed_pages_max = self.surveyed_pages_max.saturating_mul(2);
             }
         } else if pages >= CHECKPOINT_PAGES {
-            // Without room nothing is written that would make the file shorter.
-            self.checkpoint(if self.has_room_for(0) {
-                "PASSIVE"
+            if self.has_room_for(0) {
+                self.checkpoint("PASSIVE");
             } else {
-                "TRUNCATE"
-            });
+                // Without room little is written that would make the file shorter.
+                self.empty_log();
+            }
         } else if !self.shared.is_surveyed.load(Ordering::Relaxed) {
             self.survey = self.begin_survey();
         }
@@ -413,6 +428,16 @@ impl Writer {
         drop(anchorage);
         let thread = std::thread::Builder::new().name("store-survey".into());
         thread.spawn(move || shared.look_through(survey)).ok()
+    }
+
+    /// Moves the log into the file and truncates it, unless the reserve might not come back.
+    fn empty_log(&mut self) {
+        if self.reserve.covers_log() && !self.has_room_for(0) {
+            self.checkpoint("RESTART");
+        } else {
+            self.checkpoint("TRUNCATE");
+            self.reserve.retake();
+        }
     }
 
     /// Moves the log into the file, and gives the number of pages the log held. What only stops a
@@ -439,7 +464,7 @@ impl Writer {
         }
         // A file that is damaged stays as it is, for whoever repairs it.
         if self.writable && self.shared.proves_absence() {
-            self.checkpoint("TRUNCATE");
+            self.empty_log();
             self.leave_manifest();
         }
         if self.mark.flush().is_err() {

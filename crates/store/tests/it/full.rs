@@ -1,10 +1,13 @@
 //! A full disk refuses changes and loses nothing.
 
 use std::fs;
+use std::io::Write;
 use std::path::Path;
 use std::process::Command;
 
-use strongroom_store::{Engine, Expect, Health, Sqlite, SqliteOptions, StoreError};
+use strongroom_store::{
+    Commit, Engine, Expect, Health, LOG_BYTES_RESERVE, Outcome, Sqlite, SqliteOptions, StoreError,
+};
 
 use crate::scratch::{commit, delete, must, open, put, scratch, try_open};
 use crate::skip::skip;
@@ -130,4 +133,61 @@ fn the_reserve_is_left_free() {
     let end = fill(&store, 0);
     check_records(&store, end);
     fs::write(disk.path().join("audit"), vec![7; 14 << 20]).unwrap();
+}
+
+/// Takes every free block, as another program would.
+fn take_all_space(filler: &Path) {
+    let file = fs::File::options().create(true).append(true).open(filler);
+    let mut file = file.unwrap();
+    for size in [1 << 20, 1 << 12] {
+        while file.write_all(&vec![0; size]).is_ok() {}
+    }
+}
+
+fn put_with_reserve(store: &Sqlite, number: u64) -> Result<Outcome, StoreError> {
+    let commit = Commit {
+        reads: Vec::new(),
+        writes: vec![put(&number.to_be_bytes(), Expect::Absent, &value(number))],
+    };
+    store.commit_with_reserve(commit, &Vec::new).wait()
+}
+
+#[test]
+fn no_other_program_can_take_the_reserve_and_it_returns_with_free_space() {
+    let Some(disk) = Disk::mount("size=48m") else {
+        return;
+    };
+    let (path, filler) = (disk.path().join("data"), disk.path().join("filler"));
+    let options = SqliteOptions {
+        log_bytes_reserve: LOG_BYTES_RESERVE,
+        ..SqliteOptions::default()
+    };
+    let (mut store, mut end) = (try_open(&path, options).unwrap(), 0);
+    for round in 0..3_u8 {
+        must(&store, [put(&[round], Expect::Absent, b"ordinary")]);
+        // Waits for the checkpoint that may follow.
+        must(&store, []);
+        if round == 2 {
+            drop(store);
+            take_all_space(&filler);
+            store = try_open(&path, options).unwrap();
+        }
+        take_all_space(&filler);
+        let ordinary = put(b"refused", Expect::Absent, b"");
+        assert_eq!(commit(&store, [ordinary]), Err(StoreError::Full));
+        // The second round fits only if the first has left the log.
+        for _ in 0..120 {
+            take_all_space(&filler);
+            put_with_reserve(&store, end).unwrap();
+            end += 1;
+        }
+        fs::remove_file(&filler).unwrap();
+    }
+    take_all_space(&filler);
+    while put_with_reserve(&store, end).is_ok() {
+        end += 1;
+    }
+    assert_eq!(put_with_reserve(&store, end), Err(StoreError::Full));
+    drop(store);
+    check_records(&try_open(&path, options).unwrap(), end);
 }

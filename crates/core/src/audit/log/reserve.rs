@@ -17,9 +17,9 @@ const CHUNK_BYTES: usize = 1 << 16;
 /// How much of the reserve there is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ReserveState {
-    /// Nothing is left, and the last record found no space: every call fails.
+    /// Nothing is left, and the last record found no space: only calls that end access succeed.
     UsedUp,
-    /// It was given back to the disk, and the log lives on it: changes are refused.
+    /// It was given back to the disk, and the log lives on it: ordinary changes are refused.
     InUse,
     /// All of it.
     Whole,
@@ -53,7 +53,7 @@ impl Reserve {
             reserve.state = ReserveState::Whole;
         } else {
             tracing::error!(
-                "the disk has no space for the audit log's reserve; changes are refused until you free space"
+                "the disk has no space for the audit log's reserve; most changes are refused until you free space"
             );
         }
         Ok(reserve)
@@ -69,7 +69,7 @@ impl Reserve {
             return false;
         }
         tracing::error!(
-            "the disk is full: the audit log is using its reserve, and changes are refused until you free space"
+            "the disk is full: the audit log is using its reserve, and most changes are refused until you free space"
         );
         self.state = ReserveState::InUse;
         self.release();
@@ -80,7 +80,7 @@ impl Reserve {
     pub(super) fn use_up(&mut self) {
         if self.state == ReserveState::InUse {
             tracing::error!(
-                "the disk is full and the audit log's reserve is used up; every call fails until you free space"
+                "the disk is full and the audit log's reserve is used up; until you free space, only calls that end access succeed"
             );
             self.state = ReserveState::UsedUp;
         }

@@ -23,6 +23,9 @@ struct Store {
     writes: Vec<(ByteVec, Option<u64>, Option<ByteVec>)>,
     #[n(2)]
     note: ByteVec,
+    /// See [`Changes::using_reserve`]. Earlier versions omit it.
+    #[n(3)]
+    uses_reserve: Option<bool>,
 }
 
 /// What became of a [`Store`].
@@ -50,7 +53,7 @@ impl Message for Store {
 }
 
 impl Store {
-    fn of(commit: Commit, note: Vec<u8>) -> Self {
+    fn of(commit: Commit, note: Vec<u8>, uses_reserve: bool) -> Self {
         let version = |expect| match expect {
             Expect::Absent => None,
             Expect::At(version) => Some(version),
@@ -67,6 +70,7 @@ impl Store {
             reads: reads.map(|(key, it)| (key.into(), version(it))).collect(),
             writes: writes.collect(),
             note: note.into(),
+            uses_reserve: Some(uses_reserve),
         }
     }
 
@@ -83,7 +87,11 @@ impl Store {
             writes: writes.collect(),
         };
         let lead = nodes.lead()?;
-        let pending = (nodes.replica()).commit_with_note(commit, &|| self.note.to_vec());
+        let (replica, note) = (nodes.replica(), || self.note.to_vec());
+        let pending = match self.uses_reserve {
+            Some(true) => replica.commit_with_reserve(commit, &note),
+            Some(false) | None => replica.commit_with_note(commit, &note),
+        };
         let stored = match pending.await {
             Ok(Outcome::Committed { .. }) => Stored::Committed,
             Ok(Outcome::Conflict { .. }) => Stored::Conflict,
@@ -126,7 +134,7 @@ impl Repository {
         let changes = changes.with_outbox(Some(nodes.id()));
         let commit = self.store.seal_transaction(changes.transaction)?;
         commit.check_limits()?;
-        let store = Store::of(commit, note(&changes.touched));
+        let store = Store::of(commit, note(&changes.touched), changes.uses_reserve);
         // Dropping it makes the counts unknown.
         let _recount = self.counts.begin(&changes.recounted);
         let (stored, index) = nodes.ask_leader(&store).await?;

@@ -133,6 +133,7 @@ pub(super) fn mark_zeroized(
         record.stage = ClusterStage::Zeroized;
     }
     discard_seal_if_zeroized(record);
+    let changes = changes.using_reserve();
     changes.put_hsm_cluster(Expect::At(cluster.version), record)
 }
 

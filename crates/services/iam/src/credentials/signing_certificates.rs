@@ -205,6 +205,10 @@ impl Operation for UpdateSigningCertificate {
         let owner = Owner::find(call, input.user_name.as_ref())?;
         let mut one = owner.certificate(call, &input.certificate_id)?;
         one.record.inactive = input.status != wire::StatusType::Active;
+        // Only deactivation may use the store's reserve.
+        if !one.record.inactive {
+            call.kms.check_room()?;
+        }
         let expect = Expect::At(one.version);
         request
             .commit(Changes::default().put_signing_certificate(expect, &one.record))

@@ -196,6 +196,10 @@ impl Operation for UpdateSshPublicKey {
         let input = request.input();
         let (_, mut key) = find(request.call(), &input.user_name, &input.ssh_public_key_id)?;
         key.record.inactive = input.status != StatusType::Active;
+        // Only deactivation may use the store's reserve.
+        if !key.record.inactive {
+            request.kms().check_room()?;
+        }
         let expect = Expect::At(key.version);
         request
             .commit(Changes::default().put_ssh_public_key(expect, &key.record))

@@ -15,7 +15,7 @@ use crate::sqlite::snapshot::Row;
 impl Writer {
     /// See [`Engine::overwrite`](crate::Engine::overwrite).
     pub(super) fn overwrite(&mut self, mut rows: Overwrites) -> Result<Outcome, StoreError> {
-        self.refusal().map_or(Ok(()), Err)?;
+        self.check_writable()?;
         let shared = Arc::clone(&self.shared);
         let mut anchorage = shared.anchorage();
         self.begin()?;

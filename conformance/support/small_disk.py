@@ -1,0 +1,61 @@
+"""A small file system in a mount namespace of its own, and a program that keeps filling it."""
+
+import contextlib
+import os
+import pathlib
+import shlex
+import subprocess
+import threading
+from collections.abc import Iterator
+
+import pytest
+
+MIB = 1 << 20
+
+
+class SmallDisk(contextlib.ExitStack):
+    """A tmpfs at `folder`, which only `program`, a wrapper of the server's binary, sees there."""
+
+    def __init__(self, folder: pathlib.Path, size_mib: int) -> None:
+        super().__init__()
+        folder.mkdir()
+        mount = f'mount -t tmpfs -o size={size_mib}m,mode=700 none "$0" && echo mounted && exec cat'
+        command = ["unshare", "--mount", "sh", "-c", mount, str(folder)]
+        holder = self.enter_context(subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE))
+        assert holder.stdout
+        if not holder.stdout.readline():
+            self.close()
+            pytest.skip("mounting a small disk needs root")
+        self._filler = pathlib.Path(f"/proc/{holder.pid}/root{folder}/filler")
+        wrapper = folder.with_suffix(".sh")
+        enter = f'nsenter --mount=/proc/{holder.pid}/ns/mnt env --chdir="$PWD"'
+        wrapper.write_text(f'#!/bin/sh\nexec {enter} {shlex.quote(os.environ["STRONGROOM"])} "$@"\n')
+        wrapper.chmod(0o700)
+        self.program = str(wrapper)
+
+    def fill(self, left_bytes: int = 0) -> None:
+        """Takes all free space but `left_bytes`."""
+        with self._filler.open("ab") as filler, contextlib.suppress(OSError):
+            disk = os.fstatvfs(filler.fileno())
+            os.posix_fallocate(filler.fileno(), filler.tell(), disk.f_bavail * disk.f_frsize - left_bytes)
+
+    def free(self) -> None:
+        self._filler.unlink()
+
+    @contextlib.contextmanager
+    def kept_full(self) -> Iterator[None]:
+        """Takes all space that becomes free."""
+        is_done = threading.Event()
+
+        def keep_filling() -> None:
+            while not is_done.wait(0.005):
+                self.fill()
+
+        self.fill()
+        thread = threading.Thread(target=keep_filling)
+        thread.start()
+        try:
+            yield
+        finally:
+            is_done.set()
+            thread.join()
