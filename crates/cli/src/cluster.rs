@@ -111,24 +111,29 @@ impl Configured {
         Duration::from_secs(self.lease_seconds.unwrap_or(LEASE_SECONDS_DEFAULT))
     }
 
-    /// Returns the client of the store that `file` names.
-    pub(crate) fn connect_to(&self, file: &NodeFile) -> Result<Etcd, Failed> {
+    /// Returns the client of the store that `file` names, with the members that the data folder
+    /// `data` remembers.
+    pub(crate) fn connect_to(&self, file: &NodeFile, data: &Path) -> Result<Etcd, Failed> {
         let recorded: Location = file.store.parse().map_err(|error| format!("{error}"))?;
         let (Some(endpoints), Some((_, prefix))) =
             (&self.etcd.endpoints, file.store.rsplit_once('/'))
         else {
-            return self.connect(&recorded);
+            return self.connect(&recorded, Some(data));
         };
         let location = format!("etcd://{endpoints}/{prefix}").parse::<Location>();
-        self.connect(&location.map_err(|error| format!("[cluster.etcd] endpoints: {error}"))?)
+        let location = location.map_err(|error| format!("[cluster.etcd] endpoints: {error}"))?;
+        self.connect(&location, Some(data))
     }
 
-    fn connect(&self, location: &Location) -> Result<Etcd, Failed> {
+    fn connect(&self, location: &Location, data: Option<&Path>) -> Result<Etcd, Failed> {
         let options = Options {
             ca: self.etcd.ca.clone(),
             certificate: self.etcd.certificate.clone(),
             key: self.etcd.key.clone(),
             quota_bytes: self.etcd.quota_bytes,
+            lease: self.lease(),
+            folder: data.map(Path::to_owned),
+            has_endpoints: self.has_endpoints(),
         };
         Ok(Etcd::new(location, &options)?)
     }
@@ -160,7 +165,7 @@ impl Destination {
         location: &Location,
     ) -> Result<Self, Failed> {
         Ok(Self {
-            etcd: required(cluster)?.connect(location)?,
+            etcd: required(cluster)?.connect(location, None)?,
             location: location.clone(),
         })
     }

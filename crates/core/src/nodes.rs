@@ -194,6 +194,7 @@ impl Nodes {
             shared: Arc::clone(&options.shared),
             history: options.file.history,
             node: options.file.id,
+            lease: options.lease,
             keys: parts.keys,
             root_key: parts.root_key,
             random: Arc::clone(&env.random),

@@ -58,6 +58,8 @@ conditions! {
     EtcdCertificateExpiring "etcd_certificate_expiring" Warning "A certificate for etcd expires soon.";
     EtcdCertificateExpired "etcd_certificate_expired" Critical "A certificate for etcd has expired.";
     EtcdMemberUnreachable "etcd_member_unreachable" Warning "A member of etcd does not answer.";
+    EtcdEndpointOutdated "etcd_endpoint_outdated" Warning "A configured endpoint no longer leads to etcd.";
+    EtcdAlarm "etcd_alarm" Critical "etcd has raised an alarm, and refuses changes.";
 
     // The cluster.
     EtcdUnavailable "etcd_unavailable" Critical "etcd does not answer, so changes are refused.";

@@ -5,7 +5,7 @@ use strongroom_store::{SHARED_BYTES_MAX, SHARED_WRITES_MAX};
 use crate::failure::{Failure, Failures, quote};
 use crate::keys::Keys;
 use crate::location::Member;
-use crate::members::{CALL_TIMEOUT, Members, within};
+use crate::members::{Members, within};
 use crate::messages::{Operation, Status, Txn};
 
 /// The oldest recommended patch release of each minor version.
@@ -14,7 +14,7 @@ const RECOMMENDED: [[u32; 3]; 2] = [[3, 5, 36], [3, 6, 16]];
 /// Returns warnings about members that are down or outdated.
 pub(crate) async fn members(members: &Members, keys: &Keys) -> Result<Vec<String>, Failures> {
     let (mut down, mut versions) = (Failures::default(), Vec::new());
-    for member in members.all() {
+    for member in &members.addresses() {
         match check_member(members, member, keys).await {
             Ok(version) => versions.push(version),
             Err(failure) if failure.is_outage() => down.push(member, failure),
@@ -37,9 +37,10 @@ pub(crate) async fn members(members: &Members, keys: &Keys) -> Result<Vec<String
 
 /// Returns the member's version.
 async fn check_member(members: &Members, member: &Member, keys: &Keys) -> Result<String, Failure> {
-    let channel = members.connect(member).await?;
-    within(CALL_TIMEOUT, channel.call(&largest_transaction(keys))).await?;
-    let status = within(CALL_TIMEOUT, channel.call(&Status {})).await?;
+    let channel = members.connect(member).await?.channel;
+    let limit = members.call_timeout();
+    within(limit, channel.call(&largest_transaction(keys))).await?;
+    let status = within(limit, channel.call(&Status {})).await?;
     Ok(quote(&status.version))
 }
 

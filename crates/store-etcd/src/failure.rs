@@ -3,6 +3,7 @@
 use std::fmt;
 
 use strongroom_store::{SHARED_WRITES_MAX, SharedError};
+use x509_cert::der::DateTime;
 
 use crate::location::Member;
 
@@ -11,6 +12,7 @@ const INVALID_ARGUMENT: u32 = 3;
 const PERMISSION_DENIED: u32 = 7;
 const OUT_OF_RANGE: u32 = 11;
 const UNIMPLEMENTED: u32 = 12;
+const DATA_LOSS: u32 = 15;
 const UNAUTHENTICATED: u32 = 16;
 
 /// How much of a peer's message is repeated in an error.
@@ -29,6 +31,8 @@ pub(crate) enum Failure {
     /// A certificate or key file cannot be used.
     Credentials(String),
     Handshake(String),
+    /// The member's certificate expired at this time.
+    Expired(DateTime),
     /// A new TLS connection ended without a response. The member may have rejected the client
     /// certificate, may not serve TLS, or may just be stopping.
     ClosedTls,
@@ -37,11 +41,13 @@ pub(crate) enum Failure {
     NotEtcd,
     OtherCluster,
     Denied,
+    CompactionDenied,
     TooManyOperations,
     RequestTooLarge,
     ResponseTooLarge,
     Invalid(String),
     Full,
+    Corrupt,
     Compacted,
 }
 
@@ -54,6 +60,7 @@ impl Failure {
             OUT_OF_RANGE => Self::Compacted,
             PERMISSION_DENIED | UNAUTHENTICATED => Self::Denied,
             UNIMPLEMENTED => Self::NotEtcd,
+            DATA_LOSS => Self::Corrupt,
             _ if says("database space exceeded") => Self::Full,
             _ if says("no leader") => Self::NoLeader,
             _ if says("user name is empty") => Self::Denied,
@@ -61,7 +68,10 @@ impl Failure {
             _ if says("request is too large") || says("received message larger") => {
                 Self::RequestTooLarge
             }
-            INVALID_ARGUMENT => Self::Invalid(quote(message)),
+            // The other meaning is that users or roles changed during the call.
+            INVALID_ARGUMENT if !says("revision of auth store is old") => {
+                Self::Invalid(quote(message))
+            }
             _ => Self::Interrupted(quote(message)),
         }
     }
@@ -70,7 +80,7 @@ impl Failure {
     pub(crate) fn is_final(&self) -> bool {
         matches!(
             self,
-            Self::Full | Self::Compacted | Self::ResponseTooLarge | Self::Invalid(_)
+            Self::Full | Self::Compacted | Self::ResponseTooLarge | Self::Invalid(_) | Self::Denied
         )
     }
 
@@ -86,13 +96,15 @@ impl Failure {
         )
     }
 
-    fn remedy(&self) -> &'static str {
+    pub(crate) fn remedy(&self) -> &'static str {
         match self {
-            Self::Unreachable(_)
-            | Self::Timeout
-            | Self::Superseded
-            | Self::Disconnected(_)
-            | Self::Interrupted(_) => {
+            Self::Unreachable(_) => {
+                "check that etcd runs at this address, or set `endpoints` in [cluster.etcd] if all its members have moved"
+            }
+            Self::Timeout => {
+                "check that etcd runs at this address, and raise `lease_seconds` in [cluster] if it is slow"
+            }
+            Self::Superseded | Self::Disconnected(_) | Self::Interrupted(_) => {
                 "check that etcd runs at this address and that `etcdctl endpoint health` succeeds"
             }
             Self::NoLeader => "start or reconnect a majority of etcd's members",
@@ -100,6 +112,7 @@ impl Failure {
             Self::Handshake(_) => {
                 "check that etcd serves TLS with a current certificate for this host, issued by `ca` in [cluster.etcd]"
             }
+            Self::Expired(_) => "renew the certificate in the member's --cert-file",
             Self::ClosedTls => {
                 "check that etcd runs and serves TLS, and that its --trusted-ca-file issued `certificate` in [cluster.etcd] for client authentication"
             }
@@ -110,10 +123,16 @@ impl Failure {
                 "use the client port of etcd 3.4 or later"
             }
             Self::OtherCluster => {
-                "list only members of one etcd cluster, and restart the node if you replaced the cluster"
+                "list only members of one etcd cluster, or if you replaced the cluster, delete any etcd.members in the data folder and restart the node"
             }
             Self::Denied => {
-                "grant the etcd user that the certificate's common name identifies `readwrite` on the prefix"
+                "grant the etcd user that the certificate's common name identifies a role with `readwrite` on the keys that begin with /PREFIX/"
+            }
+            Self::CompactionDenied => {
+                "start every member with --auto-compaction-retention=2m, or grant the role `root` to the etcd user that the certificate's common name identifies"
+            }
+            Self::Corrupt => {
+                "replace the member that `etcdctl alarm list` names, then run `etcdctl alarm disarm`"
             }
             Self::TooManyOperations => "start every member with --max-txn-ops=512",
             Self::RequestTooLarge => "start every member with --max-request-bytes=1572864 or more",
@@ -134,11 +153,14 @@ impl Failure {
             | Self::ClosedTls
             | Self::ClosedPlain
             | Self::NotEtcd
+            | Self::Corrupt
             | Self::ResponseTooLarge => SharedError::Unavailable(text),
             Self::Credentials(_)
             | Self::Handshake(_)
+            | Self::Expired(_)
             | Self::OtherCluster
             | Self::Denied
+            | Self::CompactionDenied
             | Self::TooManyOperations
             | Self::RequestTooLarge
             | Self::Invalid(_) => SharedError::Rejected(text),
@@ -159,12 +181,18 @@ impl fmt::Display for Failure {
             Self::NoLeader => out.write_str("has no quorum"),
             Self::Credentials(cause) => write!(out, "cannot be used: {cause}"),
             Self::Handshake(cause) => write!(out, "failed the TLS handshake: {cause}"),
+            Self::Expired(until) => write!(
+                out,
+                "failed the TLS handshake: its certificate has expired (valid until {until})"
+            ),
             Self::ClosedTls | Self::ClosedPlain => {
                 out.write_str("closed the connection without a response")
             }
             Self::NotEtcd => out.write_str("does not serve the etcd v3 API"),
             Self::OtherCluster => out.write_str("belongs to another etcd cluster"),
             Self::Denied => out.write_str("denied access"),
+            Self::CompactionDenied => out.write_str("lets only the role `root` compact"),
+            Self::Corrupt => out.write_str("has found that a member's data is corrupt"),
             Self::TooManyOperations => write!(
                 out,
                 "rejects transactions of {SHARED_WRITES_MAX} operations"
@@ -193,6 +221,12 @@ impl Failures {
 
     pub(crate) fn last(&self) -> Option<&Failure> {
         self.0.last().map(|(_, failure)| failure)
+    }
+
+    /// Keeps only the last member, with a more precise `failure`.
+    pub(crate) fn refine(mut self, failure: Failure) -> Self {
+        let last = self.0.pop().map(|(member, _)| (member, failure));
+        Self(Vec::from_iter(last))
     }
 }
 

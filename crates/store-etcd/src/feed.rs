@@ -12,7 +12,7 @@ use tokio::task::JoinSet;
 use crate::failure::{Failure, Failures, quote};
 use crate::grpc::{Responses, ended};
 use crate::keys::{Keys, from_wire, to_wire};
-use crate::members::{Attempt, CALL_TIMEOUT, Members, within};
+use crate::members::{Attempt, Members, within};
 use crate::messages::{
     EVENT_DELETE, Event, Range, WATCH_PATH, WatchCreate, WatchRequest, WatchResponse,
 };
@@ -93,16 +93,16 @@ impl Watcher {
                 Err(failure) = self.follow(&attempt) => failure,
             };
             if failure.is_final() {
-                return Failures::of(attempt.member, failure);
+                return Failures::of(&attempt.member, failure);
             }
-            failures.push(attempt.member, failure);
+            failures.push(&attempt.member, failure);
             attempt.fail_over();
         }
         failures
     }
 
     async fn follow(&mut self, attempt: &Attempt<'_>) -> Result<Infallible, Failure> {
-        let mut responses = within(CALL_TIMEOUT, self.open(attempt)).await?;
+        let mut responses = within(self.members.call_timeout(), self.open(attempt)).await?;
         let mut pending = Pending::default();
         loop {
             let response: WatchResponse = responses.next().await?.ok_or_else(ended)?;
@@ -123,7 +123,7 @@ impl Watcher {
     }
 
     async fn open(&self, attempt: &Attempt<'_>) -> Result<Responses, Failure> {
-        let channel = attempt.channel().await?;
+        let channel = attempt.connection().await?.channel;
         // A watch waits silently for a revision that a restored etcd does not have yet, and older
         // versions omit the deletions of the revision that was compacted. A read fails in both cases.
         let exists = Range {

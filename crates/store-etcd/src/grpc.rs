@@ -11,6 +11,7 @@ use hyper::body::Incoming;
 use hyper::client::conn::http2::{Builder, SendRequest};
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use prost::Message;
+use strongroom_store::scale_to_lease;
 use tokio::io::{AsyncRead, AsyncWrite};
 
 use crate::failure::Failure;
@@ -42,11 +43,12 @@ impl Channel {
     pub(crate) async fn open(
         stream: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
         origin: String,
+        lease: Duration,
     ) -> Result<Self, Failure> {
         let (sender, connection) = Builder::new(TokioExecutor::new())
             .timer(TokioTimer::new())
             .keep_alive_interval(PING_INTERVAL)
-            .keep_alive_timeout(PING_TIMEOUT)
+            .keep_alive_timeout(scale_to_lease(PING_TIMEOUT, lease))
             .handshake(TokioIo::new(stream))
             .await
             .map_err(disconnected)?;

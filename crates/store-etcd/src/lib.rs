@@ -4,6 +4,7 @@
 //! The `etcd-client` and `etcd-rs` crates need `protoc` to build, so this crate declares the few
 //! messages that it uses and sends them over hyper's HTTP/2 client.
 
+mod certificates;
 mod check;
 mod failure;
 mod feed;
@@ -12,8 +13,11 @@ mod keys;
 mod location;
 mod members;
 mod messages;
+mod remembered;
 mod store;
+mod survey;
 mod transport;
 
 pub use location::{InvalidLocation, Location};
+pub use remembered::forget_members;
 pub use store::{Etcd, Options};

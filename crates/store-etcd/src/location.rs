@@ -9,7 +9,7 @@ use strongroom_base::input;
 
 const SCHEME: &str = "etcd://";
 const DEFAULT_PORT: u16 = 2379;
-const MEMBERS_MAX: usize = 16;
+pub(crate) const MEMBERS_MAX: usize = 16;
 /// Every key carries the prefix, and a transaction must fit etcd's default limit of 1.5 MiB.
 const PREFIX_BYTES_MAX: usize = 128;
 
@@ -66,7 +66,7 @@ impl fmt::Display for InvalidLocation {
 impl std::error::Error for InvalidLocation {}
 
 impl Member {
-    fn parse(text: &str) -> Result<Self, InvalidLocation> {
+    pub(crate) fn parse(text: &str) -> Result<Self, InvalidLocation> {
         if text.contains('@') {
             return Err(InvalidLocation(
                 "the address has a user name, but nodes log in with the certificate in [cluster.etcd]",
@@ -92,6 +92,12 @@ impl Member {
     pub(crate) fn is_loopback(&self) -> bool {
         let address = self.host().parse::<IpAddr>();
         self.host() == "localhost" || address.is_ok_and(|address| address.is_loopback())
+    }
+
+    /// Whether it is `0.0.0.0` or `[::]`, which name no machine.
+    pub(crate) fn is_unspecified(&self) -> bool {
+        let address = self.host().parse::<IpAddr>();
+        address.is_ok_and(|address| address.is_unspecified())
     }
 }
 

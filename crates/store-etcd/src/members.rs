@@ -3,34 +3,58 @@
 //! All calls and watches share one connection. When a call on it fails, times out or is dropped,
 //! all of them move to the next member, so a watch never stays on a member that hangs.
 
+use std::collections::VecDeque;
 use std::sync::OnceLock;
 use std::time::Duration;
 
+use strongroom_store::scale_to_lease;
 use tokio::sync::{Mutex, watch};
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
+use crate::certificates::Chain;
 use crate::failure::{Failure, Failures};
 use crate::grpc::Channel;
 use crate::location::Member;
 use crate::messages::{Method, Range};
 use crate::transport::Transport;
 
-/// Covers TCP, TLS and the first call.
+/// Covers TCP, TLS and the first call. Both timeouts scale with the lease.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
-pub(crate) const CALL_TIMEOUT: Duration = Duration::from_secs(4);
+const CALL_TIMEOUT: Duration = Duration::from_secs(4);
 
 pub(crate) struct Members {
-    /// Never empty.
-    members: Vec<Member>,
-    transport: Transport,
+    pub transport: Transport,
+    /// The ID of the cluster that was remembered, or else of the first that responded.
+    pub cluster_id: OnceLock<u64>,
+    lease: Duration,
     /// A key that the client may read.
     probe_key: Vec<u8>,
-    /// The ID of the first cluster that responded.
-    cluster_id: OnceLock<u64>,
-    /// Counts failovers. Modulo the number of members, it selects the current one.
-    epoch: watch::Sender<usize>,
-    /// The connection, and the epoch in which it is valid.
-    connection: Mutex<Option<(usize, Channel)>>,
+    rotation: watch::Sender<Rotation>,
+    connection: Mutex<Option<Connection>>,
+}
+
+struct Rotation {
+    /// Counts failovers.
+    epoch: usize,
+    /// Never empty. The first is the current one.
+    members: VecDeque<Member>,
+}
+
+/// The shared connection.
+#[derive(Clone)]
+pub(crate) struct Connection {
+    pub channel: Channel,
+    /// The epoch in which it is valid.
+    epoch: usize,
+    opened: Instant,
+}
+
+/// A new connection to a member of the right cluster.
+pub(crate) struct Reached {
+    pub channel: Channel,
+    pub member_id: u64,
+    /// Empty without TLS.
+    pub chain: Chain,
 }
 
 /// Whether a request that may have reached one member is sent to the next.
@@ -44,24 +68,63 @@ pub(crate) enum Delivery {
 pub(crate) struct Attempt<'m> {
     members: &'m Members,
     epoch: usize,
-    pub member: &'m Member,
+    pub member: Member,
     keeps_member: bool,
 }
 
 impl Members {
-    pub(crate) fn new(members: Vec<Member>, transport: Transport, probe_key: Vec<u8>) -> Self {
+    pub(crate) fn new(
+        members: Vec<Member>,
+        transport: Transport,
+        probe_key: Vec<u8>,
+        lease: Duration,
+    ) -> Self {
         Self {
-            members,
             transport,
-            probe_key,
             cluster_id: OnceLock::new(),
-            epoch: watch::Sender::new(0),
+            lease,
+            probe_key,
+            rotation: watch::Sender::new(Rotation {
+                epoch: 0,
+                members: members.into(),
+            }),
             connection: Mutex::new(None),
         }
     }
 
-    pub(crate) fn all(&self) -> &[Member] {
-        &self.members
+    /// Returns the addresses in use, the current one first.
+    pub(crate) fn addresses(&self) -> Vec<Member> {
+        self.rotation.borrow().members.iter().cloned().collect()
+    }
+
+    /// Uses `addresses`, which must not be empty. Calls stay on the current one if it is among them.
+    pub(crate) fn set_addresses(&self, addresses: &[Member]) {
+        self.rotation.send_modify(|rotation| {
+            let current = rotation.members.front();
+            let position = addresses.iter().position(|one| Some(one) == current);
+            rotation.members = addresses.iter().cloned().collect();
+            match position {
+                Some(position) => rotation.members.rotate_left(position),
+                None => rotation.epoch = rotation.epoch.wrapping_add(1),
+            }
+        });
+    }
+
+    pub(crate) fn connect_timeout(&self) -> Duration {
+        scale_to_lease(CONNECT_TIMEOUT, self.lease)
+    }
+
+    pub(crate) fn call_timeout(&self) -> Duration {
+        scale_to_lease(CALL_TIMEOUT, self.lease)
+    }
+
+    /// A read that any member answers by itself.
+    pub(crate) fn probe(&self) -> Range {
+        Range {
+            key: self.probe_key.clone(),
+            serializable: true,
+            ..Range::default()
+        }
     }
 
     /// Calls the current member, and after a failure each of the others.
@@ -72,24 +135,31 @@ impl Members {
     ) -> Result<M::Response, Failures> {
         let mut failures = Failures::default();
         for mut attempt in self.attempts() {
-            let channel = match attempt.channel().await {
-                Ok(channel) => channel,
+            let begun = Instant::now();
+            let connection = match attempt.connection().await {
+                Ok(connection) => connection,
                 Err(failure) => {
-                    failures.push(attempt.member, failure);
+                    failures.push(&attempt.member, failure);
                     continue;
                 }
             };
-            match within(CALL_TIMEOUT, channel.call(request)).await {
+            // The member has just answered, and connecting used up part of the caller's patience.
+            // If a slow member were abandoned now, the next one would fare no better.
+            if connection.opened > begun {
+                attempt.keep_member();
+            }
+            match within(self.call_timeout(), connection.channel.call(request)).await {
                 Ok(response) => {
                     attempt.keep_member();
                     return Ok(response);
                 }
                 Err(failure) if failure.is_final() => {
                     attempt.keep_member();
-                    return Err(Failures::of(attempt.member, failure));
+                    return Err(Failures::of(&attempt.member, failure));
                 }
-                Err(failure) => failures.push(attempt.member, failure),
+                Err(failure) => failures.push(&attempt.member, failure),
             }
+            attempt.fail_over();
             if delivery == Delivery::AtMostOnce {
                 break;
             }
@@ -99,12 +169,14 @@ impl Members {
 
     /// As many attempts as there are members, each at the member that is current when it begins.
     pub(crate) fn attempts(&self) -> impl Iterator<Item = Attempt<'_>> {
-        self.members.iter().filter_map(|_| {
-            let epoch = *self.epoch.borrow();
+        let count = self.rotation.borrow().members.len();
+        (0..count).filter_map(|_| {
+            let rotation = self.rotation.borrow();
+            let member = rotation.members.front()?.clone();
             Some(Attempt {
                 members: self,
-                epoch,
-                member: self.members.get(epoch % self.members.len())?,
+                epoch: rotation.epoch,
+                member,
                 keeps_member: false,
             })
         })
@@ -112,43 +184,48 @@ impl Members {
 
     /// Opens a connection, and verifies that it leads to a working member of the same cluster
     /// before anything is written to it.
-    pub(crate) async fn connect(&self, member: &Member) -> Result<Channel, Failure> {
-        let probe = Range {
-            key: self.probe_key.clone(),
-            serializable: true,
-            ..Range::default()
-        };
+    pub(crate) async fn connect(&self, member: &Member) -> Result<Reached, Failure> {
+        let probe = self.probe();
         let connecting = async {
-            let channel = self.transport.connect(member).await?;
+            let (channel, chain) = self.transport.connect(member, self.lease).await?;
             let response = channel.call(&probe).await?;
-            Ok((channel, response.header.ok_or(Failure::NotEtcd)?))
+            Ok((channel, chain, response.header.ok_or(Failure::NotEtcd)?))
         };
-        let (channel, header) = match within(CONNECT_TIMEOUT, connecting).await {
+        let (channel, chain, header) = match within(self.connect_timeout(), connecting).await {
             Err(Failure::Disconnected(_)) => Err(self.transport.closed_early()),
             outcome => outcome,
         }?;
         if *self.cluster_id.get_or_init(|| header.cluster_id) != header.cluster_id {
             return Err(Failure::OtherCluster);
         }
-        Ok(channel)
+        Ok(Reached {
+            channel,
+            member_id: header.member_id,
+            chain,
+        })
     }
 }
 
 impl Attempt<'_> {
     /// Returns the shared connection, and opens it if necessary.
-    pub(crate) async fn channel(&self) -> Result<Channel, Failure> {
+    pub(crate) async fn connection(&self) -> Result<Connection, Failure> {
         let connecting = async {
-            let mut connection = self.members.connection.lock().await;
-            if let Some((epoch, channel)) = &*connection
-                && *epoch == self.epoch
-                && channel.is_open()
+            let mut shared = self.members.connection.lock().await;
+            if let Some(connection) = &*shared
+                && connection.epoch == self.epoch
+                && connection.channel.is_open()
             {
-                return Ok(channel.clone());
+                return Ok(connection.clone());
             }
-            *connection = None;
-            let channel = self.members.connect(self.member).await?;
-            *connection = Some((self.epoch, channel.clone()));
-            Ok(channel)
+            *shared = None;
+            let channel = self.members.connect(&self.member).await?.channel;
+            let connection = Connection {
+                channel,
+                epoch: self.epoch,
+                opened: Instant::now(),
+            };
+            *shared = Some(connection.clone());
+            Ok(connection)
         };
         tokio::select! {
             biased;
@@ -159,9 +236,9 @@ impl Attempt<'_> {
 
     /// Waits until another call has caused a failover.
     pub(crate) async fn superseded(&self) {
-        let mut epochs = self.members.epoch.subscribe();
+        let mut rotations = self.members.rotation.subscribe();
         // The sender outlives this attempt.
-        let _never_closed = epochs.wait_for(|epoch| *epoch != self.epoch).await;
+        let _never_closed = rotations.wait_for(|now| now.epoch != self.epoch).await;
     }
 
     pub(crate) fn keep_member(&mut self) {
@@ -170,9 +247,12 @@ impl Attempt<'_> {
 
     /// Moves to the next member. Concurrent calls that fail together cause one failover.
     pub(crate) fn fail_over(&self) {
-        self.members.epoch.send_if_modified(|epoch| {
-            let is_current = *epoch == self.epoch;
-            *epoch = epoch.wrapping_add(usize::from(is_current));
+        self.members.rotation.send_if_modified(|rotation| {
+            let is_current = rotation.epoch == self.epoch;
+            if is_current {
+                rotation.epoch = rotation.epoch.wrapping_add(1);
+                rotation.members.rotate_left(1);
+            }
             is_current
         });
     }

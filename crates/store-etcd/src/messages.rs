@@ -35,6 +35,11 @@ impl Method for Status {
     type Response = StatusResponse;
 }
 
+impl Method for MemberList {
+    const PATH: &'static str = "/etcdserverpb.Cluster/MemberList";
+    type Response = MemberListResponse;
+}
+
 pub(crate) const WATCH_PATH: &str = "/etcdserverpb.Watch/Watch";
 
 /// The value of `Compare.target` for the revision of a key's last write.
@@ -47,6 +52,8 @@ pub(crate) const EVENT_DELETE: i32 = 1;
 pub(crate) struct Header {
     #[prost(uint64, tag = "1")]
     pub cluster_id: u64,
+    #[prost(uint64, tag = "2")]
+    pub member_id: u64,
     #[prost(int64, tag = "3")]
     pub revision: i64,
 }
@@ -179,6 +186,33 @@ pub(crate) struct StatusResponse {
     /// Zero before etcd 3.6.
     #[prost(int64, tag = "12")]
     pub db_size_quota: i64,
+}
+
+#[derive(Message)]
+pub(crate) struct MemberList {
+    /// Ignored before etcd 3.5.
+    #[prost(bool, tag = "1")]
+    pub linearizable: bool,
+}
+
+#[derive(Message)]
+pub(crate) struct MemberListResponse {
+    /// Absent if etcd's gRPC proxy lists itself instead of the members.
+    #[prost(message, optional, tag = "1")]
+    pub header: Option<Header>,
+    #[prost(message, repeated, tag = "2")]
+    pub members: Vec<ListedMember>,
+}
+
+#[derive(Clone, PartialEq, Message)]
+pub(crate) struct ListedMember {
+    #[prost(uint64, tag = "1")]
+    pub id: u64,
+    #[prost(string, repeated, tag = "3")]
+    pub peer_urls: Vec<String>,
+    /// Empty until the member has started.
+    #[prost(string, repeated, tag = "4")]
+    pub client_urls: Vec<String>,
 }
 
 #[derive(Message)]

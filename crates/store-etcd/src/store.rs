@@ -1,27 +1,32 @@
 //! The calls of [`SharedStore`] as etcd requests.
 
 use std::path::PathBuf;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
+use strongroom_health::Finding;
 use strongroom_store::{
     Feed, Revision, SharedCall, SharedError, SharedPage, SharedRow, SharedStore, SharedTransaction,
     SharedUsage,
 };
+use tokio::sync::watch;
 
 use crate::check;
 use crate::failure::{Failure, Failures};
 use crate::feed::EtcdFeed;
 use crate::keys::{Keys, from_wire, to_wire};
-use crate::location::Location;
+use crate::location::{Location, MEMBERS_MAX};
 use crate::members::Delivery::{AtMostOnce, Repeatable};
 use crate::members::Members;
 use crate::messages::{Compact, Delete, Header, KeyValue, Operation, Range, Status, Txn};
+use crate::remembered::Remembered;
+use crate::survey::{Origin, Survey, distinct};
 use crate::transport::{TlsFiles, Transport};
 
 /// etcd's default for `--quota-backend-bytes`.
 const DEFAULT_QUOTA_BYTES: u64 = 2 << 30;
 
-/// The settings of `[cluster.etcd]`.
+/// The settings of a node that concern etcd.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Options {
     /// The PEM file of the authority that issued etcd's certificates. Selects TLS.
@@ -32,6 +37,12 @@ pub struct Options {
     pub key: Option<PathBuf>,
     /// etcd's `--quota-backend-bytes`, which it reports only from version 3.6.
     pub quota_bytes: Option<u64>,
+    /// The node's lease. Timeouts grow in proportion to one of more than five seconds.
+    pub lease: Duration,
+    /// The data folder, which remembers members that have moved.
+    pub folder: Option<PathBuf>,
+    /// Whether the location's members are the setting `endpoints`, which an operator must update.
+    pub has_endpoints: bool,
 }
 
 /// A store in an etcd cluster.
@@ -39,6 +50,9 @@ pub struct Etcd {
     members: Arc<Members>,
     keys: Keys,
     quota_bytes: Option<u64>,
+    origin: Origin,
+    /// The sender and the receiver of what the last survey found.
+    findings: (watch::Sender<Vec<Finding>>, watch::Receiver<Vec<Finding>>),
 }
 
 impl Etcd {
@@ -49,12 +63,38 @@ impl Etcd {
     pub fn new(location: &Location, options: &Options) -> Result<Self, SharedError> {
         let transport = transport(location, options).map_err(SharedError::Rejected)?;
         let keys = Keys::new(location);
-        let members = Members::new(location.members.clone(), transport, keys.absent());
+        let folder = options.folder.clone();
+        let remembered = folder
+            .as_deref()
+            .and_then(|folder| Remembered::read(folder, location));
+        let (cluster_id, addresses) = match remembered {
+            Some(remembered) => (Some(remembered.cluster_id), remembered.addresses),
+            None => (None, location.members.clone()),
+        };
+        let all = distinct(addresses.iter().chain(&location.members).cloned());
+        let mut members = Members::new(all, transport, keys.absent(), options.lease);
+        // Another cluster may have taken over a configured address.
+        members.cluster_id = cluster_id.map(OnceLock::from).unwrap_or_default();
         Ok(Self {
             members: Arc::new(members),
             keys,
             quota_bytes: options.quota_bytes,
+            origin: Origin {
+                configured: location.clone(),
+                is_setting: options.has_endpoints,
+                folder,
+                addresses,
+            },
+            findings: watch::channel(Vec::new()),
         })
+    }
+
+    /// Starts a task that follows etcd's membership and keeps [`SharedStore::health`] current. It
+    /// ends soon after this client is dropped. Call it once, within a runtime.
+    pub fn start_survey(&self) {
+        let survey = Survey::new(Arc::clone(&self.members), self.origin.clone());
+        let (findings, _) = &self.findings;
+        tokio::spawn(survey.run(findings.clone()));
     }
 
     /// Verifies that every reachable member can hold the store, and returns warnings. Changes nothing.
@@ -128,9 +168,27 @@ impl Etcd {
 
     async fn discard_history(&self, revision: Revision) -> Result<(), SharedError> {
         let revision = to_wire(revision);
-        match self.members.call(&Compact { revision }, Repeatable).await {
-            Err(failures) if failures.last() != Some(&Failure::Compacted) => Err(failures.into()),
-            _ => Ok(()),
+        let Err(failures) = self.members.call(&Compact { revision }, Repeatable).await else {
+            return Ok(());
+        };
+        let failures = match failures.last() {
+            // With access control, only the role `root` may compact (CVE-2026-33413). That does no
+            // harm if etcd compacts by itself, and a read tells whether it has.
+            Some(Failure::Denied) => {
+                let earlier = Range {
+                    revision: revision.saturating_sub(1),
+                    ..self.members.probe()
+                };
+                match self.members.call(&earlier, Repeatable).await {
+                    Ok(_) => failures.refine(Failure::CompactionDenied),
+                    Err(failures) => failures,
+                }
+            }
+            _ => failures,
+        };
+        match failures.last() {
+            Some(Failure::Compacted) => Ok(()),
+            _ => Err(failures.into()),
         }
     }
 
@@ -214,6 +272,29 @@ impl SharedStore for Etcd {
 
     fn usage(&self) -> SharedCall<'_, SharedUsage> {
         Box::pin(self.measure())
+    }
+
+    fn health(&self) -> Vec<Finding> {
+        let (_, findings) = &self.findings;
+        findings.borrow().clone()
+    }
+
+    /// Adds the addresses that were learned, and omits those that are outdated. The setting
+    /// `endpoints` is not passed on, because it may name a proxy on this machine.
+    fn current_address(&self, recorded: &str) -> String {
+        let Ok(mut location) = recorded.parse::<Location>() else {
+            return recorded.to_owned();
+        };
+        let (configured, in_use) = (&self.origin.configured.members, self.members.addresses());
+        let learned = in_use.iter().filter(|one| !configured.contains(one));
+        let kept = location.members.iter();
+        let kept = kept.filter(|one| in_use.contains(one) || !configured.contains(one));
+        let mut members = distinct(learned.chain(kept).cloned());
+        members.truncate(MEMBERS_MAX);
+        if !members.is_empty() {
+            location.members = members;
+        }
+        location.to_string()
     }
 }
 

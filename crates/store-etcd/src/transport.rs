@@ -4,16 +4,20 @@
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Duration;
 
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::{CertificateError, ClientConfig, RootCertStore};
 use strongroom_base::FileFault;
 use strongroom_client::{certificates, private_key};
+use strongroom_health::{Condition, Finding};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
+use tokio_rustls::client::TlsStream;
 use x509_cert::Certificate;
-use x509_cert::der::Decode;
+use x509_cert::der::{DateTime, Decode};
 
+use crate::certificates::{Chain, announce};
 use crate::failure::Failure;
 use crate::grpc::Channel;
 use crate::location::Member;
@@ -33,7 +37,12 @@ pub(crate) struct TlsFiles {
 }
 
 impl Transport {
-    pub(crate) async fn connect(&self, member: &Member) -> Result<Channel, Failure> {
+    /// Returns a connection, and the certificates that the member presented.
+    pub(crate) async fn connect(
+        &self,
+        member: &Member,
+        lease: Duration,
+    ) -> Result<(Channel, Chain), Failure> {
         match self {
             Self::Loopback => {
                 let stream = connect_tcp(member).await?;
@@ -42,30 +51,70 @@ impl Transport {
                     let cause = "the name does not resolve to a loopback address";
                     return Err(Failure::Unreachable(cause.to_owned()));
                 }
-                Channel::open(stream, format!("http://{member}")).await
+                let channel = Channel::open(stream, format!("http://{member}"), lease).await?;
+                Ok((channel, Chain::default()))
             }
             Self::Tls(files) => {
-                let config = files.load().map_err(Failure::Credentials)?;
-                let name = ServerName::try_from(member.host().to_owned());
-                let name = name.map_err(|error| Failure::Handshake(error.to_string()))?;
-                let stream = connect_tcp(member).await?;
-                let stream = TlsConnector::from(Arc::new(config)).connect(name, stream);
-                let stream = stream.await.map_err(handshake_failure)?;
-                Channel::open(stream, format!("https://{member}")).await
+                let (stream, chain) = files.handshake(member).await?;
+                let channel = Channel::open(stream, format!("https://{member}"), lease).await?;
+                Ok((channel, chain))
             }
         }
     }
 
     /// The failure when a member closes a new connection without any response.
     pub(crate) fn closed_early(&self) -> Failure {
+        let Self::Tls(files) = self else {
+            return Failure::ClosedPlain;
+        };
+        // Unlike rustls, etcd also rejects a chain whose root has expired.
+        let mut findings = files.announce(&[]).into_iter();
+        let expired = findings.find(|one| one.condition == Condition::EtcdCertificateExpired);
+        expired.map_or(Failure::ClosedTls, |one| Failure::Credentials(one.cause))
+    }
+
+    /// Returns the address in a `url` that a member advertises, if this transport may use it.
+    pub(crate) fn address_in(&self, url: &str) -> Option<Member> {
+        let address = |scheme: &str| Member::parse(url.strip_prefix(scheme)?).ok();
         match self {
-            Self::Loopback => Failure::ClosedPlain,
-            Self::Tls(_) => Failure::ClosedTls,
+            Self::Loopback => address("http://").filter(Member::is_loopback),
+            Self::Tls(_) => address("https://").filter(|address| !address.is_unspecified()),
         }
     }
 }
 
 impl TlsFiles {
+    pub(crate) async fn handshake(
+        &self,
+        member: &Member,
+    ) -> Result<(TlsStream<TcpStream>, Chain), Failure> {
+        let config = self.load().map_err(Failure::Credentials)?;
+        let name = ServerName::try_from(member.host().to_owned());
+        let name = name.map_err(|error| Failure::Handshake(error.to_string()))?;
+        let stream = connect_tcp(member).await?;
+        let stream = TlsConnector::from(Arc::new(config)).connect(name, stream);
+        let stream = stream.await.map_err(handshake_failure)?;
+        let (_, session) = stream.get_ref();
+        let chain = Chain::parse(session.peer_certificates().unwrap_or_default());
+        Ok((stream, chain))
+    }
+
+    /// Announces the expiry of the client certificate, and of the authorities that issued it and
+    /// the chains of `members`.
+    pub(crate) fn announce(&self, members: &[&Chain]) -> Vec<Finding> {
+        // Each new connection reports a file that cannot be read.
+        let read = |path: &Path| Chain::parse(&certificates(path).unwrap_or_default());
+        let (roots, own) = (read(&self.ca), read(&self.certificate));
+        let what = format!("the client certificate {}", self.certificate.display());
+        let next_step = "renew it in place; the node needs no restart";
+        let client = own
+            .expiry()
+            .and_then(|until| announce(&what, until, next_step));
+        let chains = members.iter().copied().chain([&own]);
+        let authorities = chains.filter_map(|chain| chain.announce_authority(&roots, &self.ca));
+        client.into_iter().chain(authorities).collect()
+    }
+
     fn load(&self) -> Result<ClientConfig, String> {
         let text = |fault: FileFault| fault.to_string();
         let mut roots = RootCertStore::empty();
@@ -121,13 +170,15 @@ fn handshake_failure(error: io::Error) -> Failure {
     let cause = error
         .get_ref()
         .and_then(|cause| cause.downcast_ref::<rustls::Error>());
-    match cause {
-        Some(rustls::Error::InvalidCertificate(
-            CertificateError::Expired | CertificateError::ExpiredContext { .. },
-        )) => Failure::Handshake("its certificate has expired".to_owned()),
-        Some(cause) => Failure::Handshake(cause.to_string()),
-        None => Failure::ClosedTls,
+    if let Some(rustls::Error::InvalidCertificate(invalid)) = cause
+        && let CertificateError::ExpiredContext { not_after, .. } = invalid
+        && let Ok(until) = DateTime::from_unix_duration(Duration::from_secs(not_after.as_secs()))
+    {
+        return Failure::Expired(until);
     }
+    cause.map_or(Failure::ClosedTls, |cause| {
+        Failure::Handshake(cause.to_string())
+    })
 }
 
 fn unparsable(path: &Path) -> String {
@@ -136,4 +187,34 @@ fn unparsable(path: &Path) -> String {
 
 fn unreachable(error: io::Error) -> Failure {
     Failure::Unreachable(error.to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{TlsFiles, Transport};
+
+    #[test]
+    fn an_advertised_url_never_changes_the_protection() {
+        let tls = Transport::Tls(TlsFiles {
+            ca: "ca.pem".into(),
+            certificate: "node.pem".into(),
+            key: "node.key".into(),
+        });
+        for (url, with_tls, without) in [
+            ("https://etcd.invalid:1", true, false),
+            ("https://127.0.0.1:1", true, false),
+            ("https://0.0.0.0:1", false, false),
+            ("http://etcd.invalid:1", false, false),
+            ("http://localhost:1", false, true),
+            ("unixs://localhost:1", false, false),
+            ("localhost:1", false, false),
+        ] {
+            assert_eq!(tls.address_in(url).is_some(), with_tls, "{url}");
+            assert_eq!(
+                Transport::Loopback.address_in(url).is_some(),
+                without,
+                "{url}"
+            );
+        }
+    }
 }

@@ -32,6 +32,7 @@ pub use sealed::{
 pub use shared::{
     Feed, MemoryShared, Revision, SHARED_BYTES_MAX, SHARED_WRITES_MAX, SharedCall, SharedCommit,
     SharedError, SharedPage, SharedRow, SharedStore, SharedTransaction, SharedUsage, SharedWrite,
+    scale_to_lease,
 };
 pub use sqlite::{
     FREE_BYTES_RESERVE, Inventory, LOG_BYTES_RESERVE, OpenError, Row, Snapshot, Sqlite,

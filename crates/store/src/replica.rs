@@ -15,6 +15,7 @@ pub mod transfer;
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use strongroom_base::{Random, Secret};
 use tokio::sync::{Notify, mpsc, watch};
@@ -49,6 +50,8 @@ pub struct ReplicaParts {
     pub history: HistoryId,
     /// This node.
     pub node: NodeId,
+    /// Its lease, with which the waits for the shared store scale.
+    pub lease: Duration,
     /// The keys of the records.
     pub keys: StoreKeys,
     /// The key under which the copy was measured.
@@ -109,6 +112,7 @@ pub struct Replica {
     records: SealedStore,
     history: HistoryId,
     node: NodeId,
+    lease: Duration,
     root_key: Secret<[u8; 32]>,
     random: Arc<dyn Random>,
     /// Held from the decision to change the copy until `progress` shows the change.
@@ -146,6 +150,7 @@ impl Replica {
             shared: parts.shared,
             history: parts.history,
             node: parts.node,
+            lease: parts.lease,
             root_key: parts.root_key,
             random: parts.random,
             writing: tokio::sync::Mutex::default(),

@@ -5,6 +5,7 @@ mod memory;
 
 use std::fmt;
 use std::pin::Pin;
+use std::time::Duration;
 
 use strongroom_health::Finding;
 
@@ -15,10 +16,13 @@ pub const SHARED_WRITES_MAX: usize = 512;
 /// The most bytes of keys and values in one transaction, without the implementation's key prefix.
 pub const SHARED_BYTES_MAX: usize = 1280 * 1024;
 
+/// The lease for which timeouts are stated.
+const BASE_LEASE: Duration = Duration::from_secs(5);
+
 /// The number of a transaction. Later transactions have larger numbers, and none has zero.
 pub type Revision = u64;
 
-/// A call to a shared store. Every call except [`Feed::next`] ends within a few seconds, and
+/// A call to a shared store. Every call except [`Feed::next`] ends within a few leases, and
 /// every call may be dropped.
 pub type SharedCall<'s, T> = Pin<Box<dyn Future<Output = Result<T, SharedError>> + Send + 's>>;
 
@@ -142,4 +146,14 @@ pub trait SharedStore: Send + Sync {
     fn health(&self) -> Vec<Finding> {
         Vec::new()
     }
+
+    /// Returns `recorded`, an address of this store as operators write it, updated for a new node.
+    fn current_address(&self, recorded: &str) -> String {
+        recorded.to_owned()
+    }
+}
+
+/// Lengthens a wait for a shared store in proportion to a `lease` of more than five seconds.
+pub fn scale_to_lease(wait: Duration, lease: Duration) -> Duration {
+    wait.mul_f64(lease.div_duration_f64(BASE_LEASE).max(1.0))
 }

@@ -50,7 +50,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
 
 /// Makes the data folder. The invitation is used last, so that it survives any other failure.
 async fn make(config: &Config, Invitation { node, seal, .. }: &Invitation) -> Result<(), Failed> {
-    let etcd = cluster::required(config.cluster.as_ref())?.connect_to(node)?;
+    let etcd = cluster::required(config.cluster.as_ref())?.connect_to(node, &config.data)?;
     let draft = FolderDraft::begin(&config.data)?;
     replace_file(draft.content(), SEAL_FILE, seal)?;
     node.write(draft.content())?;

@@ -9,7 +9,7 @@ use strongroom_base::Env;
 use strongroom_core::nodes::files::{NodeFile, Standing, read_other_lease};
 use strongroom_store::replica::transfer::{self, Closing, TransferError};
 use strongroom_store::{Engine, Folder, Kind, Sqlite, SqliteOptions};
-use strongroom_store_etcd::Location;
+use strongroom_store_etcd::{Location, forget_members};
 
 use crate::cluster::{self, Destination};
 use crate::config::Config;
@@ -70,6 +70,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
         .into());
     }
     let done = server::block_on(move_store(arguments, &config, &copy, old.as_ref()))?;
+    forget_members(folder.path())?;
     let next = |name| operator::command(name, &arguments.config);
     let (serve, unseal) = (next("serve"), next("unseal"));
     Ok(output::print(&format!(
@@ -144,7 +145,8 @@ async fn close(
     copy: &dyn Engine,
     old: &NodeFile,
 ) -> Result<(), Failed> {
-    let etcd = cluster::required(config.cluster.as_ref()).and_then(|it| it.connect_to(old));
+    let etcd = cluster::required(config.cluster.as_ref())
+        .and_then(|cluster| Ok((cluster.connect_to(old, &config.data)?, cluster.lease())));
     let node = (&old.history, old.id);
     let closing = match (arguments.abandon_etcd, Standing::read(&config.data)?) {
         (false, _) => Closing::IfCurrent,
@@ -152,7 +154,7 @@ async fn close(
         (true, _) => Closing::UnlessBehind,
     };
     let cause = match etcd {
-        Ok(etcd) => match transfer::close(copy, &etcd, node, closing).await {
+        Ok((etcd, lease)) => match transfer::close(copy, &etcd, node, closing, lease).await {
             Ok(()) => return Ok(()),
             // The history goes on elsewhere, so it is not lost.
             Err(

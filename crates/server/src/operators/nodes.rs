@@ -69,11 +69,14 @@ pub(super) async fn invite(server: &Server) -> Result<String, String> {
     )
     .await?;
     let expires = expires.0;
-    let invitation = Invitation {
+    let mut invitation = Invitation {
         node,
         seal,
         expires,
     };
+    if let Some(address) = server.store_address() {
+        invitation.node.store = address;
+    }
     serde_json::to_string_pretty(&invitation).map_err(|error| error.to_string())
 }
 

@@ -79,6 +79,12 @@ impl Server {
         self.node.is_some()
     }
 
+    /// Returns the address at which a new node finds the shared store.
+    pub(crate) fn store_address(&self) -> Option<String> {
+        let node = self.node.as_ref()?;
+        Some(node.shared.current_address(&node.file.store))
+    }
+
     /// Has `handle` answer the messages `M` of other nodes, whenever this server is unsealed.
     pub(crate) fn handle<M: Message, F>(
         &self,

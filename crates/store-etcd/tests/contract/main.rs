@@ -10,12 +10,14 @@
 
 mod cluster;
 mod failover;
+mod membership;
 mod misconfiguration;
 mod tls;
 mod transactions;
 
 use std::time::Duration;
 
+use strongroom_health::{Condition, Finding};
 use strongroom_store::{
     Feed, Revision, SharedCommit, SharedError, SharedStore, SharedTransaction, SharedWrite,
 };
@@ -60,6 +62,22 @@ async fn eventually<T>(mut call: impl AsyncFnMut() -> Result<T, SharedError>) ->
         }
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
+}
+
+/// Waits until the survey has found exactly these conditions, each with this text in its cause.
+async fn finds(etcd: &Etcd, expected: &[(Condition, &str)]) -> Vec<Finding> {
+    eventually(async || {
+        let found = etcd.health();
+        let is_found = |(condition, text): &(Condition, &str)| {
+            let mut found = found.iter();
+            found.any(|one| one.condition == *condition && one.cause.contains(*text))
+        };
+        match found.len() == expected.len() && expected.iter().all(is_found) {
+            true => Ok(found),
+            false => Err(SharedError::Unavailable(format!("{found:?}"))),
+        }
+    })
+    .await
 }
 
 #[track_caller]

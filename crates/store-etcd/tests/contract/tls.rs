@@ -4,11 +4,12 @@ use std::fs;
 use std::path::Path;
 
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
+use strongroom_health::Condition::{EtcdCertificateExpired, EtcdMemberUnreachable};
 use strongroom_store::SharedStore;
 use strongroom_store_etcd::{Etcd, Options};
 
 use crate::cluster::{Cluster, client};
-use crate::{assert_closed, assert_rejected, eventually, next, put, write};
+use crate::{assert_closed, assert_rejected, eventually, finds, next, put, write};
 
 const PAST: i32 = 2001;
 const FUTURE: i32 = 3001;
@@ -42,7 +43,7 @@ fn connect(cluster: &Cluster, folder: &Path, [ca, certificate, key]: [&str; 3]) 
         ca: Some(folder.join(format!("{ca}.pem"))),
         certificate: Some(folder.join(format!("{certificate}.pem"))),
         key: Some(folder.join(format!("{key}.key"))),
-        quota_bytes: None,
+        ..Options::default()
     };
     client(&[&cluster.ports[0]], "a", &options).unwrap()
 }
@@ -109,4 +110,34 @@ async fn each_wrong_certificate_is_reported_with_its_cause() {
     authority.issue(folder, "server", PAST);
     let etcd = connect(&cluster, folder, ["ca", "node", "node"]);
     assert_rejected(etcd.check().await, &["its certificate has expired"]);
+}
+
+#[tokio::test]
+async fn certificates_are_announced_until_they_are_renewed() {
+    let folder = tempfile::tempdir().unwrap();
+    let folder = folder.path();
+    let (cluster, authority) = start(folder).await;
+    let etcd = connect(&cluster, folder, ["ca", "node", "node"]);
+    write(&etcd, &[put("x", "1")]).await;
+    authority.issue(folder, "server", PAST);
+    etcd.start_survey();
+    let server = format!(":{} expired at 2001-01-01", cluster.ports[0].number);
+    finds(&etcd, &[(EtcdCertificateExpired, server.as_str())]).await;
+
+    authority.issue(folder, "server", FUTURE);
+    authority.issue(folder, "node", PAST);
+    let client = "node.pem expired at 2001-01-01";
+    finds(
+        &etcd,
+        &[
+            (EtcdCertificateExpired, client),
+            (EtcdMemberUnreachable, client),
+        ],
+    )
+    .await;
+    // The connection that was open is not affected.
+    write(&etcd, &[put("x", "2")]).await;
+
+    authority.issue(folder, "node", FUTURE);
+    finds(&etcd, &[]).await;
 }

@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
+use strongroom_health::Condition;
 use strongroom_store::{
     SHARED_BYTES_MAX, SHARED_WRITES_MAX, SharedError, SharedPage, SharedStore, SharedWrite,
 };
 
 use crate::cluster::Cluster;
-use crate::{next, put, transaction, try_write, write};
+use crate::{finds, next, put, transaction, try_write, write};
 
 fn contents(page: &SharedPage) -> Vec<SharedWrite> {
     let rows = page.rows.iter();
@@ -144,4 +145,6 @@ async fn a_full_etcd_rejects_commits_and_still_confirms() {
     let usage = etcd.usage().await.unwrap();
     assert!(usage.used_bytes >= usage.quota_bytes);
     assert!(matches!(etcd.check().await, Err(SharedError::Full(_))));
+    etcd.start_survey();
+    finds(&etcd, &[(Condition::EtcdAlarm, "NOSPACE")]).await;
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::head::digest;
 use super::{Fault, Replica, layout, locked};
-use crate::shared::{Feed, Revision, SharedCommit, SharedError};
+use crate::shared::{Feed, Revision, SharedCommit, SharedError, scale_to_lease};
 
 /// How long the feed may be silent while the shared store is known to be ahead.
 const STALL_TIMEOUT: Duration = Duration::from_secs(1);
@@ -88,7 +88,7 @@ impl Replica {
         loop {
             let _ahead = confirmed.wait_for(|it| *it > self.index()).await.is_ok();
             let before = self.index();
-            tokio::time::sleep(STALL_TIMEOUT).await;
+            tokio::time::sleep(scale_to_lease(STALL_TIMEOUT, self.lease)).await;
             if self.index() == before && *confirmed.borrow() > before {
                 return;
             }

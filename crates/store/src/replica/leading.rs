@@ -16,6 +16,7 @@ use crate::engine::{Change, Commit, Entry, Expect, Outcome, Pending, Room, Store
 use crate::sealed::Table;
 use crate::shared::{
     Revision, SHARED_BYTES_MAX, SHARED_WRITES_MAX, SharedError, SharedTransaction, SharedWrite,
+    scale_to_lease,
 };
 
 /// The room that a transaction leaves for the notes in its head, and for the rest of the head.
@@ -359,7 +360,7 @@ impl Replica {
         transaction: &SharedTransaction,
         head: &[u8],
     ) -> Result<Revision, Unfinished> {
-        let deadline = Instant::now() + RESEND_TIME_MAX;
+        let deadline = Instant::now() + scale_to_lease(RESEND_TIME_MAX, self.lease);
         let mut unanswered = None;
         loop {
             let error = match (self.shared.commit(transaction).await, &unanswered) {

@@ -11,7 +11,7 @@ use super::{HistoryId, NodeId, layout};
 use crate::engine::{Engine, StoreError};
 use crate::shared::{
     Revision, SHARED_BYTES_MAX, SHARED_WRITES_MAX, SharedError, SharedRow, SharedStore,
-    SharedTransaction, SharedWrite,
+    SharedTransaction, SharedWrite, scale_to_lease,
 };
 
 /// The rows that are read from either store at a time.
@@ -169,6 +169,7 @@ pub async fn close(
     shared: &dyn SharedStore,
     (history, node): (&HistoryId, NodeId),
     closing: Closing,
+    lease: Duration,
 ) -> Result<(), TransferError> {
     check_claim(shared, history).await?;
     let own = copy.get(layout::COPY_HEAD)?.map(|entry| entry.value);
@@ -178,7 +179,7 @@ pub async fn close(
     match &head {
         Some(head) if head.value == marker => return Ok(()),
         Some(head) if head.value.starts_with(layout::MOVED) => return Err(TransferError::Moved),
-        _ => check_idle(shared).await?,
+        _ => check_idle(shared, lease).await?,
     }
     let theirs = head.as_ref().map_or(&[][..], |head| &head.value);
     if closing != Closing::Regardless && claimed_index(theirs) > claimed_index(&own) {
@@ -209,9 +210,10 @@ pub async fn use_invitation(shared: &dyn SharedStore, node: NodeId) -> Result<()
 }
 
 /// Fails if a node leads, or takes over while this waits.
-async fn check_idle(shared: &dyn SharedStore) -> Result<(), TransferError> {
+async fn check_idle(shared: &dyn SharedStore, lease: Duration) -> Result<(), TransferError> {
     let before = get(shared, layout::PULSE).await?;
-    tokio::time::sleep(before.as_ref().map_or(HANDOVER_TIME, |_| TAKEOVER_TIME)).await;
+    let wait = before.as_ref().map_or(HANDOVER_TIME, |_| TAKEOVER_TIME);
+    tokio::time::sleep(scale_to_lease(wait, lease)).await;
     let is_idle = get(shared, layout::PULSE).await? == before;
     is_idle.then_some(()).ok_or(TransferError::Running)
 }

@@ -12,7 +12,7 @@ use strongroom_store::{
 };
 
 use crate::scratch::{open, scratch};
-use cluster::{HISTORY, Mishap, Node, anchored, cluster};
+use cluster::{HISTORY, LEASE, Mishap, Node, anchored, cluster};
 
 async fn rows(shared: &MemoryShared) -> Vec<SharedRow> {
     shared.read(&[], &[255], 0, usize::MAX).await.unwrap().rows
@@ -63,7 +63,10 @@ async fn a_commit_without_a_known_outcome_ends_the_term() {
     for arrives_first in [true, false] {
         let (_, [a]) = cluster().await;
         *a.connection.mishaps.lock().unwrap() = vec![Mishap::Delayed; 1000];
+        let sent = tokio::time::Instant::now();
         assert_eq!(a.set("k", Some(b"v")).await, Err(StoreError::Uncertain));
+        // Eight seconds, scaled to the lease. The clock is paused.
+        assert_eq!(sent.elapsed().as_secs(), 16);
         a.connection.mishaps.lock().unwrap().clear();
         assert_eq!(a.set("next", Some(b"v")).await, Err(StoreError::NotLeader));
         if arrives_first {
@@ -184,16 +187,29 @@ async fn only_one_current_copy_can_take_the_store_away() {
     a.set("k", Some(b"v")).await.unwrap();
     b.catch_up().await.unwrap();
     let close = async |node: &Node, id| {
-        transfer::close(&*node.copy, &shared, (&HISTORY, id), Closing::IfCurrent).await
+        transfer::close(
+            &*node.copy,
+            &shared,
+            (&HISTORY, id),
+            Closing::IfCurrent,
+            LEASE,
+        )
+        .await
     };
     assert_eq!(close(&c, 3).await, Err(TransferError::Behind));
-    let abandoned = transfer::close(&*c.copy, &shared, (&HISTORY, 3), Closing::UnlessBehind);
+    let abandoned = transfer::close(
+        &*c.copy,
+        &shared,
+        (&HISTORY, 3),
+        Closing::UnlessBehind,
+        LEASE,
+    );
     assert_eq!(abandoned.await, Err(TransferError::Behind));
     let (closed, pulsed) = tokio::join!(close(&b, 2), a.replica.pulse());
     assert_eq!((closed, pulsed), (Err(TransferError::Running), Ok(())));
     assert_eq!((close(&b, 2).await, close(&b, 2).await), (Ok(()), Ok(())));
     assert_eq!(close(&a, 1).await, Err(TransferError::Moved));
-    let forced = transfer::close(&*a.copy, &shared, (&HISTORY, 1), Closing::Regardless);
+    let forced = transfer::close(&*a.copy, &shared, (&HISTORY, 1), Closing::Regardless, LEASE);
     assert_eq!(forced.await, Err(TransferError::Moved));
     assert_eq!(a.set("k", None).await, Err(StoreError::NotLeader));
     assert_eq!(a.catch_up().await, Err(Fault::Moved));

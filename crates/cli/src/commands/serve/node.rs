@@ -11,6 +11,7 @@ use strongroom_core::nodes::files::NodeFile;
 use strongroom_core::nodes::{Handlers, NodeOptions};
 use strongroom_crypto::digest::sha256;
 use strongroom_store::{Folder, Kind, read_file};
+use strongroom_store_etcd::Etcd;
 
 use crate::config::Config;
 use crate::{Failed, cluster};
@@ -43,7 +44,11 @@ pub(super) fn options(config: &Config) -> Result<Option<NodeOptions>, Failed> {
         lease: cluster.lease(),
         serves_without_store: cluster.serve_without_etcd.unwrap_or(true),
         listener: listener.map_err(|it| format!("[cluster] listen {}: {it}", cluster.listen))?,
-        shared: Arc::new(cluster.connect_to(&file)?),
+        shared: Arc::new(
+            cluster
+                .connect_to(&file, &config.data)
+                .inspect(Etcd::start_survey)?,
+        ),
         settings: Box::new(settings(config)),
         handlers: Handlers::default(),
         file,

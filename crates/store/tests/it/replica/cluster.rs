@@ -14,6 +14,8 @@ use strongroom_store::{
 };
 use tokio::task::JoinHandle;
 
+/// Twice the default.
+pub(crate) const LEASE: Duration = Duration::from_secs(10);
 pub(crate) const HISTORY: HistoryId = [1; 16];
 const ROOT_KEY: [u8; 32] = [2; 32];
 
@@ -148,6 +150,7 @@ impl Node {
             shared: connection.clone(),
             history: HISTORY,
             node: id,
+            lease: LEASE,
             keys: StoreKeys {
                 seal: Secret::new([3; 32]),
                 name: Secret::new([4; 32]),
