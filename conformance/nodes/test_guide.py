@@ -150,7 +150,7 @@ def test_from_one_machine_to_three_and_through_every_runbook(site: Site) -> None
     balanced = start_haproxy(site)
     site.verify(balanced)
     runbooks = [replace_a_node, resume_alone, regain_quorum, replace_etcd, upgrade, restore_a_backup]
-    for runbook in [*runbooks, return_to_one_machine]:
+    for runbook in [renew_a_certificate, *runbooks, return_to_one_machine]:
         runbook(site)
         site.verify()
     assert set(blocks(PAGE)) - site.followed == {block(PAGE, "NAME=a")}
@@ -187,6 +187,14 @@ def start_haproxy(site: Site) -> int:
     first.spawn("haproxy", "/usr/sbin/haproxy -db -n 256 -f haproxy.cfg")
     eventually(lambda: not is_free(port))
     return port
+
+
+def renew_a_certificate(site: Site) -> None:
+    first = site.machines[0]
+    before = (first.folder / "etcd-a.pem").read_text()
+    first.follow("renewed.pem")
+    assert (first.folder / "etcd-a.pem").read_text() != before
+    first.wait_for_etcd()
 
 
 def replace_a_node(site: Site) -> None:

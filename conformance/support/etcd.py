@@ -25,9 +25,13 @@ class Authority:
     def __init__(self, folder: pathlib.Path) -> None:
         self.folder = folder
         self.key = ec.generate_private_key(ec.SECP256R1())
-        self._write("ca", self.key, x509.BasicConstraints(ca=True, path_length=None), 30 * DAY)
+        self.renew()
 
-    def issue(self, name: str, remaining: datetime.timedelta = 30 * DAY) -> None:
+    def renew(self, remaining: datetime.timedelta = 365 * DAY) -> None:
+        """Writes `ca.pem`, always for the same key."""
+        self._write("ca", self.key, x509.BasicConstraints(ca=True, path_length=None), remaining)
+
+    def issue(self, name: str, remaining: datetime.timedelta = 365 * DAY) -> None:
         """Writes `NAME.pem` and `NAME.key` for 127.0.0.1."""
         names = x509.SubjectAlternativeName([x509.IPAddress(ipaddress.ip_address("127.0.0.1"))])
         self._write(name, ec.generate_private_key(ec.SECP256R1()), names, remaining)
@@ -76,12 +80,12 @@ class Etcd(contextlib.ExitStack):
     def location(self, prefix: str = "strongroom") -> str:
         return f"etcd://{','.join(f'127.0.0.1:{port}' for port in self.ports)}/{prefix}"
 
-    def start(self) -> None:
+    def start(self, *flags: str) -> None:
         """Starts the members that are down, and waits until all are healthy."""
         for member in set(range(len(self.ports))) - set(self.processes):
             url = self._url(member)
             command = ["etcd", *self._identity(member), *self.flags, f"--listen-peer-urls={self.peers[member]}"]
-            command += [f"--listen-client-urls={url}", f"--advertise-client-urls={url}"]
+            command += [f"--listen-client-urls={url}", f"--advertise-client-urls={url}", *flags]
             with (self.folder / f"{member}.log").open("ab") as log:
                 self.processes[member] = subprocess.Popen(
                     command, cwd=self.folder, stdout=log, stderr=log, process_group=self.group
@@ -149,6 +153,20 @@ class Etcd(contextlib.ExitStack):
                 restore = [shutil.which("etcdutl") or "etcdctl", "snapshot", "restore", str(snapshot)]
                 subprocess.run([*restore, *self._identity(member)], cwd=self.folder, capture_output=True, check=True)
         self.start()
+
+    def move(self, member: int) -> None:
+        """Replaces a member that was killed with a new one at other addresses."""
+        listed = self.control("member", "list").splitlines()
+        [old] = [line.split(",")[0] for line in listed if f" {self.peers[member]}," in line]
+        eventually(lambda: self.control("member", "remove", old))
+        shutil.rmtree(self.folder / f"{member}.etcd")
+        self.ports[member], peer_port = free_ports(2)
+        self.peers[member] = f"http://127.0.0.1:{peer_port}"
+        eventually(lambda: self.control("member", "add", str(member), f"--peer-urls={self.peers[member]}"))
+        # The new member asks any other for the list, which must then include it.
+        peer = self.peers[member]
+        eventually(lambda: all(peer in self.control("member", "list", members=[one]) for one in self.processes))
+        self.start("--initial-cluster-state=existing")
 
     def _url(self, member: int) -> str:
         return f"{'https' if self.authority else 'http'}://127.0.0.1:{self.ports[member]}"
