@@ -8,6 +8,7 @@ pub mod gzip;
 pub mod log;
 pub mod objects;
 pub mod record;
+pub mod retention;
 
 pub use log::{
     Begins, Chain, Checkpoint, CheckpointKeyId, Fault, Frame, Header, LogError, LogReader, Note,

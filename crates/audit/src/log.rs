@@ -12,6 +12,8 @@ mod fault;
 mod header;
 mod interner;
 mod reader;
+mod rollover;
+mod statement;
 mod tail;
 mod verify;
 
@@ -24,6 +26,8 @@ pub use interner::{
     ENTRIES_OF_ACCOUNT_MAX, ENTRY_BYTES_OF_ACCOUNT_MAX, ITEMS_LOOKED_FOR_MAX, Interner,
 };
 pub use reader::{Frame, LogError, LogReader, Mark};
+pub use rollover::{Rollover, SegmentLimits};
+pub use statement::{Statement, holds_statement};
 pub use verify::{Begins, Item, LAG_RECORDS_MAX, NOTES_MAX, Note, Report, Stop, Verifier};
 
 use strongroom_crypto::digest::sha256;

@@ -30,7 +30,7 @@ pub struct Fault {
 pub enum What {
     /// The frame is not the one that was written after those before it.
     Damaged,
-    /// The log begins late: segments before it are missing.
+    /// The log begins late: segments before it are missing, and no signed statement explains that.
     BeginsLate,
     /// A segment without a header follows one with a header.
     NoHeader,
@@ -109,7 +109,9 @@ impl fmt::Display for What {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         let text = match self {
             Self::Damaged => "the frame is damaged or was modified",
-            Self::BeginsLate => "the log is incomplete: earlier segments are missing",
+            Self::BeginsLate => {
+                "the log is incomplete: earlier segments are missing, and no signed statement says that they were pruned"
+            }
             Self::NoHeader => "the segment has no header, although the previous segment has one",
             Self::HeaderWithin => "the segment contains a misplaced header",
             Self::OtherWriter => "the segment belongs to another log",

@@ -12,6 +12,7 @@ use crate::{Identity, Outcome, Record};
 mod bytes;
 mod dictionary;
 mod mutations;
+mod pruning;
 mod rewriting;
 mod torn;
 mod verifying;

@@ -9,7 +9,7 @@ use strongroom_base::UnixMillis;
 
 use super::{
     Checkpoint, CheckpointFault, CheckpointKeyId, FIRST_LINK, Fault, Frame, Header, Link, LogError,
-    LogReader, PayloadKind, What,
+    LogReader, PayloadKind, Statement, What,
 };
 use crate::Record;
 
@@ -26,7 +26,7 @@ const CLOCK_TOLERANCE: Duration = Duration::from_secs(5 * 60);
 /// Whether the segments given are all there should be.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Begins {
-    /// The first of them is the log's first.
+    /// The first of them is the log's first, or a statement in the log explains why it is not.
     AtTheStart,
     /// It may be any.
     Anywhere,
@@ -42,6 +42,10 @@ pub struct Verifier<'k> {
     kept: Vec<Checkpoint>,
     place: Option<Place>,
     at: At,
+    /// The first header if segments before it are missing, and the fault unless they were pruned.
+    late_start: Option<(Header, Box<Fault>)>,
+    /// The statements in this segment that no checkpoint covers yet, each with its sequence number.
+    unsigned_statements: Vec<(u64, Statement)>,
     report: Report,
 }
 
@@ -79,6 +83,10 @@ pub struct Report {
     pub segments: u64,
     /// The records since the log began, those before the first segment given included.
     pub records: u64,
+    /// The records before the first segment given.
+    pub earlier: u64,
+    /// The signed statement that explains why their segments are missing.
+    pub pruned: Option<Statement>,
     /// Records in segments without a header, which prove nothing.
     pub unchained: u64,
     /// Checkpoints.
@@ -143,6 +151,8 @@ pub enum Note {
     },
     /// The kept checkpoint of so many records speaks of segments that were not given.
     KeptEarlier(u64),
+    /// An operator pruned segments although they had this fault.
+    PrunedFault(String),
 }
 
 #[derive(Clone, Copy, Default)]
@@ -181,6 +191,8 @@ impl<'k> Verifier<'k> {
             kept: Vec::new(),
             place: None,
             at: At::default(),
+            late_start: None,
+            unsigned_statements: Vec::new(),
             report: Report::default(),
         }
     }
@@ -206,6 +218,7 @@ impl<'k> Verifier<'k> {
         each: &mut dyn FnMut(Item<'_>),
     ) -> Result<(), Stop> {
         self.report.segments = self.report.segments.saturating_add(1);
+        self.unsigned_statements.clear();
         let mut is_first = true;
         for frame in LogReader::new(source) {
             match frame {
@@ -220,8 +233,12 @@ impl<'k> Verifier<'k> {
     /// What was found, once all segments are verified.
     ///
     /// # Errors
-    /// [`What::Cut`] when a kept checkpoint covers more than there is.
+    /// [`What::Cut`] when a kept checkpoint covers more than there is; the fault of the first segment when no statement
+    /// explains those that are missing before it.
     pub fn finish(mut self) -> Result<Report, Box<Fault>> {
+        if let (Some((_, fault)), None) = (self.late_start.take(), &self.report.pruned) {
+            return Err(fault);
+        }
         let sequence = self.sequence();
         if let Some(kept) = self.kept.iter().find(|kept| kept.sequence > sequence) {
             let (what, before) = (What::Cut(kept.sequence), Some(kept.clone()));
@@ -315,8 +332,15 @@ impl<'k> Verifier<'k> {
         let Some(header) = Header::from_bytes(payload) else {
             return Err(self.stop(What::NoHeader, None, None));
         };
-        if let Some(what) = self.misplaced(&header) {
-            return Err(self.stop(what, None, None));
+        match self.misplaced(&header) {
+            // The statement that may explain it comes later in the log.
+            Some(what @ (What::BeginsLate | What::NotContinued(_)))
+                if self.place.is_none() && header.segment > 1 =>
+            {
+                self.late_start = Some((header, self.fault(what, None, None)));
+            }
+            Some(what) => return Err(self.stop(what, None, None)),
+            None => {}
         }
         if self.place.is_none() {
             self.begin(&header)?;
@@ -352,7 +376,8 @@ impl<'k> Verifier<'k> {
             last: None,
             ended_boots: Vec::new(),
         });
-        if header.sequence > 0 {
+        self.report.earlier = header.sequence;
+        if header.sequence > 0 && self.late_start.is_none() {
             self.note(Note::BeginsAt(header.sequence));
         }
         if let Some(kept) = self.kept.iter().find(|kept| kept.writer != header.writer) {
@@ -376,8 +401,12 @@ impl<'k> Verifier<'k> {
         link: Link,
         each: &mut dyn FnMut(Item<'_>),
     ) -> Result<(), Stop> {
-        let time = self.read(payload).map(|record| record.time);
+        let record = self.read(payload);
+        let time = record.as_ref().map(|record| record.time);
         let sequence = self.sequence();
+        if let Some(statement) = record.as_ref().and_then(Statement::of) {
+            self.unsigned_statements.push((sequence, statement));
+        }
         let covered = sequence.saturating_add(1);
         let other = |kept: &&Checkpoint| kept.sequence == covered && kept.link != link;
         if let Some(kept) = self.kept.iter().find(other) {
@@ -421,11 +450,31 @@ impl<'k> Verifier<'k> {
             return Err(self.stop(what, None, Some(checkpoint)));
         }
         each(Item::Checkpoint(&checkpoint));
+        self.accept_statements(checkpoint.sequence);
         self.report.checkpoints = self.report.checkpoints.saturating_add(1);
         if let Some(place) = &mut self.place {
             place.succeed(checkpoint);
         }
         Ok(())
+    }
+
+    /// Accepts the statements among the first `signed` records.
+    fn accept_statements(&mut self, signed: u64) {
+        let statements = &mut self.unsigned_statements;
+        let count = statements.partition_point(|(sequence, _)| *sequence < signed);
+        let accepted: Vec<_> = statements.drain(..count).collect();
+        for (_, statement) in accepted {
+            if let Some(fault) = &statement.fault {
+                self.note(Note::PrunedFault(fault.clone()));
+            }
+            let first = self.late_start.as_ref().map(|(first, _)| first);
+            let explains = first.is_some_and(|first| statement.explains(first));
+            // One that reaches further belongs to a pruning that has not finished.
+            let best = self.report.pruned.as_ref();
+            if explains && best.is_none_or(|best| statement.segment <= best.segment) {
+                self.report.pruned = Some(statement);
+            }
+        }
     }
 
     fn check(&mut self, checkpoint: &Checkpoint) -> Result<(), CheckpointFault> {
