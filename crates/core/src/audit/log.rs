@@ -22,7 +22,8 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak, mpsc};
 use std::thread::JoinHandle;
 
-use strongroom_audit::log::{Chain, PAYLOAD_BYTES_MAX, PayloadKind};
+use arc_swap::ArcSwapOption;
+use strongroom_audit::log::{Chain, PAYLOAD_BYTES_MAX, PayloadKind, SegmentLimits};
 use strongroom_base::Env;
 use strongroom_store::make_folder;
 use tokio::sync::oneshot;
@@ -82,6 +83,8 @@ pub struct AuditLog {
     signing: Arc<Signing>,
     shared: Arc<Shared>,
     known: Mutex<Known>,
+    /// The only payload that is accepted, if others are refused.
+    admitted: ArcSwapOption<Vec<u8>>,
     keeper: Option<JoinHandle<()>>,
 }
 
@@ -146,6 +149,7 @@ impl AuditLog {
             signing,
             shared,
             known: Mutex::new(Known::new(ending.event_ids)),
+            admitted: ArcSwapOption::empty(),
             keeper: Some(keeper),
         })
     }
@@ -261,6 +265,24 @@ impl AuditLog {
         wait.await.map_err(|_| NotWritten)?
     }
 
+    /// Starts a new segment if the limits in force call for one, and then replaces them. Returns a number that changes
+    /// whenever a segment begins.
+    pub fn limit_segments(&self, limits: SegmentLimits) -> u64 {
+        self.shared.writer().limit_segments(limits)
+    }
+
+    /// Starts a new segment. If that fails, it logs the cause and continues in the current one.
+    pub fn begin_segment(&self) {
+        self.shared.writer().begin_segment();
+        // The reserve may have been released for it.
+        self.shared.call_keeper();
+    }
+
+    /// Refuses every record but `payload`, until it is called with `None`.
+    pub fn admit_only(&self, payload: Option<Vec<u8>>) {
+        self.admitted.store(payload.map(Arc::new));
+    }
+
     /// Tells how many outbox entries cannot be read.
     pub(crate) fn set_passed_over(&self, entries: u64) {
         self.shared.cells.set_passed_over(entries);
@@ -281,7 +303,12 @@ impl AuditLog {
         payload: Vec<u8>,
         durability: Durability,
     ) -> Result<oneshot::Receiver<Result<(), NotWritten>>, NotWritten> {
-        if !Self::takes(&payload) || !self.shared.cells.enter_queue(WAITING_MAX) {
+        let is_admitted = self
+            .admitted
+            .load()
+            .as_deref()
+            .is_none_or(|only| *only == payload);
+        if !is_admitted || !Self::takes(&payload) || !self.shared.cells.enter_queue(WAITING_MAX) {
             return Err(NotWritten);
         }
         let (done, wait) = oneshot::channel();

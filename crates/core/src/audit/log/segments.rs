@@ -54,6 +54,8 @@ impl Segment {
         time: UnixMillis,
     ) -> io::Result<Self> {
         let path = folder.join(format!("{number:012}.{SUFFIX}"));
+        // Opened first: a failure after the header is written would leave a successor to the segment in use.
+        let parent = File::open(folder)?;
         let file = OpenOptions::new()
             .append(true)
             .create_new(true)
@@ -75,7 +77,7 @@ impl Segment {
         }
         // The header is durable before anything that follows it: it says which end was gone on from.
         segment.sync();
-        if File::open(folder)?.sync_all().is_err() {
+        if parent.sync_all().is_err() {
             std::process::abort();
         }
         Ok(segment)
@@ -90,6 +92,11 @@ impl Segment {
             self.number = number;
         }
         created
+    }
+
+    /// Returns its number, which also grows when a successor cannot be begun.
+    pub(super) fn number(&self) -> u64 {
+        self.number
     }
 
     /// Whether so many bytes more still belong into it.

@@ -6,7 +6,9 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use strongroom_audit::log::{Interner, InvalidPayload, LAG_RECORDS_MAX, Link};
+use strongroom_audit::log::{
+    Interner, InvalidPayload, LAG_RECORDS_MAX, Link, Rollover, SegmentLimits,
+};
 use strongroom_audit::{Chain, Checkpoint};
 use strongroom_base::Instant;
 use tokio::sync::oneshot;
@@ -31,6 +33,7 @@ pub(super) struct Writer {
     chain: Chain,
     /// The dictionary of the segment.
     interner: Interner,
+    rollover: Rollover,
     reserve: Reserve,
     cells: Arc<Cells>,
     /// The records that the last checkpoint covers.
@@ -79,6 +82,7 @@ impl Writer {
         let mut writer = Self {
             segment,
             interner: Interner::new(&chain),
+            rollover: Rollover::default(),
             chain,
             reserve,
             cells,
@@ -96,6 +100,7 @@ impl Writer {
 
     /// Appends `entries`, in as few writes as segments allow.
     pub(super) fn write(&mut self, entries: Vec<Entry>) -> Written {
+        self.roll_over_if_due();
         let mut written = Written::default();
         let mut run = self.begin_run();
         run.bytes
@@ -169,6 +174,7 @@ impl Writer {
         match &appended {
             Ok(()) => {
                 self.reserve.went_on();
+                self.rollover.count(bytes.len(), self.cells.clock().now());
                 let now = self.now();
                 let since = *self.unsynced_since.get_or_insert(now);
                 self.cells.unsynced(Some(since));
@@ -189,8 +195,22 @@ impl Writer {
         }
     }
 
+    /// See [`AuditLog::limit_segments`](super::AuditLog::limit_segments).
+    pub(super) fn limit_segments(&mut self, limits: SegmentLimits) -> u64 {
+        self.roll_over_if_due();
+        self.rollover.limits = limits;
+        self.segment.number()
+    }
+
+    fn roll_over_if_due(&mut self) {
+        if self.rollover.is_due(self.cells.clock().now()) {
+            self.begin_segment();
+        }
+    }
+
     /// Goes on in another segment; in this one if there can be no other.
-    fn begin_segment(&mut self) {
+    pub(super) fn begin_segment(&mut self) {
+        self.rollover.reset();
         // What the next segment goes on from must not be lost when that one is not.
         self.segment.sync();
         let time = self.cells.clock().now();
