@@ -1,6 +1,7 @@
 //! Delivery of the audit log: what trails want, as CloudTrail's files with signed digests, to a folder or an S3
 //! endpoint; all of it to a syslog receiver. It changes nothing of the log, and forgets nothing it could not hand over.
 
+pub mod backlog;
 mod digests;
 pub mod drain;
 mod encryption;

@@ -158,9 +158,24 @@ fn beginning(
     }
 }
 
+/// Whether everything of a stopped trail is delivered.
+pub(super) fn is_over(trail: &TrailRecord, delivery: &TrailDeliveryRecord) -> bool {
+    let is_open = delivery.digest.is_some() || delivery.planned.is_some();
+    let settled = settled_at(trail);
+    let attempted = delivery.attempted.map(UnixMillis::from);
+    let is_behind = attempted.is_none_or(|attempted| attempted < settled);
+    !trail.is_logging && !is_open && !is_behind
+}
+
+/// When nothing of before the stop can come any more.
+fn settled_at(trail: &TrailRecord) -> UnixMillis {
+    let stopped = trail.stopped.map(UnixMillis::from);
+    stopped.map_or(UnixMillis(0), |stopped| stopped.plus(SETTLING))
+}
+
 impl At<'_> {
     async fn next(self) -> Result<Next, Failure> {
-        if self.is_over() {
+        if is_over(&self.trail.record, &self.delivery.record) {
             return Ok(Next::Nothing);
         }
         let (trail, delivery) = (&self.trail.record, &self.delivery.record);
@@ -186,22 +201,6 @@ impl At<'_> {
     fn is_digest_full(&self) -> bool {
         let digest = self.delivery.record.digest.as_ref();
         digest.is_some_and(|digest| digest.files.len() >= LOG_FILES_MAX)
-    }
-
-    /// Whether everything of a stopped trail is delivered.
-    fn is_over(&self) -> bool {
-        let (trail, delivery) = (&self.trail.record, &self.delivery.record);
-        let is_open = delivery.digest.is_some() || delivery.planned.is_some();
-        let settled = self.settled_at();
-        let attempted = delivery.attempted.map(UnixMillis::from);
-        let is_behind = attempted.is_none_or(|attempted| attempted < settled);
-        !trail.is_logging && !is_open && !is_behind
-    }
-
-    /// When nothing of before the stop can come any more.
-    fn settled_at(&self) -> UnixMillis {
-        let stopped = self.trail.record.stopped.map(UnixMillis::from);
-        stopped.map_or(UnixMillis(0), |stopped| stopped.plus(SETTLING))
     }
 
     fn due_digest(&self) -> Option<UnixMillis> {
@@ -297,7 +296,7 @@ impl At<'_> {
         if self.trail.record.is_logging {
             return Ok(Next::Nothing);
         }
-        if self.now < self.settled_at() {
+        if self.now < settled_at(&self.trail.record) {
             return Ok(Next::Soon);
         }
         match self.due_digest() {

@@ -79,7 +79,12 @@ pub(super) fn read(
         if is_past(at) {
             break;
         }
-        let mut reader = LogReader::new(BufReader::new(File::open(path)?));
+        let file = match File::open(path) {
+            // Pruning removed it just now, so nothing in it was waiting for delivery.
+            Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
+            opened => opened?,
+        };
+        let mut reader = LogReader::new(BufReader::new(file));
         loop {
             let frame = match reader.next() {
                 None | Some(Err(LogError::Torn { .. })) => break,
@@ -117,7 +122,10 @@ pub(super) fn place_of(log: &Path, time: UnixMillis) -> io::Result<Position> {
     let segments = segments(log)?;
     let last = segments.last().map_or(0, |(number, _)| *number);
     for (number, path) in segments {
-        let written = std::fs::metadata(path)?.mtime().saturating_mul(1000);
+        let written = match std::fs::metadata(path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
+            found => found?.mtime().saturating_mul(1000),
+        };
         if UnixMillis(written).plus(WRITTEN_BEFORE_MAX) >= time {
             return Ok(begin(number));
         }

@@ -73,6 +73,17 @@ impl<'a> Wanted<'a> {
         }
     }
 
+    /// Returns whether an event of `record` belongs into these files.
+    pub(super) fn includes(&self, record: &Record) -> bool {
+        let is_wanted =
+            |event: &Event<'_>| self.is_of_trail(event) && self.is_told_here(event.region());
+        !self.omits(record) && cloudtrail::events(record).iter().any(is_wanted)
+    }
+
+    fn omits(&self, record: &Record) -> bool {
+        self.trail.recursive_logging == Some(false) && self.is_own_delivery(record)
+    }
+
     /// Whether what happened in `region` belongs into these files.
     fn is_told_here(&self, region: &Region) -> bool {
         region == self.region || self.apart.is_some_and(|apart| !apart.contains(region))
@@ -163,7 +174,7 @@ impl Collecting {
         if self.is_full() {
             return ControlFlow::Break(());
         }
-        if wanted.trail.recursive_logging == Some(false) && wanted.is_own_delivery(record) {
+        if wanted.omits(record) {
             return ControlFlow::Continue(());
         }
         let events = cloudtrail::events(record).into_iter();

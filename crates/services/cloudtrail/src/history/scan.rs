@@ -111,7 +111,12 @@ pub(super) fn page(
     segments.retain(|(number, _)| before.is_none_or(|before| *number <= before.segment));
     let mut unread = None;
     while let Some((number, path)) = segments.pop() {
-        match scan.look_at(number, &path)? {
+        let ahead = match scan.look_at(number, &path) {
+            // Pruning removed it just now, and all older segments before it.
+            Err(error) if error.kind() == io::ErrorKind::NotFound => break,
+            ahead => ahead?,
+        };
+        match ahead {
             Ahead::More => {}
             Ahead::Nothing => break,
             Ahead::Unread(place) => {
