@@ -132,7 +132,7 @@ def write_production(name: str, folder: pathlib.Path) -> None:
 def pack(name: str, folder: pathlib.Path, known: dict[str, Any]) -> None:
     (FOLDERS / f"{name}.json").write_text(json.dumps(known, indent=2) + "\n")
     # Each start writes these again.
-    excluded = [f"--exclude={pattern}" for pattern in ("*.sock", "*-shm", "*.env", "data/pkcs11.toml", "reserve")]
+    excluded = [f"--exclude={pattern}" for pattern in ("*.sock", "*-shm", "*.env", "data/pkcs11.toml", "*reserve")]
     files = ["data", "message", "kms.cipher", "hsm.cipher", "hsm.signature"]
     options = [*excluded, "--owner=0", "--group=0", "--sort=name"]
     subprocess.run(["tar", "-czf", FOLDERS / f"{name}.tar.gz", *options, *files], cwd=folder, check=True)

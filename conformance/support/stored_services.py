@@ -369,7 +369,7 @@ def write(name: str, nodes: Nodes) -> None:
         file.write(f"{text}\n")
     node.data.rename(nodes.folder / "data")
     # Each start writes these again.
-    excluded = [f"--exclude={pattern}" for pattern in ("*.sock", "*-shm", "*.env", "pkcs11.toml", "reserve")]
+    excluded = [f"--exclude={pattern}" for pattern in ("*.sock", "*-shm", "*.env", "pkcs11.toml", "*reserve")]
     options = [*excluded, "--owner=0", "--group=0", "--numeric-owner", "--sort=name"]
     subprocess.run(["tar", "-czf", FOLDERS / f"{name}.tar.gz", *options, *files], cwd=nodes.folder, check=True)
 

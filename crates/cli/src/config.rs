@@ -183,6 +183,10 @@ pub(crate) struct Audit {
     /// Whether every call waits until its audit record is on the disk.
     #[serde(default)]
     pub(crate) strict: bool,
+    /// The age at which records are pruned.
+    pub(crate) max_age: Option<fields::Scalar>,
+    /// The size to which the log is pruned.
+    pub(crate) max_bytes: Option<fields::Scalar>,
 }
 
 /// A service on this machine: whoever can open its socket is the service.

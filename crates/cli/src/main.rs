@@ -23,6 +23,7 @@ mod pkcs11;
 mod pki_listeners;
 mod progress;
 mod proof;
+mod retention;
 mod rotation_functions;
 mod s3_process;
 mod secret_source;
@@ -176,11 +177,12 @@ enum Command {
     Explain(commands::explain::Arguments),
     /// Rotate and retire domain keys, or confirm the system clock
     Domain(commands::domain::Arguments),
-    /// Read and verify the audit log
+    /// Read, verify and prune the audit log
     #[command(after_help = help::examples(&[
         "strongroom audit list --json",
         "strongroom audit checkpoint > checkpoints.txt",
         "strongroom audit verify --checkpoint checkpoints.txt",
+        "strongroom audit prune --before 2026-01-01",
     ]))]
     Audit(commands::audit::Arguments),
     /// Report the calls and keys of a period, and estimate their cost

@@ -8,6 +8,7 @@ pub(crate) mod node;
 pub mod notices;
 pub(crate) mod readiness;
 pub mod renewal;
+pub mod retention;
 mod unsealing;
 
 use std::io;
@@ -18,6 +19,7 @@ use std::sync::{Arc, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 
 use arc_swap::ArcSwapOption;
+use strongroom_audit::retention::Retention;
 use strongroom_base::{Env, Random};
 use strongroom_core::audit;
 use strongroom_core::audit::audit_folder;
@@ -51,6 +53,7 @@ use tokio::task::JoinHandle;
 
 use crate::server::gateway_health::GatewayHealth;
 use crate::server::notices::Notices;
+use crate::server::retention::RetentionState;
 use crate::server::unsealing::ByItself;
 use crate::services::CATALOG;
 
@@ -82,6 +85,8 @@ pub struct Options {
     pub unsealing: Unsealing,
     /// How the audit log is kept.
     pub audit: AuditOptions,
+    /// How much of it is kept.
+    pub retention: Retention,
     /// Where it is delivered to, if anywhere.
     pub delivery: Option<Arc<Delivery>>,
     /// The anchor file; [`ANCHOR_FILE`] in the data folder if none is named.
@@ -187,6 +192,7 @@ pub struct Server {
     folder: Folder,
     engine: Arc<dyn Engine>,
     audit: Arc<AuditLog>,
+    retention: RetentionState,
     delivery: Option<Arc<Delivery>>,
     hosting: Option<Arc<Hosting>>,
     node: Option<Arc<NodeOptions>>,
@@ -224,6 +230,7 @@ impl Server {
     }
 
     async fn start_with(options: Options) -> Result<Arc<Self>, StartError> {
+        retention::make_room_to_start(&audit_folder(options.folder.path()));
         // Both take longer than opening the store, and need nothing of it.
         let key_processes = Ahead::start(options.program, sockets_for(&options.workers));
         let key_processes = key_processes.map_err(StartError::KeyProcess)?;
@@ -256,6 +263,7 @@ impl Server {
             node: options.node,
         })
         .await
+        .inspect(|server| server.start_retention(options.retention))
     }
 
     /// Starts the first key process of a service over `parts`; with automatic unsealing the service is open when
@@ -278,6 +286,7 @@ impl Server {
             folder: parts.folder,
             engine: parts.engine,
             audit: parts.audit,
+            retention: RetentionState::default(),
             delivery: parts.delivery,
             hosting: parts.hosting,
             node: parts.node.map(Arc::new),

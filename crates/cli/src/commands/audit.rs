@@ -1,9 +1,11 @@
-//! `strongroom audit`: reads the audit log, offline, without the store and without secrets.
+//! `strongroom audit`: reads the audit log, offline, without the store and without secrets. Only
+//! `prune` needs the server.
 
 mod checkpoint;
 mod exported;
 pub(super) mod keys;
 mod list;
+mod prune;
 pub(super) mod segments;
 mod verify;
 
@@ -48,6 +50,11 @@ enum Action {
         #[command(flatten)]
         server: Server,
     },
+    /// Remove old records, and sign a statement of what was removed
+    ///
+    /// The server must be unsealed. It removes whole segments, and keeps records
+    /// that are not yet delivered. In a cluster, each node has its own log.
+    Prune(prune::Arguments),
 }
 
 pub(crate) fn run(arguments: &Arguments) -> ExitCode {
@@ -55,6 +62,7 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
         Action::List { server, json } => list::run(server, (*json).into()),
         Action::Checkpoint { server } => checkpoint::run(server),
         Action::Key { server } => keys::run(server),
+        Action::Prune(arguments) => prune::run(arguments),
         Action::Verify(arguments) => return verified(verify::run(arguments)),
     };
     match result {

@@ -29,6 +29,7 @@ use crate::ephemeral::EphemeralData;
 use crate::key_sets::KeySets;
 use crate::operator::quoted;
 use crate::output::Standard;
+use crate::retention::RetentionArguments;
 use crate::s3_process::{S3Process, Sockets};
 use crate::server::Addresses;
 use crate::{
@@ -67,6 +68,8 @@ pub(crate) struct Arguments {
     /// Delay each response until its audit record is durable
     #[arg(long)]
     strict_audit: bool,
+    #[command(flatten)]
+    retention: RetentionArguments,
     /// Refuse to start unless all keys fit in secret memory, which root cannot read
     #[arg(long)]
     require_secret_memory: bool,
@@ -201,6 +204,7 @@ async fn start(arguments: &Arguments, env: Env, data: &Path) -> Result<(), Faile
         program: Program::itself().with_secret_memory(arguments.require_secret_memory.into()),
         unsealing: Unsealing::Automatic(key),
         audit: AuditOptions::DEVELOPMENT,
+        retention: arguments.retention.retention(),
         delivery,
         anchor: None,
         workers: threads.workers(),

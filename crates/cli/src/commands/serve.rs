@@ -30,8 +30,8 @@ use crate::secret_source::Sources;
 use crate::secret_source::errand::{ByErrand, Reload};
 use crate::server::Addresses;
 use crate::{
-    Failed, config, console, operator, output, ownership, rotation_functions, server, tokens,
-    webhooks, xks_endpoints, xks_proxy,
+    Failed, config, console, operator, output, ownership, retention, rotation_functions, server,
+    tokens, webhooks, xks_endpoints, xks_proxy,
 };
 
 /// Where HSMs are reached if no folder is named, in the data folder.
@@ -122,6 +122,8 @@ fn options(
 ) -> Result<Options, Failed> {
     let env = Env::system();
     let program = config.key_program();
+    let audit = &config.audit;
+    let retention = retention::configured(audit.max_age.as_ref(), audit.max_bytes.as_ref())?;
     let delivery = config.delivery.as_ref();
     let delivery = delivery.map(|configured| configured.open(&env, INTERVAL));
     let quotas = config.quotas.as_ref();
@@ -153,6 +155,7 @@ fn options(
         program,
         unsealing: Unsealing::Fetched(Arc::new(secrets)),
         audit: AuditOptions::SERVER,
+        retention,
         delivery: delivery.transpose()?,
         anchor: config.anchor.file,
         workers,

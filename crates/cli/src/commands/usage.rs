@@ -7,6 +7,7 @@ mod printed;
 use std::path::{Path, PathBuf};
 
 use jiff::Timestamp;
+use strongroom_aws::time::iso8601;
 use strongroom_aws::time::typed::time as moment;
 use strongroom_base::id::AccountId;
 use strongroom_base::{Env, UnixMillis, input};
@@ -68,6 +69,12 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
         count.take_in_key(key)?;
     }
     read_log(&data, &mut count)?;
+    if let Some(start) = segments::missing_before(&data)?.filter(|start| *start > scope.from) {
+        output::note(&format!(
+            "strongroom: the report may be incomplete: the audit log has no records before {}",
+            iso8601(start)
+        ));
+    }
     let printed = Printed {
         report: count.finish(),
         scope,

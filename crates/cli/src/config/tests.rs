@@ -24,6 +24,8 @@ keys = "keys.json"
 audiences = ["one", "two"]
 [audit]
 strict = true
+max_age = "90d"
+max_bytes = 10_000_000_000
 [anchor]
 file = "/other/disk/anchor"
 [[service]]

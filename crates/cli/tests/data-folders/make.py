@@ -395,6 +395,7 @@ def write(name: str, kind: str, server: Server, folder: Path) -> None:
     (HERE / f"{name}.json").write_text(f'{json.dumps(known)[:-1]}, "questions": [\n{lines}\n]}}\n')
     # The reserve is empty room on the disk; the next start takes it again.
     (folder / "data" / "audit" / "reserve").unlink(missing_ok=True)
+    (folder / "data" / "audit" / "pruning-reserve").unlink(missing_ok=True)
     packed = HERE / f"{name}.tar.gz"
     left_out = ["--exclude=*.sock", "--exclude=*-shm", "--owner=0", "--group=0", "--sort=name"]
     subprocess.run(["tar", "-czf", packed, *left_out, "-C", folder, "data"], check=True)

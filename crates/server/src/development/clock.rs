@@ -48,6 +48,7 @@ pub(crate) fn move_ahead<'r>(request: &'r ControlRequest<'r>) -> Running<'r> {
         travel(request.kms, to).await?;
         if let Some(server) = request.server {
             server.backups.catch_up().await;
+            server.apply_retention().await;
         }
         Ok(shown(request.kms))
     })

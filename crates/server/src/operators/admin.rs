@@ -47,6 +47,7 @@ use crate::operators::{proof, recovery, slots};
 use crate::server::Server;
 use crate::server::backups::BackupStatus;
 use crate::server::notices::ForClients;
+use crate::server::retention::{Faults, Pruned};
 use crate::services::explain::{self, ExplainQuestion, Explanation, Unexplained};
 pub use strongroom_service_s3::adoption::Adoption;
 
@@ -138,6 +139,13 @@ pub enum Question {
         account: String,
         /// Whether it does.
         strict: bool,
+    },
+    /// Remove the oldest segments of this server's audit log.
+    PruneAudit {
+        /// Only records before this time are removed; in milliseconds since the epoch.
+        before: i64,
+        /// How to treat damaged and missing segments.
+        faults: Faults,
     },
     /// Whether somebody may do something, and why.
     Explain(ExplainQuestion),
@@ -273,6 +281,8 @@ pub enum Answer {
         /// The document as it was given.
         document: Option<String>,
     },
+    /// What was removed from the audit log.
+    AuditPruned(Pruned),
     /// Whether somebody may do something, and why.
     Explanation(Box<Explanation>),
     /// The ID of an S3 bucket.
@@ -623,6 +633,10 @@ async fn answer(server: &Arc<Server>, question: Question, asking: NodeId) -> Ans
         Question::GetGuardrail { account } => get_guardrail(server, &account),
         Question::SetStrictAudit { account, strict } => {
             change_strictness(server, &account, strict.into()).await
+        }
+        Question::PruneAudit { before, faults } => {
+            let pruned = server.prune_audit_log(UnixMillis(before), faults).await;
+            pruned.map_or_else(refused, Answer::AuditPruned)
         }
         Question::Explain(question) => explanation(server, &question),
         Question::GetBucketId { name } => bucket_id(server, &name),

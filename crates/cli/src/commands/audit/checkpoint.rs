@@ -1,6 +1,7 @@
 //! `strongroom audit checkpoint`: the last signed checkpoint of the log, as a line to be kept elsewhere.
 
 use std::io::Write;
+use std::path::PathBuf;
 
 use strongroom_audit::{Checkpoint, LogReader};
 
@@ -10,13 +11,17 @@ use crate::operator::Server;
 use crate::output::Standard;
 
 pub(super) fn run(server: &Server) -> Result<(), Failed> {
-    for (_, path) in segments::of_data(&server.data()?)?.into_iter().rev() {
+    let last = segments::read_unpruned(&server.data()?, last_in)?;
+    Ok(writeln!(Standard, "{last}")?)
+}
+
+fn last_in(listed: &[(u64, PathBuf)]) -> Result<Checkpoint, Failed> {
+    for (_, path) in listed.iter().rev() {
         // Whatever is wrong with the log is for `verify` to say.
-        let frames = LogReader::new(segments::open(&path)?).map_while(Result::ok);
+        let frames = LogReader::new(segments::open(path)?).map_while(Result::ok);
         let checkpoints = frames.filter_map(|frame| Checkpoint::from_bytes(&frame.payload).ok());
         if let Some(last) = checkpoints.last() {
-            writeln!(Standard, "{last}")?;
-            return Ok(());
+            return Ok(last);
         }
     }
     Err("the audit log has no signed checkpoint yet".into())

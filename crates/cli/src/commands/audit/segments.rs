@@ -1,20 +1,58 @@
 //! The segments that a command reads, in the order in which they were written.
 
 use std::fs::File;
-use std::io::BufReader;
+use std::io::{BufReader, ErrorKind};
 use std::path::{Path, PathBuf};
 
-use strongroom_audit::{LogError, LogReader, Record};
+use strongroom_audit::{Header, LogError, LogReader, Record};
+use strongroom_base::UnixMillis;
 use strongroom_core::audit::audit_folder;
 use strongroom_core::audit::log::segments;
 
 use crate::Failed;
+
+/// How often pruning may overtake a reader. Each time, the log has become shorter.
+const ATTEMPTS_MAX: usize = 10_000;
 
 /// The segments of a data folder.
 pub(crate) fn of_data(data: &Path) -> Result<Vec<(u64, PathBuf)>, Failed> {
     let folder = audit_folder(data);
     let found = segments(&folder).map_err(|error| format!("{}: {error}", folder.display()))?;
     Ok(found)
+}
+
+/// Passes the segments of a data folder to `read`, and again if it fails because the server has
+/// pruned some of them.
+pub(super) fn read_unpruned<T>(
+    data: &Path,
+    read: impl Fn(&[(u64, PathBuf)]) -> Result<T, Failed>,
+) -> Result<T, Failed> {
+    // A listing during a pruning can lack both the removed segments and the one with the statement.
+    let mut oldest = of_data(data)?.into_iter().next();
+    for _ in 0..ATTEMPTS_MAX {
+        let listed = of_data(data)?;
+        if listed.first() == oldest.as_ref() {
+            let result = read(&listed);
+            if result.is_ok() || oldest.as_ref().is_none_or(|(_, path)| path.exists()) {
+                return result;
+            }
+        }
+        oldest = listed.into_iter().next();
+    }
+    Err("the audit log is being pruned; try again".into())
+}
+
+/// Returns when the log of a data folder begins, if earlier records were removed.
+pub(crate) fn missing_before(data: &Path) -> Result<Option<UnixMillis>, Failed> {
+    read_unpruned(data, |listed| {
+        let Some((_, path)) = listed.first() else {
+            return Ok(None);
+        };
+        let frame = LogReader::new(open(path)?).next().and_then(Result::ok);
+        let header = frame.and_then(|frame| Header::from_bytes(&frame.payload));
+        let header = header.filter(|header| header.sequence > 0);
+        Ok(header.map(|header| UnixMillis(header.time)))
+    })
 }
 
 /// These files, which are named as segments are.
@@ -36,13 +74,18 @@ pub(super) fn of_files(files: &[PathBuf]) -> Result<Vec<(u64, PathBuf)>, Failed>
 }
 
 /// Gives the records of a segment to `take`, up to what a crash tore off its end or is being written: what was answered
-/// comes before that. Errors: what cannot be read, and damage, with the segment's name; those of `take`.
+/// comes before that. A segment that was pruned since it was listed has none.
+/// Errors: what cannot be read, and damage, with the segment's name; those of `take`.
 pub(crate) fn read(
     path: &Path,
     take: &mut impl FnMut(&Record) -> Result<(), Failed>,
 ) -> Result<(), Failed> {
     let named = |error: &dyn std::fmt::Display| format!("{}: {error}", path.display());
-    for frame in LogReader::new(open(path)?) {
+    let file = match File::open(path) {
+        Err(error) if error.kind() == ErrorKind::NotFound && !path.is_symlink() => return Ok(()),
+        opened => opened.map_err(|error| named(&error))?,
+    };
+    for frame in LogReader::new(BufReader::new(file)) {
         let frame = match frame {
             Ok(frame) => frame,
             Err(LogError::Torn { .. }) => return Ok(()),

@@ -10,6 +10,7 @@ use strongroom_base::{UnixMillis, hex};
 use super::{exported, keys, segments};
 use crate::operator::Server;
 use crate::output::Standard;
+use crate::table::printable;
 use crate::{Failed, documents};
 
 /// The most checkpoints that are held against the log.
@@ -92,20 +93,29 @@ fn verify(
     kept: &[Checkpoint],
 ) -> Result<Result<Report, Box<Fault>>, Failed> {
     let keys = trusted_keys(arguments)?;
+    if !arguments.files.is_empty() {
+        let listed = segments::of_files(&arguments.files)?;
+        return verify_segments(&keys, kept, &listed, Begins::Anywhere);
+    }
+    segments::read_unpruned(&arguments.server.data()?, |listed| {
+        verify_segments(&keys, kept, listed, Begins::AtTheStart)
+    })
+}
+
+fn verify_segments(
+    keys: &keys::Keys,
+    kept: &[Checkpoint],
+    listed: &[(u64, PathBuf)],
+    begins: Begins,
+) -> Result<Result<Report, Box<Fault>>, Failed> {
     let key = |id: &CheckpointKeyId| keys.get(id).cloned();
-    let (segments, begins) = if arguments.files.is_empty() {
-        let segments = segments::of_data(&arguments.server.data()?)?;
-        (segments, Begins::AtTheStart)
-    } else {
-        (segments::of_files(&arguments.files)?, Begins::Anywhere)
-    };
     let mut verifier = Verifier::new(&key, begins);
     for checkpoint in kept {
         let kept = verifier.keep(checkpoint.clone());
         kept.map_err(|fault| format!("a saved checkpoint is invalid: {fault}"))?;
     }
-    for (number, path) in segments {
-        match verifier.segment(number, segments::open(&path)?, &mut |_| {}) {
+    for (number, path) in listed {
+        match verifier.segment(*number, segments::open(path)?, &mut |_| {}) {
             Ok(()) => {}
             Err(Stop::Fault(fault)) => return Ok(Err(fault)),
             Err(Stop::Read(error)) => return Err(format!("{}: {error}", path.display()).into()),
@@ -140,11 +150,24 @@ fn checkpoints(path: &Path) -> Result<Vec<Checkpoint>, Failed> {
 }
 
 fn show(report: &Report) -> io::Result<()> {
+    let pruned = report.pruned.as_ref().map_or(0, |_| report.earlier);
     writeln!(
         Standard,
         "records      {} in {} segments",
-        report.records, report.segments
+        report.records.saturating_sub(pruned),
+        report.segments
     )?;
+    if let Some(statement) = &report.pruned {
+        let newest = statement.newest.map(iso8601);
+        writeln!(
+            Standard,
+            "pruned       {pruned} earlier records{}, by {}",
+            newest
+                .map(|time| format!(" up to {time}"))
+                .unwrap_or_default(),
+            statement.reason.escape_debug()
+        )?;
+    }
     if report.unchained > 0 {
         writeln!(
             Standard,
@@ -243,7 +266,9 @@ fn told(note: &Note) -> String {
             iso8601(UnixMillis(*recorded))
         ),
         Note::CoversEarlier { sequence } => {
-            format!("the checkpoint of {sequence} records covers only segments that were not given")
+            format!(
+                "the checkpoint of {sequence} records covers only segments that were pruned or not given"
+            )
         }
         Note::ClockBack { sequence } => format!(
             "the key process's clock had moved back slightly at the checkpoint of {sequence} \
@@ -258,7 +283,12 @@ fn told(note: &Note) -> String {
             "segment {segment}: this version cannot read the intact record at byte {offset}"
         ),
         Note::KeptEarlier(sequence) => format!(
-            "the saved checkpoint of {sequence} records refers to segments that were not given"
+            "the saved checkpoint of {sequence} records refers to segments that were pruned or \
+             not given"
+        ),
+        Note::PrunedFault(fault) => format!(
+            "an operator pruned the log despite a fault in {}",
+            printable(fault)
         ),
     }
 }

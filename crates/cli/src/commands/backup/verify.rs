@@ -80,7 +80,8 @@ fn show_log(verified: Result<Report, Box<Fault>>) -> io::Result<()> {
         Ok(report) => writeln!(
             Standard,
             "audit log  {} records, of which {} are unsigned",
-            report.records, report.unsigned
+            report.records.saturating_sub(report.earlier),
+            report.unsigned
         ),
         Err(fault) => writeln!(Standard, "audit log  FAULT, before the backup: {fault}"),
     }

@@ -21,7 +21,13 @@ const SERVED_MIN: usize = 3;
 const KEYS: usize = 25;
 const AREA_BYTES_MAX: usize = 600;
 /// Files that nothing is read from: the server's lock, what it tells shells, and room on the disk.
-const TELLS_NOTHING: &[&str] = &["lock", "aws.env", "audit/reserve", "store.db-shm"];
+const TELLS_NOTHING: &[&str] = &[
+    "lock",
+    "aws.env",
+    "audit/reserve",
+    "audit/pruning-reserve",
+    "store.db-shm",
+];
 
 /// How a file rots.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -334,6 +340,7 @@ fn origins(folder: &Path, data: &Path) -> (Vec<Origin>, Vec<Known>) {
 fn keep(data: &Path, copy: &Path) {
     copy_folder(data, copy);
     fs::remove_file(copy.join("audit/reserve")).unwrap();
+    fs::remove_file(copy.join("audit/pruning-reserve")).unwrap();
 }
 
 /// Changes each record once, so that there are earlier ones.

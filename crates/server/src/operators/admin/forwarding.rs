@@ -92,6 +92,7 @@ fn place(question: &Question) -> Place {
         | Question::ListNodes
         | Question::ListSlots
         | Question::OpenSlot { .. }
+        | Question::PruneAudit { .. }
         | Question::ShowAnchor
         | Question::AcceptRollback { .. }
         | Question::GoBack { .. } => Place::Here,

@@ -5,6 +5,7 @@ use std::fmt;
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Read, Write};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use strongroom_audit::{LogError, LogReader};
 use strongroom_base::{Env, Secret, UnixMillis};
@@ -22,6 +23,7 @@ use strongroom_store::{
 use super::disk::Disk;
 use super::omitted_log::{self, OmittedLog};
 use super::{DEV_KEY_FILE, Part, Summary, domain_of, segment_name};
+use crate::server::retention::hold_segments;
 
 /// How often the domain key may be replaced just when a backup begins.
 const ATTEMPTS_MAX: usize = 10;
@@ -67,6 +69,8 @@ struct Segment {
     number: u64,
     path: PathBuf,
     length: u64,
+    /// Keeps pruning from removing it.
+    _hold: Arc<File>,
 }
 
 /// Why there is no backup.
@@ -343,6 +347,7 @@ fn find_public_keys(folder: &Path) -> io::Result<Vec<(String, PathBuf)>> {
 }
 
 fn find_segments(log: &Path) -> io::Result<Vec<Segment>> {
+    let hold = Arc::new(hold_segments(log)?);
     let mut found = Vec::new();
     for (number, path) in segments(log)? {
         let length = fs::metadata(&path)?.len();
@@ -350,6 +355,7 @@ fn find_segments(log: &Path) -> io::Result<Vec<Segment>> {
             number,
             path,
             length,
+            _hold: Arc::clone(&hold),
         });
     }
     Ok(found)

@@ -1,0 +1,55 @@
+//! `strongroom audit prune`: has a running server remove its oldest audit records.
+
+use std::io::Write;
+
+use strongroom_aws::time::{iso8601, typed};
+use strongroom_base::UnixMillis;
+use strongroom_server::operators::admin::{Answer, Question};
+use strongroom_server::server::retention::Faults;
+
+use crate::Failed;
+use crate::operator::{Server, unexpected};
+use crate::output::Standard;
+use crate::table::size;
+
+#[derive(clap::Args)]
+pub(super) struct Arguments {
+    #[command(flatten)]
+    server: Server,
+    /// A UTC date, or a time such as 2026-11-01T12:00:00Z
+    #[arg(long, value_name = "TIME", value_parser = typed::time)]
+    before: UnixMillis,
+    /// Continue past damaged or missing segments, and record that
+    #[arg(long)]
+    accept_fault: bool,
+}
+
+pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
+    let before = arguments.before.0;
+    let faults = match arguments.accept_fault {
+        true => Faults::Accept,
+        false => Faults::Keep,
+    };
+    let question = Question::PruneAudit { before, faults };
+    let Answer::AuditPruned(pruned) = arguments.server.ask(&question)? else {
+        return Err(unexpected());
+    };
+    writeln!(
+        Standard,
+        "Removed {} records in {} segments, {}.",
+        pruned.records,
+        pruned.segments,
+        size(pruned.bytes)
+    )?;
+    if let Some(obstacle) = pruned.obstacle {
+        return Err(obstacle.into());
+    }
+    if let Some(oldest) = pruned.oldest.filter(|oldest| *oldest < before) {
+        writeln!(
+            Standard,
+            "Records since {} remain, because their segment also has newer ones.",
+            iso8601(UnixMillis(oldest))
+        )?;
+    }
+    Ok(())
+}

@@ -1,0 +1,164 @@
+//! Keeps the audit log within its retention, and watches the disk (docs/design/audit.md).
+//!
+//! Each pruning runs in a task of its own, so it is never cancelled halfway. It holds the open
+//! records only briefly, because sealing waits for them.
+
+mod batch;
+mod cutoffs;
+mod disk;
+mod files;
+mod obstacle;
+mod pruner;
+mod reserve;
+mod stating;
+mod survey;
+
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, OnceLock, Weak};
+use std::time::Duration;
+
+use arc_swap::ArcSwapOption;
+use strongroom_audit::retention::Retention;
+use strongroom_aws::time::iso8601;
+use strongroom_base::UnixMillis;
+use strongroom_health::{Condition, Finding};
+use tokio::sync::Mutex;
+
+use super::Server;
+use cutoffs::Now;
+use disk::Forecast;
+use obstacle::Obstacle;
+use pruner::Pruner;
+
+pub use batch::Faults;
+pub(crate) use files::hold_segments;
+pub use pruner::Pruned;
+pub(super) use reserve::make_room_to_start;
+
+/// The pause between two looks at the log or the disk.
+const PAUSE_MIN: Duration = Duration::from_secs(1);
+/// The pause after a failure, which may have left a statement in the log.
+const PAUSE_MAX: Duration = Duration::from_secs(30);
+/// Between those, a round that removed nothing is followed by this multiple of its duration.
+const PAUSE_FACTOR: u32 = 20;
+
+/// The part of a server that prunes.
+#[derive(Default)]
+pub(super) struct RetentionState {
+    settings: OnceLock<Retention>,
+    pruner: Mutex<Pruner>,
+    stalled: ArcSwapOption<Finding>,
+    filling: ArcSwapOption<Finding>,
+}
+
+impl RetentionState {
+    fn settings(&self) -> Retention {
+        self.settings.get().copied().unwrap_or_default()
+    }
+}
+
+impl Server {
+    /// Returns what the last round found: a filling disk, or a retention that cannot be met.
+    pub fn retention_health(&self) -> Vec<Finding> {
+        [&self.retention.filling, &self.retention.stalled]
+            .into_iter()
+            .filter_map(|finding| finding.load().as_deref().cloned())
+            .collect()
+    }
+
+    /// Removes the segments whose records are all older than `before`. An error means that nothing
+    /// was attempted; it is for the operator.
+    pub(crate) async fn prune_audit_log(
+        self: &Arc<Self>,
+        before: UnixMillis,
+        faults: Faults,
+    ) -> Result<Pruned, String> {
+        let now = self.kms().map(|kms| Now::of(&kms));
+        let now = now.ok_or_else(|| Obstacle::Sealed.to_string())?;
+        let cutoff = now.cutoff_at(before).ok_or_else(|| {
+            format!(
+                "{} is in the future: the server's time is {}; choose an earlier time",
+                iso8601(before),
+                iso8601(now.trusted)
+            )
+        })?;
+        let server = Arc::clone(self);
+        let pruning = tokio::spawn(async move {
+            let mut pruner = server.retention.pruner.lock().await;
+            pruner.prune_before(&server, cutoff, faults).await
+        });
+        pruning.await.map_err(|error| error.to_string())
+    }
+
+    /// Applies the retention now, as after a move of the development clock.
+    pub(crate) async fn apply_retention(&self) {
+        if let Some(server) = self.itself.upgrade() {
+            // The round reports its own failures.
+            let _ = tokio::spawn(run_round(server)).await;
+        }
+    }
+
+    /// Applies `settings` and watches the disk for as long as the server runs.
+    pub(super) fn start_retention(&self, settings: Retention) {
+        let settings = self.retention.settings.get_or_init(|| settings);
+        self.audit.limit_segments(settings.segment_limits());
+        if let Err(error) = reserve::top_up(self.audit.folder()) {
+            tracing::warn!(%error, "cannot reserve space for pruning the audit log on a full disk");
+        }
+        tokio::spawn(keep_pruning(self.itself.clone()));
+        tokio::spawn(watch_disk(self.itself.clone()));
+    }
+}
+
+async fn keep_pruning(server: Weak<Server>) {
+    while let Some(server) = running(&server) {
+        let pause = run_round(server).await;
+        tokio::time::sleep(pause).await;
+    }
+}
+
+/// Applies the retention once, and returns the pause before the next round.
+async fn run_round(server: Arc<Server>) -> Duration {
+    let mut pruner = server.retention.pruner.lock().await;
+    let started = server.env.clock.monotonic();
+    let log = server.audit.folder().to_owned();
+    // The start has reported a lasting failure.
+    let _ = files::blocking(move || reserve::top_up(&log)).await;
+    let mut pruned = Pruned::default();
+    let obstacle = pruner.apply_retention(&server, &mut pruned).await.err();
+    let finding = obstacle.as_ref().map(|obstacle| {
+        Condition::AuditPruningStalled.found(obstacle.cause(), obstacle.next_step())
+    });
+    server.retention.stalled.store(finding.map(Arc::new));
+    if obstacle.as_ref().is_some_and(Obstacle::is_failure) {
+        return PAUSE_MAX;
+    }
+    if pruned.segments > 0 {
+        return PAUSE_MIN;
+    }
+    let took = server.env.clock.monotonic().since(started);
+    took.saturating_mul(PAUSE_FACTOR)
+        .clamp(PAUSE_MIN, PAUSE_MAX)
+}
+
+async fn watch_disk(server: Weak<Server>) {
+    let mut forecast = Forecast::default();
+    while let Some(server) = running(&server) {
+        // A retention that is not met limits nothing.
+        let is_stalled = server.retention.stalled.load().is_some();
+        let retention = match is_stalled {
+            true => Retention::default(),
+            false => server.retention.settings(),
+        };
+        let now = server.env.clock.monotonic();
+        let checked = forecast.check(server.folder.path(), retention, now).await;
+        server.retention.filling.store(checked.map(Arc::new));
+        drop(server);
+        tokio::time::sleep(PAUSE_MIN).await;
+    }
+}
+
+fn running(server: &Weak<Server>) -> Option<Arc<Server>> {
+    let server = server.upgrade()?;
+    (!server.closed.load(Ordering::Relaxed)).then_some(server)
+}

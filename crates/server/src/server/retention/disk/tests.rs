@@ -1,0 +1,65 @@
+use super::*;
+
+const MIB: u64 = 1 << 20;
+const GIB: u64 = 1 << 30;
+const HOUR: Duration = Duration::from_secs(60 * 60);
+
+#[test]
+fn a_disk_is_low_by_its_share_unless_plenty_is_left() {
+    for (used, free, expected) in [
+        (10 * MIB, 54 * MIB, false),
+        (47 * MIB, 17 * MIB, true),
+        (15 * GIB, 5 * GIB, false),
+        (17 * GIB, 3 * GIB, true),
+        (225 * GIB, 27 * GIB, false),
+        (245 * GIB, 7 * GIB, true),
+        // A file system that does not report its size.
+        (0, 0, false),
+    ] {
+        assert_eq!(is_low(Space { used, free }), expected, "{used} {free}");
+    }
+}
+
+/// Returns after how many hours a disk with 100 GiB left is reported, if that happens in 20 days.
+fn hours_until_warning(log_rate: u64, other_rate: u64, retention: Retention) -> Option<u32> {
+    let mut forecast = Forecast::default();
+    (0..20 * 24).find(|hour| {
+        let log_bytes = u64::from(*hour) * log_rate;
+        let log_bytes = log_bytes.min(retention.max_bytes.unwrap_or(u64::MAX));
+        let used = log_bytes + u64::from(*hour) * other_rate;
+        let sample = Sample {
+            time: Instant(HOUR * *hour),
+            space: Space {
+                used,
+                free: 100 * GIB + FREE_BYTES_RESERVE - used,
+            },
+            log_bytes,
+        };
+        forecast.add(sample, retention);
+        assert!(forecast.samples.len() <= SAMPLES_MAX);
+        forecast.will_fill
+    })
+}
+
+#[test]
+fn growth_is_reported_long_before_it_fills_the_disk() {
+    let all = Retention::default();
+    let by_size = |max_bytes| Retention {
+        max_bytes: Some(max_bytes),
+        ..all
+    };
+    for (log_rate, other_rate, retention, expected) in [
+        (0, 0, all, None),
+        (50 * MIB, 20 * MIB, all, None),
+        (4 * GIB, 0, all, Some(1)),
+        (GIB, 0, all, Some(4)),
+        // The disk is full after 1,024 hours, which is 720 after this.
+        (100 * MIB, 0, all, Some(305)),
+        (0, GIB, all, Some(24)),
+        (GIB, 0, by_size(50 * GIB), None),
+        (GIB, 0, by_size(200 * GIB), Some(4)),
+    ] {
+        let hours = hours_until_warning(log_rate, other_rate, retention);
+        assert_eq!(hours, expected, "{log_rate} {other_rate} {retention:?}");
+    }
+}

@@ -1,0 +1,114 @@
+//! Lists, reads, locks and removes the files of segments. Errors name the file.
+
+use std::fs::{self, File, TryLockError};
+use std::io::{self, BufReader, ErrorKind};
+use std::path::{Path, PathBuf};
+
+use rustix::fs::statvfs;
+use strongroom_audit::retention::Summary;
+use strongroom_core::audit::log::segments;
+
+/// A segment, as it was when it was listed.
+#[derive(Clone)]
+pub(super) struct SegmentFile {
+    pub(super) number: u64,
+    pub(super) path: PathBuf,
+    pub(super) length: u64,
+}
+
+impl SegmentFile {
+    /// Passes its content to `read`.
+    pub(super) fn read<T>(
+        &self,
+        read: impl FnOnce(BufReader<File>) -> io::Result<T>,
+    ) -> io::Result<T> {
+        let result = File::open(&self.path).and_then(|file| read(BufReader::new(file)));
+        result.map_err(|error| at(&self.path, &error))
+    }
+
+    pub(super) fn summarize(&self) -> io::Result<Summary> {
+        self.read(Summary::read)
+    }
+
+    /// Removes it durably. Otherwise a power failure could undo the removal but keep a later one,
+    /// and leave a gap in the chain.
+    pub(super) fn remove(&self, folder: &File) -> io::Result<()> {
+        fs::remove_file(&self.path).map_err(|error| at(&self.path, &error))?;
+        // INVARIANT: a failed sync is never retried.
+        if folder.sync_all().is_err() {
+            std::process::abort();
+        }
+        Ok(())
+    }
+}
+
+/// The space of a file system, in bytes.
+#[derive(Clone, Copy)]
+pub(super) struct Space {
+    pub(super) used: u64,
+    /// What users other than root can still allocate.
+    pub(super) free: u64,
+}
+
+impl Space {
+    pub(super) fn of(path: &Path) -> io::Result<Self> {
+        let disk = statvfs(path)?;
+        let used = disk.f_blocks.saturating_sub(disk.f_bfree);
+        Ok(Self {
+            used: used.saturating_mul(disk.f_frsize),
+            free: disk.f_bavail.saturating_mul(disk.f_frsize),
+        })
+    }
+}
+
+/// Keeps pruning from removing segments in the folder `log` while the returned file is open, also
+/// in another process. It first waits for a removal that is under way.
+pub(crate) fn hold_segments(log: &Path) -> io::Result<File> {
+    let folder = File::open(log)?;
+    folder.lock_shared()?;
+    Ok(folder)
+}
+
+/// Locks the folder `log` for a removal, unless someone holds its segments.
+pub(super) fn try_lock(log: &Path) -> io::Result<Option<File>> {
+    let folder = File::open(log).map_err(|error| at(log, &error))?;
+    match folder.try_lock() {
+        Ok(()) => Ok(Some(folder)),
+        Err(TryLockError::WouldBlock) => Ok(None),
+        Err(TryLockError::Error(error)) => Err(at(log, &error)),
+    }
+}
+
+/// Returns the segments in the folder `log`, oldest first.
+pub(super) async fn list(log: &Path) -> io::Result<Vec<SegmentFile>> {
+    let log = log.to_owned();
+    blocking(move || {
+        let mut files = Vec::new();
+        for (number, path) in segments(&log).map_err(|error| at(&log, &error))? {
+            let length = match fs::metadata(&path) {
+                Ok(found) => found.len(),
+                Err(error) if error.kind() == ErrorKind::NotFound => continue,
+                Err(error) => return Err(at(&path, &error)),
+            };
+            files.push(SegmentFile {
+                number,
+                path,
+                length,
+            });
+        }
+        Ok(files)
+    })
+    .await
+}
+
+/// Runs `work` on a thread that may wait for the disk.
+pub(super) async fn blocking<T: Send + 'static>(
+    work: impl FnOnce() -> io::Result<T> + Send + 'static,
+) -> io::Result<T> {
+    let done = tokio::task::spawn_blocking(work).await;
+    done.map_err(io::Error::other)?
+}
+
+fn at(path: &Path, error: &io::Error) -> io::Error {
+    io::Error::new(error.kind(), format!("{}: {error}", path.display()))
+}

@@ -1,0 +1,338 @@
+//! Removes the oldest segments of the audit log.
+//!
+//! INVARIANT: a segment is removed only after a statement that covers it is signed and durable, and
+//! after all older segments. So the log verifies whenever the process is killed.
+
+use std::collections::HashMap;
+use std::fs::File;
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use strongroom_audit::log::{Statement, What, holds_statement};
+use strongroom_audit::retention::{Age, Cutoff, Retention, has_predecessors, surplus};
+use strongroom_audit::{CheckpointKeyId, Header};
+use strongroom_core::storage::records::AuditKeyUse;
+use strongroom_service_cloudtrail::delivery::backlog::{Backlog, Consumer};
+
+use super::batch::{self, Batch, Faults, Selection};
+use super::cutoffs::{Leads, Now};
+use super::files::{self, SegmentFile, blocking};
+use super::obstacle::Obstacle;
+use super::stating;
+use super::survey::Survey;
+use crate::server::Server;
+
+/// How often pruning asks for the lock that a backup holds: for five seconds in all.
+const LOCK_ATTEMPTS_MAX: usize = 100;
+const LOCK_PAUSE: Duration = Duration::from_millis(50);
+
+/// The result of a pruning.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub struct Pruned {
+    /// The number of removed segments.
+    pub segments: u64,
+    /// The number of records in them.
+    pub records: u64,
+    /// Their size.
+    pub bytes: u64,
+    /// The time of the oldest remaining record, in milliseconds since the epoch.
+    pub oldest: Option<i64>,
+    /// Why segments remain that were due, and the remedy.
+    pub obstacle: Option<String>,
+}
+
+/// What one pruning passes on to the next.
+#[derive(Default)]
+pub(super) struct Pruner {
+    survey: Survey,
+    leads: Leads,
+    /// The header with which the log began when it was last checked, and whether that is explained.
+    start: Option<(Header, bool)>,
+    /// The first kept segment of the last statement. A removal that keeps failing needs no other.
+    stated: u64,
+}
+
+/// What to remove.
+struct Request {
+    cutoff: Option<Cutoff>,
+    /// The reason to state for expired segments.
+    reason: &'static str,
+    max_bytes: Option<u64>,
+    faults: Faults,
+}
+
+impl Pruner {
+    /// Removes the segments before `cutoff`, for an operator.
+    pub(super) async fn prune_before(
+        &mut self,
+        server: &Server,
+        cutoff: Cutoff,
+        faults: Faults,
+    ) -> Pruned {
+        let request = Request {
+            cutoff: Some(cutoff),
+            reason: "audit prune",
+            max_bytes: None,
+            faults,
+        };
+        let mut pruned = Pruned::default();
+        let result = self.prune(server, &request, &mut pruned).await;
+        pruned.obstacle = result.err().map(|obstacle| obstacle.to_string());
+        if let Ok(files) = files::list(server.audit.folder()).await
+            && let Ok(Some(first)) = self.survey.first_with_records(&files).await
+        {
+            pruned.oldest = first.oldest.map(|time| time.0);
+        }
+        pruned
+    }
+
+    /// Removes what exceeds the server's retention. A wait is an error only once the log exceeds
+    /// the retention by more than a segment.
+    pub(super) async fn apply_retention(
+        &mut self,
+        server: &Server,
+        pruned: &mut Pruned,
+    ) -> Result<(), Obstacle> {
+        let retention = server.retention.settings();
+        let now = server.kms().map(|kms| Now::of(&kms));
+        // A sealed server is reported as such.
+        let Some(now) = now.filter(|_| retention != Retention::default()) else {
+            return Ok(());
+        };
+        if let Some(lead) = retention.max_age.and(self.leads.growth(now)) {
+            // The records on either side of the jump differ in age.
+            server.audit.begin_segment();
+            self.leads.push(server.env.clock.now(), lead);
+        }
+        let request = Request {
+            cutoff: retention
+                .max_age
+                .map(|age| now.cutoff_for(age, &self.leads)),
+            reason: "max_age",
+            max_bytes: retention.max_bytes,
+            faults: Faults::Keep,
+        };
+        let slack = retention.with_slack();
+        let (obstacle, overdue) = match self.prune(server, &request, pruned).await {
+            Err(Obstacle::Sealed) => return Ok(()),
+            Err(failure) if failure.is_failure() => return Err(failure),
+            Err(wait) => (
+                wait,
+                slack.max_age.map(|age| now.cutoff_for(age, &self.leads)),
+            ),
+            Ok(()) => match slack.max_age.and_then(|age| now.untrusted_cutoff_for(age)) {
+                Some(cutoff) => (Obstacle::Clocks, Some(cutoff)),
+                None => return Ok(()),
+            },
+        };
+        let files = files::list(server.audit.folder()).await?;
+        let first = self.survey.first_with_records(&files).await?;
+        let age = first.zip(overdue).map(|(first, cutoff)| first.age(cutoff));
+        if age == Some(Age::Expired) || count_surplus(&files, slack.max_bytes) > 0 {
+            return Err(obstacle);
+        }
+        Ok(())
+    }
+
+    /// Carries out `request` as far as possible, and adds what it removes to `pruned`.
+    async fn prune(
+        &mut self,
+        server: &Server,
+        request: &Request,
+        pruned: &mut Pruned,
+    ) -> Result<(), Obstacle> {
+        let mut files = files::list(server.audit.folder()).await?;
+        let mut expired = self.count_expired(&files, request).await?;
+        if expired > 0 && expired == files.len() {
+            files = stating::begin_segment(&server.audit).await?;
+            // The last segment may have received a record since it was read.
+            expired = self.count_expired(&files, request).await?;
+        }
+        let surplus = count_surplus(&files, request.max_bytes);
+        let reason = if expired >= surplus {
+            request.reason
+        } else {
+            "max_bytes"
+        };
+        let due = expired.max(surplus).min(files.len().saturating_sub(1));
+        let Some(end) = files.get(due).filter(|_| due > 0).map(|file| file.number) else {
+            return Ok(());
+        };
+        let undelivered = first_undelivered(server, end).await?;
+        let end = undelivered.as_ref().map_or(end, |(segment, _)| *segment);
+        let mut rest = files.as_slice();
+        while rest.first().is_some_and(|file| file.number < end) {
+            let folder = lock(server).await?;
+            let Some((batch, fault)) = self.select(server, rest, end, request.faults).await? else {
+                break;
+            };
+            self.state(server, &batch, reason, fault).await?;
+            let (removed, kept) = rest.split_at(batch.segments);
+            self.remove(folder, removed, &batch, pruned).await?;
+            rest = kept;
+        }
+        undelivered.map_or(Ok(()), |(_, consumer)| Err(Obstacle::Undelivered(consumer)))
+    }
+
+    async fn count_expired(
+        &mut self,
+        files: &[SegmentFile],
+        request: &Request,
+    ) -> Result<usize, Obstacle> {
+        match request.cutoff {
+            Some(cutoff) => Ok(self.survey.count_expired(files, cutoff).await?),
+            None => Ok(0),
+        }
+    }
+
+    /// Returns the next batch of the `files` before segment `end`, and the fault that it accepts.
+    async fn select(
+        &mut self,
+        server: &Server,
+        files: &[SegmentFile],
+        end: u64,
+        faults: Faults,
+    ) -> Result<Option<(Batch, Option<String>)>, Obstacle> {
+        let late_start = self.check_start(server, files).await?;
+        if let (Some(fault), Faults::Keep) = (&late_start, faults) {
+            return Err(Obstacle::Fault(fault.clone()));
+        }
+        let count = files.partition_point(|file| file.number <= end);
+        let candidates: Vec<_> = files.iter().take(count).cloned().collect();
+        let Selection { batch, fault } =
+            blocking(move || batch::select(&candidates, faults)).await?;
+        match (batch, faults) {
+            (Some(batch), Faults::Keep) => Ok(Some((batch, None))),
+            (Some(batch), Faults::Accept) => Ok(Some((batch, late_start.or(fault)))),
+            (None, _) => fault.map_or(Ok(None), |fault| Err(Obstacle::Fault(fault))),
+        }
+    }
+
+    /// Returns the fault if segments before `files` are missing without a statement.
+    async fn check_start(
+        &mut self,
+        server: &Server,
+        files: &[SegmentFile],
+    ) -> Result<Option<String>, Obstacle> {
+        let Some(first) = self
+            .survey
+            .first_header(files)
+            .await?
+            .filter(has_predecessors)
+        else {
+            return Ok(None);
+        };
+        let is_explained = match self.start {
+            Some((checked, is_explained)) if checked == first => is_explained,
+            Some(_) | None => find_statement(server, files, first).await?,
+        };
+        self.start = Some((first, is_explained));
+        Ok((!is_explained).then(|| format!("segment {}: {}", first.segment, What::BeginsLate)))
+    }
+
+    async fn state(
+        &mut self,
+        server: &Server,
+        batch: &Batch,
+        reason: &str,
+        fault: Option<String>,
+    ) -> Result<(), Obstacle> {
+        if batch.kept.segment <= self.stated && fault.is_none() {
+            return Ok(());
+        }
+        let statement = Statement {
+            writer: server.audit.id(),
+            segment: batch.kept.segment,
+            sequence: batch.kept.sequence,
+            link: batch.kept.previous,
+            newest: batch.newest,
+            reason: reason.to_owned(),
+            fault,
+        };
+        let limits = server.retention.settings().segment_limits();
+        stating::record(&server.env, &server.audit, limits, &statement).await?;
+        self.stated = statement.segment;
+        self.start = None;
+        Ok(())
+    }
+
+    /// Removes the `files` of `batch` from the locked `folder`.
+    async fn remove(
+        &mut self,
+        folder: File,
+        files: &[SegmentFile],
+        batch: &Batch,
+        pruned: &mut Pruned,
+    ) -> Result<(), Obstacle> {
+        let folder = Arc::new(folder);
+        for file in files {
+            let (owned, folder) = (file.clone(), Arc::clone(&folder));
+            blocking(move || owned.remove(&folder)).await?;
+            pruned.segments = pruned.segments.saturating_add(1);
+            pruned.bytes = pruned.bytes.saturating_add(file.length);
+        }
+        pruned.records = pruned.records.saturating_add(batch.records);
+        self.survey.forget_before(batch.kept.segment);
+        self.start = Some((batch.kept, true));
+        tracing::info!(
+            segments = batch.segments,
+            records = batch.records,
+            first_kept = batch.kept.segment,
+            "pruned the audit log"
+        );
+        Ok(())
+    }
+}
+
+fn count_surplus(files: &[SegmentFile], max_bytes: Option<u64>) -> usize {
+    let lengths: Vec<u64> = files.iter().map(|file| file.length).collect();
+    max_bytes.map_or(0, |max_bytes| surplus(&lengths, max_bytes))
+}
+
+async fn first_undelivered(server: &Server, end: u64) -> Result<Option<(u64, Consumer)>, Obstacle> {
+    let kms = server.kms().ok_or(Obstacle::Sealed)?;
+    let backlog = Backlog::read(&kms, server.delivery.as_deref()).await?;
+    drop(kms);
+    Ok(blocking(move || backlog.first_before(end)).await?)
+}
+
+async fn lock(server: &Server) -> Result<File, Obstacle> {
+    for _ in 0..LOCK_ATTEMPTS_MAX {
+        if let Some(folder) = files::try_lock(server.audit.folder())? {
+            return Ok(folder);
+        }
+        tokio::time::sleep(LOCK_PAUSE).await;
+    }
+    Err(Obstacle::Backup)
+}
+
+/// Returns whether one of `files` has a signed statement that explains `first`.
+async fn find_statement(
+    server: &Server,
+    files: &[SegmentFile],
+    first: Header,
+) -> Result<bool, Obstacle> {
+    let keys = Arc::new(checkpoint_keys(server)?);
+    for file in files.iter().rev() {
+        let (file, keys) = (file.clone(), Arc::clone(&keys));
+        let search = move || {
+            let key = |id: &CheckpointKeyId| keys.get(id).cloned();
+            file.read(|segment| holds_statement(segment, &first, &key))
+        };
+        if blocking(search).await? {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// Returns the public keys from the store. Anyone who can alter the log can alter those beside it.
+fn checkpoint_keys(server: &Server) -> Result<HashMap<CheckpointKeyId, Vec<u8>>, Obstacle> {
+    let kms = server.kms().ok_or(Obstacle::Sealed)?;
+    let keys = kms.records.list_audit_keys()?.into_iter();
+    Ok(keys
+        .filter(|key| key.record.signs == AuditKeyUse::Checkpoints)
+        .map(|key| (key.record.id, key.record.public))
+        .collect())
+}
