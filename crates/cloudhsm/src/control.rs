@@ -361,6 +361,7 @@ fn usage(state: &ClusterState) -> api::Usage {
         session_keys: count(applications.keys),
         users: count(records.user_count()),
         users_max: count(USERS_MAX),
+        trust_anchor_expiries: records.anchors().expiries(),
     }
 }
 

@@ -105,6 +105,12 @@ impl TrustAnchors {
         !self.is_required || certificate.is_some_and(|certificate| self.trusts(certificate, now))
     }
 
+    /// Returns when each anchor expires, in milliseconds since the Unix epoch.
+    pub(crate) fn expiries(&self) -> List<u64> {
+        let millis = |ca: Certificate<'_>| u64::try_from(ca.expires().0).unwrap_or(0);
+        List(self.certificates().map(millis).collect())
+    }
+
     /// Converts to the form that clients receive.
     pub(crate) fn to_api(&self) -> api::TrustAnchors {
         let anchors = self.all.iter().map(|anchor| api::TrustAnchor {

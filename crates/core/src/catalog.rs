@@ -4,6 +4,9 @@ use std::collections::HashMap;
 use std::pin::Pin;
 use std::sync::Arc;
 
+use strongroom_base::id::AccountId;
+use strongroom_health::Finding;
+
 use crate::failure::Failure;
 use crate::kms::Kms;
 use crate::operation::{Op, Service};
@@ -27,6 +30,9 @@ pub struct Definition {
     pub start: fn(&Arc<Kms>),
     /// Periodic work, which [`crate::timers`] runs on every node.
     pub jobs: &'static [Job],
+    /// Returns the service's health conditions. It runs every second, so slow checks belong in a
+    /// task that posts to [`Kms::health`]. If an account is named, others may be left out.
+    pub health: fn(&Kms, Option<AccountId>) -> Result<Vec<Finding>, Failure>,
 }
 
 impl Definition {
@@ -39,6 +45,7 @@ impl Definition {
             serve_nodes: |_| {},
             start: |_| {},
             jobs: &[],
+            health: |_, _| Ok(Vec::new()),
         }
     }
 }

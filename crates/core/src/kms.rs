@@ -8,6 +8,7 @@ use arc_swap::ArcSwap;
 use strongroom_attestation::TrustRoots;
 use strongroom_base::id::{AccountId, Region};
 use strongroom_base::{Env, UnixMillis};
+use strongroom_health::{Board, Condition};
 use strongroom_store::{SealedStore, StoreError};
 
 use crate::audit::data_event::DataEvent;
@@ -16,7 +17,7 @@ use crate::audit::log::AuditLog;
 use crate::audit::outbox::Outbox;
 use crate::audit::pending_events::PendingEvents;
 use crate::catalog::Catalog;
-use crate::failure::Failure;
+use crate::failure::{Cause, Failure};
 use crate::identity::accounts::Signers;
 use crate::identity::forwards::Forwards;
 use crate::identity::oidc::Providers;
@@ -124,6 +125,8 @@ pub struct Kms {
     pub extensions: Extensions,
     pub last_uses: LastUses,
     pub measurements: Measurements,
+    /// The findings of background tasks.
+    pub health: Board,
     deletion_grace: DeletionGrace,
 }
 
@@ -186,6 +189,7 @@ impl Kms {
             extensions: Extensions::default(),
             last_uses: LastUses::default(),
             measurements: Measurements::default(),
+            health: Board::default(),
             deletion_grace: DeletionGrace::open(grace_file),
             state,
         }
@@ -225,6 +229,20 @@ impl Kms {
             let running = kms.upgrade().map(|kms| handle(kms, message));
             async move { running?.await }
         });
+    }
+
+    /// Records the outcome of one round of a background job, for the condition `job_failing`.
+    pub fn record_job(&self, job: &'static str, failure: Option<&Failure>) {
+        let finding = failure.and_then(|failure| match failure {
+            // The next round or the next leader does the work.
+            Failure::Conflict
+            | Failure::Internal(Cause::Store(StoreError::Closed | StoreError::NotLeader)) => None,
+            _ => Some(Condition::JobFailing.found(
+                format!("maintenance of {job} keeps failing: {failure}"),
+                "fix that cause; the job is retried automatically",
+            )),
+        });
+        self.health.record_attempt(job, finding);
     }
 
     /// What a development server does otherwise; nothing in production.

@@ -70,6 +70,10 @@ pub enum Rejection {
     Unauthenticated,
     /// The domain is sealed.
     Sealed,
+    /// The node has no lease, or is being removed.
+    NoLease,
+    /// It is a change, and the cluster has no leader.
+    NoLeader,
     /// It cannot be received or read: its framing, its length, its JSON or form.
     Unreadable,
     /// There is no such operation.
@@ -80,9 +84,11 @@ pub enum Rejection {
 
 impl Rejection {
     /// Every reason, in the order of the counters.
-    pub const ALL: [Self; 5] = [
+    pub const ALL: [Self; 7] = [
         Self::Unauthenticated,
         Self::Sealed,
+        Self::NoLease,
+        Self::NoLeader,
         Self::Unreadable,
         Self::UnknownOperation,
         Self::ServerError,
@@ -93,6 +99,8 @@ impl Rejection {
         match self {
             Self::Unauthenticated => "unauthenticated",
             Self::Sealed => "sealed",
+            Self::NoLease => "no_lease",
+            Self::NoLeader => "no_leader",
             Self::Unreadable => "unreadable",
             Self::UnknownOperation => "unknown_operation",
             Self::ServerError => "server_error",

@@ -1,13 +1,15 @@
 //! What happens to keys by itself: deletion, rotation and expiry when their time has come, the audit
 //! outbox, and the record of domain time. Every decision is made in domain time and from the store, never from memory alone.
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
 use strongroom_audit::Value;
 use strongroom_aws::time::iso8601;
 use strongroom_base::UnixMillis;
+use strongroom_health::OCCURRENCES_MAX;
 use strongroom_store::StoreError;
 
 use crate::access::grants;
@@ -25,6 +27,7 @@ use crate::kms::Kms;
 use crate::storage::key::{Key, KeyName};
 use crate::storage::records::{KeyRecord, KeyState, Millis, TimerKind};
 use crate::storage::repository::{AliasName, Changes};
+use crate::threads::sharded::locked;
 use crate::usage::last_use;
 use crate::usage::series;
 
@@ -39,32 +42,19 @@ const AUDIT_KEYS_FIRST_PAUSE: Duration = Duration::from_secs(1);
 const NODE_FLUSH_TIME_MAX: Duration = Duration::from_secs(3);
 const PAGE: usize = 500;
 
+/// The keys whose imported material this node has deleted at its expiry, with that time. Their
+/// records do not distinguish this from a deletion on request.
+#[derive(Default)]
+pub struct ExpiredKeys(pub Mutex<BTreeMap<KeyName, UnixMillis>>);
+
 /// Runs the timers of `kms` until it is closed.
 pub async fn run(kms: Weak<Kms>) {
     let mut ticks = TICKS_PER_CLOCK_RECORD;
-    let mut is_clock_reported = false;
     while let Some(kms) = kms.upgrade() {
-        report_clocks(&kms, &mut is_clock_reported);
         tick(&kms, &mut ticks).await;
         drop(kms);
         tokio::time::sleep(TICK).await;
     }
-}
-
-/// Logs once when the system clock and domain time begin to disagree, and once when that ends.
-fn report_clocks(kms: &Kms, is_reported: &mut bool) {
-    let clocks = kms.differing_clocks();
-    match (clocks, *is_reported) {
-        (Some(clocks), false) => tracing::warn!(
-            system_time = iso8601(clocks.system),
-            domain_time = iso8601(clocks.domain),
-            "the system clock and domain time disagree; correct the system clock, or run \
-             `strongroom domain confirm-clock` if it is right"
-        ),
-        (None, true) => tracing::info!("the system clock and domain time agree"),
-        (Some(_), true) | (None, false) => {}
-    }
-    *is_reported = clocks.is_some();
 }
 
 async fn tick(kms: &Arc<Kms>, ticks: &mut u32) {
@@ -75,24 +65,35 @@ async fn tick(kms: &Arc<Kms>, ticks: &mut u32) {
     }
     match kms.lead() {
         Some(_lead) => look_at_due_keys(kms).await,
-        None => log_failure("the timer index", kms.records.timers.refresh(&kms.records)),
+        None => note_outcome(
+            kms,
+            "the timer index",
+            kms.records.timers.refresh(&kms.records),
+        ),
     }
     run_jobs(kms, Schedule::Tick).await;
-    log_failure(
+    note_outcome(
+        kms,
         "the audit outbox",
         outbox::empty(kms, &kms.audit, &kms.outbox).await,
     );
-    log_failure(
+    note_outcome(
+        kms,
         "the last-use records of keys",
         last_use::flush_if_due(kms, &kms.last_uses).await,
     );
-    log_failure(
+    note_outcome(
+        kms,
         "the key metrics",
         series::tick(kms, &kms.measurements).await,
     );
     *ticks += 1;
     if *ticks >= TICKS_PER_CLOCK_RECORD {
-        log_failure("the domain time record", kms.record_domain_time().await);
+        note_outcome(
+            kms,
+            "the domain time record",
+            kms.record_domain_time().await,
+        );
         run_jobs(kms, Schedule::Minute).await;
         *ticks = 0;
     }
@@ -100,7 +101,7 @@ async fn tick(kms: &Arc<Kms>, ticks: &mut u32) {
 
 async fn run_jobs(kms: &Arc<Kms>, schedule: Schedule) {
     for job in kms.catalog.jobs(schedule) {
-        log_failure(job.name, (job.run)(kms).await);
+        note_outcome(kms, job.name, (job.run)(kms).await);
     }
 }
 
@@ -111,6 +112,11 @@ async fn flush(kms: &Arc<Kms>, schedule: Schedule) -> Result<(), Failure> {
         result = result.and((job.run)(kms).await);
     }
     result
+}
+
+fn note_outcome(kms: &Kms, job: &'static str, result: Result<(), Failure>) {
+    kms.record_job(job, result.as_ref().err());
+    log_failure(job, result);
 }
 
 /// What could not be done is tried again by a later tick; it must not keep the rest from being done.
@@ -130,10 +136,13 @@ pub async fn look_after_audit_keys(kms: Weak<Kms>, log: PathBuf) {
     // RSA shall not compete with the first replies.
     tokio::time::sleep(AUDIT_KEYS_FIRST_PAUSE).await;
     while let Some(kms) = kms.upgrade() {
-        for result in [
+        let results = [
             audit::keys::look_after_checkpoint_keys(&kms, &kms.audit_keys, &log).await,
             audit::keys::look_after_digest_keys(&kms, &kms.audit_keys).await,
-        ] {
+        ];
+        let failure = results.iter().find_map(|result| result.as_ref().err());
+        kms.record_job("the audit signing keys", failure);
+        for result in results {
             match result {
                 // Changed meanwhile, as by a rotation of the domain: the next time finds it.
                 Ok(()) | Err(Failure::Conflict) => {}
@@ -158,7 +167,7 @@ pub fn next_due(kms: &Kms) -> Result<Option<UnixMillis>, Failure> {
 /// Does what is due to keys.
 pub async fn look_at_due_keys(kms: &Kms) {
     let timers = &kms.records.timers;
-    log_failure("the timer index", timers.refresh(&kms.records));
+    note_outcome(kms, "the timer index", timers.refresh(&kms.records));
     if timers.is_incomplete() {
         return;
     }
@@ -188,7 +197,15 @@ async fn look_at(kms: &Kms, name: &KeyName) -> Result<(), Failure> {
             None => delete(kms, &key).await,
         },
         TimerKind::Rotation => rotation::rotate_by_plan(kms, &key).await,
-        TimerKind::Expiry => imports::expire(kms, &key).await,
+        TimerKind::Expiry => {
+            imports::expire(kms, &key).await?;
+            let expired = kms.extensions.get::<ExpiredKeys>();
+            let mut expired = locked(&expired.0);
+            if expired.len() < OCCURRENCES_MAX {
+                expired.insert(name.clone(), due.into());
+            }
+            Ok(())
+        }
     }
 }
 

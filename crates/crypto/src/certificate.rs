@@ -123,6 +123,12 @@ impl<'c> Certificate<'c> {
         (not_before..=not_after).contains(&time.seconds())
     }
 
+    /// Returns its notAfter.
+    pub fn expires(&self) -> UnixMillis {
+        let [_, not_after] = self.validity;
+        UnixMillis(not_after.saturating_mul(1000))
+    }
+
     /// Whether its key can vouch for others here: RSA of usual sizes, or a curve of NIST.
     pub fn has_usual_key(&self) -> bool {
         match rsa::public_numbers(&self.key) {

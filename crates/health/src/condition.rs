@@ -41,9 +41,45 @@ macro_rules! conditions {
 conditions! {
     // The server and its processes.
     Sealed "sealed" Critical "The server is sealed.";
+    AnchorMismatch "anchor_mismatch" Critical "The store does not match its rollback anchor.";
+    StoreDamaged "store_damaged" Critical "The store is damaged.";
+    KeyProcessDown "key_process_down" Critical "The key process does not serve.";
+    HsmDown "hsm_down" Critical "An HSM does not serve.";
+    GatewayDown "gateway_down" Critical "The S3 gateway is not running.";
+    CrashLoop "crash_loop" Critical "A process keeps failing.";
+    SecretMemoryExhausted "secret_memory_exhausted" Warning "Secret memory does not hold all keys.";
+    ClocksDisagree "clocks_disagree" Warning "The system clock and domain time disagree.";
+    DeletionHeld "deletion_held" Warning "Scheduled deletions are suspended.";
+    JobFailing "job_failing" Warning "A background job keeps failing or falls behind.";
+    AutoUnsealFailing "auto_unseal_failing" Warning "A source of the unseal secret does not work.";
+    SlotUntested "slot_untested" Warning "An unseal slot has not been tested.";
+    FileNotRenewed "file_not_renewed" Warning "A changed file cannot be loaded.";
+    TlsCertificateExpiring "tls_certificate_expiring" Warning "A certificate in the server's configuration expires soon.";
+    TlsCertificateExpired "tls_certificate_expired" Critical "A certificate in the server's configuration has expired.";
+
+    // Audit records and deliveries.
+    AuditStalled "audit_stalled" Critical "The audit log does not reach the disk.";
+    AuditUnsigned "audit_unsigned" Critical "New audit records are not signed.";
+    AuditRecordsLost "audit_records_lost" Critical "Damaged records cannot be moved to the audit log.";
+    TrailDeliveryFailing "trail_delivery_failing" Warning "The files of a trail cannot be delivered.";
+    SyslogDeliveryFailing "syslog_delivery_failing" Warning "Audit events cannot be sent to syslog.";
+    WebhookDeliveryFailing "webhook_delivery_failing" Warning "Alarm notifications cannot be delivered.";
 
     // Keys, secrets and certificates.
     KeyMaterialExpiring "key_material_expiring" Warning "Imported key material expires soon.";
+    KeyMaterialExpired "key_material_expired" Critical "Imported key material has expired.";
+    KeyRotationOverdue "key_rotation_overdue" Warning "The rotation of a key is overdue.";
+    KeyDeletionOverdue "key_deletion_overdue" Warning "The deletion of a key is overdue.";
+    KeyStoreDisconnected "key_store_disconnected" Warning "A custom key store that has keys is disconnected.";
+    KeyStoreFailing "key_store_failing" Critical "A custom key store cannot be used.";
+    SecretRotationOverdue "secret_rotation_overdue" Warning "The rotation of a secret has failed.";
+    CaExpiring "ca_expiring" Warning "A certificate authority expires soon.";
+    CaExpired "ca_expired" Critical "A certificate authority has expired.";
+    CrlExpiring "crl_expiring" Warning "A CRL cannot be renewed.";
+    CrlUnavailable "crl_unavailable" Critical "A certificate authority has no valid CRL.";
+    HsmCertificateExpiring "hsm_certificate_expiring" Warning "A certificate of an HSM cluster expires soon.";
+    HsmCertificateExpired "hsm_certificate_expired" Critical "All client CAs of an HSM cluster have expired.";
+    HsmBackupOverdue "hsm_backup_overdue" Warning "The daily backup of an HSM cluster is overdue.";
 
     // The disk and the audit log.
     DiskFull "disk_full" Critical "The disk is full, so most changes are refused.";

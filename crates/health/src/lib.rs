@@ -1,16 +1,21 @@
 //! The health conditions: everything that needs an operator, now or soon. `strongroom status`, the
 //! metrics, the log and the console all report from this list.
 
+mod board;
 mod condition;
 
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+pub use board::Board;
 pub use condition::Condition;
 
 /// How long before an expiry it is announced.
 pub const EXPIRY_NOTICE: Duration = Duration::from_secs(30 * 24 * 60 * 60);
+
+/// The most keys or secrets for which one condition is reported.
+pub const OCCURRENCES_MAX: usize = 1000;
 
 /// How urgent a condition is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -46,6 +51,15 @@ pub struct Finding {
     pub account: Option<String>,
 }
 
+impl Finding {
+    /// Marks it as concerning a resource of `account`, whose principals can then read its texts.
+    #[must_use]
+    pub fn in_account(self, account: impl ToString) -> Self {
+        let account = Some(account.to_string());
+        Self { account, ..self }
+    }
+}
+
 impl Condition {
     /// Returns an occurrence that concerns the server.
     pub fn found(self, cause: impl Into<String>, next_step: impl Into<String>) -> Finding {
@@ -57,3 +71,14 @@ impl Condition {
         }
     }
 }
+
+/// Returns the expiry to report for a set of trusted certificates: the next one, or the last if all
+/// have passed. An expired certificate beside a valid one is a leftover.
+pub fn next_expiry<T: Copy + Ord>(expiries: &[T], now: T) -> Option<T> {
+    let all = expiries.iter().copied();
+    let next = all.clone().filter(|expiry| *expiry >= now).min();
+    next.or_else(|| all.max())
+}
+
+#[cfg(test)]
+mod tests;

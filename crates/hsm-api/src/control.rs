@@ -166,6 +166,8 @@ crate::message! {
         users: u32,
         /// The maximum number of users.
         users_max: u32,
+        /// The expiry of each trust anchor for mutual TLS, in milliseconds since the Unix epoch.
+        trust_anchor_expiries: List<u64>,
     }
     /// An entry for the audit log.
     Event {

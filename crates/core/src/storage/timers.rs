@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use strongroom_base::UnixMillis;
+use strongroom_base::id::AccountId;
 
 use crate::failure::Failure;
 use crate::storage::key::KeyName;
@@ -26,10 +27,12 @@ pub struct Timers {
     index: Mutex<Index>,
 }
 
+/// The keys that wait for one kind of event, by time and ARN.
+type Queue = BTreeMap<(UnixMillis, String), KeyName>;
+
 #[derive(Default)]
 struct Index {
-    /// By time and ARN.
-    entries: BTreeMap<(UnixMillis, String), KeyName>,
+    queues: BTreeMap<TimerKind, Queue>,
     by_key: HashMap<KeyName, (UnixMillis, TimerKind)>,
     incomplete: bool,
 }
@@ -83,55 +86,61 @@ impl Timers {
 
     /// How many keys wait for this.
     pub fn count(&self, kind: TimerKind) -> usize {
+        self.index().queues.get(&kind).map_or(0, Queue::len)
+    }
+
+    /// Returns the first `limit` keys, of one account or all, whose event of `kind` is due by `end`.
+    pub fn first_due(
+        &self,
+        (kind, end): (TimerKind, UnixMillis),
+        account: Option<AccountId>,
+        limit: usize,
+    ) -> Vec<(KeyName, UnixMillis)> {
         let index = self.index();
-        let of_kind = index.by_key.values().filter(|(_, of)| *of == kind);
-        of_kind.count()
+        let queue = index.queues.get(&kind).into_iter().flatten();
+        queue
+            .take_while(|((due, _), _)| *due <= end)
+            .filter(|(_, key)| account.is_none_or(|account| account == key.account))
+            .take(limit)
+            .map(|((due, _), key)| (key.clone(), *due))
+            .collect()
     }
 
     /// The keys with a material that expires, each with when the first one does.
     pub(crate) fn expiring(&self) -> Vec<(KeyName, UnixMillis)> {
-        let index = self.index();
-        let expiring = index.by_key.iter();
-        let expiring = expiring.filter(|(_, (_, kind))| *kind == TimerKind::Expiry);
-        expiring
-            .map(|(key, (due, _))| (key.clone(), *due))
-            .collect()
+        self.first_due((TimerKind::Expiry, UnixMillis(i64::MAX)), None, usize::MAX)
     }
 
     /// When the first key material expires, unless none does.
     pub fn next_expiry(&self) -> Option<UnixMillis> {
-        let index = self.index();
-        let expires = |name: &KeyName| {
-            let timer = index.by_key.get(name);
-            timer.is_some_and(|(_, kind)| *kind == TimerKind::Expiry)
-        };
-        let mut entries = index.entries.iter();
-        let ((due, _), _) = entries.find(|(_, name)| expires(name))?;
-        Some(*due)
+        first_time(self.index().queues.get(&TimerKind::Expiry)?)
     }
 
     /// When a key must be looked at next, unless none must.
     pub(crate) fn next(&self) -> Option<UnixMillis> {
-        let index = self.index();
-        let ((due, _), _) = index.entries.first_key_value()?;
-        Some(*due)
+        self.index().queues.values().filter_map(first_time).min()
     }
 
     /// The keys to look at by `now`.
     pub fn due(&self, now: UnixMillis) -> Vec<KeyName> {
         let index = self.index();
-        let due = index.entries.iter().take_while(|((due, _), _)| *due <= now);
-        due.map(|(_, name)| name.clone()).collect()
+        let queues = index.queues.values();
+        let due = queues.flat_map(|queue| queue.iter().take_while(|((due, _), _)| *due <= now));
+        let mut due: Vec<_> = due.collect();
+        due.sort_by_key(|(position, _)| *position);
+        due.into_iter().map(|(_, name)| name.clone()).collect()
     }
 
     fn set(&self, key: &KeyName, due: Option<(Millis, TimerKind)>) {
         let arn = key.arn();
         let mut index = self.index();
-        if let Some((old, _)) = index.by_key.remove(key) {
-            index.entries.remove(&(old, arn.clone()));
+        if let Some((old, kind)) = index.by_key.remove(key) {
+            let queue = index.queues.entry(kind).or_default();
+            queue.remove(&(old, arn.clone()));
         }
         if let Some((time, kind)) = due {
-            index.entries.insert((time.into(), arn), key.clone());
+            let queue = index.queues.entry(kind).or_default();
+            queue.insert((time.into(), arn), key.clone());
             index.by_key.insert(key.clone(), (time.into(), kind));
         }
     }
@@ -143,6 +152,10 @@ impl Timers {
     fn changed(&self) -> MutexGuard<'_, HashSet<KeyName>> {
         self.changed.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+fn first_time(queue: &Queue) -> Option<UnixMillis> {
+    queue.first_key_value().map(|((due, _), _)| *due)
 }
 
 fn load_pages(records: &Repository) -> Result<(), Failure> {

@@ -23,6 +23,7 @@ pub(super) mod authority;
 mod creation;
 mod crl_entries;
 pub mod crls;
+mod health;
 pub(super) mod issuance;
 mod keys;
 mod own_certificate;

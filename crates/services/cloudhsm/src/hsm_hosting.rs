@@ -6,6 +6,7 @@
 
 mod backups;
 mod commits;
+pub(crate) mod conditions;
 mod distributed;
 mod events;
 mod lifecycle;

@@ -71,6 +71,7 @@ pub static DEFINITION: Definition = Definition {
             })
         },
     }],
+    health: |kms, _| hsm_hosting::conditions::findings(kms),
     ..Definition::new(&SERVICE, &[OPERATIONS])
 };
 

@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use std::sync::atomic::AtomicUsize;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
+use strongroom_base::UnixMillis;
 use strongroom_core::key_process::failures::Failures;
 use strongroom_core::key_process::{CallError, Client};
 use strongroom_core::kms::Kms;
@@ -85,6 +86,8 @@ pub struct HsmEntry {
     pub failures: Failures,
     /// The connection to its most recent process.
     pub client: Option<Client>,
+    /// When the trust anchors for mutual TLS expire, as it last reported.
+    pub(crate) trust_anchor_expiries: Vec<UnixMillis>,
 }
 
 /// A handle for sending unseal secrets to a sealed HSM.
@@ -195,6 +198,7 @@ impl HsmRegistry {
                 state,
                 failures: Failures::default(),
                 client: None,
+                trust_anchor_expiries: Vec::new(),
             });
     }
 
@@ -219,6 +223,13 @@ impl HsmRegistry {
     pub(crate) fn set_client(&self, id: &str, client: Client) {
         if let Some(entry) = self.entries().get_mut(id) {
             entry.client = Some(client);
+        }
+    }
+
+    /// Records when the trust anchors of a registered HSM expire.
+    pub(crate) fn set_trust_anchor_expiries(&self, id: &str, expiries: Vec<UnixMillis>) {
+        if let Some(entry) = self.entries().get_mut(id) {
+            entry.trust_anchor_expiries = expiries;
         }
     }
 

@@ -66,6 +66,11 @@ impl Pause {
         self.0
     }
 
+    /// Returns whether there were three failures in a row, or more.
+    fn is_prolonged(&self) -> bool {
+        self.0 >= Self::MIN * 4
+    }
+
     fn reset(&mut self) {
         self.0 = Duration::ZERO;
     }

@@ -6,6 +6,7 @@ pub(super) mod definition;
 pub(super) mod delivery;
 pub(super) mod descriptions;
 pub(super) mod evaluation;
+pub(super) mod failed_topics;
 pub(super) mod history;
 mod journal;
 mod messages;

@@ -16,6 +16,7 @@ mod catalog;
 mod custom;
 mod dashboards;
 mod data;
+mod health;
 mod leadership;
 mod metrics;
 mod page_tokens;
@@ -51,6 +52,7 @@ pub static DEFINITION: Definition = Definition {
         schedule: Schedule::Tick,
         run: |kms| Box::pin(async { timers::dispatch(kms) }),
     }],
+    health: |kms, _| Ok(health::findings(kms)),
     ..Definition::new(&SERVICE, &[OPERATIONS])
 };
 

@@ -69,7 +69,11 @@ pub async fn evaluate_early(kms: &Kms) -> Result<(), Failure> {
 async fn evaluate_alarms(service: &Weak<Kms>) {
     let mut schedule = Schedule::default();
     while service.strong_count() > 0 {
-        let pause = match tick(service, &mut schedule).await {
+        let result = tick(service, &mut schedule).await;
+        if let Some(kms) = service.upgrade() {
+            kms.record_job("the states of alarms", result.as_ref().err());
+        }
+        let pause = match result {
             Ok(pause) => pause,
             Err(failure) if is_interruption(&failure) => {
                 // The next leader resumes from the stored progress.

@@ -19,6 +19,7 @@ mod data_keys;
 mod deletion;
 mod encryption;
 mod grants;
+mod health;
 mod imports;
 pub(crate) mod key_stores;
 mod keys;
@@ -41,11 +42,19 @@ pub use key_stores::{TokenSigner, token_public_key};
 
 /// The operations and background work of KMS.
 pub static DEFINITION: Definition = Definition {
-    jobs: &[Job {
-        name: "key store checks",
-        schedule: Schedule::Tick,
-        run: |kms| Box::pin(async { key_stores::tick(kms) }),
-    }],
+    jobs: &[
+        Job {
+            name: "key store checks",
+            schedule: Schedule::Tick,
+            run: |kms| Box::pin(async { key_stores::tick(kms) }),
+        },
+        Job {
+            name: "key store probes",
+            schedule: Schedule::Minute,
+            run: |kms| Box::pin(async { key_stores::start_probes(kms) }),
+        },
+    ],
+    health: health::findings,
     ..Definition::new(&SERVICE, &[OPERATIONS])
 };
 

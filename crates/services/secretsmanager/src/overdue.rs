@@ -1,4 +1,4 @@
-//! The number of secrets whose rotation has failed, for Prometheus and CloudWatch.
+//! The secrets whose rotation has failed, for health conditions, Prometheus and CloudWatch.
 
 use std::sync::Mutex;
 
@@ -6,8 +6,10 @@ use strongroom_core::failure::Failure;
 use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::MetricKind;
 use strongroom_core::storage::repository::Series;
+use strongroom_core::storage::secrets::Place;
 use strongroom_core::threads::sharded::locked;
 use strongroom_core::usage::series::{Minute, note_sample};
+use strongroom_health::{Condition, Finding, OCCURRENCES_MAX};
 
 use super::views::timers::SecretTimers;
 
@@ -25,6 +27,8 @@ pub fn total(kms: &Kms) -> Option<usize> {
 pub(super) async fn count(kms: &Kms) -> Result<(), Failure> {
     let timers = kms.records.view::<SecretTimers>(&()).await?;
     let total = timers.overdue().map(|(_, count)| count).sum();
+    let findings = timers.overdue_secrets(OCCURRENCES_MAX).map(finding);
+    kms.health.post("overdue secret rotations", findings);
     drop(timers);
     let minute = Minute::of(kms.env.clock.now());
     let last = kms.extensions.get::<LastCount>();
@@ -44,4 +48,12 @@ pub async fn sample(kms: &Kms) -> Result<(), Failure> {
         note_sample(&kms.measurements, series, kms.env.clock.now(), count as f64);
     }
     Ok(())
+}
+
+fn finding(((account, region), name): (&Place, &String)) -> Finding {
+    let finding = Condition::SecretRotationOverdue.found(
+        format!("the rotation of the secret {name} of account {account} in {region} has failed"),
+        "repair its rotation function and rotate the secret, or cancel the rotation",
+    );
+    finding.in_account(account)
 }

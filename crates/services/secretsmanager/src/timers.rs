@@ -56,15 +56,18 @@ pub async fn run_due(kms: &Kms) -> Result<(), Failure> {
     let timers = kms.records.view::<SecretTimers>(&()).await?;
     let due = timers.due(kms.domain_time(), DUE_SECRETS_MAX);
     drop(timers);
+    let mut last_failure = None;
     for name in due {
         match look_at(kms, &name).await {
             // The next round looks again.
             Ok(()) | Err(Failure::Conflict) => {}
             Err(failure) => {
-                tracing::warn!(%failure, secret = name.name, "a secret's timer failed; retrying")
+                tracing::warn!(%failure, secret = name.name, "a secret's timer failed; retrying");
+                last_failure = Some(failure);
             }
         }
     }
+    kms.record_job("a secret that is due", last_failure.as_ref());
     Ok(())
 }
 

@@ -177,11 +177,15 @@ impl Crl {
         self.period.not_before + BACKDATING_SECONDS
     }
 
+    /// Returns the second from which it is replaced.
+    pub(super) fn renewal_time(&self) -> i64 {
+        self.signed().midpoint(self.period.not_after)
+    }
+
     fn is_fresh(&self, inputs: Inputs, now: i64) -> bool {
-        let signed = self.signed();
         self.inputs.version >= inputs.version
             && self.inputs.revision >= inputs.revision
-            && (signed..signed.midpoint(self.period.not_after)).contains(&now)
+            && (self.signed()..self.renewal_time()).contains(&now)
     }
 }
 

@@ -21,7 +21,7 @@ use super::records::{
     AuthorityRecord, CertificateRecord, IssueRequestRecord, RETENTION, ResourceName,
     RevocationRecord,
 };
-use super::{SERVICE, crls, keys, retention_time, sweep};
+use super::{SERVICE, crls, health, keys, retention_time, sweep};
 use crate::acm_pca::queries::CertificateQueries;
 use crate::acm_pca::queries::CertificateWrites;
 
@@ -57,7 +57,9 @@ pub(crate) async fn run(kms: Weak<Kms>) {
     while let Some(kms) = kms.upgrade() {
         let Instant(start) = kms.env.clock.monotonic();
         if kms.is_current() {
-            match round(&kms).await {
+            let result = round(&kms).await;
+            kms.record_job("the CRLs", result.as_ref().err());
+            match result {
                 Ok(expiries) => *locked(&kms.extensions.get::<LastRound>().0) = expiries,
                 Err(Failure::Internal(Cause::Store(StoreError::Closed))) => {}
                 Err(failure) => tracing::warn!(%failure, "the refresh of CRLs is delayed"),
@@ -103,10 +105,14 @@ async fn round(kms: &Kms) -> Result<Expiries, Failure> {
         kms.records.list_keyed::<AuthorityRecord>(&[], after, limit)
     };
     let earlier = |first: Option<i64>, second: Option<i64>| first.into_iter().chain(second).min();
-    let mut expiries = Expiries::default();
+    let (mut expiries, mut findings) = (Expiries::default(), Vec::new());
     for authority in scan::all(read).await? {
         let record = &authority.record;
-        let crl = match crls::current(kms, &authority, crls::SameSecond::Keep).await {
+        let started = kms.env.clock.now();
+        let refreshed = crls::current(kms, &authority, crls::SameSecond::Keep).await;
+        findings.extend(health::of_authority(kms, record));
+        findings.extend(health::of_crl(kms, record, &refreshed, started));
+        let crl = match refreshed {
             Ok(crl) => crl.map(|crl| crl.period.not_after),
             Err(_) => Some(0),
         };
@@ -120,6 +126,7 @@ async fn round(kms: &Kms) -> Result<Expiries, Failure> {
             Err(failure) => tracing::warn!(%failure, ca = record.arn(), "a CA was not purged"),
         }
     }
+    kms.health.post("certificate authorities", findings);
     Ok(expiries)
 }
 

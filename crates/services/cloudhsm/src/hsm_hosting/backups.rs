@@ -28,7 +28,7 @@ use crate::records::{
 use crate::registry::HsmRegistry;
 
 /// The interval between automatic backups.
-const BACKUP_INTERVAL: Duration = Duration::from_secs(24 * 60 * 60);
+pub(super) const BACKUP_INTERVAL: Duration = Duration::from_secs(24 * 60 * 60);
 /// A part is written once its records reach this size. The margin keeps it within the store's limit
 /// of 256 KiB per record.
 const PART_BYTES_MIN: usize = 192 * 1024;

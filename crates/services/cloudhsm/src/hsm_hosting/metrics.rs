@@ -1,5 +1,6 @@
 //! The CloudWatch metrics of an HSM (AWS CloudHSM User Guide, "CloudWatch metrics").
 
+use strongroom_base::UnixMillis;
 use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::{MetricDimension, MetricKind};
 use strongroom_core::storage::repository::Series;
@@ -7,6 +8,7 @@ use strongroom_core::usage::series::{dimension, note_sample};
 use strongroom_hsm_api::control::Usage;
 
 use crate::queries::ResourceName;
+use crate::registry::HsmRegistry;
 
 /// Records one sample of each metric. An HSM without `usage` is reported only as unhealthy.
 pub(super) fn record_usage(kms: &Kms, cluster: &ResourceName, hsm: &str, usage: Option<&Usage>) {
@@ -31,4 +33,7 @@ pub(super) fn record_usage(kms: &Kms, cluster: &ResourceName, hsm: &str, usage: 
     let available = usage.users_max.saturating_sub(usage.users);
     record(MetricKind::HsmUsersAvailable, available);
     record(MetricKind::HsmUsersMax, usage.users_max);
+    let expiries = usage.trust_anchor_expiries.0.iter();
+    let expiries = expiries.map(|millis| UnixMillis(i64::try_from(*millis).unwrap_or(i64::MAX)));
+    HsmRegistry::of(kms).set_trust_anchor_expiries(hsm, expiries.collect());
 }

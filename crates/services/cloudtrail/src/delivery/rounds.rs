@@ -11,6 +11,7 @@ use strongroom_base::id::Region;
 use strongroom_core::failure::Failure;
 use strongroom_core::kms::Kms;
 use strongroom_core::storage::repository::TrailName;
+use strongroom_health::{Condition, Finding};
 use tokio::sync::Mutex;
 
 use super::progress::{self, Course, Next};
@@ -32,7 +33,12 @@ pub(super) async fn run(kms: Weak<Kms>, delivery: Arc<Delivery>, log: PathBuf) {
     };
     let mut rounds = Rounds::default();
     while kms.strong_count() > 0 {
-        if let Err(failure) = rounds.round(&kms, &delivery, sink, &log).await {
+        let result = rounds.round(&kms, &delivery, sink, &log).await;
+        if let Some(kms) = kms.upgrade() {
+            kms.record_job("the trails", result.as_ref().err());
+            kms.health.post("trails", rounds.findings(&kms));
+        }
+        if let Err(failure) = result {
             tracing::warn!(%failure, "cannot check the trails for pending deliveries; retrying");
         }
         tokio::time::sleep(TICK).await;
@@ -56,6 +62,8 @@ struct Turn {
     version: u64,
     due: Option<Instant>,
     pause: Pause,
+    /// Whether it stopped at a part of the log that cannot be read.
+    is_blocked: bool,
 }
 
 /// What came of a trail's turn.
@@ -101,6 +109,13 @@ impl Rounds {
         Ok(())
     }
 
+    /// Reports the trails whose delivery keeps failing.
+    fn findings(&self, kms: &Kms) -> Vec<Finding> {
+        let turns = self.turns.iter();
+        let failing = turns.filter(|(_, turn)| turn.is_blocked || turn.pause.is_prolonged());
+        failing.map(|(name, _)| finding(kms, name)).collect()
+    }
+
     fn whose_turn(&mut self, kms: &Weak<Kms>) -> Result<Vec<(TrailName, u64)>, Failure> {
         let Some(kms) = kms.upgrade().filter(|kms| kms.is_current()) else {
             return Ok(Vec::new());
@@ -129,6 +144,7 @@ impl Rounds {
     ) {
         let turn = self.turns.entry(name).or_default();
         turn.version = version;
+        turn.is_blocked = matches!(delivered, Ok(Delivered::Unreadable));
         let wait = match delivered {
             Ok(Delivered::All | Delivered::Unreadable) => {
                 turn.pause.reset();
@@ -147,6 +163,18 @@ impl Rounds {
         };
         turn.due = Some(Instant(now.0.saturating_add(wait)));
     }
+}
+
+fn finding(kms: &Kms, name: &TrailName) -> Finding {
+    let deliveries = kms.records.list_trail_deliveries(name, None, REGIONS_MAX);
+    let mut deliveries = deliveries.into_iter().flat_map(|listed| listed.records);
+    let error = deliveries.find_map(|stored| stored.record.error.or(stored.record.digest_error));
+    let error = error.as_deref().unwrap_or("an internal error");
+    let finding = Condition::TrailDeliveryFailing.found(
+        format!("the delivery of {} fails with {error}", name.arn()),
+        "repair the trail's bucket or key, or the server's [delivery]; no event is skipped",
+    );
+    finding.in_account(name.account)
 }
 
 pub(super) fn trails(kms: &Kms) -> Result<HashMap<TrailName, u64>, Failure> {

@@ -13,6 +13,7 @@ use strongroom_core::failure::{Cause, Failure};
 use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::Stored;
 use strongroom_core::storage::repository::Changes;
+use strongroom_health::{Condition, Finding};
 use strongroom_store::Expect;
 
 use super::progress::blocking;
@@ -40,6 +41,18 @@ pub(super) enum Stopped {
     Log(Unread),
     /// The store.
     Store(Failure),
+}
+
+impl Stopped {
+    fn finding(&self) -> Finding {
+        let next_step = match self {
+            Self::Receiver(_) => "start the receiver, or correct [delivery.syslog] and restart",
+            Self::Log(_) => "run `strongroom audit verify`",
+            Self::Store(_) => "fix that cause; the stream resumes by itself",
+        };
+        let cause = format!("the syslog stream is stalled: {self}");
+        Condition::SyslogDeliveryFailing.found(cause, next_step)
+    }
 }
 
 impl fmt::Display for Stopped {
@@ -77,7 +90,12 @@ pub(super) async fn run(kms: Weak<Kms>, delivery: Arc<Delivery>, log: PathBuf) {
     };
     let (mut stream, mut pause) = (Stream::new(sink), Pause::default());
     while kms.strong_count() > 0 {
-        let wait = match stream.send_new(&kms, &log).await {
+        let result = stream.send_new(&kms, &log).await;
+        if let Some(kms) = kms.upgrade() {
+            let finding = result.as_ref().err().map(Stopped::finding);
+            kms.health.record_attempt("syslog", finding);
+        }
+        let wait = match result {
             Ok(()) => {
                 pause.reset();
                 TICK

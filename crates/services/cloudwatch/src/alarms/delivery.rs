@@ -15,6 +15,7 @@ use strongroom_core::storage::scan;
 use strongroom_core::threads::sharded::locked;
 use strongroom_store::{Cursor, Name, StoreError, Table};
 
+use super::failed_topics;
 use super::journal::Journal;
 use crate::leadership::leading;
 use crate::records::NotificationRecord;
@@ -158,6 +159,7 @@ async fn record_attempt(
     sent: &NotificationRecord,
     result: Result<(), DeliveryError>,
 ) -> Result<Next, Failure> {
+    failed_topics::record_delivery(kms, sent, result);
     let (next, error) = match result {
         Ok(()) => (Next::Proceed, None),
         Err(error) if is_old(kms, sent) || error.is_final() => {

@@ -33,6 +33,18 @@ impl SecretTimers {
             .map(|(place, names)| (place, names.len()))
     }
 
+    /// Returns secrets whose rotation is overdue: one of each account and Region, so that none can
+    /// hide another's, and up to `limit` in all if there are fewer of those.
+    pub(crate) fn overdue_secrets(&self, limit: usize) -> impl Iterator<Item = (&Place, &String)> {
+        let places = self.overdue.iter();
+        let first = places
+            .clone()
+            .filter_map(|(place, names)| Some((place, names.first()?)));
+        let others =
+            places.flat_map(|(place, names)| names.iter().skip(1).map(move |name| (place, name)));
+        first.chain(others.take(limit.saturating_sub(self.overdue.len())))
+    }
+
     /// Returns the first `limit` secrets that are due at `now` and wait for no function.
     pub(crate) fn due(&self, now: UnixMillis, limit: usize) -> Vec<SecretName> {
         let queue = self.queues.get(&None).into_iter();

@@ -2,6 +2,7 @@
 
 use std::sync::Mutex;
 
+use strongroom_aws::kms::ConnectionErrorCodeType as Code;
 use strongroom_core::failure::Failure;
 use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::key_stores::ClusterSettings;
@@ -12,6 +13,7 @@ use strongroom_service_cloudhsm::crypto_user::UserError;
 
 use super::{commit, fail, lasting_error};
 use crate::key_stores::cluster::Cluster;
+use crate::key_stores::health::record_check;
 
 /// The failed logins of `kmsuser` in the last two rounds, the older first.
 #[derive(Default)]
@@ -24,9 +26,12 @@ pub(super) async fn watch_cluster(
 ) -> Result<(), Failure> {
     let cluster = Cluster::of(kms, store, settings);
     match cluster.check_login().await.map_err(lasting_error) {
-        Ok(()) => {}
+        Ok(()) => record_check(store, None),
         Err(Some(code)) => return fail(kms, store, code).await,
-        Err(None) => return Ok(()),
+        Err(None) => {
+            record_check(store, Some(Code::NetworkErrors));
+            return Ok(());
+        }
     }
     if let Ok(count) = cluster.failed_logins().await {
         report_failed_logins(store, count);

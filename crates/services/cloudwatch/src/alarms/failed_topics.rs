@@ -1,0 +1,59 @@
+//! The webhooks that fail, as the leader has seen them.
+
+use std::collections::BTreeMap;
+use std::sync::Mutex;
+use std::time::Duration;
+
+use strongroom_base::Instant;
+use strongroom_core::kms::{DeliveryError, Kms};
+use strongroom_core::threads::sharded::locked;
+use strongroom_health::{Condition, Finding};
+
+use crate::records::NotificationRecord;
+
+/// A failure is reported until the webhook accepts a notification, or for this long.
+const REPORT_TIME_MAX: Duration = Duration::from_secs(24 * 3600);
+
+/// The last failure of each topic, and its time.
+#[derive(Default)]
+struct FailedTopics(Mutex<BTreeMap<String, (Instant, Finding)>>);
+
+/// Returns the conditions of webhooks.
+pub(crate) fn findings(kms: &Kms) -> Vec<Finding> {
+    let (topics, now) = (
+        kms.extensions.get::<FailedTopics>(),
+        kms.env.clock.monotonic(),
+    );
+    let is_leading = kms.lead().is_some();
+    let mut topics = locked(&topics.0);
+    topics.retain(|_, (time, _)| is_leading && now.since(*time) < REPORT_TIME_MAX);
+    topics
+        .values()
+        .map(|(_, finding)| finding.clone())
+        .collect()
+}
+
+/// Records the result of a delivery. A notification's first failure counts only if it is final.
+pub(super) fn record_delivery(
+    kms: &Kms,
+    sent: &NotificationRecord,
+    result: Result<(), DeliveryError>,
+) {
+    let topics = kms.extensions.get::<FailedTopics>();
+    let mut topics = locked(&topics.0);
+    match result {
+        Ok(()) => drop(topics.remove(&sent.topic)),
+        Err(error) if sent.has_failed || error.is_final() => {
+            let finding = Condition::WebhookDeliveryFailing.found(
+                format!("a notification for {} failed: {error}", sent.topic),
+                "repair the webhook or its [[webhook]] table; notifications wait for 24 hours",
+            );
+            let failure = (
+                kms.env.clock.monotonic(),
+                finding.in_account(sent.alarm.account),
+            );
+            topics.insert(sent.topic.clone(), failure);
+        }
+        Err(_) => {}
+    }
+}

@@ -1,0 +1,30 @@
+//! The health conditions of alarms, which only the leader evaluates and delivers.
+
+use std::sync::atomic::Ordering;
+
+use strongroom_core::kms::Kms;
+use strongroom_health::{Condition, Finding};
+
+use crate::alarms::failed_topics;
+use crate::schedule::Health;
+
+/// The lag of alarm evaluation that is reported.
+const LAG_MINUTES_MAX: u64 = 5;
+
+/// Returns the conditions of webhooks and of alarm evaluation.
+pub(crate) fn findings(kms: &Kms) -> Vec<Finding> {
+    let mut findings = failed_topics::findings(kms);
+    findings.extend(lag(kms));
+    findings
+}
+
+fn lag(kms: &Kms) -> Option<Finding> {
+    let health = kms.extensions.get::<Health>();
+    let is_lagging = health.lag_minutes.load(Ordering::Relaxed) > LAG_MINUTES_MAX;
+    is_lagging.then(|| {
+        Condition::JobFailing.found(
+            format!("the evaluation of alarms is more than {LAG_MINUTES_MAX} minutes behind"),
+            "check the server's load, or reduce the number of alarms",
+        )
+    })
+}

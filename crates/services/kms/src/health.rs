@@ -1,0 +1,77 @@
+//! The health conditions of keys. They come from the index of timers, so their cost does not grow
+//! with the number of keys.
+
+use strongroom_aws::time::iso8601;
+use strongroom_base::UnixMillis;
+use strongroom_base::id::AccountId;
+use strongroom_core::failure::Failure;
+use strongroom_core::kms::Kms;
+use strongroom_core::storage::key::KeyName;
+use strongroom_core::storage::records::{KeyState, TimerKind};
+use strongroom_core::threads::sharded::locked;
+use strongroom_core::timers::ExpiredKeys;
+use strongroom_health::{Condition, EXPIRY_NOTICE, Finding, OCCURRENCES_MAX};
+
+use crate::key_stores;
+
+/// How long after its date a rotation or deletion is overdue.
+const DELAY_MAX_MILLIS: i64 = 60 * 60 * 1000;
+
+const IMPORT_AGAIN: &str =
+    "import the same material again, with a later expiry or none; or schedule the key's deletion";
+const FIND_DELAY: &str = "an operator must resolve the server's other conditions, or check its log";
+
+/// Returns the conditions of keys and custom key stores.
+pub(crate) fn findings(kms: &Kms, account: Option<AccountId>) -> Result<Vec<Finding>, Failure> {
+    let (timers, now) = (&kms.records.timers, kms.later_time());
+    let overdue = UnixMillis(now.0.saturating_sub(DELAY_MAX_MILLIS));
+    let first_due = |kind, end| timers.first_due((kind, end), account, OCCURRENCES_MAX);
+    let mut findings = expired_keys(kms)?;
+    for (key, due) in first_due(TimerKind::Expiry, now.plus(EXPIRY_NOTICE)) {
+        // Material is unusable from its expiry, even while its deletion waits.
+        findings.push(expiry(&key, due, now));
+    }
+    for (kind, condition, event) in [
+        (
+            TimerKind::Rotation,
+            Condition::KeyRotationOverdue,
+            "rotation",
+        ),
+        (
+            TimerKind::Deletion,
+            Condition::KeyDeletionOverdue,
+            "deletion",
+        ),
+    ] {
+        for (key, due) in first_due(kind, overdue) {
+            let cause = format!("the {event} of {} was due at {}", key.arn(), iso8601(due));
+            findings.push(condition.found(cause, FIND_DELAY).in_account(key.account));
+        }
+    }
+    findings.extend(key_stores::findings(kms)?);
+    Ok(findings)
+}
+
+/// Reports the keys that still lack their expired material, and forgets the others.
+fn expired_keys(kms: &Kms) -> Result<Vec<Finding>, Failure> {
+    let expired = kms.extensions.get::<ExpiredKeys>();
+    let (keys, mut findings) = (locked(&expired.0).clone(), Vec::new());
+    for (name, time) in keys {
+        let key = kms.records.key(&name)?;
+        if key.is_some_and(|key| key.record.state == KeyState::PendingImport) {
+            findings.push(expiry(&name, time, time));
+        } else {
+            locked(&expired.0).remove(&name);
+        }
+    }
+    Ok(findings)
+}
+
+fn expiry(key: &KeyName, time: UnixMillis, now: UnixMillis) -> Finding {
+    let (condition, verb) = match time <= now {
+        true => (Condition::KeyMaterialExpired, "expired"),
+        false => (Condition::KeyMaterialExpiring, "expires"),
+    };
+    let cause = format!("the material of {} {verb} at {}", key.arn(), iso8601(time));
+    condition.found(cause, IMPORT_AGAIN).in_account(key.account)
+}

@@ -1,0 +1,140 @@
+//! The health conditions of custom key stores. A store stays connected while its backend is away,
+//! so each node probes proxies and tokens, and the leader's monitor reports on clusters.
+
+use std::sync::{Arc, Mutex, Weak};
+use std::time::Duration;
+
+use strongroom_aws::kms::ConnectionErrorCodeType as Code;
+use strongroom_base::id::uuid;
+use strongroom_core::failure::Failure;
+use strongroom_core::kms::Kms;
+use strongroom_core::storage::records::key_stores::{Backend, ConnectionState, KeyStoreRecord};
+use strongroom_core::storage::repository::{KeyStore, KeyStoreName};
+use strongroom_core::threads::sharded::locked;
+use strongroom_health::{Condition, Finding};
+
+use super::proxy;
+use super::token::Token;
+
+/// A backend is reported once it has failed this many checks in a row.
+const FAILURES_REPORTED: u8 = 3;
+const RETRY_PAUSE: Duration = Duration::from_secs(1);
+/// XKS specification, GetHealthStatus: the `kmsOperation` of a periodic check.
+const PERIODIC_CHECK: &str = "KmsHealthCheck";
+
+/// The number of checks that one version of a store has failed in a row, and the last error.
+#[derive(Default)]
+struct FailedChecks(Mutex<Option<(u8, Code)>>);
+
+/// Returns the conditions of all stores.
+pub(crate) fn findings(kms: &Kms) -> Result<Vec<Finding>, Failure> {
+    let mut findings = Vec::new();
+    for record in kms.records.all_key_stores()? {
+        let finding = inspect(kms, &record)?;
+        findings.extend(finding.map(|finding| finding.in_account(record.account)));
+    }
+    Ok(findings)
+}
+
+/// Probes each connected store in a task of its own, so that a slow one delays nothing else.
+pub(crate) fn start_probes(kms: &Arc<Kms>) -> Result<(), Failure> {
+    for record in kms.records.all_key_stores()? {
+        if record.state == ConnectionState::Connected {
+            tokio::spawn(probe(Arc::downgrade(kms), KeyStoreName::of(&record)));
+        }
+    }
+    Ok(())
+}
+
+/// Records the outcome of a check of the backend.
+pub(super) fn record_check(store: &KeyStore, error: Option<Code>) {
+    let checks = store.clients.get::<FailedChecks>();
+    let mut checks = locked(&checks.0);
+    let failures = checks.map_or(0, |(failures, _)| failures);
+    *checks = error.map(|code| (failures.saturating_add(1), code));
+}
+
+fn inspect(kms: &Kms, record: &KeyStoreRecord) -> Result<Option<Finding>, Failure> {
+    let name = KeyStoreName::of(record);
+    let subject = format!(
+        "the custom key store {} of account {} in {}",
+        record.id, record.account, record.region
+    );
+    Ok(match record.state {
+        ConnectionState::Failed => {
+            let code = record.error_code.as_deref().unwrap_or_default();
+            Some(Condition::KeyStoreFailing.found(
+                format!("the connection of {subject} failed with {code}"),
+                "fix that error, then disconnect the store and connect it again",
+            ))
+        }
+        ConnectionState::Disconnected if kms.records.key_store_has_keys(&name)? => {
+            Some(Condition::KeyStoreDisconnected.found(
+                format!("{subject} is disconnected, so its keys are unusable"),
+                "run `aws kms connect-custom-key-store`",
+            ))
+        }
+        // A former leader's last check of a cluster is out of date.
+        ConnectionState::Connected
+            if matches!(record.backend, Backend::Cluster(_)) && kms.lead().is_none() =>
+        {
+            None
+        }
+        ConnectionState::Connected => {
+            let store = kms.records.key_store(&name)?;
+            store.and_then(|store| lasting_error(&store)).map(|code| {
+                Condition::KeyStoreFailing.found(
+                    format!("{subject} fails its checks with {}", code.as_str()),
+                    "restore its proxy, token or HSMs; the store recovers without reconnecting",
+                )
+            })
+        }
+        _ => None,
+    })
+}
+
+fn lasting_error(store: &KeyStore) -> Option<Code> {
+    let checks = store.clients.get::<FailedChecks>();
+    let (failures, code) = (*locked(&checks.0))?;
+    (failures >= FAILURES_REPORTED).then_some(code)
+}
+
+/// Repeats a failed check until it succeeds or is reported.
+async fn probe(service: Weak<Kms>, name: KeyStoreName) {
+    for _ in 0..FAILURES_REPORTED {
+        let Some(kms) = service.upgrade() else {
+            return;
+        };
+        let Ok(Some(store)) = kms.records.key_store(&name) else {
+            return;
+        };
+        if store.record.state != ConnectionState::Connected {
+            return;
+        }
+        let error = check(&kms, &store).await;
+        drop(kms);
+        if error.is_none() || lasting_error(&store).is_some() {
+            return;
+        }
+        tokio::time::sleep(RETRY_PAUSE).await;
+    }
+}
+
+/// Checks a proxy or a token. `strongroom-token` never repeats a rejected PIN.
+async fn check(kms: &Kms, store: &KeyStore) -> Option<Code> {
+    let error = match &store.record.backend {
+        Backend::Cluster(_) => return None,
+        Backend::Proxy(settings) => {
+            let request_id = uuid(&*kms.env.random);
+            let cause = (PERIODIC_CHECK, request_id.as_str());
+            let checked = proxy::check_health(kms, settings, &store.name.region, cause).await;
+            checked.err().map(|error| error.connection_error())
+        }
+        Backend::Token(settings) => {
+            let checked = async { Token::of(kms, store, settings)?.check().await };
+            checked.await.err().map(|error| error.connection_error())
+        }
+    };
+    record_check(store, error);
+    error
+}
