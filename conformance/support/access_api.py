@@ -31,6 +31,9 @@ class AccessApi:
     def list_access(self, **request: object) -> dict[str, Any]:
         return self._call("ListAccess", request)
 
+    def describe_health(self) -> list[dict[str, str]]:
+        return list(self._call("DescribeHealth", {})["Conditions"])
+
     def _call(self, operation: str, request: dict[str, object]) -> dict[str, Any]:
         headers = {"Content-Type": "application/x-amz-json-1.1", "X-Amz-Target": f"Strongroom.{operation}"}
         body = json.dumps(request).encode()

@@ -1,5 +1,5 @@
-//! The shapes of Strongroom's own API, which explains access decisions. AWS has no equivalent, but
-//! the protocol is AWS JSON 1.1.
+//! The shapes of Strongroom's own API, which explains access decisions and reports health. AWS has
+//! no equivalent, but the protocol is AWS JSON 1.1.
 
 use crate::shape::OperationModel;
 use crate::{boolean, enumeration, integer, list, structure, text, timestamp};
@@ -21,6 +21,7 @@ list!(ActionList of ActionName, 1..=20);
 list!(ActionResultList of ActionResult);
 list!(ContextEntryList of ContextEntry, 0..=256);
 list!(ContextValueList of ContextValue, 1..=256);
+list!(HealthConditionList of HealthCondition);
 list!(PolicyList of EvaluatedPolicy);
 list!(PrincipalAccessList of PrincipalAccess);
 list!(StatementList of DecidingStatement);
@@ -32,6 +33,29 @@ structure! {
     ContextEntry {
         key: ContextKey = "Key", required;
         values: ContextValueList = "Values", required;
+    }
+}
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    DescribeHealthRequest {}
+}
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    DescribeHealthResponse {
+        conditions: HealthConditionList = "Conditions", required;
+    }
+}
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    HealthCondition {
+        name: Text = "Name", required;
+        severity: Text = "Severity", required;
+        summary: Text = "Summary", required;
+        cause: Text = "Cause";
+        next_step: Text = "NextStep", required;
     }
 }
 
@@ -175,6 +199,7 @@ pub const TARGET_PREFIX: &str = "Strongroom";
 
 /// The operations that are served.
 pub const OPERATIONS: &[OperationModel] = &[
+    OperationModel::new::<DescribeHealthRequest, DescribeHealthResponse>("DescribeHealth"),
     OperationModel::new::<ExplainAccessRequest, ExplainAccessResponse>("ExplainAccess"),
     OperationModel::new::<ExplainDenialRequest, ExplainDenialResponse>("ExplainDenial"),
     OperationModel::new::<ListAccessRequest, ListAccessResponse>("ListAccess"),

@@ -2,10 +2,12 @@
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use serde::Deserialize;
 use strongroom_base::FileFault;
 use strongroom_core::key_process::Program;
+use strongroom_health::EXPIRY_NOTICE;
 use strongroom_server::development::faults;
 use strongroom_server::http::cors::Origin;
 use strongroom_server::http::places::CONNECTIONS_MAX;
@@ -229,6 +231,19 @@ pub(crate) struct Tls {
     pub(crate) certificate: PathBuf,
     /// The private key.
     pub(crate) key: PathBuf,
+    /// How long before the chain's expiry that is announced, for short-lived certificates.
+    expiry_notice_hours: Option<u32>,
+}
+
+impl Tls {
+    /// Returns how long before the chain's expiry that is announced.
+    pub(crate) fn expiry_notice(&self) -> Result<Duration, Failed> {
+        match self.expiry_notice_hours {
+            None => Ok(EXPIRY_NOTICE),
+            Some(0) => Err("[tls] expiry_notice_hours must be at least 1".into()),
+            Some(hours) => Ok(Duration::from_secs(u64::from(hours) * 60 * 60)),
+        }
+    }
 }
 
 /// The default of `strongroom dev` too.

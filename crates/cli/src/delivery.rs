@@ -51,7 +51,7 @@ pub(crate) struct S3 {
     access_key_id_file: PathBuf,
     secret_access_key_file: PathBuf,
     /// PEM certificates to be trusted instead of the system's.
-    ca: Option<PathBuf>,
+    pub(crate) ca: Option<PathBuf>,
 }
 
 /// The table `[delivery.syslog]`: one of the two.

@@ -1,6 +1,7 @@
 //! The `strongroom` binary: one file per command in `commands/`. The key process is the same file,
 //! executed again as `strongroom hsm`.
 mod backup_schedule;
+mod certificate_files;
 mod cluster;
 mod commands;
 mod config;
@@ -161,6 +162,7 @@ enum Command {
     #[command(after_help = help::examples(&[
         "strongroom status",
         "strongroom status --config strongroom.toml --json",
+        "strongroom status --config strongroom.toml --check",
     ]))]
     Status(commands::status::Arguments),
     /// Manage accounts, their guardrails and strict audit

@@ -84,6 +84,17 @@ impl Server {
         self.connect()?.ask(question)
     }
 
+    /// As [`Server::ask`], but fails if the server does not answer within `timeout`, if there is one.
+    pub(crate) fn ask_within(
+        &self,
+        question: &Question,
+        timeout: Option<Duration>,
+    ) -> Result<Answer, Failed> {
+        let mut conversation = self.connect()?;
+        conversation.0.get_ref().set_read_timeout(timeout)?;
+        conversation.ask(question)
+    }
+
     /// Begins a conversation of several questions.
     pub(crate) fn connect(&self) -> Result<Conversation, Failed> {
         let data = self.data()?;
@@ -176,7 +187,14 @@ impl Conversation {
         line.push(b'\n');
         stream.get_mut().write_all(&line)?;
         let mut reply = String::new();
-        stream.read_line(&mut reply)?;
+        match stream.read_line(&mut reply) {
+            Err(error) if error.kind() == ErrorKind::WouldBlock => {
+                return Err(
+                    "the server did not answer in time; check its process and its log".into(),
+                );
+            }
+            read => read?,
+        };
         // The parser's own error could quote a secret of the reply.
         let answer = serde_json::from_str(&reply);
         Ok(answer.map_err(

@@ -77,6 +77,11 @@ impl Configured {
         self.kms.as_mut().map_or(Ok(()), |kms| kms.place(folder))
     }
 
+    /// Returns the file of the certificates that are trusted for another KMS.
+    pub(crate) fn kms_ca(&self) -> Option<&PathBuf> {
+        self.kms.as_ref()?.ca.as_ref()
+    }
+
     /// Those that are configured.
     pub(crate) fn sources(&self) -> Result<Sources, Failed> {
         let hardware = Hardware {

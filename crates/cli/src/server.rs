@@ -16,8 +16,8 @@ use strongroom_server::http::tls::Acceptor;
 use strongroom_server::http::xks::XksListener;
 use strongroom_server::http::{self, Gateway, Listeners};
 use strongroom_server::http::{operators, service_sockets};
-use strongroom_server::operators::admin;
-use strongroom_server::server::{Options, Server};
+use strongroom_server::operators::{admin, processes};
+use strongroom_server::server::{Options, Server, health};
 use tokio::net::TcpListener;
 use tokio::signal::unix::{SignalKind, signal};
 use tracing::Level;
@@ -183,6 +183,8 @@ pub(crate) async fn run(
         started = Server::start(options) => started?,
         () = &mut stop => return Ok(()),
     };
+    tokio::spawn(health::watch(Arc::clone(&service)));
+    tokio::spawn(processes::watch(Arc::clone(&service)));
     if let Some(listener) = metrics {
         tokio::spawn(operators::serve(Arc::clone(&service), listener));
     }

@@ -29,7 +29,7 @@ pub(crate) struct Webhook {
     /// A file with the bearer token that the server presents.
     token_file: Option<PathBuf>,
     /// PEM certificates to trust instead of the system's.
-    ca: Option<PathBuf>,
+    pub(crate) ca: Option<PathBuf>,
 }
 
 impl Webhook {

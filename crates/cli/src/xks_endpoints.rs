@@ -26,9 +26,9 @@ pub(crate) struct XksEndpoint {
     #[serde(default, deserialize_with = "fields::optional")]
     address: Option<String>,
     /// PEM certificates to trust instead of the system's.
-    ca: Option<PathBuf>,
+    pub(crate) ca: Option<PathBuf>,
     /// The client certificate for mutual TLS, in PEM.
-    certificate: Option<PathBuf>,
+    pub(crate) certificate: Option<PathBuf>,
     /// The private key of that certificate, in PEM.
     key: Option<PathBuf>,
     /// The XksProxyVpcEndpointServiceName of the stores.

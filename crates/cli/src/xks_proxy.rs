@@ -5,18 +5,20 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use serde::{Deserialize, Deserializer};
+use strongroom_health::EXPIRY_NOTICE;
 use strongroom_hsm_api::application::USER_NAME_LENGTH_MAX;
 use strongroom_hsm_client::Cluster;
 use strongroom_server::http::tls::{Acceptor, Certificate};
 use strongroom_server::http::xks;
+use strongroom_server::server::expiry::Role;
 use strongroom_server::server::renewal::Renewal;
 use strongroom_server::xks_proxy::{KeyStore, KeyStoreOptions, Proxy};
 use strongroom_service_cloudhsm::hsm_hosting::DEVELOPMENT;
 use strongroom_xks::{API_PATH, is_uri_path};
 
-use crate::Failed;
 use crate::config_paths::place_file;
 use crate::input::fields;
+use crate::{Failed, certificate_files};
 
 /// The table `[xks_proxy]`.
 #[derive(Deserialize)]
@@ -96,11 +98,8 @@ impl Configured {
         let key_stores = self.key_store.into_iter().map(ConfiguredKeyStore::open);
         let key_stores = key_stores.collect::<Result<Vec<_>, Failed>>()?;
 
-        let renew = move || certificate.renew().map_err(|error| error.to_string());
-        let mut renewals = vec![Renewal::new(
-            vec![self.certificate, self.key],
-            Box::new(renew),
-        )];
+        let mut renewals = vec![Arc::new(certificate).renewal(EXPIRY_NOTICE)];
+        renewals.extend(clients.and_then(|(ca, _)| certificate_files::report(ca, Role::Trusted)));
         renewals.extend(key_stores.iter().flat_map(KeyStore::renewals));
         let proxy = XksProxy {
             address: self.listen,

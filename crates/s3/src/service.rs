@@ -65,7 +65,7 @@ impl Service {
     }
 
     /// Sends a message and returns its reply.
-    pub(crate) async fn call<M: Message>(&self, message: &M) -> Result<M::Reply, Error> {
+    pub async fn call<M: Message>(&self, message: &M) -> Result<M::Reply, Error> {
         let body = serde_json::to_vec(message).map_err(|error| unavailable(&error))?;
         self.call_serialized::<M>(body).await
     }

@@ -7,6 +7,7 @@ pub mod bootstrap;
 pub mod clock;
 pub mod hsms;
 pub(crate) mod listening;
+mod node_conditions;
 mod nodes;
 pub mod processes;
 pub mod proof;

@@ -26,6 +26,7 @@ use strongroom_aws::json::{self, Json, NotJson};
 use strongroom_aws::kms::CONTENT_TYPE as JSON_CONTENT_TYPE;
 use strongroom_aws::query::{self, Form, NotForm};
 use strongroom_aws::s3;
+use strongroom_aws::s3::admission::Message as _;
 use strongroom_aws::sigv4::{AuthFailure, CommonError};
 use strongroom_aws::text;
 use strongroom_aws::xml::{self, QueryError};
@@ -40,6 +41,7 @@ use strongroom_core::request;
 use strongroom_service_s3::messages;
 
 use crate::server::Server;
+use crate::server::notices::LoadedFiles;
 use crate::services;
 
 use callers::Sent;
@@ -200,7 +202,7 @@ pub async fn answer(server: &Server, request: Request) -> Reply {
         && request.uri.path().starts_with(messages::PREFIX)
     {
         // Boxed, so that it does not enlarge the future of every API call.
-        return Box::pin(answer_gateway(kms.as_deref(), &request, request_id)).await;
+        return Box::pin(answer_gateway(server, kms.as_deref(), &request, request_id)).await;
     }
     if kms.as_ref().is_some_and(|kms| !kms.accepts_calls()) {
         return forwarding::refuse(server, &request, request_id);
@@ -230,9 +232,15 @@ fn form_of(request: &Request) -> ReplyForm {
 }
 
 /// Answers a message of S3's gateway.
-async fn answer_gateway(kms: Option<&Kms>, request: &Request, request_id: String) -> Reply {
+async fn answer_gateway(
+    server: &Server,
+    kms: Option<&Kms>,
+    request: &Request,
+    request_id: String,
+) -> Reply {
     let refuse = |text| messages::refusal(&s3::Error::new(s3::Code::ServiceUnavailable, text));
     let (status, body) = match kms {
+        _ if request.uri.path() == LoadedFiles::PATH => record_gateway_files(server, &request.body),
         Some(kms) if !kms.is_current() => refuse(text::NO_LEASE),
         Some(kms) if !kms.accepts_calls() && messages::begins_request(request.uri.path()) => {
             refuse(text::NO_LEASE)
@@ -251,6 +259,14 @@ async fn answer_gateway(kms: Option<&Kms>, request: &Request, request_id: String
         body,
         is_lost: false,
     }
+}
+
+fn record_gateway_files(server: &Server, body: &[u8]) -> (StatusCode, Vec<u8>) {
+    let Ok(files) = serde_json::from_slice(body) else {
+        return (StatusCode::BAD_REQUEST, Vec::new());
+    };
+    server.gateway_health.record_files(files);
+    (StatusCode::OK, b"null".to_vec())
 }
 
 /// The reply with this answer. A request that became no call is counted and logged.
@@ -381,8 +397,18 @@ impl Unanswered {
             },
             Self::Failed(_) => Rejection::ServerError,
             Self::CallRefused(_) | Self::CallDenied(..) | Self::Lost => return None,
-            Self::Common(..) | Self::ForLeader => Rejection::Sealed,
+            Self::Common(_, message) => rejection_for(message),
+            Self::ForLeader => Rejection::NoLeader,
         })
+    }
+}
+
+/// Returns what a request counts as that gets status 503 with `message`.
+fn rejection_for(message: &str) -> Rejection {
+    match message {
+        text::NO_LEASE => Rejection::NoLease,
+        text::NO_LEADER => Rejection::NoLeader,
+        _ => Rejection::Sealed,
     }
 }
 

@@ -2,7 +2,9 @@
 //! only while the domain is unsealed.
 
 pub mod backups;
+pub mod expiry;
 pub mod gateway_health;
+pub mod health;
 mod hsms;
 pub(crate) mod node;
 pub mod notices;
@@ -39,6 +41,7 @@ use strongroom_core::nodes::{NodeOptions, Nodes};
 use strongroom_core::threads::workers::Workers;
 use strongroom_core::{domain, timers};
 use strongroom_crypto::random::BackendRandom;
+use strongroom_health::Board;
 use strongroom_hsm_api::command::{GetStatus, GetStoreKeys};
 use strongroom_hsm_api::status::{Phase, Status};
 use strongroom_service_cloudhsm::hsm_hosting::{self, Hosting, Standby};
@@ -208,6 +211,8 @@ pub struct Server {
     by_itself: ByItself,
     notices: Arc<Notices>,
     pub(crate) gateway_health: Arc<GatewayHealth>,
+    /// The findings of the checks that also run while the server is sealed.
+    pub(crate) checks: Board,
     store_anchor: StoreAnchor,
     /// Why the store was not opened when it was compared last.
     mismatch: ArcSwapOption<Mismatch>,
@@ -300,6 +305,7 @@ impl Server {
             by_itself: ByItself::default(),
             notices: Arc::default(),
             gateway_health: Arc::default(),
+            checks: Board::default(),
             store_anchor,
             mismatch: ArcSwapOption::empty(),
             metrics: Arc::new(Metrics::new(CATALOG.rows().len())),
@@ -713,6 +719,7 @@ impl Server {
             let standby = self.standby_hsms.take_all();
             hsm_hosting::start(&kms, self.itself.clone(), hosting, standby);
         }
+        self.share_health(&kms);
         *self.previous() = Arc::downgrade(&kms);
         self.open.store(Some(kms));
     }

@@ -12,6 +12,8 @@ pub mod reference;
 mod strongroom;
 mod tagging;
 
+pub(crate) use self::strongroom::HealthSource;
+
 /// Every service, in the order of the reference.
 static SERVICES: &[&Definition] = &[
     &strongroom_service_kms::DEFINITION,

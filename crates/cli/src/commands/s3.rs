@@ -13,7 +13,8 @@ use std::time::Duration;
 
 use http::HeaderValue;
 use strongroom_aws::s3::admission::FOLDER_PREFIX;
-use strongroom_base::Env;
+use strongroom_base::{Clock, Env};
+use strongroom_health::EXPIRY_NOTICE;
 use strongroom_s3::http::{CONNECTIONS_MAX, Listener, TlsAcceptor, serve};
 use strongroom_s3::store::Store;
 use strongroom_s3::store::folder::Folder;
@@ -22,6 +23,7 @@ use strongroom_server::http::places;
 use strongroom_server::http::service_sockets::{self, Reach};
 use strongroom_server::http::tls::Certificate;
 use strongroom_server::server::gateway_health::HEARTBEAT_INTERVAL;
+use strongroom_server::server::notices::Notices;
 use strongroom_server::server::renewal::{self, Renewal};
 use strongroom_workers::{Threads, processors};
 use tokio::signal::unix::{SignalKind, signal};
@@ -117,7 +119,13 @@ async fn start(arguments: &Arguments, service: &Path, env: Env) -> Result<(), Fa
     let (hangup, mut renewals) = (signal(SignalKind::hangup())?, Vec::new());
     let (store, name) = store(&arguments.location, &env, &mut renewals)?;
     let (listener, endpoint) = listener(arguments, &mut renewals).await?;
-    tokio::spawn(renewal::keep_up(renewals, Arc::default(), Some(hangup)));
+    let notices = Arc::<Notices>::default();
+    tokio::spawn(renewal::keep_up(
+        renewals,
+        Arc::clone(&notices),
+        Some(hangup),
+    ));
+    let clock = Arc::clone(&env.clock);
     let gateway = Arc::new(Gateway::new(Options {
         service: Service::new(service.to_owned(), Arc::clone(&env.clock))
             .with_store(HeaderValue::try_from(name)?),
@@ -156,7 +164,7 @@ async fn start(arguments: &Arguments, service: &Path, env: Env) -> Result<(), Fa
     };
     // A server that has started this gateway monitors the process directly.
     if !arguments.until_input_ends {
-        tokio::spawn(send_heartbeats(service.to_owned()));
+        tokio::spawn(send_heartbeats(service.to_owned(), notices, clock));
     }
     let threads = Threads::start(processors(), || {})?;
     serve(gateway, listener, threads.workers(), Box::pin(stop)).await;
@@ -184,8 +192,10 @@ async fn claim_later(gateway: Arc<Gateway>, service: PathBuf) {
     }
 }
 
-/// Connects to the server periodically, so that `strongroom status` can report an idle gateway.
-async fn send_heartbeats(service: PathBuf) {
+/// Connects to the server periodically, so that `strongroom status` can report an idle gateway,
+/// and sends the state of the gateway's files while they need an operator.
+async fn send_heartbeats(service: PathBuf, notices: Arc<Notices>, clock: Arc<dyn Clock>) {
+    let client = Service::new(service.clone(), Arc::clone(&clock));
     let mut was_reachable = true;
     loop {
         let connected = tokio::net::UnixStream::connect(&service).await.map(drop);
@@ -194,6 +204,11 @@ async fn send_heartbeats(service: PathBuf) {
             tracing::warn!(%socket, %error, "cannot reach the server; start it, or check --service");
         }
         was_reachable = connected.is_ok();
+        let files = notices.noted().files;
+        if was_reachable && !files.findings(clock.now()).is_empty() {
+            // The client logs a failure, and the next heartbeat repeats the report.
+            let _ = client.call(&files).await;
+        }
         tokio::time::sleep(HEARTBEAT_INTERVAL).await;
     }
 }
@@ -272,11 +287,7 @@ async fn listener(
 fn acceptor(chain: &Path, key: &Path, renewals: &mut Vec<Renewal>) -> Result<TlsAcceptor, Failed> {
     let certificate = Certificate::read(chain, key)?;
     let acceptor = certificate.acceptor()?;
-    let reload = move || certificate.renew().map_err(|error| error.to_string());
-    renewals.push(Renewal::new(
-        vec![chain.into(), key.into()],
-        Box::new(reload),
-    ));
+    renewals.push(Arc::new(certificate).renewal(EXPIRY_NOTICE));
     let mut config = (**acceptor.config()).clone();
     config.alpn_protocols = vec![b"http/1.1".to_vec()];
     Ok(Arc::new(config).into())

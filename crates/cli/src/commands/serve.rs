@@ -1,5 +1,6 @@
 //! `strongroom serve`: serves a data folder that `init` made. It starts sealed, and opens by itself if `[seal]` says with what.
 
+mod certificates;
 mod node;
 
 use std::net::{SocketAddr, TcpListener};
@@ -12,9 +13,11 @@ use strongroom_core::kms::Settings;
 use strongroom_core::nodes::NodeOptions;
 use strongroom_core::state::AccountRule;
 use strongroom_core::threads::workers::{Threads, Workers};
+use strongroom_health::EXPIRY_NOTICE;
 use strongroom_server::http::cors::AllowedOrigins;
 use strongroom_server::http::for_clients;
 use strongroom_server::http::tls::Certificate;
+use strongroom_server::server::health::auto_unseal;
 use strongroom_server::server::renewal::{self, Renewal};
 use strongroom_server::server::{Options, Unsealing};
 use strongroom_server::services::quotas;
@@ -24,7 +27,7 @@ use strongroom_store::{Folder, Kind};
 use tokio::signal::unix::{SignalKind, signal};
 use tracing::Level;
 
-use crate::config::Config;
+use crate::config::{Config, Tls};
 use crate::key_sets::KeySets;
 use crate::secret_source::Sources;
 use crate::secret_source::errand::{ByErrand, Reload};
@@ -55,10 +58,14 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
 async fn start(path: &Path, mut config: Config) -> Result<(), Failed> {
     // From now on this signal has files read again. Before, it would end the server.
     let asked = signal(SignalKind::hangup())?;
+    let check_sources = signal(SignalKind::hangup())?;
     let node = node::options(&config)?;
     let tls = config.tls.as_ref();
     let certificate = tls.map(|files| Certificate::read(&files.certificate, &files.key));
     let certificate = certificate.transpose()?.map(Arc::new);
+    let notice = tls.map_or(Ok(EXPIRY_NOTICE), Tls::expiry_notice)?;
+    let mut renewals = certificates::reports(&config);
+    renewals.extend(certificate.clone().map(|it| it.renewal(notice)));
     let key_sets = KeySets::read(std::mem::take(&mut config.oidc))?;
     let sources = config.unseal_sources()?;
     let next = next(path, &sources);
@@ -87,12 +94,13 @@ async fn start(path: &Path, mut config: Config) -> Result<(), Failed> {
     let backups = backups.transpose()?;
     let threads = Threads::for_processors()?;
     let options = options(config, secrets, &key_sets, threads.workers(), node)?;
-    let mut renewals = renewals(certificate.clone(), key_sets, &options.settings);
+    renewals.extend(provider_renewal(key_sets, &options.settings));
     renewals.extend(xks_renewals.into_iter().flatten());
     server::run(listen, options, |addresses, service| {
         let (notices, certificate) = (service.notices(), certificate.as_deref());
         notices.change(|noted| noted.clients = Some(for_clients(addresses.public, certificate)));
         tokio::spawn(renewal::keep_up(renewals, notices, Some(asked)));
+        tokio::spawn(auto_unseal::watch(Arc::clone(service), check_sources));
         let scheme = match certificate {
             Some(_) => "https",
             None => "http",
@@ -173,17 +181,8 @@ fn listen_for_applications(address: SocketAddr) -> Result<TcpListener, Failed> {
     Ok(listener)
 }
 
-/// What is read again while the server runs.
-fn renewals(
-    certificate: Option<Arc<Certificate>>,
-    mut key_sets: KeySets,
-    settings: &Settings,
-) -> Vec<Renewal> {
-    let of_tls = certificate.map(|certificate| {
-        let files = certificate.files().map(Path::to_owned).to_vec();
-        let renew = move || certificate.renew().map_err(|error| error.to_string());
-        Renewal::new(files, Box::new(renew))
-    });
+/// Returns what reloads the keys of identity providers, if there are any.
+fn provider_renewal(mut key_sets: KeySets, settings: &Settings) -> Option<Renewal> {
     let (files, in_force) = (key_sets.files(), Arc::clone(&settings.identity_providers));
     let renew = move || {
         let renewed = key_sets.renew();
@@ -191,11 +190,10 @@ fn renewals(
         in_force.store(providers.map_err(|error| error.to_string())?);
         renewed.map_err(|error| error.to_string())
     };
-    let of_providers = match files.is_empty() {
+    match files.is_empty() {
         true => None,
         false => Some(Renewal::new(files, Box::new(renew))),
-    };
-    of_tls.into_iter().chain(of_providers).collect()
+    }
 }
 
 fn reload_of(path: &Path) -> Option<Reload> {

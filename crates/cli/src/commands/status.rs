@@ -1,9 +1,11 @@
 //! `strongroom status`: how a server is, and which protections hold on its machine.
 
 mod backup;
+mod conditions;
 mod nodes;
 
 use std::io::{self, Write};
+use std::time::Duration;
 
 use strongroom_hsm_api::launch::{RAISE_LOCK_LIMIT, SECRET_MEMORY};
 use strongroom_server::operators::admin::{Answer, AuditAnswer, Question, StatusAnswer};
@@ -15,6 +17,8 @@ use crate::operator::{Server, unexpected};
 use crate::output::Standard;
 
 const PROTECTIONS_PER_LINE: usize = 5;
+/// How long `--check` waits for an answer. The server waits up to 13 seconds for its processes.
+const CHECK_TIMEOUT: Duration = Duration::from_secs(30);
 
 #[derive(clap::Args)]
 pub(crate) struct Arguments {
@@ -26,26 +30,62 @@ pub(crate) struct Arguments {
     /// Also show every node of the cluster
     #[arg(long)]
     all: bool,
+    /// Fail if any health condition holds; with --all, on any node
+    #[arg(long)]
+    check: bool,
 }
 
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
-    let Answer::Status(status) = arguments.server.ask(&Question::Status)? else {
+    let Answer::Status(mut status) = arguments.ask(&Question::Status)? else {
         return Err(unexpected());
     };
     if arguments.all {
-        let Answer::Nodes(cluster) = arguments.server.ask(&Question::ListNodes)? else {
+        let Answer::Nodes(cluster) = arguments.ask(&Question::ListNodes)? else {
             return Err(unexpected());
         };
+        add_other_nodes(arguments, &mut status)?;
         if arguments.json {
-            return nodes::print_json(&status, &cluster);
+            nodes::print_json(&status, &cluster)?;
+        } else {
+            show(&status)?;
+            nodes::show_all(&cluster)?;
         }
-        show(&status)?;
-        nodes::show_all(&cluster)?;
     } else if arguments.json {
         writeln!(Standard, "{}", serde_json::to_string_pretty(&status)?)?;
     } else {
         show(&status)?;
     }
+    if let (Some(conditions), false) = (&status.conditions, arguments.json) {
+        conditions::show(conditions)?;
+    }
+    match arguments.check {
+        true => conditions::check(status.conditions.as_deref()),
+        false => Ok(()),
+    }
+}
+
+impl Arguments {
+    fn ask(&self, question: &Question) -> Result<Answer, Failed> {
+        let timeout = self.check.then_some(CHECK_TIMEOUT);
+        self.server.ask_within(question, timeout)
+    }
+}
+
+/// Adds the conditions of the other nodes, and names the node of each.
+fn add_other_nodes(arguments: &Arguments, status: &mut StatusAnswer) -> Result<(), Failed> {
+    // An older server does not know the question.
+    let Some(all) = &mut status.conditions else {
+        return Ok(());
+    };
+    for finding in all.iter_mut() {
+        finding.node = status.node.as_ref().map(|node| node.name.clone());
+    }
+    let Answer::NodeConditions { conditions } = arguments.ask(&Question::ListNodeConditions)?
+    else {
+        return Err(unexpected());
+    };
+    all.extend(conditions);
+    all.sort_by_key(|finding| finding.severity);
     Ok(())
 }
 

@@ -42,7 +42,7 @@ pub(crate) struct Kms {
     key: String,
     credentials_file: PathBuf,
     /// PEM certificates to be trusted instead of the system's.
-    ca: Option<PathBuf>,
+    pub(super) ca: Option<PathBuf>,
 }
 
 /// What KMS made of the secret.

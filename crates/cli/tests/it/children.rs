@@ -107,8 +107,9 @@ fn a_command_that_the_key_process_dies_in_reports_the_signal() {
     key_process.signal(Signal::STOP);
     let error = std::thread::scope(|scope| {
         let command = scope.spawn(|| made.run("anchor show", &[]).failed());
+        // The other call is the server's own health check.
         eventually("a waiting call", TIMEOUT, || {
-            metric(&server, "key_process_calls_in_flight").filter(|calls| *calls > 0.0)
+            metric(&server, "key_process_calls_in_flight").filter(|calls| *calls > 1.0)
         });
         key_process.kill();
         command.join().unwrap()

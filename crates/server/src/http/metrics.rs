@@ -13,6 +13,7 @@ use prometheus_client::metrics::MetricType;
 use prometheus_client::registry::{Registry, Unit};
 use strongroom_core::metrics::{CacheName, CallResult, CommitResult, Metrics, Rejection, Spread};
 use strongroom_core::operation::Op;
+use strongroom_health::Finding;
 
 use crate::server::Server;
 use crate::services::operations;
@@ -21,6 +22,7 @@ use processes::Processes;
 use standing::Standing;
 
 mod cluster;
+mod health;
 mod processes;
 mod standing;
 
@@ -39,6 +41,7 @@ pub(crate) fn openmetrics(server: &Server) -> Result<String, fmt::Error> {
         counted: server.metrics(),
         standing: Standing::of(server),
         processes: Processes::of(server),
+        findings: server.health(),
     };
     let mut registry = Registry::with_prefix(PREFIX);
     registry.register_collector(Box::new(page));
@@ -54,6 +57,7 @@ struct Page {
     counted: Arc<Metrics>,
     standing: Standing,
     processes: Processes,
+    findings: Vec<Finding>,
 }
 
 impl fmt::Debug for Page {
@@ -75,6 +79,7 @@ impl Collector for Page {
         )?;
         tell_store(&self.counted, &mut families)?;
         self.processes.encode(&mut families)?;
+        health::encode(&self.findings, &mut families)?;
         self.standing.tell(&mut families)
     }
 }

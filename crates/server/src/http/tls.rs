@@ -5,6 +5,7 @@ use std::fmt;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use rustls::crypto::{CryptoProvider, aws_lc_rs};
@@ -17,6 +18,9 @@ use strongroom_audit::Tls;
 use strongroom_base::FileFault;
 use strongroom_client::{certificates, private_key};
 use tokio_rustls::server::TlsStream;
+
+use crate::server::expiry::{Expiry, Role};
+use crate::server::renewal::Renewal;
 
 pub use tokio_rustls::TlsAcceptor as Acceptor;
 
@@ -75,6 +79,14 @@ impl Certificate {
         let certified = certified(&self.chain, &self.key, self.key_setting)?;
         self.shown.0.store(Arc::new(certified));
         Ok(())
+    }
+
+    /// Returns what reloads the files, and announces the chain's expiry `notice` ahead.
+    pub fn renewal(self: Arc<Self>, notice: Duration) -> Renewal {
+        let (files, renewed) = (self.files().map(Path::to_owned), Arc::clone(&self));
+        let renew = move || renewed.renew().map_err(|error| error.to_string());
+        let expiry = move || Expiry::new(&self.chain, Role::Listener, &self.shown(), notice);
+        Renewal::new(files.to_vec(), Box::new(renew)).with_expiry(expiry)
     }
 
     /// Both files.

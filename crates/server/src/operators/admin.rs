@@ -39,13 +39,15 @@ use crate::operators::backup;
 use crate::operators::clock::{self, ClockStatus};
 use crate::operators::hsms::{self, HsmAnswer};
 use crate::operators::listening::serve_each;
+use crate::operators::node_conditions;
 use crate::operators::nodes;
-use crate::operators::processes::{self, Processes};
 use crate::operators::read_only;
 use crate::operators::usage_report::StandingKey;
 use crate::operators::{proof, recovery, slots};
 use crate::server::Server;
 use crate::server::backups::BackupStatus;
+use crate::operators::processes::{self, KEY_PROCESS_TIMEOUT, Processes};
+use crate::server::health::{self, ListedFinding};
 use crate::server::notices::ForClients;
 use crate::server::retention::{Faults, Pruned};
 use crate::services::explain::{self, ExplainQuestion, Explanation, Unexplained};
@@ -60,8 +62,6 @@ const LINE_BYTES_MAX: u64 = 64 * 1024;
 const ACCOUNTS_PER_ANSWER: usize = 500;
 /// The keys of one answer.
 const KEYS_PER_ANSWER: usize = 500;
-/// How long `status` waits for the key process, which does not answer while it hashes a passphrase.
-const KEY_PROCESS_TIMEOUT: Duration = Duration::from_secs(10);
 const CONNECTIONS_MAX: usize = 16;
 const RECEIVE_TIME_MAX: Duration = Duration::from_secs(30);
 /// How long the credentials of a drafted account may take to be shown. Nothing waits meanwhile but one connection.
@@ -73,6 +73,8 @@ const SHOW_TIME_MAX: Duration = Duration::from_secs(300);
 pub enum Question {
     /// How the server is.
     Status,
+    /// List the health conditions of the other nodes.
+    ListNodeConditions,
     /// Take an unseal secret.
     Unseal {
         /// The box to the key process's exchange key, in hexadecimal.
@@ -232,6 +234,11 @@ pub enum Question {
 pub enum Answer {
     /// How the server is.
     Status(Box<StatusAnswer>),
+    /// The health conditions of the other nodes.
+    NodeConditions {
+        /// Each names its node.
+        conditions: Vec<ListedFinding>,
+    },
     /// What became of the unseal secret.
     Unseal {
         /// `opened`, `share-accepted`, `share-known`, `share-wrong`, `secret-wrong`.
@@ -385,6 +392,9 @@ pub struct StatusAnswer {
     /// `open`, `opening` (unsealed, but the store cannot be read), `unanchored` (unsealed, but the store does not fit
     /// its anchor), `sealed`, `empty`, `failed` or `restarting`.
     pub state: String,
+    /// What needs an operator; absent from the answer of an older server.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub conditions: Option<Vec<ListedFinding>>,
     /// `key-file`, `passphrase`, `shares`, or `slots` if those are of several kinds; absent while restarting.
     pub seal: Option<String>,
     /// The slot that unsealed the server; absent while sealed.
@@ -525,6 +535,7 @@ pub fn socket_path(data: &std::path::Path) -> io::Result<PathBuf> {
 #[inline(never)]
 pub fn serve(server: Arc<Server>, listener: UnixListener) -> BoxFuture<'static, ()> {
     forwarding::register(&server);
+    node_conditions::register(&server);
     nodes::register(&server);
     read_only::register(&server);
     slots::register(&server);
@@ -595,6 +606,8 @@ async fn answer(server: &Arc<Server>, question: Question, asking: NodeId) -> Ans
     let refused = |reason: String| Answer::Refused { reason };
     match question {
         Question::Status => Answer::Status(Box::new(status(server).await)),
+        Question::ListNodeConditions => (node_conditions::gather(server).await)
+            .map_or_else(refused, |conditions| Answer::NodeConditions { conditions }),
         Question::Unseal { sealed } => match hex::decode(&sealed) {
             Some(boxed) => unseal(server, &boxed).await,
             None => refused("the sealed secret is not hexadecimal".to_owned()),
@@ -1036,10 +1049,12 @@ async fn status(server: &Server) -> StatusAnswer {
         Ok(Err(error)) => Err(error),
         Err(_) => Err(CallError::Ended(Exit::Unresponsive)),
     };
-    let processes = Processes::of(server, status.as_ref().err()).await;
+    let processes = Processes::of(server, status.as_ref()).await;
+    let conditions = Some(health::list(&server.health()));
     let Ok(status) = status else {
         return StatusAnswer {
             state: "restarting".to_owned(),
+            conditions,
             seal: None,
             unsealed_by: None,
             shares_given: 0,
@@ -1050,7 +1065,7 @@ async fn status(server: &Server) -> StatusAnswer {
             self_tests_passed: 0,
             sealed_because,
             clients: noted.clients,
-            not_renewed: noted.not_renewed,
+            not_renewed: noted.files.not_renewed,
             exchange_key: String::new(),
             protections: Vec::new(),
             store,
@@ -1069,6 +1084,7 @@ async fn status(server: &Server) -> StatusAnswer {
             phase => phase_name(phase),
         }
         .to_owned(),
+        conditions,
         seal: seal_name(&status.slots.0).map(str::to_owned),
         unsealed_by: Some(status.unsealed_by).filter(|slot| !slot.is_empty()),
         shares_given: status.shares_given,
@@ -1079,7 +1095,7 @@ async fn status(server: &Server) -> StatusAnswer {
         self_tests_passed: status.self_tests_passed,
         sealed_because,
         clients: noted.clients,
-        not_renewed: noted.not_renewed,
+        not_renewed: noted.files.not_renewed,
         exchange_key: hex::encode(&status.exchange_key),
         protections: processes::by_name(status.protections.0),
         store,

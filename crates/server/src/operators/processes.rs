@@ -1,20 +1,29 @@
 //! The key process, the HSMs and the S3 gateway as `strongroom status` reports them: state,
 //! failures, protections, and the operator's next step.
 
+mod findings;
+
+use std::pin::pin;
+use std::sync::Arc;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use strongroom_core::key_process::failures::Failures;
 use strongroom_core::key_process::{CallError, Exit};
 use strongroom_hsm_api::command::GetStatus;
-use strongroom_hsm_api::status::Protection;
+use strongroom_hsm_api::status::{Protection, Status};
 use strongroom_service_cloudhsm::hsm_hosting::DEVELOPMENT;
 use strongroom_service_cloudhsm::registry::{HsmRegistry, RunState};
-use tokio::time::{Instant, timeout_at};
+use strongroom_workers::BoxFuture;
+use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use crate::server::Server;
 use crate::server::gateway_health::GatewayState;
 
+/// How long `status` waits for the key process, which does not answer while it hashes a passphrase.
+pub(super) const KEY_PROCESS_TIMEOUT: Duration = Duration::from_secs(10);
+/// The pause between two checks of all processes.
+const WATCH_INTERVAL: Duration = Duration::from_secs(2);
 /// How long the HSMs together may take to report their protections.
 const PROTECTIONS_TIMEOUT: Duration = Duration::from_secs(3);
 
@@ -70,14 +79,36 @@ pub struct HsmStatus {
 }
 
 impl Processes {
-    /// Collects the status; `error` is why the key process did not report its own.
-    pub(super) async fn of(server: &Server, error: Option<&CallError>) -> Self {
-        Self {
+    /// Collects the status from the key process's `reply`, and updates the health conditions.
+    pub(super) async fn of(server: &Server, reply: Result<&Status, &CallError>) -> Self {
+        let processes = Self {
             hsms: hsms(server).await,
-            key_process: Some(key_process(server, error)),
+            key_process: Some(key_process(server, reply.err())),
             gateway: Some(gateway(server)),
-        }
+        };
+        let findings = findings::of(server, &processes, reply.ok());
+        server.checks.post("processes", findings);
+        processes
     }
+}
+
+/// Keeps the health conditions of the processes up to date when nobody runs `status`.
+#[inline(never)]
+pub fn watch(server: Arc<Server>) -> BoxFuture<'static, ()> {
+    Box::pin(async move {
+        loop {
+            let mut call = pin!(server.key_process_status());
+            // A key process that hangs gets no further call.
+            let reply = loop {
+                if let Ok(reply) = timeout(KEY_PROCESS_TIMEOUT, &mut call).await {
+                    break reply;
+                }
+                Processes::of(&server, Err(&CallError::Ended(Exit::Unresponsive))).await;
+            };
+            Processes::of(&server, reply.as_ref()).await;
+            sleep(WATCH_INTERVAL).await;
+        }
+    })
 }
 
 impl ProcessStatus {

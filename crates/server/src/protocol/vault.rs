@@ -172,7 +172,7 @@ fn mount(name: &str) -> Vec<u8> {
 /// Returns what a request counts as if it did not become a call.
 fn rejection(error: &Error) -> Option<Rejection> {
     match error {
-        Error::Unavailable(_) => Some(Rejection::Sealed),
+        Error::Unavailable(message) => Some(super::rejection_for(message)),
         Error::InvalidToken => Some(Rejection::Unauthenticated),
         Error::Unsupported => Some(Rejection::UnknownOperation),
         Error::Invalid(_) => Some(Rejection::Unreadable),

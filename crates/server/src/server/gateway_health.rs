@@ -4,12 +4,21 @@
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use strongroom_aws::s3::admission::Message;
 use strongroom_core::key_process::failures::Failures;
 use tokio::time::Instant;
+
+use crate::server::notices::LoadedFiles;
 
 /// How often a separate gateway connects to the server.
 pub const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
 const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// A separate gateway sends this with each heartbeat while its files need an operator.
+impl Message for LoadedFiles {
+    const PATH: &'static str = "/strongroom/s3/loaded-files";
+    type Reply = ();
+}
 
 /// The state of the gateway.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -36,6 +45,8 @@ struct Observed {
     state: GatewayState,
     last_connection: Option<Instant>,
     failures: Failures,
+    /// The last report on its files, and its time.
+    files: Option<(LoadedFiles, Instant)>,
 }
 
 impl GatewayHealth {
@@ -55,6 +66,22 @@ impl GatewayHealth {
     /// Records a connection to the service socket of S3.
     pub(crate) fn record_connection(&self) {
         self.observed().last_connection = Some(Instant::now());
+    }
+
+    /// Returns whether a separate gateway has connected since the server started.
+    pub(crate) fn has_connected(&self) -> bool {
+        self.observed().last_connection.is_some()
+    }
+
+    /// Records a separate gateway's report on its files.
+    pub(crate) fn record_files(&self, files: LoadedFiles) {
+        self.observed().files = Some((files, Instant::now()));
+    }
+
+    /// Returns the report on the gateway's files, for as long as the gateway repeats it.
+    pub(crate) fn files(&self) -> Option<LoadedFiles> {
+        let (files, time) = self.observed().files.clone()?;
+        (time.elapsed() < HEARTBEAT_TIMEOUT).then_some(files)
     }
 
     pub(crate) fn current(&self) -> (GatewayState, Failures) {

@@ -3,7 +3,11 @@
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use serde::{Deserialize, Serialize};
+use strongroom_base::UnixMillis;
 use strongroom_core::key_process::failures::Failures;
+use strongroom_health::{Condition, Finding};
+
+use crate::server::expiry::Expiry;
 
 /// What clients need besides their credentials.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -14,13 +18,35 @@ pub struct ForClients {
     pub ca: Option<String>,
 }
 
+/// The state of the files that a process has loaded.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct LoadedFiles {
+    /// What is wrong with files that were to be read again; what they held before is in force.
+    pub not_renewed: Vec<String>,
+    /// When the certificates in use expire.
+    pub certificates: Vec<Expiry>,
+}
+
+impl LoadedFiles {
+    /// Returns their health conditions.
+    pub fn findings(&self, now: UnixMillis) -> Vec<Finding> {
+        let not_renewed = self.not_renewed.iter().map(|fault| {
+            let next_step = "correct the file; until then, its previous version remains in use";
+            Condition::FileNotRenewed.found(fault, next_step)
+        });
+        let certificates = self.certificates.iter();
+        let expiring = certificates.filter_map(|expiry| expiry.finding(now));
+        not_renewed.chain(expiring).collect()
+    }
+}
+
 /// What is noted at a moment.
 #[derive(Clone, Debug, Default)]
 pub struct Noted {
     /// Why a server that can open without people is still sealed.
     pub sealed: Option<String>,
-    /// What is wrong with files that were to be read again; what they held before is in force.
-    pub not_renewed: Vec<String>,
+    /// The files that the server has loaded.
+    pub files: LoadedFiles,
     /// How clients reach the server; nothing before it listens.
     pub clients: Option<ForClients>,
     /// The unexpected exits and failed starts of the key process.

@@ -11,7 +11,7 @@ use crate::server::Server;
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(1);
 
 /// A record is synced within milliseconds: a log that has not been for so long is stuck.
-const UNSYNCED_TIME_MAX: Duration = Duration::from_secs(10);
+pub(super) const UNSYNCED_TIME_MAX: Duration = Duration::from_secs(10);
 
 /// What keeps requests from being served.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -9,7 +9,8 @@ use std::time::Duration;
 
 use tokio::signal::unix::Signal;
 
-use crate::server::notices::Notices;
+use crate::server::expiry::Expiry;
+use crate::server::notices::{LoadedFiles, Notices};
 
 /// How often the files are looked at.
 const LOOK_PAUSE: Duration = Duration::from_secs(3);
@@ -24,6 +25,8 @@ pub struct Renewal {
     /// What the files were when they were read last; nothing before the first look.
     seen: Option<Vec<Option<Mark>>>,
     fault: Option<Fault>,
+    /// Describes the certificates that are in force, if the files hold any.
+    expiry: Option<Box<dyn Fn() -> Expiry + Send>>,
 }
 
 /// What tells a file from the one before. Links are followed: exchanging one changes this too, as Kubernetes does it.
@@ -59,7 +62,23 @@ impl Renewal {
             read,
             seen: None,
             fault: None,
+            expiry: None,
         }
+    }
+
+    /// Has the expiry of the certificates in force reported.
+    #[must_use]
+    pub fn with_expiry(self, expiry: impl Fn() -> Expiry + Send + 'static) -> Self {
+        let expiry: Box<dyn Fn() -> Expiry + Send> = Box::new(expiry);
+        Self {
+            expiry: Some(expiry),
+            ..self
+        }
+    }
+
+    /// Reports the expiry of certificates that only a restart renews.
+    pub fn at_restart(expiry: Expiry) -> Self {
+        Self::new(Vec::new(), Box::new(|| Ok(()))).with_expiry(move || expiry.clone())
     }
 
     fn look(&mut self, look: Look) {
@@ -74,7 +93,7 @@ impl Renewal {
         self.seen = Some(marks);
         let before = self.fault.take();
         match (self.read)() {
-            Ok(()) if is_first => {}
+            Ok(()) if is_first || self.files.is_empty() => {}
             Ok(()) => tracing::info!(files = ?self.files, "files reloaded"),
             Err(reason) => self.fault = Some(Fault::after(before, reason)),
         }
@@ -110,6 +129,8 @@ impl Fault {
 /// Looks after `renewals` until the server ends. Whatever `asked` tells of has all files read again.
 pub async fn keep_up(mut renewals: Vec<Renewal>, notices: Arc<Notices>, mut asked: Option<Signal>) {
     loop {
+        let files = loaded_files(&renewals);
+        notices.change(|noted| noted.files = files);
         let look = tokio::select! {
             Some(()) = async { asked.as_mut()?.recv().await } => Look::AskedFor,
             () = tokio::time::sleep(LOOK_PAUSE) => Look::Due,
@@ -117,9 +138,15 @@ pub async fn keep_up(mut renewals: Vec<Renewal>, notices: Arc<Notices>, mut aske
         for renewal in &mut renewals {
             renewal.look(look);
         }
-        let told = renewals.iter().filter_map(Renewal::told);
-        let told = told.map(str::to_owned).collect();
-        notices.change(|noted| noted.not_renewed = told);
+    }
+}
+
+fn loaded_files(renewals: &[Renewal]) -> LoadedFiles {
+    let faults = renewals.iter().filter_map(Renewal::told);
+    let expiries = renewals.iter().filter_map(|it| it.expiry.as_ref());
+    LoadedFiles {
+        not_renewed: faults.map(str::to_owned).collect(),
+        certificates: expiries.map(|expiry| expiry()).collect(),
     }
 }
 

@@ -13,6 +13,7 @@ use strongroom_hsm_api::command::{Unseal, UnsealOutcome, UnsealProgress};
 use strongroom_hsm_api::status::{Phase, Status};
 use tokio::sync::Notify;
 
+use super::health::auto_unseal;
 use super::{Server, StartError, key_process_failed};
 
 /// The pause before secrets are asked for again that did not come: at first, and at most.
@@ -82,9 +83,7 @@ impl Obstacle {
     fn text(&self) -> &str {
         match self {
             Self::ForNow(text) | Self::ForPeople(text) => text,
-            Self::WrongSecret => {
-                "the secret configured in [seal] does not unseal this domain; leading and trailing white space is significant, and its slot may have been removed"
-            }
+            Self::WrongSecret => auto_unseal::WRONG_SECRET,
         }
     }
 }
@@ -164,7 +163,8 @@ impl Server {
                 return Err(Obstacle::ForPeople(text.to_owned()));
             }
         }
-        let boxes = secrets.fetch(&status).await.map_err(Obstacle::ForNow)?;
+        let boxes = secrets.fetch(&status).await;
+        let boxes = boxes.map_err(|reason| self.source_failed(Obstacle::ForNow(reason)))?;
         if boxes.is_empty() {
             let text = "no slot opens with the hardware in [seal] alone; run `strongroom unseal`, with `--slot NAME` for a slot that has a PIN";
             return Err(Obstacle::ForPeople(text.to_owned()));
@@ -181,6 +181,7 @@ impl Server {
             match progress.outcome {
                 UnsealOutcome::Opened => {
                     tracing::info!("the server was unsealed with the secret configured in [seal]");
+                    auto_unseal::report(self, None);
                     return Ok(());
                 }
                 UnsealOutcome::ShareAccepted | UnsealOutcome::ShareKnown => {
@@ -191,11 +192,17 @@ impl Server {
             }
         }
         if is_wrong {
-            return Err(Obstacle::WrongSecret);
+            return Err(self.source_failed(Obstacle::WrongSecret));
         }
         let text =
             format!("{given} of {needed} shares were submitted; operators must submit the rest");
         Err(Obstacle::ForPeople(text))
+    }
+
+    /// Keeps the failure in the health conditions, also if operators then unseal the server.
+    fn source_failed(&self, obstacle: Obstacle) -> Obstacle {
+        auto_unseal::report(self, Some(obstacle.text()));
+        obstacle
     }
 
     fn is_held(&self) -> bool {

@@ -1,5 +1,5 @@
-//! Strongroom's own API: who can use a resource, and why. It never evaluates the policies of
-//! another account.
+//! Strongroom's own API: who can use a resource and why, and what needs attention. It never
+//! reveals the policies or resources of another account.
 
 use strongroom_aws::kms::CONTENT_TYPE;
 use strongroom_aws::shape::NotShape;
@@ -9,11 +9,14 @@ use strongroom_core::operation::{ErrorForm, JsonForm, Limit, Most, Place, Servic
 use strongroom_core::request::json;
 use strongroom_core::table;
 
+mod describe_health;
 mod explain_access;
 mod explain_denial;
 mod list_access;
 mod permissions;
 mod question;
+
+pub(crate) use describe_health::HealthSource;
 
 /// The operations of Strongroom's own API.
 pub(super) static DEFINITION: Definition = Definition::new(&SERVICE, &[OPERATIONS]);
@@ -41,6 +44,7 @@ pub(super) static SERVICE: Service = Service {
 };
 
 table! {
+    "DescribeHealth" json::<describe_health::DescribeHealth>, Account ["strongroom:DescribeHealth"], Read;
     "ExplainAccess" json::<explain_access::ExplainAccess>, Named("the resource; the principal") ["strongroom:ExplainAccess", "iam:SimulatePrincipalPolicy"], Read;
     "ExplainDenial" json::<explain_denial::ExplainDenial>, Named("the event history; the resource; the principal") ["cloudtrail:LookupEvents", "strongroom:ExplainAccess", "iam:SimulatePrincipalPolicy"], Read;
     "ListAccess" json::<list_access::ListAccess>, Named("the resource; all users and roles") ["strongroom:ListAccess", "iam:ListUsers", "iam:ListRoles", "iam:SimulatePrincipalPolicy"], Read;
@@ -49,6 +53,10 @@ table! {
 const NOT_IN_AWS: &str =
     "AWS has no such operation. See [Explain access decisions](../explain.md#api).";
 const DIFFERENCES: &[(&str, &str)] = &[
+    (
+        "DescribeHealth",
+        "AWS has no such operation. See [Monitoring](../../operations/monitoring.md#conditions).",
+    ),
     ("ExplainAccess", NOT_IN_AWS),
     ("ExplainDenial", NOT_IN_AWS),
     ("ListAccess", NOT_IN_AWS),

@@ -82,6 +82,7 @@ pub(super) async fn store_account(nodes: &Nodes, account: &NewAccount) -> Answer
 fn place(question: &Question) -> Place {
     match question {
         Question::Status
+        | Question::ListNodeConditions
         | Question::Unseal { .. }
         | Question::ListHsms
         | Question::UnsealHsm { .. }

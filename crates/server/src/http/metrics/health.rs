@@ -1,0 +1,28 @@
+//! The gauge of the health conditions.
+
+use std::fmt;
+
+use prometheus_client::metrics::MetricType;
+use strongroom_health::{Condition, Finding};
+
+use super::Families;
+
+/// Encodes the number of occurrences of every condition, including those that do not hold.
+pub(super) fn encode(findings: &[Finding], families: &mut Families<'_>) -> fmt::Result {
+    let help = "Occurrences of each health condition.";
+    let mut gauge =
+        families
+            .0
+            .encode_descriptor("health_condition", help, None, MetricType::Gauge)?;
+    for condition in Condition::ALL {
+        let occurrences = findings.iter().filter(|it| it.condition == *condition);
+        let labels = [
+            ("condition", condition.name()),
+            ("severity", condition.severity().name()),
+        ];
+        gauge
+            .encode_family(&labels)?
+            .encode_gauge(&occurrences.count())?;
+    }
+    Ok(())
+}

@@ -1,0 +1,137 @@
+//! The health conditions of the processes, derived from what `strongroom status` shows of them.
+
+use strongroom_health::{Condition, Finding};
+use strongroom_hsm_api::launch::{RAISE_LOCK_LIMIT, SECRET_MEMORY};
+use strongroom_hsm_api::status::{Phase, Status};
+use strongroom_service_cloudhsm::queries::HsmQueries;
+use strongroom_store::Table;
+
+use super::{HsmStatus, ProcessStatus, Processes};
+use crate::server::Server;
+
+/// The protection that holds in a process that has obtained any secret memory.
+const ROOT_KEYS_SECRET: &str = "root-keys-secret";
+
+/// Returns the conditions of `processes`. `status` is the key process's own, if it answered.
+pub(super) fn of(server: &Server, processes: &Processes, status: Option<&Status>) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    if let Some(process) = &processes.key_process {
+        let is_down = status.is_none();
+        findings
+            .extend(is_down.then(|| down(Condition::KeyProcessDown, "the key process", process)));
+        findings.extend(crash_loop("the key process", process));
+    }
+    if let Some(process) = &processes.gateway {
+        let is_down = is_gateway_missed(server, process);
+        findings.extend(is_down.then(|| down(Condition::GatewayDown, "the S3 gateway", process)));
+        findings.extend(crash_loop("the S3 gateway", process));
+    }
+    for hsm in &processes.hsms {
+        findings.extend(of_hsm(server, hsm));
+    }
+    let mut protections: Vec<_> = processes
+        .hsms
+        .iter()
+        .flat_map(|hsm| hsm.protections.clone())
+        .collect();
+    if let Some(status) = status {
+        findings.extend(of_key_process(status));
+        let own = status.protections.0.iter();
+        protections.extend(own.map(|protection| (protection.name.clone(), protection.held)));
+    }
+    findings.extend(secret_memory(&protections));
+    findings
+}
+
+fn of_key_process(status: &Status) -> Vec<Finding> {
+    let failed = (status.phase == Phase::Failed).then(|| {
+        Condition::KeyProcessDown.found(
+            "the key process has failed a self-test",
+            "restart the server; if it fails again, reinstall the program and check the hardware",
+        )
+    });
+    let slots = status.slots.0.iter();
+    let untested = slots.filter(|slot| !slot.is_tested && !slot.info.kind.is_hardware());
+    let untested = untested.map(|slot| {
+        let name = &slot.info.name;
+        Condition::SlotUntested.found(
+            format!("nobody has shown that they hold the secret of slot {name}"),
+            format!("run `strongroom slot test {name}`, or remove the slot"),
+        )
+    });
+    failed.into_iter().chain(untested).collect()
+}
+
+/// The packaged configuration has a socket for a gateway, even where none is meant to run.
+fn is_gateway_missed(server: &Server, gateway: &ProcessStatus) -> bool {
+    let has_buckets = || {
+        let found = server
+            .kms()
+            .map(|kms| kms.records.has_any(Table::Buckets, &[]));
+        matches!(found, Some(Ok(true)))
+    };
+    match gateway.state.as_str() {
+        "failing" => true,
+        "disconnected" => server.gateway_health.has_connected() || has_buckets(),
+        _ => false,
+    }
+}
+
+fn of_hsm(server: &Server, hsm: &HsmStatus) -> Vec<Finding> {
+    let (subject, process) = (
+        format!("the HSM {} of {}", hsm.id, hsm.cluster),
+        &hsm.process,
+    );
+    let is_down = matches!(
+        process.state.as_str(),
+        "sealed" | "failing" | "unresponsive" | "zeroized"
+    );
+    let mut findings = Vec::from_iter(crash_loop(&subject, process));
+    findings.extend(is_down.then(|| down(Condition::HsmDown, &subject, process)));
+    if !findings.is_empty() {
+        let account = owner(server, &hsm.cluster);
+        for finding in &mut findings {
+            finding.account.clone_from(&account);
+        }
+    }
+    findings
+}
+
+fn owner(server: &Server, cluster: &str) -> Option<String> {
+    let clusters = server.kms()?.records.all_hsm_clusters().ok()?;
+    let found = clusters.iter().find(|stored| stored.record.id == cluster)?;
+    Some(found.record.account.to_string())
+}
+
+/// The cause omits the last failure, which can name files that an HSM's owner must not see.
+fn down(condition: Condition, subject: &str, process: &ProcessStatus) -> Finding {
+    let next_step = process.next_step.as_deref();
+    condition.found(
+        format!("{subject} is {}", process.state),
+        next_step.unwrap_or("see the server's log"),
+    )
+}
+
+fn crash_loop(subject: &str, process: &ProcessStatus) -> Option<Finding> {
+    process.crash_loop.then(|| {
+        Condition::CrashLoop.found(
+            format!("{subject} failed three times in a minute"),
+            "fix the cause of the last failure, which `strongroom status` shows",
+        )
+    })
+}
+
+/// Reports secret memory that has run out. Many healthy machines have none at all, and
+/// `require_secret_memory` makes that an error.
+fn secret_memory(protections: &[(String, bool)]) -> Option<Finding> {
+    let has = |name: &str, is_held: bool| protections.contains(&(name.to_owned(), is_held));
+    (has(ROOT_KEYS_SECRET, true) && has(SECRET_MEMORY, false)).then(|| {
+        Condition::SecretMemoryExhausted.found(
+            "secret memory has run out, so root can read some keys",
+            format!("{RAISE_LOCK_LIMIT}, and restart the server"),
+        )
+    })
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,70 @@
+//! The expiry of the certificates in a configured file.
+
+use std::path::Path;
+use std::time::Duration;
+
+use rustls::pki_types::CertificateDer;
+use serde::{Deserialize, Serialize};
+use strongroom_aws::time::iso8601;
+use strongroom_base::UnixMillis;
+use strongroom_crypto::certificate::Certificate;
+use strongroom_health::{Condition, Finding, next_expiry};
+
+/// How the certificates of a file are used.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub enum Role {
+    /// The chain of a listener, which is reloaded when it changes.
+    Listener,
+    /// A chain that the server presents as a client.
+    Client,
+    /// CAs that the server trusts.
+    Trusted,
+}
+
+/// When the certificates that were loaded from a file expire.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Expiry {
+    file: String,
+    role: Role,
+    /// In milliseconds since the Unix epoch.
+    ends: Vec<i64>,
+    notice: Duration,
+}
+
+impl Expiry {
+    /// Describes the `certificates` of `file`, whose expiry is announced `notice` ahead.
+    pub fn new(
+        file: &Path,
+        role: Role,
+        certificates: &[CertificateDer<'_>],
+        notice: Duration,
+    ) -> Self {
+        let parsed = certificates.iter().map(|der| Certificate::read(der));
+        Self {
+            file: file.display().to_string(),
+            role,
+            ends: parsed.flatten().map(|it| it.expires().0).collect(),
+            notice,
+        }
+    }
+
+    /// Reports a certificate that has expired or soon will.
+    pub fn finding(&self, now: UnixMillis) -> Option<Finding> {
+        let end = UnixMillis(match self.role {
+            Role::Listener | Role::Client => self.ends.iter().copied().min()?,
+            Role::Trusted => next_expiry(&self.ends, now.0)?,
+        });
+        let (condition, verb) = match end.since(now) {
+            _ if end < now => (Condition::TlsCertificateExpired, "expired"),
+            left if left <= self.notice => (Condition::TlsCertificateExpiring, "expires"),
+            _ => return None,
+        };
+        let next_step = match self.role {
+            Role::Listener => "replace the file and its key; they are reloaded within seconds",
+            Role::Client => "replace the file and its key, and restart the server",
+            Role::Trusted => "replace that certificate in the file, and restart the server",
+        };
+        let cause = format!("a certificate in {} {verb} at {}", self.file, iso8601(end));
+        Some(condition.found(cause, next_step))
+    }
+}

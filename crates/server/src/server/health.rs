@@ -1,0 +1,168 @@
+//! Collects the health conditions, from which `status`, the metrics, the log and the console all
+//! report. Collecting waits for no other process: slow checks run apart and post their findings.
+
+mod audit;
+pub mod auto_unseal;
+mod journal;
+mod listing;
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use strongroom_base::id::AccountId;
+use strongroom_core::kms::Kms;
+use strongroom_health::{Condition, Finding};
+use strongroom_workers::BoxFuture;
+
+use super::Server;
+use crate::services::{CATALOG, HealthSource};
+use audit::SigningWatch;
+use journal::Journal;
+
+pub use listing::{ListedFinding, list};
+
+/// How often the conditions are collected for the log.
+const WATCH_INTERVAL: Duration = Duration::from_secs(1);
+
+impl Server {
+    /// Returns everything that needs an operator, the critical conditions first.
+    pub fn health(&self) -> Vec<Finding> {
+        self.health_for(None)
+    }
+
+    /// Lets the operation DescribeHealth of `kms` read the conditions.
+    pub(super) fn share_health(&self, kms: &Kms) {
+        let server = self.itself.clone();
+        let collect = move |account| Some(server.upgrade()?.health_for(Some(account)));
+        kms.extensions
+            .get_or_insert_with(|| HealthSource(Box::new(collect)));
+    }
+
+    /// If `account` is named, the findings of other accounts may be incomplete.
+    fn health_for(&self, account: Option<AccountId>) -> Vec<Finding> {
+        let mut findings = self.checks.findings();
+        match self.kms() {
+            Some(kms) => {
+                findings.extend(of_records(&kms));
+                findings.extend(of_services(&kms, account));
+                findings.extend(kms.nodes().into_iter().flat_map(|nodes| nodes.health()));
+            }
+            None => findings.extend(self.sealed_findings()),
+        }
+        findings.extend(self.disk_finding());
+        findings.extend(audit::findings(&self.audit_status()));
+        findings.extend(self.file_findings());
+        findings.extend(self.retention_health());
+        findings.extend(self.backup_health());
+        findings.sort_by_key(|finding| (finding.condition.severity(), finding.condition));
+        findings
+    }
+
+    fn sealed_findings(&self) -> Vec<Finding> {
+        let Some(mismatch) = self.mismatch() else {
+            let cause = self.notices.noted().sealed;
+            return vec![Condition::Sealed.found(
+                cause.unwrap_or_else(|| "the server has not been unsealed".to_owned()),
+                "run `strongroom unseal`; if the server stays sealed, see its log",
+            )];
+        };
+        let next_step = "restore the matching files, or see `strongroom anchor show`; after a \
+            restore, run `strongroom anchor accept`";
+        vec![
+            Condition::Sealed.found("the store does not match its anchor", next_step),
+            Condition::AnchorMismatch.found(mismatch.to_string(), next_step),
+        ]
+    }
+
+    fn disk_finding(&self) -> Option<Finding> {
+        (!self.audit.has_room() || self.engine.is_full()).then(|| {
+            Condition::DiskFull.found(
+                format!("the disk of {} is full", self.folder.path().display()),
+                "free space on it; once the audit log's reserve is used up, every call fails",
+            )
+        })
+    }
+
+    fn file_findings(&self) -> Vec<Finding> {
+        let now = self.env.clock.now();
+        let mut findings = self.notices.noted().files.findings(now);
+        let gateway = self.gateway_health.files().unwrap_or_default();
+        findings.extend(gateway.findings(now).into_iter().map(|finding| Finding {
+            cause: format!("in the S3 gateway, {}", finding.cause),
+            ..finding
+        }));
+        findings
+    }
+}
+
+/// Logs the conditions as they appear and end, until the server stops.
+#[inline(never)]
+pub fn watch(server: Arc<Server>) -> BoxFuture<'static, ()> {
+    Box::pin(async move {
+        let (mut journal, mut signing) = (Journal::default(), SigningWatch::default());
+        while !server.closed.load(Ordering::Relaxed) {
+            let now = server.env.clock.monotonic();
+            let status = server.kms().is_some().then(|| server.audit_status());
+            let unsigned = signing.observe(status.as_ref(), now);
+            server.checks.post("audit signatures", unsigned);
+            // The first read of a large store can block.
+            let collecting = Arc::clone(&server);
+            match tokio::task::spawn_blocking(move || collecting.health()).await {
+                Ok(findings) => journal
+                    .update(&findings, now)
+                    .iter()
+                    .for_each(journal::write),
+                Err(error) if error.is_cancelled() => return,
+                Err(error) => tracing::error!(%error, "cannot collect the health conditions"),
+            }
+            tokio::time::sleep(WATCH_INTERVAL).await;
+        }
+    })
+}
+
+/// Returns the conditions of the store and of domain time.
+fn of_records(kms: &Kms) -> Vec<Finding> {
+    let (mut findings, store) = (Vec::new(), kms.records.health());
+    if !(store.absence_proved && store.writable) {
+        findings.push(Condition::StoreDamaged.found(
+            "records in the store are missing or unreadable, so some calls fail",
+            "restore a backup with `strongroom restore`",
+        ));
+    }
+    let confirm =
+        "correct the system clock, or run `strongroom domain confirm-clock` if it is right";
+    if let Some(clocks) = kms.differing_clocks() {
+        let side = match clocks.system > clocks.domain {
+            true => "ahead",
+            false => "behind",
+        };
+        let cause =
+            format!("the system clock and domain time disagree: the system clock is {side}");
+        findings.push(Condition::ClocksDisagree.found(cause, confirm));
+    }
+    if kms.records.timers.is_incomplete() {
+        findings.push(Condition::DeletionHeld.found(
+            "the timers of keys cannot be read, so no key is deleted, rotated or expired",
+            "restart the server; if that does not help, restore a backup",
+        ));
+    } else if kms.is_time_held() {
+        let cause = "the system clock jumped ahead, or domain time cannot be read";
+        findings.push(Condition::DeletionHeld.found(cause, confirm));
+    }
+    findings
+}
+
+fn of_services(kms: &Kms, account: Option<AccountId>) -> Vec<Finding> {
+    let mut findings = kms.health.findings();
+    for definition in CATALOG.definitions() {
+        match (definition.health)(kms, account) {
+            Ok(found) => findings.extend(found),
+            Err(failure) => findings.push(Condition::JobFailing.found(
+                format!("{} cannot be checked: {failure}", definition.service.title),
+                "fix that cause; until then, its conditions are not reported",
+            )),
+        }
+    }
+    findings
+}

@@ -1,0 +1,75 @@
+//! The conditions of the audit log.
+
+use std::time::Duration;
+
+use strongroom_base::Instant;
+use strongroom_core::audit::log::AuditStatus;
+use strongroom_health::{Condition, Finding};
+
+use crate::server::readiness::UNSYNCED_TIME_MAX;
+
+/// A record is normally signed within milliseconds.
+const UNSIGNED_TIME_MAX: Duration = Duration::from_secs(30);
+
+/// Notices records that stay unsigned. Only those written while the server is open count, because
+/// a log that is resumed after a restart is signed only with its next record.
+#[derive(Default)]
+pub(super) struct SigningWatch {
+    /// The length of the log at the last look.
+    sequence: Option<u64>,
+    /// The length that a checkpoint must cover, and when it was first seen.
+    awaited: Option<(u64, Instant)>,
+}
+
+impl SigningWatch {
+    /// Takes the log's status, or `None` while the server is sealed.
+    pub(super) fn observe(
+        &mut self,
+        status: Option<&AuditStatus>,
+        now: Instant,
+    ) -> Option<Finding> {
+        let Some(status) = status else {
+            *self = Self::default();
+            return None;
+        };
+        let previous = self.sequence.replace(status.sequence);
+        if previous.is_some_and(|previous| previous < status.sequence) {
+            self.awaited.get_or_insert((status.sequence, now));
+        }
+        let covered = status.last_checkpoint.map_or(0, |last| last.sequence);
+        if self
+            .awaited
+            .is_some_and(|(sequence, _)| sequence <= covered)
+        {
+            self.awaited = (covered < status.sequence).then_some((status.sequence, now));
+        }
+        let (_, since) = self.awaited?;
+        (now.since(since) > UNSIGNED_TIME_MAX).then(|| {
+            Condition::AuditUnsigned.found(
+                "no checkpoint covers the newest audit records, so changes to them go unnoticed",
+                "check the key process and the disk; the server's log has the cause",
+            )
+        })
+    }
+}
+
+/// Returns the conditions that one status shows.
+pub(super) fn findings(status: &AuditStatus) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    if status.unsynced.is_some_and(|age| age > UNSYNCED_TIME_MAX) {
+        findings.push(Condition::AuditStalled.found(
+            "the disk does not complete a sync of the audit log",
+            "check the disk and the kernel's log",
+        ));
+    }
+    if status.passed_over > 0 {
+        findings.push(Condition::AuditRecordsLost.found(
+            "the audit outbox has unreadable records, whose changes are missing from the log",
+            "start the newer version that wrote them, or restore a backup",
+        ));
+    }
+    findings
+}
+
+#[cfg(test)]
+mod tests;

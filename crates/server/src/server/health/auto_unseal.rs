@@ -1,0 +1,118 @@
+//! Checks, while the server is open, that each source in `[seal]` would unseal it after a restart.
+//!
+//! A check cannot lock a device: slots that need a PIN are skipped, a TPM does not count failures
+//! of objects without one, and `strongroom-token` never repeats a rejected PIN.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use strongroom_core::key_process::CallError;
+use strongroom_health::Condition;
+use strongroom_hsm_api::Code;
+use strongroom_hsm_api::command::OpenSlot;
+use strongroom_hsm_api::slot::SlotStatus;
+use strongroom_hsm_api::status::{SealKind, Status};
+use strongroom_hsm_api::wire::List;
+use strongroom_workers::BoxFuture;
+use tokio::signal::unix::Signal;
+
+use crate::server::{Secrets, Server, Unsealing};
+
+/// The pause after a check that found every source working. A check may hash a passphrase.
+const INTERVAL: Duration = Duration::from_secs(60 * 60);
+/// The pause before the first check, and after any other outcome.
+const RETRY_PAUSE: Duration = Duration::from_secs(10 * 60);
+
+pub(in crate::server) const WRONG_SECRET: &str = "the secret configured in [seal] does not unseal \
+    this domain; leading and trailing white space is significant, and its slot may have been removed";
+
+/// Checks the sources periodically, and whenever `reload` is signalled.
+#[inline(never)]
+pub fn watch(server: Arc<Server>, mut reload: Signal) -> BoxFuture<'static, ()> {
+    Box::pin(async move {
+        let Unsealing::Fetched(secrets) = &server.unsealing else {
+            return;
+        };
+        let mut pause = RETRY_PAUSE;
+        loop {
+            tokio::select! {
+                Some(()) = reload.recv() => {}
+                () = tokio::time::sleep(pause) => {}
+            }
+            pause = RETRY_PAUSE;
+            // Without the key process nothing is known, and another condition reports that.
+            if server.kms().is_some()
+                && let Ok(failures) = check(&server, &**secrets).await
+            {
+                if failures.is_empty() {
+                    pause = INTERVAL;
+                }
+                report(&server, failures.iter().map(String::as_str));
+            }
+        }
+    })
+}
+
+/// Replaces the reported failures of sources.
+pub(in crate::server) fn report<'c>(server: &Server, causes: impl IntoIterator<Item = &'c str>) {
+    let next_step =
+        "repair the source or correct [seal], then send the server SIGHUP to check again";
+    let causes = causes.into_iter();
+    let findings = causes.map(|cause| Condition::AutoUnsealFailing.found(cause, next_step));
+    server.checks.post("auto-unseal", findings);
+}
+
+/// Returns why sources fail. Each is asked alone, so that one that works hides no other.
+async fn check(server: &Server, secrets: &dyn Secrets) -> Result<Vec<String>, CallError> {
+    let mut failures = Vec::new();
+    if !secrets.is_configured() {
+        return Ok(failures);
+    }
+    let mut has_slot = false;
+    for device in [Some(SealKind::Tpm), Some(SealKind::Pkcs11), None] {
+        let mut status = server.key_process_status().await?;
+        status.slots.0.retain(|slot| device_of(slot) == device);
+        if status.slots.0.is_empty() {
+            continue;
+        }
+        match secrets.fetch(&status).await {
+            // Such a source is not configured, or needs a PIN.
+            Ok(boxes) if boxes.is_empty() => has_slot |= device.is_some(),
+            Ok(boxes) => {
+                has_slot = true;
+                if !is_accepted(server, &status, &boxes).await? {
+                    failures.push(WRONG_SECRET.to_owned());
+                }
+            }
+            Err(reason) => failures.push(reason),
+        }
+    }
+    if !has_slot && failures.is_empty() {
+        failures.push("no slot uses the hardware in [seal]".to_owned());
+    }
+    Ok(failures)
+}
+
+fn device_of(slot: &SlotStatus) -> Option<SealKind> {
+    Some(slot.info.kind).filter(|kind| kind.is_hardware())
+}
+
+/// Returns whether `boxes` open one of the slots, or are the server's part of its shares.
+async fn is_accepted(
+    server: &Server,
+    status: &Status,
+    boxes: &[Vec<u8>],
+) -> Result<bool, CallError> {
+    for slot in &status.slots.0 {
+        let command = OpenSlot {
+            name: slot.info.name.clone(),
+            secrets: List(boxes.to_vec()),
+        };
+        match server.key_process.call(&command).await {
+            Ok(()) | Err(CallError::Refused(Code::TooFewShares)) => return Ok(true),
+            Err(CallError::Refused(Code::SecretWrong)) => {}
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(false)
+}

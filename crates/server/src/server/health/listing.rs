@@ -1,0 +1,50 @@
+//! The conditions as `strongroom status` lists them.
+
+use serde::{Deserialize, Serialize};
+use strongroom_health::{Finding, Severity};
+
+/// The most occurrences of one condition that are listed or logged.
+pub(super) const LISTED_MAX: usize = 20;
+
+/// A finding in `strongroom status`. Its condition is a name, because a node may have a newer
+/// version than the command.
+#[derive(Serialize, Deserialize)]
+pub struct ListedFinding {
+    /// The name of the condition.
+    pub name: String,
+    /// How urgent it is.
+    pub severity: Severity,
+    /// What is wrong.
+    pub cause: String,
+    /// What to do about it.
+    pub next_step: String,
+    /// The node that reports it; present only with `--all`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub node: Option<String>,
+}
+
+impl From<&Finding> for ListedFinding {
+    fn from(finding: &Finding) -> Self {
+        Self {
+            name: finding.condition.name().to_owned(),
+            severity: finding.condition.severity(),
+            cause: finding.cause.clone(),
+            next_step: finding.next_step.clone(),
+            node: None,
+        }
+    }
+}
+
+/// Lists the first occurrences of each condition, and one entry for all others. `findings` must be
+/// sorted by condition.
+pub fn list(findings: &[Finding]) -> Vec<ListedFinding> {
+    let mut listed = Vec::new();
+    for group in findings.chunk_by(|first, second| first.condition == second.condition) {
+        listed.extend(group.iter().take(LISTED_MAX).map(ListedFinding::from));
+        listed.extend(group.get(LISTED_MAX).map(|next| ListedFinding {
+            cause: format!("at least {} more", group.len() - LISTED_MAX),
+            ..ListedFinding::from(next)
+        }));
+    }
+    listed
+}
