@@ -66,7 +66,7 @@ class Example(Account):
         self.kms.schedule_key_deletion(KeyId=self.doomed)
         self.unfilled = self.key("partner-import", Origin="EXTERNAL")
         self.imported = self.key("archive", Origin="EXTERNAL")
-        expiry = datetime.datetime.now(datetime.UTC) + datetime.timedelta(days=200)
+        expiry = datetime.datetime.now(datetime.UTC) + datetime.timedelta(days=20)
         importing.fill(self.kms, self.imported, bytes(range(32)), "RSAES_OAEP_SHA_256", valid_to=expiry)
         self.kms.sign(KeyId=self.signing, Message=b"release", SigningAlgorithm="ECDSA_SHA_256")
         context = {"app": f"billing{self.markup}"}

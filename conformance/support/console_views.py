@@ -69,6 +69,7 @@ VIEWS = {
     "role": closed("roles/orders-api?tab=trust", "sts:AssumeRole", "iam:GetRole"),
     "explain": closed(EXPLAIN, "OnlyOrders", "strongroom:ExplainAccess"),
     "denial": closed("explain/{denial}?time={denied_at}", f"billing{MARKUP}", "cloudtrail:LookupEvents"),
+    "health": closed("health", "key_material_expiring", "strongroom:DescribeHealth"),
     "audit": closed("audit?attribute=EventName&value=Decrypt", "user/dave", "cloudtrail:LookupEvents"),
     "event": closed("audit/{denial}", "billing<img src=x onerror=alert(1)>", "cloudtrail:LookupEvents"),
     "usage": closed("usage", "release-signing", "cloudwatch:GetMetricData"),

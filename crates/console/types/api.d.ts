@@ -71,6 +71,15 @@ interface RotationStatus {
   NextRotationDate?: number;
 }
 
+interface HealthCondition {
+  Name: string;
+  Severity: "critical" | "warning";
+  Summary: string;
+  /** Absent if the condition concerns the server. */
+  Cause?: string;
+  NextStep: string;
+}
+
 interface LastUsage {
   KeyLastUsage?: { Operation?: string; Timestamp?: number; CloudTrailEventId?: string };
   TrackingStartDate?: number;
@@ -380,6 +389,7 @@ interface Responses {
     }[];
   };
   "secretsmanager:ListSecrets": { SecretList: Secret[] };
+  "strongroom:DescribeHealth": { Conditions: HealthCondition[] };
   "strongroom:ExplainAccess": Explanation;
   "strongroom:ExplainDenial": { EventName: string; Message?: string; Denial?: RecordedDenial };
   "strongroom:ListAccess": { Principals: PrincipalAccess[] };

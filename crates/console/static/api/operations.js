@@ -80,6 +80,7 @@ export const OPERATIONS = {
   "secretsmanager:GetSecretValue": "read",
   "secretsmanager:ListSecretVersionIds": "read",
   "secretsmanager:ListSecrets": "read",
+  "strongroom:DescribeHealth": "read",
   "strongroom:ExplainAccess": "read",
   "strongroom:ExplainDenial": "read",
   "strongroom:ListAccess": "read",

@@ -37,6 +37,7 @@ export const NAVIGATION = [
   [
     "Monitoring",
     [
+      { name: "health", label: "Health", icon: "success" },
       { name: "audit", label: "Event history", icon: "audit" },
       { name: "usage", label: "Usage", icon: "chart" },
       { name: "dashboards", label: "Dashboards", icon: "dashboard" },
@@ -73,6 +74,7 @@ const VIEWS = {
   "roles/*": async (id) => (await import("../views/iam/roles.js")).rolePage(id),
   explain: async () => (await import("../views/access/explain.js")).explainPage(),
   "explain/*": async (id) => (await import("../views/access/denial.js")).denialPage(id),
+  health: async () => (await import("../views/monitoring/health.js")).healthPage(),
   audit: async () => (await import("../views/audit/history.js")).historyPage(),
   "audit/*": async (id) => (await import("../views/audit/event.js")).eventPage(id),
   usage: async () => (await import("../views/monitoring/usage.js")).usagePage(),

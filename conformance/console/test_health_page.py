@@ -1,0 +1,34 @@
+"""The page of health conditions."""
+
+from authorities import Authority, days
+from console_page import Console
+from console_server import Account, ConsoleServer
+from deployment import eventually
+from playwright.sync_api import expect
+
+
+def test_an_account_sees_its_own_conditions_and_no_others(console: Console, server: ConsoleServer) -> None:
+    owner, other = Account(server), Account(server)
+    own, foreign = (Authority.pending(account.client("acm-pca"), "Root") for account in (owner, other))
+    for authority in (foreign, own):
+        authority.install(authority.issue(authority.csr(), "RootCACertificate", Validity=days(20)))
+    console.sign_in(owner.root)
+    console.page.get_by_role("navigation", name="Main").get_by_role("link", name="Health").click()
+    expect(console.heading).to_have_text("Health")
+    row = console.rows("Health conditions").filter(has_text="ca_expiring")
+
+    def count_rows() -> int:
+        console.open("health")
+        return int(row.count())
+
+    eventually(count_rows)
+    expect(row).to_have_count(1)
+    for text in ("Warning", "A certificate authority expires soon.", own.arn, "import a new certificate"):
+        expect(row).to_contain_text(text)
+    assert other.id not in console.main.inner_text()
+    assert console.accessibility_findings() == []
+    console.page.set_viewport_size({"width": 360, "height": 700})
+    assert console.page.evaluate("document.documentElement.scrollWidth") == 360
+
+    own.call("update_certificate_authority", Status="DISABLED")
+    eventually(lambda: count_rows() == 0)
