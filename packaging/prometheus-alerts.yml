@@ -1,5 +1,19 @@
 # Prometheus alerting rules. See docs/operations/monitoring.md.
 groups:
+  # These two rules cover every health condition, including those of later versions.
+  - name: strongroom-conditions
+    rules:
+      - alert: StrongroomCritical
+        expr: strongroom_health_condition{severity="critical"} > 0
+        for: 1m
+        annotations: &annotations
+          summary: "{{ $labels.condition }} on {{ $labels.instance }}"
+          description: "Occurrences: {{ $value }}. Run `strongroom status` there for the cause and the next step."
+      - alert: StrongroomWarning
+        expr: strongroom_health_condition{severity="warning"} > 0
+        for: 2m
+        annotations: *annotations
+  # Traffic and single metrics. Some of these also fire for a condition, with other thresholds.
   - name: strongroom
     rules:
       - alert: StrongroomDown

@@ -313,7 +313,8 @@ fn the_dashboard_and_the_manual_name_metrics_that_exist() {
     assert!(known.len() > 20, "{known:?}");
     let operations = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/operations");
     let read = |file: &str| std::fs::read_to_string(operations.join(file)).unwrap();
-    let (dashboard, manual) = (read("grafana-dashboard.json"), read("monitoring.md"));
+    let dashboard = read("../../packaging/grafana-dashboard.json");
+    let manual = read("monitoring.md");
     let families: BTreeSet<_> = known.iter().map(|name| family(name)).collect();
     let is_known = |name: &str| known.contains(name) || families.contains(name);
     let alerts = read("../../packaging/prometheus-alerts.yml");
