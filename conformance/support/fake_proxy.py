@@ -114,7 +114,9 @@ class FakeProxy:
             self.fault = None
 
     def respond(self, path: str, request: Json) -> Response | None:
-        self.requests.append((path, request))
+        # Periodic checks can arrive during any test.
+        if request.get("requestMetadata", {}).get("kmsOperation") != "KmsHealthCheck":
+            self.requests.append((path, request))
         route = ROUTE.fullmatch(path)
         if not route or route["prefix"] == "/missing":
             return error(404, "InvalidUriPath")

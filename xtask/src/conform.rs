@@ -40,6 +40,7 @@ const SUITES: &[(&str, Client)] = &[
     ("s3", Client::Python("s3")),
     ("certificates", Client::Python("certificates")),
     ("hardware", Client::Python("hardware")),
+    ("unattended", Client::Python("unattended")),
     ("hsm", Client::Python("hsm")),
     ("cli", Client::Python("cli")),
     ("cloudhsm", Client::Python("cloudhsm")),
@@ -57,6 +58,7 @@ const LONG: &[(&str, &str)] = &[
     ("nodes-long", "nodes/long"),
     ("hardware-long", "hardware/long"),
     ("terraform-long", "terraform/long"),
+    ("unattended-long", "unattended/long"),
     ("table", "python/table"),
     ("vectors", "python/vectors"),
     ("programs", "programs"),
@@ -268,6 +270,12 @@ fn command(client: Client) -> Outcome<Command> {
             if folder == "terraform/long" || tools::has_micromamba() {
                 command.env("OPENTOFU_PREFIX", tools::install_opentofu()?);
             }
+            Ok(command)
+        }
+        Client::Python(folder @ ("unattended" | "unattended/long")) => {
+            tools::install_for_unattended()?;
+            let mut command = pytest(folder)?;
+            command.env("STRONGROOM_TEST_BUILD", build_debug()?.join("strongroom"));
             Ok(command)
         }
         Client::Python("secrets") => {

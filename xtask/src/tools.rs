@@ -68,6 +68,8 @@ const FOR_TESTS: &[Tool] = &[
     ETCD,
     ETCDCTL,
     HAPROXY,
+    PROMTOOL,
+    PROMETHEUS,
 ];
 /// The database servers whose passwords and keys the `secrets` suite manages, and the modules of the rotation runner.
 const DATABASES: &[Tool] = &[
@@ -170,6 +172,8 @@ const STRACE: Tool = tool(&["strace", "-V"], "strace", "strace 6 or newer");
 const ETCD: Tool = tool(&["etcd", "--version"], "etcd-server", "etcd 3.4 or newer");
 const ETCDCTL: Tool = tool(&["etcdctl", "version"], "etcd-client", "etcdctl");
 const HAPROXY: Tool = tool(&["/usr/sbin/haproxy", "-v"], "haproxy", "HAProxy");
+const PROMETHEUS: Tool = tool(&["prometheus", "--version"], "prometheus", "Prometheus");
+const PROMTOOL: Tool = tool(&["promtool", "--version"], "prometheus", "promtool");
 const CHROMIUM: Tool = tool(
     &["chromium-headless-shell", "--version"],
     "chromium-headless-shell",
@@ -285,6 +289,12 @@ pub(crate) fn install_for_package() -> Outcome<()> {
 pub(crate) fn install_for_nodes() -> Outcome<()> {
     install(&[PYTHON, OPENSSL, OPENSC, ETCD, ETCDCTL, HAPROXY, CURL, JQ])?;
     install_for_hardware()
+}
+
+/// Installs what the tests of unattended operation need.
+pub(crate) fn install_for_unattended() -> Outcome<()> {
+    install(&[PROMETHEUS, PROMTOOL])?;
+    install_for_nodes()
 }
 
 /// Installs the simulators of a TPM and of a token, and the programs that inspect them.

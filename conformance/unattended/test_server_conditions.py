@@ -1,0 +1,194 @@
+"""The conditions of a server's files, processes, store and unseal sources."""
+
+import datetime
+import functools
+import json
+import os
+import pathlib
+import signal
+import sqlite3
+from collections.abc import Iterator
+from contextlib import closing
+
+import deployment
+import pytest
+from deployment import Deployment, eventually
+from etcd import Authority
+from pages import free_ports
+from slot_tokens import KNOWN_KEY, PIN, SoftToken
+from slots import SHARES, Server, running_server
+from swtpm import Swtpm
+from watched import DevServer, Watch, assert_healthy
+
+DAY = datetime.timedelta(days=1)
+EXPIRING, EXPIRED = "tls_certificate_expiring", "tls_certificate_expired"
+
+
+@pytest.fixture
+def folder(tmp_path_factory: pytest.TempPathFactory) -> pathlib.Path:
+    return tmp_path_factory.mktemp("u")
+
+
+@pytest.fixture
+def server(folder: pathlib.Path) -> Iterator[Server]:
+    with running_server(folder) as server:
+        yield server
+
+
+def reload(server: Server) -> None:
+    server.node.process.send_signal(signal.SIGHUP)
+
+
+def test_the_certificate_in_use_is_announced_30_days_ahead(server: Server, folder: pathlib.Path) -> None:
+    node, watch, authority = server.node, Watch.of(server.node), Authority(folder)
+    authority.issue("api", 29 * DAY)
+    node.settings["tls"] = {"certificate": "../api.pem", "key": "../api.key"}
+    node.configure()
+    server.restart()
+    watch.wait_for(EXPIRING, "api.pem expires at ")
+
+    (folder / "api.pem").write_text("no certificate")
+    reload(server)
+    watch.wait_for("file_not_renewed", "api.pem")
+    watch.wait_for(EXPIRING)
+
+    authority.issue("api", -DAY)
+    reload(server)
+    watch.wait_for(EXPIRED, "api.pem expired at ")
+
+    authority.issue("api", 31 * DAY)
+    reload(server)
+    for name in (EXPIRED, EXPIRING, "file_not_renewed"):
+        watch.wait_for_absence(name)
+
+    authority.issue("api", 3 * DAY)
+    node.settings["tls"]["expiry_notice_hours"] = 48
+    node.configure()
+    server.restart()
+    assert_healthy(node)
+    node.stop()
+    node.settings["tls"]["expiry_notice_hours"] = 0
+    node.configure()
+    assert "expiry_notice_hours must be at least 1" in node.command("serve", status=1)
+
+
+def test_the_certificates_of_other_listeners_and_peers_are_announced(server: Server, folder: pathlib.Path) -> None:
+    node, watch, authority = server.node, Watch.of(server.node), Authority(folder)
+    names = ("proxy", "clients", "peers", "identity")
+    for name in (*names, "gateway"):
+        authority.issue(name, 3 * DAY)
+    for name, text in [("credentials", f"{'A' * 20}:{'a' * 43}"), ("password", "correct horse")]:
+        (folder / name).touch(0o600)
+        (folder / name).write_text(text)
+    node.nodes.more_configuration = f"""
+        [[service]]
+        principal = "s3.amazonaws.com"
+        socket = "s3.sock"
+        [[xks_endpoint]]
+        uri = "https://xks.example.com"
+        address = "127.0.0.1:{free_ports(1)[0]}"
+        ca = "../peers.pem"
+        certificate = "../identity.pem"
+        key = "../identity.key"
+        [xks_proxy]
+        listen = "127.0.0.1:0"
+        certificate = "../proxy.pem"
+        key = "../proxy.key"
+        client_certificates = {{ ca = "../clients.pem", common_names = ["client"] }}
+        [[xks_proxy.key_store]]
+        cluster = "cluster-234567abcde"
+        user = "xks"
+        credentials_file = "../credentials"
+        password_file = "../password"
+    """
+    node.configure()
+    server.restart()
+    for name in names:
+        watch.wait_for(EXPIRING, f"{name}.pem")
+
+    with Deployment(folder) as site:
+        options = ["--folder", "objects", "--certificate", "gateway.pem", "--key", "gateway.key"]
+        site.gateway(*options, data="a/data")
+        watch.wait_for(EXPIRING, "in the S3 gateway, a certificate in gateway.pem")
+        watch.wait_for_absence("gateway_down")
+    assert "strongroom s3" in watch.wait_for("gateway_down")["next_step"]
+
+
+def test_an_unseal_file_that_would_fail_is_reported_while_the_server_is_open(server: Server) -> None:
+    watch, shares = Watch.of(server.node), server.file("initial").read_text()
+    server.file("initial").unlink()
+    reload(server)
+    watch.wait_for("auto_unseal_failing", "[seal] file")
+
+    server.keep("initial", shares)
+    server.add("other", *SHARES)
+    server.remove("other")
+    server.keep("initial", server.file("other").read_text())
+    reload(server)
+    watch.wait_for("auto_unseal_failing", "does not unseal this domain")
+
+    server.keep("initial", shares)
+    reload(server)
+    watch.wait_for_absence("auto_unseal_failing")
+    server.check_data()
+
+
+def test_each_device_is_checked_although_another_source_works(server: Server, folder: pathlib.Path) -> None:
+    watch = Watch.of(server.node)
+    with Swtpm(folder / "tpm") as tpm, SoftToken(folder / "token") as token:
+        token.start(PIN)
+        server.configure(file="initial", tpm=tpm, token=token)
+        server.add("attended", "--tpm", "--ask-pin", secret="a PIN")
+        server.add("tpm", "--tpm", "--pcrs", "7")
+        server.add("token", "--pkcs11", KNOWN_KEY)
+        tpm.extend(7)
+        token.start("a wrong PIN")
+        reload(server)
+        watch.wait_for("auto_unseal_failing", "slot tpm: the TPM's PCRs have changed")
+        watch.wait_for("auto_unseal_failing", "slot token: ")
+
+        server.remove("tpm")
+        reload(server)
+        eventually(lambda: "slot tpm" not in str(server.node.status()["conditions"]))
+        assert (tpm.failed_logins(), token.failed_logins()) == (0, 1)
+        token.start(PIN)
+        reload(server)
+        watch.wait_for_absence("auto_unseal_failing")
+
+
+def test_processes_that_keep_failing(folder: pathlib.Path) -> None:
+    with DevServer(folder).running() as server:
+
+        def has_restarted(failures: int) -> bool:
+            process = server.status()["key_process"]
+            return bool(process["failures"] == failures and process["state"] == "running")
+
+        for failures in (1, 2, 3):
+            os.kill(server.key_process(), signal.SIGKILL)
+            eventually(functools.partial(has_restarted, failures))
+        server.watch.wait_for("crash_loop", "the key process")
+
+        (server.data / "s3").write_text("not a folder")
+        s3 = deployment.client(server.endpoint)
+        with pytest.raises(s3.exceptions.ClientError):
+            s3.list_buckets()
+        server.watch.wait_for("gateway_down", "failing")
+
+
+def test_a_store_that_lost_a_record(folder: pathlib.Path) -> None:
+    with DevServer(folder).running() as server:
+        server.connect("kms").create_key()
+        server.stop()
+        with closing(sqlite3.connect(server.data / "store.db")) as store, store:
+            store.execute("DELETE FROM kv WHERE key = (SELECT max(key) FROM kv)")
+        server.start()
+        server.watch.wait_for("anchor_mismatch", "rolled back, removed or added")
+        server.watch.wait_for("sealed", "anchor")
+
+        sequence = json.loads(server.operate("anchor", "show", "--json"))["store"]["sequence"]
+        server.operate("anchor", "accept", "--store", str(sequence), "--reason", "a test")
+        server.watch.wait_for_absence("anchor_mismatch")
+        server.watch.wait_for("store_damaged")
+        server.watch.wait_for("deletion_held", "cannot be read")
+        server.watch.wait_for("job_failing", "keeps failing: the stored data is damaged")
+        server.watch.wait_for("hsm_down", "failing")
