@@ -40,7 +40,7 @@ pub(crate) struct Configured {
     folder: Option<PathBuf>,
     bucket: Option<String>,
     prefix: Option<String>,
-    s3: Option<delivery::S3>,
+    pub(crate) s3: Option<delivery::S3>,
 }
 
 /// The options of `dev`.

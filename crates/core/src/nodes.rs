@@ -29,7 +29,9 @@ use std::time::Duration;
 
 use strongroom_base::{Env, Instant, Secret};
 use strongroom_store::replica::{Applied, Confirmation, Observer, Position, Replica, ReplicaParts};
-use strongroom_store::{Engine, Folder, SharedStore, SharedUsage, StoreKeys, Table};
+use strongroom_store::{
+    Engine, Folder, SharedStore, SharedUsage, StoreKeys, Table, scale_to_lease,
+};
 use tokio::runtime::Handle;
 use tokio::sync::watch;
 use tokio::task::{AbortHandle, JoinSet};
@@ -49,9 +51,6 @@ use link::{Link, LinkKeys};
 use peers::Peer;
 use roster::Roster;
 use status::Problems;
-
-/// The lease for which the timeouts of these modules are stated. See [`Nodes::scaled`].
-const BASE_LEASE: Duration = Duration::from_secs(5);
 
 /// How this server takes part in a cluster.
 pub struct NodeOptions {
@@ -395,9 +394,9 @@ impl Nodes {
         self.check_lease() && self.can_witness()
     }
 
-    /// Returns a wait for etcd, lengthened in proportion if the lease exceeds [`BASE_LEASE`].
+    /// Returns a wait for etcd in proportion to this node's lease.
     fn scaled(&self, wait: Duration) -> Duration {
-        wait.mul_f64(self.options.lease.div_duration_f64(BASE_LEASE).max(1.0))
+        scale_to_lease(wait, self.options.lease)
     }
 
     fn observe(&self, applied: &Applied<'_>) {

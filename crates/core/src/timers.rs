@@ -124,6 +124,8 @@ fn log_failure(what: &str, result: Result<(), Failure>) {
     match result {
         // Everything was reset meanwhile: it is somebody else's to deal with.
         Ok(()) | Err(Failure::Internal(Cause::Store(StoreError::Closed))) => {}
+        // A health condition reports the cause once.
+        Err(failure) if failure.is_not_leader() => {}
         Err(failure) => tracing::warn!(
             %failure,
             "maintenance of {what} failed; retrying"

@@ -100,14 +100,20 @@ impl Nodes {
         if self.cannot_reach_majority() {
             return Some("it cannot reach most other nodes; check its firewall and DNS");
         }
-        self.lease_holders().iter().find(|id| **id != self.id())?;
+        let mut others = self.lease_holders();
+        others.retain(|id| *id != self.id());
+        if others.is_empty() {
+            return None;
+        }
         if !self.is_reached() {
             return Some(UNREACHED);
         }
         if self.is_clock_doubtful() {
             return Some("its clock disagrees with domain time and with the other nodes' clocks");
         }
-        (!self.has_room.load(Ordering::Relaxed)).then_some("its disk is full")
+        // Each new term uses some of the room that full disks keep for revocations.
+        let is_room_elsewhere = others.iter().any(|id| !self.peer(*id).is_full);
+        (is_room_elsewhere && !self.has_room.load(Ordering::Relaxed)).then_some("its disk is full")
     }
 
     fn may_lead(&self) -> bool {

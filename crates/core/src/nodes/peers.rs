@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use minicbor::{Decode, Encode};
@@ -52,6 +53,9 @@ pub(super) struct Compared {
     /// Its system clock, in milliseconds since the epoch.
     #[n(3)]
     time: Option<i64>,
+    /// Whether its disk has room for changes.
+    #[n(4)]
+    has_room: Option<bool>,
 }
 
 impl Message for Compare {
@@ -70,7 +74,9 @@ pub(super) struct Peer {
     pub(super) heard: Option<Instant>,
     /// When the last comparison that it answered was sent. It was not beyond `position` then.
     pub(super) last_answer: Option<Instant>,
+    /// Its system clock in that answer, and whether its disk was full.
     pub(super) clock: Option<Reading>,
+    pub(super) is_full: bool,
     /// Whether this node has tried to reach it.
     pub(super) was_asked: bool,
     /// Whether it has ever answered, and whether it was then established.
@@ -100,6 +106,7 @@ pub(super) fn register(nodes: &Arc<Nodes>) {
                 has_seal: view.has_seal(),
                 is_established: nodes.can_witness(),
                 time: Some(nodes.env.clock.now().0),
+                has_room: Some(nodes.has_room.load(Ordering::Relaxed)),
             })
         }
     });
@@ -148,6 +155,7 @@ async fn compare_with(nodes: Arc<Nodes>, id: NodeId) -> NodeId {
                 let (time, received) = (reply.time.map(UnixMillis), nodes.now());
                 peer.clock = time.map(|time| Reading { time, received });
                 peer.last_answer = Some(sent);
+                peer.is_full = reply.has_room == Some(false);
             }
             peer.directions.note_sent(reply.is_some(), nodes.now());
             peer.is_established |= reply.as_ref().is_some_and(|it| it.is_established);

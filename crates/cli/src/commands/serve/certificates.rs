@@ -10,11 +10,13 @@ use crate::config::Config;
 
 /// Returns the reports for the CAs that the server trusts, and for its client certificates.
 pub(super) fn reports(config: &Config) -> Vec<Renewal> {
-    let s3 = config.delivery.as_ref().and_then(|it| it.s3.as_ref());
+    let delivery = config.delivery.as_ref().and_then(|it| it.s3.as_ref());
+    let backup = config.backup.as_ref().and_then(|it| it.s3.as_ref());
     let mut trusted: Vec<Option<&PathBuf>> = vec![
         config.attestation_roots.as_ref(),
         config.seal.as_ref().and_then(|seal| seal.kms_ca()),
-        s3.and_then(|s3| s3.ca.as_ref()),
+        delivery.and_then(|s3| s3.ca.as_ref()),
+        backup.and_then(|s3| s3.ca.as_ref()),
     ];
     trusted.extend(config.rotation.iter().map(|it| it.ca.as_ref()));
     trusted.extend(config.webhook.iter().map(|it| it.ca.as_ref()));
