@@ -2,13 +2,17 @@
 
 import concurrent.futures
 import contextlib
+import datetime
 import fcntl
 import gzip
+import hashlib
 import json
 import os
 import pathlib
+import re
 import secrets
 import socket
+import struct
 import subprocess
 import tarfile
 import threading
@@ -104,7 +108,7 @@ def test_pruning_is_recorded_and_every_reader_works_afterwards(server: AuditedSe
     kept = [(found["firstKeptSegment"], found["reason"]) for found in statements(server)]
     assert kept == [("2", "audit prune"), ("3", "audit prune")]
     assert "pruned       2 earlier records" in server.verify()
-    server.command("audit", "verify", "--checkpoint", server.folder / "saved")
+    assert "backdated" not in server.command("audit", "verify", "--checkpoint", server.folder / "saved")
     assert "has no records before" in server.command("usage", "--from", "2020-01-01")
     found = server.client("cloudtrail").lookup_events()["Events"]
     assert [event["EventName"] for event in found] == ["GenerateRandom"]
@@ -141,6 +145,65 @@ def test_pruning_stops_before_a_fault(server: AuditedServer, alter: Callable[[pa
     server.verify(status=1)
     server.prune(last, "--accept-fault")
     assert "despite a fault" in server.verify()
+
+
+def test_a_blanked_segment_does_not_hide_missing_ones(server: AuditedServer) -> None:
+    first, *_ = write_segments(server, 3)
+    # The server remembers what it has read.
+    server.prune("2020-01-01")
+    oldest, second, *_ = server.segments()
+    oldest.write_bytes(bytes(oldest.stat().st_size))
+    second.unlink()
+    assert "would hide a fault" in server.prune(first, status=1)
+    server.verify(status=1)
+
+
+def payloads(segment: pathlib.Path) -> Iterator[bytes]:
+    rest = segment.read_bytes()
+    while rest:
+        end = 4 + int.from_bytes(rest[:4])
+        yield rest[4:end]
+        rest = rest[end + 8 :]
+
+
+def write_chain(segment: pathlib.Path, link: bytes, contents: list[bytes]) -> bytes:
+    """Writes frames as docs/reference/formats.md describes them, and returns the last link."""
+    with segment.open("wb") as file:
+        for payload in contents:
+            frame = len(payload).to_bytes(4) + payload
+            link = hashlib.sha256(b"strongroom audit link v1" + link + frame).digest()
+            file.write(frame + link[:8])
+    return link
+
+
+def test_a_statement_about_forged_segments_explains_nothing(server: AuditedServer) -> None:
+    first, *_ = write_segments(server, 3)
+    genuine = {segment: segment.rename(server.folder / segment.name) for segment in server.segments()}
+    header, *entries, record, _ = payloads(server.folder / "000000000001.log")
+    link = write_chain(server.log / "000000000001.log", bytes(32), [header, *entries, *[record] * 100])
+    forged = server.log / "000000000099.log"
+    write_chain(forged, link, [header[:17] + struct.pack(">QQ", 99, 100) + link + header[-8:]])
+    assert "Removed 100 records" in server.prune(first)
+    forged.unlink()
+    for segment, moved in list(genuine.items())[2:]:
+        moved.rename(segment)
+    assert "no signed statement" in server.verify(status=1)
+    assert "would hide a fault" in server.prune(now(), status=1)
+
+
+def test_a_saved_checkpoint_reveals_records_that_were_backdated_to_expire(server: AuditedServer) -> None:
+    server.start()
+    server.call()
+    server.stop()
+    (server.folder / "saved").write_text(server.command("audit", "checkpoint"))
+    [segment] = server.segments()
+    *before, record, _ = payloads(segment)
+    # The time is the first six-byte integer after the format, the flags and two IDs.
+    backdated = record[:35] + re.sub(rb"\xc7[\x80-\xff]{5}[\x00-\x7f]", b"\xc7\x02", record[35:], count=1)
+    write_chain(segment, bytes(32), [*before, backdated])
+    server.start("--audit-max-age", "30d")
+    eventually(lambda: not segment.exists())
+    assert "backdated" in server.command("audit", "verify", "--checkpoint", server.folder / "saved")
 
 
 def test_a_log_verifies_wherever_a_kill_interrupts_pruning(server: AuditedServer) -> None:
@@ -219,6 +282,8 @@ def test_a_quiet_server_honours_the_age_but_not_a_wrong_clock(production: Node) 
     clock.set_ahead(400 * DAY)
     assert "system clock is ahead" in health.wait_for(production.status, metrics, STALLED)["cause"]
     assert "ListKeys" in production.command("audit", "list")
+    later = datetime.date.today() + datetime.timedelta(days=300)
+    assert "confirm-clock" in production.command("audit", "prune", "--before", str(later), status=1)
     production.command("domain", "confirm-clock")
     health.wait_for_absence(production.status, metrics, STALLED)
     eventually(lambda: "ListKeys" not in production.command("audit", "list"))
@@ -344,6 +409,8 @@ def test_the_log_of_an_earlier_version_can_be_pruned(server: AuditedServer, name
         old = {pathlib.Path(file).name for file in contents.getnames() if file.endswith(".log")}
     subprocess.run(["tar", "--extract", "--no-same-owner", "--file", archive], cwd=server.folder, check=True)
     server.start()
+    # The folder has not been used since it was made.
+    server.command("domain", "confirm-clock")
     server.prune(now())
     assert old and not old & {segment.name for segment in server.segments()}
     assert "by audit prune" in server.verify()

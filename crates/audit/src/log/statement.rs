@@ -83,31 +83,33 @@ impl Statement {
         })
     }
 
-    /// Returns whether it explains a log that begins with `first`. An interrupted pruning leaves
-    /// some of the segments that it states as removed.
-    pub fn explains(&self, first: &Header) -> bool {
-        let is_exact = first.segment == self.segment
-            && first.sequence == self.sequence
-            && first.previous == self.link;
-        let is_earlier = first.segment < self.segment && first.sequence <= self.sequence;
-        first.writer == self.writer && (is_exact || is_earlier)
+    /// Returns whether it explains the beginning of a log with these `headers`, oldest first. It
+    /// must name one of them, which is not the first if the pruning was interrupted.
+    pub fn explains(&self, headers: &[Header]) -> bool {
+        let index = headers.partition_point(|header| header.segment < self.segment);
+        headers.get(index).is_some_and(|kept| {
+            kept.writer == self.writer
+                && kept.segment == self.segment
+                && kept.sequence == self.sequence
+                && kept.previous == self.link
+        })
     }
 }
 
-/// Returns whether `segment` holds a signed statement that explains a log which begins with
-/// `first`. `keys` returns a public key as a DER SubjectPublicKeyInfo.
+/// Returns whether `segment` holds a signed statement that explains the beginning of a log with
+/// these `headers`. `keys` returns a public key as a DER SubjectPublicKeyInfo.
 ///
 /// # Errors
 /// Those of `segment`.
 pub fn holds_statement(
     segment: impl Read,
-    first: &Header,
+    headers: &[Header],
     keys: &dyn Fn(&CheckpointKeyId) -> Option<Vec<u8>>,
 ) -> io::Result<bool> {
     let explains = |payload: &[u8]| {
         let statement = Record::decode(payload).ok();
         let statement = statement.as_ref().and_then(Statement::of);
-        statement.is_some_and(|statement| statement.explains(first))
+        statement.is_some_and(|statement| statement.explains(headers))
     };
     let is_authentic = |checkpoint: &Checkpoint| {
         keys(&checkpoint.key).is_some_and(|key| checkpoint.verify(&key).is_ok())

@@ -42,8 +42,10 @@ pub struct Verifier<'k> {
     kept: Vec<Checkpoint>,
     place: Option<Place>,
     at: At,
-    /// The first header if segments before it are missing, and the fault unless they were pruned.
-    late_start: Option<(Header, Box<Fault>)>,
+    /// The fault if the first segments are missing, unless they were pruned.
+    late_start: Option<Box<Fault>>,
+    /// The headers after such a start.
+    headers: Vec<Header>,
     /// The statements in this segment that no checkpoint covers yet, each with its sequence number.
     unsigned_statements: Vec<(u64, Statement)>,
     report: Report,
@@ -192,6 +194,7 @@ impl<'k> Verifier<'k> {
             place: None,
             at: At::default(),
             late_start: None,
+            headers: Vec::new(),
             unsigned_statements: Vec::new(),
             report: Report::default(),
         }
@@ -236,7 +239,7 @@ impl<'k> Verifier<'k> {
     /// [`What::Cut`] when a kept checkpoint covers more than there is; the fault of the first segment when no statement
     /// explains those that are missing before it.
     pub fn finish(mut self) -> Result<Report, Box<Fault>> {
-        if let (Some((_, fault)), None) = (self.late_start.take(), &self.report.pruned) {
+        if let (Some(fault), None) = (self.late_start.take(), &self.report.pruned) {
             return Err(fault);
         }
         let sequence = self.sequence();
@@ -337,13 +340,16 @@ impl<'k> Verifier<'k> {
             Some(what @ (What::BeginsLate | What::NotContinued(_)))
                 if self.place.is_none() && header.segment > 1 =>
             {
-                self.late_start = Some((header, self.fault(what, None, None)));
+                self.late_start = Some(self.fault(what, None, None));
             }
             Some(what) => return Err(self.stop(what, None, None)),
             None => {}
         }
         if self.place.is_none() {
             self.begin(&header)?;
+        }
+        if self.late_start.is_some() {
+            self.headers.push(header);
         }
         each(Item::Header(&header));
         Ok(())
@@ -467,8 +473,7 @@ impl<'k> Verifier<'k> {
             if let Some(fault) = &statement.fault {
                 self.note(Note::PrunedFault(fault.clone()));
             }
-            let first = self.late_start.as_ref().map(|(first, _)| first);
-            let explains = first.is_some_and(|first| statement.explains(first));
+            let explains = statement.explains(&self.headers);
             // One that reaches further belongs to a pruning that has not finished.
             let best = self.report.pruned.as_ref();
             if explains && best.is_none_or(|best| statement.segment <= best.segment) {

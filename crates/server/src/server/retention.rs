@@ -76,6 +76,9 @@ impl Server {
         let now = self.kms().map(|kms| Now::of(&kms));
         let now = now.ok_or_else(|| Obstacle::Sealed.to_string())?;
         let cutoff = now.cutoff_at(before).ok_or_else(|| {
+            if now.has_system_passed(before) {
+                return Obstacle::Clocks.to_string();
+            }
             format!(
                 "{} is in the future: the server's time is {}; choose an earlier time",
                 iso8601(before),

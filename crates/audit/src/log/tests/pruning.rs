@@ -57,9 +57,10 @@ fn is_explained(log: &Log, first: usize) -> bool {
     let (segments, spki) = (log.bytes(), log.spki());
     let (number, rest) = (u64::try_from(first).unwrap(), &segments[first - 1..]);
     let keys = |_: &CheckpointKeyId| Some(spki.clone());
+    let headers: Vec<_> = (first..=segments.len()).map(|it| header(log, it)).collect();
     let is_held = rest
         .iter()
-        .any(|bytes| holds_statement(&bytes[..], &header(log, first), &keys).unwrap());
+        .any(|bytes| holds_statement(&bytes[..], &headers, &keys).unwrap());
     match verify_from(number, rest, &spki, &[], Begins::AtTheStart) {
         Ok(report) => assert!(is_held && report.pruned.is_some()),
         Err(fault) => {
@@ -139,36 +140,46 @@ fn a_statement_counts_only_with_a_checkpoint_in_its_segment() {
     log.sign();
     let other_key = Signer::new().pair.public_spki();
     let keys = |_: &CheckpointKeyId| Some(other_key.clone());
-    assert!(!holds_statement(&log.bytes()[4][..], &header(&log, 3), &keys).unwrap());
+    assert!(!holds_statement(&log.bytes()[4][..], &[header(&log, 3)], &keys).unwrap());
+}
+
+#[test]
+fn a_statement_must_name_a_header_of_the_log() {
+    let changes: [fn(&mut Statement); 5] = [
+        |statement| statement.writer = [9; 16],
+        |statement| statement.link[0] ^= 1,
+        |statement| statement.sequence += 1,
+        |statement| statement.segment += 1,
+        |statement| statement.segment = 99,
+    ];
+    for change in changes {
+        let mut log = log();
+        let mut changed = statement(&log, 3);
+        change(&mut changed);
+        append(&mut log, &record_of(&changed));
+        log.sign();
+        assert!(!is_explained(&log, 2), "{changed:?}");
+        assert!(!is_explained(&log, 3), "{changed:?}");
+    }
 }
 
 #[test]
 fn other_records_explain_nothing() {
-    let genuine = statement(&log(), 3);
-    let changed = |change: fn(&mut Statement)| {
-        let mut statement = genuine.clone();
-        change(&mut statement);
-        record_of(&statement)
-    };
-    let mut of_a_caller = record_of(&genuine);
-    of_a_caller.identity.kind = IdentityKind::Root;
-    let mut of_a_later_version = record_of(&genuine);
-    if let Some(Value::Object(members)) = &mut of_a_later_version.details {
-        members[0].1 = "2".into();
-    }
-    for (record, expected) in [
-        (record_of(&genuine), true),
-        (record_of(&statement(&log(), 2)), false),
-        (changed(|statement| statement.writer = [9; 16]), false),
-        (changed(|statement| statement.link[0] ^= 1), false),
-        (changed(|statement| statement.sequence += 1), false),
-        (of_a_caller, false),
-        (of_a_later_version, false),
-    ] {
+    let changes: [fn(&mut Record); 2] = [
+        |record| record.identity.kind = IdentityKind::Root,
+        |record| {
+            if let Some(Value::Object(members)) = &mut record.details {
+                members[0].1 = "2".into();
+            }
+        },
+    ];
+    for change in changes {
         let mut log = log();
-        append(&mut log, &record);
+        let mut changed = record_of(&statement(&log, 3));
+        change(&mut changed);
+        append(&mut log, &changed);
         log.sign();
-        assert_eq!(is_explained(&log, 3), expected, "{record:?}");
+        assert!(!is_explained(&log, 3), "{changed:?}");
     }
 }
 

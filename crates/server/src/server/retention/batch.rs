@@ -35,6 +35,8 @@ pub(super) struct Batch {
 /// The result of reading the oldest segments.
 #[derive(Default)]
 pub(super) struct Selection {
+    /// The header with which the chain begins.
+    pub(super) first: Option<Header>,
     /// `None` if nothing can be removed.
     pub(super) batch: Option<Batch>,
     /// The first fault that was found. With [`Faults::Keep`], it lies after the batch.
@@ -49,6 +51,7 @@ pub(super) fn select(files: &[SegmentFile], faults: Faults) -> io::Result<Select
     let mut damage = None;
     for (index, file) in files.iter().enumerate() {
         let summary = file.summarize()?;
+        selection.first = selection.first.or(summary.header);
         let describe = |what: What| format!("segment {}: {what}", file.number);
         let gap = continuity.advance(file.number, &summary).err();
         selection.fault = selection.fault.or(damage).or(gap.map(describe));

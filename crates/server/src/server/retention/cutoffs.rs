@@ -40,6 +40,11 @@ impl Now {
         (time <= self.trusted.plus(TOLERANCE)).then(|| self.cutoff(time))
     }
 
+    /// Returns whether `time` has passed by the system clock, trusted or not.
+    pub(super) fn has_system_passed(self, time: UnixMillis) -> bool {
+        time <= self.system.plus(TOLERANCE)
+    }
+
     /// Returns the cutoff for records of this age.
     pub(super) fn cutoff_for(self, age: Duration, leads: &Leads) -> Cutoff {
         self.cutoff(leads.record_time(minus(self.trusted, age)))

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use rustix::fs::statvfs;
 use strongroom_audit::retention::Summary;
+use strongroom_audit::{Header, LogError, LogReader};
 use strongroom_core::audit::log::segments;
 
 /// A segment, as it was when it was listed.
@@ -28,6 +29,14 @@ impl SegmentFile {
 
     pub(super) fn summarize(&self) -> io::Result<Summary> {
         self.read(Summary::read)
+    }
+
+    pub(super) fn header(&self) -> io::Result<Option<Header>> {
+        self.read(|segment| match LogReader::new(segment).next() {
+            Some(Ok(frame)) => Ok(Header::from_bytes(&frame.payload)),
+            Some(Err(LogError::Read(error))) => Err(error),
+            Some(Err(LogError::Torn { .. } | LogError::Damaged { .. })) | None => Ok(None),
+        })
     }
 
     /// Removes it durably. Otherwise a power failure could undo the removal but keep a later one,

@@ -49,8 +49,8 @@ pub(super) struct Pruner {
     leads: Leads,
     /// The header with which the log began when it was last checked, and whether that is explained.
     start: Option<(Header, bool)>,
-    /// The first kept segment of the last statement. A removal that keeps failing needs no other.
-    stated: u64,
+    /// The first kept header of the last statement. A removal that keeps failing needs no other.
+    stated: Option<Header>,
 }
 
 /// What to remove.
@@ -194,14 +194,17 @@ impl Pruner {
         end: u64,
         faults: Faults,
     ) -> Result<Option<(Batch, Option<String>)>, Obstacle> {
-        let late_start = self.check_start(server, files).await?;
+        let count = files.partition_point(|file| file.number <= end);
+        let candidates: Vec<_> = files.iter().take(count).cloned().collect();
+        let Selection {
+            first,
+            batch,
+            fault,
+        } = blocking(move || batch::select(&candidates, faults)).await?;
+        let late_start = self.check_start(server, files, first).await?;
         if let (Some(fault), Faults::Keep) = (&late_start, faults) {
             return Err(Obstacle::Fault(fault.clone()));
         }
-        let count = files.partition_point(|file| file.number <= end);
-        let candidates: Vec<_> = files.iter().take(count).cloned().collect();
-        let Selection { batch, fault } =
-            blocking(move || batch::select(&candidates, faults)).await?;
         match (batch, faults) {
             (Some(batch), Faults::Keep) => Ok(Some((batch, None))),
             (Some(batch), Faults::Accept) => Ok(Some((batch, late_start.or(fault)))),
@@ -209,23 +212,20 @@ impl Pruner {
         }
     }
 
-    /// Returns the fault if segments before `files` are missing without a statement.
+    /// Returns the fault if segments before `first`, the first header in `files`, are missing
+    /// without a statement.
     async fn check_start(
         &mut self,
         server: &Server,
         files: &[SegmentFile],
+        first: Option<Header>,
     ) -> Result<Option<String>, Obstacle> {
-        let Some(first) = self
-            .survey
-            .first_header(files)
-            .await?
-            .filter(has_predecessors)
-        else {
+        let Some(first) = first.filter(has_predecessors) else {
             return Ok(None);
         };
         let is_explained = match self.start {
             Some((checked, is_explained)) if checked == first => is_explained,
-            Some(_) | None => find_statement(server, files, first).await?,
+            Some(_) | None => find_statement(server, files).await?,
         };
         self.start = Some((first, is_explained));
         Ok((!is_explained).then(|| format!("segment {}: {}", first.segment, What::BeginsLate)))
@@ -238,7 +238,7 @@ impl Pruner {
         reason: &str,
         fault: Option<String>,
     ) -> Result<(), Obstacle> {
-        if batch.kept.segment <= self.stated && fault.is_none() {
+        if self.stated == Some(batch.kept) && fault.is_none() {
             return Ok(());
         }
         let statement = Statement {
@@ -252,7 +252,7 @@ impl Pruner {
         };
         let limits = server.retention.settings().segment_limits();
         stating::record(&server.env, &server.audit, limits, &statement).await?;
-        self.stated = statement.segment;
+        self.stated = Some(batch.kept);
         self.start = None;
         Ok(())
     }
@@ -307,24 +307,23 @@ async fn lock(server: &Server) -> Result<File, Obstacle> {
     Err(Obstacle::Backup)
 }
 
-/// Returns whether one of `files` has a signed statement that explains `first`.
-async fn find_statement(
-    server: &Server,
-    files: &[SegmentFile],
-    first: Header,
-) -> Result<bool, Obstacle> {
-    let keys = Arc::new(checkpoint_keys(server)?);
-    for file in files.iter().rev() {
-        let (file, keys) = (file.clone(), Arc::clone(&keys));
-        let search = move || {
-            let key = |id: &CheckpointKeyId| keys.get(id).cloned();
-            file.read(|segment| holds_statement(segment, &first, &key))
-        };
-        if blocking(search).await? {
-            return Ok(true);
+/// Returns whether one of `files` has a signed statement that explains their beginning.
+async fn find_statement(server: &Server, files: &[SegmentFile]) -> Result<bool, Obstacle> {
+    let (keys, files) = (checkpoint_keys(server)?, files.to_vec());
+    let found = blocking(move || {
+        let key = |id: &CheckpointKeyId| keys.get(id).cloned();
+        let mut headers = Vec::new();
+        for file in &files {
+            headers.extend(file.header()?);
         }
-    }
-    Ok(false)
+        for file in files.iter().rev() {
+            if file.read(|segment| holds_statement(segment, &headers, &key))? {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    });
+    Ok(found.await?)
 }
 
 /// Returns the public keys from the store. Anyone who can alter the log can alter those beside it.

@@ -4,7 +4,6 @@
 use std::collections::BTreeMap;
 use std::io;
 
-use strongroom_audit::Header;
 use strongroom_audit::retention::{Age, Cutoff, Summary};
 
 use super::files::{SegmentFile, blocking};
@@ -52,19 +51,6 @@ impl Survey {
             let summary = self.summary(file).await?;
             if summary.records > 0 {
                 return Ok(Some(summary));
-            }
-        }
-        Ok(None)
-    }
-
-    /// Returns the header with which the chain in `files` begins.
-    pub(super) async fn first_header(
-        &mut self,
-        files: &[SegmentFile],
-    ) -> io::Result<Option<Header>> {
-        for file in files {
-            if let Some(header) = self.summary(file).await?.header {
-                return Ok(Some(header));
             }
         }
         Ok(None)
