@@ -220,6 +220,23 @@ def test_a_full_disk_keeps_the_previous_backup(server: Node, clock: MovedClock) 
         wait_for_files(backups, 2)
 
 
+def test_surplus_backups_make_room_for_the_next(server: Node, clock: MovedClock) -> None:
+    backups = server.folder / "backups"
+    with small_disk(backups, "1m"):
+        server.start()
+        wait_for_backup(server, 1)
+        clock.set_ahead(2 * DAY)
+        wait_for_backup(server, 2)
+        server.kill()
+        # As after a kill before the removal: one backup more than `keep`, and no room for another.
+        schedule(server, folder="backups", keep=1)
+        with min(backups.iterdir()).open("ab") as oldest, pytest.raises(OSError, match="No space"):
+            oldest.write(bytes(1 << 20))
+        clock.set_ahead(4 * DAY)
+        server.start()
+        wait_for_files(backups, 3)
+
+
 def test_what_a_kill_left_is_removed_at_the_next_start(server: Node) -> None:
     server.start()
     backup = server.folder / "backups" / wait_for_backup(server, 1)["name"]

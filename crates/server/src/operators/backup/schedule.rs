@@ -68,6 +68,8 @@ impl Schedule {
 struct Due {
     /// The number of the last recorded backup, or 0.
     last_number: u64,
+    /// Its name.
+    last_name: Option<String>,
     now: Clocks,
     kind: Kind,
 }
@@ -128,7 +130,7 @@ impl Runner<'_> {
             self.unpruned = Some(name);
         }
         if let Some(name) = &self.unpruned {
-            self.prune(name).await?;
+            self.prune(name.as_str()).await?;
         }
         self.unpruned = None;
         Ok(())
@@ -147,6 +149,7 @@ impl Runner<'_> {
             read_clocks(&kms),
             last.as_ref().map_or(0, |last| last.number),
         );
+        let last_name = last.as_ref().map(|last| last.name.clone());
         let is_due = last.is_none_or(|last| self.plan.is_due(&last, node_name(&kms), now));
         backups.set_waiting(is_due.then_some(last_number), monotonic);
         let kind = match kms.hooks() {
@@ -155,6 +158,7 @@ impl Runner<'_> {
         };
         Ok((is_due && lead.is_some()).then_some(Due {
             last_number,
+            last_name,
             now,
             kind,
         }))
@@ -163,9 +167,15 @@ impl Runner<'_> {
     async fn back_up(&self, due: Due) -> Result<Name, Fault> {
         let Due {
             last_number,
+            last_name,
             now,
             kind,
         } = due;
+        // A restart may have interrupted the last removal, and the target may have room for only one
+        // backup more than `keep`. The removal after this backup reports a failure.
+        if let Some(name) = last_name {
+            let _repeated = self.prune(&name).await;
+        }
         let source = Source {
             data: self.server.folder().path().to_owned(),
             kind,
@@ -204,9 +214,12 @@ impl Runner<'_> {
 
     /// Removes the backups before `verified` that are not to be kept. One that cannot be removed
     /// does not protect the others.
-    async fn prune(&self, verified: &Name) -> Result<(), Fault> {
-        let verified = verified.clone();
-        let list = move |schedule: &Schedule| {
+    async fn prune(&self, verified: &str) -> Result<(), Fault> {
+        let (data, text) = (self.server.folder().path().to_owned(), verified.to_owned());
+        let list = move |schedule: &Schedule| -> Result<Vec<Name>, Fault> {
+            let Some(verified) = Name::parse(&read_domain(&data)?, &text) else {
+                return Ok(Vec::new());
+            };
             series::surplus(&*schedule.target, &verified, schedule.keep).map_err(Fault::Removal)
         };
         let mut outcome = Ok(());
