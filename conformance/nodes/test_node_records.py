@@ -105,6 +105,31 @@ def test_a_trail_has_each_call_once_in_one_chain_of_digests(nodes: Nodes) -> Non
     )
 
 
+def test_a_stopped_trail_resumes_in_the_log_of_an_invited_node(nodes: Nodes) -> None:
+    [first] = nodes
+    # Its position is then beyond the segments of a new node.
+    for _ in range(3):
+        first.stop()
+        first.start()
+    trails = first.connect("cloudtrail")
+    trails.create_trail(Name="all", S3BucketName="audit")
+    trails.start_logging(Name="all")
+    key = first.connect("kms").create_key()["KeyMetadata"]["KeyId"]
+    trails.stop_logging(Name="all")
+    # A trail's last attempt is five seconds after its stop.
+    end = trails.get_trail_status(Name="all")["StopLoggingTime"] + datetime.timedelta(seconds=4)
+    until(
+        lambda: trails.get_trail_status(Name="all")["LatestDeliveryAttemptTime"],
+        lambda time: bool(time) and datetime.datetime.fromisoformat(time) > end,
+    )
+    grow(nodes)
+    last = nodes.all[2]
+    shrink(nodes, last)
+    last.connect("cloudtrail").start_logging(Name="all")
+    request = encrypt(last, key)
+    until(lambda: delivered(nodes.folder / "trails")[request], lambda count: count == 1)
+
+
 def test_metrics_survive_restarts_and_moves_and_are_listed_once(nodes: Nodes) -> None:
     [first] = nodes
     keys = [first.connect("kms").create_key()["KeyMetadata"]["Arn"] for _ in range(2)]

@@ -22,6 +22,12 @@ pub(super) fn only_own(kms: &Kms) -> Option<LogsRecord> {
     })
 }
 
+/// Returns whether `delivery` has a position that does not name its log.
+pub(super) fn has_unnamed(delivery: &TrailDeliveryRecord) -> bool {
+    let logs = delivery.logs.as_ref();
+    logs.is_none_or(|logs| logs.others.iter().any(|other| other.log.is_none()))
+}
+
 /// Makes the position of `delivery` refer to this server's log, in the folder `log`.
 pub(super) async fn select_own(
     kms: &Kms,

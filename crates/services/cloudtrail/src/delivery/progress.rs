@@ -102,6 +102,7 @@ pub(super) async fn next(
     let Some(mut delivery) = kms.records.trail_delivery(name, region)? else {
         return begin(kms, course, &trail, region).await;
     };
+    let had_unnamed = logs::has_unnamed(&delivery.record);
     logs::select_own(kms, course.log, &trail.record, &mut delivery.record).await?;
     let at = At {
         kms,
@@ -110,6 +111,12 @@ pub(super) async fn next(
         delivery,
         now: kms.env.clock.now(),
     };
+    // The first node names its log at once, even for a stopped trail. Otherwise another node would
+    // take the position for its own when it becomes a single server, by a restore or a move.
+    if had_unnamed && !logs::has_unnamed(&at.delivery.record) {
+        at.write(Changes::default(), &at.delivery.record).await?;
+        return Ok(Next::Again);
+    }
     at.next().await
 }
 
