@@ -79,7 +79,7 @@ impl Server {
         (!self.audit.has_room() || self.engine.is_full()).then(|| {
             Condition::DiskFull.found(
                 format!("the disk of {} is full", self.folder.path().display()),
-                "free space on it; once the audit log's reserve is used up, every call fails",
+                "free space on it; once the audit log's reserve is used up, only calls that end access work",
             )
         })
     }
