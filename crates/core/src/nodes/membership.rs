@@ -54,6 +54,10 @@ struct Leave {
     /// The sender's [`Member::state_changes`], so that a late message cannot end a later stay.
     #[n(0)]
     state_changes: u64,
+    /// Whether its copy shows it present. It could then restart and serve without etcd before this
+    /// change is committed, so it only becomes absent, and asks again.
+    #[n(1)]
+    is_present: Option<bool>,
 }
 
 impl Message for Leave {
@@ -116,14 +120,17 @@ pub(super) fn register(nodes: &Arc<Nodes>) {
         }
     });
     let weak = Arc::downgrade(nodes);
-    nodes.handle(move |sender, Leave { state_changes }| {
+    nodes.handle(move |sender, leave: Leave| {
         let nodes = weak.upgrade();
         async move {
             let nodes = nodes?;
             let left = nodes.change_roster(|roster| {
                 let member = roster.member_mut(sender).filter(|it| it.has_joined());
-                if let Some(member) = member.filter(|it| it.state_changes == state_changes) {
-                    member.set_state(MemberState::Left);
+                if let Some(member) = member.filter(|it| it.state_changes == leave.state_changes) {
+                    member.set_state(match leave.is_present {
+                        Some(true) => MemberState::Absent,
+                        _ => MemberState::Left,
+                    });
                 }
                 Ok(())
             });
@@ -265,19 +272,28 @@ impl Nodes {
     pub async fn leave(&self) {
         self.stop_serving();
         let telling = async {
-            let roster = self.roster();
-            let own = roster.member(self.id()).filter(|own| own.may_hold_lease());
-            if let Some(state_changes) = own.map(|own| own.state_changes)
-                && let Ok(index) = self.ask_leader(&Leave { state_changes }).await
+            while let Some(leave) = self.farewell()
+                && let Ok(index) = self.ask_leader(&leave).await
             {
                 // `strongroom move` needs a copy that has the last commit.
-                self.catch_up(index).await;
+                if !self.catch_up(index).await || leave.is_present != Some(true) {
+                    break;
+                }
             }
             self.replica.hand_over().await
         };
         // Otherwise the others notice the silence.
         let _told = timeout(self.scaled(LEAVE_TIMEOUT), telling).await;
         self.stop();
+    }
+
+    fn farewell(&self) -> Option<Leave> {
+        let roster = self.roster();
+        let own = roster.member(self.id()).filter(|own| own.may_hold_lease());
+        own.map(|own| Leave {
+            state_changes: own.state_changes,
+            is_present: Some(own.state == MemberState::Present),
+        })
     }
 
     fn enrollment(&self) -> Enroll {
