@@ -46,8 +46,8 @@ groups:
       - alert: StrongroomHsmDown
         expr: strongroom_hsms{state=~"sealed|failing"} > 0
         for: 1m
-      - alert: StrongroomGatewayDown                 # omit it if you do not run the S3 gateway
-        expr: strongroom_s3_gateway_up == 0
+      - alert: StrongroomGatewayDown
+        expr: strongroom_health_condition{condition="gateway_down"} > 0
         for: 1m
       - alert: StrongroomStoreReadOnly
         expr: strongroom_store_writable == 0

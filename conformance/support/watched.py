@@ -21,11 +21,11 @@ _DIRECT = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
 
 def assert_healthy(server: "Node | DevServer", *options: str) -> None:
-    """Runs `status --check`. Concurrent tests can exhaust the secret memory that all their processes share."""
+    """Runs `status --check`. The machine may be short of secret memory or disk space, which all tests share."""
     command = [server.program, "status", "--check", "--json", "--data", str(server.data), *options]
     done = subprocess.run(command, capture_output=True, text=True, check=False)
     names = {finding["name"] for finding in json.loads(done.stdout)["conditions"]}
-    assert names <= {"secret_memory_exhausted"}, done.stdout
+    assert names <= {"secret_memory_exhausted", "disk_filling"}, done.stdout
     assert done.returncode == (1 if names else 0), done.stderr
 
 

@@ -18,6 +18,12 @@ def promtool(*arguments: str | pathlib.Path) -> None:
     assert done.returncode == 0 and "FAILED" not in done.stderr, done.stdout + done.stderr
 
 
+def check_alerts(folder: pathlib.Path, series: object, checks: object) -> None:
+    test = {"interval": "1m", "input_series": series, "alert_rule_test": checks}
+    (folder / "tests.yml").write_text(json.dumps({"rule_files": [str(RULES)], "tests": [test]}))
+    promtool("test", "rules", folder / "tests.yml")
+
+
 def test_the_rules_are_valid() -> None:
     promtool("check", "rules", RULES)
 
@@ -38,12 +44,18 @@ def test_every_condition_raises_an_alert_that_names_it_while_it_lasts(tmp_path: 
         for alert, expected in alerts.items()
         for time, is_firing in [("0m", False), ("1m", False), ("3m", True), ("5m", False)]
     ]
-    tests = {
-        "rule_files": [str(RULES)],
-        "tests": [{"interval": "1m", "input_series": series, "alert_rule_test": checks}],
-    }
-    (tmp_path / "tests.yml").write_text(json.dumps(tests))
-    promtool("test", "rules", tmp_path / "tests.yml")
+    check_alerts(tmp_path, series, checks)
+
+
+def test_an_installation_without_a_gateway_raises_no_alert(tmp_path: pathlib.Path) -> None:
+    condition = 'strongroom_health_condition{condition="gateway_down",severity="critical"}'
+    series = [{"series": "strongroom_s3_gateway_up", "values": "0x6"}, {"series": condition, "values": "0x3 1x2"}]
+    alert = {"exp_labels": {"condition": "gateway_down", "severity": "critical"}}
+    checks = [
+        {"eval_time": time, "alertname": "StrongroomGatewayDown", "exp_alerts": expected}
+        for time, expected in [("3m", []), ("6m", [alert])]
+    ]
+    check_alerts(tmp_path, series, checks)
 
 
 def test_the_queries_of_the_dashboard_are_valid(tmp_path: pathlib.Path) -> None:

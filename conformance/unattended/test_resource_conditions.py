@@ -80,6 +80,18 @@ def test_imported_material_is_reported_before_and_after_its_expiry(server: DevSe
     server.watch.wait_for_absence("key_material_expired")
 
 
+def test_the_material_of_a_key_that_is_pending_deletion_may_expire(server: DevServer) -> None:
+    kms = server.connect("kms")
+    key = importing.external_key(kms, "SYMMETRIC_DEFAULT", "ENCRYPT_DECRYPT")
+    end = datetime.datetime.now(datetime.UTC) + datetime.timedelta(days=3)
+    importing.fill(kms, key, os.urandom(32), "RSAES_OAEP_SHA_256", valid_to=end)
+    assert "schedule the key's deletion" in server.watch.wait_for("key_material_expiring", key)["next_step"]
+    kms.schedule_key_deletion(KeyId=key)
+    assert_healthy(server)
+    kms.cancel_key_deletion(KeyId=key)
+    server.watch.wait_for("key_material_expiring", key)
+
+
 def test_events_that_wait_for_domain_time_are_overdue(folder: pathlib.Path, clock: MovedClock) -> None:
     server = DevServer(folder)
     server.program = clock.program
@@ -125,7 +137,7 @@ def test_the_certificates_and_backups_of_an_hsm_cluster(folder: pathlib.Path, cl
     with small_disk(server.data), server.running():
         cluster = Cluster(server)
         cluster.begin(ZONES[:1])
-        Issuer(folder)
+        Issuer(folder).renew(datetime.timedelta(days=3))
         cluster.command("cluster", "mtls", "register-trust-anchor", "--path", "ca.pem", **cluster.admin)
         # An HSM reports its trust anchors when it starts, and then once a minute.
         server.restart()
@@ -183,6 +195,33 @@ def test_a_failed_rotation_of_a_secret(folder: pathlib.Path) -> None:
         server.watch.wait_for("secret_rotation_overdue", f"database of account {ACCOUNT}")
         secrets.cancel_rotate_secret(SecretId="database")
         server.watch.wait_for_absence("secret_rotation_overdue")
+
+
+def test_a_failed_replica_of_a_secret(server: DevServer) -> None:
+    secrets, regions = server.connect("secretsmanager"), [{"Region": "eu-west-1"}]
+    abroad = dev_server.client(server.endpoint, "secretsmanager", ACCOUNT, region="eu-west-1")
+    abroad.create_secret(Name="database", SecretString="in the way")
+    created = secrets.create_secret(Name="database", SecretString="first", AddReplicaRegions=regions)
+    assert [replica["Status"] for replica in created["ReplicationStatus"]] == ["Failed"]
+    server.restart()
+    server.watch.wait_for("secret_replica_failed", f"database of account {ACCOUNT} in us-east-1")
+    secrets.replicate_secret_to_regions(
+        SecretId="database", AddReplicaRegions=regions, ForceOverwriteReplicaSecret=True
+    )
+    server.watch.wait_for_absence("secret_replica_failed")
+
+
+def test_a_trail_without_a_destination(server: DevServer) -> None:
+    trails = server.connect("cloudtrail")
+    objects = [{"DataResources": [{"Type": "AWS::S3::Object", "Values": ["arn:aws:s3"]}]}]
+    trails.create_trail(Name="objects", S3BucketName="logs")
+    trails.put_event_selectors(TrailName="objects", EventSelectors=objects)
+    trails.start_logging(Name="objects")
+    trail = trails.create_trail(Name="all", S3BucketName="logs")["TrailARN"]
+    trails.start_logging(Name=trail)
+    server.watch.wait_for("trail_delivery_failing", f"no destination for {trail}")
+    trails.stop_logging(Name=trail)
+    server.watch.wait_for_absence("trail_delivery_failing")
 
 
 def test_deliveries_that_keep_failing(folder: pathlib.Path) -> None:

@@ -1,10 +1,15 @@
 """The conditions of a server's files, processes, store and unseal sources."""
 
+import contextlib
+import ctypes
 import datetime
 import functools
 import json
+import mmap
 import os
 import pathlib
+import platform
+import re
 import signal
 import sqlite3
 from collections.abc import Iterator
@@ -22,6 +27,7 @@ from watched import DevServer, Watch, assert_healthy
 
 DAY = datetime.timedelta(days=1)
 EXPIRING, EXPIRED = "tls_certificate_expiring", "tls_certificate_expired"
+MEMFD_SECRET = 447
 
 
 @pytest.fixture
@@ -192,3 +198,48 @@ def test_a_store_that_lost_a_record(folder: pathlib.Path) -> None:
         server.watch.wait_for("deletion_held", "cannot be read")
         server.watch.wait_for("job_failing", "keeps failing: the stored data is damaged")
         server.watch.wait_for("hsm_down", "failing")
+
+
+@contextlib.contextmanager
+def all_secret_memory_of(user: int) -> Iterator[None]:
+    libc, size = ctypes.CDLL(None), 8 << 20
+    os.setresuid(user, -1, -1)
+    try:
+        descriptor = libc.syscall(MEMFD_SECRET, 0)
+        os.ftruncate(descriptor, size)
+        with mmap.mmap(descriptor, size) as memory, open("/dev/zero", "rb", buffering=0) as zeros:
+            os.close(descriptor)
+            # The read ends at the first page that the kernel refuses.
+            zeros.readinto(memory)
+            os.setresuid(0, -1, -1)
+            yield
+    finally:
+        os.setresuid(0, -1, -1)
+
+
+def test_secret_memory_that_another_process_takes(folder: pathlib.Path) -> None:
+    if os.geteuid() != 0 or [int(part) for part in re.findall(r"\d+", platform.release())[:2]] < [7, 3]:
+        pytest.skip("this needs root, and a kernel that limits the secret memory of each user")
+    server, user, wrapper = DevServer(folder), 60_000 + os.getpid() % 5_000, folder / "as-user"
+    limits = "--bounding-set=-ipc_lock,-sys_resource --securebits=+no_setuid_fixup"
+    wrapper.write_text(
+        f'#!/bin/sh\nexec prlimit --memlock=8388608 setpriv --ruid={user} {limits} {server.program} "$@"'
+    )
+    wrapper.chmod(0o700)
+    server.program = str(wrapper)
+    with server.running():
+        if not dict(server.status()["protections"])["root-keys-secret"]:
+            pytest.skip("this kernel has no secret memory")
+        server.watch.wait_for_absence("secret_memory_exhausted")
+        kms = server.connect("kms")
+
+        def has_overflowed() -> bool:
+            key = kms.create_key(KeySpec="ML_DSA_87", KeyUsage="SIGN_VERIFY")["KeyMetadata"]["Arn"]
+            kms.sign(KeyId=key, Message=b"a message", SigningAlgorithm="ML_DSA_SHAKE_256")
+            return not dict(server.status()["protections"])["secret-memory"]
+
+        with all_secret_memory_of(user):
+            eventually(has_overflowed)
+        server.watch.wait_for("secret_memory_exhausted")
+        server.restart()
+        server.watch.wait_for_absence("secret_memory_exhausted")

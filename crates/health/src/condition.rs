@@ -73,6 +73,7 @@ conditions! {
     KeyStoreDisconnected "key_store_disconnected" Warning "A custom key store that has keys is disconnected.";
     KeyStoreFailing "key_store_failing" Critical "A custom key store cannot be used.";
     SecretRotationOverdue "secret_rotation_overdue" Warning "The rotation of a secret has failed.";
+    SecretReplicaFailed "secret_replica_failed" Warning "A replica of a secret is missing or out of date.";
     CaExpiring "ca_expiring" Warning "A certificate authority expires soon.";
     CaExpired "ca_expired" Critical "A certificate authority has expired.";
     CrlExpiring "crl_expiring" Warning "A CRL cannot be renewed.";

@@ -712,6 +712,9 @@ impl Server {
             let (kms, delivery) = (Arc::downgrade(&kms), Arc::clone(delivery));
             tokio::spawn(delivery::run(kms, delivery, log));
         }
+        if self.delivery.as_ref().is_none_or(|it| it.sink.is_none()) {
+            tokio::spawn(delivery::stranded::watch(Arc::downgrade(&kms)));
+        }
         for definition in CATALOG.definitions() {
             (definition.start)(&kms);
         }

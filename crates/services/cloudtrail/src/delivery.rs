@@ -13,6 +13,7 @@ mod rounds;
 pub mod s3;
 pub mod sink;
 mod steps;
+pub mod stranded;
 mod stream;
 pub mod syslog;
 

@@ -28,8 +28,12 @@ pub(crate) fn findings(kms: &Kms, account: Option<AccountId>) -> Result<Vec<Find
     let first_due = |kind, end| timers.first_due((kind, end), account, OCCURRENCES_MAX);
     let mut findings = expired_keys(kms)?;
     for (key, due) in first_due(TimerKind::Expiry, now.plus(EXPIRY_NOTICE)) {
-        // Material is unusable from its expiry, even while its deletion waits.
-        findings.push(expiry(&key, due, now));
+        // A key that is pending deletion needs no material.
+        let stored = kms.records.key(&key)?;
+        if stored.is_some_and(|stored| stored.record.deletion.is_none()) {
+            // Material is unusable from its expiry, even before the timer has deleted it.
+            findings.push(expiry(&key, due, now));
+        }
     }
     for (kind, condition, event) in [
         (

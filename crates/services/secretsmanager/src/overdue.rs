@@ -1,4 +1,4 @@
-//! The secrets whose rotation has failed, for health conditions, Prometheus and CloudWatch.
+//! The secrets whose rotation or replication has failed, for health conditions and metrics.
 
 use std::sync::Mutex;
 
@@ -29,6 +29,8 @@ pub(super) async fn count(kms: &Kms) -> Result<(), Failure> {
     let total = timers.overdue().map(|(_, count)| count).sum();
     let findings = timers.overdue_secrets(OCCURRENCES_MAX).map(finding);
     kms.health.post("overdue secret rotations", findings);
+    let findings = timers.failed_replicas(OCCURRENCES_MAX).map(replica_finding);
+    kms.health.post("failed secret replicas", findings);
     drop(timers);
     let minute = Minute::of(kms.env.clock.now());
     let last = kms.extensions.get::<LastCount>();
@@ -54,6 +56,15 @@ fn finding(((account, region), name): (&Place, &String)) -> Finding {
     let finding = Condition::SecretRotationOverdue.found(
         format!("the rotation of the secret {name} of account {account} in {region} has failed"),
         "repair its rotation function and rotate the secret, or cancel the rotation",
+    );
+    finding.in_account(account)
+}
+
+fn replica_finding(((account, region), name): (&Place, &String)) -> Finding {
+    let finding = Condition::SecretReplicaFailed.found(
+        format!("a replica of the secret {name} of account {account} in {region} has failed"),
+        "fix the cause that `aws secretsmanager describe-secret` shows and add the replica again, \
+         or remove it",
     );
     finding.in_account(account)
 }

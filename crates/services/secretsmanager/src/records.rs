@@ -22,6 +22,9 @@ pub(crate) struct SecretTimerRecord {
     /// Present and true if the secret's rotation is overdue.
     #[n(5)]
     pub is_overdue: Option<bool>,
+    /// Present and true if one of the secret's replicas has the status Failed.
+    #[n(6)]
+    pub has_failed_replica: Option<bool>,
 }
 
 impl SecretTimerRecord {
@@ -33,17 +36,20 @@ impl SecretTimerRecord {
             .filter(|_| secret.primary.is_none());
         let overdue = rotation.and_then(|one| one.overdue_since);
         let is_overdue = (overdue.is_some() && secret.deletion.is_none()).then_some(true);
+        let has_failed = secret.replicas.iter().any(|one| one.error.is_some());
+        let has_failed_replica = (has_failed && secret.deletion.is_none()).then_some(true);
         let (due, function) = if secret.replicas.iter().any(|replica| replica.is_behind) {
             (Millis(0), None)
         } else if let Some(deletion) = secret.deletion {
             (deletion.due, None)
-        } else if let Some(run) = &rotation?.run {
+        } else if let Some(run) = rotation.and_then(|one| one.run.as_ref()) {
             (run.due, rotation?.function.clone())
-        } else if let Some(window) = rotation?.window {
+        } else if let Some(window) = rotation.and_then(|one| one.window) {
             (window.start, None)
         } else {
-            // Without a schedule nothing is due, but an overdue rotation must be counted.
-            (is_overdue.map(|_| Millis(i64::MAX))?, None)
+            // Without a schedule nothing is due, but a failure must be reported.
+            let failure = is_overdue.or(has_failed_replica);
+            (failure.map(|_| Millis(i64::MAX))?, None)
         };
         Some(Self {
             account: secret.account,
@@ -52,6 +58,7 @@ impl SecretTimerRecord {
             due,
             function,
             is_overdue,
+            has_failed_replica,
         })
     }
 }

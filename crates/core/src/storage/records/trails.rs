@@ -85,7 +85,7 @@ impl TrailRecord {
     }
 
     /// Returns whether it is logging and has a selector for data events.
-    pub(crate) fn logs_data_events(&self) -> bool {
+    pub fn logs_data_events(&self) -> bool {
         let mut basic = self.selectors.iter();
         let mut advanced = self.advanced_selectors.iter().flatten();
         self.is_logging

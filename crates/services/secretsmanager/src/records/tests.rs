@@ -22,6 +22,7 @@ fn timers_and_discarded_values_have_fixed_bytes() {
         due: Millis(1),
         function: Some("f".into()),
         is_overdue: None,
+        has_failed_replica: None,
     };
     check(
         &timer,

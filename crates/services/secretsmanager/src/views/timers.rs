@@ -15,6 +15,7 @@ use crate::queries::SecretQueries;
 use crate::records::SecretTimerRecord;
 
 type Queue = BTreeSet<(UnixMillis, SecretName)>;
+type NamesByPlace = BTreeMap<Place, BTreeSet<String>>;
 
 /// The timers of secrets. Each rotation function has a queue of its own, so that one that hangs
 /// delays nothing else.
@@ -22,7 +23,8 @@ type Queue = BTreeSet<(UnixMillis, SecretName)>;
 pub(crate) struct SecretTimers {
     queues: BTreeMap<Option<String>, Queue>,
     by_name: HashMap<SecretName, (Option<String>, UnixMillis)>,
-    overdue: BTreeMap<Place, BTreeSet<String>>,
+    overdue: NamesByPlace,
+    with_failed_replica: NamesByPlace,
 }
 
 impl SecretTimers {
@@ -33,16 +35,14 @@ impl SecretTimers {
             .map(|(place, names)| (place, names.len()))
     }
 
-    /// Returns secrets whose rotation is overdue: one of each account and Region, so that none can
-    /// hide another's, and up to `limit` in all if there are fewer of those.
+    /// Returns a [`sample`] of the secrets whose rotation is overdue.
     pub(crate) fn overdue_secrets(&self, limit: usize) -> impl Iterator<Item = (&Place, &String)> {
-        let places = self.overdue.iter();
-        let first = places
-            .clone()
-            .filter_map(|(place, names)| Some((place, names.first()?)));
-        let others =
-            places.flat_map(|(place, names)| names.iter().skip(1).map(move |name| (place, name)));
-        first.chain(others.take(limit.saturating_sub(self.overdue.len())))
+        sample(&self.overdue, limit)
+    }
+
+    /// Returns a [`sample`] of the secrets that have a failed replica.
+    pub(crate) fn failed_replicas(&self, limit: usize) -> impl Iterator<Item = (&Place, &String)> {
+        sample(&self.with_failed_replica, limit)
     }
 
     /// Returns the first `limit` secrets that are due at `now` and wait for no function.
@@ -63,6 +63,18 @@ impl SecretTimers {
             .flat_map(|(_, queue)| first_due(queue, now, limit))
             .collect()
     }
+}
+
+/// Returns one secret of each account and Region, so that none can hide another's, and up to
+/// `limit` in all if there are fewer of those.
+fn sample(secrets: &NamesByPlace, limit: usize) -> impl Iterator<Item = (&Place, &String)> {
+    let places = secrets.iter();
+    let first = places
+        .clone()
+        .filter_map(|(place, names)| Some((place, names.first()?)));
+    let others =
+        places.flat_map(|(place, names)| names.iter().skip(1).map(move |name| (place, name)));
+    first.chain(others.take(limit.saturating_sub(secrets.len())))
 }
 
 fn first_due(queue: &Queue, now: UnixMillis, limit: usize) -> impl Iterator<Item = SecretName> {
@@ -101,6 +113,10 @@ impl View for SecretTimers {
 
     fn insert(&mut self, timer: SecretTimerRecord) {
         let name = SecretName::at(&(timer.account, timer.region), &timer.name);
+        if timer.has_failed_replica == Some(true) {
+            let names = self.with_failed_replica.entry(name.place()).or_default();
+            names.insert(timer.name.clone());
+        }
         if timer.is_overdue == Some(true) {
             let names = self.overdue.entry(name.place()).or_default();
             names.insert(timer.name);
@@ -112,10 +128,12 @@ impl View for SecretTimers {
     }
 
     fn remove(&mut self, name: &SecretName) {
-        if let Some(names) = self.overdue.get_mut(&name.place()) {
-            names.remove(&name.name);
-            if names.is_empty() {
-                self.overdue.remove(&name.place());
+        for secrets in [&mut self.overdue, &mut self.with_failed_replica] {
+            if let Some(names) = secrets.get_mut(&name.place()) {
+                names.remove(&name.name);
+                if names.is_empty() {
+                    secrets.remove(&name.place());
+                }
             }
         }
         if let Some((name, (function, due))) = self.by_name.remove_entry(name) {

@@ -1,0 +1,44 @@
+//! Reports the trails that are logging on a server without a destination for their files.
+
+use std::sync::Weak;
+use std::time::Duration;
+
+use strongroom_core::failure::Failure;
+use strongroom_core::kms::Kms;
+use strongroom_core::storage::repository::TrailName;
+use strongroom_health::{Condition, Finding};
+
+use super::rounds;
+
+const INTERVAL: Duration = Duration::from_secs(5);
+
+/// Keeps the findings up to date until `kms` is closed.
+pub async fn watch(kms: Weak<Kms>) {
+    while let Some(kms) = kms.upgrade() {
+        if kms.is_current() {
+            let result = findings(&kms);
+            kms.record_job("the trails", result.as_ref().err());
+            kms.health.post("trails", result.unwrap_or_default());
+        }
+        drop(kms);
+        tokio::time::sleep(INTERVAL).await;
+    }
+}
+
+fn findings(kms: &Kms) -> Result<Vec<Finding>, Failure> {
+    let mut names: Vec<_> = rounds::trails(kms)?.into_keys().collect();
+    names.sort_by_cached_key(TrailName::arn);
+    let mut findings = Vec::new();
+    for name in names {
+        let trail = kms.records.trail(&name)?.map(|stored| stored.record);
+        // A trail that selects data events adds them to the audit log, which needs no destination.
+        if trail.is_some_and(|trail| trail.is_logging && !trail.logs_data_events()) {
+            let finding = Condition::TrailDeliveryFailing.found(
+                format!("the server has no destination for {}", name.arn()),
+                "set a folder or an S3 endpoint in the server's [delivery], or stop the trail",
+            );
+            findings.push(finding.in_account(name.account));
+        }
+    }
+    Ok(findings)
+}
