@@ -109,6 +109,17 @@ def test_an_alarm_is_announced(folder: pathlib.Path) -> None:
         wait_for_absence(node, "etcd_alarm")
 
 
+def test_altered_records_are_still_announced_after_their_repair(folder: pathlib.Path) -> None:
+    with Etcd(folder / "etcd") as etcd, Nodes(folder, etcd) as nodes:
+        nodes.grow("a")
+        [node] = nodes
+        assert "something other than a node" not in node.log()
+        etcd.control("put", "/strongroom/r/stray", "value")
+        eventually(lambda: not etcd.control("get", "/strongroom/r/stray"))
+        check_works(node)
+        wait_for(node, "etcd_records_altered", "something other than a node")
+
+
 def test_a_long_lease_tolerates_a_slow_etcd(folder: pathlib.Path) -> None:
     with Etcd(folder / "etcd") as etcd, SlowRelay(etcd.ports[0], 1.6) as relay, Nodes(folder, etcd) as nodes:
         node = nodes.add("a")

@@ -5,7 +5,6 @@ from collections.abc import Iterator
 
 import pytest
 from clients import refused
-from cluster import until
 from deployment import eventually
 from etcd import Etcd
 from nodes import Node, Nodes, partition
@@ -31,16 +30,6 @@ def grow(nodes: Nodes, names: str, **settings: object) -> tuple[str, bytes]:
     return key, kms.encrypt(KeyId=key, Plaintext=b"text")["CiphertextBlob"]
 
 
-def stop_etcd(nodes: Nodes) -> None:
-    """Stops etcd between two changes, so that all nodes have the last one."""
-    while True:
-        until(lambda: {node.status()["node"]["index"] for node in nodes}, lambda indexes: len(indexes) == 1)
-        nodes.etcd.kill()
-        if len({node.status()["node"]["index"] for node in nodes}) == 1:
-            return
-        nodes.etcd.start()
-
-
 def decrypts(node: Node, blob: bytes) -> bool:
     return bool(node.connect("kms").decrypt(CiphertextBlob=blob)["Plaintext"] == b"text")
 
@@ -49,7 +38,7 @@ def test_nodes_serve_until_one_is_lost_and_then_by_an_operator_s_command(nodes: 
     key, blob = grow(nodes, "abc")
     first, second, third = nodes
     assert "has not lost etcd" in first.command("node", "serve-read-only", "--accept-risk", status=1)
-    stop_etcd(nodes)
+    nodes.stop_etcd()
     for node in nodes:
         assert "etcd" in node.reports("etcd_unavailable")["cause"]
         assert node.is_ready() and decrypts(node, blob)
@@ -74,6 +63,7 @@ def test_nodes_serve_until_one_is_lost_and_then_by_an_operator_s_command(nodes: 
         node.reports("node_read_only")
         assert decrypts(node, blob)
         assert "ServeReadOnly" in node.command("audit", "list")
+    assert first.log().count('condition="etcd_unavailable"') == 1
 
     nodes.etcd.start()
     for node in (first, second):

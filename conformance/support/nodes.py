@@ -14,7 +14,7 @@ from typing import Any
 import botocore.session
 import health
 from botocore.config import Config
-from cluster import Operator
+from cluster import Operator, until
 from deployment import eventually
 from etcd import Etcd
 from pages import free_ports, is_free
@@ -162,9 +162,9 @@ class Node(Operator):
         done = subprocess.run(command, cwd=self.folder, capture_output=True, timeout=60, check=False)
         return dict(json.loads(done.stdout or "{}"))
 
-    def reports(self, condition: str) -> dict[str, Any]:
+    def reports(self, condition: str, cause: str = "") -> dict[str, Any]:
         """Waits until `status` and the metrics show a health condition, and returns it."""
-        return dict(health.wait_for(self.status, lambda: self.monitor("/metrics"), condition))
+        return dict(health.wait_for(self.status, lambda: self.monitor("/metrics"), condition, cause))
 
     def ends(self, condition: str) -> None:
         health.wait_for_absence(self.status, lambda: self.monitor("/metrics"), condition)
@@ -271,6 +271,15 @@ class Nodes(contextlib.ExitStack):
     def wait_until_ready(self) -> None:
         for node in self:
             node.wait_until_ready()
+
+    def stop_etcd(self) -> None:
+        """Stops etcd between two changes, so that all nodes have the last one."""
+        while True:
+            until(lambda: {node.status()["node"]["index"] for node in self}, lambda indexes: len(indexes) == 1)
+            self.etcd.kill()
+            if len({node.status()["node"]["index"] for node in self}) == 1:
+                return
+            self.etcd.start()
 
     def balance(self) -> str:
         """Starts HAProxy, which sends each request to the next ready node, and returns its endpoint."""

@@ -24,6 +24,8 @@ pub(super) async fn run(nodes: Arc<Nodes>) {
         sleep(RENEW_INTERVAL).await;
         let is_needed = nodes.is_store_silent.load(Ordering::SeqCst);
         let obstacle = is_needed.then(|| nodes.renew_from_peers().err()).flatten();
+        // Once etcd answers again, its check names the remedy.
+        let obstacle = obstacle.filter(|_| nodes.is_without_store());
         let problem = obstacle.map(Problem::passing);
         nodes.set_problem(|problems| &mut problems.failsafe, problem);
     }

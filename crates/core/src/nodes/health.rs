@@ -12,6 +12,7 @@ use crate::threads::sharded::locked;
 
 const SETTINGS_INTERVAL: Duration = Duration::from_secs(10);
 
+const NO_ETCD: &str = "this node cannot reach a quorum of etcd, or is refused";
 const SEE_ALL: &str = "run `strongroom status --all`, and read the log of each node";
 const SET_CLOCKS: &str = "correct the wrong system clock, and synchronize all nodes with NTP";
 const MAKE_ROOM: &str = "delete unused resources, or raise etcd's --quota-backend-bytes and \
@@ -40,9 +41,10 @@ impl Nodes {
     fn task_findings(&self) -> Vec<Finding> {
         let problems = locked(&self.problems).clone();
         let is_confirmed = self.confirmation.borrow().is_some();
-        let store = (problems.store.as_ref()).and_then(|problem| match self.is_without_store() {
-            true => Some((Condition::EtcdUnavailable, problem)),
-            false => (problem.is_history_lost).then_some((Condition::EtcdHistoryLost, problem)),
+        let store = (problems.store.as_ref()).and_then(|it| match self.is_without_store() {
+            // The errors vary from call to call, but a cause must not.
+            true => Some(Condition::EtcdUnavailable.found(NO_ETCD, it.text.as_str())),
+            false => (it.is_history_lost).then(|| explained(Condition::EtcdHistoryLost, &it.text)),
         });
         let election = problems.election.as_ref().filter(|_| is_confirmed);
         let others = [
@@ -53,9 +55,10 @@ impl Nodes {
                 problems.compaction.as_ref(),
             ),
         ];
-        let others = others.into_iter().filter_map(|(it, by)| Some((it, by?)));
-        let found = store.into_iter().chain(others);
-        let mut findings: Vec<_> = found.map(|(it, by)| explained(it, &by.text)).collect();
+        let others = others
+            .into_iter()
+            .filter_map(|(it, by)| Some(explained(it, &by?.text)));
+        let mut findings: Vec<_> = store.into_iter().chain(others).collect();
         if !self.check_lease() {
             findings.push(explained(
                 Condition::NodeNotServing,
@@ -66,7 +69,8 @@ impl Nodes {
             findings.push(Condition::NodeReadOnly.found(
                 "this node serves by `strongroom node serve-read-only`, and does not see \
                  revocations that missing nodes have or make",
-                "repair etcd, which ends this mode, and keep the missing nodes off until then",
+                "repair etcd, and keep the missing nodes off until then; if they are at least \
+                 half of all nodes, also run `strongroom node resume`",
             ));
         }
         findings

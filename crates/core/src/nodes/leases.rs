@@ -22,9 +22,11 @@ const WAITING_INTERVAL: Duration = Duration::from_millis(100);
 const CONFIRM_TIMEOUT: Duration = Duration::from_millis(1500);
 /// How long a confirmation waits for the copy to reach it.
 const APPLY_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long altered records are announced. The leader restores them before any scrape.
+const ALTERED_NOTICE: Duration = Duration::from_secs(60 * 60);
 
-const ALTERED: &str = "records in etcd were changed by something other than a node; the leader \
-    restores them from its copy; find out who else can write to this prefix";
+const ALTERED: &str = "records in etcd were changed by something other than a node; find out who \
+    else can write to this prefix; the leader restores them, and this notice ends after an hour";
 
 /// The right to serve.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -64,10 +66,8 @@ pub(super) async fn run(nodes: Arc<Nodes>) {
         }
         (nodes.confirmation).send_replace(confirmed.as_ref().ok().copied());
         nodes.set_problem(|problems| &mut problems.store, confirmed.err());
-        let altered = nodes
-            .replica
-            .is_altered()
-            .then(|| Problem::lasting(ALTERED));
+        let is_altered = nodes.replica.was_altered_within(ALTERED_NOTICE);
+        let altered = is_altered.then(|| Problem::lasting(ALTERED));
         nodes.set_problem(|problems| &mut problems.rows, altered);
         match is_lasting || nodes.check_lease() {
             true => later.await,
@@ -123,6 +123,7 @@ impl Nodes {
         };
         let time_max = self.scaled(APPLY_TIMEOUT);
         if !self.reach(confirmation.position.index, time_max).await {
+            self.set_store_silent(false);
             return Err(self.explain_lag());
         }
         for (Member { name, .. }, Peer { position, .. }) in &peers {

@@ -262,6 +262,8 @@ impl Nodes {
         let old = std::mem::replace(task(&mut locked(&self.problems)), problem.clone());
         match problem {
             same if same == old => {}
+            // The errors of one outage vary, and the health conditions describe it.
+            Some(_) if old.is_some() && self.is_without_store() => {}
             Some(problem) if problem.is_lasting => tracing::error!("{}", problem.text),
             Some(problem) => tracing::info!("{}", problem.text),
             None => tracing::info!(was = old.map(|it| it.text), "this node has recovered"),

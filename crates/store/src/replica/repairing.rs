@@ -2,6 +2,9 @@
 //! reload would fail, so the leader restores them from its copy.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
+
+use tokio::time::Instant;
 
 use super::{Fault, Replica, layout, locked};
 use crate::engine::StoreError;
@@ -16,6 +19,8 @@ pub(super) struct Altered {
     keys: BTreeSet<Vec<u8>>,
     /// Whether there were too many to remember.
     has_overflowed: bool,
+    /// When a row was last found to differ.
+    last_found: Option<Instant>,
 }
 
 impl Altered {
@@ -32,6 +37,12 @@ impl Replica {
     pub fn is_altered(&self) -> bool {
         let altered = locked(&self.altered);
         altered.has_overflowed || !altered.keys.is_empty()
+    }
+
+    /// Returns whether rows differ, or were found to within `age` and have been restored.
+    pub fn was_altered_within(&self, age: Duration) -> bool {
+        let last_found = locked(&self.altered).last_found;
+        self.is_altered() || last_found.is_some_and(|found| found.elapsed() < age)
     }
 
     /// On the leader, restores as many altered rows as one transaction holds.
@@ -77,7 +88,10 @@ impl Replica {
             let mut altered = locked(&self.altered);
             if is_right {
                 altered.keys.remove(&key);
-            } else if altered.keys.len() < ALTERED_MAX {
+                continue;
+            }
+            altered.last_found = Some(Instant::now());
+            if altered.keys.len() < ALTERED_MAX {
                 altered.keys.insert(key);
             } else {
                 altered.has_overflowed = true;
