@@ -114,3 +114,14 @@ def test_the_canonical_request_hides_secrets(mistaken: Client, bucket: str) -> N
     body = HTTP.request("GET", f"{url}&x-amz-server-side-encryption-customer-key=SECRET").data.decode()
     assert "x-amz-server-side-encryption-customer-key=HIDDEN" in body
     assert "SECRET" not in body
+    url = url.replace("SignedHeaders=host", "SignedHeaders=cookie%3Bhost")
+    assert "\ncookie:HIDDEN\n" in HTTP.request("GET", url, headers={"Cookie": "session=SECRET"}).data.decode()
+
+
+def test_the_string_to_sign_of_version_2_hides_secrets(account: str, bucket: str) -> None:
+    session = boto3.Session(aws_access_key_id=account, aws_secret_access_key="wrong", region_name=REGION)
+    url = of(session, signature_version="s3").generate_presigned_url("get_object", {"Bucket": bucket, "Key": "k"})
+    names = (f"x-amz-server-side-encryption-customer-{name}" for name in ("algorithm", "key", "key-md5"))
+    headers = dict(zip(names, customer_key(bytes(range(32))).values(), strict=True))
+    body = HTTP.request("GET", url, headers=headers).data.decode()
+    assert "\nx-amz-server-side-encryption-customer-key:HIDDEN\n" in body, body

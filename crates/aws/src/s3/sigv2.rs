@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 
 use super::address::percent_decode;
 use super::headers::{decode, latin1};
+use super::redaction::hide_secrets;
 use super::{Code, Error, Form, Request};
 use crate::text::s3 as text;
 use crate::time::iso8601;
@@ -129,7 +130,7 @@ impl<'a> SignatureV2<'a> {
     pub fn mismatch(&self, request: &Request) -> Error {
         Error::from(Code::SignatureDoesNotMatch)
             .with("AWSAccessKeyId", self.access_key_id)
-            .with("StringToSign", self.string_to_sign(request))
+            .with("StringToSign", hide_secrets(&self.string_to_sign(request)))
             .with("SignatureProvided", self.signature)
     }
 }
