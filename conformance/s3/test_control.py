@@ -20,6 +20,13 @@ MODEL = botocore.session.get_session().get_service_model("s3control")
 SERVED = {"ListTagsForResource", "TagResource", "UntagResource"}
 # It belongs to S3 on Outposts, and names no account.
 OF_OTHER_SERVICES = {"CreateBucket"}
+# Clients sign these for the service s3express.
+OF_DIRECTORY_BUCKETS = {
+    "DeleteAccessPointScope",
+    "GetAccessPointScope",
+    "ListAccessPointsForDirectoryBuckets",
+    "PutAccessPointScope",
+}
 
 
 def control_client(session: boto3.Session) -> Client:
@@ -156,5 +163,8 @@ def test_a_bucket_can_have_the_name_of_the_api_version(s3: Client) -> None:
 def test_other_operations_are_refused_by_name(control: Client, account: str) -> None:
     for operation in set(MODEL.operation_names) - SERVED - OF_OTHER_SERVICES:
         arguments = sample(MODEL.operation_model(operation).input_shape) | {"AccountId": account}
-        text = rf".* does not support the operation {operation}\."
-        refused(getattr(control, xform_name(operation)), 405, "MethodNotAllowed", text, **arguments)
+        call = getattr(control, xform_name(operation))
+        if operation in OF_DIRECTORY_BUCKETS:
+            refused(call, 400, "UnsupportedService", ".* does not provide the service 's3express'.*", **arguments)
+        else:
+            refused(call, 405, "MethodNotAllowed", rf".* does not support the operation {operation}\.", **arguments)
