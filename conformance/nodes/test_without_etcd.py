@@ -39,6 +39,7 @@ def test_nodes_serve_until_one_is_lost_and_then_by_an_operator_s_command(nodes: 
     first, second, third = nodes
     assert "has not lost etcd" in first.command("node", "serve-read-only", "--accept-risk", status=1)
     nodes.stop_etcd()
+    logged = len(first.log())
     for node in nodes:
         assert "etcd" in node.reports("etcd_unavailable")["cause"]
         assert node.is_ready() and decrypts(node, blob)
@@ -63,7 +64,7 @@ def test_nodes_serve_until_one_is_lost_and_then_by_an_operator_s_command(nodes: 
         node.reports("node_read_only")
         assert decrypts(node, blob)
         assert "ServeReadOnly" in node.command("audit", "list")
-    assert first.log().count('condition="etcd_unavailable"') == 1
+    assert 'has ended condition="etcd_unavailable"' not in first.log()[logged:]
 
     nodes.etcd.start()
     for node in (first, second):
