@@ -241,9 +241,11 @@ fn check_features(packages: &[String]) -> Outcome<Vec<String>> {
 fn built_from(selection: &[&str]) -> Outcome<BTreeSet<String>> {
     let mut tree = cargo();
     tree.arg("tree");
-    tree.args(["--prefix", "none", "--no-dedupe", "--format", "{p} {f}"]);
+    tree.args(["--prefix", "none", "--format", "{p} {f}"]);
     let text = output(tree.args(selection))?;
-    Ok(text.lines().map(str::to_owned).collect())
+    // `--no-dedupe` would omit the mark, but print every path through the graph.
+    let lines = text.lines().map(|line| line.trim_end_matches(" (*)"));
+    Ok(lines.map(str::to_owned).collect())
 }
 
 fn workspace_packages() -> Outcome<Vec<String>> {
