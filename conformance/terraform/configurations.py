@@ -11,6 +11,7 @@ A configuration is a folder. Its `main.tf` has no provider block, and declares:
 
 Its optional `unsupported.tf` may refer to `main.tf`, and each of its blocks must fail. The server's message must name
 the operation that failed, or contain the text of a comment `# Fails with: TEXT` on the line above the block.
+Prefer postconditions to preconditions of outputs, on which OpenTofu can crash when it targets these blocks.
 
 Other files are copied along. `server.py` names the rotation function, topic and XKS proxy that the server knows.
 """

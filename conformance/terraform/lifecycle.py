@@ -8,8 +8,10 @@ from configurations import Configuration
 from tofu import Json, Result, Workspace
 
 FIRST, SECOND = 1, 2
-# How the AWS SDK for Go reports an error response.
-API_ERROR = re.compile(r"operation error [^:]+: (?P<operation>\w+), https response error (?P<response>.*)", re.DOTALL)
+# How the AWS SDK for Go reports an error response. For some types, the provider omits the HTTP status.
+API_ERROR = re.compile(
+    r"operation error [^:]+: (?P<operation>\w+), (?:https response|, api) error (?P<response>.*)", re.DOTALL
+)
 
 
 def check(configuration: Configuration, folder: pathlib.Path, environment: dict[str, str]) -> None:

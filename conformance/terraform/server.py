@@ -10,7 +10,8 @@ import dev_server
 import rotation_runner
 from fake_proxy import FakeProxy, self_signed
 from key_stores import HOST
-from pages import ROOT, free_ports
+from pages import ROOT, block, free_ports
+from tofu import RECIPE
 
 PORT = 4599
 ROTATION_FUNCTION = "arn:aws:lambda:us-east-1:000000000000:function:rotate"
@@ -21,7 +22,7 @@ WEBHOOK = "http://127.0.0.1:9"
 
 @contextlib.contextmanager
 def running(folder: pathlib.Path) -> Iterator[dict[str, str]]:
-    """Runs a server with its data and log in `folder`, and yields the variables of its `aws.env`."""
+    """Runs a server with its data and log in `folder`, and yields the variables that the recipe sets."""
     certificate, key = self_signed(folder, "proxy", HOST)
     proxy_port, crl_port = free_ports(2)
     with FakeProxy(certificate, key, proxy_port), rotation_runner.webhook() as function:
@@ -37,4 +38,5 @@ def running(folder: pathlib.Path) -> Iterator[dict[str, str]]:
         with dev_server.running(folder, *(f"{name}={value}" for name, value in options.items()), port=PORT) as endpoint:
             rotate = rotation_runner.replacing_value(dev_server.client(endpoint, "secretsmanager", "test"))
             function.behaviours = collections.defaultdict(lambda: rotate)
-            yield dict(re.findall(r"^export (\w+)=(.*)$", (folder / "data/aws.env").read_text(), re.MULTILINE))
+            script = (folder / "data/aws.env").read_text() + block(RECIPE, "aws.env", "sh")
+            yield dict(re.findall(r"^export (\w+)=(.*)$", script, re.MULTILINE))

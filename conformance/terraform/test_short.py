@@ -1,4 +1,4 @@
-"""One configuration across services, in as few commands as possible: each costs about ten CPU seconds."""
+"""One configuration across services, through apply, import, change and destroy."""
 
 import pathlib
 

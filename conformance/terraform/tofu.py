@@ -10,12 +10,13 @@ import subprocess
 from collections.abc import Iterator
 from typing import Any, Self
 
+import schema_filter
 from pages import block
 
 RECIPE = "recipes/terraform.md"
 # The provider waits for each change to propagate, so a command takes as long as its slowest chain of resources.
 PARALLELISM = "-parallelism=64"
-# Each command spends seconds on the provider's schema, whatever the configuration. These reduce the CPU time.
+# These reduce the CPU time.
 GO_SETTINGS = {"GOGC": "400", "GOMAXPROCS": "1"}
 
 Json = dict[str, Any]
@@ -40,7 +41,13 @@ def provider(prefix: pathlib.Path, folder: pathlib.Path, credentials: dict[str, 
         try:
             assert process.stdout
             setting = next(line for line in process.stdout if b"TF_REATTACH_PROVIDERS=" in line)
-            yield environment | {"TF_REATTACH_PROVIDERS": setting.decode().split("'")[1]}
+            providers = json.loads(setting.decode().split("'")[1])
+            [address] = [each["Addr"] for each in providers.values()]
+            # The path of a socket is limited to 107 bytes, so it cannot be in `folder`.
+            socket = pathlib.Path(f"{address['String']}.relay")
+            with schema_filter.running(socket, address["String"]):
+                address["String"] = str(socket)
+                yield environment | {"TF_REATTACH_PROVIDERS": json.dumps(providers)}
         finally:
             # This signal makes it remove its socket.
             process.send_signal(signal.SIGINT)
@@ -85,8 +92,10 @@ class Workspace:
         """Runs `plan`, `apply` or `destroy`."""
         approval = [] if command == "plan" else ["-auto-approve"]
         done = self.call(command, "-json", PARALLELISM, f"-var=revision={revision}", *approval, *options)
-        assert done.stdout, done.stderr
-        return Result(done.returncode, [json.loads(line) for line in done.stdout.splitlines()])
+        result = Result(done.returncode, [json.loads(line) for line in done.stdout.splitlines()])
+        # A crash leaves no error among the messages, and must not pass for success.
+        assert done.returncode == 0 or result.errors(), done.stderr
+        return result
 
     def outputs(self) -> Json:
         return {name: output["value"] for name, output in json.loads(self.state.read_text())["outputs"].items()}

@@ -116,11 +116,25 @@ resource "aws_acmpca_certificate_authority" "pending" {
 data "aws_acmpca_certificate_authority" "subordinate" {
   arn        = aws_acmpca_certificate_authority.subordinate.arn
   depends_on = [aws_acmpca_certificate_authority_certificate.subordinate]
+
+  lifecycle {
+    postcondition {
+      condition     = self.status == "ACTIVE"
+      error_message = "The subordinate CA is not active."
+    }
+  }
 }
 
 data "aws_acmpca_certificate" "server" {
   arn                       = aws_acmpca_certificate.server.arn
   certificate_authority_arn = aws_acmpca_certificate.server.certificate_authority_arn
+
+  lifecycle {
+    postcondition {
+      condition     = endswith(self.certificate_chain, aws_acmpca_certificate.root.certificate)
+      error_message = "The server's chain does not end with the root."
+    }
+  }
 }
 
 output "imports" {
@@ -133,16 +147,6 @@ output "imports" {
     "aws_acmpca_certificate_authority.subordinate"             = aws_acmpca_certificate_authority.subordinate.arn
     "aws_acmpca_certificate_authority_certificate.root"        = aws_acmpca_certificate_authority.root.arn
     "aws_acmpca_certificate_authority_certificate.subordinate" = aws_acmpca_certificate_authority.subordinate.arn
-  }
-
-  precondition {
-    condition     = data.aws_acmpca_certificate_authority.subordinate.status == "ACTIVE"
-    error_message = "The subordinate CA is not active."
-  }
-
-  precondition {
-    condition     = endswith(data.aws_acmpca_certificate.server.certificate_chain, aws_acmpca_certificate.root.certificate)
-    error_message = "The server's chain does not end with the root."
   }
 }
 

@@ -16,15 +16,17 @@ resource "aws_iam_role" "deploy" {
       Condition = { StringEquals = { "sts:ExternalId" = "revision-${var.revision}" } }
     }]
   })
+
+  lifecycle {
+    postcondition {
+      condition     = split(":", self.arn)[4] == data.aws_caller_identity.current.account_id
+      error_message = "STS and IAM report different accounts."
+    }
+  }
 }
 
 output "imports" {
   value = {
     "aws_iam_role.deploy" = aws_iam_role.deploy.name
-  }
-
-  precondition {
-    condition     = split(":", aws_iam_role.deploy.arn)[4] == data.aws_caller_identity.current.account_id
-    error_message = "STS and IAM report different accounts."
   }
 }
