@@ -5,7 +5,6 @@ import json
 import pathlib
 
 import pytest
-from clients import refused
 from cryptoki import CryptokiError
 from deployment import eventually
 from nodes import running
@@ -29,7 +28,8 @@ def test_hsm_sessions_continue_and_logins_wait_for_etcd(folder: pathlib.Path) ->
             with pytest.raises(CryptokiError, match="C_Login returned 0x30"), machine.session("alice"):
                 pass
             key.sign(session)
-            refused(node.connect("cloudhsmv2").describe_clusters, "ServiceUnavailableException")
+            [cluster] = node.connect("cloudhsmv2").describe_clusters()["Clusters"]
+            assert [hsm["State"] for hsm in cluster["Hsms"]] == ["ACTIVE"]
             nodes.etcd.start()
             node.ends("etcd_unavailable")
             key.sign(session)

@@ -151,7 +151,11 @@ pub(crate) fn is_for_leader(op: &Op) -> bool {
 /// Returns the permission that `op` needs on this node, if any.
 pub(super) fn lead_for(kms: &Kms, op: &Op) -> Result<Option<Lead>, Unanswered> {
     match kms.nodes() {
-        Some(nodes) if is_for_leader(op) => nodes.lead().map(Some).ok_or(Unanswered::ForLeader),
+        Some(nodes) if is_for_leader(op) => match nodes.lead() {
+            // Without etcd there is no leader, and no change that it could be making.
+            None if op.audit == AuditClass::Read && nodes.is_without_store() => Ok(None),
+            lead => lead.map(Some).ok_or(Unanswered::ForLeader),
+        },
         _ => Ok(None),
     }
 }

@@ -117,7 +117,12 @@ impl Rounds {
     }
 
     fn whose_turn(&mut self, kms: &Weak<Kms>) -> Result<Vec<(TrailName, u64)>, Failure> {
-        let Some(kms) = kms.upgrade().filter(|kms| kms.is_current()) else {
+        // Progress cannot be recorded without etcd, so delivery waits for it.
+        let has_store = |kms: &Kms| kms.nodes().is_none_or(|nodes| !nodes.is_without_store());
+        let Some(kms) = kms
+            .upgrade()
+            .filter(|kms| kms.is_current() && has_store(kms))
+        else {
             return Ok(Vec::new());
         };
         let now = kms.env.clock.monotonic();
