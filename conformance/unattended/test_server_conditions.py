@@ -10,6 +10,7 @@ import os
 import pathlib
 import platform
 import re
+import resource
 import signal
 import sqlite3
 from collections.abc import Iterator
@@ -179,6 +180,22 @@ def test_processes_that_keep_failing(folder: pathlib.Path) -> None:
         with pytest.raises(s3.exceptions.ClientError):
             s3.list_buckets()
         server.watch.wait_for("gateway_down", "failing")
+
+
+def test_an_audit_log_that_cannot_be_written(folder: pathlib.Path) -> None:
+    server, wrapper = DevServer(folder), folder / "without-sigxfsz"
+    wrapper.write_text(f'#!/bin/sh\ntrap "" XFSZ\nexec {server.program} "$@"')
+    wrapper.chmod(0o700)
+    server.program = str(wrapper)
+    with server.running():
+        kms, limits = server.connect("kms"), resource.getrlimit(resource.RLIMIT_FSIZE)
+        resource.prlimit(server.process.pid, resource.RLIMIT_FSIZE, (1, limits[1]))
+        with pytest.raises(kms.exceptions.KMSInternalException, match="audit record"):
+            kms.generate_random(NumberOfBytes=1)
+        server.watch.wait_for("audit_stalled", "the last write")
+        resource.prlimit(server.process.pid, resource.RLIMIT_FSIZE, limits)
+        kms.generate_random(NumberOfBytes=1)
+        server.watch.wait_for_absence("audit_stalled")
 
 
 def test_a_store_that_lost_a_record(folder: pathlib.Path) -> None:

@@ -2,18 +2,22 @@
 
 import dataclasses
 import datetime
+import json
 import os
 import pathlib
 import signal
 import ssl
 import subprocess
 import threading
+import urllib.request
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from cluster import PASSWORD, ZONES, Cluster, until
 from etcd import Authority
+from watched import Watch
+
 from xks import Client, ProxyError, ProxyServer, key_store_table, listener_table, new_credential, replace
 
 KMS = "cks.kms.eu-west-1.amazonaws.com"
@@ -29,6 +33,14 @@ def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ProxyServer]:
 def wait_for(client: Client, expected: str = "") -> None:
     """Waits until the health check succeeds, or until its error contains `expected`."""
     until(client.problem, lambda problem: expected in problem if expected else not problem)
+
+
+def watch(server: ProxyServer) -> Watch:
+    def metrics() -> str:
+        with urllib.request.urlopen(f"http://127.0.0.1:{server.metrics_port}/metrics", timeout=30) as page:
+            return str(page.read().decode())
+
+    return Watch(lambda: json.loads(server.operate("status", "--json")), metrics)
 
 
 def start(server: ProxyServer, name: str) -> Client:
@@ -119,8 +131,10 @@ def test_a_locked_user_stops_the_proxy_until_an_admin_unlocks_it(server: ProxySe
     assert not any(log_in(server, "locked", "wrong password") for _ in range(5))
     with pytest.raises(ProxyError, match=r"400 InvalidStateException.*locked out"):
         client.decrypt(key, encrypted)
+    assert "locked out" in watch(server).wait_for("key_store_failing", "/locked")["next_step"]
     server.set_password("locked", PASSWORD)
     wait_for(client)
+    watch(server).wait_for_absence("key_store_failing")
     assert client.decrypt(key, encrypted) == b"data"
 
 

@@ -677,7 +677,9 @@ impl Server {
 
     /// Brings records of earlier versions up to date, and makes what the seed of a development server has and they have not.
     async fn prepare(&self, kms: &Arc<Kms>) -> Result<(), StartError> {
-        if let Err(failure) = kms.records.index_grantees().await {
+        let indexed = kms.records.index_grantees().await;
+        health::record_grant_index(kms, indexed.as_ref().err());
+        if let Err(failure) = indexed {
             tracing::error!(
                 %failure,
                 "cannot index grants; grants created by earlier versions have no effect until the next start"

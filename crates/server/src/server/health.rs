@@ -11,6 +11,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use strongroom_base::id::AccountId;
+use strongroom_core::failure::Failure;
 use strongroom_core::kms::Kms;
 use strongroom_health::{Condition, Finding};
 use strongroom_workers::BoxFuture;
@@ -119,6 +120,19 @@ pub fn watch(server: Arc<Server>) -> BoxFuture<'static, ()> {
             tokio::time::sleep(WATCH_INTERVAL).await;
         }
     })
+}
+
+/// Reports that the grants of earlier versions could not be indexed, or withdraws that report.
+pub(super) fn record_grant_index(kms: &Kms, failure: Option<&Failure>) {
+    // The next leader builds the index.
+    let failure = failure.filter(|failure| !failure.is_not_leader());
+    let finding = failure.map(|failure| {
+        Condition::JobFailing.found(
+            format!("grants of earlier versions cannot be indexed, and have no effect: {failure}"),
+            "fix that cause, and restart the server",
+        )
+    });
+    kms.health.post("grant index", finding);
 }
 
 /// Returns the conditions of the store and of domain time.

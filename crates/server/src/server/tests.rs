@@ -1,5 +1,6 @@
 //! Key processes that end at the wrong moment, and stores that are not what they were.
 
+mod conditions;
 mod nodes;
 mod without_people;
 

@@ -8,6 +8,7 @@ use strongroom_base::Secret;
 use strongroom_core::kms::Kms;
 use strongroom_core::threads::log_limit::LogLimit;
 use strongroom_core::threads::sharded::locked;
+use strongroom_health::Condition;
 use strongroom_hsm_api::application::Command;
 use strongroom_service_cloudhsm::crypto_user::{CryptoUser, UserError};
 use strongroom_service_cloudhsm::queries::HsmQueries;
@@ -16,7 +17,7 @@ use strongroom_workers::BoxFuture;
 use strongroom_xks::{ErrorName, ErrorResponse};
 
 use super::errors;
-use super::key_store::KeyStore;
+use super::key_store::{KeyStore, KeyStoreOptions};
 use super::secret_files::Password;
 
 /// A key store's crypto user, with one version of its password.
@@ -34,6 +35,10 @@ pub(super) struct Login {
 #[derive(Default)]
 struct Logins(Mutex<BTreeMap<String, Arc<Login>>>);
 
+/// The errors that only an operator can repair, by URI path.
+#[derive(Default)]
+struct Faults(Mutex<BTreeMap<String, UserError>>);
+
 impl Login {
     /// Returns the current login of `key_store`. This does not contact an HSM.
     pub(super) fn of(kms: &Kms, key_store: &Arc<KeyStore>) -> Result<Arc<Self>, ErrorResponse> {
@@ -45,7 +50,7 @@ impl Login {
         if let Some(login) = known.filter(|login| Arc::ptr_eq(&login.password, &password)) {
             return Ok(Arc::clone(login));
         }
-        let cluster = find_cluster(kms, &options.cluster)?;
+        let cluster = find_cluster(kms, options)?;
         let text = Secret::new(password.text.expose().clone());
         let epoch = u64::from_be_bytes(kms.env.random_bytes());
         let user = CryptoUser::new(cluster.clone(), &options.user, text, epoch);
@@ -72,14 +77,22 @@ impl Login {
     where
         C::Reply: 'static,
     {
-        Box::pin(self.finish(self.user.call(kms, command)))
+        Box::pin(self.finish(kms, self.user.call(kms, command)))
     }
 
     async fn finish<R>(
         &self,
+        kms: &Kms,
         call: BoxFuture<'_, Result<R, UserError>>,
     ) -> Result<R, ErrorResponse> {
-        call.await.map_err(|cause| self.report(cause))
+        let (result, uri_path) = (call.await, &self.key_store.options.uri_path);
+        match &result {
+            // The condition `hsm_down` reports this.
+            Err(UserError::Unavailable) => {}
+            Ok(_) | Err(UserError::Refused(_)) => record_fault(kms, uri_path, None),
+            Err(fault) => record_fault(kms, uri_path, Some(*fault)),
+        }
+        result.map_err(|cause| self.report(cause))
     }
 
     fn report(&self, cause: UserError) -> ErrorResponse {
@@ -94,12 +107,33 @@ impl Login {
     }
 }
 
-fn find_cluster(kms: &Kms, id: &str) -> Result<ResourceName, ErrorResponse> {
+/// Reports or withdraws the health condition of one key store.
+fn record_fault(kms: &Kms, uri_path: &str, fault: Option<UserError>) {
+    let faults = kms.extensions.get::<Faults>();
+    let mut faults = locked(&faults.0);
+    if let Some(fault) = fault {
+        faults.insert(uri_path.to_owned(), fault);
+    } else if faults.remove(uri_path).is_none() {
+        return;
+    }
+    let findings = faults.iter().map(|(uri_path, fault)| {
+        Condition::KeyStoreFailing.found(
+            format!("the XKS proxy cannot log in for the key store at `{uri_path}`"),
+            errors::of_user(*fault).message,
+        )
+    });
+    kms.health.post("XKS proxy", findings);
+}
+
+fn find_cluster(kms: &Kms, options: &KeyStoreOptions) -> Result<ResourceName, ErrorResponse> {
     let clusters = kms.records.all_hsm_clusters().map_err(|failure| {
         tracing::error!(%failure, "the XKS proxy cannot read the CloudHSM clusters");
         errors::internal(&failure)
     })?;
-    let found = clusters.iter().find(|cluster| cluster.record.id == id);
+    let found = clusters.iter().find(|it| it.record.id == options.cluster);
     let name = found.map(|cluster| ResourceName::of_cluster(&cluster.record));
-    name.ok_or_else(|| errors::of_user(UserError::ClusterNotFound))
+    name.ok_or_else(|| {
+        record_fault(kms, &options.uri_path, Some(UserError::ClusterNotFound));
+        errors::of_user(UserError::ClusterNotFound)
+    })
 }

@@ -20,6 +20,7 @@ use strongroom_core::request::{self, each_protocol};
 use strongroom_core::storage::records::Stored;
 use strongroom_core::table;
 use strongroom_core::threads::locks::{LockClass, WriteGuard};
+use strongroom_health::Condition;
 
 mod authorization;
 pub(crate) mod backups;
@@ -58,6 +59,13 @@ pub static DEFINITION: Definition = Definition {
         Box::pin(async {
             if let Err(failure) = sharing::migrate(kms).await {
                 tracing::error!(%failure, "cannot migrate HSM backup policies; policies created by earlier versions have no effect until the next start");
+                let finding = Condition::JobFailing.found(
+                    format!("HSM backup policies of earlier versions have no effect: {failure}"),
+                    "fix that cause, and restart the server",
+                );
+                // The next leader migrates them.
+                let finding = (!failure.is_not_leader()).then_some(finding);
+                kms.health.post("HSM backup policies", finding);
             }
         })
     },

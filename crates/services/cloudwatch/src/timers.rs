@@ -113,8 +113,14 @@ async fn sweep_records(service: &Weak<Kms>) {
     let mut sweep = Sweep::default();
     while service.strong_count() > 0 {
         tokio::time::sleep(SWEEP_INTERVAL).await;
-        if let Ok(kms) = leading(service)
-            && let Err(failure) = sweep.step(&kms).await
+        let result = match leading(service) {
+            Ok(kms) => sweep.step(&kms).await,
+            Err(error) => Err(error.into()),
+        };
+        if let Some(kms) = service.upgrade() {
+            kms.record_job("expired CloudWatch records", result.as_ref().err());
+        }
+        if let Err(failure) = result
             && !is_interruption(&failure)
         {
             tracing::warn!(%failure, "the deletion of expired CloudWatch records is delayed");

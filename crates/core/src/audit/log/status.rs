@@ -2,7 +2,7 @@
 //! waiting. Never more than numbers.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU8, AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use strongroom_audit::Checkpoint;
@@ -27,6 +27,8 @@ pub struct AuditStatus {
     pub reserve: ReserveState,
     /// Outbox entries that cannot be read and are passed over.
     pub passed_over: u64,
+    /// Whether the last write failed for another reason than a full disk.
+    pub is_unwritable: bool,
 }
 
 /// The last checkpoint.
@@ -59,6 +61,7 @@ pub(super) struct Cells {
     checkpoint_sequence: AtomicU64,
     reserve: AtomicU8,
     passed_over: AtomicU64,
+    is_unwritable: AtomicBool,
 }
 
 impl Cells {
@@ -73,6 +76,7 @@ impl Cells {
             checkpoint_sequence: AtomicU64::new(0),
             reserve: AtomicU8::new(0),
             passed_over: AtomicU64::new(0),
+            is_unwritable: AtomicBool::new(false),
         }
     }
 
@@ -140,6 +144,10 @@ impl Cells {
         self.passed_over.store(entries, Ordering::Relaxed);
     }
 
+    pub(super) fn set_unwritable(&self, is_unwritable: bool) {
+        self.is_unwritable.store(is_unwritable, Ordering::Relaxed);
+    }
+
     pub(super) fn status(&self) -> AuditStatus {
         let time = self.checkpoint_time.load(Ordering::Relaxed);
         let sequence = self.checkpoint_sequence.load(Ordering::Relaxed);
@@ -151,6 +159,7 @@ impl Cells {
             last_checkpoint: (sequence > 0).then_some(LastCheckpoint { time, sequence }),
             reserve: self.reserve(),
             passed_over: self.passed_over.load(Ordering::Relaxed),
+            is_unwritable: self.is_unwritable.load(Ordering::Relaxed),
         }
     }
 

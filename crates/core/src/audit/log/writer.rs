@@ -171,6 +171,8 @@ impl Writer {
         if appended.as_ref().is_err_and(is_full) && self.reserve.give_back() {
             appended = self.segment.append(bytes);
         }
+        let is_unwritable = appended.as_ref().is_err_and(|error| !is_full(error));
+        self.cells.set_unwritable(is_unwritable);
         match &appended {
             Ok(()) => {
                 self.reserve.went_on();

@@ -62,6 +62,12 @@ pub(super) fn findings(status: &AuditStatus) -> Vec<Finding> {
             "check the disk and the kernel's log",
         ));
     }
+    if status.is_unwritable {
+        findings.push(Condition::AuditStalled.found(
+            "the last write to the audit log failed, so calls fail",
+            "check the disk and the limit on file sizes; the server's log has the cause",
+        ));
+    }
     if status.passed_over > 0 {
         findings.push(Condition::AuditRecordsLost.found(
             "the audit outbox has unreadable records, whose changes are missing from the log",

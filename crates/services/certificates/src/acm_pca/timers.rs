@@ -106,6 +106,7 @@ async fn round(kms: &Kms) -> Result<Expiries, Failure> {
     };
     let earlier = |first: Option<i64>, second: Option<i64>| first.into_iter().chain(second).min();
     let (mut expiries, mut findings) = (Expiries::default(), Vec::new());
+    let mut purge_failure = None;
     for authority in scan::all(read).await? {
         let record = &authority.record;
         let started = kms.env.clock.now();
@@ -123,9 +124,13 @@ async fn round(kms: &Kms) -> Result<Expiries, Failure> {
         match end_restoration_period(kms, &authority).await {
             // The next round tries again.
             Ok(()) | Err(Failure::Conflict) => {}
-            Err(failure) => tracing::warn!(%failure, ca = record.arn(), "a CA was not purged"),
+            Err(failure) => {
+                tracing::warn!(%failure, ca = record.arn(), "a CA was not purged");
+                purge_failure = Some(failure);
+            }
         }
     }
+    kms.record_job("a deleted CA", purge_failure.as_ref());
     kms.health.post("certificate authorities", findings);
     Ok(expiries)
 }

@@ -203,6 +203,7 @@ impl Reconciler {
             }
         };
         self.write_roster(&clusters);
+        let mut last_failure = None;
         for stored in clusters {
             let id = stored.record.id.clone();
             let backup_requests: Vec<_> = backup_requests
@@ -215,7 +216,10 @@ impl Reconciler {
                 Ok(()) => {}
                 Err(HsmError::Storage(Failure::Conflict)) => self.has_conflict = true,
                 Err(error) => {
-                    tracing::warn!(cluster = id, %error, "cannot reconcile a cluster")
+                    tracing::warn!(cluster = id, %error, "cannot reconcile a cluster");
+                    if let HsmError::Storage(failure) = error {
+                        last_failure = Some(failure);
+                    }
                 }
             }
         }
@@ -223,9 +227,11 @@ impl Reconciler {
             Ok(()) => {}
             Err(Failure::Conflict) => self.has_conflict = true,
             Err(failure) => {
-                tracing::warn!(%failure, "cannot delete expired HSM backups")
+                tracing::warn!(%failure, "cannot delete expired HSM backups");
+                last_failure = Some(failure);
             }
         }
+        kms.record_job("the HSM clusters", last_failure.as_ref());
     }
 
     fn write_roster(&self, clusters: &[Stored<HsmClusterRecord>]) {

@@ -200,7 +200,9 @@ async fn maintain(kms_handle: &Weak<Kms>, nodes: &Nodes) {
         let previous = std::mem::replace(&mut members, current.collect());
         match kms.lead() {
             Some(_lead) if due <= Instant::now() || previous != members => {
-                let delay = match pass(&kms).await {
+                let result = pass(&kms).await;
+                kms.record_job("the HSM clusters", result.as_ref().err());
+                let delay = match result {
                     Ok(()) => PASS_INTERVAL,
                     Err(Failure::Conflict) => TICK,
                     Err(failure) if failure.is_not_leader() || failure.is_uncertain() => TICK,
@@ -214,6 +216,7 @@ async fn maintain(kms_handle: &Weak<Kms>, nodes: &Nodes) {
             Some(_) => {}
             None => {
                 (HsmRegistry::of(&kms).skipped_backups).store(0, Ordering::Relaxed);
+                kms.record_job("the HSM clusters", None);
                 due = Instant::now();
             }
         }
