@@ -23,8 +23,8 @@ class Server:
     def __init__(self, folder: pathlib.Path, disk: SmallDisk) -> None:
         self.folder, self.disk = folder, disk
 
-    def start(self) -> None:
-        command = [self.disk.program, "dev", "--data", "disk/data", "--listen", "127.0.0.1:0", "--json"]
+    def start(self, *options: str) -> None:
+        command = [self.disk.program, "dev", "--data", "disk/data", "--listen", "127.0.0.1:0", "--json", *options]
         self.process = subprocess.Popen(command, cwd=self.folder, stdout=subprocess.PIPE)
         assert self.process.stdout
         self.endpoint = json.loads(self.process.stdout.readline())["endpoint"]
@@ -124,3 +124,31 @@ def test_a_server_starts_on_a_full_disk_and_ends_access(server: Server) -> None:
     assert "disk is full" in error_of(server.kms.create_key)
     server.kms.disable_key(KeyId=key)
     assert "DisabledException" in error_of(partial(server.kms.encrypt, KeyId=key, Plaintext=b"text"))
+
+
+def test_other_services_and_operators_end_access_too(server: Server) -> None:
+    s3, vault = server.connect("s3"), server.connect("secretsmanager")
+    key = server.kms.create_key()["KeyMetadata"]["Arn"]
+    vault.create_secret(Name="leaked", SecretString="text", AddReplicaRegions=[{"Region": "eu-west-1"}])
+    s3.create_bucket(Bucket="leaked")
+    denial = {"Effect": "Deny", "Principal": "*", "Action": "s3:ListBucket", "Resource": "arn:aws:s3:::leaked"}
+    server.disk.fill(4 * MIB)
+    assert "disk is full" in error_of(server.kms.create_key)
+    vault.remove_regions_from_replication(SecretId="leaked", RemoveReplicaRegions=["eu-west-1"])
+    vault.delete_secret(SecretId="leaked")
+    assert "InvalidRequestException" in error_of(partial(vault.get_secret_value, SecretId="leaked"))
+    s3.put_bucket_policy(Bucket="leaked", Policy=policy(denial))
+    assert "AccessDenied" in error_of(partial(s3.list_objects_v2, Bucket="leaked"))
+    server.command("account", "recover-key", key, "--reason", "locked out")
+    server.command("account", "reset-root", key.split(":")[4], "--reason", "stolen")
+
+
+def test_backups_to_another_disk_continue_and_are_pruned(server: Server) -> None:
+    def numbers() -> list[int]:
+        return sorted(int(file.name.split("-")[2]) for file in server.folder.glob("backups/*.backup"))
+
+    server.kill()
+    server.start("--backup-folder", "backups", "--backup-interval", "1s", "--backup-keep", "2")
+    server.disk.fill(4 * MIB)
+    last = max(until(numbers, bool))
+    assert len(until(numbers, lambda found: found[-1] >= last + 4)) <= 3

@@ -1,7 +1,7 @@
 //! The table `[backup]` of a configuration, and the options of `dev` that stand for it.
 
 use std::ops::RangeInclusive;
-use std::path::{Path, PathBuf};
+use std::path::{Component, Path, PathBuf};
 use std::time::Duration;
 
 use serde::Deserialize;
@@ -69,8 +69,9 @@ impl Configured {
         }
     }
 
-    /// Checks the settings. The target is not contacted, so that it cannot prevent a start.
-    pub(crate) fn open(&self, env: &Env) -> Result<Schedule, Failed> {
+    /// Checks the settings for the data folder `data`. The target is not contacted, so that it
+    /// cannot prevent a start.
+    pub(crate) fn open(&self, data: &Path, env: &Env) -> Result<Schedule, Failed> {
         let interval = self
             .interval
             .as_ref()
@@ -85,13 +86,13 @@ impl Configured {
                 true => LogChoice::Included,
                 false => LogChoice::Omitted,
             },
-            target: self.target(env)?,
+            target: self.target(data, env)?,
         })
     }
 
-    fn target(&self, env: &Env) -> Result<Box<dyn Target>, Failed> {
+    fn target(&self, data: &Path, env: &Env) -> Result<Box<dyn Target>, Failed> {
         match (&self.folder, &self.bucket, &self.s3) {
-            (Some(folder), None, None) if self.prefix.is_none() => folder_target(folder),
+            (Some(folder), None, None) if self.prefix.is_none() => folder_target(folder, data),
             (None, Some(bucket), Some(s3)) => {
                 let bucket = parse_bucket(bucket).map_err(invalid("bucket"))?;
                 let prefix = parse_prefix(self.prefix.as_deref().unwrap_or_default());
@@ -111,7 +112,7 @@ impl Configured {
 
 impl BackupArguments {
     /// Returns the schedule, if a folder was given.
-    pub(crate) fn open(&self) -> Result<Option<Schedule>, Failed> {
+    pub(crate) fn open(&self, data: &Path) -> Result<Option<Schedule>, Failed> {
         let Some(folder) = &self.backup_folder else {
             return Ok(None);
         };
@@ -119,17 +120,37 @@ impl BackupArguments {
             interval: self.backup_interval.unwrap_or(INTERVAL_DEFAULT),
             keep: self.backup_keep.unwrap_or(KEEP_DEFAULT),
             log: LogChoice::Omitted,
-            target: folder_target(folder)?,
+            target: folder_target(folder, data)?,
         }))
     }
 }
 
-fn folder_target(folder: &Path) -> Result<Box<dyn Target>, Failed> {
+fn folder_target(folder: &Path, data: &Path) -> Result<Box<dyn Target>, Failed> {
     if folder.to_string_lossy().contains("s3://") {
         return Err("a backup folder cannot be an S3 URL; set [backup] bucket instead".into());
     }
+    if normalize(folder)?.starts_with(normalize(data)?) {
+        return Err(
+            "the backup folder is inside the data folder, and would be lost with it; choose a \
+             folder on another disk"
+                .into(),
+        );
+    }
     // The same folder must have the same name after a start from another working directory.
     Ok(Box::new(FolderTarget::new(std::path::absolute(folder)?)))
+}
+
+/// Returns `path` as an absolute path without `..`. Links stay, because following them may hang.
+fn normalize(path: &Path) -> Result<PathBuf, Failed> {
+    let mut normal = PathBuf::new();
+    for part in std::path::absolute(path)?.components() {
+        if part == Component::ParentDir {
+            normal.pop();
+        } else {
+            normal.push(part);
+        }
+    }
+    Ok(normal)
 }
 
 fn invalid(setting: &'static str) -> impl Fn(&'static str) -> String {

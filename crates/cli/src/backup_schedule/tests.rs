@@ -6,7 +6,7 @@ const S3: &str = "[s3]\nendpoint = 'http://127.0.0.1:1'\nregion = 'r'\n\
 fn open(table: &str) -> Result<Schedule, Failed> {
     let mut configured: Configured = toml::from_str(table).unwrap();
     configured.place(Path::new("/etc"))?;
-    configured.open(&Env::system())
+    configured.open(Path::new("/etc/data"), &Env::system())
 }
 
 #[test]
@@ -19,6 +19,13 @@ fn a_folder_alone_means_seven_daily_backups_without_the_log() {
     let other = other.unwrap();
     assert_eq!((other.interval.as_secs(), other.keep), (14 * 86_400, 1));
     assert_eq!(other.log, LogChoice::Included);
+}
+
+#[test]
+fn a_folder_beside_the_data_folder_is_accepted() {
+    for folder in ["data-backups", "data/../b", "/etc"] {
+        assert!(open(&format!("folder = '{folder}'")).is_ok(), "{folder}");
+    }
 }
 
 #[test]
@@ -40,6 +47,9 @@ fn invalid_settings_are_refused_by_name() {
         ("folder = 'b'\ninterval = 3600", "", "with its unit"),
         ("folder = ''", "", "[backup] folder is empty"),
         ("folder = 's3://abc'", "", "set [backup] bucket"),
+        ("folder = 'data'", "", "inside the data folder"),
+        ("folder = './data/b/'", "", "inside the data folder"),
+        ("folder = 'b/../data/b'", "", "inside the data folder"),
         ("", "", "set either"),
         ("", S3, "set either"),
         ("bucket = 'abc'", "", "set either"),

@@ -171,7 +171,7 @@ async fn start(arguments: &Arguments, env: Env, data: &Path) -> Result<(), Faile
     let webhooks = webhooks::open(&arguments.webhook)?;
     let xks_endpoints = arguments.xks.open()?;
     let tokens = tokens::open(&arguments.token)?;
-    let backups = arguments.backup.open()?;
+    let backups = arguments.backup.open(data)?;
     check_encoding(arguments, data)?;
     // Rejects a path that is too long before the folder is created.
     admin::socket_path(data)?;

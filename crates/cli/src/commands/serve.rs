@@ -90,7 +90,7 @@ async fn start(path: &Path, mut config: Config) -> Result<(), Failed> {
     let backups = config
         .backup
         .as_ref()
-        .map(|table| table.open(&Env::system()));
+        .map(|table| table.open(&config.data, &Env::system()));
     let backups = backups.transpose()?;
     let threads = Threads::for_processors()?;
     let options = options(config, secrets, &key_sets, threads.workers(), node)?;

@@ -1,6 +1,6 @@
 //! Makes backups on a schedule: on a single server, or on the leader of a cluster.
 //!
-//! A round stores a backup, reads it back, records it, and only then removes older ones. A round
+//! A round stores a backup, reads it back to verify it, and only then removes older ones. A round
 //! that is cut short at any point is continued by the next. A target may hang, so it is used only
 //! on threads that nothing else waits for, and the records are not held meanwhile.
 
@@ -186,7 +186,12 @@ impl Runner<'_> {
             series::produce(&*schedule.target, &source, last_number, schedule.interval)
         };
         let name = self.run_on_thread(produce).await?;
-        self.record(&name, now).await?;
+        if let Err(failure) = self.record(&name, now).await {
+            // A full data disk refuses every record, and its reserve is for revocations. The backup
+            // is verified, so it replaces older ones, or else they would fill the target too.
+            let _repeated = self.prune(name.as_str()).await;
+            return Err(failure.into());
+        }
         tracing::info!(backup = name.as_str(), place = %self.plan.target, "backup created and verified");
         Ok(name)
     }
