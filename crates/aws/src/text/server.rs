@@ -118,8 +118,7 @@ pub const KEY_PROCESS_UNAVAILABLE: &str =
 pub const AUDIT_UNREADABLE: &str = "The request failed because the audit log could not be read.";
 
 /// OWN, KMSInternalException: a call that leaves no trace must not succeed.
-pub const AUDIT_UNAVAILABLE: &str =
-    "The request failed because its audit record could not be written.";
+pub const AUDIT_UNAVAILABLE: &str = "The request failed because its audit record could not be written. The server's disk may be full.";
 
 /// OWN, ServiceUnavailableException: the server is sealed.
 pub const SEALED: &str = "The server is sealed. Its operators can open it with strongroom unseal.";

@@ -13,7 +13,7 @@ use crate::{Scratch, program, scratch};
 
 const DISK_FULL: &str =
     "The request failed because the server's disk is full. Nothing was changed.";
-const NOT_AUDITED: &str = "The request failed because its audit record could not be written.";
+const NOT_AUDITED: &str = "The request failed because its audit record could not be written. The server's disk may be full.";
 
 /// How long the reserve may stay away once there is room.
 const RETAKE_MAX: Duration = Duration::from_secs(5);
