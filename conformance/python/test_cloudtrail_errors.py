@@ -70,3 +70,21 @@ def test_tag_operations_report_a_missing_resource(trails: Client, account: str) 
     for operation in ("add_tags", "remove_tags"):
         assert code_of(trails, operation, ResourceId=arn, TagsList=[{"Key": "a"}]) == "ResourceNotFoundException"
     assert code_of(trails, "list_tags", ResourceIdList=[arn]) == "ResourceNotFoundException"
+
+
+@pytest.mark.parametrize(
+    "selectors",
+    [
+        {"EventSelectors": [{"ReadWriteType": "read-only"}]},
+        {"AdvancedEventSelectors": [{"FieldSelectors": []}]},
+        {"AdvancedEventSelectors": [{"FieldSelectors": [{"Field": "eventCategory", "Equals": [""]}]}]},
+    ],
+)
+def test_invalid_selectors_have_their_own_error(trails: Client, selectors: dict[str, object]) -> None:
+    assert code_of(trails, "put_event_selectors", TrailName="any", **selectors) == "InvalidEventSelectorsException"
+
+
+@pytest.mark.parametrize("tag", [{"Key": "a" * 129}, {"Key": "a", "Value": "a" * 257}, {"Value": "a"}])
+def test_invalid_tags_have_their_own_error(trails: Client, tag: dict[str, str]) -> None:
+    code = code_of(trails, "create_trail", Name="any", S3BucketName="any", TagsList=[tag])
+    assert code == "InvalidTagParameterException"

@@ -163,3 +163,9 @@ def test_tags(owner: Account, kind: str) -> None:
     cloudwatch.tag_resource(**arn, Tags=listed(team="blue"))
     refused(user.list_tags_for_resource, "AccessDenied", **arn)
     refused(Account(owner.endpoint).cloudwatch.list_tags_for_resource, "InvalidParameterValue", **arn)
+
+
+def test_a_name_prefix_has_only_the_documented_characters(owner: Account) -> None:
+    assert owner.cloudwatch.list_dashboards(DashboardNamePrefix="a._-".ljust(255, "0"))["DashboardEntries"] == []
+    for prefix in ("a*", "a" * 256):
+        refused(owner.cloudwatch.list_dashboards, "InvalidParameterValue", DashboardNamePrefix=prefix)

@@ -36,6 +36,13 @@ def test_the_size_of_session_policies_is_checked_before_permissions(owner: Accou
         refused(call, "AccessDenied", **request, Policy=policy)
 
 
+def test_no_context_provider_is_trusted(owner: Account) -> None:
+    owner.client("iam").create_role(RoleName="first", AssumeRolePolicyDocument=trusting(owner.id))
+    context = {"ProviderArn": "arn:aws:iam::aws:contextProvider/IdentityCenter", "ContextAssertion": "forged"}
+    call = owner.user("sts", EVERYTHING).assume_role
+    refused(call, "InvalidContextAssertion", **session(owner, "first"), ProvidedContexts=[context])
+
+
 def test_a_changed_source_identity_is_reported_before_permissions(owner: Account) -> None:
     owner.client("iam").create_role(RoleName="first", AssumeRolePolicyDocument=trusting(owner.id))
     first = owner.user("sts", EVERYTHING).assume_role(**session(owner, "first"), SourceIdentity="alice")

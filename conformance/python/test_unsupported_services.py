@@ -30,6 +30,12 @@ def test_the_error_names_the_service(service: str, operation: str, parameters: d
     assert raised.value.response["ResponseMetadata"]["RetryAttempts"] == 0
 
 
+def test_an_operation_that_is_never_signed_names_the_service() -> None:
+    client = clients.session().client("cognito-idp", endpoint_url=clients.ENDPOINT)
+    with pytest.raises(ClientError, match="does not provide the service 'AWSCognitoIdentityProviderService'"):
+        client.initiate_auth(AuthFlow="USER_PASSWORD_AUTH", ClientId="client")
+
+
 def test_a_presigned_url_names_the_service() -> None:
     client = clients.session().client("polly", endpoint_url=clients.ENDPOINT)
     with pytest.raises(urllib.error.HTTPError) as raised:

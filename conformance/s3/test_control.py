@@ -71,6 +71,20 @@ def test_tags_are_added_replaced_and_removed(
     assert s3.get_bucket_tagging(Bucket=bucket)["TagSet"] == tags({"kept": "1", "Team": ""})
 
 
+def test_tags_can_have_any_space_and_removals_can_repeat_a_key(control: Client, resource: dict[str, str]) -> None:
+    spaced = tags({"a\u00a0b": "c\u3000d"})
+    control.tag_resource(**resource, Tags=spaced)
+    assert control.list_tags_for_resource(**resource)["Tags"] == spaced
+    control.untag_resource(**resource, TagKeys=["a\u00a0b"] * 2)
+    assert control.list_tags_for_resource(**resource)["Tags"] == []
+
+
+@pytest.mark.parametrize("query", ["TagKeys=a", "tagKey=a", "tagKeys="])
+def test_a_malformed_removal_is_refused(account: str, bucket: str, query: str) -> None:
+    target = f"/v20180820/tags/arn%3Aaws%3As3%3A%3A%3A{bucket}?{query}"
+    assert raw(account, "DELETE", target, x_amz_account_id=account)[0] == 400
+
+
 def test_create_bucket_succeeds_only_with_its_tags(s3: Client, control: Client, account: str, bucket: str) -> None:
     name, given = f"{bucket}-new", tags({"team": "shop"})
     for _ in range(2):

@@ -60,6 +60,7 @@ VALUES: dict[str, object] = {
     "ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": "aws:kms"},
     "MetadataDirective": "COPY",
     "TaggingDirective": "COPY",
+    "WebsiteRedirectLocation": "/elsewhere",
 }
 VOLATILE = {"ResponseMetadata", "CreationDate", "ETag", "Initiated", "LastModified", "UploadId"}
 

@@ -33,6 +33,7 @@ def test_requests_fail_with_the_documented_codes(account: str, bucket: str) -> N
         ("GET", "/k", b"", {"x_amz_expected_bucket_owner": "1234"}, 400, "InvalidBucketOwnerAWSAccountID"),
         ("GET", "?acl", b"", {"x_amz_expected_bucket_owner": "me"}, 400, "InvalidBucketOwnerAWSAccountID"),
         ("PUT", "/k", b"x", {"x_amz_tagging": tags}, 400, "BadRequest"),
+        ("PUT", "/k", b"x", {"x_amz_website_redirect_location": "index.html"}, 400, "InvalidRedirectLocation"),
         ("PUT", "?tagging", no_key, {}, 400, "InvalidTag"),
         ("PUT", "?encryption", b"", {}, 400, "MissingRequestBodyError"),
         ("PUT", "?policy", b"", {}, 400, "MalformedPolicy"),
@@ -42,6 +43,13 @@ def test_requests_fail_with_the_documented_codes(account: str, bucket: str) -> N
     for method, target, body, headers, status, code in cases:
         found, text = raw(account, method, f"/{bucket}{target}", body, None, **headers)
         assert (found, re.findall("<Code>(.*)</Code>", text)) == (status, [code]), (method, target)
+
+
+def test_the_id_of_a_cors_rule_is_limited(s3: Client, bucket: str) -> None:
+    rule = {"AllowedMethods": ["GET"], "AllowedOrigins": ["*"]}
+    longest, too_long = ({"CORSRules": [{**rule, "ID": "é" * length}]} for length in (255, 256))
+    s3.put_bucket_cors(Bucket=bucket, CORSConfiguration=longest)
+    refused(s3.put_bucket_cors, 400, "InvalidRequest", Bucket=bucket, CORSConfiguration=too_long)
 
 
 @pytest.mark.parametrize("count", [0, 10_001])

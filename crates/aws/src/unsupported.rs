@@ -27,6 +27,13 @@ pub fn signing_name<'r>(uri: &'r Uri, headers: &'r HeaderMap) -> Option<&'r str>
     }
 }
 
+/// Returns the service in the target of an unsigned request, such as a sign-in to Cognito.
+pub fn unsigned_name(headers: &HeaderMap) -> Option<&str> {
+    let target = headers.get("x-amz-target")?.to_str().ok()?;
+    let (name, _) = target.rsplit_once('.')?;
+    (is_name(name) && !headers.contains_key(AUTHORIZATION)).then_some(name)
+}
+
 /// Builds the error response for `service`. Its status is 400, which clients do not retry.
 pub fn response(
     uri: &Uri,
@@ -65,8 +72,12 @@ fn name_in_credential(credential: &str) -> Option<&str> {
             .into_iter()
             .find_map(|slash| scope.strip_suffix(slash)?.rsplit_once(slash))?,
     };
+    is_name(name).then_some(name)
+}
+
+fn is_name(name: &str) -> bool {
     let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
-    ((1..=NAME_BYTES_MAX).contains(&name.len()) && name.bytes().all(is_allowed)).then_some(name)
+    (1..=NAME_BYTES_MAX).contains(&name.len()) && name.bytes().all(is_allowed)
 }
 
 /// The error encodings of the AWS protocols.

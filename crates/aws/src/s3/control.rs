@@ -5,6 +5,7 @@ use std::borrow::Cow;
 
 use super::address::{Address, percent_decode};
 use super::{Code, Error};
+use crate::patterns;
 
 /// The header that every S3 Control request has, and no S3 request.
 pub const ACCOUNT_HEADER: &str = "x-amz-account-id";
@@ -27,6 +28,11 @@ pub fn bucket_of(arn: &str) -> Option<&str> {
     let (_partition, resource) = arn.strip_prefix("arn:")?.split_once(':')?;
     let bucket = resource.strip_prefix("s3:::")?;
     (!bucket.is_empty() && !bucket.contains('/')).then_some(bucket)
+}
+
+/// Returns whether `text` matches the model's pattern for tag keys and values.
+pub fn is_tag_text(text: &str) -> bool {
+    patterns::is_tag_value(text)
 }
 
 /// Returns the ARN in the path of a tag operation.

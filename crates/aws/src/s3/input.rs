@@ -81,6 +81,7 @@ impl Input {
         form: Option<&Form>,
     ) -> Result<Self, Error> {
         check_storage_class(headers)?;
+        check_redirect_location(headers)?;
         check_expected_owners(headers)?;
         check_content_range(route, headers)?;
         one_of(
@@ -182,6 +183,17 @@ fn check_storage_class(headers: &Headers) -> Result<(), Error> {
             Err(Error::from(Code::InvalidStorageClass).with("StorageClassRequested", class))
         }
         _ => Ok(()),
+    }
+}
+
+/// S3 API, POST Object, `x-amz-website-redirect-location`.
+fn check_redirect_location(headers: &Headers) -> Result<(), Error> {
+    const PREFIXES: [&str; 3] = ["/", "http://", "https://"];
+    let location = headers.get("x-amz-website-redirect-location");
+    let location = location.unwrap_or_default();
+    match location.is_empty() || PREFIXES.iter().any(|prefix| location.starts_with(prefix)) {
+        true => Ok(()),
+        false => Err(Code::InvalidRedirectLocation.into()),
     }
 }
 

@@ -102,7 +102,10 @@ pub(super) fn check_parameters(route: &Route, parameters: &Parameters) -> Result
             );
             return Err(Error::new(Code::MethodNotAllowed, message).with("Method", route.method));
         }
-        if SELECTORS.iter().any(|one| one.eq_ignore_ascii_case(name)) {
+        // Ignoring a misspelled `tagKeys` would report the removal of tags that remain.
+        let is_stray = route.operation == Operation::UntagResource
+            && !name.to_ascii_lowercase().starts_with("x-");
+        if is_stray || SELECTORS.iter().any(|one| one.eq_ignore_ascii_case(name)) {
             let message = format!("{operation} does not accept the parameter {name}.");
             return Err(Error::invalid_argument(message, name, value));
         }
@@ -118,6 +121,7 @@ fn takes_parameter(route: &Route, name: &str) -> bool {
                 route.version_action.is_some() || route.operation == UpdateObjectEncryption
             }
             "partNumber" => matches!(route.operation, GetObject | HeadObject),
+            "tagKeys" => route.operation == Operation::UntagResource,
             _ => false,
         }
 }

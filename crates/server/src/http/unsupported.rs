@@ -16,14 +16,15 @@ use crate::development::controls;
 use crate::server::Server;
 use crate::{protocol, services};
 
-/// Returns the error response if `request` is signed for a service that is not provided here.
+/// Returns the error response if `request` is for a service that is not provided here.
 pub(super) fn rejection<B>(server: &Server, request: &Request<B>) -> Option<Response<Full<Bytes>>> {
     let (uri, headers) = (request.uri(), request.headers());
     // A call to a provided API with the wrong scope gets AWS's signature error instead.
     if protocol::has_known_target(headers) || uri.path().starts_with(controls::PREFIX) {
         return None;
     }
-    let name = unsupported::signing_name(uri, headers)?;
+    let name =
+        unsupported::signing_name(uri, headers).or_else(|| unsupported::unsigned_name(headers))?;
     let is_provided = name != S3
         && services::service(|service| service.name.eq_ignore_ascii_case(name)).is_some();
     if is_provided {

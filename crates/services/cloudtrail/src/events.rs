@@ -9,7 +9,7 @@ use strongroom_aws::cloudtrail::{
 };
 use strongroom_aws::error::{CloudTrailException, Refusal};
 use strongroom_aws::json::Json;
-use strongroom_aws::shape::{self, NotShape, Shape as _};
+use strongroom_aws::shape::{self, Shape as _};
 use strongroom_aws::text::cloudtrail as text;
 use strongroom_base::UnixMillis;
 use strongroom_core::access::authorize::{Authorized, Operation, Target};
@@ -42,30 +42,13 @@ pub(crate) fn lookup_events<'r>(call: &'r Call<'r>) -> Running<'r> {
     };
     Box::pin(async move {
         let decoded = shape::decode_json::<LookupEventsRequest>(&with_max_results_capped(input)?);
-        let decoded = decoded.map_err(|error| refuse_input(&error))?;
+        let decoded = decoded.map_err(|error| (call.op.service.refuse_input)(&error))?;
         // The audit record shows the value that the client sent.
         let model = LookupEventsRequest::MODEL;
         call.note_parameters(recorded::input(call.op.service, model, input));
         let output = request::run::<LookupEvents>(call, &decoded).await?;
         Ok(shape::encode(&output))
     })
-}
-
-/// Reports an invalid category or attribute with the exception that CloudTrail has for it.
-fn refuse_input(error: &NotShape) -> Refusal {
-    let path = match error {
-        NotShape::Violated(violations) => violations.all().first().map(|first| first.path()),
-        NotShape::NotJson | NotShape::Malformed(_) => None,
-    };
-    let exception = match path.and_then(|path| path.split('.').next()) {
-        Some("eventCategory") => CloudTrailException::InvalidEventCategory,
-        Some("lookupAttributes") => CloudTrailException::InvalidLookupAttributes,
-        _ => return error.json(),
-    };
-    Refusal {
-        exception: exception.into(),
-        ..error.json()
-    }
 }
 
 /// Returns `input` with a MaxResults of at most [`RESULTS_MAX`], as AWS reads it.

@@ -58,7 +58,7 @@ pub static SERVICE: Service = Service {
     }),
     query: None,
     cbor: None,
-    refuse_input: NotShape::json,
+    refuse_input,
     errors: ErrorForm::PlainWith("InternalFailure"),
     place: Place::Regions,
     changes_rights: false,
@@ -160,6 +160,27 @@ const LIMITS: &[Limit] = &[
 
 /// The most trails of an account that have one home Region (CloudTrail User Guide, "Quotas in AWS CloudTrail").
 const TRAILS_PER_REGION_MAX: usize = 5;
+
+/// Reports an invalid member with the exception that the model documents for it, if there is one.
+fn refuse_input(error: &NotShape) -> Refusal {
+    let path = match error {
+        NotShape::Violated(violations) => violations.all().first().map(|first| first.path()),
+        NotShape::NotJson | NotShape::Malformed(_) => None,
+    };
+    let exception = match path.and_then(|path| path.split('.').next()) {
+        Some("eventCategory") => CloudTrailException::InvalidEventCategory,
+        Some("lookupAttributes") => CloudTrailException::InvalidLookupAttributes,
+        Some("eventSelectors" | "advancedEventSelectors") => {
+            CloudTrailException::InvalidEventSelectors
+        }
+        Some("tagsList") => CloudTrailException::InvalidTagParameter,
+        _ => return error.json(),
+    };
+    Refusal {
+        exception: exception.into(),
+        ..error.json()
+    }
+}
 
 /// The only target of an operation on one trail, which `reference` names.
 fn targets(reference: &Text) -> Vec<Target<'_>> {

@@ -120,6 +120,18 @@ impl Operation for ListDashboards {
         vec![Target::Account]
     }
 
+    fn check(input: &ListDashboardsInput) -> Result<(), Refusal> {
+        let prefix = input.dashboard_name_prefix.as_ref();
+        let prefix = prefix.map_or("", |prefix| prefix.as_str());
+        let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b".-_".contains(&byte);
+        match prefix.len() <= NAME_LENGTH_MAX && prefix.bytes().all(is_allowed) {
+            true => Ok(()),
+            false => Err(invalid_value(format!(
+                "DashboardNamePrefix can have at most {NAME_LENGTH_MAX} letters, digits, periods, hyphens or underscores."
+            ))),
+        }
+    }
+
     async fn run(request: Authorized<'_, Self>) -> Result<ListDashboardsOutput, Failure> {
         let (call, input) = (request.call(), request.input());
         let prefix = input.dashboard_name_prefix.as_ref();

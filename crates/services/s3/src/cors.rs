@@ -24,6 +24,8 @@ use super::errors::s3_error;
 pub(super) const RULES_MAX: usize = 100;
 /// Maximum size of the rules of a bucket.
 pub(super) const RULES_BYTES_MAX: usize = 64 << 10;
+/// S3 API, CORSRule.
+const ID_CHARACTERS_MAX: usize = 255;
 const METHODS: [&str; 5] = ["GET", "PUT", "POST", "DELETE", "HEAD"];
 
 /// S3 API, PutBucketCors.
@@ -144,6 +146,12 @@ fn response_headers(rule: &CorsRuleRecord, request: &MatchCors) -> Vec<(String, 
 }
 
 fn check(rule: &CorsRuleRecord) -> Result<(), Refusal> {
+    if let Some(id) = &rule.id
+        && id.chars().count() > ID_CHARACTERS_MAX
+    {
+        let requirement = format!("can have at most {ID_CHARACTERS_MAX} characters");
+        return Err(invalid(text::invalid_cors_value("ID", id, &requirement)));
+    }
     if let Some(method) = rule
         .methods
         .iter()

@@ -1,6 +1,8 @@
 //! Bucket tags. S3's operations replace all of them. Those of S3 Control change single tags, and are
 //! the only ones that work while tags control access.
 
+use std::iter;
+
 use strongroom_aws::error::Refusal;
 use strongroom_aws::s3::shapes::{
     AccountId, DeleteBucketTaggingRequest, GetBucketTaggingOutput, GetBucketTaggingRequest,
@@ -14,7 +16,7 @@ use strongroom_aws::text::s3 as text;
 use strongroom_core::access::authorize::{Authorized, Keys, Operation, Target};
 use strongroom_core::failure::Failure;
 use strongroom_core::storage::records::TagRecord;
-use strongroom_core::tags::{self, KeyCase, TooManyTags, is_reserved, is_tag_character};
+use strongroom_core::tags::{self, KeyCase, TooManyTags, is_reserved};
 
 use super::bucket_operation::{change, refusal, targets};
 
@@ -150,8 +152,8 @@ impl Operation for TagResource {
             return Err(refusal(Code::TooManyTags));
         }
         check(tags)?;
-        let mut characters = pairs(tags).flat_map(|(key, value)| key.chars().chain(value.chars()));
-        match characters.all(is_tag_character) {
+        let mut texts = pairs(tags).flat_map(|(key, value)| [key, value]);
+        match texts.all(control::is_tag_text) {
             true => Ok(()),
             false => Err(Refusal::new(Code::InvalidTag, text::TAG_CHARACTERS)),
         }
@@ -201,7 +203,9 @@ impl Operation for UntagResource {
         if keys.len() > TAGS_MAX {
             return Err(refusal(Code::TooManyTags));
         }
-        match find_fault(keys.iter().map(|key| (key.as_str(), ""))) {
+        // Each key is checked alone, because a repeated one is not ambiguous here.
+        let mut keys = keys.iter();
+        match keys.find_map(|key| find_fault(iter::once((key.as_str(), "")))) {
             Some(message) => Err(Refusal::new(Code::InvalidTag, message)),
             None => Ok(()),
         }

@@ -121,7 +121,7 @@ fn refuse_contexts(input: &AssumeRoleRequest) -> Result<(), Refusal> {
     };
     let provider = context.provider_arn.as_ref();
     let text = text::unknown_context_provider(provider.map(|arn| arn.as_str()).unwrap_or_default());
-    Err(Refusal::new(QueryException::Validation, text))
+    Err(Refusal::new(QueryException::InvalidContextAssertion, text))
 }
 
 /// How long the session may last. Errors: ValidationError.
