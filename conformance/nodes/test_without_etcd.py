@@ -85,6 +85,7 @@ def test_a_revocation_holds_on_nodes_that_have_lost_etcd(nodes: Nodes) -> None:
             assert "has changes that this node lacks" in node.reports("node_not_serving")["cause"]
         # Not even an operator can make a node serve that is known to be behind.
         assert "has changes" in followers[0].command("node", "serve-read-only", "--accept-risk", status=1)
+        followers[0].ends("node_read_only")
     nodes.wait_until_ready()
     refused(followers[0].connect("kms").decrypt, "DisabledException", CiphertextBlob=blob)
 

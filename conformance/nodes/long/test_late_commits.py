@@ -3,15 +3,20 @@
 import pathlib
 
 from clients import refused
-from nodes import partition, running
+from etcd import Etcd
+from nodes import Node, Nodes, partition, running
+
+
+def set_lease(node: Node, seconds: int) -> None:
+    node.settings["cluster"]["lease_seconds"] = seconds
+    node.configure()
 
 
 def test_a_late_farewell_does_not_excuse_a_node_that_has_restarted(folder: pathlib.Path) -> None:
     with running(folder, "a", relays=True) as nodes:
         [leader] = nodes
         other = nodes.add("b")
-        other.settings["cluster"]["lease_seconds"] = 15
-        other.configure()
+        set_lease(other, 15)
         nodes.admit(other)
         kms, other_kms = leader.connect("kms"), other.connect("kms")
         key = kms.create_key()["KeyMetadata"]["Arn"]
@@ -24,3 +29,27 @@ def test_a_late_farewell_does_not_excuse_a_node_that_has_restarted(folder: pathl
             leader.ends("etcd_unavailable")
             kms.disable_key(KeyId=key)
             refused(other_kms.encrypt, "ServiceUnavailableException", KeyId=key, Plaintext=b"text")
+
+
+def test_a_late_enrollment_does_not_shorten_the_wait_for_a_node_that_has_restarted(folder: pathlib.Path) -> None:
+    with Etcd(folder / "etcd") as etcd, Nodes(folder, etcd, relays=True) as nodes:
+        for name in "ab":
+            node = nodes.add(name)
+            set_lease(node, 20)
+            nodes.admit(node)
+        leader, other = nodes
+        kms, other_kms = leader.connect("kms"), other.connect("kms")
+        key = kms.create_key()["KeyMetadata"]["Arn"]
+        # The relay holds back any transaction which records the shorter lease.
+        with partition(leader.etcd_relays):
+            other.kill()
+            set_lease(other, 5)
+            other.start()
+            other_kms.encrypt(KeyId=key, Plaintext=b"text")
+            other.kill()
+            other.etcd_relays[0].cut()
+            set_lease(other, 20)
+            other.start()
+        leader.ends("etcd_unavailable")
+        kms.disable_key(KeyId=key)
+        refused(other_kms.encrypt, "ServiceUnavailableException", KeyId=key, Plaintext=b"text")

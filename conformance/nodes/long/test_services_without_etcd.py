@@ -29,7 +29,7 @@ def test_hsm_sessions_continue_and_logins_wait_for_etcd(folder: pathlib.Path) ->
                 pass
             key.sign(session)
             [cluster] = node.connect("cloudhsmv2").describe_clusters()["Clusters"]
-            assert [hsm["State"] for hsm in cluster["Hsms"]] == ["ACTIVE"]
+            assert [hsm["State"] for hsm in cluster["Hsms"]] == ["ACTIVE", "ACTIVE"]
             nodes.etcd.start()
             node.ends("etcd_unavailable")
             key.sign(session)

@@ -50,12 +50,19 @@ impl Nodes {
         *locked(&self.excused) = Some(missing);
     }
 
+    /// Undoes [`Nodes::serve_read_only`], if it applies.
+    pub fn end_read_only(&self) {
+        if locked(&self.excused).take().is_some() {
+            // No leader is obliged to wait for that lease.
+            self.end_lease();
+        }
+    }
+
     /// Notes whether etcd has just failed to answer. An answer ends [`Nodes::serve_read_only`].
     pub(super) fn set_store_silent(&self, is_silent: bool) {
         self.is_store_silent.store(is_silent, Ordering::SeqCst);
-        if !is_silent && locked(&self.excused).take().is_some() {
-            // No leader is obliged to wait for that lease.
-            self.end_lease();
+        if !is_silent {
+            self.end_read_only();
         }
     }
 
@@ -80,12 +87,6 @@ impl Nodes {
         let Some(own) = own.filter(|_| has_seal) else {
             return Err("this node has no complete copy of the store; repair etcd".to_owned());
         };
-        // Changes wait only for present nodes.
-        if own.state != MemberState::Present && excused.is_none() {
-            return Err(format!(
-                "this node was stopped or absent when etcd failed; repair etcd, or {OVERRIDE}"
-            ));
-        }
         let (mut oldest, mut silent) = (Some(self.now()), Vec::new());
         let others = roster.members.iter().filter(|it| it.id != self.id());
         for member in others.filter(|member| is_peer(member)) {
@@ -104,6 +105,12 @@ impl Nodes {
             if self.is_silent(&peer) {
                 silent.push(member.name.as_str());
             }
+        }
+        // Changes wait only for present nodes.
+        if own.state != MemberState::Present && excused.is_none() {
+            return Err(format!(
+                "this node was stopped or absent when etcd failed; repair etcd, or {OVERRIDE}"
+            ));
         }
         if !silent.is_empty() {
             return Err(format!(

@@ -92,11 +92,16 @@ impl std::fmt::Display for Unchanged {
 impl Enroll {
     /// Returns `member` as it is after enrolling.
     fn applied_to(&self, member: &Member) -> Member {
+        // The node may restart with its former lease before its copy has this change.
+        let lease_millis = match member.may_hold_lease() {
+            true => self.lease_millis.max(member.lease_millis),
+            false => self.lease_millis,
+        };
         let mut member = Member {
             name: self.name.clone(),
             address: self.address.clone(),
             zone: self.zone.clone(),
-            lease_millis: self.lease_millis,
+            lease_millis,
             key: self.key.clone(),
             expires: None,
             ..member.clone()

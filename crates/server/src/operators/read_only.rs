@@ -96,8 +96,11 @@ async fn serve_here(server: &Server, missing: BTreeSet<NodeId>) -> Result<(), St
     let mut lease = nodes.lease();
     let is_serving = lease.wait_for(|_| nodes.check_lease());
     let _timed_out = timeout(SERVING_TIMEOUT, is_serving).await.is_err();
-    nodes
-        .check_lease()
-        .then_some(())
-        .ok_or_else(|| nodes.why_not_serving())
+    if nodes.check_lease() {
+        return Ok(());
+    }
+    let cause = nodes.why_not_serving();
+    // A command that has failed must not take effect later.
+    nodes.end_read_only();
+    Err(cause)
 }
