@@ -18,6 +18,8 @@ use super::files::{self, Space, blocking};
 const LOW_DIVISOR: u64 = 5;
 /// With this much left, only growth makes a disk low.
 const PLENTY_BYTES: u64 = 10 << 30;
+/// During a warning, this fraction of the room is ignored, so that it does not flap at a threshold.
+const HYSTERESIS_DIVISOR: u64 = 5;
 
 /// How often the growth is measured.
 const MEASURE_INTERVAL: Duration = Duration::from_secs(60);
@@ -39,6 +41,7 @@ const NEXT_STEP: &str = "free space or enlarge the disk; to limit the audit log,
 pub(super) struct Forecast {
     samples: VecDeque<Sample>,
     measured: Option<Instant>,
+    is_low: bool,
     will_fill: bool,
 }
 
@@ -58,23 +61,21 @@ impl Forecast {
         now: Instant,
     ) -> Option<Finding> {
         let problem = match self.measure(data, retention, now).await {
-            Ok(space) if is_low(space) => "has less than a fifth of its space left".to_owned(),
-            Ok(_) if self.will_fill => "will be full within 30 days at its current rate".to_owned(),
-            Ok(_) => return None,
+            Ok(()) if self.is_low => "has little space left".to_owned(),
+            Ok(()) if self.will_fill => {
+                "will be full within about 30 days at its current rate".to_owned()
+            }
+            Ok(()) => return None,
             Err(error) => format!("cannot be measured: {error}"),
         };
         let cause = format!("the disk of {} {problem}", data.display());
         Some(Condition::DiskFilling.found(cause, NEXT_STEP))
     }
 
-    async fn measure(
-        &mut self,
-        data: &Path,
-        retention: Retention,
-        now: Instant,
-    ) -> io::Result<Space> {
+    async fn measure(&mut self, data: &Path, retention: Retention, now: Instant) -> io::Result<()> {
         let owned = data.to_owned();
         let space = blocking(move || Space::of(&owned)).await?;
+        self.is_low = is_low(space, self.is_low);
         if self
             .measured
             .is_none_or(|time| now.since(time) >= MEASURE_INTERVAL)
@@ -87,13 +88,14 @@ impl Forecast {
             };
             self.add(sample, retention);
         }
-        Ok(space)
+        Ok(())
     }
 
     fn add(&mut self, sample: Sample, retention: Retention) {
         self.measured = Some(sample.time);
         let oldest = self.samples.front();
-        self.will_fill = oldest.is_some_and(|oldest| will_fill(oldest, &sample, retention));
+        let room = counted_room(sample.space, self.will_fill);
+        self.will_fill = oldest.is_some_and(|oldest| growth(oldest, &sample, retention) > room);
         let newest = self.samples.back();
         if newest.is_none_or(|newest| sample.time.since(newest.time) >= SAMPLE_INTERVAL) {
             self.samples.push_back(sample);
@@ -109,15 +111,24 @@ fn room(space: Space) -> u64 {
     space.free.saturating_sub(FREE_BYTES_RESERVE)
 }
 
-fn is_low(space: Space) -> bool {
+fn counted_room(space: Space, is_warning: bool) -> u64 {
     let room = room(space);
-    room < PLENTY_BYTES && room < space.used.saturating_add(room) / LOW_DIVISOR
+    match is_warning {
+        true => room - room / HYSTERESIS_DIVISOR,
+        false => room,
+    }
 }
 
-fn will_fill(then: &Sample, now: &Sample, retention: Retention) -> bool {
+fn is_low(space: Space, was_low: bool) -> bool {
+    let share = space.used.saturating_add(room(space)) / LOW_DIVISOR;
+    counted_room(space, was_low) < share.min(PLENTY_BYTES)
+}
+
+/// Returns the bytes by which the use of the disk is expected to grow.
+fn growth(then: &Sample, now: &Sample, retention: Retention) -> u64 {
     let window = now.time.since(then.time);
     if window < LOG_WINDOW_MIN {
-        return false;
+        return 0;
     }
     let horizon = window.saturating_mul(PROJECTION_FACTOR).min(EXPIRY_NOTICE);
     let project = |before: u64, after: u64, horizon: Duration| {
@@ -133,7 +144,7 @@ fn will_fill(then: &Sample, now: &Sample, retention: Retention) -> bool {
         true => project(other_bytes(then), other_bytes(now), horizon),
         false => 0,
     };
-    log.saturating_add(others) > room(now.space)
+    log.saturating_add(others)
 }
 
 #[cfg(test)]

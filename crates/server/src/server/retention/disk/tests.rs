@@ -16,8 +16,47 @@ fn a_disk_is_low_by_its_share_unless_plenty_is_left() {
         // A file system that does not report its size.
         (0, 0, false),
     ] {
-        assert_eq!(is_low(Space { used, free }), expected, "{used} {free}");
+        assert_eq!(
+            is_low(Space { used, free }, false),
+            expected,
+            "{used} {free}"
+        );
     }
+}
+
+#[test]
+fn a_warning_ends_only_well_above_its_threshold() {
+    for (size, rooms) in [(20, [5, 3, 4, 5, 4]), (250, [10, 9, 12, 13, 10])] {
+        let mut was_low = false;
+        let warnings = rooms.map(|room: u64| {
+            let (used, free) = ((size - room) * GIB, room * GIB + FREE_BYTES_RESERVE);
+            was_low = is_low(Space { used, free }, was_low);
+            was_low
+        });
+        assert_eq!(warnings, [false, true, true, false, false], "{size}");
+    }
+
+    // The log is expected to grow by 30 GiB.
+    let retention = Retention {
+        max_age: Some(HOUR * 30),
+        max_bytes: None,
+    };
+    let mut forecast = Forecast::default();
+    let warnings =
+        [(0, 99), (1, 31), (2, 29), (3, 37), (4, 38), (5, 31)].map(|(hour, room): (u32, u64)| {
+            let used = u64::from(hour) * GIB;
+            let sample = Sample {
+                time: Instant(HOUR * hour),
+                space: Space {
+                    used,
+                    free: room * GIB + FREE_BYTES_RESERVE,
+                },
+                log_bytes: used,
+            };
+            forecast.add(sample, retention);
+            forecast.will_fill
+        });
+    assert_eq!(warnings, [false, false, true, true, false, false]);
 }
 
 /// Returns after how many hours a disk with 100 GiB left is reported, if that happens in 20 days.
