@@ -108,7 +108,7 @@ def test_pruning_is_recorded_and_every_reader_works_afterwards(server: AuditedSe
     kept = [(found["firstKeptSegment"], found["reason"]) for found in statements(server)]
     assert kept == [("2", "audit prune"), ("3", "audit prune")]
     assert "pruned       2 earlier records" in server.verify()
-    assert "backdated" not in server.command("audit", "verify", "--checkpoint", server.folder / "saved")
+    server.command("audit", "verify", "--checkpoint", server.folder / "saved")
     assert "has no records before" in server.command("usage", "--from", "2020-01-01")
     found = server.client("cloudtrail").lookup_events()["Events"]
     assert [event["EventName"] for event in found] == ["GenerateRandom"]
@@ -177,13 +177,14 @@ def write_chain(segment: pathlib.Path, link: bytes, contents: list[bytes]) -> by
 
 
 def test_a_statement_about_forged_segments_explains_nothing(server: AuditedServer) -> None:
-    first, *_ = write_segments(server, 3)
+    write_segments(server, 3)
     genuine = {segment: segment.rename(server.folder / segment.name) for segment in server.segments()}
     header, *entries, record, _ = payloads(server.folder / "000000000001.log")
     link = write_chain(server.log / "000000000001.log", bytes(32), [header, *entries, *[record] * 100])
     forged = server.log / "000000000099.log"
     write_chain(forged, link, [header[:17] + struct.pack(">QQ", 99, 100) + link + header[-8:]])
-    assert "Removed 100 records" in server.prune(first)
+    soon = datetime.datetime.now(datetime.UTC) + datetime.timedelta(minutes=2)
+    assert "Removed 100 records" in server.prune(soon.isoformat())
     forged.unlink()
     for segment, moved in list(genuine.items())[2:]:
         moved.rename(segment)
@@ -191,19 +192,39 @@ def test_a_statement_about_forged_segments_explains_nothing(server: AuditedServe
     assert "would hide a fault" in server.prune(now(), status=1)
 
 
-def test_a_saved_checkpoint_reveals_records_that_were_backdated_to_expire(server: AuditedServer) -> None:
+@pytest.mark.parametrize(("checkpoints", "cause"), [(0, "earlier than they were signed"), (1, "would hide a fault")])
+def test_backdated_records_do_not_expire(server: AuditedServer, checkpoints: int, cause: str) -> None:
     server.start()
     server.call()
     server.stop()
     (server.folder / "saved").write_text(server.command("audit", "checkpoint"))
     [segment] = server.segments()
-    *before, record, _ = payloads(segment)
+    *before, record, checkpoint = payloads(segment)
     # The time is the first six-byte integer after the format, the flags and two IDs.
     backdated = record[:35] + re.sub(rb"\xc7[\x80-\xff]{5}[\x00-\x7f]", b"\xc7\x02", record[35:], count=1)
-    write_chain(segment, bytes(32), [*before, backdated])
+    write_chain(segment, bytes(32), [*before, backdated, *[checkpoint] * checkpoints])
     server.start("--audit-max-age", "30d")
-    eventually(lambda: not segment.exists())
-    assert "backdated" in server.command("audit", "verify", "--checkpoint", server.folder / "saved")
+    assert cause in stall(server)
+    # The server now signs the altered chain.
+    server.call()
+    assert cause in server.prune("2020-01-01", status=1)
+    server.command("audit", "verify", "--checkpoint", server.folder / "saved", status=1)
+    server.prune(now(), *["--accept-fault"] * checkpoints)
+    assert not segment.exists()
+    assert ("despite a fault" in server.verify()) == bool(checkpoints)
+
+
+def test_the_size_limit_keeps_a_rewritten_segment(server: AuditedServer) -> None:
+    server.start()
+    write_large_records(server, create_key(server), 25)
+    server.stop()
+    [segment] = server.segments()
+    contents = list(payloads(segment))
+    contents.remove(next(payload for payload in contents if payload[0] < 0x80))
+    write_chain(segment, bytes(32), contents)
+    server.start("--audit-max-bytes", str(BYTES_MIN))
+    assert "would hide a fault in segment 1" in stall(server)
+    server.verify(status=1)
 
 
 def test_a_log_verifies_wherever_a_kill_interrupts_pruning(server: AuditedServer) -> None:
@@ -279,6 +300,7 @@ def test_a_quiet_server_honours_the_age_but_not_a_wrong_clock(production: Node) 
     def metrics() -> str:
         return production.monitor("/metrics")
 
+    eventually(lambda: "unsigned     0 " in production.command("audit", "verify"))
     clock.set_ahead(400 * DAY)
     assert "system clock is ahead" in health.wait_for(production.status, metrics, STALLED)["cause"]
     assert "ListKeys" in production.command("audit", "list")

@@ -1,16 +1,19 @@
-//! The rules of retention: which of the oldest segments have expired or do not fit, and whether
-//! removing them would hide a fault.
+//! The rules of retention: which of the oldest segments have expired or do not fit, and which of
+//! them the log's signatures allow to be removed.
 
+use std::cmp::Ordering;
 use std::io::{self, Read};
 use std::time::Duration;
 
 use strongroom_base::UnixMillis;
 
-use crate::log::{FIRST_LINK, Link, SegmentLimits, What};
+use crate::log::{FIRST_LINK, Item, SegmentLimits};
 use crate::{Header, LogError, LogReader, Record};
 
 /// A segment holds at most this fraction of each limit.
 const SEGMENTS_PER_LIMIT: u32 = 8;
+/// How long after a cutoff a record from just before it may have been signed.
+const SIGNING_DELAY_MAX: Duration = Duration::from_secs(5);
 
 /// How much of the log is kept. The default keeps everything.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -70,6 +73,18 @@ pub struct Cutoff {
     pub latest: UnixMillis,
 }
 
+impl Cutoff {
+    fn age_of(self, time: UnixMillis) -> Age {
+        if time < self.before {
+            Age::Expired
+        } else if time <= self.latest {
+            Age::Current
+        } else {
+            Age::Undated
+        }
+    }
+}
+
 /// The age of a segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Age {
@@ -81,19 +96,15 @@ pub enum Age {
     Undated,
 }
 
-/// What pruning needs to know about a segment.
+/// What a segment claims about its records. Only a [`Clearance`] can justify its removal.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Summary {
-    /// Its header, unless it is empty or predates the chain.
-    pub header: Option<Header>,
     /// The earliest time of a record.
     pub oldest: Option<UnixMillis>,
     /// The latest time of a record.
     pub newest: Option<UnixMillis>,
     /// The number of its intact records.
     pub records: u64,
-    last_link: Option<Link>,
-    is_damaged: bool,
 }
 
 impl Summary {
@@ -107,20 +118,13 @@ impl Summary {
             let frame = match frame {
                 Ok(frame) => frame,
                 Err(LogError::Read(error)) => return Err(error),
-                Err(LogError::Torn { .. }) => break,
-                Err(LogError::Damaged { .. }) => {
-                    summary.is_damaged = true;
-                    break;
-                }
+                Err(LogError::Torn { .. } | LogError::Damaged { .. }) => break,
             };
-            summary.last_link = frame.link;
             if frame.is_record() {
                 let time = Record::time_in(&frame.payload);
                 summary.oldest = summary.oldest.into_iter().chain(time).min();
                 summary.newest = summary.newest.max(time);
                 summary.records = summary.records.saturating_add(1);
-            } else if frame.offset == 0 {
-                summary.header = Header::from_bytes(&frame.payload);
             }
         }
         Ok(summary)
@@ -128,48 +132,102 @@ impl Summary {
 
     /// Returns its age.
     pub fn age(&self, cutoff: Cutoff) -> Age {
-        match self.newest {
-            Some(newest) if newest < cutoff.before => Age::Expired,
-            Some(newest) if newest <= cutoff.latest => Age::Current,
-            Some(_) | None => Age::Undated,
-        }
-    }
-
-    /// Returns whether it has a frame that neither fits the chain nor was torn by a crash.
-    pub fn is_damaged(&self) -> bool {
-        self.is_damaged
+        self.newest.map_or(Age::Undated, |time| cutoff.age_of(time))
     }
 }
 
-/// Follows the chain through consecutive segments. It checks no signatures, because those of the
-/// segments that remain cover the whole chain.
-#[derive(Debug, Default)]
-pub struct Continuity {
-    /// The writer, the number of records and the last link so far.
-    end: Option<([u8; 16], u64, Link)>,
+/// Follows a [`Verifier`](crate::Verifier), and finds the last header before which segments may be
+/// removed.
+///
+/// INVARIANT: a header is cleared only once the log has verified up to a checkpoint beyond it, or to
+/// its end, so the removal hides no fault. With a cutoff, the records before it must also have been
+/// signed by then. Anyone who can write to the log can change their dates, but not that time.
+#[derive(Debug)]
+pub struct Clearance {
+    first: u64,
+    end: u64,
+    cutoff: Option<Cutoff>,
+    /// The headers that no checkpoint has passed, each with the time when its predecessors were signed.
+    pending: Vec<(Header, Option<UnixMillis>)>,
+    /// The sequence number and time of the last checkpoint.
+    signed: Option<(u64, UnixMillis)>,
+    has_reached_end: bool,
+    /// The age by signature of the segments before the last header that was judged.
+    age: Age,
+    cleared: Option<Header>,
 }
 
-impl Continuity {
-    /// Advances to the end of segment `number`.
-    ///
-    /// # Errors
-    /// The reason why that segment does not continue those before it.
-    pub fn advance(&mut self, number: u64, segment: &Summary) -> Result<(), What> {
-        let (Some(header), Some(link)) = (segment.header, segment.last_link) else {
-            return match self.end {
-                Some(_) if segment.records > 0 => Err(What::NoHeader),
-                Some(_) | None => Ok(()),
-            };
-        };
-        let sequence = header.sequence.saturating_add(segment.records);
-        let before = self.end.replace((header.writer, sequence, link));
-        if header.segment != number {
-            return Err(What::OtherSegment(header.segment));
+impl Clearance {
+    /// Judges the removal of the segments from `first` up to, but excluding, `end`.
+    pub fn new(first: u64, end: u64, cutoff: Option<Cutoff>) -> Self {
+        Self {
+            first,
+            end,
+            cutoff,
+            pending: Vec::new(),
+            signed: None,
+            has_reached_end: false,
+            age: Age::Expired,
+            cleared: None,
         }
-        if before.is_some_and(|end| end != (header.writer, header.sequence, header.previous)) {
-            return Err(What::NotContinued(header.sequence));
+    }
+
+    /// Takes the next item that the verifier found intact.
+    pub fn observe(&mut self, item: Item<'_>) {
+        match item {
+            Item::Header(header) => {
+                self.has_reached_end |= header.segment >= self.end;
+                if self.first < header.segment && header.segment <= self.end {
+                    let signed = self.signed.filter(|(count, _)| *count == header.sequence);
+                    let time = signed.map(|(_, time)| time);
+                    self.pending.push((*header, time));
+                }
+            }
+            Item::Checkpoint(checkpoint) => {
+                let time = UnixMillis(i64::try_from(checkpoint.time).unwrap_or(i64::MAX));
+                self.signed = Some((checkpoint.sequence, time));
+                for (header, signed) in std::mem::take(&mut self.pending) {
+                    match header.sequence.cmp(&checkpoint.sequence) {
+                        Ordering::Less => self.judge(header, signed.unwrap_or(time)),
+                        Ordering::Equal => self.pending.push((header, Some(time))),
+                        Ordering::Greater => self.pending.push((header, None)),
+                    }
+                }
+            }
+            Item::Record { .. } => {}
         }
-        Ok(())
+    }
+
+    /// Notes that the log has verified to its end. Unsigned records cannot be signed before `now`.
+    pub fn finish(&mut self, now: UnixMillis) {
+        for (header, signed) in std::mem::take(&mut self.pending) {
+            self.judge(header, signed.unwrap_or(now));
+        }
+    }
+
+    /// Returns whether the rest of the log is irrelevant.
+    pub fn is_decided(&self) -> bool {
+        self.age == Age::Current || (self.has_reached_end && self.pending.is_empty())
+    }
+
+    /// Returns the header with which the log may begin.
+    pub fn cleared(&self) -> Option<Header> {
+        self.cleared
+    }
+
+    /// Returns whether segments after that stay because they were not signed by the cutoff.
+    pub fn is_signed_late(&self) -> bool {
+        self.age != Age::Expired
+    }
+
+    fn judge(&mut self, header: Header, signed: UnixMillis) {
+        self.age = self.cutoff.map_or(Age::Expired, |cutoff| {
+            let before = cutoff.before.plus(SIGNING_DELAY_MAX);
+            Cutoff { before, ..cutoff }.age_of(signed)
+        });
+        if self.age == Age::Expired {
+            self.cleared = Some(header);
+        }
     }
 }
 

@@ -193,8 +193,11 @@ impl<R: Read> LogReader<R> {
     ) -> Result<LogError, LogError> {
         let mut rest = start;
         let limit = TAIL_BYTES_MAX.saturating_sub(long(rest.len()));
-        let read = self.source.by_ref().take(limit).read_to_end(&mut rest);
-        read.map_err(LogError::Read)?;
+        // What a writer has appended since the source ended would make its last frame look damaged.
+        if !self.ended {
+            let read = self.source.by_ref().take(limit).read_to_end(&mut rest);
+            read.map_err(LogError::Read)?;
+        }
         let (offset, bytes) = (self.offset, long(rest.len()));
         let chained = match self.checks {
             Checks::After(_) => Chained::Yes,
@@ -216,6 +219,7 @@ impl<R: Read> LogReader<R> {
             .take(long(count))
             .read_to_end(&mut bytes);
         read.map_err(LogError::Read)?;
+        self.ended = bytes.len() < count;
         Ok(bytes)
     }
 }

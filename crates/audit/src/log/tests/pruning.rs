@@ -1,5 +1,6 @@
 //! Pruning never passes for tampering, nor tampering for pruning.
 
+use std::io::{self, Read};
 use std::time::Duration;
 
 use strongroom_base::{UnixMillis, hex};
@@ -8,8 +9,8 @@ use super::mutations::remade;
 use super::{Begins, CheckpointKeyId, Log, Note, START, Signer, WRITER};
 use super::{payload, record, time_of, verify_from};
 use crate::log::{Header, Rollover, SegmentLimits, Statement, What, holds_statement};
-use crate::retention::{Age, Continuity, Cutoff, Summary, surplus};
-use crate::{IdentityKind, Record, Value};
+use crate::retention::{Age, Clearance, Cutoff, Summary, surplus};
+use crate::{IdentityKind, LogError, LogReader, Record, Value, Verifier};
 
 /// Four segments of ten records each.
 fn log() -> Log {
@@ -216,27 +217,92 @@ fn an_accepted_fault_is_reported() {
     assert_eq!(report.notes, [note]);
 }
 
-#[test]
-fn damage_and_gaps_are_found_before_segments_are_removed() {
-    let segments = log().bytes();
-    let summary = |bytes: &[u8]| Summary::read(bytes).unwrap();
-    let check = |given: &[(u64, &[u8])]| {
-        let mut continuity = Continuity::default();
-        given
-            .iter()
-            .try_for_each(|(number, bytes)| continuity.advance(*number, &summary(bytes)))
-    };
-    let [one, two, three] = [0, 1, 2].map(|index| segments[index].as_slice());
-    let torn = [one, &two[..20]].concat();
-    assert_eq!(check(&[(1, &torn[..]), (2, two), (3, three)]), Ok(()));
-    assert_eq!(check(&[(1, one), (3, three)]), Err(What::NotContinued(20)));
-    assert_eq!(check(&[(1, one), (3, two)]), Err(What::OtherSegment(2)));
-    let cut = &one[..one.len() - 1];
-    assert_eq!(check(&[(1, cut), (2, two)]), Err(What::NotContinued(10)));
+/// Returns the segment with which `log` may begin, if all but its last claim to have expired.
+fn first_kept(log: &Log, segments: &[Vec<u8>], before: Option<u64>) -> u64 {
+    let now = UnixMillis(time_of(1000));
+    let cutoff = before.map(|before| Cutoff {
+        before: UnixMillis(time_of(before)),
+        latest: now,
+    });
+    let keys = |_: &CheckpointKeyId| Some(log.spki());
+    let mut verifier = Verifier::new(&keys, Begins::Anywhere);
+    let mut clearance = Clearance::new(1, u64::try_from(segments.len()).unwrap(), cutoff);
+    let verified = (1..).zip(segments).try_for_each(|(number, bytes)| {
+        verifier.segment(number, &bytes[..], &mut |item| clearance.observe(item))
+    });
+    if verified.is_ok() {
+        clearance.finish(now);
+    }
+    clearance.cleared().map_or(1, |header| header.segment)
+}
 
-    let mut damaged = one.to_vec();
-    damaged[100] ^= 1;
-    assert!(summary(&damaged).is_damaged() && !summary(&torn).is_damaged());
+#[test]
+fn segments_expire_by_the_time_of_their_signature() {
+    let log = log();
+    for (before, expected) in [(5, 1), (6, 2), (15, 2), (16, 3), (999, 4)] {
+        assert_eq!(first_kept(&log, &log.bytes(), Some(before)), expected);
+    }
+
+    // Old dates without a signature, as after a crash or a forgery.
+    let mut log = Log::of(10, 99, 99);
+    log.begin_segment();
+    let kept = |log: &Log| {
+        [Some(400), Some(600), Some(1000), None].map(|it| first_kept(log, &log.bytes(), it))
+    };
+    assert_eq!(kept(&log), [1, 1, 2, 2]);
+    log.write(1);
+    let (sequence, link) = log.chain.covered().unwrap();
+    let time = u64::try_from(time_of(500)).unwrap();
+    let checkpoint = log.signer.sign_at(time, sequence, link);
+    log.push_checkpoint(&checkpoint);
+    assert_eq!(kept(&log), [1, 2, 2, 2]);
+}
+
+#[test]
+fn no_removal_hides_a_fault() {
+    let log = log();
+    let spki = log.spki();
+    for segment in 0..log.segments.len() {
+        for place in 1..log.segments[segment].len() {
+            let (mut shorter, mut longer) = (log.segments.clone(), log.segments.clone());
+            shorter[segment].remove(place);
+            // A checkpoint of the first segment.
+            longer[segment].insert(place, log.segments[0][6].clone());
+            for altered in [remade(&shorter), remade(&longer)] {
+                let first = first_kept(&log, &altered, None);
+                let rest = &altered[usize::try_from(first).unwrap() - 1..];
+                assert_eq!(
+                    verify_from(first, rest, &spki, &[], Begins::Anywhere).is_ok(),
+                    verify_from(1, &altered, &spki, &[], Begins::Anywhere).is_ok(),
+                    "{segment} {place}"
+                );
+            }
+        }
+    }
+}
+
+/// A file that grows by its second part once it has been read to its end.
+struct Growing<'a>(&'a [u8], &'a [u8]);
+
+impl Read for Growing<'_> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let count = self.0.read(buffer)?;
+        if count == 0 {
+            self.0 = std::mem::take(&mut self.1);
+        }
+        Ok(count)
+    }
+}
+
+#[test]
+fn a_frame_that_is_being_written_is_no_fault() {
+    let log = log();
+    let bytes = log.segments[0].concat();
+    for written in [2, 20] {
+        let (early, late) = bytes.split_at(log.segments[0][0].len() + written);
+        let last = LogReader::new(Growing(early, late)).last().unwrap();
+        assert!(matches!(last, Err(LogError::Torn { .. })), "{last:?}");
+    }
 }
 
 #[test]

@@ -19,7 +19,7 @@ pub(super) struct Arguments {
     /// A UTC date, or a time such as 2026-11-01T12:00:00Z
     #[arg(long, value_name = "TIME", value_parser = typed::time)]
     before: UnixMillis,
-    /// Continue past damaged or missing segments, and record that
+    /// Continue past a fault that `verify` reports, and record that
     #[arg(long)]
     accept_fault: bool,
 }

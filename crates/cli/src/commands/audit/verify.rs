@@ -2,7 +2,6 @@
 
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use strongroom_audit::{Begins, Checkpoint, CheckpointKeyId, Fault, Note, Report, Stop, Verifier};
 use strongroom_aws::time::iso8601;
@@ -20,8 +19,6 @@ const KEPT_MAX: usize = 4096;
 const KEPT_BYTES_MAX: u64 = 4 * 1024 * 1024;
 /// The most notes that are printed.
 const NOTES_SHOWN_MAX: usize = 50;
-/// How long after its last record an unsealed server signs a checkpoint, with a wide margin.
-const SIGNING_DELAY_MAX: Duration = Duration::from_secs(5 * 60);
 /// Why a log is not called intact in which no fault is found: anybody can write such a one, or take everything away.
 const NOTHING_SIGNED: &str = "nothing in this log is signed, so its integrity cannot be verified";
 
@@ -77,7 +74,6 @@ pub(super) fn run(arguments: &Arguments) -> Result<Verdict, Failed> {
     match verify(arguments, &kept)? {
         Ok(report) => {
             show(&report)?;
-            show_backdating(&report, &kept)?;
             show_limits(arguments, &report)?;
             if report.checkpoints == 0 {
                 return Err(NOTHING_SIGNED.into());
@@ -205,29 +201,6 @@ fn show(report: &Report) -> io::Result<()> {
         writeln!(Standard, "note         {more} more")?;
     }
     Ok(())
-}
-
-/// Warns if the pruned records were dated earlier than a saved checkpoint of them. Whoever rewrites
-/// the log of a stopped server can make its records look expired.
-fn show_backdating(report: &Report, kept: &[Checkpoint]) -> io::Result<()> {
-    let Some(statement) = &report.pruned else {
-        return Ok(());
-    };
-    let pruned = kept.iter().filter(|kept| kept.sequence <= report.earlier);
-    let Some(signed) = pruned.map(|kept| kept.time).max() else {
-        return Ok(());
-    };
-    let signed = UnixMillis(i64::try_from(signed).unwrap_or(i64::MAX));
-    match statement.newest {
-        Some(newest) if signed.since(newest) > SIGNING_DELAY_MAX => writeln!(
-            Standard,
-            "caution      the pruned records are dated up to {}, but a saved checkpoint of them \
-             was signed at {}: unless the server was sealed until then, they were backdated",
-            iso8601(newest),
-            iso8601(signed)
-        ),
-        Some(_) | None => Ok(()),
-    }
 }
 
 /// What an answer of "intact" does not say.

@@ -1,12 +1,13 @@
-//! Selects the segments that one statement removes. It reads them anew, because a signed statement
-//! would make a damaged or missing segment among them look pruned.
+//! Selects the segments that one statement removes. It verifies them first, because a signed
+//! statement would make any fault among them look like pruning.
 
+use std::collections::HashMap;
 use std::io;
 
 use serde::{Deserialize, Serialize};
-use strongroom_audit::Header;
-use strongroom_audit::log::What;
-use strongroom_audit::retention::Continuity;
+use strongroom_audit::log::Item;
+use strongroom_audit::retention::{Clearance, Cutoff};
+use strongroom_audit::{Begins, CheckpointKeyId, Header, Stop, Verifier};
 use strongroom_base::UnixMillis;
 
 use super::files::SegmentFile;
@@ -24,6 +25,21 @@ pub enum Faults {
     Accept,
 }
 
+/// Public keys by their IDs, as DER SubjectPublicKeyInfo.
+pub(super) type Keys = HashMap<CheckpointKeyId, Vec<u8>>;
+
+/// The segments that are due by their dates or sizes.
+#[derive(Clone, Copy)]
+pub(super) struct Due {
+    /// The first segment that is not.
+    pub(super) end: u64,
+    /// `None` if they are due by size.
+    pub(super) cutoff: Option<Cutoff>,
+    pub(super) faults: Faults,
+    /// The time by the clock that dates checkpoints.
+    pub(super) now: UnixMillis,
+}
+
 /// The oldest segments, and the header after them.
 pub(super) struct Batch {
     pub(super) segments: usize,
@@ -32,7 +48,7 @@ pub(super) struct Batch {
     pub(super) kept: Header,
 }
 
-/// The result of reading the oldest segments.
+/// The result of verifying the oldest segments.
 #[derive(Default)]
 pub(super) struct Selection {
     /// The header with which the chain begins.
@@ -41,39 +57,82 @@ pub(super) struct Selection {
     pub(super) batch: Option<Batch>,
     /// The first fault that was found. With [`Faults::Keep`], it lies after the batch.
     pub(super) fault: Option<String>,
+    /// Whether the segments after the batch were not signed by the cutoff.
+    pub(super) is_signed_late: bool,
 }
 
-/// Selects from `files`, of which the last always stays.
-pub(super) fn select(files: &[SegmentFile], faults: Faults) -> io::Result<Selection> {
+/// Selects from `files`, which are the whole log.
+pub(super) fn select(files: &[SegmentFile], due: Due, keys: &Keys) -> io::Result<Selection> {
     let mut selection = Selection::default();
-    let mut continuity = Continuity::default();
-    let (mut bytes, mut records, mut newest) = (0_u64, 0_u64, None);
-    let mut damage = None;
+    let key = |id: &CheckpointKeyId| keys.get(id).cloned();
+    let mut verifier = Verifier::new(&key, Begins::Anywhere);
+    let first = files.first().map_or(0, |file| file.number);
+    let mut clearance = Clearance::new(first, due.end, due.cutoff);
+    let mut bytes = 0_u64;
     for (index, file) in files.iter().enumerate() {
-        let summary = file.summarize()?;
-        selection.first = selection.first.or(summary.header);
-        let describe = |what: What| format!("segment {}: {what}", file.number);
-        let gap = continuity.advance(file.number, &summary).err();
-        selection.fault = selection.fault.or(damage).or(gap.map(describe));
-        if selection.fault.is_some() && faults == Faults::Keep {
+        let mut observe = |item: Item<'_>| {
+            if let Item::Header(header) = item {
+                selection.first.get_or_insert(*header);
+            }
+            clearance.observe(item);
+        };
+        let fault =
+            file.read(
+                |segment| match verifier.segment(file.number, segment, &mut observe) {
+                    Ok(()) => Ok(None),
+                    Err(Stop::Fault(fault)) => Ok(Some(fault)),
+                    Err(Stop::Read(error)) => Err(error),
+                },
+            )?;
+        if clearance.is_decided() {
             break;
         }
-        if let Some(kept) = summary.header.filter(|_| index > 0) {
-            selection.batch = Some(Batch {
-                segments: index,
-                records,
-                newest,
-                kept,
-            });
-            if bytes >= BATCH_BYTES {
-                break;
-            }
+        if let Some(fault) = fault {
+            selection.fault = Some(format!("segment {}: {}", fault.segment, fault.what));
+            break;
         }
-        // It matters only if this segment is removed, too.
-        damage = summary.is_damaged().then(|| describe(What::Damaged));
+        if index + 1 == files.len() {
+            clearance.finish(due.now);
+        }
         bytes = bytes.saturating_add(file.length);
-        records = records.saturating_add(summary.records);
-        newest = summary.newest.max(newest);
+        if bytes >= BATCH_BYTES && clearance.cleared().is_some() {
+            break;
+        }
     }
+    selection.is_signed_late = clearance.is_signed_late();
+    let kept = match (&selection.fault, due.faults) {
+        (Some(_), Faults::Accept) => unverified_end(files, due.end)?,
+        (Some(_), Faults::Keep) | (None, _) => clearance.cleared(),
+    };
+    selection.batch = kept.map(|kept| measure(files, kept)).transpose()?;
     Ok(selection)
+}
+
+/// Returns the header that ends a batch with an accepted fault, after which nothing can be verified.
+fn unverified_end(files: &[SegmentFile], end: u64) -> io::Result<Option<Header>> {
+    let (mut kept, mut bytes) = (None, 0_u64);
+    for (removed, next) in files.iter().zip(files.iter().skip(1)) {
+        if next.number > end || (bytes >= BATCH_BYTES && kept.is_some()) {
+            break;
+        }
+        bytes = bytes.saturating_add(removed.length);
+        let header = next.header()?;
+        kept = header.filter(|it| it.segment == next.number).or(kept);
+    }
+    Ok(kept)
+}
+
+fn measure(files: &[SegmentFile], kept: Header) -> io::Result<Batch> {
+    let mut batch = Batch {
+        segments: files.partition_point(|file| file.number < kept.segment),
+        records: 0,
+        newest: None,
+        kept,
+    };
+    for file in files.iter().take(batch.segments) {
+        let summary = file.summarize()?;
+        batch.records = batch.records.saturating_add(summary.records);
+        batch.newest = batch.newest.max(summary.newest);
+    }
+    Ok(batch)
 }

@@ -13,6 +13,8 @@ pub(super) enum Obstacle {
     Backup,
     /// Records have expired by the system clock, but not by domain time.
     Clocks,
+    /// Records have expired by their dates, but not by the time of their checkpoint.
+    SignedLate,
     /// Removing the next segment would hide this fault.
     Fault(String),
     Unwritten,
@@ -25,7 +27,11 @@ impl Obstacle {
     /// Returns whether it is more than a wait, which a healthy server also has.
     pub(super) fn is_failure(&self) -> bool {
         match self {
-            Self::Sealed | Self::Undelivered(_) | Self::Backup | Self::Clocks => false,
+            Self::Sealed
+            | Self::Undelivered(_)
+            | Self::Backup
+            | Self::Clocks
+            | Self::SignedLate => false,
             Self::Fault(_) | Self::Unwritten | Self::Unsigned | Self::Files(_) | Self::Store(_) => {
                 true
             }
@@ -40,6 +46,9 @@ impl Obstacle {
             }
             Self::Backup => "a backup is reading it".to_owned(),
             Self::Clocks => "the system clock is ahead of domain time".to_owned(),
+            Self::SignedLate => {
+                "the oldest records are dated earlier than they were signed".to_owned()
+            }
             Self::Fault(fault) => format!("that would hide a fault in {fault}"),
             Self::Unwritten => "it cannot be written".to_owned(),
             Self::Unsigned => "the key process did not sign the statement".to_owned(),
@@ -62,6 +71,10 @@ impl Obstacle {
             Self::Backup => "wait for the backup, or stop it",
             Self::Clocks => {
                 "correct the system clock, or run `strongroom domain confirm-clock` if it is right"
+            }
+            Self::SignedLate => {
+                "rule out backdating with `strongroom audit verify --checkpoint FILE`, then wait, \
+                 or run `strongroom audit prune --before TIME` with a later time"
             }
             Self::Fault(_) => {
                 "investigate with `strongroom audit verify`, then run \

@@ -3,7 +3,6 @@
 //! INVARIANT: a segment is removed only after a statement that covers it is signed and durable, and
 //! after all older segments. So the log verifies whenever the process is killed.
 
-use std::collections::HashMap;
 use std::fs::File;
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,7 +14,7 @@ use strongroom_audit::{CheckpointKeyId, Header};
 use strongroom_core::storage::records::AuditKeyUse;
 use strongroom_service_cloudtrail::delivery::backlog::{Backlog, Consumer};
 
-use super::batch::{self, Batch, Faults, Selection};
+use super::batch::{self, Batch, Due, Faults, Keys};
 use super::cutoffs::{Leads, Now};
 use super::files::{self, SegmentFile, blocking};
 use super::obstacle::Obstacle;
@@ -55,11 +54,16 @@ pub(super) struct Pruner {
 
 /// What to remove.
 struct Request {
-    cutoff: Option<Cutoff>,
-    /// The reason to state for expired segments.
+    limit: Limit,
+    /// The setting or command to name in the statement.
     reason: &'static str,
-    max_bytes: Option<u64>,
     faults: Faults,
+}
+
+#[derive(Clone, Copy)]
+enum Limit {
+    Age(Cutoff),
+    Bytes(u64),
 }
 
 impl Pruner {
@@ -71,9 +75,8 @@ impl Pruner {
         faults: Faults,
     ) -> Pruned {
         let request = Request {
-            cutoff: Some(cutoff),
+            limit: Limit::Age(cutoff),
             reason: "audit prune",
-            max_bytes: None,
             faults,
         };
         let mut pruned = Pruned::default();
@@ -105,16 +108,25 @@ impl Pruner {
             server.audit.begin_segment();
             self.leads.push(server.env.clock.now(), lead);
         }
-        let request = Request {
-            cutoff: retention
-                .max_age
-                .map(|age| now.cutoff_for(age, &self.leads)),
-            reason: "max_age",
-            max_bytes: retention.max_bytes,
-            faults: Faults::Keep,
-        };
+        let cutoff = retention
+            .max_age
+            .map(|age| now.cutoff_for(age, &self.leads));
+        let limits = [
+            (cutoff.map(Limit::Age), "max_age"),
+            (retention.max_bytes.map(Limit::Bytes), "max_bytes"),
+        ];
+        let mut result = Ok(());
+        for (limit, reason) in limits {
+            let Some(limit) = limit else { continue };
+            let request = Request {
+                limit,
+                reason,
+                faults: Faults::Keep,
+            };
+            result = self.prune(server, &request, pruned).await.and(result);
+        }
         let slack = retention.with_slack();
-        let (obstacle, overdue) = match self.prune(server, &request, pruned).await {
+        let (obstacle, overdue) = match result {
             Err(Obstacle::Sealed) => return Ok(()),
             Err(failure) if failure.is_failure() => return Err(failure),
             Err(wait) => (
@@ -142,32 +154,43 @@ impl Pruner {
         request: &Request,
         pruned: &mut Pruned,
     ) -> Result<(), Obstacle> {
+        let now = server.env.clock.now();
         let mut files = files::list(server.audit.folder()).await?;
-        let mut expired = self.count_expired(&files, request).await?;
-        if expired > 0 && expired == files.len() {
-            files = stating::begin_segment(&server.audit).await?;
-            // The last segment may have received a record since it was read.
-            expired = self.count_expired(&files, request).await?;
-        }
-        let surplus = count_surplus(&files, request.max_bytes);
-        let reason = if expired >= surplus {
-            request.reason
-        } else {
-            "max_bytes"
+        let (count, cutoff) = match request.limit {
+            Limit::Age(cutoff) => {
+                let mut expired = self.survey.count_expired(&files, cutoff).await?;
+                if expired > 0 && expired == files.len() {
+                    files = stating::begin_segment(&server.audit).await?;
+                    // The last segment may have received a record since it was read.
+                    expired = self.survey.count_expired(&files, cutoff).await?;
+                }
+                (expired, Some(cutoff))
+            }
+            Limit::Bytes(max_bytes) => (count_surplus(&files, Some(max_bytes)), None),
         };
-        let due = expired.max(surplus).min(files.len().saturating_sub(1));
-        let Some(end) = files.get(due).filter(|_| due > 0).map(|file| file.number) else {
+        let count = count.min(files.len().saturating_sub(1));
+        let Some(end) = files
+            .get(count)
+            .filter(|_| count > 0)
+            .map(|file| file.number)
+        else {
             return Ok(());
         };
         let undelivered = first_undelivered(server, end).await?;
         let end = undelivered.as_ref().map_or(end, |(segment, _)| *segment);
+        let due = Due {
+            end,
+            cutoff,
+            faults: request.faults,
+            now,
+        };
         let mut rest = files.as_slice();
         while rest.first().is_some_and(|file| file.number < end) {
             let folder = lock(server).await?;
-            let Some((batch, fault)) = self.select(server, rest, end, request.faults).await? else {
+            let Some((batch, fault)) = self.select(server, rest, due).await? else {
                 break;
             };
-            self.state(server, &batch, reason, fault).await?;
+            self.state(server, &batch, request.reason, fault).await?;
             let (removed, kept) = rest.split_at(batch.segments);
             self.remove(folder, removed, &batch, pruned).await?;
             rest = kept;
@@ -175,40 +198,25 @@ impl Pruner {
         undelivered.map_or(Ok(()), |(_, consumer)| Err(Obstacle::Undelivered(consumer)))
     }
 
-    async fn count_expired(
-        &mut self,
-        files: &[SegmentFile],
-        request: &Request,
-    ) -> Result<usize, Obstacle> {
-        match request.cutoff {
-            Some(cutoff) => Ok(self.survey.count_expired(files, cutoff).await?),
-            None => Ok(0),
-        }
-    }
-
-    /// Returns the next batch of the `files` before segment `end`, and the fault that it accepts.
+    /// Returns the next batch of `files`, and the fault that it accepts.
     async fn select(
         &mut self,
         server: &Server,
         files: &[SegmentFile],
-        end: u64,
-        faults: Faults,
+        due: Due,
     ) -> Result<Option<(Batch, Option<String>)>, Obstacle> {
-        let count = files.partition_point(|file| file.number <= end);
-        let candidates: Vec<_> = files.iter().take(count).cloned().collect();
-        let Selection {
-            first,
-            batch,
-            fault,
-        } = blocking(move || batch::select(&candidates, faults)).await?;
-        let late_start = self.check_start(server, files, first).await?;
-        if let (Some(fault), Faults::Keep) = (&late_start, faults) {
+        let (keys, owned) = (checkpoint_keys(server)?, files.to_vec());
+        let found = blocking(move || batch::select(&owned, due, &keys)).await?;
+        let late_start = self.check_start(server, files, found.first).await?;
+        if let (Some(fault), Faults::Keep) = (&late_start, due.faults) {
             return Err(Obstacle::Fault(fault.clone()));
         }
-        match (batch, faults) {
-            (Some(batch), Faults::Keep) => Ok(Some((batch, None))),
-            (Some(batch), Faults::Accept) => Ok(Some((batch, late_start.or(fault)))),
-            (None, _) => fault.map_or(Ok(None), |fault| Err(Obstacle::Fault(fault))),
+        match (found.batch, found.fault, due.faults) {
+            (Some(batch), _, Faults::Keep) => Ok(Some((batch, None))),
+            (Some(batch), fault, Faults::Accept) => Ok(Some((batch, late_start.or(fault)))),
+            (None, Some(fault), _) => Err(Obstacle::Fault(fault)),
+            (None, None, _) if found.is_signed_late => Err(Obstacle::SignedLate),
+            (None, None, _) => Ok(None),
         }
     }
 
@@ -327,7 +335,7 @@ async fn find_statement(server: &Server, files: &[SegmentFile]) -> Result<bool, 
 }
 
 /// Returns the public keys from the store. Anyone who can alter the log can alter those beside it.
-fn checkpoint_keys(server: &Server) -> Result<HashMap<CheckpointKeyId, Vec<u8>>, Obstacle> {
+fn checkpoint_keys(server: &Server) -> Result<Keys, Obstacle> {
     let kms = server.kms().ok_or(Obstacle::Sealed)?;
     let keys = kms.records.list_audit_keys()?.into_iter();
     Ok(keys
