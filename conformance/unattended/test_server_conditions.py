@@ -13,6 +13,7 @@ import re
 import resource
 import signal
 import sqlite3
+import subprocess
 from collections.abc import Iterator
 from contextlib import closing
 
@@ -196,6 +197,57 @@ def test_an_audit_log_that_cannot_be_written(folder: pathlib.Path) -> None:
         resource.prlimit(server.process.pid, resource.RLIMIT_FSIZE, limits)
         kms.generate_random(NumberOfBytes=1)
         server.watch.wait_for_absence("audit_stalled")
+
+
+def test_a_damaged_segment_and_public_keys_that_cannot_be_written(folder: pathlib.Path) -> None:
+    with DevServer(folder).running() as server:
+        kms, audit = server.connect("kms"), server.data / "audit"
+        for _ in range(20):
+            kms.generate_random(NumberOfBytes=1)
+        server.stop()
+        segment = max(path for path in audit.iterdir() if path.name[0].isdigit())
+        intact = segment.read_bytes()
+        damaged = bytearray(intact)
+        damaged[len(damaged) // 2] ^= 0xFF
+        segment.write_bytes(damaged)
+        (audit / "keys").rename(folder / "keys")
+        (audit / "keys").write_text("not a folder")
+        server.start()
+        server.watch.wait_for("job_failing", "the public keys in audit/keys")
+        server.watch.wait_for("audit_damaged", segment.name)
+        segment.write_bytes(intact)
+        server.watch.wait_for_absence("audit_damaged")
+
+
+def test_an_object_folder_that_fills(folder: pathlib.Path) -> None:
+    disk = folder / "disk"
+    disk.mkdir()
+    if subprocess.run(["mount", "-t", "tmpfs", "-o", "size=74m,mode=700", "tmpfs", disk], check=False).returncode:
+        pytest.skip("mounting a small disk needs root")
+    with Deployment(folder) as site, DevServer(folder, "--service", "s3.amazonaws.com=s3.sock").running() as server:
+        site.callback(subprocess.run, ["umount", "--lazy", disk], check=True)
+        site.gateway("--folder", disk / "objects", data=str(server.data))
+        # The gateway keeps 64 MiB in reserve.
+        room = os.statvfs(disk).f_bavail * os.statvfs(disk).f_frsize - (64 << 20)
+        (disk / "filler").write_bytes(bytes(room - (1 << 20)))
+        server.watch.wait_for("disk_filling", "object store has little space left")
+        (disk / "filler").write_bytes(bytes(room + (1 << 20)))
+        server.watch.wait_for("object_store_failing", "is full")
+        (disk / "filler").unlink()
+        server.watch.wait_for_absence("object_store_failing")
+
+
+def test_a_remote_object_store_that_is_away(folder: pathlib.Path) -> None:
+    (folder / "store").mkdir()
+    store = DevServer(folder / "store")
+    with Deployment(folder) as site, DevServer(folder, "--service", "s3.amazonaws.com=s3.sock").running() as server:
+        _, endpoint = site.gateway(*site.store_options(store.endpoint, ("test", "test")), data=str(server.data))
+        s3 = deployment.client(endpoint)
+        with pytest.raises(s3.exceptions.ClientError, match="ServiceUnavailable"):
+            s3.create_bucket(Bucket="photos")
+        server.watch.wait_for("object_store_failing", "cannot be used")
+        with store.running():
+            server.watch.wait_for_absence("object_store_failing")
 
 
 def test_a_store_that_lost_a_record(folder: pathlib.Path) -> None:

@@ -8,7 +8,7 @@ use arc_swap::ArcSwap;
 use strongroom_attestation::TrustRoots;
 use strongroom_base::id::{AccountId, Region};
 use strongroom_base::{Env, UnixMillis};
-use strongroom_health::{Board, Condition};
+use strongroom_health::Board;
 use strongroom_store::{SealedStore, StoreError};
 
 use crate::audit::data_event::DataEvent;
@@ -233,16 +233,12 @@ impl Kms {
 
     /// Records the outcome of one round of a background job, for the condition `job_failing`.
     pub fn record_job(&self, job: &'static str, failure: Option<&Failure>) {
-        let finding = failure.and_then(|failure| match failure {
+        let failure = failure.filter(|failure| match failure {
             // The next round or the next leader does the work.
-            Failure::Conflict
-            | Failure::Internal(Cause::Store(StoreError::Closed | StoreError::NotLeader)) => None,
-            _ => Some(Condition::JobFailing.found(
-                format!("maintenance of {job} keeps failing: {failure}"),
-                "fix that cause; the job is retried automatically",
-            )),
+            Failure::Internal(Cause::Store(StoreError::Closed | StoreError::NotLeader)) => false,
+            other => !matches!(other, Failure::Conflict),
         });
-        self.health.record_attempt(job, finding);
+        self.health.record_job(job, failure);
     }
 
     /// What a development server does otherwise; nothing in production.

@@ -139,7 +139,7 @@ pub async fn look_after_audit_keys(kms: Weak<Kms>, log: PathBuf) {
     tokio::time::sleep(AUDIT_KEYS_FIRST_PAUSE).await;
     while let Some(kms) = kms.upgrade() {
         let results = [
-            audit::keys::look_after_checkpoint_keys(&kms, &kms.audit_keys, &log).await,
+            audit::keys::look_after_checkpoint_keys(&kms, &kms.audit_keys, &log, &kms.health).await,
             audit::keys::look_after_digest_keys(&kms, &kms.audit_keys).await,
         ];
         let failure = results.iter().find_map(|result| result.as_ref().err());

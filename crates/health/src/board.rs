@@ -1,9 +1,10 @@
 //! The findings of background tasks, kept until the same task replaces them.
 
 use std::collections::BTreeMap;
+use std::fmt::Display;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use crate::Finding;
+use crate::{Finding, job_failure};
 
 /// A task that retries by itself is reported once it has failed this often in a row.
 const FAILURES_REPORTED: u8 = 3;
@@ -37,6 +38,11 @@ impl Board {
         if posting.failures >= FAILURES_REPORTED {
             posting.findings = vec![finding];
         }
+    }
+
+    /// Records the outcome of one attempt of `job`, for the condition `job_failing`.
+    pub fn record_job(&self, job: &'static str, error: Option<impl Display>) {
+        self.record_attempt(job, error.map(|error| job_failure(job, error)));
     }
 
     /// Returns the findings of all sources.

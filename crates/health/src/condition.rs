@@ -46,6 +46,7 @@ conditions! {
     KeyProcessDown "key_process_down" Critical "The key process does not serve.";
     HsmDown "hsm_down" Critical "An HSM does not serve.";
     GatewayDown "gateway_down" Critical "The S3 gateway is not running.";
+    ObjectStoreFailing "object_store_failing" Critical "The S3 gateway's object store is full or does not work.";
     CrashLoop "crash_loop" Critical "A process keeps failing.";
     SecretMemoryExhausted "secret_memory_exhausted" Warning "Secret memory does not hold all keys.";
     ClocksDisagree "clocks_disagree" Warning "The system clock and domain time disagree.";
@@ -60,6 +61,7 @@ conditions! {
     // Audit records and deliveries.
     AuditStalled "audit_stalled" Critical "The audit log does not reach the disk.";
     AuditUnsigned "audit_unsigned" Critical "New audit records are not signed.";
+    AuditDamaged "audit_damaged" Critical "A segment of the audit log is damaged.";
     AuditRecordsLost "audit_records_lost" Critical "Damaged records cannot be moved to the audit log.";
     TrailDeliveryFailing "trail_delivery_failing" Warning "The files of a trail cannot be delivered.";
     SyslogDeliveryFailing "syslog_delivery_failing" Warning "Audit events cannot be sent to syslog.";

@@ -4,6 +4,7 @@
 mod board;
 mod condition;
 
+use std::fmt::Display;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -70,6 +71,14 @@ impl Condition {
             account: None,
         }
     }
+}
+
+/// Returns the finding for the maintenance of `job`, which fails and is retried.
+pub fn job_failure(job: &str, error: impl Display) -> Finding {
+    Condition::JobFailing.found(
+        format!("maintenance of {job} keeps failing: {error}"),
+        "fix that cause; the job is retried automatically",
+    )
 }
 
 /// Returns the expiry to report for a set of trusted certificates: the next one, or the last if all

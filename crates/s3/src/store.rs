@@ -17,7 +17,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use minicbor::{Decode, Encode};
 use serde::{Deserialize, Serialize};
-use strongroom_aws::s3::admission::{Bucket, Versioning};
+use strongroom_aws::s3::admission::{Bucket, StoreFault, Versioning};
 use strongroom_base::UnixMillis;
 
 pub use self::conditions::{Condition, DeleteCondition};
@@ -244,6 +244,9 @@ pub trait Store: Send + Sync {
     fn scratch_folder(&self) -> std::path::PathBuf {
         std::env::temp_dir()
     }
+
+    /// Returns what needs an operator. It is cheap while the store works.
+    fn fault(&self) -> StoreFuture<'_, Option<StoreFault>>;
 
     /// Returns whether the store keeps the ETags that it is given, rather than assigning its own.
     fn stores_etags(&self) -> bool;

@@ -26,7 +26,7 @@ use strongroom_aws::json::{self, Json, NotJson};
 use strongroom_aws::kms::CONTENT_TYPE as JSON_CONTENT_TYPE;
 use strongroom_aws::query::{self, Form, NotForm};
 use strongroom_aws::s3;
-use strongroom_aws::s3::admission::Message as _;
+use strongroom_aws::s3::admission::{Message as _, StoreFault};
 use strongroom_aws::sigv4::{AuthFailure, CommonError};
 use strongroom_aws::text;
 use strongroom_aws::xml::{self, QueryError};
@@ -240,7 +240,12 @@ async fn answer_gateway(
 ) -> Reply {
     let refuse = |text| messages::refusal(&s3::Error::new(s3::Code::ServiceUnavailable, text));
     let (status, body) = match kms {
-        _ if request.uri.path() == LoadedFiles::PATH => record_gateway_files(server, &request.body),
+        _ if request.uri.path() == LoadedFiles::PATH => {
+            record_report(&request.body, |it| server.gateway_health.record_files(it))
+        }
+        _ if request.uri.path() == StoreFault::PATH => record_report(&request.body, |it| {
+            server.gateway_health.record_store_fault(it)
+        }),
         Some(kms) if !kms.is_current() => refuse(text::NO_LEASE),
         Some(kms) if !kms.accepts_calls() && messages::begins_request(request.uri.path()) => {
             refuse(text::NO_LEASE)
@@ -261,11 +266,14 @@ async fn answer_gateway(
     }
 }
 
-fn record_gateway_files(server: &Server, body: &[u8]) -> (StatusCode, Vec<u8>) {
-    let Ok(files) = serde_json::from_slice(body) else {
+fn record_report<T: serde::de::DeserializeOwned>(
+    body: &[u8],
+    record: impl FnOnce(T),
+) -> (StatusCode, Vec<u8>) {
+    let Ok(report) = serde_json::from_slice(body) else {
         return (StatusCode::BAD_REQUEST, Vec::new());
     };
-    server.gateway_health.record_files(files);
+    record(report);
     (StatusCode::OK, b"null".to_vec())
 }
 

@@ -698,7 +698,7 @@ impl Server {
     async fn publish(&self, kms: Arc<Kms>) {
         let log = audit_folder(self.folder.path());
         if let Err(failure) =
-            audit::keys::look_after_checkpoint_keys(&kms, &kms.audit_keys, &log).await
+            audit::keys::look_after_checkpoint_keys(&kms, &kms.audit_keys, &log, &kms.health).await
         {
             tracing::error!(
                 %failure,

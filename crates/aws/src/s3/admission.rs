@@ -477,3 +477,23 @@ pub struct OwnedKey {
     /// The key wrapped so that only the service can unwrap it, in base64.
     pub sealed: String,
 }
+
+/// What is wrong with a gateway's object store. The gateway repeats it while it lasts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum StoreFault {
+    /// Its disk has little space left.
+    Filling,
+    /// Its disk is full.
+    Full,
+    /// It cannot be reached or opened, or rejects the gateway's credentials.
+    Unusable,
+    /// It fails to store objects.
+    Unwritable,
+    /// It is not the store of the cluster.
+    Rejected,
+}
+
+impl Message for StoreFault {
+    const PATH: &'static str = "/strongroom/s3/store-fault";
+    type Reply = ();
+}

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use http::HeaderValue;
-use strongroom_aws::s3::admission::FOLDER_PREFIX;
+use strongroom_aws::s3::admission::{FOLDER_PREFIX, StoreFault};
 use strongroom_base::{Clock, Env};
 use strongroom_health::EXPIRY_NOTICE;
 use strongroom_s3::http::{CONNECTIONS_MAX, Listener, TlsAcceptor, serve};
@@ -41,6 +41,9 @@ const OPEN_FILES: u64 = 2 * CONNECTIONS_MAX as u64;
 const CLAIM_TIMEOUT: Duration = Duration::from_secs(10);
 /// The interval between later attempts, while the server or the store is unavailable.
 const CLAIM_INTERVAL: Duration = Duration::from_secs(1);
+/// A store that takes longer to check counts as unusable. The server forgets a fault after five
+/// seconds.
+const CHECK_TIMEOUT: Duration = Duration::from_secs(3);
 
 #[derive(clap::Args)]
 #[command(args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
@@ -130,7 +133,7 @@ async fn start(arguments: &Arguments, service: &Path, env: Env) -> Result<(), Fa
         service: Service::new(service.to_owned(), Arc::clone(&env.clock))
             .with_store(HeaderValue::try_from(name)?),
         env,
-        store,
+        store: Arc::clone(&store),
         domains: arguments.domain.clone(),
     }));
     // A server that starts its own gateway is a single machine.
@@ -145,6 +148,7 @@ async fn start(arguments: &Arguments, service: &Path, env: Env) -> Result<(), Fa
             None => drop(tokio::spawn(claim_later(
                 Arc::clone(&gateway),
                 service.to_owned(),
+                Arc::clone(&clock),
             ))),
         }
     }
@@ -164,6 +168,7 @@ async fn start(arguments: &Arguments, service: &Path, env: Env) -> Result<(), Fa
     };
     // A server that has started this gateway monitors the process directly.
     if !arguments.until_input_ends {
+        tokio::spawn(watch_store(store, service.to_owned(), Arc::clone(&clock)));
         tokio::spawn(send_heartbeats(service.to_owned(), notices, clock));
     }
     let threads = Threads::start(processors(), || {})?;
@@ -179,17 +184,44 @@ async fn claim_store(gateway: &Gateway, service: &Path) -> Option<Claim> {
 }
 
 /// Repeats the claim until the server decides. It refuses the requests of a refused gateway.
-async fn claim_later(gateway: Arc<Gateway>, service: PathBuf) {
-    loop {
+async fn claim_later(gateway: Arc<Gateway>, service: PathBuf, clock: Arc<dyn Clock>) {
+    let reason = loop {
         tokio::time::sleep(CLAIM_INTERVAL).await;
         match claim_store(&gateway, &service).await {
             Some(Claim::Accepted) => return,
-            Some(Claim::Refused(reason)) => {
-                return tracing::error!(reason, "the server rejected this object store");
-            }
+            Some(Claim::Refused(reason)) => break reason,
             None => {}
         }
+    };
+    tracing::error!(reason, "the server rejected this object store");
+    let client = Service::new(service.clone(), clock);
+    loop {
+        report(&client, &service, Some(StoreFault::Rejected)).await;
     }
+}
+
+/// Tells the server what is wrong with the store, for as long as it lasts.
+async fn watch_store(store: Arc<dyn Store>, service: PathBuf, clock: Arc<dyn Clock>) {
+    let client = Service::new(service.clone(), clock);
+    loop {
+        let fault = match tokio::time::timeout(CHECK_TIMEOUT, store.fault()).await {
+            Ok(Ok(fault)) => fault,
+            Ok(Err(_)) | Err(_) => Some(StoreFault::Unusable),
+        };
+        report(&client, &service, fault).await;
+    }
+}
+
+/// Sends `fault`, and waits until the next report is due.
+async fn report(client: &Service, service: &Path, fault: Option<StoreFault>) {
+    // The heartbeat reports an absent server, once.
+    if let Some(fault) = fault
+        && tokio::net::UnixStream::connect(service).await.is_ok()
+    {
+        // A server of an earlier release refuses the message.
+        let _ = client.call(&fault).await;
+    }
+    tokio::time::sleep(HEARTBEAT_INTERVAL).await;
 }
 
 /// Connects to the server periodically, so that `strongroom status` can report an idle gateway,

@@ -17,6 +17,7 @@ pub use signing::{CheckpointSigner, Signature, SignatureAnswer, ToSign};
 pub use status::{AuditStatus, LastCheckpoint};
 
 use std::collections::HashSet;
+use std::fs::Metadata;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak, mpsc};
@@ -79,6 +80,7 @@ impl AuditOptions {
 pub struct AuditLog {
     folder: PathBuf,
     id: [u8; 16],
+    damaged: Vec<(PathBuf, Metadata)>,
     messages: Option<Arc<mpsc::SyncSender<Message>>>,
     signing: Arc<Signing>,
     shared: Arc<Shared>,
@@ -145,6 +147,7 @@ impl AuditLog {
         Ok(Self {
             folder: folder.to_owned(),
             id,
+            damaged: ending.damaged,
             messages: Some(sender),
             signing,
             shared,
@@ -157,6 +160,11 @@ impl AuditLog {
     /// Where its segments are.
     pub fn folder(&self) -> &Path {
         &self.folder
+    }
+
+    /// Returns the damaged segments that opening the log found, as they were then.
+    pub fn damaged_segments(&self) -> &[(PathBuf, Metadata)] {
+        &self.damaged
     }
 
     /// Appends one record's payload.

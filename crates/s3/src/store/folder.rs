@@ -22,7 +22,7 @@ use std::sync::Arc;
 
 use rusqlite::Connection;
 use rustix::fs::statvfs;
-use strongroom_aws::s3::admission::{Bucket, Versioning};
+use strongroom_aws::s3::admission::{Bucket, StoreFault, Versioning};
 use strongroom_base::{Clock, Env, UnixMillis, hex};
 
 use self::buckets::Buckets;
@@ -42,6 +42,11 @@ use super::{
 
 /// Writes are rejected below this much free space, so that the index can still be updated.
 pub const FREE_BYTES_RESERVE: u64 = 64 << 20;
+
+/// A disk is low when less than this fraction of it is left.
+const LOW_DIVISOR: u64 = 5;
+/// A disk with this much left is never low.
+const PLENTY_BYTES: u64 = 10 << 30;
 
 /// Why a folder cannot be opened.
 #[derive(Debug)]
@@ -217,6 +222,23 @@ impl Folder {
 impl Store for Folder {
     fn scratch_folder(&self) -> PathBuf {
         self.path.clone()
+    }
+
+    fn fault(&self) -> StoreFuture<'_, Option<StoreFault>> {
+        Box::pin(async move {
+            let disk = statvfs(&self.path).map_err(|it| StoreError::Failed(it.to_string()))?;
+            let bytes = |blocks: u64| blocks.saturating_mul(disk.f_frsize);
+            let room = bytes(disk.f_bavail).saturating_sub(FREE_BYTES_RESERVE);
+            let size = bytes(disk.f_blocks.saturating_sub(disk.f_bfree)).saturating_add(room);
+            // File systems without a limit on inodes report none.
+            Ok(if room == 0 || (disk.f_files > 0 && disk.f_favail == 0) {
+                Some(StoreFault::Full)
+            } else if !self.files.is_writable() {
+                Some(StoreFault::Unusable)
+            } else {
+                (room < (size / LOW_DIVISOR).min(PLENTY_BYTES)).then_some(StoreFault::Filling)
+            })
+        })
     }
 
     fn stores_etags(&self) -> bool {

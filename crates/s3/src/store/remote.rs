@@ -29,7 +29,7 @@ use std::sync::{Arc, OnceLock};
 
 use http::Uri;
 use quick_cache::sync::Cache;
-use strongroom_aws::s3::admission::{Bucket, Versioning};
+use strongroom_aws::s3::admission::{Bucket, StoreFault, Versioning};
 use strongroom_base::{Clock, Env, UnixMillis};
 use strongroom_client::{Credentials, Endpoint, Trusted};
 use tokio::task::JoinSet;
@@ -181,6 +181,10 @@ async fn concurrently<T: Send + 'static>(
 }
 
 impl Store for Remote {
+    fn fault(&self) -> StoreFuture<'_, Option<StoreFault>> {
+        Box::pin(async move { Ok(self.0.client.fault().await) })
+    }
+
     fn stores_etags(&self) -> bool {
         false
     }

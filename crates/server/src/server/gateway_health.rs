@@ -1,11 +1,13 @@
 //! The state of the S3 gateway. A development server runs the gateway as its child. In production
 //! it is a separate service, which shows that it is alive by connecting to its service socket.
 
+use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use strongroom_aws::s3::admission::Message;
+use strongroom_aws::s3::admission::{Message, StoreFault};
 use strongroom_core::key_process::failures::Failures;
+use strongroom_health::{Condition, Finding};
 use tokio::time::Instant;
 
 use crate::server::notices::LoadedFiles;
@@ -47,6 +49,8 @@ struct Observed {
     failures: Failures,
     /// The last report on its files, and its time.
     files: Option<(LoadedFiles, Instant)>,
+    /// When each fault of its store was last reported.
+    store_faults: BTreeMap<StoreFault, Instant>,
 }
 
 impl GatewayHealth {
@@ -84,6 +88,18 @@ impl GatewayHealth {
         (time.elapsed() < HEARTBEAT_TIMEOUT).then_some(files)
     }
 
+    /// Records a separate gateway's report on its store.
+    pub(crate) fn record_store_fault(&self, fault: StoreFault) {
+        self.observed().store_faults.insert(fault, Instant::now());
+    }
+
+    /// Returns the conditions of the gateway's store, for as long as the gateway repeats them.
+    pub(crate) fn store_findings(&self) -> Vec<Finding> {
+        let faults = self.observed().store_faults.clone().into_iter();
+        let recent = faults.filter(|(_, time)| time.elapsed() < HEARTBEAT_TIMEOUT);
+        recent.map(|(fault, _)| store_finding(fault)).collect()
+    }
+
     pub(crate) fn current(&self) -> (GatewayState, Failures) {
         let observed = self.observed();
         let is_recent = |time: Instant| time.elapsed() < HEARTBEAT_TIMEOUT;
@@ -99,4 +115,32 @@ impl GatewayHealth {
     fn observed(&self) -> MutexGuard<'_, Observed> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+fn store_finding(fault: StoreFault) -> Finding {
+    let make_room = "delete objects, or enlarge the disk of the gateway's --folder";
+    let (problem, next_step) = match fault {
+        StoreFault::Filling => ("has little space left", make_room),
+        StoreFault::Full => ("is full", make_room),
+        StoreFault::Unusable => (
+            "cannot be used",
+            "check the gateway's --folder, or its --store and credentials; see the gateway's log",
+        ),
+        StoreFault::Unwritable => (
+            "fails to store objects",
+            "check the store's free space and its log, then upload an object",
+        ),
+        StoreFault::Rejected => (
+            "is not that of the cluster",
+            "restart the gateway with the cluster's store; the gateway's log has the cause",
+        ),
+    };
+    let condition = match fault {
+        StoreFault::Filling => Condition::DiskFilling,
+        _ => Condition::ObjectStoreFailing,
+    };
+    condition.found(
+        format!("the S3 gateway's object store {problem}"),
+        next_step,
+    )
 }

@@ -53,6 +53,13 @@ impl Server {
         }
         findings.extend(self.disk_finding());
         findings.extend(audit::findings(&self.audit_status()));
+        findings.extend(
+            self.audit
+                .damaged_segments()
+                .iter()
+                .filter_map(audit::damage),
+        );
+        findings.extend(self.gateway_health.store_findings());
         findings.extend(self.file_findings());
         findings.extend(self.retention_health());
         findings.extend(self.backup_health());

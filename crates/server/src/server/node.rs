@@ -232,7 +232,7 @@ impl Server {
     async fn follow_audit_keys(&self, kms: &Kms) {
         let log = audit_folder(self.folder.path());
         if let Err(failure) =
-            audit::keys::look_after_checkpoint_keys(kms, &kms.audit_keys, &log).await
+            audit::keys::look_after_checkpoint_keys(kms, &kms.audit_keys, &log, &kms.health).await
         {
             tracing::warn!(%failure, "the keys that sign the audit log cannot be read");
         }
@@ -277,16 +277,24 @@ async fn follow_records(server: Weak<Server>, kms: Weak<Kms>, mut watched: Watch
             return;
         };
         let Some(nodes) = kms.nodes() else { return };
-        if let Err(error) = distribution::install(&kms, nodes, &server.folder).await {
+        let installed = distribution::install(&kms, nodes, &server.folder).await;
+        kms.health
+            .record_job("this node's hsm.seal", installed.as_ref().err());
+        if let Err(error) = installed {
             tracing::error!(%error, "the new hsm.seal cannot be installed");
         }
         if let Some(standing) = nodes.standing().filter(|it| Some(*it) != noted) {
             // After a failure, the next round tries again.
-            noted = (standing.write(server.folder.path()).is_ok()).then_some(standing);
+            let written = standing.write(server.folder.path());
+            kms.health
+                .record_job("this node's standing", written.as_ref().err());
+            noted = written.is_ok().then_some(standing);
         }
         let lease = nodes.longest_other_lease();
         if noted_lease != Some(lease) {
             let written = files::write_other_lease(server.folder.path(), lease);
+            kms.health
+                .record_job("this node's lease file", written.as_ref().err());
             noted_lease = written.is_ok().then_some(lease);
         }
         nodes.set_has_steady_clock(kms.differing_clocks().is_none());

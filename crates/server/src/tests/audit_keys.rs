@@ -30,7 +30,7 @@ async fn sign(bench: &Bench, sequence: u64) -> Result<Signature, Unsigned> {
 
 async fn look_after_both(bench: &Bench) {
     let kms = &bench.kms;
-    look_after_checkpoint_keys(kms, &kms.audit_keys, &bench.log())
+    look_after_checkpoint_keys(kms, &kms.audit_keys, &bench.log(), &kms.health)
         .await
         .unwrap();
     look_after_digest_keys(kms, &kms.audit_keys).await.unwrap();
@@ -198,7 +198,8 @@ async fn no_key_is_made_while_those_that_exist_cannot_be_read() {
     let damaged = digest_record(0, b"no key".to_vec());
     put_all(&bench, &[damaged]).await;
     let kms = &bench.kms;
-    let checkpoint = look_after_checkpoint_keys(kms, &kms.audit_keys, &bench.log()).await;
+    let checkpoint =
+        look_after_checkpoint_keys(kms, &kms.audit_keys, &bench.log(), &kms.health).await;
     assert!(checkpoint.is_err() && look_after_digest_keys(kms, &kms.audit_keys).await.is_err());
     assert_eq!(kms.records.list_audit_keys().unwrap().len(), 1);
 }

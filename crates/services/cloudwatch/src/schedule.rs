@@ -35,6 +35,9 @@ const PROGRESS_LAG_MINUTES_MAX: i64 = 2;
 /// How long the evaluation of an alarm for one minute is retried after its first attempt.
 const RETRY_MINUTES_MAX: i64 = 5;
 
+/// The name under which failed evaluations are reported.
+pub(super) const SINGLE_ALARMS: &str = "single alarms";
+
 /// The state of evaluation, for `/metrics`.
 #[derive(Default)]
 pub(super) struct Health {
@@ -68,6 +71,8 @@ struct Progress {
     urgent: BTreeMap<(Minute, AlarmKey), Minute>,
     /// The failed evaluations of each alarm. They become urgent in the next minute.
     failed: BTreeMap<AlarmKey, Vec<Retry>>,
+    /// The first failure of this minute, and its alarm.
+    first_failure: Option<String>,
     used: Duration,
 }
 
@@ -152,12 +157,14 @@ impl Schedule {
         let accounts = accounts_with_alarms(kms).await?;
         self.accounts.retain(|id, _| accounts.contains(id));
         self.ready = accounts.iter().map(|id| (Duration::ZERO, *id)).collect();
+        let mut failure = None;
         for id in accounts {
             let progress = self
                 .accounts
                 .entry(id)
                 .or_insert_with(|| Progress::after(last));
             progress.used = Duration::ZERO;
+            failure = failure.or(progress.first_failure.take());
             for (key, retries) in std::mem::take(&mut progress.failed) {
                 for Retry { end, first_attempt } in retries {
                     progress.urgent.insert((end, key.clone()), first_attempt);
@@ -165,6 +172,7 @@ impl Schedule {
             }
             (progress.urgent).retain(|_, first| due.0 - first.0 <= RETRY_MINUTES_MAX);
         }
+        kms.health.record_job(SINGLE_ALARMS, failure);
         let lag = self.slowest().map_or(0, |slowest| before.0 - slowest.0);
         let health = kms.extensions.get::<Health>();
         (health.lag_minutes).store(u64::try_from(lag).unwrap_or(0), Ordering::Relaxed);
@@ -194,6 +202,7 @@ impl Progress {
             current: None,
             urgent: BTreeMap::new(),
             failed: BTreeMap::new(),
+            first_failure: None,
             used: Duration::ZERO,
         }
     }
@@ -267,6 +276,8 @@ impl Progress {
         if self.failed.is_empty() {
             let (alarm, cause) = (key.as_ref().map(AlarmKey::arn), failure.refusal().message);
             tracing::warn!(%failure, alarm, cause, "an alarm could not be evaluated");
+            let alarm = alarm.unwrap_or_else(|| "an unreadable alarm".to_owned());
+            self.first_failure = Some(format!("{alarm} cannot be evaluated: {failure}"));
         }
         self.failed.extend(key.map(|key| (key, vec![retry])));
         Ok(())

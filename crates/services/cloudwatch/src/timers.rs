@@ -17,7 +17,7 @@ use super::alarms::{delivery, history};
 use super::custom;
 use super::leadership::leading;
 use super::records::{AlarmRecord, NotificationRecord};
-use super::schedule::{Health, Schedule, is_interruption};
+use super::schedule::{Health, SINGLE_ALARMS, Schedule, is_interruption};
 
 const TICK: Duration = Duration::from_millis(250);
 const PAUSE_AFTER_FAILURE: Duration = Duration::from_secs(2);
@@ -80,6 +80,7 @@ async fn evaluate_alarms(service: &Weak<Kms>) {
                 schedule = Schedule::default();
                 if let Some(kms) = service.upgrade() {
                     (kms.extensions.get::<Health>().lag_minutes).store(0, Ordering::Relaxed);
+                    kms.record_job(SINGLE_ALARMS, None);
                 }
                 TICK
             }

@@ -8,6 +8,7 @@ use std::time::Duration;
 use strongroom_audit::log::checkpoint_key_id;
 use strongroom_aws::pem;
 use strongroom_base::{UnixMillis, hex};
+use strongroom_health::{Board, job_failure};
 use strongroom_hsm_api::Code;
 use strongroom_hsm_api::command::{GenerateKey, GetPublicKey};
 use strongroom_hsm_api::key::{Attributes, Origin, Spec, State as TokenState, Usage};
@@ -33,6 +34,7 @@ pub async fn look_after_checkpoint_keys(
     state: &State,
     keys: &AuditKeys,
     log: &Path,
+    health: &Board,
 ) -> Result<(), Failure> {
     let lead = state.lead();
     let found = Found::read(state, keys)?;
@@ -41,9 +43,8 @@ pub async fn look_after_checkpoint_keys(
         make(state, keys, &found, AuditKeyUse::Checkpoints, current).await?;
     }
     let keys = state.records.list_audit_keys()?;
-    if let Err(error) = publish(&keys, log) {
-        tracing::warn!(%error, "cannot write the public keys of the audit log; retrying");
-    }
+    let (job, error) = ("the public keys in audit/keys", publish(&keys, log).err());
+    health.post(job, error.map(|error| job_failure(job, error)));
     Ok(())
 }
 

@@ -1,9 +1,9 @@
 //! Where the log ended: read once, when it is opened. Changes nothing, and takes nothing that is not intact.
 
 use std::collections::VecDeque;
-use std::fs::File;
+use std::fs::{File, Metadata};
 use std::io::{self, BufReader};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use strongroom_audit::log::PayloadKind;
 use strongroom_audit::{Chain, Checkpoint, Frame, Header, LogError, LogReader, Record};
@@ -29,12 +29,15 @@ pub(super) struct Ending {
     pub(super) last_checkpoint: Option<LastCheckpoint>,
     /// The event ids of the last records.
     pub(super) event_ids: EventIds,
+    /// The damaged segments among those that were read.
+    pub(super) damaged: Vec<(PathBuf, Metadata)>,
 }
 
 /// What one segment holds.
 #[derive(Default)]
 struct Segment {
     frames: usize,
+    is_damaged: bool,
     chain: Option<Chain>,
     checkpoint: Option<LastCheckpoint>,
     payloads: VecDeque<Vec<u8>>,
@@ -51,6 +54,9 @@ impl Ending {
         for (number, path) in segments(folder)?.into_iter().rev() {
             ending.last_number = ending.last_number.max(number);
             let segment = Segment::read(&path)?;
+            if segment.is_damaged {
+                ending.damaged.push((path.clone(), path.metadata()?));
+            }
             // One that was being begun when the process ended holds nothing.
             if segment.frames == 0 {
                 continue;
@@ -87,11 +93,14 @@ impl Segment {
                 Ok(frame) => segment.take(frame),
                 Err(LogError::Read(error)) => return Err(error),
                 Err(LogError::Torn { .. }) => {}
-                Err(LogError::Damaged { offset, .. }) => tracing::error!(
-                    path = %path.display(),
-                    offset,
-                    "the audit log is damaged; continuing from the last intact record; run `strongroom audit verify`"
-                ),
+                Err(LogError::Damaged { offset, .. }) => {
+                    segment.is_damaged = true;
+                    tracing::error!(
+                        path = %path.display(),
+                        offset,
+                        "the audit log is damaged; continuing from the last intact record; run `strongroom audit verify`"
+                    );
+                }
             }
         }
         Ok(segment)

@@ -29,6 +29,8 @@ pub struct AuditStatus {
     pub passed_over: u64,
     /// Whether the last write failed for another reason than a full disk.
     pub is_unwritable: bool,
+    /// Whether a new segment cannot be started, for another reason than a full disk.
+    pub needs_segment: bool,
 }
 
 /// The last checkpoint.
@@ -62,6 +64,7 @@ pub(super) struct Cells {
     reserve: AtomicU8,
     passed_over: AtomicU64,
     is_unwritable: AtomicBool,
+    needs_segment: AtomicBool,
 }
 
 impl Cells {
@@ -77,6 +80,7 @@ impl Cells {
             reserve: AtomicU8::new(0),
             passed_over: AtomicU64::new(0),
             is_unwritable: AtomicBool::new(false),
+            needs_segment: AtomicBool::new(false),
         }
     }
 
@@ -148,6 +152,10 @@ impl Cells {
         self.is_unwritable.store(is_unwritable, Ordering::Relaxed);
     }
 
+    pub(super) fn set_needs_segment(&self, needs_segment: bool) {
+        self.needs_segment.store(needs_segment, Ordering::Relaxed);
+    }
+
     pub(super) fn status(&self) -> AuditStatus {
         let time = self.checkpoint_time.load(Ordering::Relaxed);
         let sequence = self.checkpoint_sequence.load(Ordering::Relaxed);
@@ -160,6 +168,7 @@ impl Cells {
             reserve: self.reserve(),
             passed_over: self.passed_over.load(Ordering::Relaxed),
             is_unwritable: self.is_unwritable.load(Ordering::Relaxed),
+            needs_segment: self.needs_segment.load(Ordering::Relaxed),
         }
     }
 

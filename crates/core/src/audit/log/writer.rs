@@ -199,7 +199,10 @@ impl Writer {
 
     /// See [`AuditLog::limit_segments`](super::AuditLog::limit_segments).
     pub(super) fn limit_segments(&mut self, limits: SegmentLimits) -> u64 {
-        self.roll_over_if_due();
+        match self.cells.status().needs_segment {
+            true => self.begin_segment(),
+            false => self.roll_over_if_due(),
+        }
         self.rollover.limits = limits;
         self.segment.number()
     }
@@ -221,6 +224,8 @@ impl Writer {
             next = self.segment.next(&mut self.chain, time);
         }
         self.note_reserve();
+        let needs_segment = next.as_ref().is_err_and(|error| !is_full(error));
+        self.cells.set_needs_segment(needs_segment);
         match next {
             Ok(segment) => {
                 self.segment = segment;

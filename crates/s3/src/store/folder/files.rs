@@ -53,6 +53,11 @@ impl Files {
         })
     }
 
+    /// Returns whether the directory of the files exists and may be changed.
+    pub(super) fn is_writable(&self) -> bool {
+        rustix::fs::access(&self.folder, rustix::fs::Access::WRITE_OK).is_ok()
+    }
+
     pub(super) fn path(&self, name: FileName) -> PathBuf {
         let folder = self.folder(name.run, name.number / FILES_PER_DIRECTORY);
         folder.join(name.number.to_string())

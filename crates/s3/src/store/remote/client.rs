@@ -1,6 +1,7 @@
 //! The HTTP client for a remote store. Requests are signed with an unsigned payload, since the
 //! ciphertext authenticates itself.
 
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
 
@@ -11,6 +12,7 @@ use http::header::{CONTENT_LENGTH, HOST};
 use http::{HeaderMap, HeaderValue, Method, Request, StatusCode, Uri};
 use http_body_util::BodyExt;
 use hyper::body::Incoming;
+use strongroom_aws::s3::admission::StoreFault;
 use strongroom_aws::sigv4::{self, S3};
 use strongroom_base::Clock;
 use strongroom_client::{Credentials, Endpoint, Flow, Flowing, Unreachable};
@@ -33,6 +35,8 @@ const TRANSFER_TIMEOUT: Duration = Duration::from_secs(60 * 60);
 const READ_TIMEOUT: Duration = Duration::from_secs(60);
 /// Maximum size of a buffered response. The largest is a listing of 1,000 keys.
 const DOCUMENT_BYTES_MAX: usize = 8 << 20;
+/// The store is reported once it has failed this many writes in a row.
+const FAILED_WRITES_REPORTED: u64 = 3;
 
 const UNSIGNED: HeaderValue = HeaderValue::from_static("UNSIGNED-PAYLOAD");
 
@@ -43,6 +47,10 @@ pub(super) struct Client {
     credentials: RwLock<Credentials>,
     clock: Arc<dyn Clock>,
     pool: ConnectionPool<Flow>,
+    /// Whether a request has failed since the last successful probe.
+    is_suspect: AtomicBool,
+    /// The number of writes in a row that ended in an error of the store.
+    failed_writes: AtomicU64,
 }
 
 impl Client {
@@ -58,7 +66,24 @@ impl Client {
             credentials: RwLock::new(credentials),
             pool: ConnectionPool::new(Arc::clone(&clock)),
             clock,
+            is_suspect: AtomicBool::new(false),
+            failed_writes: AtomicU64::new(0),
         }
+    }
+
+    /// Returns what is wrong with the store. It is probed only after a failure, because requests
+    /// may cost money.
+    pub(super) async fn fault(self: &Arc<Self>) -> Option<StoreFault> {
+        if self.is_suspect.load(Ordering::Relaxed) {
+            // A denial also shows that the store answers, and accepts the signature.
+            let probe = self.call(Method::GET, &Target::new("", "")).await;
+            if matches!(probe, Err(StoreError::Failed(_))) {
+                return Some(StoreFault::Unusable);
+            }
+            self.is_suspect.store(false, Ordering::Relaxed);
+        }
+        let failures = self.failed_writes.load(Ordering::Relaxed);
+        (failures >= FAILED_WRITES_REPORTED).then_some(StoreFault::Unwritable)
     }
 
     pub(super) fn set_credentials(&self, credentials: Credentials) {
@@ -132,7 +157,28 @@ impl Client {
         }
     }
 
+    /// Sends a request, and notes its outcome for [`Client::fault`].
     async fn exchange(
+        self: &Arc<Self>,
+        method: Method,
+        target: &Target,
+        headers: HeaderMap,
+        sent: RequestBody,
+    ) -> Result<Response, StoreError> {
+        let is_write = method == Method::PUT;
+        let response = self.transmit(method, target, headers, sent).await;
+        match response.as_ref().map(|it| it.status.as_u16()) {
+            Ok(200..300) if is_write => self.failed_writes.store(0, Ordering::Relaxed),
+            Ok(500 | 507) if is_write => {
+                self.failed_writes.fetch_add(1, Ordering::Relaxed);
+            }
+            Ok(403 | 500 | 502..) | Err(_) => self.is_suspect.store(true, Ordering::Relaxed),
+            Ok(_) => {}
+        }
+        response
+    }
+
+    async fn transmit(
         self: &Arc<Self>,
         method: Method,
         target: &Target,

@@ -36,6 +36,7 @@ const SEAL_POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// The poll interval when no notification arrives.
 const POLL_INTERVAL: Duration = Duration::from_secs(60);
 const CONFLICT_RETRY_DELAY: Duration = Duration::from_secs(1);
+const LISTEN_RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// The clusters that have running HSMs.
 type RunningClusters = BTreeMap<ResourceName, RunningCluster>;
@@ -199,10 +200,11 @@ impl Reconciler {
             Ok(clusters) => clusters,
             Err(failure) => {
                 tracing::warn!(%failure, "cannot read the HSM clusters");
+                kms.record_job("the HSM clusters", Some(&failure));
                 return reply_to_all(backup_requests, &Err(failure.to_string()));
             }
         };
-        self.write_roster(&clusters);
+        self.write_roster(kms, &clusters);
         let mut last_failure = None;
         for stored in clusters {
             let id = stored.record.id.clone();
@@ -234,10 +236,11 @@ impl Reconciler {
         kms.record_job("the HSM clusters", last_failure.as_ref());
     }
 
-    fn write_roster(&self, clusters: &[Stored<HsmClusterRecord>]) {
-        if let Some(context) = self.context.upgrade()
-            && let Err(error) = context.write_roster(&roster::encode(clusters))
-        {
+    fn write_roster(&self, kms: &Kms, clusters: &[Stored<HsmClusterRecord>]) {
+        let context = self.context.upgrade();
+        let error = context.and_then(|it| it.write_roster(&roster::encode(clusters)).err());
+        kms.health.record_job("the HSM roster", error.as_ref());
+        if let Some(error) = error {
             tracing::warn!(%error, file = roster::FILE, "cannot write the HSM roster");
         }
     }
@@ -249,7 +252,7 @@ impl Reconciler {
             Ok(clusters) => clusters,
             Err(failure) => return tracing::warn!(%failure, "cannot read the HSM clusters"),
         };
-        self.write_roster(&clusters);
+        self.write_roster(kms, &clusters);
         self.stop_departed_hsms(kms, &clusters);
         for Stored { record, .. } in &clusters {
             let name = ResourceName::of_cluster(record);
@@ -482,14 +485,16 @@ async fn development_cluster(kms: &Kms) -> Result<ResourceName, Failure> {
 
 /// Relays the connections of remote clients, if a listener is configured. Never completes.
 async fn run_relay(kms_handle: Weak<Kms>, hosting: &Hosting) {
-    if let Some(listener) = &hosting.listener {
+    while let Some(listener) = &hosting.listener {
         let result = match listener.try_clone() {
-            Ok(listener) => relay::run(kms_handle, hosting.folder.clone(), listener).await,
+            Ok(listener) => relay::run(kms_handle.clone(), hosting.folder.clone(), listener).await,
             Err(error) => Err(error),
         };
         if let Err(error) = result {
-            tracing::error!(%error, "cannot accept remote HSM clients");
+            tracing::error!(%error, "cannot accept remote HSM clients; retrying");
+            relay::record_outcome(&kms_handle, Some(&error));
         }
+        tokio::time::sleep(LISTEN_RETRY_DELAY).await;
     }
     std::future::pending().await
 }

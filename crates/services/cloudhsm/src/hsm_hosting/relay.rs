@@ -50,6 +50,7 @@ pub(super) async fn run(
 ) -> io::Result<()> {
     listener.set_nonblocking(true)?;
     let listener = TcpListener::from_std(listener)?;
+    record_outcome(&kms_handle, None);
     let permits = Arc::new(Semaphore::new(CONNECTIONS_MAX));
     let mut connections = JoinSet::new();
     loop {
@@ -57,6 +58,7 @@ pub(super) async fn run(
             accepted = listener.accept() => accepted,
             Some(_) = connections.join_next() => continue,
         };
+        record_outcome(&kms_handle, accepted.as_ref().err());
         let Ok((stream, peer)) = accepted else {
             tokio::time::sleep(ACCEPT_RETRY_DELAY).await;
             continue;
@@ -71,6 +73,14 @@ pub(super) async fn run(
             let _ = serve(&kms_handle, &folder, stream, peer.ip()).await;
             drop(permit);
         });
+    }
+}
+
+/// Records whether the listener works, for the condition `job_failing`.
+pub(super) fn record_outcome(kms_handle: &Weak<Kms>, error: Option<&io::Error>) {
+    if let Some(kms) = kms_handle.upgrade() {
+        kms.health
+            .record_job("the listener for remote HSM clients", error);
     }
 }
 

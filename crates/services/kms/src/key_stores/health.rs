@@ -11,7 +11,7 @@ use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::key_stores::{Backend, ConnectionState, KeyStoreRecord};
 use strongroom_core::storage::repository::{KeyStore, KeyStoreName};
 use strongroom_core::threads::sharded::locked;
-use strongroom_health::{Condition, Finding};
+use strongroom_health::{Board, Condition, Finding};
 
 use super::proxy;
 use super::token::Token;
@@ -32,6 +32,12 @@ pub(crate) fn findings(kms: &Kms) -> Result<Vec<Finding>, Failure> {
     for record in kms.records.all_key_stores()? {
         let finding = inspect(kms, &record)?;
         findings.extend(finding.map(|finding| finding.in_account(record.account)));
+        // Only the leader destroys material.
+        if kms.lead().is_some()
+            && let Some(store) = kms.records.key_store(&KeyStoreName::of(&record))?
+        {
+            findings.extend(store.clients.get::<Board>().findings());
+        }
     }
     Ok(findings)
 }
@@ -52,6 +58,20 @@ pub(super) fn record_check(store: &KeyStore, error: Option<Code>) {
     let mut checks = locked(&checks.0);
     let failures = checks.map_or(0, |(failures, _)| failures);
     *checks = error.map(|code| (failures.saturating_add(1), code));
+}
+
+/// Records one round of destroying material. `refused` is a deleted key whose material remains.
+pub(super) fn record_destruction(store: &KeyStore, refused: Option<String>) {
+    let finding = refused.map(|key| {
+        let id = &store.name.id;
+        let finding = Condition::JobFailing.found(
+            format!("the custom key store {id} cannot destroy the material of deleted key {key}"),
+            "see the server's log for the cause, or destroy the key in its HSM or token yourself",
+        );
+        finding.in_account(store.record.account)
+    });
+    let board = store.clients.get::<Board>();
+    board.record_attempt("destruction", finding);
 }
 
 fn inspect(kms: &Kms, record: &KeyStoreRecord) -> Result<Option<Finding>, Failure> {

@@ -15,6 +15,7 @@ fn status(sequence: u64, covered: u64) -> AuditStatus {
         reserve: ReserveState::Whole,
         passed_over: 0,
         is_unwritable: false,
+        needs_segment: false,
     }
 }
 

@@ -6,6 +6,7 @@ use strongroom_core::storage::records::key_stores::{ConnectionState, TokenSettin
 use strongroom_core::storage::repository::{Changes, KeyStore};
 
 use super::{commit, fail, set_state};
+use crate::key_stores::health::record_destruction;
 use crate::key_stores::token::Token;
 
 pub(super) async fn connect_token(
@@ -29,6 +30,7 @@ pub(super) async fn destroy_token_keys(
     let Ok(token) = Token::of(kms, store, settings) else {
         return Ok(());
     };
+    let mut refused = None;
     for discarded in kms.records.discarded_hsm_keys(&store.name)? {
         let Some(name) = discarded.record.token_key else {
             continue;
@@ -40,11 +42,15 @@ pub(super) async fn destroy_token_keys(
                 tracing::warn!(store, %key, "the material of a deleted key is not in this token");
             }
             // A key that the token refuses to destroy must not hold up the others.
-            Err(_) if token.check().await.is_ok() => continue,
+            Err(_) if token.check().await.is_ok() => {
+                refused = Some(discarded.record.key.to_string());
+                continue;
+            }
             Err(_) => return Ok(()),
         }
         let changes = Changes::default().delete_discarded_hsm_key(&store.name, &discarded);
         commit(kms, changes).await?;
     }
+    record_destruction(store, refused);
     Ok(())
 }

@@ -13,7 +13,7 @@ use strongroom_service_cloudhsm::crypto_user::UserError;
 
 use super::{commit, fail, lasting_error};
 use crate::key_stores::cluster::Cluster;
-use crate::key_stores::health::record_check;
+use crate::key_stores::health::{record_check, record_destruction};
 
 /// The failed logins of `kmsuser` in the last two rounds, the older first.
 #[derive(Default)]
@@ -59,6 +59,7 @@ async fn destroy_discarded_keys(
     store: &KeyStore,
     cluster: &Cluster<'_>,
 ) -> Result<(), Failure> {
+    let mut refused = None;
     for discarded in kms.records.discarded_hsm_keys(&store.name)? {
         let (id, key) = (&store.name.id, &discarded.record.key);
         let is_settled = match cluster.destroy_key(discarded.record.handle).await {
@@ -78,7 +79,10 @@ async fn destroy_discarded_keys(
         if is_settled {
             let changes = Changes::default().delete_discarded_hsm_key(&store.name, &discarded);
             commit(kms, changes).await?;
+        } else {
+            refused = Some(key.to_string());
         }
     }
+    record_destruction(store, refused);
     Ok(())
 }
