@@ -114,6 +114,11 @@ pub fn watch(server: Arc<Server>) -> BoxFuture<'static, ()> {
             let status = server.kms().is_some().then(|| server.audit_status());
             let unsigned = signing.observe(status.as_ref(), now);
             server.checks.post("audit signatures", unsigned);
+            if server.audit_status().needs_segment {
+                // The log itself tries again only when its next segment is due.
+                let audit = Arc::clone(&server.audit);
+                let _ = tokio::task::spawn_blocking(move || audit.begin_segment()).await;
+            }
             // The first read of a large store can block.
             let collecting = Arc::clone(&server);
             match tokio::task::spawn_blocking(move || collecting.health()).await {

@@ -199,10 +199,7 @@ impl Writer {
 
     /// See [`AuditLog::limit_segments`](super::AuditLog::limit_segments).
     pub(super) fn limit_segments(&mut self, limits: SegmentLimits) -> u64 {
-        match self.cells.status().needs_segment {
-            true => self.begin_segment(),
-            false => self.roll_over_if_due(),
-        }
+        self.roll_over_if_due();
         self.rollover.limits = limits;
         self.segment.number()
     }
