@@ -172,7 +172,7 @@ def test_a_node_reports_a_lost_etcd_and_refuses_a_foreign_one(folder: pathlib.Pa
         [node], etcd = nodes, nodes.etcd
         blob = encrypt(node)
         etcd.kill()
-        assert "check that" in node.reports("etcd_unavailable")["next_step"]
+        assert "is unreachable" in node.reports("etcd_unavailable")["next_step"]
         assert "check that etcd runs" in node.reports("etcd_member_unreachable", "is unreachable")["next_step"]
         assert decrypts(node, blob)
         etcd.start()

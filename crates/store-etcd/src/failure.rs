@@ -22,8 +22,8 @@ const QUOTED_CHARACTERS_MAX: usize = 200;
 pub(crate) enum Failure {
     Unreachable(String),
     Timeout,
-    /// Another call caused a failover.
-    Superseded,
+    /// Another call left the member for this cause, which says nothing about this call's request.
+    Superseded(Box<Self>),
     Disconnected(String),
     /// The member reported a transient error.
     Interrupted(String),
@@ -104,7 +104,8 @@ impl Failure {
             Self::Timeout => {
                 "check that etcd runs at this address, and raise `lease_seconds` in [cluster] if it is slow"
             }
-            Self::Superseded | Self::Disconnected(_) | Self::Interrupted(_) => {
+            Self::Superseded(cause) => cause.remedy(),
+            Self::Disconnected(_) | Self::Interrupted(_) => {
                 "check that etcd runs at this address and that `etcdctl endpoint health` succeeds"
             }
             Self::NoLeader => "start or reconnect a majority of etcd's members",
@@ -146,7 +147,7 @@ impl Failure {
         match self {
             Self::Unreachable(_)
             | Self::Timeout
-            | Self::Superseded
+            | Self::Superseded(_)
             | Self::Disconnected(_)
             | Self::Interrupted(_)
             | Self::NoLeader
@@ -175,7 +176,7 @@ impl fmt::Display for Failure {
         match self {
             Self::Unreachable(cause) => write!(out, "is unreachable: {cause}"),
             Self::Timeout => out.write_str("did not respond in time"),
-            Self::Superseded => out.write_str("was abandoned because a concurrent call failed"),
+            Self::Superseded(cause) => fmt::Display::fmt(&**cause, out),
             Self::Disconnected(cause) => write!(out, "closed the connection: {cause}"),
             Self::Interrupted(cause) => write!(out, "did not complete the call: {cause}"),
             Self::NoLeader => out.write_str("has no quorum"),

@@ -89,14 +89,14 @@ impl Watcher {
             // Dropping the feed says nothing about the member.
             attempt.keep_member();
             let failure = tokio::select! {
-                () = attempt.superseded() => Failure::Superseded,
+                failure = attempt.superseded() => failure,
                 Err(failure) = self.follow(&attempt) => failure,
             };
             if failure.is_final() {
                 return Failures::of(&attempt.member, failure);
             }
+            attempt.fail_over(&failure);
             failures.push(&attempt.member, failure);
-            attempt.fail_over();
         }
         failures
     }
@@ -152,7 +152,7 @@ impl Watcher {
             return Err(Failure::Interrupted(cause.to_owned()));
         }
         let sent = self.commits.send(Ok(commit)).await;
-        sent.map_err(|_| Failure::Superseded)?;
+        sent.map_err(|_| ended())?;
         self.revision = revision;
         Ok(())
     }

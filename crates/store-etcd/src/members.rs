@@ -38,6 +38,8 @@ struct Rotation {
     epoch: usize,
     /// Never empty. The first is the current one.
     members: VecDeque<Member>,
+    /// Why each of them was last left.
+    causes: Vec<(Member, Failure)>,
 }
 
 /// The shared connection.
@@ -87,6 +89,7 @@ impl Members {
             rotation: watch::Sender::new(Rotation {
                 epoch: 0,
                 members: members.into(),
+                causes: Vec::new(),
             }),
             connection: Mutex::new(None),
         }
@@ -103,6 +106,7 @@ impl Members {
             let current = rotation.members.front();
             let position = addresses.iter().position(|one| Some(one) == current);
             rotation.members = addresses.iter().cloned().collect();
+            rotation.causes.retain(|(one, _)| addresses.contains(one));
             match position {
                 Some(position) => rotation.members.rotate_left(position),
                 None => rotation.epoch = rotation.epoch.wrapping_add(1),
@@ -139,6 +143,7 @@ impl Members {
             let connection = match attempt.connection().await {
                 Ok(connection) => connection,
                 Err(failure) => {
+                    attempt.fail_over(&failure);
                     failures.push(&attempt.member, failure);
                     continue;
                 }
@@ -157,9 +162,11 @@ impl Members {
                     attempt.keep_member();
                     return Err(Failures::of(&attempt.member, failure));
                 }
-                Err(failure) => failures.push(&attempt.member, failure),
+                Err(failure) => {
+                    attempt.fail_over(&failure);
+                    failures.push(&attempt.member, failure);
+                }
             }
-            attempt.fail_over();
             if delivery == Delivery::AtMostOnce {
                 break;
             }
@@ -229,16 +236,21 @@ impl Attempt<'_> {
         };
         tokio::select! {
             biased;
-            () = self.superseded() => Err(Failure::Superseded),
+            failure = self.superseded() => Err(failure),
             outcome = connecting => outcome,
         }
     }
 
-    /// Waits until another call has caused a failover.
-    pub(crate) async fn superseded(&self) {
+    /// Waits until another call has caused a failover, and returns its cause.
+    pub(crate) async fn superseded(&self) -> Failure {
         let mut rotations = self.members.rotation.subscribe();
         // The sender outlives this attempt.
-        let _never_closed = rotations.wait_for(|now| now.epoch != self.epoch).await;
+        drop(rotations.wait_for(|now| now.epoch != self.epoch).await);
+        let rotation = rotations.borrow();
+        let left = rotation.causes.iter().find(|(one, _)| *one == self.member);
+        let unlisted = || Failure::Interrupted("it is no longer listed as a member".to_owned());
+        let cause = left.map_or_else(unlisted, |(_, cause)| cause.clone());
+        Failure::Superseded(Box::new(cause))
     }
 
     pub(crate) fn keep_member(&mut self) {
@@ -246,12 +258,14 @@ impl Attempt<'_> {
     }
 
     /// Moves to the next member. Concurrent calls that fail together cause one failover.
-    pub(crate) fn fail_over(&self) {
+    pub(crate) fn fail_over(&self, cause: &Failure) {
         self.members.rotation.send_if_modified(|rotation| {
             let is_current = rotation.epoch == self.epoch;
             if is_current {
                 rotation.epoch = rotation.epoch.wrapping_add(1);
                 rotation.members.rotate_left(1);
+                rotation.causes.retain(|(one, _)| *one != self.member);
+                rotation.causes.push((self.member.clone(), cause.clone()));
             }
             is_current
         });
@@ -261,7 +275,8 @@ impl Attempt<'_> {
 impl Drop for Attempt<'_> {
     fn drop(&mut self) {
         if !self.keeps_member {
-            self.fail_over();
+            // The caller has stopped waiting.
+            self.fail_over(&Failure::Timeout);
         }
     }
 }

@@ -60,6 +60,17 @@ async fn a_commit_skips_members_that_it_cannot_connect_to() {
 }
 
 #[tokio::test]
+async fn concurrent_calls_all_report_why_a_member_was_left() {
+    let closed = Port::reserve();
+    let etcd = client(&[&closed], "a", &Default::default()).unwrap();
+    let (first, second) = tokio::join!(etcd.confirm(&[]), etcd.confirm(&[]));
+    for outcome in [first, second] {
+        let text = outcome.unwrap_err().to_string();
+        assert!(text.contains("is unreachable"), "{text}");
+    }
+}
+
+#[tokio::test]
 async fn a_member_without_quorum_confirms_nothing_and_ends_feeds() {
     let cluster = Cluster::start(3, &[]).await;
     let etcd = cluster.client(&[0], "a");
