@@ -401,10 +401,12 @@ impl Nodes {
 
     fn observe(&self, applied: &Applied<'_>) {
         let roster = applied.touches(Table::Nodes).then(|| {
-            // Without a roster this node is no member, and gets no lease.
             Roster::read(self.replica.records()).unwrap_or_else(|error| {
                 tracing::error!(%error, "the list of nodes cannot be read");
-                Roster::default()
+                // This node gets no lease, but its changes still wait for the others.
+                let mut roster = Roster::clone(&self.roster());
+                roster.members.retain(|member| member.id != self.id());
+                roster
             })
         });
         let own = roster.as_ref().map(|roster| roster.member(self.id()));

@@ -54,10 +54,6 @@ struct Leave {
     /// The sender's [`Member::state_changes`], so that a late message cannot end a later stay.
     #[n(0)]
     state_changes: u64,
-    /// Whether its copy shows it present. It could then restart and serve without etcd before this
-    /// change is committed, so it only becomes absent, and asks again.
-    #[n(1)]
-    is_present: Option<bool>,
 }
 
 impl Message for Leave {
@@ -85,6 +81,19 @@ impl std::fmt::Display for Unchanged {
         match self {
             Self::Refused(reason) => out.write_str(reason),
             Self::Failed(error) => error.fmt(out),
+        }
+    }
+}
+
+impl Leave {
+    /// A present node could restart and serve without etcd before the change is committed, so it
+    /// only becomes absent, and asks again.
+    fn apply_to(&self, member: &mut Member) {
+        match member.state {
+            _ if member.state_changes != self.state_changes => {}
+            MemberState::Present => member.set_state(MemberState::Absent),
+            MemberState::Absent => member.set_state(MemberState::Left),
+            _ => {}
         }
     }
 }
@@ -130,12 +139,8 @@ pub(super) fn register(nodes: &Arc<Nodes>) {
         async move {
             let nodes = nodes?;
             let left = nodes.change_roster(|roster| {
-                let member = roster.member_mut(sender).filter(|it| it.has_joined());
-                if let Some(member) = member.filter(|it| it.state_changes == leave.state_changes) {
-                    member.set_state(match leave.is_present {
-                        Some(true) => MemberState::Absent,
-                        _ => MemberState::Left,
-                    });
+                if let Some(member) = roster.member_mut(sender) {
+                    leave.apply_to(member);
                 }
                 Ok(())
             });
@@ -281,7 +286,7 @@ impl Nodes {
                 && let Ok(index) = self.ask_leader(&leave).await
             {
                 // `strongroom move` needs a copy that has the last commit.
-                if !self.catch_up(index).await || leave.is_present != Some(true) {
+                if !self.catch_up(index).await {
                     break;
                 }
             }
@@ -294,11 +299,9 @@ impl Nodes {
 
     fn farewell(&self) -> Option<Leave> {
         let roster = self.roster();
-        let own = roster.member(self.id()).filter(|own| own.may_hold_lease());
-        own.map(|own| Leave {
-            state_changes: own.state_changes,
-            is_present: Some(own.state == MemberState::Present),
-        })
+        let own = roster.member(self.id())?;
+        let state_changes = own.state_changes;
+        (own.has_joined() && own.may_hold_lease()).then_some(Leave { state_changes })
     }
 
     fn enrollment(&self) -> Enroll {
@@ -445,7 +448,18 @@ impl Nodes {
         if roster == *old {
             return Ok(result);
         }
-        let mut commit = roster.replacement(self.replica.records())?;
+        if !old.may_become(&roster) {
+            let reason = "this change would stop the wait for a node that may still serve";
+            return Err(Unchanged::Refused(format!(
+                "{reason}; report this as a bug"
+            )));
+        }
+        let records = self.replica.records();
+        let mut commit = roster.replacement(records)?;
+        // The commit expects the stored version, so that must be the one that was changed.
+        if !Roster::read(records).is_ok_and(|stored| stored == *old) {
+            return Err(StoreError::Busy.into());
+        }
         commit.writes.extend(more.writes);
         match self.replica.commit_with_note(commit, &Vec::new).await? {
             Outcome::Committed { .. } => Ok(result),
@@ -465,5 +479,67 @@ fn invited(id: NodeId, key: Vec<u8>, expires: Option<i64>) -> Member {
         lease_millis: 0,
         key,
         expires,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::MemberState::{Absent, Invited, Left, Present, Removed, Retired};
+    use super::*;
+
+    const STATES: [MemberState; 6] = [Invited, Present, Absent, Left, Removed, Retired];
+
+    fn member(state: MemberState, lease_millis: u32) -> Member {
+        Member {
+            state,
+            lease_millis,
+            ..invited(1, Vec::new(), None)
+        }
+    }
+
+    fn roster(member: &Member) -> Roster {
+        Roster {
+            members: vec![member.clone()],
+            ..Roster::default()
+        }
+    }
+
+    #[test]
+    fn no_commit_may_shorten_the_wait_for_a_present_node() {
+        let old = roster(&member(Present, 5000));
+        assert!(!old.may_become(&Roster::default()));
+        for state in STATES {
+            assert!(!old.may_become(&roster(&member(state, 4999))));
+            let is_awaited = matches!(state, Present | Absent | Removed);
+            assert_eq!(old.may_become(&roster(&member(state, 5000))), is_awaited);
+        }
+    }
+
+    #[test]
+    fn enrolling_and_leaving_are_allowed_in_every_state() {
+        for old in STATES.map(|state| member(state, 5000)) {
+            for lease_millis in [4999, 5000, 5001] {
+                let enroll = Enroll {
+                    name: "a".into(),
+                    address: "h:1".into(),
+                    zone: None,
+                    lease_millis,
+                    key: Vec::new(),
+                };
+                assert!(roster(&old).may_become(&roster(&enroll.applied_to(&old))));
+            }
+            let mut left = old.clone();
+            Leave { state_changes: 0 }.apply_to(&mut left);
+            assert!(roster(&old).may_become(&roster(&left)));
+        }
+    }
+
+    #[test]
+    fn a_node_has_left_only_when_it_knows_that_it_is_absent() {
+        let mut member = member(Present, 5000);
+        for (state_changes, state) in [(0, Absent), (0, Absent), (1, Left)] {
+            Leave { state_changes }.apply_to(&mut member);
+            assert_eq!(member.state, state);
+        }
     }
 }

@@ -139,6 +139,16 @@ impl Roster {
         self.members.iter().filter(|member| member.has_joined())
     }
 
+    /// Returns whether `next` is safe however late it is committed: changes still wait for each
+    /// present node, and no lease that is waited for becomes shorter.
+    pub(super) fn may_become(&self, next: &Self) -> bool {
+        let mut holders = self.members.iter().filter(|it| it.may_hold_lease());
+        holders.all(|old| match next.member(old.id) {
+            Some(new) if new.may_hold_lease() => new.lease_millis >= old.lease_millis,
+            _ => old.state != MemberState::Present,
+        })
+    }
+
     /// Drops invitations that expired before `now`, and the oldest of too many retired nodes.
     pub(super) fn prune(&mut self, now: i64) {
         let is_retired = |member: &Member| member.state == MemberState::Retired;

@@ -106,6 +106,10 @@ async fn answer_as_leader(
         }
         log_failure(failure, request_id, "ACME");
     }
+    // A request that found its work done may be the retry of one that is not yet everywhere.
+    if let Some(nodes) = kms.nodes().filter(|_| request.method == Method::POST) {
+        Box::pin(nodes.settle()).await;
+    }
     let mut response = result.unwrap_or_else(Response::from);
     response.nonce = Some(acme::new_nonce(kms));
     response.index = acme::index_url(kms, base_url, request.uri.path());
