@@ -32,3 +32,14 @@ def test_a_node_that_was_paused_does_not_trust_etcd_alone(folder: pathlib.Path) 
         assert not follower.is_ready()
         follower.command("node", "resume")
         assert follower.is_ready()
+
+
+def test_a_node_that_has_never_served_cannot_take_the_store_away(folder: pathlib.Path) -> None:
+    with running(folder, "a", relays=True) as nodes:
+        late = nodes.add("b")
+        nodes.join(late)
+        with partition(late.link_relays):
+            late.spawn()
+            until(lambda: (late.status().get("node") or {}).get("index"), bool)
+            late.stop()
+        assert "has never served" in late.command("move", "--to", "sqlite", status=1)

@@ -69,6 +69,12 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
         }
         .into());
     }
+    // Nodes that do not know of this one would not miss it, and could serve without etcd for ever.
+    if Standing::read(folder.path())? == Standing::Joining {
+        return Err(
+            "this node has never served; start it until it does, or move another node".into(),
+        );
+    }
     let done = server::block_on(move_store(arguments, &config, &copy, old.as_ref()))?;
     forget_members(folder.path())?;
     let next = |name| operator::command(name, &arguments.config);

@@ -63,6 +63,8 @@ pub struct Invitation {
 pub enum Standing {
     /// Nothing unusual.
     Member,
+    /// It was invited and has never served, so the other nodes may not know of it.
+    Joining,
     /// etcd does not continue its copy.
     Stranded,
     /// It was removed from the cluster.
@@ -75,6 +77,7 @@ impl Standing {
         Ok(
             match read_file(&folder.join(STANDING_FILE), FILE_BYTES_MAX)?.as_deref() {
                 None => Self::Member,
+                Some(b"joining\n") => Self::Joining,
                 Some(b"stranded\n") => Self::Stranded,
                 Some(_) => Self::Removed,
             },
@@ -84,6 +87,7 @@ impl Standing {
     pub fn write(self, folder: &Path) -> io::Result<()> {
         match self {
             Self::Member => remove_if_present(&folder.join(STANDING_FILE)),
+            Self::Joining => replace_file(folder, STANDING_FILE, b"joining\n"),
             Self::Stranded => replace_file(folder, STANDING_FILE, b"stranded\n"),
             Self::Removed => replace_file(folder, STANDING_FILE, b"removed\n"),
         }
@@ -128,7 +132,10 @@ impl NodeFile {
     pub fn write(&self, folder: &Path) -> io::Result<()> {
         remove_if_present(&folder.join(KEY_FILE))?;
         replace_file(folder, NODE_FILE, &serde_json::to_vec_pretty(self)?)?;
-        Standing::Member.write(folder)
+        match self.is_invited() {
+            true => Standing::Joining.write(folder),
+            false => Standing::Member.write(folder),
+        }
     }
 
     /// Makes `folder` a single server.
