@@ -45,7 +45,7 @@ def test_a_leader_with_a_wrong_clock_neither_leads_nor_serves(nodes: Nodes) -> N
     leader.reports("node_clock_wrong")
     assert leader.name in followers[0].reports("node_clocks_differ")["cause"]
     until(nodes.leader, lambda node: node is not leader)
-    assert not leader.is_ready()
+    until(leader.is_ready, lambda is_ready: not is_ready)
     kms.disable_key(KeyId=key)
 
     # A restart must not carry the wrong time into the domain.

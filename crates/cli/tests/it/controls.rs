@@ -90,7 +90,7 @@ fn production_has_no_controls() {
     let server = made.serve();
     made.unseal(PASSPHRASE).succeeded();
     let mut root = made.client(&server);
-    let unknown = root.call("NoSuchOperation", &json!({}));
+    let unknown = (400, json!({"__type": "UnknownOperationException"}));
     for (method, name) in [("POST", "clock"), ("GET", "clock"), ("GET", "health")] {
         let reply = root.control(method, name, &json!({"advance": "1s"}));
         assert_eq!((reply.status, reply.json()), unknown, "{method} {name}");

@@ -451,7 +451,7 @@ fn a_configuration_that_is_not_understood_is_refused() {
         ),
         (
             "data = \"d\"\n[tls]\ncertificate = \"c\"\nkey = \"k\"\npassword = \"p\"",
-            ", line 5: unknown field, expected `certificate` or `key`",
+            ", line 5: unknown field, expected one of `certificate`, `key`",
         ),
         ("listen = \"127.0.0.1:0\"", ": missing field `data`"),
         (

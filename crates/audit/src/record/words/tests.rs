@@ -43,6 +43,10 @@ const GOLDEN: &[(usize, &str)] = &[
         1050,
         "4b712ae42fba6646af0dc06f0a1d213126e9a2b244c89a8bbc940a8e2f00097a",
     ),
+    (
+        1059,
+        "98465b656c9a9028cd17dd9484100e652e682b270a3a44e790cca8ca2e31a8a4",
+    ),
 ];
 
 /// A record that was written says the same for ever.
