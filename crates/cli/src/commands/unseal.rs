@@ -22,6 +22,8 @@ use crate::{Failed, server, terminal};
 const LOOKS_MAX: usize = 100;
 const LOOK_PAUSE: Duration = Duration::from_millis(100);
 
+const ALREADY_OPEN: &str = "The server is already open.";
+
 /// What may have happened to a passphrase that does not unseal.
 const FRAGILE: &str = "the passphrase contains white space other than plain spaces between \
      words, and is also wrong without it; check that you copied all of it and nothing else";
@@ -43,7 +45,10 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     match status.state.as_str() {
         "sealed" => {}
         "open" if hsms::waiting(&arguments.server)?.is_empty() => {
-            writeln!(Standard, "The server is already open.")?;
+            writeln!(Standard, "{ALREADY_OPEN}")?;
+            if let Some(problem) = status.node.and_then(|node| node.problem) {
+                output::note(&format!("strongroom: warning: {problem}"));
+            }
             return Ok(());
         }
         "open" => {
@@ -55,6 +60,11 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
             let text = "the server is unsealed, but its store does not match its anchor";
             return Err(format!("{text}; `{show}` shows the next step").into());
         }
+        "opening" => {
+            let show = arguments.server.command("status");
+            let text = "the server is unsealed, but has not opened its store yet";
+            return Err(format!("{text}; `{show}` shows its state").into());
+        }
         other => return Err(format!("the key process is {other}; try again").into()),
     }
     let secret = Secrets::ask(arguments, &status)?;
@@ -64,6 +74,10 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
         Ok(Progress::Opened) => {
             writeln!(Standard, "The server is open.")?;
             tell_clients(&arguments.server)?;
+            hsms::unseal(&arguments.server, &secret.parts)
+        }
+        Ok(Progress::AlreadyOpen) => {
+            writeln!(Standard, "{ALREADY_OPEN}")?;
             hsms::unseal(&arguments.server, &secret.parts)
         }
         Ok(Progress::Sealed) => hsms::unseal(&arguments.server, &secret.parts),
@@ -129,6 +143,9 @@ impl Secrets {
     ) -> Result<Progress, Failed> {
         for (left, part) in (0..self.parts.len()).rev().zip(&self.parts) {
             let answer = offer(boxed(key, part)?)?;
+            if matches!(answer, Answer::Done) {
+                return Ok(Progress::AlreadyOpen);
+            }
             if self.kind == Kind::Passphrase && left > 0 && is_wrong_secret(&answer) {
                 continue;
             }
@@ -157,7 +174,7 @@ pub(super) fn boxed(key: &[u8; 32], secret: &Secret<Vec<u8>>) -> Result<String, 
     Ok(hex::encode(&sealed))
 }
 
-/// How the server is, as soon as it and its key process have started.
+/// How the server is, as soon as it has started, and has finished any unsealing that is under way.
 async fn status_when_started(server: &Server) -> Result<StatusAnswer, Failed> {
     let mut looks = 0;
     loop {
@@ -165,11 +182,19 @@ async fn status_when_started(server: &Server) -> Result<StatusAnswer, Failed> {
         let Answer::Status(status) = conversation.ask(&Question::Status)? else {
             return Err(unexpected());
         };
-        if status.state != "restarting" || looks == LOOKS_MAX {
+        if !is_starting(&status) || looks == LOOKS_MAX {
             return Ok(*status);
         }
         looks += 1;
         tokio::time::sleep(LOOK_PAUSE).await;
+    }
+}
+
+fn is_starting(status: &StatusAnswer) -> bool {
+    match status.state.as_str() {
+        "restarting" | "opening" => true,
+        "open" => status.node.as_ref().is_some_and(|it| it.state == "waiting"),
+        _ => false,
     }
 }
 
@@ -180,6 +205,8 @@ fn is_wrong_secret(answer: &Answer) -> bool {
 /// What became of the server.
 enum Progress {
     Opened,
+    /// `[seal]` or another operator was faster.
+    AlreadyOpen,
     Sealed,
 }
 

@@ -753,20 +753,25 @@ fn anchor_answer(found: &Mismatch) -> AnchorAnswer {
     }
 }
 
+/// Answers [`Answer::Done`] if `[seal]` or another operator was faster, and the secret is unused.
 async fn unseal(server: &Server, boxed: &[u8]) -> Answer {
-    match server.unseal(boxed).await {
-        Ok(progress) => match server.nodes() {
-            Some(nodes) => nodes.wait_until_serving().await.map_or_else(
-                |cause| Answer::Refused {
-                    reason: format!(
-                        "this node is unsealed but not serving, and will keep trying: {cause}"
-                    ),
-                },
-                |()| unseal_answer(&progress),
-            ),
-            None => unseal_answer(&progress),
-        },
-        Err(error) => Answer::Refused {
+    let answer = match server.unseal(boxed).await {
+        Err(error) if error.is_already_unsealed() => {
+            server.open_if_unsealed().await.map(|()| Answer::Done)
+        }
+        offered => offered.map(|progress| unseal_answer(&progress)),
+    };
+    match (answer, server.nodes()) {
+        (Ok(answer), Some(nodes)) => nodes.wait_until_serving().await.map_or_else(
+            |cause| Answer::Refused {
+                reason: format!(
+                    "this node is unsealed but not serving, and will keep trying: {cause}"
+                ),
+            },
+            |()| answer,
+        ),
+        (Ok(answer), None) => answer,
+        (Err(error), _) => Answer::Refused {
             reason: error.to_string(),
         },
     }

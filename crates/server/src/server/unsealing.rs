@@ -7,8 +7,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use strongroom_base::Secret;
+use strongroom_core::domain::DomainError;
+use strongroom_core::key_process::CallError;
 use strongroom_core::key_process::anchor::AnchorError;
 use strongroom_core::{domain, timers};
+use strongroom_hsm_api::Code;
 use strongroom_hsm_api::command::{Unseal, UnsealOutcome, UnsealProgress};
 use strongroom_hsm_api::status::{Phase, Status};
 use tokio::sync::Notify;
@@ -97,6 +100,16 @@ impl From<StartError> for Obstacle {
     }
 }
 
+impl StartError {
+    /// Returns whether an unseal secret was refused because another had unsealed the key process.
+    pub(crate) fn is_already_unsealed(&self) -> bool {
+        matches!(
+            self,
+            Self::Domain(DomainError::KeyProcess(CallError::Refused(Code::NotEmpty)))
+        )
+    }
+}
+
 impl Server {
     /// Offers an unseal secret, in a box to the key process, and opens the service when it was the last
     /// one needed.
@@ -177,7 +190,12 @@ impl Server {
             if self.is_held() {
                 return Ok(());
             }
-            let progress = self.offer(&boxed).await?;
+            let progress = match self.offer(&boxed).await {
+                Err(error) if error.is_already_unsealed() => {
+                    return Ok(self.open_records().await?);
+                }
+                offered => offered?,
+            };
             match progress.outcome {
                 UnsealOutcome::Opened => {
                     tracing::info!("the server was unsealed with the secret configured in [seal]");
