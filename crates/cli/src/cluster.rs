@@ -1,5 +1,7 @@
 //! The table `[cluster]` of a configuration, and the connection to etcd that it describes.
 
+pub(crate) mod identity;
+
 use std::net::SocketAddr;
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
@@ -15,9 +17,9 @@ use strongroom_store_etcd::{Etcd, Location, Options};
 
 use crate::config_paths::place_file;
 use crate::input::fields;
-use crate::{Failed, output};
+use crate::{Failed, joining, output};
+use identity::{check_address, check_name};
 
-const NAME_BYTES_MAX: usize = 64;
 const LEASE_SECONDS: RangeInclusive<u64> = 2..=300;
 const LEASE_SECONDS_DEFAULT: u64 = 5;
 /// The smallest quota in which a store has room.
@@ -28,8 +30,8 @@ const QUOTA_BYTES_MIN: u64 = 1024 * 1024;
 #[serde(deny_unknown_fields)]
 pub(crate) struct Configured {
     /// The node's name for operators.
-    #[serde(deserialize_with = "fields::trimmed")]
-    pub(crate) name: String,
+    #[serde(default, deserialize_with = "fields::optional")]
+    name: Option<String>,
     /// Where the node link listens.
     #[serde(deserialize_with = "fields::listen")]
     pub(crate) listen: SocketAddr,
@@ -38,13 +40,15 @@ pub(crate) struct Configured {
     advertise: Option<String>,
     /// The node's availability zone.
     #[serde(default, deserialize_with = "fields::optional")]
-    pub(crate) zone: Option<String>,
+    zone: Option<String>,
     /// How long the node serves without a confirmation.
     lease_seconds: Option<u64>,
     /// Whether the other nodes can confirm in place of etcd.
     pub(crate) serve_without_etcd: Option<bool>,
     #[serde(default)]
     etcd: EtcdAccess,
+    /// How nodes join without an operator.
+    pub(crate) join: Option<joining::Configured>,
 }
 
 /// The table `[cluster.etcd]`.
@@ -69,11 +73,17 @@ pub(crate) struct Destination {
 impl Configured {
     /// Checks the values, and resolves paths relative to `folder`.
     pub(crate) fn place(&mut self, folder: &Path) -> Result<(), Failed> {
-        check_name("name", &self.name)?;
-        if let Some(zone) = &self.zone {
-            check_name("zone", zone)?;
+        for (setting, name) in [
+            ("[cluster] name", &self.name),
+            ("[cluster] zone", &self.zone),
+        ] {
+            name.as_deref()
+                .map_or(Ok(()), |it| check_name(setting, it))?;
         }
-        self.check_address()?;
+        self.advertise.as_deref().map_or(Ok(()), check_address)?;
+        if let Some(join) = &mut self.join {
+            join.place(folder)?;
+        }
         if !LEASE_SECONDS.contains(&self.lease().as_secs()) {
             let (min, max) = LEASE_SECONDS.into_inner();
             return Err(format!("[cluster] lease_seconds must be {min} to {max}").into());
@@ -95,11 +105,6 @@ impl Configured {
             }
         }
         Ok(())
-    }
-
-    /// Returns where other nodes reach this one.
-    pub(crate) fn address(&self) -> String {
-        (self.advertise.clone()).unwrap_or_else(|| self.listen.to_string())
     }
 
     /// Returns whether the configuration replaces the members that the data folder has recorded.
@@ -136,25 +141,6 @@ impl Configured {
             has_endpoints: self.has_endpoints(),
         };
         Ok(Etcd::new(location, &options)?)
-    }
-
-    fn check_address(&self) -> Result<(), Failed> {
-        let address = self.address();
-        let is_reachable = match address.parse::<SocketAddr>() {
-            Ok(address) => !address.ip().is_unspecified() && address.port() != 0,
-            Err(_) => address.rsplit_once(':').is_some_and(|(host, port)| {
-                let is_host = |c: char| c.is_ascii_alphanumeric() || ".-_".contains(c);
-                let is_port = port.parse::<u16>().is_ok_and(|port| port != 0);
-                (1..=253).contains(&host.len()) && host.chars().all(is_host) && is_port
-            }),
-        };
-        match is_reachable {
-            true => Ok(()),
-            false => Err(format!(
-                "other nodes cannot connect to {address:?}; set [cluster] advertise to this machine's HOST:PORT"
-            )
-            .into()),
-        }
     }
 }
 
@@ -214,12 +200,4 @@ pub(crate) fn check_seal(data: &Path) -> Result<(), Failed> {
         )
         .into()),
     }
-}
-
-fn check_name(setting: &str, name: &str) -> Result<(), Failed> {
-    let is_allowed = |c: char| c.is_ascii_alphanumeric() || "._-".contains(c);
-    if (1..=NAME_BYTES_MAX).contains(&name.len()) && name.chars().all(is_allowed) {
-        return Ok(());
-    }
-    Err(format!("[cluster] {setting} must be 1 to {NAME_BYTES_MAX} letters, digits, dots, hyphens or underscores").into())
 }

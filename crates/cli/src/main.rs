@@ -14,6 +14,7 @@ mod envelope;
 mod ephemeral;
 mod files;
 mod help;
+mod joining;
 mod key_sets;
 mod log_filter;
 mod name_lookups;
@@ -248,6 +249,9 @@ fn main() -> ExitCode {
     }
     if is_started_as(secret_source::errand::COMMAND) {
         return secret_source::errand::run();
+    }
+    if is_started_as(commands::pause::COMMAND) {
+        return commands::pause::run();
     }
     if cloudhsm_cli::is_invoked_as_cloudhsm_cli() {
         return cloudhsm_cli::run_standalone::<LocalServer>()

@@ -37,6 +37,14 @@ pub(crate) struct Server {
 }
 
 impl Server {
+    /// Returns the server of the configuration file `config`.
+    pub(crate) fn configured(config: &Path) -> Self {
+        Self {
+            config: Some(config.to_owned()),
+            data: DATA.into(),
+        }
+    }
+
     /// The data folder.
     pub(crate) fn data(&self) -> Result<PathBuf, Failed> {
         match &self.config {

@@ -133,11 +133,12 @@ pub(crate) fn start_logging(format: LogFormat, level: Level) {
     }
 }
 
-/// Listens, starts the service, calls `ready` with the addresses, and serves until SIGTERM or SIGINT, which may come while it
+/// Listens, starts the service, calls `ready` with the addresses, and serves until `stop`, which may come while it
 /// still starts.
 pub(crate) async fn run(
     listen: Listen,
     mut options: Options,
+    stop: impl Future<Output = ()>,
     ready: impl FnOnce(Addresses, &Arc<Server>) -> Result<(), Failed>,
 ) -> Result<(), Failed> {
     let listener = bind(listen.address).await?;
@@ -177,8 +178,7 @@ pub(crate) async fn run(
         vault: vault.as_ref().map(TcpListener::local_addr).transpose()?,
         metrics: metrics.as_ref().map(TcpListener::local_addr).transpose()?,
     };
-    // In a container the kernel keeps signals from a first process that does not ask for them.
-    let mut stop = pin!(told_to_end()?);
+    let mut stop = pin!(stop);
     let service = tokio::select! {
         started = Server::start(options) => started?,
         () = &mut stop => return Ok(()),
@@ -235,7 +235,8 @@ fn bind_sockets(
     Ok(service_sockets::bind_all(services)?)
 }
 
-/// Completes with the first SIGTERM or SIGINT from now on.
+/// Completes with the first SIGTERM or SIGINT from now on. In a container the kernel keeps signals
+/// from a first process that does not ask for them.
 pub(crate) fn told_to_end() -> std::io::Result<impl Future<Output = ()>> {
     let (mut terminate, mut interrupt) = (
         signal(SignalKind::terminate())?,

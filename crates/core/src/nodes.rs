@@ -37,7 +37,8 @@ use tokio::sync::watch;
 use tokio::task::{AbortHandle, JoinSet};
 
 pub use leases::Lease;
-pub use link::LinkError;
+pub use link::{LinkError, LinkKey};
+pub use membership::Joiner;
 pub use messages::Handlers;
 pub use messages::Message;
 pub(crate) use roster::SealVersion;

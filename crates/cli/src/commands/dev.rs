@@ -224,7 +224,8 @@ async fn start(arguments: &Arguments, env: Env, data: &Path) -> Result<(), Faile
         connections_max: CONNECTIONS_MAX,
         origins: AllowedOrigins::Localhost,
     };
-    server::run(listen, options, |addresses, service| {
+    let stop = server::told_to_end()?;
+    server::run(listen, options, stop, |addresses, service| {
         if let Some(renewals) = renewals {
             tokio::spawn(renewal::keep_up(renewals, service.notices(), None));
         }

@@ -61,7 +61,7 @@ fn require_own(data: &Path) -> Result<(), Failed> {
     .into())
 }
 
-async fn encrypt(
+pub(super) async fn encrypt(
     program: &Program,
     kms: &Kms,
     data: &Path,

@@ -1,6 +1,8 @@
 //! `strongroom init`: makes a data folder with a domain, sealed by a passphrase or by shares, and a
 //! first account.
 
+mod unattended;
+
 use std::fmt::Write;
 use std::path::{Path, PathBuf};
 
@@ -46,6 +48,9 @@ pub(crate) struct Arguments {
     /// Keep the store in etcd, as the first node of a cluster; requires a [cluster] table
     #[arg(long, value_name = "etcd://HOST:PORT,…/PREFIX")]
     store: Option<Location>,
+    /// Initialize only if no node has data; create no account, and print no secret
+    #[arg(long, requires = "passphrase_file", conflicts_with = "account")]
+    unattended: bool,
 }
 
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
@@ -53,6 +58,9 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     let config = config::read(&arguments.config)?;
     let env = Env::system();
     let account = account(arguments, &env)?;
+    if let (true, Some(file)) = (arguments.unattended, &arguments.passphrase_file) {
+        return unattended::run(&config, file, arguments.store.as_ref(), account);
+    }
     if config.cluster.is_some() && arguments.store.is_none() {
         return Err(
             "the configuration has a [cluster] table; add --store etcd://HOST:PORT/PREFIX for the \

@@ -4,13 +4,11 @@
 use std::path::PathBuf;
 
 use strongroom_base::Env;
-use strongroom_core::domain::SEAL_FILE;
 use strongroom_core::nodes::files::Invitation;
-use strongroom_store::replica::transfer;
-use strongroom_store::{FolderDraft, Kind, replace_file};
 
-use crate::config::Config;
-use crate::{Failed, cluster, config, operator, output, server};
+use crate::joining::invitations;
+use crate::secret_source::Source;
+use crate::{Failed, config, operator, output, server};
 
 #[derive(clap::Args)]
 pub(crate) struct Arguments {
@@ -30,14 +28,15 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
             "this invitation has expired; create another with `strongroom node invite`".into(),
         );
     }
-    if let Some(anchor) = config.anchor.file.as_ref().filter(|file| file.exists()) {
-        return Err(format!(
-            "the anchor {} belongs to another store; name a new file, or remove it if that store is gone",
-            anchor.display()
-        )
-        .into());
+    invitations::check_destination(&config)?;
+    let needs_secret = matches!(config.unseal_sources()?.secret, Some(Source::Kms(_)));
+    server::block_on(invitations::accept(&config, &invitation))?;
+    if needs_secret && invitation.encrypted_secret.is_empty() {
+        output::note(&format!(
+            "strongroom: warning: the inviting node has no secret for [seal.kms]; run `{}`",
+            operator::command("encrypt-secret", &arguments.config)
+        ));
     }
-    server::block_on(make(&config, &invitation))?;
     let next = |name| operator::command(name, &arguments.config);
     Ok(output::print(&format!(
         "Created {}. Delete the invitation, and unseal with the same secret as the other \
@@ -46,15 +45,4 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
         next("serve"),
         next("unseal")
     ))?)
-}
-
-/// Makes the data folder. The invitation is used last, so that it survives any other failure.
-async fn make(config: &Config, Invitation { node, seal, .. }: &Invitation) -> Result<(), Failed> {
-    let etcd = cluster::required(config.cluster.as_ref())?.connect_to(node, &config.data)?;
-    let draft = FolderDraft::begin(&config.data)?;
-    replace_file(draft.content(), SEAL_FILE, seal)?;
-    node.write(draft.content())?;
-    transfer::check_claim(&etcd, &node.history).await?;
-    transfer::use_invitation(&etcd, node.id).await?;
-    Ok(draft.finish(Kind::Server)?)
 }

@@ -1,4 +1,4 @@
-//! `strongroom node invite`, `remove`, `resume` and `serve-read-only`: the members of a cluster.
+//! `strongroom node`: the members of a cluster.
 
 use std::fs::OpenOptions;
 use std::io::Write;
@@ -7,9 +7,11 @@ use std::path::{Path, PathBuf};
 
 use strongroom_server::operators::admin::{Answer, Question};
 
-use crate::Failed;
+use crate::joining::credential::Credential;
+use crate::joining::invitations;
 use crate::operator::{Server, quoted, unexpected};
 use crate::output::Standard;
+use crate::{Failed, config};
 
 #[derive(clap::Args)]
 pub(crate) struct Arguments {
@@ -34,6 +36,12 @@ enum Action {
         /// The node name, as shown by `strongroom status --all`
         name: String,
     },
+    /// Revoke this node's join credential for the whole cluster
+    RevokeCredential {
+        /// The configuration file, with a [cluster.join] table
+        #[arg(long, value_name = "FILE")]
+        config: PathBuf,
+    },
     /// Resume serving although the other nodes are gone; never use this after restoring an etcd
     /// snapshot
     Resume {
@@ -57,6 +65,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     match &arguments.action {
         Action::Invite { server, output } => invite(server, output),
         Action::Remove { server, name } => remove(server, name),
+        Action::RevokeCredential { config } => revoke_credential(config),
         Action::Resume { server } => resume(server),
         Action::ServeReadOnly {
             server,
@@ -79,7 +88,8 @@ fn invite(server: &Server, output: &Path) -> Result<(), Failed> {
         let Answer::Invitation { document } = answer else {
             return Err(unexpected());
         };
-        writeln!(file, "{document}")?;
+        let invitation = invitations::complete(&document, &server.data()?)?;
+        writeln!(file, "{}", serde_json::to_string_pretty(&invitation)?)?;
         Ok(file.sync_all()?)
     });
     if let Err(error) = written {
@@ -122,6 +132,24 @@ fn remove(server: &Server, name: &str) -> Result<(), Failed> {
              Read them on its machine with `strongroom audit list`."
         )?;
     }
+    Ok(())
+}
+
+fn revoke_credential(path: &Path) -> Result<(), Failed> {
+    let table = config::read(path)?.cluster.and_then(|cluster| cluster.join);
+    let table = table.ok_or(
+        "the configuration has no [cluster.join] table, so this node accepts no join credential",
+    )?;
+    let credential = Credential::read(&table.credential_file)?.id();
+    let question = Question::RevokeJoinCredential { credential };
+    let Answer::Done = Server::configured(path).ask(&question)? else {
+        return Err(unexpected());
+    };
+    writeln!(
+        Standard,
+        "The join credential is revoked. Put a new one into {} on every node; none needs a restart.",
+        quoted(&table.credential_file)
+    )?;
     Ok(())
 }
 

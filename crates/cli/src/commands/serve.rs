@@ -5,6 +5,7 @@ mod node;
 
 use std::net::{SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
+use std::pin::pin;
 use std::sync::Arc;
 
 use strongroom_base::Env;
@@ -59,12 +60,18 @@ async fn start(path: &Path, mut config: Config) -> Result<(), Failed> {
     // From now on this signal has files read again. Before, it would end the server.
     let asked = signal(SignalKind::hangup())?;
     let check_sources = signal(SignalKind::hangup())?;
+    let mut stop = pin!(server::told_to_end()?);
+    let join_port = tokio::select! {
+        joined = node::join(&config) => joined?.map(|port| (port, config.data.clone())),
+        () = &mut stop => return Ok(()),
+    };
     let node = node::options(&config)?;
     let tls = config.tls.as_ref();
     let certificate = tls.map(|files| Certificate::read(&files.certificate, &files.key));
     let certificate = certificate.transpose()?.map(Arc::new);
     let notice = tls.map_or(Ok(EXPIRY_NOTICE), Tls::expiry_notice)?;
     let mut renewals = certificates::reports(&config);
+    renewals.extend(node::credential_report(&config));
     renewals.extend(certificate.clone().map(|it| it.renewal(notice)));
     let key_sets = KeySets::read(std::mem::take(&mut config.oidc))?;
     let sources = config.unseal_sources()?;
@@ -96,7 +103,7 @@ async fn start(path: &Path, mut config: Config) -> Result<(), Failed> {
     let options = options(config, secrets, &key_sets, threads.workers(), node)?;
     renewals.extend(provider_renewal(key_sets, &options.settings));
     renewals.extend(xks_renewals.into_iter().flatten());
-    server::run(listen, options, |addresses, service| {
+    server::run(listen, options, stop, |addresses, service| {
         let (notices, certificate) = (service.notices(), certificate.as_deref());
         notices.change(|noted| noted.clients = Some(for_clients(addresses.public, certificate)));
         tokio::spawn(renewal::keep_up(renewals, notices, Some(asked)));
@@ -111,6 +118,9 @@ async fn start(path: &Path, mut config: Config) -> Result<(), Failed> {
         }
         if let Some(address) = addresses.console {
             warn_of_clear(scheme, address);
+        }
+        if let Some((port, data)) = join_port {
+            port.answer_for(Arc::clone(service), data);
         }
         if let Some(backups) = backups {
             backups.start(service);

@@ -168,8 +168,13 @@ pub(crate) fn store(data: &Path, ciphertext: &[u8]) -> Result<PathBuf, Failed> {
     Ok(path)
 }
 
+/// Returns whether the data folder `data` has a ciphertext.
+pub(crate) fn is_stored(data: &Path) -> bool {
+    data.join(FILE).exists()
+}
+
 /// The ciphertext in the data folder `data`.
-pub(super) fn load(data: &Path) -> Result<Vec<u8>, Failed> {
+pub(crate) fn load(data: &Path) -> Result<Vec<u8>, Failed> {
     let path = data.join(FILE);
     let text = documents::read_text(&path, FILE_BYTES_MAX);
     let next = "create it with `strongroom encrypt-secret`";

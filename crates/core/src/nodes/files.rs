@@ -56,6 +56,9 @@ pub struct Invitation {
     pub seal: Vec<u8>,
     /// When it expires, in milliseconds since the epoch.
     pub expires: i64,
+    /// The unseal secret under a key of another KMS, if the inviting node has it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty", with = "hexadecimal")]
+    pub encrypted_secret: Vec<u8>,
 }
 
 /// What a node last found out while it was unsealed, for commands that have no key.

@@ -21,7 +21,7 @@ use tokio::net::TcpStream;
 use tokio::runtime::Handle;
 use tokio::time::timeout;
 
-pub(super) use tls::LinkKey;
+pub use tls::LinkKey;
 
 use super::{Member, NodeId};
 use crate::threads::sharded::locked;

@@ -26,6 +26,19 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 const REFUSED_PAUSE: Duration = Duration::from_secs(1);
 /// How long an orderly end tries to tell the other nodes.
 const LEAVE_TIMEOUT: Duration = Duration::from_secs(3);
+/// Begins the name of an invitation that a join credential has obtained.
+const JOINING: &str = "joining:";
+/// The most revoked join credentials that are remembered.
+const REVOKED_MAX: usize = 1000;
+
+/// A node that asks for an invitation with a join credential.
+#[derive(Clone, Copy)]
+pub struct Joiner<'j> {
+    /// Its name. Once admitted, it replaces a stopped node of that name.
+    pub name: &'j str,
+    /// The ID of its credential.
+    pub credential: &'j str,
+}
 
 /// Asks the leader to mark the sender as present, with these settings.
 #[derive(Clone, PartialEq, Encode, Decode)]
@@ -95,6 +108,28 @@ impl Leave {
             MemberState::Absent => member.set_state(MemberState::Left),
             _ => {}
         }
+    }
+}
+
+impl Joiner<'_> {
+    /// Checks the request, withdraws any earlier invitation for it, and names the new one.
+    fn make_room(self, roster: &mut Roster) -> Result<String, String> {
+        let mut revoked = roster.revoked.iter().flatten();
+        if revoked.any(|id| id == self.credential) {
+            return Err(
+                "the join credential was revoked; put a new one into the file of every node"
+                    .to_owned(),
+            );
+        }
+        if (roster.joined()).any(|it| it.name == self.name && it.may_hold_lease()) {
+            return Err(format!(
+                "the cluster still waits for node {}; this node replaces it once it has stopped",
+                self.name
+            ));
+        }
+        let name = format!("{JOINING}{}", self.name);
+        roster.members.retain(|member| member.name != name);
+        Ok(name)
     }
 }
 
@@ -191,19 +226,25 @@ impl Nodes {
             members: vec![self.enrollment().applied_to(&invited)],
             last_id: self.id(),
             seal: Some(self.view.borrow().seal),
+            // Revocations outlast a move to another prefix.
+            revoked: Roster::read(self.replica.records()).map_or(None, |it| it.revoked),
         };
         let first = roster.replacement(self.replica.records())?;
         self.replica.begin_history(first).await.map(drop)
     }
 
     /// Adds an invitation, and returns the new node's file with the time when it expires.
-    pub async fn invite(&self) -> Result<(NodeFile, UnixMillis), Unchanged> {
+    pub async fn invite(
+        &self,
+        joiner: Option<Joiner<'_>>,
+    ) -> Result<(NodeFile, UnixMillis), Unchanged> {
         let seed = new_seed(&self.env);
         let key = LinkKey::from_seed(&seed).map_err(|it| Unchanged::Refused(it.to_string()))?;
         let now = self.env.clock.now();
         let expires = now.plus(INVITATION_TIME);
         let id = self.change_roster(|roster| {
             roster.prune(now.0);
+            let name = joiner.map(|it| it.make_room(roster)).transpose()?;
             let counted = roster.members.iter();
             if counted.filter(|it| it.state != MemberState::Retired).count() >= MEMBERS_MAX {
                 return Err(format!(
@@ -211,7 +252,8 @@ impl Nodes {
                 ));
             }
             roster.last_id += 1;
-            let member = invited(roster.last_id, key.public, Some(expires.0));
+            let mut member = invited(roster.last_id, key.public, Some(expires.0));
+            member.name = name.unwrap_or(member.name);
             roster.members.push(member);
             Ok(roster.last_id)
         });
@@ -260,6 +302,21 @@ impl Nodes {
         }
         self.settle().await;
         Ok(())
+    }
+
+    /// Refuses the join credential `id` from now on, and withdraws the unused invitations that
+    /// credentials have obtained. `audit` is committed with the change.
+    pub async fn revoke_credential(&self, id: &str, audit: Commit) -> Result<(), Unchanged> {
+        let revoked = self.change_roster_with(audit, |roster| {
+            let revoked = roster.revoked.get_or_insert_default();
+            if !revoked.iter().any(|other| other == id) {
+                revoked.push(id.to_owned());
+                revoked.drain(..revoked.len().saturating_sub(REVOKED_MAX));
+                roster.members.retain(|it| !it.name.starts_with(JOINING));
+            }
+            Ok(())
+        });
+        revoked.await
     }
 
     /// Returns the name of an invitation that can still be used.
@@ -360,8 +417,12 @@ impl Nodes {
         }
         self.change_roster(|roster| {
             let enrolled = self.check_enrollment(roster, id, enroll)?;
-            if let Some(member) = roster.member_mut(id) {
-                *member = enrolled;
+            for member in &mut roster.members {
+                if member.id == id {
+                    member.clone_from(&enrolled);
+                } else if member.name == enroll.name && member.has_joined() {
+                    member.set_state(MemberState::Retired);
+                }
             }
             Ok(())
         })
@@ -383,7 +444,10 @@ impl Nodes {
         let member = member.ok_or(
             "this node's invitation was used, was withdrawn or has expired; join again with a new one and an empty data folder",
         )?;
-        let mut others = roster.joined().filter(|other| other.id != id);
+        let may_replace = member.name.strip_prefix(JOINING) == Some(&enroll.name);
+        let is_replaced =
+            |it: &Member| may_replace && it.name == enroll.name && !it.may_hold_lease();
+        let mut others = roster.joined().filter(|it| it.id != id && !is_replaced(it));
         if others.any(|other| other.name == enroll.name || other.key == enroll.key) {
             return Err(format!(
                 "another node is called {0}; change [cluster] name, or run `strongroom node remove {0}` on another node",

@@ -42,7 +42,7 @@ pub enum MemberState {
 pub struct Member {
     #[n(0)]
     pub id: NodeId,
-    /// `invitation:ID` until it has joined.
+    /// `invitation:ID` or `joining:NAME` until it has joined.
     #[n(1)]
     pub name: String,
     /// `HOST:PORT` of its link.
@@ -85,6 +85,9 @@ pub(super) struct Roster {
     /// The `hsm.seal` that every node must have before it serves.
     #[n(2)]
     pub(super) seal: Option<SealVersion>,
+    /// The IDs of the join credentials that were revoked, oldest first.
+    #[n(3)]
+    pub(super) revoked: Option<Vec<String>>,
 }
 
 impl Member {
@@ -201,6 +204,7 @@ mod tests {
             members: vec![member(2, MemberState::Present, None)],
             last_id: 4,
             seal: Some(SealVersion { digest: [7; 32] }),
+            revoked: None,
         };
         let digest = "07".repeat(32);
         let expected = format!("0183818802616163683a31f60103191388410904815820{digest}");

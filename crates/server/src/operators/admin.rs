@@ -19,7 +19,7 @@ use strongroom_core::audit::log::{AuditStatus, ReserveState};
 use strongroom_core::failure::Failure;
 use strongroom_core::key_process::anchor::Mismatch;
 use strongroom_core::key_process::{CallError, Exit};
-use strongroom_core::nodes::{ClusterStatus, NodeId, NodeStatus};
+use strongroom_core::nodes::{ClusterStatus, Joiner, NodeId, NodeStatus};
 use strongroom_core::storage::records::{AccountRecord, Strictness, TimerKind};
 use strongroom_hsm_api::anchor::Position;
 use strongroom_hsm_api::command::{UnsealOutcome, UnsealProgress};
@@ -190,6 +190,18 @@ pub enum Question {
     ListNodes,
     /// Invite a node to the cluster.
     InviteNode,
+    /// Invite a node that has proved possession of a join credential.
+    InviteJoiner {
+        /// Its name.
+        name: String,
+        /// The ID of the credential.
+        credential: String,
+    },
+    /// Revoke a join credential.
+    RevokeJoinCredential {
+        /// Its ID.
+        credential: String,
+    },
     /// Remove a node or an invitation.
     RemoveNode {
         /// Its name.
@@ -581,6 +593,12 @@ async fn converse(server: &Arc<Server>, mut stream: UnixStream) -> io::Result<()
     reply(&mut write, &answer).await
 }
 
+/// Asks the leader to invite the node `name`, which has proved that it has the join credential
+/// with the ID `credential`.
+pub async fn invite_joiner(server: Arc<Server>, name: String, credential: String) -> Answer {
+    forwarding::answer(&server, Question::InviteJoiner { name, credential }).await
+}
+
 /// The question in the next line, or what is answered to a line that is none.
 async fn receive(lines: &mut (impl AsyncBufRead + Unpin)) -> io::Result<Result<Question, Answer>> {
     let mut line = String::new();
@@ -679,8 +697,17 @@ async fn answer(server: &Arc<Server>, question: Question, asking: NodeId) -> Ans
             Err(reason) => refused(reason),
         },
         Question::InviteNode => {
-            let invited = nodes::invite(server).await;
+            let invited = nodes::invite(server, None).await;
             invited.map_or_else(refused, |document| Answer::Invitation { document })
+        }
+        Question::InviteJoiner { name, credential } => {
+            let (name, credential) = (&name, &credential);
+            let invited = nodes::invite(server, Some(Joiner { name, credential })).await;
+            invited.map_or_else(refused, |document| Answer::Invitation { document })
+        }
+        Question::RevokeJoinCredential { credential } => {
+            let revoked = nodes::revoke_credential(server, &credential).await;
+            revoked.map_or_else(refused, |()| Answer::Done)
         }
         Question::RemoveNode { name } => {
             let removed = nodes::remove(server, &name, asking).await;

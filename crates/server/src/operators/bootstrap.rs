@@ -78,6 +78,12 @@ pub async fn draft(
 }
 
 impl Draft {
+    /// Stores only the domain in `folder`, with its anchor in the file `anchor`.
+    pub fn store_domain(&self, folder: &Folder, anchor: &Path) -> Result<(), StartError> {
+        let stored = self.domain.store(folder, anchor);
+        stored.map_err(StartError::Domain)
+    }
+
     /// Stores the domain in `folder`, with its anchor in the file `anchor`, and then the account.
     pub async fn store(&self, env: &Env, folder: &Folder, anchor: &Path) -> Result<(), NotStored> {
         let stored = self.domain.store(folder, anchor);

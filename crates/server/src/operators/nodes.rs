@@ -10,7 +10,7 @@ use strongroom_core::audit::server_events::{self, encoded};
 use strongroom_core::failure::Failure;
 use strongroom_core::kms::Kms;
 use strongroom_core::nodes::files::Invitation;
-use strongroom_core::nodes::{Message, NodeId, Nodes};
+use strongroom_core::nodes::{Joiner, Message, NodeId, Nodes};
 
 use crate::server::Server;
 use crate::server::node::{DRAIN_TIMEOUT, Drain};
@@ -58,21 +58,32 @@ pub(super) fn open(server: &Server) -> Result<(Arc<Kms>, Arc<Nodes>), String> {
 }
 
 /// Invites a node, on the leader, and returns the content of the invitation file.
-pub(super) async fn invite(server: &Server) -> Result<String, String> {
+pub(super) async fn invite(server: &Server, joiner: Option<Joiner<'_>>) -> Result<String, String> {
     let (kms, nodes) = open(server)?;
     let (_unchanging, seal) = server.hold_seal().await.map_err(|it| it.to_string())?;
-    let (node, expires) = nodes.invite().await.map_err(|it| it.to_string())?;
-    audit(
-        &kms,
-        "InviteNode",
-        [("node", &format!("invitation:{}", node.id))],
-    )
-    .await?;
+    let (node, expires) = nodes.invite(joiner).await.map_err(|it| it.to_string())?;
+    match joiner {
+        Some(Joiner { name, credential }) => {
+            let is_replacement = nodes.members().iter().any(|it| it.name == name);
+            let replaces = is_replacement.to_string();
+            let details = [
+                ("node", name),
+                ("joinCredential", credential),
+                ("replaces", &replaces),
+            ];
+            audit(&kms, "InviteNode", details).await?;
+        }
+        None => {
+            let name = format!("invitation:{}", node.id);
+            audit(&kms, "InviteNode", [("node", &name)]).await?;
+        }
+    }
     let expires = expires.0;
     let mut invitation = Invitation {
         node,
         seal,
         expires,
+        encrypted_secret: Vec::new(),
     };
     if let Some(address) = server.store_address() {
         invitation.node.store = address;
@@ -95,6 +106,15 @@ pub(super) async fn remove(server: &Server, name: &str, asking: NodeId) -> Resul
     let removed = nodes.remove(name, asking, audit.map_err(|it| it.to_string())?);
     removed.await.map_err(|it| it.to_string())?;
     Ok(is_drained)
+}
+
+/// Revokes the join credential `id`, on the leader.
+pub(super) async fn revoke_credential(server: &Server, id: &str) -> Result<(), String> {
+    let (kms, nodes) = open(server)?;
+    let audit = record(&kms, "RevokeJoinCredential", [("joinCredential", id)])
+        .and_then(|record| (kms.records).unowned_outbox(&record.event_id, &encoded(&record)?));
+    let revoked = nodes.revoke_credential(id, audit.map_err(|it| it.to_string())?);
+    revoked.await.map_err(|it| it.to_string())
 }
 
 /// Lets this node serve although the others have not confirmed etcd's history.

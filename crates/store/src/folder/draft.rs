@@ -5,10 +5,11 @@ use std::fs::{self, DirBuilder};
 use std::io;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use super::{
-    FOLDER_MODE, FORMAT_FILE, FolderError, Kind, LOCK_FILE, Lock, claim, sync_folder, sync_parent,
-    write_format,
+    FOLDER_MODE, FORMAT_FILE, Folder, FolderError, Kind, LOCK_FILE, Lock, claim, is_fresh,
+    sync_folder, sync_parent, take_lock, write_format,
 };
 
 /// Where the content lies before the folder is finished.
@@ -19,10 +20,29 @@ pub struct FolderDraft {
     path: PathBuf,
     content: PathBuf,
     is_new: bool,
-    _lock: Lock,
+    lock: Arc<Lock>,
 }
 
 impl FolderDraft {
+    /// Returns whether the folder at `path` is missing or empty. First completes a
+    /// [`FolderDraft::finish`] that was interrupted there.
+    pub fn can_begin(path: &Path) -> Result<bool, FolderError> {
+        if !path.try_exists()? {
+            return Ok(true);
+        }
+        let is_interrupted = || {
+            let is_finishing = path.join(FOLDER).join(FORMAT_FILE).exists();
+            is_finishing && !path.join(FORMAT_FILE).exists()
+        };
+        if is_interrupted() {
+            let _lock = take_lock(path)?;
+            if is_interrupted() {
+                move_content(path)?;
+            }
+        }
+        Ok(is_fresh(path)?)
+    }
+
     /// Begins to fill the folder at `path`, which is made with mode 0700 or is empty.
     pub fn begin(path: &Path) -> Result<Self, FolderError> {
         let is_new = !path.try_exists()?;
@@ -33,7 +53,7 @@ impl FolderDraft {
             path: path.to_owned(),
             content,
             is_new,
-            _lock: lock,
+            lock: Arc::new(lock),
         })
     }
 
@@ -42,23 +62,37 @@ impl FolderDraft {
         &self.content
     }
 
+    /// Returns [`FolderDraft::content`] as a data folder.
+    pub fn folder(&self) -> Folder {
+        Folder {
+            path: self.content.clone(),
+            lock: Arc::clone(&self.lock),
+        }
+    }
+
     /// Makes it a folder for `kind`. When this returns it is durable.
     pub fn finish(self, kind: Kind) -> Result<(), FolderError> {
         // Written before anything is moved: on a full disk all is taken back.
         write_format(&self.content, kind)?;
-        for entry in fs::read_dir(&self.content)? {
-            let name = entry?.file_name();
-            if name != FORMAT_FILE {
-                fs::rename(self.content.join(&name), self.path.join(&name))?;
-            }
-        }
-        sync_folder(&self.path)?;
-        // From here on servers open it.
-        fs::rename(self.content.join(FORMAT_FILE), self.path.join(FORMAT_FILE))?;
-        fs::remove_dir(&self.content)?;
-        sync_folder(&self.path)?;
-        Ok(sync_parent(&self.path)?)
+        Ok(move_content(&self.path)?)
     }
+}
+
+/// Moves the complete content of a draft into the folder at `path`.
+fn move_content(path: &Path) -> io::Result<()> {
+    let content = path.join(FOLDER);
+    for entry in fs::read_dir(&content)? {
+        let name = entry?.file_name();
+        if name != FORMAT_FILE {
+            fs::rename(content.join(&name), path.join(&name))?;
+        }
+    }
+    sync_folder(path)?;
+    // From here on servers open it.
+    fs::rename(content.join(FORMAT_FILE), path.join(FORMAT_FILE))?;
+    fs::remove_dir(&content)?;
+    sync_folder(path)?;
+    sync_parent(path)
 }
 
 impl Drop for FolderDraft {

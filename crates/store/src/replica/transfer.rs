@@ -103,6 +103,17 @@ pub async fn check_unused(shared: &dyn SharedStore) -> Result<(), TransferError>
         .ok_or(TransferError::InUse)
 }
 
+/// Reserves an unused shared store for `history`. Of several callers, only one succeeds.
+pub async fn claim(
+    shared: &dyn SharedStore,
+    history: &HistoryId,
+) -> Result<Revision, TransferError> {
+    check_unused(shared).await?;
+    let claim = vec![(layout::CLAIM.to_vec(), Some(history.to_vec()))];
+    let claimed = write(shared, (layout::CLAIM, 0), claim).await?;
+    claimed.ok_or(TransferError::InUse)
+}
+
 /// Copies all rows of `copy` to an unused shared store, reads them back, and returns their number.
 /// After a failure it removes what it wrote, as far as the store answers.
 pub async fn upload(
@@ -110,10 +121,7 @@ pub async fn upload(
     shared: &dyn SharedStore,
     history: &HistoryId,
 ) -> Result<u64, TransferError> {
-    check_unused(shared).await?;
-    let claim = vec![(layout::CLAIM.to_vec(), Some(history.to_vec()))];
-    let claimed = write(shared, (layout::CLAIM, 0), claim).await?;
-    let guard = (layout::CLAIM, claimed.ok_or(TransferError::InUse)?);
+    let guard = (layout::CLAIM, claim(shared, history).await?);
     let uploaded = copy_rows(copy, shared, guard).await;
     if uploaded.is_err() {
         // The first error says more than any that follows from it.

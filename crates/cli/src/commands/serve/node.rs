@@ -10,14 +10,47 @@ use strongroom_base::hex;
 use strongroom_core::nodes::files::NodeFile;
 use strongroom_core::nodes::{Handlers, NodeOptions};
 use strongroom_crypto::digest::sha256;
-use strongroom_store::{Folder, Kind, read_file};
+use strongroom_server::server::renewal::Renewal;
+use strongroom_store::{Folder, FolderDraft, Kind, read_file};
 use strongroom_store_etcd::Etcd;
 
 use crate::config::Config;
+use crate::joining::credential::Credential;
+use crate::joining::{self, JoinPort};
 use crate::{Failed, cluster};
 
 /// The longest file whose content is compared between nodes.
 const FILE_BYTES_MAX: u64 = 16 * 1024 * 1024;
+
+/// With `[cluster.join]`, opens the join port, and fills an empty data folder from an invitation.
+pub(super) async fn join(config: &Config) -> Result<Option<JoinPort>, Failed> {
+    let (Some(cluster), Some(table)) = (&config.cluster, join_table(config)) else {
+        return Ok(None);
+    };
+    let port = JoinPort::bind(table, cluster.identity()?.name).await?;
+    if FolderDraft::can_begin(&config.data)? {
+        // A folder that cannot be written is reported before any node is asked.
+        drop(FolderDraft::begin(&config.data)?);
+        joining::join(config, table, &port).await;
+    }
+    Ok(Some(port))
+}
+
+/// Returns what reports a join credential that has become unusable.
+pub(super) fn credential_report(config: &Config) -> Option<Renewal> {
+    let file = join_table(config)?.credential_file.clone();
+    let files = vec![file.clone()];
+    let read = move || {
+        Credential::read(&file)
+            .map(drop)
+            .map_err(|it| it.to_string())
+    };
+    Some(Renewal::new(files, Box::new(read)))
+}
+
+fn join_table(config: &Config) -> Option<&joining::Configured> {
+    config.cluster.as_ref()?.join.as_ref()
+}
 
 /// Returns how the server takes part in its cluster, or `None` for a single server. The folder and
 /// the configuration must agree, so that a node never serves its copy alone by mistake.
@@ -36,11 +69,12 @@ pub(super) fn options(config: &Config) -> Result<Option<NodeOptions>, Failed> {
         );
     };
     let cluster = cluster::required(config.cluster.as_ref())?;
+    let identity = cluster.identity()?;
     let listener = TcpListener::bind(cluster.listen);
     Ok(Some(NodeOptions {
-        name: cluster.name.clone(),
-        address: cluster.address(),
-        zone: cluster.zone.clone(),
+        name: identity.name,
+        address: identity.address,
+        zone: identity.zone,
         lease: cluster.lease(),
         serves_without_store: cluster.serve_without_etcd.unwrap_or(true),
         listener: listener.map_err(|it| format!("[cluster] listen {}: {it}", cluster.listen))?,
@@ -89,7 +123,12 @@ fn settings(config: &Config) -> impl Fn() -> BTreeMap<String, String> + use<> {
         providers.map(|it| (it.issuer.clone(), (it.audiences.clone(), it.keys.clone())));
     let providers: BTreeMap<_, _> = providers.collect();
     let roots = config.attestation_roots.clone();
+    let credential = join_table(config).map(|table| table.credential_file.clone());
     move || {
+        let id = |file| json!(Credential::read(file).ok().map(|it| it.id()));
+        let credential = credential
+            .as_deref()
+            .map(|it| ("[cluster.join] credential_file", id(it)));
         let providers = providers.iter();
         let providers = providers.map(|(issuer, it)| json!([issuer, it.0, content(&it.1)]));
         let from_files = [
@@ -100,6 +139,7 @@ fn settings(config: &Config) -> impl Fn() -> BTreeMap<String, String> + use<> {
             .iter()
             .chain(&tokens)
             .chain(&backup)
+            .chain(&credential)
             .chain(&from_files);
         all.map(|(name, value)| ((*name).to_owned(), digest(value.to_string().as_bytes())))
             .collect()

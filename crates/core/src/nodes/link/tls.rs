@@ -27,9 +27,9 @@ const PROTOCOLS: &[&[u8]] = &[b"strongroom-link/1"];
 
 /// A key pair of the node link.
 #[derive(Clone)]
-pub(in crate::nodes) struct LinkKey {
+pub struct LinkKey {
     /// The SubjectPublicKeyInfo.
-    pub(in crate::nodes) public: Vec<u8>,
+    pub public: Vec<u8>,
     signer: Arc<CertifiedKey>,
 }
 
@@ -43,7 +43,8 @@ struct Pinned {
 }
 
 impl LinkKey {
-    pub(in crate::nodes) fn from_seed(seed: &Secret<[u8; 32]>) -> io::Result<Self> {
+    /// Derives the key pair from `seed`.
+    pub fn from_seed(seed: &Secret<[u8; 32]>) -> io::Result<Self> {
         let pair = Ed25519KeyPair::from_seed(seed.expose());
         let (public, private) = (pair.public_spki(), pair.to_pkcs8());
         let private = PrivatePkcs8KeyDer::from(private.expose().as_slice());
@@ -53,7 +54,7 @@ impl LinkKey {
     }
 
     /// Returns what accepts connections from the keys that `is_pinned` allows.
-    pub(in crate::nodes) fn acceptor(&self, is_pinned: IsPinned) -> io::Result<TlsAcceptor> {
+    pub fn acceptor(&self, is_pinned: IsPinned) -> io::Result<TlsAcceptor> {
         let own = AlwaysResolvesServerRawPublicKeys::new(Arc::clone(&self.signer));
         let mut config = ServerConfig::builder_with_provider(aws_lc_rs::default_provider().into())
             .with_protocol_versions(&[&TLS13])
@@ -67,7 +68,7 @@ impl LinkKey {
     }
 
     /// Returns what connects to the holder of the public key `peer`.
-    pub(super) fn connector(&self, peer: Vec<u8>) -> io::Result<TlsConnector> {
+    pub fn connector(&self, peer: Vec<u8>) -> io::Result<TlsConnector> {
         let own = AlwaysResolvesClientRawPublicKeys::new(Arc::clone(&self.signer));
         let mut config = ClientConfig::builder_with_provider(aws_lc_rs::default_provider().into())
             .with_protocol_versions(&[&TLS13])

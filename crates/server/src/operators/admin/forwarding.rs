@@ -119,6 +119,8 @@ fn place(question: &Question) -> Place {
         | Question::ChangeSlots { .. }
         | Question::Recover { .. }
         | Question::InviteNode
+        | Question::InviteJoiner { .. }
+        | Question::RevokeJoinCredential { .. }
         | Question::RemoveNode { .. } => Place::Leader,
     }
 }

@@ -194,7 +194,7 @@ impl Cluster {
     }
 
     pub(super) async fn invite(&self) -> NodeFile {
-        self.nodes[0].nodes().invite().await.ok().unwrap().0
+        self.nodes[0].nodes().invite(None).await.ok().unwrap().0
     }
 
     pub(super) async fn join(&self, file: NodeFile) -> Node {
