@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use strongroom_policy::Principal;
+use strongroom_store::{folder_of, make_folder};
 use tokio::net::{UnixListener, UnixStream};
 
 /// The most sockets of services.
@@ -33,7 +34,7 @@ pub struct ServiceSocket {
 
 impl ServiceSocket {
     /// Listens at `path` for the service `principal`, such as `s3.amazonaws.com`. What an earlier server left
-    /// there is removed.
+    /// there is removed, and a missing folder is created with mode 0700.
     ///
     /// # Errors
     /// A name that no service has, a folder that others can enter, a path that is in use or too long.
@@ -139,6 +140,8 @@ fn bind(principal: &str, path: &Path) -> Result<ServiceSocket> {
     let Some(Principal::Service(principal)) = Principal::parse("Service", principal) else {
         return Err(invalid("no service has this name"));
     };
+    // A volume that two containers share belongs to root, so the socket needs a folder within it.
+    make_folder(folder_of(path))?;
     Ok(ServiceSocket {
         principal: principal.into(),
         listener: listen(path, Reach::Owner)?,

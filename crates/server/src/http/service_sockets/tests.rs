@@ -35,6 +35,15 @@ async fn a_socket_is_its_users_own() {
 }
 
 #[tokio::test]
+async fn a_missing_folder_is_created_for_the_user_alone() {
+    let volume = tempfile::tempdir().unwrap();
+    fs::set_permissions(volume.path(), Permissions::from_mode(0o2777)).unwrap();
+    let folder = volume.path().join("sockets");
+    ServiceSocket::bind("s3.amazonaws.com", &folder.join("s3.sock")).unwrap();
+    assert_eq!(fs::metadata(&folder).unwrap().mode() & 0o777, 0o700);
+}
+
+#[tokio::test]
 async fn what_others_could_reach_or_is_no_socket_is_refused() {
     let folder = private_folder();
     let open = folder.path().join("open");
@@ -56,7 +65,7 @@ async fn what_others_could_reach_or_is_no_socket_is_refused() {
         ),
         (
             "s3.amazonaws.com",
-            "absent/s3.sock",
+            "absent/folder/s3.sock",
             "No such file or directory (os error 2)",
         ),
         ("s3", "s3.sock", "no service has this name"),
