@@ -48,6 +48,7 @@ const SUITES: &[(&str, Client)] = &[
     ("key-stores", Client::Python("key_stores")),
     ("xks", Client::Python("xks")),
     ("encryption-sdk", Client::Python("encryption_sdk")),
+    ("helm", Client::Python("helm")),
     ("policy", Client::Twin),
     ("javascript", Client::Node),
 ];
@@ -59,6 +60,7 @@ const LONG: &[(&str, &str)] = &[
     ("hardware-long", "hardware/long"),
     ("terraform-long", "terraform/long"),
     ("unattended-long", "unattended/long"),
+    ("helm-long", "helm/long"),
     ("table", "python/table"),
     ("vectors", "python/vectors"),
     ("programs", "programs"),
@@ -276,6 +278,22 @@ fn command(client: Client) -> Outcome<Command> {
             tools::install_for_unattended()?;
             let mut command = pytest(folder)?;
             command.env("STRONGROOM_TEST_BUILD", build_debug()?.join("strongroom"));
+            Ok(command)
+        }
+        Client::Python("helm") => {
+            let mut command = pytest("helm")?;
+            // Without the variable, the tests that run Helm count as skipped.
+            if tools::has_micromamba() {
+                command.env("HELM", tools::install_helm()?.join("helm"));
+            }
+            Ok(command)
+        }
+        Client::Python("helm/long") => {
+            tools::install_for_pods()?;
+            let mut command = pytest("helm/long")?;
+            command.env("HELM", tools::install_helm()?.join("helm"));
+            let kubernetes = tools::install_kube_apiserver()?;
+            command.env("KUBE_APISERVER", kubernetes.join("kube-apiserver"));
             Ok(command)
         }
         Client::Python("secrets") => {

@@ -27,6 +27,7 @@ mod prove;
 mod python;
 mod queue;
 mod release;
+mod roots;
 mod run;
 mod server;
 mod silence;

@@ -9,6 +9,7 @@ use std::time::Instant;
 use crate::Outcome;
 use crate::bench::build_profiled;
 use crate::limit::Watch;
+use crate::roots;
 use crate::run::{output, root, target};
 use crate::server::{
     LIBRARY, TOKEN, build, build_token, descendants, empty, first_line, library_of, member,
@@ -37,7 +38,9 @@ fn try_and_lay_out(built: &Path) -> Outcome<()> {
     refuse_test_hooks(built)?;
     let target = target()?;
     let figures = try_alone(built, &target.join("alone"))?;
-    let binary = lay_out(built, &target.join("container"))?;
+    let container = target.join("container");
+    let binary = lay_out(built, &container)?;
+    roots::write_bundle(&container)?;
     let library = library_of(built).ok_or("the build produced no PKCS#11 library")?;
     let copied = fs::copy(&library, binary.with_file_name(LIBRARY));
     copied.map_err(|error| format!("{}: {error}", library.display()))?;

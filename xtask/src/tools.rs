@@ -26,6 +26,7 @@ const fn tool(probe: &'static [&'static str], package: &'static str, named: &'st
 
 const SEAWEEDFS_VERSION: &str = "4.18";
 const KUBERNETES_VERSION: &str = "1.34.3";
+const HELM_VERSION: &str = "4.2.0";
 const OPENTOFU_VERSION: &str = "1.11.5";
 const AWS_PROVIDER_VERSION: &str = "6.46.0";
 const NODE_PROBE: &str = "process.exit(Number(process.versions.node.split('.')[0]) >= 20 ? 0 : 1)";
@@ -133,6 +134,12 @@ const FOR_OPENTOFU: &[Tool] = &[
     ),
     tool(&["mount", "--version"], "mount", "mount of util-linux"),
 ];
+/// What `helm-long` needs to build the image and run the chart's containers.
+const FOR_PODS: &[Tool] = &[
+    OPENSSL,
+    tool(&["buildah", "--version"], "buildah", "Buildah"),
+    tool(&["crun", "--version"], "crun", "crun"),
+];
 const FOR_PROOF: &[Tool] = &[
     VALGRIND,
     tool(&["c++", "--version"], "g++", "a C++ compiler"),
@@ -221,6 +228,8 @@ pub(crate) fn install_for_proof() -> Outcome<()> {
     install(FOR_PROOF)?;
     install_for_isolation()?;
     install_kube_apiserver()?;
+    install_helm()?;
+    install_for_pods()?;
     install_opentofu()?;
     install_seaweedfs().map(drop)
 }
@@ -235,6 +244,17 @@ pub(crate) fn install_kube_apiserver() -> Outcome<PathBuf> {
     install(&[ETCD, ETCDCTL])?;
     let probe = ["kube-apiserver", "--version"];
     install_from_conda_forge(&[("kubernetes-server", KUBERNETES_VERSION)], probe)
+}
+
+/// Installs conda-forge's Helm, and returns the directory of `helm`.
+pub(crate) fn install_helm() -> Outcome<PathBuf> {
+    install_from_conda_forge(&[("kubernetes-helm", HELM_VERSION)], ["helm", "version"])
+}
+
+/// Installs what builds the image and runs it as pods.
+pub(crate) fn install_for_pods() -> Outcome<()> {
+    install(FOR_PODS)?;
+    install_for_isolation()
 }
 
 /// Installs OpenTofu and the AWS provider, and returns the directory with `bin` and `plugins`.

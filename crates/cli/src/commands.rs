@@ -22,6 +22,7 @@ pub(crate) mod kubernetes;
 pub(crate) mod man;
 pub(crate) mod move_store;
 pub(crate) mod node;
+pub(crate) mod pause;
 pub(crate) mod restore;
 pub(crate) mod s3;
 pub(crate) mod seal;
