@@ -1,6 +1,7 @@
 //! The table `[cluster]` of a configuration, and the connection to etcd that it describes.
 
 pub(crate) mod identity;
+mod join_table;
 
 use std::net::SocketAddr;
 use std::ops::RangeInclusive;
@@ -17,8 +18,9 @@ use strongroom_store_etcd::{Etcd, Location, Options};
 
 use crate::config_paths::place_file;
 use crate::input::fields;
-use crate::{Failed, joining, output};
+use crate::{Failed, output};
 use identity::{check_address, check_name};
+pub(crate) use join_table::JoinTable;
 
 const LEASE_SECONDS: RangeInclusive<u64> = 2..=300;
 const LEASE_SECONDS_DEFAULT: u64 = 5;
@@ -48,7 +50,7 @@ pub(crate) struct Configured {
     #[serde(default)]
     etcd: EtcdAccess,
     /// How nodes join without an operator.
-    pub(crate) join: Option<joining::Configured>,
+    pub(crate) join: Option<JoinTable>,
 }
 
 /// The table `[cluster.etcd]`.

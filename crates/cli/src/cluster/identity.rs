@@ -102,7 +102,7 @@ fn with_port(address: &str, port: u16) -> String {
 }
 
 /// Returns whether `address` is a `HOST:PORT` to which a node can connect.
-pub(crate) fn is_address(address: &str) -> bool {
+pub(super) fn is_address(address: &str) -> bool {
     match address.parse::<SocketAddr>() {
         Ok(address) => !address.ip().is_unspecified() && address.port() != 0,
         Err(_) => address.rsplit_once(':').is_some_and(|(host, port)| {

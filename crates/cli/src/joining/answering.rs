@@ -13,9 +13,10 @@ use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
 use super::credential::Credential;
+use super::invitations;
 use super::protocol::{Reply, Request, STEP_TIMEOUT, receive, send};
-use super::{Configured, invitations};
 use crate::Failed;
+use crate::cluster::JoinTable;
 use crate::cluster::identity::check_name;
 
 /// The most connections at a time. One more closes the oldest, so that idle connections of
@@ -39,7 +40,7 @@ struct Node {
 
 impl JoinPort {
     /// Checks the credential, and listens as the node `name`.
-    pub(crate) async fn bind(table: &Configured, name: String) -> Result<Self, Failed> {
+    pub(crate) async fn bind(table: &JoinTable, name: String) -> Result<Self, Failed> {
         Credential::read(&table.credential_file)?;
         let address = table.listen;
         let listener = TcpListener::bind(address).await.map_err(|error| {

@@ -10,8 +10,9 @@ use tokio::time::{sleep, timeout};
 
 use super::credential::Credential;
 use super::protocol::{Reply, Request, STEP_TIMEOUT, receive, send};
-use super::{Configured, JoinPort, invitations};
+use super::{JoinPort, invitations};
 use crate::Failed;
+use crate::cluster::JoinTable;
 use crate::config::Config;
 use crate::table::printable;
 
@@ -52,7 +53,7 @@ impl Attempts {
 }
 
 /// Creates the data folder from an invitation, however long it takes to get one.
-pub(crate) async fn join(config: &Config, table: &Configured, port: &JoinPort) {
+pub(crate) async fn join(config: &Config, table: &JoinTable, port: &JoinPort) {
     let joining = async {
         let mut attempts = Attempts::default();
         let namesake = loop {
@@ -78,7 +79,7 @@ pub(crate) async fn join(config: &Config, table: &Configured, port: &JoinPort) {
     port.answer_during(joining).await;
 }
 
-async fn try_to_join(config: &Config, table: &Configured, name: &str) -> Result<(), Obstacle> {
+async fn try_to_join(config: &Config, table: &JoinTable, name: &str) -> Result<(), Obstacle> {
     let passing = |error: Failed| Obstacle::Passing(error.to_string());
     let credential = Credential::read(&table.credential_file).map_err(passing)?;
     invitations::check_destination(config).map_err(passing)?;
@@ -117,7 +118,7 @@ async fn try_to_join(config: &Config, table: &Configured, name: &str) -> Result<
 
 /// Returns whether this node is the first of the listed nodes, and none of them has data. Waits
 /// until that is known, because a silent node may have the only copy of an earlier cluster.
-pub(crate) async fn is_founder(table: &Configured, port: &JoinPort) -> Result<bool, Failed> {
+pub(crate) async fn is_founder(table: &JoinTable, port: &JoinPort) -> Result<bool, Failed> {
     let deciding = async {
         let mut attempts = Attempts::default();
         loop {
@@ -160,7 +161,7 @@ fn decide(replies: &[(&str, Result<Reply, String>)], own: &str) -> Result<bool, 
 
 /// Asks all listed nodes at once whether they have data.
 async fn describe_all<'t>(
-    table: &'t Configured,
+    table: &'t JoinTable,
     credential: &Credential,
 ) -> Vec<(&'t str, Result<Reply, String>)> {
     let start = |address: &String| {

@@ -48,7 +48,7 @@ pub(super) fn credential_report(config: &Config) -> Option<Renewal> {
     Some(Renewal::new(files, Box::new(read)))
 }
 
-fn join_table(config: &Config) -> Option<&joining::Configured> {
+fn join_table(config: &Config) -> Option<&cluster::JoinTable> {
     config.cluster.as_ref()?.join.as_ref()
 }
 
