@@ -1,5 +1,6 @@
-//! The error for a request to an AWS service that the endpoint does not provide, encoded in that
-//! service's protocol so that its clients display it. Nothing here authenticates a request.
+//! The errors for a request to an AWS service that the endpoint does not provide, or without TLS,
+//! encoded in that service's protocol so that its clients display them. Nothing here authenticates
+//! a request.
 
 use http::header::{AUTHORIZATION, CONTENT_TYPE};
 use http::{HeaderMap, HeaderValue, Response, StatusCode, Uri};
@@ -10,6 +11,8 @@ use crate::sigv4::{S3, TERMINATOR};
 use crate::{cbor, query, xml};
 
 const CODE: &str = "UnsupportedService";
+const TLS_CODE: &str = "HttpsRequired";
+const TLS_MESSAGE: &str = "This port uses TLS. Replace http:// with https:// in the URL.";
 const NAME_BYTES_MAX: usize = 64;
 
 /// Returns the service in the credential scope of a signed request or presigned URL.
@@ -42,15 +45,41 @@ pub fn response(
     message: &str,
     request_id: &str,
 ) -> Response<Vec<u8>> {
-    let format = Format::of(uri, headers, service);
-    let mut response = Response::new(format.body(message, request_id));
+    encode(Format::of(uri, headers, service), CODE, message, request_id)
+}
+
+/// Builds the error response for a plain HTTP request to a TLS listener.
+pub fn https_required(uri: &Uri, headers: &HeaderMap) -> Response<Vec<u8>> {
+    let is_call = headers.contains_key(CONTENT_TYPE);
+    match signing_name(uri, headers).or(is_call.then_some("")) {
+        Some(service) => encode(Format::of(uri, headers, service), TLS_CODE, TLS_MESSAGE, ""),
+        None => plain_text(TLS_MESSAGE),
+    }
+}
+
+/// Builds an error response for a browser or `curl`.
+pub fn plain_text(message: &str) -> Response<Vec<u8>> {
+    let mut response = Response::new(format!("{message}\n").into_bytes());
+    *response.status_mut() = StatusCode::BAD_REQUEST;
+    let text = HeaderValue::from_static("text/plain; charset=utf-8");
+    response.headers_mut().insert(CONTENT_TYPE, text);
+    response
+}
+
+fn encode(
+    format: Format,
+    code: &'static str,
+    message: &str,
+    request_id: &str,
+) -> Response<Vec<u8>> {
+    let mut response = Response::new(format.body(code, message, request_id));
     *response.status_mut() = StatusCode::BAD_REQUEST;
     let headers = response.headers_mut();
     headers.insert(
         CONTENT_TYPE,
         HeaderValue::from_static(format.content_type()),
     );
-    headers.insert("x-amzn-errortype", HeaderValue::from_static(CODE));
+    headers.insert("x-amzn-errortype", HeaderValue::from_static(code));
     if let Ok(id) = HeaderValue::from_str(request_id) {
         headers.insert("x-amzn-requestid", id);
     }
@@ -125,14 +154,14 @@ impl Format {
         }
     }
 
-    fn body(self, message: &str, id: &str) -> Vec<u8> {
+    fn body(self, code: &'static str, message: &str, id: &str) -> Vec<u8> {
         let fields = format!(
-            "<Code>{CODE}</Code><Message>{}</Message>",
+            "<Code>{code}</Code><Message>{}</Message>",
             xml::escape(message)
         );
         let document = match self {
-            Self::Json(_) => return error::body(CODE, Origin::Modelled, Some(message)),
-            Self::Cbor => return cbor::error(CODE, Some(message)),
+            Self::Json(_) => return error::body(code, Origin::Modelled, Some(message)),
+            Self::Cbor => return cbor::error(code, Some(message)),
             Self::Xml => format!(
                 "<ErrorResponse><Error><Type>Sender</Type>{fields}</Error>\
                  <RequestId>{id}</RequestId></ErrorResponse>"

@@ -20,7 +20,8 @@ use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
 use strongroom_aws::s3::Code;
 use strongroom_aws::s3::admission::TlsVersion;
-use strongroom_workers::{BoxFuture, Workers};
+use strongroom_aws::unsupported::https_required;
+use strongroom_workers::{BoxFuture, Workers, cleartext};
 use tokio::io::{AsyncRead, AsyncWrite, BufReader};
 use tokio::net::{TcpListener, TcpStream, UnixListener, UnixStream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
@@ -157,9 +158,12 @@ async fn accept(
                 let Some(tls) = tls else {
                     return connection.serve(stream).await;
                 };
-                let stream = BufReader::with_capacity(TLS_READ_BYTES, stream);
-                let handshake = timeout(HANDSHAKE_TIMEOUT, tls.accept(stream));
-                if let Ok(Ok(stream)) = handshake.await {
+                let handshake = async move {
+                    let stream = cleartext::require_tls(stream, https_required).await?;
+                    let stream = BufReader::with_capacity(TLS_READ_BYTES, stream);
+                    tls.accept(stream).await.ok()
+                };
+                if let Ok(Some(stream)) = timeout(HANDSHAKE_TIMEOUT, handshake).await {
                     let version = stream.get_ref().1.protocol_version();
                     connection.with_tls(version).serve(stream).await;
                 }

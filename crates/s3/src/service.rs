@@ -32,6 +32,9 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
 /// Maximum size of a response. The largest reports on each of 1,000 keys to delete.
 const RESPONSE_BYTES_MAX: usize = 2 << 20;
 
+const NO_SERVER: &str = "The S3 gateway cannot reach the Strongroom server. Start the server, or \
+                         check the gateway's --service option and its log.";
+
 /// A client for the service.
 pub struct Service {
     socket: PathBuf,
@@ -121,7 +124,10 @@ impl Service {
 
     async fn connect(&self) -> Result<SendRequest<Full<Bytes>>, Error> {
         let stream = UnixStream::connect(&self.socket).await;
-        let stream = stream.map_err(|error| unavailable(&error))?;
+        let stream = stream.map_err(|error| Error {
+            message: NO_SERVER.to_owned(),
+            ..unavailable(&error)
+        })?;
         let (sender, connection) = http1::handshake(TokioIo::new(stream))
             .await
             .map_err(|error| unavailable(&error))?;

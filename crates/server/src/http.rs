@@ -30,8 +30,9 @@ use hyper::body::{Body, Incoming};
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::server::conn::auto::Builder;
+use strongroom_aws::unsupported::https_required;
 use strongroom_core::threads::unbroken::{Panicked, Unbroken};
-use strongroom_workers::BoxFuture;
+use strongroom_workers::{BoxFuture, cleartext};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream, UnixStream};
 use tokio::sync::watch;
@@ -326,8 +327,11 @@ fn accept(
                 serve_connection(shared, stream, peer(Channel::Clear), stopped).await;
             }
             Some(acceptor) => {
-                if let Ok(Ok(stream)) =
-                    tokio::time::timeout(HANDSHAKE_TIME_MAX, acceptor.accept(stream)).await
+                let handshake = async move {
+                    let stream = cleartext::require_tls(stream, https_required).await?;
+                    acceptor.accept(stream).await.ok()
+                };
+                if let Ok(Some(stream)) = tokio::time::timeout(HANDSHAKE_TIME_MAX, handshake).await
                 {
                     let spoken = Arc::new(spoken(&stream));
                     serve_connection(shared, stream, peer(Channel::Tls(spoken)), stopped).await;

@@ -1,6 +1,8 @@
 //! The threads that serve connections, each with a runtime of its own: a request stays on one thread from its first
 //! byte to its last, and what requests of one turn ask of others leaves in one message.
 
+pub mod cleartext;
+
 use std::cell::Cell;
 use std::io;
 use std::pin::Pin;

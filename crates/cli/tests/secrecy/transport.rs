@@ -176,7 +176,9 @@ fn tls_is_insisted_on_by_both_sides() {
     let mut said = Vec::new();
     // The server may close before it has read all.
     let _ended = stream.read_to_end(&mut said);
-    assert!(!said.starts_with(b"HTTP"), "no HTTP without TLS");
+    let said = String::from_utf8_lossy(&said);
+    assert!(said.starts_with("HTTP/1.1 400"), "{said}");
+    assert!(said.ends_with("with https:// in the URL.\n"), "{said}");
 }
 
 /// The first bytes of the answer to a hello of TLS 1.`minor - 1`, with a cipher suite that fits the server's
@@ -318,7 +320,8 @@ fn tls_files_that_cannot_be_used_are_named() {
         (
             "server.key",
             Some(another_key.as_bytes()),
-            "the key does not match the certificate in FOLDER/server.pem",
+            "the key does not match the certificate in FOLDER/server.pem; use the key of that \
+             certificate, which must come first in its file",
         ),
     ];
     for (name, content, reason) in cases {

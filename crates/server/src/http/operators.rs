@@ -28,6 +28,9 @@ const HEADER_BYTES_MAX: usize = 8 << 10;
 /// How long a connection may take; each is good for one request.
 const CONNECTION_TIME_MAX: Duration = Duration::from_secs(10);
 
+const NOT_SERVED: &str = "This port serves only GET /metrics, /health and /ready. The APIs and the \
+                          web console have their own ports.\n";
+
 const TEXT: &str = "text/plain; charset=utf-8";
 const JSON: &str = "application/json";
 
@@ -66,7 +69,7 @@ async fn respond(
     request: Request<Incoming>,
 ) -> Result<Response<Full<Bytes>>, Infallible> {
     if !matches!(*request.method(), Method::GET | Method::HEAD) {
-        let mut refused = response(StatusCode::METHOD_NOT_ALLOWED, TEXT, "GET or HEAD only\n");
+        let mut refused = response(StatusCode::METHOD_NOT_ALLOWED, TEXT, NOT_SERVED);
         let headers = refused.headers_mut();
         headers.insert(ALLOW, HeaderValue::from_static("GET, HEAD"));
         return Ok(refused);
@@ -75,7 +78,7 @@ async fn respond(
         "/metrics" => tell_metrics(server).await,
         "/health" => response(StatusCode::OK, TEXT, "ok\n"),
         "/ready" => tell_readiness(&readiness::obstacles(&server).await),
-        _ => response(StatusCode::NOT_FOUND, TEXT, "/metrics, /health or /ready\n"),
+        _ => response(StatusCode::NOT_FOUND, TEXT, NOT_SERVED),
     })
 }
 

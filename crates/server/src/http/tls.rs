@@ -139,7 +139,10 @@ fn certified(chain: &Path, key: &Path, key_setting: &'static str) -> io::Result<
             let (key, chain) = (key.display(), chain.display());
             Err(io::Error::new(
                 io::ErrorKind::InvalidData,
-                format!("{key}: the key does not match the certificate in {chain}"),
+                format!(
+                    "{key}: the key does not match the certificate in {chain}; use the key of that \
+                     certificate, which must come first in its file"
+                ),
             ))
         }
         Err(_) => {

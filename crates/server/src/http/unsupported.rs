@@ -2,8 +2,8 @@
 //! on the request's head, so it needs no authentication and a sealed server returns it too.
 
 use bytes::Bytes;
-use http::header::{CONNECTION, EXPECT, TRANSFER_ENCODING};
-use http::{HeaderValue, Request, Response};
+use http::header::{ACCEPT, AUTHORIZATION, CONNECTION, EXPECT, TRANSFER_ENCODING};
+use http::{HeaderValue, Method, Request, Response};
 use http_body_util::{BodyExt, Full};
 use hyper::body::Incoming;
 use strongroom_aws::s3::control;
@@ -16,12 +16,19 @@ use crate::development::controls;
 use crate::server::Server;
 use crate::{protocol, services};
 
+const OTHER_PORTS: &str = "This port serves Strongroom's AWS APIs, for the AWS CLI and SDKs. The web \
+     console, and /metrics, /health and /ready, have their own ports: see [console] and [metrics] \
+     in the configuration, or the message that the server prints when it starts.";
+
 /// Returns the error response if `request` is for a service that is not provided here.
 pub(super) fn rejection<B>(server: &Server, request: &Request<B>) -> Option<Response<Full<Bytes>>> {
     let (uri, headers) = (request.uri(), request.headers());
     // A call to a provided API with the wrong scope gets AWS's signature error instead.
     if protocol::has_known_target(headers) || uri.path().starts_with(controls::PREFIX) {
         return None;
+    }
+    if is_for_other_port(request) {
+        return Some(unsupported::plain_text(OTHER_PORTS).map(Full::from));
     }
     let name =
         unsupported::signing_name(uri, headers).or_else(|| unsupported::unsigned_name(headers))?;
@@ -52,6 +59,20 @@ pub(super) async fn discard(request: Request<Incoming>) {
     }
     let mut body = request.into_body();
     while let Some(Ok(_)) = body.frame().await {}
+}
+
+/// Returns whether `request` comes from a browser's address bar or from a monitor.
+fn is_for_other_port<B>(request: &Request<B>) -> bool {
+    let (uri, headers) = (request.uri(), request.headers());
+    if request.method() != Method::GET
+        || uri.query().is_some()
+        || headers.contains_key(AUTHORIZATION)
+    {
+        return false;
+    }
+    let accept = headers.get(ACCEPT);
+    accept.is_some_and(|types| types.as_bytes().starts_with(b"text/html"))
+        || matches!(uri.path(), "/metrics" | "/health" | "/ready")
 }
 
 fn message(name: &str, path: &str) -> String {
