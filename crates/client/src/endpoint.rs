@@ -22,7 +22,7 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 
-use crate::tls::{Trusted, connector, invalid};
+use crate::tls::{TlsFault, Trusted, connector, invalid};
 
 /// How long connecting may take, TLS and all.
 const CONNECT_TIME_MAX: Duration = Duration::from_secs(10);
@@ -169,7 +169,10 @@ impl fmt::Display for Unreachable {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Connect(error) => write!(out, "{error}"),
-            Self::Tls(error) => write!(out, "TLS failed: {error}"),
+            Self::Tls(error) => match TlsFault::of(error) {
+                Some(fault) => write!(out, "TLS failed: {fault}"),
+                None => write!(out, "TLS failed: {error}"),
+            },
             Self::Timeout => out.write_str("the request timed out"),
             Self::Ended(reason) => write!(out, "the connection was closed: {reason}"),
         }

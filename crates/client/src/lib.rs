@@ -11,4 +11,4 @@ pub use endpoint::{Connection, Endpoint, Unreachable};
 pub use flow::{Flow, Flowing};
 pub use kms::{Credentials, KmsClient, NotDone, Service};
 pub use s3::{S3Client, S3Options};
-pub use tls::{Trusted, certificates, private_key, read_pem, roots};
+pub use tls::{TlsFault, Trusted, certificates, private_key, read_pem, roots};

@@ -1,13 +1,19 @@
 //! Why a call was not done, and what to do next. It repeats what the server said, and makes nothing up.
 
 use std::fmt::Write;
+use std::io::ErrorKind;
 
 use strongroom_base::id::{KeyId, Region};
-use strongroom_client::{NotDone, Unreachable};
+use strongroom_client::{NotDone, TlsFault, Unreachable};
 use strongroom_envelope::Context;
 
 use super::settings::{Settings, without_login};
 use crate::table::printable;
+
+const CHECK_ENDPOINT: &str = "check the endpoint: --endpoint-url URL, or AWS_ENDPOINT_URL";
+const CHECK_PORT: &str = "use the port of the server's `listen` setting, by default 4599";
+const NO_ENDPOINT: &str = "no endpoint is set, so the request was for AWS; to call Strongroom, pass \
+                           --endpoint-url or set AWS_ENDPOINT_URL";
 
 /// What a call was about.
 #[derive(Clone, Copy)]
@@ -67,18 +73,78 @@ fn unreachable(
     region: &Region,
 ) -> (String, Option<String>) {
     let url = without_login(&settings.url(region).unwrap_or_default());
+    let next = match error {
+        _ if settings.endpoint.is_none() && !matches!(error, Unreachable::Tls(_)) => {
+            NO_ENDPOINT.to_owned()
+        }
+        Unreachable::Tls(error) => after_handshake(TlsFault::of(error).as_ref(), settings),
+        Unreachable::Connect(error) if error.kind() == ErrorKind::ConnectionRefused => {
+            after_closed_port(&url).to_owned()
+        }
+        Unreachable::Ended(_) => format!("check the scheme, and {CHECK_PORT}"),
+        Unreachable::Connect(_) | Unreachable::Timeout => CHECK_ENDPOINT.to_owned(),
+    };
+    (format!("cannot reach {url}: {error}"), Some(next))
+}
+
+fn after_closed_port(url: &str) -> &'static str {
     let is_here = ["//127.0.0.1", "//localhost", "//[::1]"]
         .iter()
         .any(|host| url.contains(host));
-    let next = match error {
-        Unreachable::Tls(_) => "pass the CA certificate to trust: --ca FILE",
-        _ if is_here => "start a server: strongroom dev",
-        _ => "check the endpoint: --endpoint-url URL, or AWS_ENDPOINT_URL",
+    match is_here {
+        true if url.starts_with("http:") => {
+            "check the port, or start the server: strongroom serve, or for development strongroom dev"
+        }
+        true => "check the port, or start the server: strongroom serve",
+        false => {
+            "check the port, that the server runs, and that its `listen` setting is not 127.0.0.1"
+        }
+    }
+}
+
+fn after_handshake(fault: Option<&TlsFault>, settings: &Settings) -> String {
+    match (fault, &settings.ca) {
+        (Some(TlsFault::NotTls), _) => {
+            format!("use http:// if the server has no [tls] table; otherwise {CHECK_PORT}")
+        }
+        (Some(TlsFault::Closed), _) => CHECK_PORT.to_owned(),
+        (Some(TlsFault::Untrusted), None) => {
+            "pass the CA certificate to trust: --ca FILE, or AWS_CA_BUNDLE".to_owned()
+        }
+        (Some(TlsFault::Untrusted), Some(ca)) => format!(
+            "{} must contain the server's CA, and the server's certificate file any intermediate CAs",
+            ca.display()
+        ),
+        (Some(TlsFault::OtherNames(names)), _) if names.is_empty() => {
+            "give the server a certificate with its host name as a subjectAltName".to_owned()
+        }
+        (Some(TlsFault::OtherNames(_)), _) => {
+            "use that name in the URL, or give the server a certificate for this one".to_owned()
+        }
+        (Some(TlsFault::Expired(_)), _) => {
+            "renew the certificate, or correct this machine's clock".to_owned()
+        }
+        (Some(TlsFault::NotYetValid(_)), _) => {
+            "correct the clock of this machine, or of the one that issued the certificate"
+                .to_owned()
+        }
+        (None, _) => "check the server's certificate and TLS settings".to_owned(),
+    }
+}
+
+fn after_unknown_key(settings: &Settings) -> String {
+    if settings.endpoint.is_none() {
+        return NO_ENDPOINT.to_owned();
+    }
+    let next = if settings.credentials.session_token.is_some() {
+        "unset AWS_SESSION_TOKEN if it is left over from another session"
+    } else if settings.credentials.access_key_id == "test" {
+        "only a development server accepts test/test; load the admin.env of `strongroom setup`, \
+         or use the key that `strongroom init` printed"
+    } else {
+        "AWS_ACCESS_KEY_ID must be an active access key that this server has issued"
     };
-    (
-        format!("cannot reach {url}: {error}"),
-        Some(next.to_owned()),
-    )
+    format!("this server does not accept the credentials: {next}")
 }
 
 fn after_refusal(
@@ -109,20 +175,35 @@ fn after_refusal(
         "ValidationException" if message.contains("specify a KeyUsage") => {
             Some("specify the key usage, such as --usage SIGN_VERIFY".to_owned())
         }
-        "UnrecognizedClientException"
-        | "InvalidClientTokenId"
-        | "InvalidSignatureException"
-        | "SignatureDoesNotMatch" => Some(
-            "this server does not accept the credentials; `strongroom dev` writes its credentials \
-             to strongroom-data/aws.env"
+        "UnrecognizedClientException" | "InvalidClientTokenId" => Some(after_unknown_key(settings)),
+        "InvalidSignatureException" | "SignatureDoesNotMatch" if is_about_time(message) => Some(
+            "the clocks of this machine and the server differ; compare `date -u` on both, and \
+             correct the wrong one"
                 .to_owned(),
         ),
+        "InvalidSignatureException" | "SignatureDoesNotMatch" => Some(
+            "this server does not accept the credentials: AWS_SECRET_ACCESS_KEY does not belong \
+             to AWS_ACCESS_KEY_ID, or a proxy has changed the request"
+                .to_owned(),
+        ),
+        // The metrics listener and other web servers answer without an exception's name.
+        _ if code == "UnknownOperationException" || code.starts_with("HTTP status 4") => {
+            let url = without_login(&settings.url(region).unwrap_or_default());
+            Some(format!(
+                "{url} does not serve {}; remove any path, and {CHECK_PORT}",
+                asked.operation
+            ))
+        }
         "DisabledException" => Some(format!("enable it: aws kms enable-key --key-id {}", key?)),
         "KMSInvalidStateException" => {
             Some(format!("check its state: strongroom key describe {}", key?))
         }
         _ => None,
     }
+}
+
+fn is_about_time(message: &str) -> bool {
+    message.starts_with("Signature expired") || message.starts_with("Signature not yet current")
 }
 
 /// Whether it is neither a key id nor anything with a prefix.

@@ -24,6 +24,8 @@ const ACCESS_KEY_ID: &str = "AWS_ACCESS_KEY_ID";
 const SECRET_ACCESS_KEY: &str = "AWS_SECRET_ACCESS_KEY";
 const PROFILE: &str = "AWS_PROFILE";
 
+const LOAD_ADMINISTRATOR: &str = "load the file that `strongroom setup` wrote (. DIR/admin.env)";
+
 /// Where AWS serves the KMS API, by partition.
 const AWS_DOMAINS: [(&str, &str); 3] = [
     ("aws", "amazonaws.com"),
@@ -72,7 +74,9 @@ impl Settings {
             true => None,
             false => first(&ENDPOINT),
         };
-        let credentials = credentials(variable).ok_or_else(|| no_credentials(variable))?;
+        let endpoint = api.endpoint_url.clone().or(configured);
+        let missing = || no_credentials(endpoint.as_deref(), variable);
+        let credentials = credentials(variable).ok_or_else(missing)?;
         let region = api.region.clone().or_else(|| first(&REGION));
         let region = region.ok_or("no Region is set; pass --region or set AWS_REGION")?;
         // Not quoted: where a file of variables lost its line breaks, the next one is in it, and may be a secret.
@@ -84,7 +88,7 @@ impl Settings {
             .transpose()
             .map_err(|reason| format!("AWS_CA_BUNDLE: {reason}"))?;
         Ok(Self {
-            endpoint: api.endpoint_url.clone().or(configured),
+            endpoint,
             region: input::region(&region).map_err(|_| no_region)?,
             is_region_asked_for: api.region.is_some(),
             credentials: Arc::new(credentials),
@@ -174,14 +178,18 @@ fn left_by_development(path: &Path) -> Result<BTreeMap<String, String>, Failed> 
         .collect())
 }
 
-fn no_credentials(variable: &dyn Fn(&str) -> Option<String>) -> Failed {
-    let next = if Path::new(DEVELOPMENT).exists() {
+fn no_credentials(endpoint: Option<&str>, variable: &dyn Fn(&str) -> Option<String>) -> Failed {
+    // A development server has no TLS.
+    let is_production = endpoint.is_some_and(|url| url.starts_with("https:"));
+    let next = if !is_production && Path::new(DEVELOPMENT).exists() {
         format!("use those of the development server in this folder: . {DEVELOPMENT}")
     } else if variable(PROFILE).is_some() {
         "export those of your profile: eval \"$(aws configure export-credentials --format env)\""
             .to_owned()
+    } else if is_production {
+        LOAD_ADMINISTRATOR.to_owned()
     } else {
-        "start a development server, which prints its credentials: strongroom dev".to_owned()
+        format!("{LOAD_ADMINISTRATOR}, or start a development server: strongroom dev")
     };
     format!("no credentials found: set both {ACCESS_KEY_ID} and {SECRET_ACCESS_KEY}\n  {next}")
         .into()

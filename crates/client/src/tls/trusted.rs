@@ -39,6 +39,35 @@ impl Trusted {
         Ok(())
     }
 
+    /// Checks that a client who trusts these certificates accepts `chain` for `name` at `now`.
+    ///
+    /// # Errors
+    /// The error of that client's handshake.
+    pub fn verify(
+        &self,
+        chain: &[CertificateDer<'_>],
+        name: &ServerName<'_>,
+        now: UnixTime,
+    ) -> Result<(), Error> {
+        let (own, intermediates) = chain.split_first().ok_or(Error::NoCertificatesPresented)?;
+        let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
+        // Only an empty set has no verifier.
+        let verifier = self.clone().verifier(provider);
+        let verifier = verifier.map_err(|_| CertificateError::UnknownIssuer)?;
+        verifier.verify_server_cert(own, intermediates, name, &[], now)?;
+        Ok(())
+    }
+
+    /// Returns the system's certificates.
+    pub fn system() -> Self {
+        let mut authorities = RootCertStore::empty();
+        authorities.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
+        Self {
+            authorities,
+            certificates: Vec::new(),
+        }
+    }
+
     pub(super) fn verifier(
         self,
         provider: Arc<CryptoProvider>,
@@ -108,7 +137,7 @@ impl ServerCertVerifier for Verifier {
 }
 
 /// Whether a certificate was refused only because it is one of an authority.
-fn is_authority(error: &Error) -> bool {
+pub(super) fn is_authority(error: &Error) -> bool {
     let Error::InvalidCertificate(CertificateError::Other(reason)) = error else {
         return false;
     };
