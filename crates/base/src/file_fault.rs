@@ -4,6 +4,7 @@ use std::fmt;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use crate::access;
 use crate::input::is_blank;
 
 /// How serde's errors begin that quote what was found, and what is left of them. What the program expected follows behind
@@ -39,7 +40,7 @@ impl FileFault {
     /// The file at `path` cannot be opened or read.
     pub fn unreadable(path: &Path, error: &io::Error) -> Self {
         let reason = match (error.raw_os_error(), error.kind()) {
-            (Some(code), _) => io::Error::from_raw_os_error(code).to_string(),
+            (Some(code), _) => access::explain(path, &io::Error::from_raw_os_error(code)),
             (None, io::ErrorKind::InvalidData) => {
                 "the file is not UTF-8 text; save it as UTF-8".to_owned()
             }
@@ -50,8 +51,11 @@ impl FileFault {
     }
 
     /// What `setting` names cannot be opened. It may be the secret itself, put where the name of its file belongs, so it is not told.
-    pub fn unopened(setting: &'static str, error: &io::Error) -> Self {
-        Self::unreadable(Path::new(setting), error)
+    pub fn unopened(setting: &'static str, path: &Path, error: &io::Error) -> Self {
+        Self {
+            path: setting.into(),
+            ..Self::unreadable(path, error)
+        }
     }
 
     /// The file at `path` has another shape than the program expects; `message` is what serde says of it.
@@ -215,7 +219,7 @@ mod tests {
             &format!("a.toml: {missing}"),
         );
         check(
-            FileFault::unopened("what --secret-file names", &missing),
+            FileFault::unopened("what --secret-file names", path, &missing),
             &format!("what --secret-file names: {missing}"),
         );
         let custom = io::Error::new(io::ErrorKind::InvalidInput, "hunter2");

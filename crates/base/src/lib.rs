@@ -1,6 +1,7 @@
 //! What every other crate is given: secrets, identifiers, limits, and the environment (clock and
 //! randomness). Knows nothing of HTTP, storage or cryptography.
 
+pub mod access;
 mod calendar;
 pub mod env;
 pub mod file_fault;

@@ -23,6 +23,7 @@ const PIPE_PAUSE: Timespec = Timespec {
     tv_nsec: 0,
 };
 const STANDARD_INPUT: &str = "standard input";
+const SECRET_FILE: &str = "the secret file";
 
 /// Reads a passphrase or shares from `file`, or asks for them.
 pub fn unseal_secret(kind: Kind, file: Option<&Path>) -> Result<Secret<String>, Failed> {
@@ -67,8 +68,20 @@ pub fn secret(prompt: &str, file: Option<&Path>) -> Result<Secret<String>, Faile
             Path::new(STANDARD_INPUT),
         )?);
     }
-    let file = File::open(path).map_err(|error| FileFault::unopened("the secret file", &error))?;
+    let file = File::open(path).map_err(|error| FileFault::unopened(SECRET_FILE, path, &error))?;
     Ok(unseal_secret::read(file, path)?)
+}
+
+/// Fails if `file` cannot be opened, for a command that reads it only after a prompt.
+pub fn check_secret_file(file: Option<&Path>) -> Result<(), FileFault> {
+    // Opening a pipe would wait for its writer, and closing it would end the writer.
+    let is_skipped = |path: &Path| is_standard_input(path) || (path.exists() && !path.is_file());
+    match file {
+        Some(path) if !is_skipped(path) => File::open(path)
+            .map(drop)
+            .map_err(|error| FileFault::unopened(SECRET_FILE, path, &error)),
+        _ => Ok(()),
+    }
 }
 
 /// Returns `file`, unless it names standard input and that is a terminal, which needs a prompt.

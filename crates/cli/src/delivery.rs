@@ -190,7 +190,7 @@ impl S3 {
 
 /// The line in a file, which `setting` names, but for the white space around it.
 pub(crate) fn read_secret(path: &Path, setting: &'static str) -> Result<Secret<String>, FileFault> {
-    let file = File::open(path).map_err(|error| FileFault::unopened(setting, &error))?;
+    let file = File::open(path).map_err(|error| FileFault::unopened(setting, path, &error))?;
     let read = saved::read_text(file, SECRET_BYTES_MAX);
     let read = read.map_err(|error| FileFault::unreadable(path, &error))?;
     let text = input::trim(read.expose());

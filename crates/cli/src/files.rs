@@ -6,6 +6,7 @@ use std::os::fd::{AsFd, BorrowedFd};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
+use strongroom_base::access;
 use strongroom_store::folder_of;
 use tempfile::{Builder, TempPath};
 use tokio::runtime::Handle;
@@ -145,7 +146,7 @@ pub(crate) fn open(file: &Path) -> Result<Input, Failed> {
             length: None,
         });
     }
-    let fault = |error: io::Error| format!("{}: {error}", file.display());
+    let fault = |error: io::Error| format!("{}: {}", file.display(), access::explain(file, &error));
     let content = File::open(file).map_err(fault)?;
     let metadata = content.metadata().map_err(fault)?;
     let length = metadata.is_file().then_some(metadata.len());
@@ -178,7 +179,7 @@ pub(crate) fn make(
         .prefix(".strongroom-")
         .permissions(Permissions::from_mode(mode))
         .tempfile_in(folder_of(target))
-        .map_err(|error| format!("{}: {error}", target.display()))?;
+        .map_err(|error| not_created(target, &error))?;
     remove_when_ended(runtime, temporary.path())?;
     let (content, name) = temporary.into_parts();
     Ok(Output::File(Unfinished {
@@ -270,6 +271,17 @@ pub(crate) fn is_standard(path: &Path) -> bool {
 
 fn duplicate(stream: BorrowedFd<'_>) -> io::Result<File> {
     stream.try_clone_to_owned().map(File::from)
+}
+
+/// The library's error names the temporary file, which the user has not chosen.
+fn not_created(target: &Path, error: &io::Error) -> String {
+    let folder = folder_of(target);
+    let reason = match error.kind() {
+        ErrorKind::NotFound => format!("the folder {} does not exist; create it", folder.display()),
+        ErrorKind::PermissionDenied => format!("Permission denied; {}", access::remedy(folder)),
+        _ => error.to_string(),
+    };
+    format!("{}: {reason}", target.display())
 }
 
 fn exists(target: &Path) -> Failed {

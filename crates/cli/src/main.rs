@@ -8,6 +8,7 @@ mod config;
 mod config_paths;
 mod console;
 mod customer;
+mod data_folder;
 mod delivery;
 mod documents;
 mod envelope;
@@ -23,6 +24,7 @@ mod operator;
 mod ownership;
 mod pkcs11;
 mod pki_listeners;
+mod ports;
 mod progress;
 mod proof;
 mod retention;
@@ -128,6 +130,17 @@ enum Command {
         "strongroom dev --ephemeral --listen 127.0.0.1:0 --json",
     ]))]
     Dev(Box<commands::dev::Arguments>),
+    /// Set up a production server with TLS and an administrator
+    ///
+    /// Writes a configuration, a certificate, a data folder and admin.env. On a terminal it asks
+    /// questions, unless you pass --secret-file or --shares. It overwrites nothing, and you can
+    /// repeat an interrupted run.
+    #[command(after_help = help::examples(&[
+        "strongroom setup --name kms.example.com",
+        "strongroom setup --folder kms --name kms.example.com --secret-file passphrase",
+        "strongroom setup --name kms.example.com --shares 5 --threshold 3 --tpm",
+    ]))]
+    Setup(Box<commands::setup::Arguments>),
     /// Create a production data folder, its seal and a first account
     #[command(after_help = help::examples(&[
         "strongroom init --config strongroom.toml",
@@ -263,6 +276,7 @@ fn main() -> ExitCode {
     };
     let result = match command {
         Command::Dev(arguments) => commands::dev::run(&arguments),
+        Command::Setup(arguments) => commands::setup::run(*arguments),
         Command::Init(arguments) => commands::init::run(&arguments),
         Command::Serve(arguments) => commands::serve::run(&arguments),
         Command::S3(arguments) => commands::s3::run(&arguments),

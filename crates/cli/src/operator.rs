@@ -5,10 +5,12 @@ use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use strongroom_base::access;
 use strongroom_hsm_api::slot::SlotStatus;
 use strongroom_hsm_api::wire::List;
-use strongroom_server::operators::admin::{Answer, Question, socket_path};
+use strongroom_server::operators::admin::{Answer, Question, SOCKET_FILE, socket_path};
 use strongroom_server::operators::proof::from_hex;
+use strongroom_store::{Folder, FolderError, Kind};
 
 use crate::secret_source::Sources;
 use crate::{Failed, config, output};
@@ -106,7 +108,7 @@ impl Server {
     /// Begins a conversation of several questions.
     pub(crate) fn connect(&self) -> Result<Conversation, Failed> {
         let data = self.data()?;
-        open(&data)?.map_err(|error| no_answer(&data, &error))
+        open(&data)?.map_err(|error| self.no_answer(&data, &error))
     }
 
     /// The same with a server that may still be starting.
@@ -121,13 +123,49 @@ impl Server {
             // There is no socket yet, or that of a server before.
             let may_come = [ErrorKind::NotFound, ErrorKind::ConnectionRefused];
             if looks == LOOKS_MAX || !may_come.contains(&error.kind()) || !data.exists() {
-                return Err(no_answer(&data, &error));
+                return Err(self.no_answer(&data, &error));
             }
             if looks == 0 {
                 output::note("strongroom: no server is responding yet; waiting for it to start");
             }
             looks += 1;
             tokio::time::sleep(LOOK_PAUSE).await;
+        }
+    }
+
+    fn no_answer(&self, data: &Path, error: &io::Error) -> Failed {
+        let cause = match error.kind() {
+            ErrorKind::NotFound | ErrorKind::ConnectionRefused => self.why_absent(data),
+            _ => access::explain(&data.join(SOCKET_FILE), error),
+        };
+        format!("cannot reach a server for {}: {cause}", data.display()).into()
+    }
+
+    /// Tells a stopped server from a wrong path.
+    fn why_absent(&self, data: &Path) -> String {
+        let is_node = |path: &Path| config::read(path).is_ok_and(|it| it.cluster.is_some());
+        match (Folder::check(data, Kind::Server), self.config.as_deref()) {
+            (Ok(()), Some(_)) => format!(
+                "it is not running; start its service, or run `{}`",
+                self.command("serve")
+            ),
+            (Ok(()), None) => "it is not running; start its service, or `strongroom serve`".into(),
+            (Err(FolderError::OtherKind { .. }), _) => format!(
+                "it is not running; run `strongroom dev --data {}`",
+                quoted(data)
+            ),
+            (Err(FolderError::Missing | FolderError::NoFormat), None) => {
+                "this is not a data folder; name the server with --config FILE or --data DIR".into()
+            }
+            (Err(FolderError::Missing | FolderError::NoFormat), Some(path)) if is_node(path) => {
+                "this node has not joined a cluster; if it is running, its log says why".into()
+            }
+            (Err(FolderError::Missing | FolderError::NoFormat), Some(path)) => format!(
+                "this is not a data folder; check `data` in {}, or run `{}`",
+                path.display(),
+                self.command("init")
+            ),
+            (Err(error), _) => error.to_string(),
         }
     }
 
@@ -165,15 +203,6 @@ pub(crate) fn unexpected() -> Failed {
 fn open(data: &Path) -> io::Result<io::Result<Conversation>> {
     let stream = UnixStream::connect(socket_path(data)?);
     Ok(stream.map(|stream| Conversation(BufReader::new(stream))))
-}
-
-fn no_answer(data: &Path, error: &io::Error) -> Failed {
-    let data = data.display();
-    let remedy = match error.kind() {
-        ErrorKind::PermissionDenied => "run this command as the server's user or as root",
-        _ => "is it running?",
-    };
-    format!("cannot reach a server for {data} ({error}); {remedy}").into()
 }
 
 /// A connection to a server.

@@ -18,7 +18,7 @@ use crate::{Failed, server};
 pub(crate) struct Crl {
     /// The address. It never uses TLS.
     #[serde(deserialize_with = "fields::listen")]
-    listen: SocketAddr,
+    pub(crate) listen: SocketAddr,
 }
 
 /// The `[acme]` table.
@@ -27,7 +27,7 @@ pub(crate) struct Crl {
 pub(crate) struct Acme {
     /// The address. It uses TLS if the API does.
     #[serde(deserialize_with = "fields::listen")]
-    listen: SocketAddr,
+    pub(crate) listen: SocketAddr,
     /// The scheme, host and port at which clients reach it. Requests are signed for this URL.
     #[serde(deserialize_with = "base_url_field")]
     url: String,

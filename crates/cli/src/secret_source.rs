@@ -131,14 +131,15 @@ fn read_credential(name: &str) -> Result<Secret<String>, Failed> {
          service unit"
     })?;
     let path = Path::new(&folder).join(name);
-    let file = File::open(&path)
-        .map_err(|error| FileFault::unopened("the file named by [seal] credential", &error))?;
+    let file = File::open(&path).map_err(|error| {
+        FileFault::unopened("the file named by [seal] credential", &path, &error)
+    })?;
     Ok(unseal_secret::read(file, &path)?)
 }
 
 fn read_file(path: &Path) -> Result<Secret<String>, FileFault> {
     let file = File::open(path)
-        .map_err(|error| FileFault::unopened("the file named by [seal] file", &error))?;
+        .map_err(|error| FileFault::unopened("the file named by [seal] file", path, &error))?;
     let metadata = file.metadata();
     let metadata = metadata.map_err(|error| FileFault::unreadable(path, &error))?;
     if !metadata.is_file() || metadata.mode() & 0o7777 != OWNER_READS {

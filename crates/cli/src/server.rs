@@ -1,6 +1,5 @@
 //! What `dev` and `serve` share: the runtime, the listeners, and an orderly end.
 
-use std::io::ErrorKind;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::pin::pin;
@@ -26,7 +25,7 @@ use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
 
 use crate::xks_proxy::XksProxy;
-use crate::{Failed, console, log_filter, name_lookups, pki_listeners};
+use crate::{Failed, console, log_filter, name_lookups, pki_listeners, ports};
 
 /// Where a server listens.
 pub(crate) struct Listen {
@@ -264,18 +263,5 @@ pub(crate) fn attestation_roots(path: Option<&Path>) -> Result<Arc<TrustRoots>, 
 
 pub(crate) async fn bind(address: SocketAddr) -> Result<TcpListener, Failed> {
     let bound = TcpListener::bind(address).await;
-    bound.map_err(|error| listen_failed(address, &error))
-}
-
-fn listen_failed(listen: SocketAddr, error: &std::io::Error) -> Failed {
-    match error.kind() {
-        ErrorKind::AddrInUse => {
-            format!("{listen} is in use by another program; choose another address to listen on")
-                .into()
-        }
-        ErrorKind::PermissionDenied => {
-            format!("this user may not listen on {listen}; choose a port above 1023").into()
-        }
-        _ => format!("cannot listen on {listen}: {error}").into(),
-    }
+    Ok(bound.map_err(|error| ports::explain(address, &error))?)
 }

@@ -25,7 +25,7 @@ use crate::{Failed, certificate_files};
 #[serde(deny_unknown_fields)]
 pub(crate) struct Configured {
     #[serde(deserialize_with = "fields::listen")]
-    listen: SocketAddr,
+    pub(crate) listen: SocketAddr,
     certificate: PathBuf,
     key: PathBuf,
     client_certificates: Option<ClientCertificates>,

@@ -11,8 +11,10 @@ use rustls::{ClientConfig, RootCertStore};
 use strongroom_base::{FileFault, Secret, saved};
 use tokio_rustls::TlsConnector;
 
+mod fault;
 mod trusted;
 
+pub use fault::TlsFault;
 pub use trusted::Trusted;
 
 /// Names a file of certificates to trust in place of the system's, and a folder of more.
@@ -59,7 +61,7 @@ pub fn private_key(
     path: &Path,
     setting: &'static str,
 ) -> Result<PrivateKeyDer<'static>, FileFault> {
-    let file = File::open(path).map_err(|error| FileFault::unopened(setting, &error))?;
+    let file = File::open(path).map_err(|error| FileFault::unopened(setting, path, &error))?;
     let pem = pem_in(file, path)?;
     let key = PrivateKeyDer::from_pem_slice(pem.expose());
     key.map_err(|error| match error {

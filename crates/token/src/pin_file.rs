@@ -88,7 +88,8 @@ impl PinFile {
 
     fn read_pin(&self) -> Result<Secret<String>, FileFault> {
         // The path is not shown before it opens: it may be the PIN itself.
-        let unopened = |error| FileFault::unopened("--pin-file or --pin-credential", &error);
+        let unopened =
+            |error| FileFault::unopened("--pin-file or --pin-credential", &self.path, &error);
         let unreadable = |error| FileFault::unreadable(&self.path, &error);
         let metadata = fs::metadata(&self.path).map_err(unopened)?;
         if !metadata.is_file() || metadata.mode() & OTHERS != 0 {

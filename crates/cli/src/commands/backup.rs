@@ -11,12 +11,13 @@ use strongroom_base::Env;
 use strongroom_core::nodes::files::NODE_FILE;
 use strongroom_server::operators::admin::{Answer, Question};
 use strongroom_server::operators::backup::{Backup, LogChoice, NotMade, Summary};
+use strongroom_store::FolderError;
 
 use crate::files::{Existing, Output, Readers};
 use crate::operator::Server;
 use crate::progress::Meter;
 use crate::table::size;
-use crate::{Failed, cluster, files, object_backup, output};
+use crate::{Failed, cluster, data_folder, files, object_backup, output};
 
 #[derive(clap::Args)]
 #[command(args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
@@ -78,7 +79,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
             let (made, length) = match &arguments.objects {
                 Some(folder) => {
                     // An unusable data folder is reported before the objects are copied.
-                    drop(Backup::begin(&data, &Env::system())?);
+                    drop(begin(&data, &Env::system())?);
                     object_backup::create(folder, target, server)?
                 }
                 None => (server(target)?, std::fs::metadata(target)?.len()),
@@ -126,6 +127,16 @@ fn check_current(arguments: &Arguments, data: &Path) -> Result<(), Failed> {
     }
 }
 
+fn begin(data: &Path, env: &Env) -> Result<Backup, Failed> {
+    Backup::begin(data, env).map_err(|error| match &error {
+        // The advice for a development folder is specific to backups.
+        NotMade::Folder(cause) if !matches!(cause, FolderError::OtherKind { .. }) => {
+            data_folder::explain(data, cause)
+        }
+        _ => error.into(),
+    })
+}
+
 /// Backs the data folder `data` up in the file `target`.
 fn make(data: &Path, target: &Path, existing: Existing, log: LogChoice) -> Result<Summary, Failed> {
     files::check(target, existing)?;
@@ -133,7 +144,7 @@ fn make(data: &Path, target: &Path, existing: Existing, log: LogChoice) -> Resul
     let mut runtime = tokio::runtime::Builder::new_multi_thread();
     let signals = runtime.worker_threads(1).enable_all().build()?;
     let mut output = files::make(target, Readers::Owner, existing, signals.handle())?;
-    let backup = Backup::begin(data, &env)?.with_log(log);
+    let backup = begin(data, &env)?.with_log(log);
     let mut meter = Meter::begin(Some(backup.length()), &env);
     let mut read = |bytes| meter.advance(bytes);
     let store = backup.write_store(&mut output, &mut read);
@@ -154,7 +165,7 @@ fn print(data: &Path, log: LogChoice) -> Result<(), Failed> {
     }
     let env = Env::system();
     let mut output = Output::standard()?;
-    let backup = Backup::begin(data, &env)?.with_log(log);
+    let backup = begin(data, &env)?.with_log(log);
     let mut meter = Meter::begin(Some(backup.length()), &env);
     let mut read = |bytes| meter.advance(bytes);
     // The server's log grows while its store is read: that must not wait for whoever takes the backup.

@@ -33,8 +33,8 @@ use crate::retention::RetentionArguments;
 use crate::s3_process::{S3Process, Sockets};
 use crate::server::Addresses;
 use crate::{
-    Failed, config, console, input, ownership, pkcs11, rotation_functions, seed, server, tokens,
-    webhooks, xks_endpoints,
+    Failed, config, console, data_folder, input, ownership, pkcs11, rotation_functions, seed,
+    server, tokens, webhooks, xks_endpoints,
 };
 
 pub(crate) const KEY_FILE: &str = DEV_KEY_FILE;
@@ -176,7 +176,8 @@ async fn start(arguments: &Arguments, env: Env, data: &Path) -> Result<(), Faile
     // Rejects a path that is too long before the folder is created.
     admin::socket_path(data)?;
     ownership::warn_if_foreign(data);
-    let folder = Folder::open_or_create(data, Kind::Dev)?;
+    let folder = Folder::open_or_create(data, Kind::Dev);
+    let folder = folder.map_err(|error| data_folder::explain(data, &error))?;
     let key = key_file(&folder, &env)?;
     let delivery = delivery(arguments, &env)?;
     let threads = Threads::for_processors()?;

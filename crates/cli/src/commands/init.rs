@@ -18,7 +18,7 @@ use strongroom_store_etcd::Location;
 
 use crate::cluster::Destination;
 use crate::config::Config;
-use crate::{Failed, config, operator, output, server, terminal};
+use crate::{Failed, config, data_folder, operator, output, server, terminal};
 
 /// More than the most shares and an access key take as text.
 const SECRETS_BYTES_MAX: usize = 64 * 1024;
@@ -68,6 +68,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
                 .into(),
         );
     }
+    data_folder::check_new(&config)?;
     if let Some(store) = &arguments.store {
         server::block_on(Destination::check(config.cluster.as_ref(), store))?;
     }
@@ -131,7 +132,8 @@ async fn make(
     // What cannot be looked at cannot be opened either, which says why.
     let is_new = data.try_exists().is_ok_and(|exists| !exists);
     // A folder that an interrupted init left is taken up again.
-    let folder = Folder::open_or_create(data, Kind::Server)?;
+    let folder = Folder::open_or_create(data, Kind::Server);
+    let folder = folder.map_err(|error| data_folder::explain(data, &error))?;
     let in_folder = || data.join(ANCHOR_FILE);
     let anchor = config.anchor.file.clone().unwrap_or_else(in_folder);
     let made = fill(&folder, env, &config.key_program(), seal, &anchor, account).await;

@@ -8,12 +8,12 @@ use std::time::Duration;
 use strongroom_base::Env;
 use strongroom_core::nodes::files::{NodeFile, Standing, read_other_lease};
 use strongroom_store::replica::transfer::{self, Closing, TransferError};
-use strongroom_store::{Engine, Folder, Kind, Sqlite, SqliteOptions};
+use strongroom_store::{Engine, Sqlite, SqliteOptions};
 use strongroom_store_etcd::{Location, forget_members};
 
 use crate::cluster::{self, Destination};
 use crate::config::Config;
-use crate::{Failed, config, operator, output, ownership, server};
+use crate::{Failed, config, data_folder, operator, output, ownership, server};
 
 #[derive(clap::Args)]
 pub(crate) struct Arguments {
@@ -47,8 +47,8 @@ impl FromStr for Target {
 
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     let config = config::read(&arguments.config)?;
-    ownership::warn_if_foreign(&config.data);
-    let folder = Folder::open(&config.data, Kind::Server)?;
+    ownership::note_if_foreign(&config.data);
+    let folder = data_folder::open(&config.data)?;
     let old = NodeFile::read(folder.path())?;
     if old.is_none() && (arguments.abandon_etcd || matches!(arguments.to, Target::Sqlite)) {
         return Err(

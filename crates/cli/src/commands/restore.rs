@@ -10,7 +10,7 @@ use strongroom_server::operators::backup::{self, NotRead};
 use crate::operator::Server;
 use crate::output::Standard;
 use crate::progress::Progress;
-use crate::{Failed, files, object_backup};
+use crate::{Failed, data_folder, files, object_backup, ownership};
 
 #[derive(clap::Args)]
 pub(crate) struct Arguments {
@@ -31,14 +31,13 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     } = arguments;
     let data = server.data()?;
     let file = &server_file(source, objects.as_deref())?;
+    ownership::note_if_foreign(&data);
     let env = Env::system();
     let input = Progress::of(files::open(file)?, &env);
-    let restored = backup::restore(&env, BufReader::new(input), &data).map_err(|error| {
-        let path = match error {
-            NotRead::Folder(_) => &data,
-            NotRead::Backup(_) | NotRead::Strange => file,
-        };
-        format!("{}: {error}", path.display())
+    let restored = backup::restore(&env, BufReader::new(input), &data);
+    let restored = restored.map_err(|error| match &error {
+        NotRead::Folder(cause) => data_folder::explain(&data, cause),
+        NotRead::Backup(_) | NotRead::Strange => format!("{}: {error}", file.display()).into(),
     })?;
     if let Some(folder) = objects {
         object_backup::restore(source, folder).map_err(|error| {

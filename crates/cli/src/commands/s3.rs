@@ -4,7 +4,7 @@
 mod adopt;
 mod location;
 
-use std::io::{BufWriter, Write};
+use std::io::{BufWriter, ErrorKind, Write};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::pin::pin;
@@ -13,18 +13,21 @@ use std::time::Duration;
 
 use http::HeaderValue;
 use strongroom_aws::s3::admission::{FOLDER_PREFIX, StoreFault};
-use strongroom_base::{Clock, Env};
+use strongroom_base::{Clock, Env, access};
+use strongroom_core::domain::SEAL_FILE;
 use strongroom_health::EXPIRY_NOTICE;
 use strongroom_s3::http::{CONNECTIONS_MAX, Listener, TlsAcceptor, serve};
 use strongroom_s3::store::Store;
-use strongroom_s3::store::folder::Folder;
+use strongroom_s3::store::folder::{Folder, OpenError};
 use strongroom_s3::{Claim, Gateway, Options, Service};
 use strongroom_server::http::places;
 use strongroom_server::http::service_sockets::{self, Reach};
 use strongroom_server::http::tls::Certificate;
+use strongroom_server::operators::admin::SOCKET_FILE;
 use strongroom_server::server::gateway_health::HEARTBEAT_INTERVAL;
 use strongroom_server::server::notices::Notices;
 use strongroom_server::server::renewal::{self, Renewal};
+use strongroom_store::folder_of;
 use strongroom_workers::{Threads, processors};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::oneshot;
@@ -33,7 +36,7 @@ use tracing::Level;
 use self::location::{Backend, Location, read_credentials};
 use crate::operator::Server;
 use crate::output::Standard;
-use crate::{Failed, input, server};
+use crate::{Failed, input, ownership, server};
 
 /// A descriptor for each connection, and as many for files and connections to the store.
 const OPEN_FILES: u64 = 2 * CONNECTIONS_MAX as u64;
@@ -104,6 +107,13 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
             .as_deref()
             .ok_or("--service is required")?,
     };
+    if service.ends_with(SOCKET_FILE) && folder_of(service).join(SEAL_FILE).exists() {
+        return Err(format!(
+            "{} is the operators' socket; pass that of [[service]] in the server's configuration",
+            service.display()
+        )
+        .into());
+    }
     server::start_logging(arguments.log_format, Level::INFO);
     if let Some(limit) = places::raise(OPEN_FILES).filter(|limit| *limit < OPEN_FILES) {
         tracing::warn!(
@@ -232,7 +242,7 @@ async fn send_heartbeats(service: PathBuf, notices: Arc<Notices>, clock: Arc<dyn
     loop {
         let connected = tokio::net::UnixStream::connect(&service).await.map(drop);
         if let (true, Err(error)) = (was_reachable, &connected) {
-            let socket = service.display();
+            let (socket, error) = (service.display(), access::explain(&service, error));
             tracing::warn!(%socket, %error, "cannot reach the server; start it, or check --service");
         }
         was_reachable = connected.is_ok();
@@ -266,8 +276,7 @@ fn store(
 ) -> Result<(Arc<dyn Store>, String), Failed> {
     match location.backend(env)? {
         Backend::Folder(folder) => {
-            let describe = |error| format!("{}: {error}", folder.display());
-            let folder = Folder::open(folder, env).map_err(describe)?;
+            let folder = Folder::open(folder, env).map_err(|error| explain(folder, &error))?;
             let name = format!("{FOLDER_PREFIX}{}", folder.id());
             Ok((Arc::new(folder), name))
         }
@@ -282,6 +291,22 @@ fn store(
             Ok((remote, location.canonical_url()))
         }
     }
+}
+
+fn explain(folder: &Path, error: &OpenError) -> String {
+    let reason = match error {
+        OpenError::Io(error) if error.kind() == ErrorKind::PermissionDenied => {
+            format!(
+                "cannot use the object folder: {error}; {}",
+                ownership::remedy(folder)
+            )
+        }
+        OpenError::Io(_) if !folder_of(folder).exists() => {
+            "the folder above the object folder does not exist; create it".to_owned()
+        }
+        error => error.to_string(),
+    };
+    format!("{}: {reason}", folder.display())
 }
 
 /// Binds the listener, and returns it with its URL or socket path.
@@ -317,7 +342,7 @@ async fn listener(
 
 /// Configures TLS as `serve` does, but offers only HTTP/1.1, as S3 does.
 fn acceptor(chain: &Path, key: &Path, renewals: &mut Vec<Renewal>) -> Result<TlsAcceptor, Failed> {
-    let certificate = Certificate::read(chain, key)?;
+    let certificate = Certificate::read_for("the file named by --key", chain, key)?;
     let acceptor = certificate.acceptor()?;
     renewals.push(Arc::new(certificate).renewal(EXPIRY_NOTICE));
     let mut config = (**acceptor.config()).clone();

@@ -1,6 +1,7 @@
 //! `strongroom serve`: serves a data folder that `init` made. It starts sealed, and opens by itself if `[seal]` says with what.
 
 mod certificates;
+mod listeners;
 mod node;
 
 use std::net::{SocketAddr, TcpListener};
@@ -24,7 +25,6 @@ use strongroom_server::server::{Options, Unsealing};
 use strongroom_server::services::quotas;
 use strongroom_service_cloudhsm::hsm_hosting::Hosting;
 use strongroom_service_cloudtrail::delivery::INTERVAL;
-use strongroom_store::{Folder, Kind};
 use tokio::signal::unix::{SignalKind, signal};
 use tracing::Level;
 
@@ -34,8 +34,8 @@ use crate::secret_source::Sources;
 use crate::secret_source::errand::{ByErrand, Reload};
 use crate::server::Addresses;
 use crate::{
-    Failed, config, console, operator, output, ownership, retention, rotation_functions, server,
-    tokens, webhooks, xks_endpoints, xks_proxy,
+    Failed, config, console, data_folder, operator, output, ownership, ports, retention,
+    rotation_functions, server, tokens, webhooks, xks_endpoints, xks_proxy,
 };
 
 /// Where HSMs are reached if no folder is named, in the data folder.
@@ -53,6 +53,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     let config = config::read(&arguments.config)?;
     server::start_logging(config.log.format, Level::INFO);
     ownership::warn_if_foreign(&config.data);
+    listeners::check_distinct(&config)?;
     server::block_on(start(&arguments.config, config))
 }
 
@@ -169,7 +170,7 @@ fn options(
             tokens: tokens::open(&config.token)?,
             development: None,
         },
-        folder: Folder::open(&config.data, Kind::Server)?,
+        folder: data_folder::open(&config.data)?,
         program,
         unsealing: Unsealing::Fetched(Arc::new(secrets)),
         audit: AuditOptions::SERVER,
@@ -185,7 +186,8 @@ fn options(
 /// Where applications on other machines reach HSMs.
 fn listen_for_applications(address: SocketAddr) -> Result<TcpListener, Failed> {
     let listener = TcpListener::bind(address);
-    let listener = listener.map_err(|error| format!("[hsm] listen {address}: {error}"))?;
+    let fault = |error| format!("[hsm] listen: {}", ports::explain(address, &error));
+    let listener = listener.map_err(fault)?;
     let address = listener.local_addr()?;
     tracing::info!(%address, "listening for remote HSM clients");
     Ok(listener)

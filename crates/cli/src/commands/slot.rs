@@ -102,6 +102,7 @@ pub(super) fn ask_device(
 ) -> Result<Secret<Vec<u8>>, Failed> {
     server::forbid_dumps()?;
     let stored = Stored::of(slot)?;
+    let hardware = server.unseal_sources()?.hardware;
     let pin = match (stored.needs_pin(), file) {
         (true, _) => Some(terminal::secret("PIN", file)?),
         (false, None) => None,
@@ -109,7 +110,6 @@ pub(super) fn ask_device(
             return Err(format!("slot {} has no PIN; omit --secret-file", slot.name).into());
         }
     };
-    let hardware = server.unseal_sources()?.hardware;
     let secret = hardware.recover(&stored, pin.as_ref())?;
     Ok(Secret::new(secret.expose().to_vec()))
 }

@@ -15,9 +15,9 @@ use tokio::time::{sleep, timeout};
 use super::credential::Credential;
 use super::invitations;
 use super::protocol::{Reply, Request, STEP_TIMEOUT, receive, send};
-use crate::Failed;
 use crate::cluster::JoinTable;
 use crate::cluster::identity::check_name;
+use crate::{Failed, ports};
 
 /// The most connections at a time. One more closes the oldest, so that idle connections of
 /// strangers cannot keep nodes out.
@@ -44,7 +44,7 @@ impl JoinPort {
         Credential::read(&table.credential_file)?;
         let address = table.listen;
         let listener = TcpListener::bind(address).await.map_err(|error| {
-            format!("[cluster.join] listen {address}: {error}; choose a free port of this machine")
+            format!("[cluster.join] listen: {}", ports::explain(address, &error))
         })?;
         Ok(Self {
             listener,

@@ -27,7 +27,7 @@ pub(crate) struct Credential {
 
 impl Credential {
     pub(crate) fn read(path: &Path) -> Result<Self, Failed> {
-        let file = File::open(path).map_err(|error| FileFault::unopened(FILE, &error))?;
+        let file = File::open(path).map_err(|error| FileFault::unopened(FILE, path, &error))?;
         let metadata = file.metadata();
         let metadata = metadata.map_err(|error| FileFault::unreadable(path, &error))?;
         if metadata.mode() & OTHERS_READ != 0 {

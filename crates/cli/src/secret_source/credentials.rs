@@ -15,7 +15,7 @@ const ASSIGNMENTS: [&str; 3] = ["export", "set", "$env:"];
 
 /// The credentials in the file at `path`, which `setting` names.
 pub(crate) fn read(path: &Path, setting: &'static str) -> Result<Credentials, FileFault> {
-    let file = File::open(path).map_err(|error| FileFault::unopened(setting, &error))?;
+    let file = File::open(path).map_err(|error| FileFault::unopened(setting, path, &error))?;
     let read = saved::read_text(file, FILE_BYTES_MAX);
     let text = read.map_err(|error| FileFault::unreadable(path, &error))?;
     let reason = "expected aws_access_key_id and aws_secret_access_key, each with its value on \

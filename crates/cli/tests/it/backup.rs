@@ -399,7 +399,10 @@ fn what_cannot_be_backed_up_or_restored_is_refused_in_words() {
     backup(
         &target,
         &absent,
-        "there is no data folder here; check the path, or create one with `strongroom init`",
+        &format!(
+            "{}: there is no data folder here; check the path, or create one with `strongroom init`",
+            text(&absent)
+        ),
     );
     drop(Server::dev(&program(), &dev));
     backup(

@@ -344,7 +344,9 @@ fn folders_of_the_other_kind_are_refused() {
     let dev = program().run(["dev", "--listen", "127.0.0.1:0", "--data", &data]);
     assert_eq!(
         dev.failed(),
-        "strongroom: dev cannot use a production data folder; choose another folder, or use `strongroom serve`\n"
+        format!(
+            "strongroom: {data}: dev cannot use a production data folder; choose another folder, or use `strongroom serve`\n"
+        )
     );
     let dev = made.path("dev");
     drop(Server::dev(&program(), &dev));
@@ -355,12 +357,18 @@ fn folders_of_the_other_kind_are_refused() {
     .unwrap();
     assert_eq!(
         made.run("serve", &[]).failed(),
-        "strongroom: serve cannot use a development data folder; create a production folder with `strongroom init`\n"
+        format!(
+            "strongroom: {}: serve cannot use a development data folder; create a production folder with `strongroom init`\n",
+            dev.display()
+        )
     );
     fs::write(made.path("c.toml"), "data = \"none\"").unwrap();
     assert_eq!(
         made.run("serve", &[]).failed(),
-        "strongroom: there is no data folder here; check the path, or create one with `strongroom init`\n"
+        format!(
+            "strongroom: {}: there is no data folder here; check the path, or create one with `strongroom init`\n",
+            made.path("none").display()
+        )
     );
 }
 
@@ -372,7 +380,9 @@ fn one_folder_has_one_server_and_one_port_too() {
     let second = program().run(["dev", "--listen", "127.0.0.1:0", "--data", &path]);
     assert_eq!(
         second.failed(),
-        "strongroom: another strongroom process is using this data folder; stop it, or choose another folder\n"
+        format!(
+            "strongroom: {path}: another strongroom process is using this data folder; stop it, or choose another folder\n"
+        )
     );
     let address = server.address().to_string();
     let other = folder.path().join("other").display().to_string();
@@ -380,7 +390,7 @@ fn one_folder_has_one_server_and_one_port_too() {
     assert_eq!(
         second.failed(),
         format!(
-            "strongroom: {address} is in use by another program; choose another address to listen on\n"
+            "strongroom: {address} is in use by another program; stop it (`ss -ltnp` lists listeners), or choose another port\n"
         )
     );
     server.client().create_key();
@@ -389,9 +399,8 @@ fn one_folder_has_one_server_and_one_port_too() {
 #[test]
 fn a_folder_that_cannot_be_read_right_is_refused() {
     let made = Made::new(&[]);
-    let newer = "strongroom: this data folder was written by a newer version of Strongroom (format 2; this version supports 1); start that version\n";
-    let unknown =
-        "strongroom: the format file of this data folder is invalid; restore it from a backup\n";
+    let newer = "this data folder was written by a newer version of Strongroom (format 2; this version supports 1); start that version\n";
+    let unknown = "the format file of this data folder is invalid; restore it from a backup\n";
     let format = made.path("data/format");
     let good = fs::read(&format).unwrap();
     for (content, text) in [
@@ -401,6 +410,7 @@ fn a_folder_that_cannot_be_read_right_is_refused() {
         ("", unknown),
     ] {
         fs::write(&format, content).unwrap();
+        let text = format!("strongroom: {}: {text}", made.path("data").display());
         assert_eq!(made.run("serve", &[]).failed(), text, "{content:?}");
     }
     fs::write(&format, good).unwrap();

@@ -194,7 +194,8 @@ fn no_complaint_about_a_file_of_production_shows_its_secret() {
             check(&config, content, "unreachable", || run(command, &[]));
         }
     }
-    fs::write(&config, "data = \"/dev/null/none\"\n").unwrap();
+    // For root, this folder fails only after the passphrase has been read.
+    fs::write(&config, "data = \"/proc/none\"\n").unwrap();
     let passphrase = path("passphrase");
     check(
         &passphrase,

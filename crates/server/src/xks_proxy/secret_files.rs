@@ -96,7 +96,7 @@ fn read(
     path: &Path,
     setting: &'static str,
 ) -> Result<(Secret<String>, Option<SystemTime>), FileFault> {
-    let file = File::open(path).map_err(|error| FileFault::unopened(setting, &error))?;
+    let file = File::open(path).map_err(|error| FileFault::unopened(setting, path, &error))?;
     let modified = file.metadata().and_then(|metadata| metadata.modified());
     let text = saved::read_text(file, FILE_BYTES_MAX);
     let text = text.map_err(|error| FileFault::unreadable(path, &error))?;

@@ -17,7 +17,7 @@ use strongroom_store_etcd::Etcd;
 use crate::config::Config;
 use crate::joining::credential::Credential;
 use crate::joining::{self, JoinPort};
-use crate::{Failed, cluster};
+use crate::{Failed, cluster, data_folder, ports};
 
 /// The longest file whose content is compared between nodes.
 const FILE_BYTES_MAX: u64 = 16 * 1024 * 1024;
@@ -28,9 +28,10 @@ pub(super) async fn join(config: &Config) -> Result<Option<JoinPort>, Failed> {
         return Ok(None);
     };
     let port = JoinPort::bind(table, cluster.identity()?.name).await?;
-    if FolderDraft::can_begin(&config.data)? {
+    let explain = |error| data_folder::explain(&config.data, &error);
+    if FolderDraft::can_begin(&config.data).map_err(explain)? {
         // A folder that cannot be written is reported before any node is asked.
-        drop(FolderDraft::begin(&config.data)?);
+        drop(FolderDraft::begin(&config.data).map_err(explain)?);
         joining::join(config, table, &port).await;
     }
     Ok(Some(port))
@@ -60,7 +61,8 @@ pub(super) fn options(config: &Config) -> Result<Option<NodeOptions>, Failed> {
         return Ok(None);
     }
     // It explains a missing or unreadable folder better than the file's error does.
-    Folder::check(&config.data, Kind::Server)?;
+    Folder::check(&config.data, Kind::Server)
+        .map_err(|error| data_folder::explain(&config.data, &error))?;
     let Some(file) = read? else {
         return Err(
             "the configuration has a [cluster] table, but the data folder belongs to a single \
@@ -77,7 +79,8 @@ pub(super) fn options(config: &Config) -> Result<Option<NodeOptions>, Failed> {
         zone: identity.zone,
         lease: cluster.lease(),
         serves_without_store: cluster.serve_without_etcd.unwrap_or(true),
-        listener: listener.map_err(|it| format!("[cluster] listen {}: {it}", cluster.listen))?,
+        listener: listener
+            .map_err(|it| format!("[cluster] listen: {}", ports::explain(cluster.listen, &it)))?,
         shared: Arc::new(
             cluster
                 .connect_to(&file, &config.data)

@@ -126,6 +126,7 @@ impl Arguments {
         if self.new_secret_file.is_some() && !self.passphrase && !self.ask_pin {
             return Err("--new-secret-file needs --passphrase or --ask-pin".into());
         }
+        terminal::check_secret_file(self.new_secret_file.as_deref())?;
         let files = [&self.secret_file, &self.new_secret_file];
         let [current, new] = files.map(|file| terminal::unless_terminal(file.as_deref()));
         if current.is_some_and(terminal::is_standard_input)

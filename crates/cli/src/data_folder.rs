@@ -1,0 +1,74 @@
+//! Checks a data folder before a command needs it, and names it in errors.
+
+use std::io::{self, ErrorKind};
+use std::path::Path;
+
+use rustix::fs::Access;
+use strongroom_base::access;
+use strongroom_core::domain::SEAL_FILE;
+use strongroom_core::key_process::anchor::AnchorFile;
+use strongroom_server::operators::admin::socket_path;
+use strongroom_store::{Folder, FolderDraft, FolderError, Kind, folder_of};
+
+use crate::config::Config;
+use crate::{Failed, output, ownership};
+
+/// Opens and locks the folder of a production server.
+pub(crate) fn open(data: &Path) -> Result<Folder, Failed> {
+    Folder::open(data, Kind::Server).map_err(|error| explain(data, &error))
+}
+
+/// Checks that this user can initialize the configured folder, before a secret is asked for.
+pub(crate) fn check_new(config: &Config) -> Result<(), Failed> {
+    let data = &config.data;
+    let fault = |error: FolderError| explain(data, &error);
+    if !FolderDraft::can_begin(data).map_err(fault)? {
+        Folder::check(data, Kind::Server).map_err(fault)?;
+        if data.join(SEAL_FILE).exists() {
+            let data = data.display();
+            return Err(format!("{data} is already initialized; choose another folder").into());
+        }
+    }
+    check_writable(data).map_err(|error| fault(error.into()))?;
+    if let Some(anchor) = &config.anchor.file {
+        check_new_anchor(anchor, data)
+            .map_err(|reason| format!("the anchor file {}: {reason}", anchor.display()))?;
+    }
+    // The server may see the folder under a shorter path, as in a container.
+    if let Err(error) = socket_path(data) {
+        output::note(&format!("strongroom: warning: {}: {error}", data.display()));
+    }
+    ownership::note_if_foreign(data);
+    Ok(())
+}
+
+/// Returns `error` with the folder's path, and with the owners if access was denied.
+pub(crate) fn explain(data: &Path, error: &FolderError) -> Failed {
+    let name = data.display();
+    match error {
+        FolderError::Io(error) if error.kind() == ErrorKind::PermissionDenied => {
+            let remedy = ownership::remedy(data);
+            format!("{name}: the data folder cannot be used: {error}; {remedy}").into()
+        }
+        error => format!("{name}: {error}").into(),
+    }
+}
+
+fn check_new_anchor(anchor: &Path, data: &Path) -> Result<(), String> {
+    let folder = folder_of(anchor);
+    let fault = |error: io::Error| access::explain(anchor, &error);
+    // The data folder is created with the folders above it.
+    if !folder.try_exists().map_err(fault)? && !data.starts_with(folder) {
+        return Err("its folder does not exist; create it, or correct [anchor] file".to_owned());
+    }
+    check_writable(anchor).map_err(fault)?;
+    AnchorFile::check_free(anchor).map_err(fault)
+}
+
+/// Fails if this user can neither change nor create `path`.
+fn check_writable(path: &Path) -> io::Result<()> {
+    match access::nearest_visible(path) {
+        Some((existing, _)) => ownership::check_access(existing, Access::WRITE_OK),
+        None => Ok(()),
+    }
+}
