@@ -289,8 +289,8 @@ fn command(client: Client) -> Outcome<Command> {
             Ok(command)
         }
         Client::Python("helm/long") => {
-            tools::install_for_pods()?;
             let mut command = pytest("helm/long")?;
+            command.env("KUBECTL", tools::install_for_pods()?.join("kubectl"));
             command.env("HELM", tools::install_helm()?.join("helm"));
             let kubernetes = tools::install_kube_apiserver()?;
             command.env("KUBE_APISERVER", kubernetes.join("kube-apiserver"));

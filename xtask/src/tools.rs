@@ -251,10 +251,12 @@ pub(crate) fn install_helm() -> Outcome<PathBuf> {
     install_from_conda_forge(&[("kubernetes-helm", HELM_VERSION)], ["helm", "version"])
 }
 
-/// Installs what builds the image and runs it as pods.
-pub(crate) fn install_for_pods() -> Outcome<()> {
+/// Installs what builds the image and runs it as pods, and returns the directory of `kubectl`.
+pub(crate) fn install_for_pods() -> Outcome<PathBuf> {
     install(FOR_PODS)?;
-    install_for_isolation()
+    install_for_isolation()?;
+    let probe = ["kubectl", "--help"];
+    install_from_conda_forge(&[("kubernetes-client", KUBERNETES_VERSION)], probe)
 }
 
 /// Installs OpenTofu and the AWS provider, and returns the directory with `bin` and `plugins`.
