@@ -27,6 +27,7 @@ pub(crate) mod restore;
 pub(crate) mod s3;
 pub(crate) mod seal;
 pub(crate) mod serve;
+pub(crate) mod setup;
 pub(crate) mod slot;
 pub(crate) mod status;
 pub(crate) mod unseal;

@@ -18,6 +18,7 @@ const GROUPS: [(&str, &[&str]); 5] = [
         "Run a server",
         &[
             "dev",
+            "setup",
             "init",
             "serve",
             "unseal",

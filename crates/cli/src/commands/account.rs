@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use serde::de::IgnoredAny;
 use strongroom_base::{FileFault, input};
 use strongroom_core::access::guardrails::GUARDRAIL_BYTES_MAX;
+use strongroom_server::operators::accounts::parse_user_name;
 use strongroom_server::operators::admin::{AccountAnswer, Answer, Question};
 
 use crate::operator::{Server, unexpected};
@@ -26,13 +27,16 @@ pub(crate) struct Arguments {
 
 #[derive(clap::Subcommand)]
 enum Action {
-    /// Create an account and print its root credentials once
+    /// Create an account and print its first credentials once
     Create {
         #[command(flatten)]
         server: Server,
         /// The 12-digit account ID; random by default
         #[arg(long, value_name = "ID")]
         id: Option<String>,
+        /// Give the credentials to a new IAM user with AdministratorAccess, not to the root
+        #[arg(long, value_name = "NAME", value_parser = parse_user_name)]
+        administrator: Option<String>,
     },
     /// List the stored accounts
     List {
@@ -107,7 +111,11 @@ struct OfAccount {
 
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     match &arguments.action {
-        Action::Create { server, id } => create(server, id.as_deref()),
+        Action::Create {
+            server,
+            id,
+            administrator,
+        } => create(server, id.as_deref(), administrator.clone()),
         Action::List { server } => list(server),
         Action::Audit {
             server,
@@ -124,14 +132,18 @@ fn account_id(text: &str) -> Result<String, Failed> {
     Ok(input::account_id(text)?.as_str().to_owned())
 }
 
-fn create(server: &Server, id: Option<&str>) -> Result<(), Failed> {
+fn create(server: &Server, id: Option<&str>, administrator: Option<String>) -> Result<(), Failed> {
+    let holder = match &administrator {
+        Some(name) => format!("administrator {name}"),
+        None => "root".to_owned(),
+    };
     let id = id.map(account_id).transpose()?;
     let mut conversation = server.connect()?;
     let Answer::Account {
         id,
         access_key_id,
         secret_access_key,
-    } = conversation.ask(&Question::DraftAccount { id })?
+    } = conversation.ask(&Question::DraftAccount { id, administrator })?
     else {
         return Err(unexpected());
     };
@@ -141,7 +153,7 @@ fn create(server: &Server, id: Option<&str>) -> Result<(), Failed> {
         ));
         error
     };
-    show_credentials(&id, &access_key_id, &secret_access_key)
+    show_credentials(&holder, &id, &access_key_id, &secret_access_key)
         .map_err(|error| void(error.into()))?;
     match conversation.answer(&Question::StoreAccount) {
         Ok(Answer::Done) => Ok(()),
@@ -154,9 +166,14 @@ fn create(server: &Server, id: Option<&str>) -> Result<(), Failed> {
     }
 }
 
-fn show_credentials(id: &str, access_key_id: &str, secret_access_key: &str) -> io::Result<()> {
+fn show_credentials(
+    holder: &str,
+    id: &str,
+    access_key_id: &str,
+    secret_access_key: &str,
+) -> io::Result<()> {
     output::show_once(&format!(
-        "# root of account {id}\nexport AWS_ACCESS_KEY_ID={access_key_id}\nexport AWS_SECRET_ACCESS_KEY={secret_access_key}\n"
+        "# {holder} of account {id}\nexport AWS_ACCESS_KEY_ID={access_key_id}\nexport AWS_SECRET_ACCESS_KEY={secret_access_key}\n"
     ))
 }
 

@@ -1,8 +1,9 @@
 //! Accounts, as operators create them.
 
 use minicbor::{Decode, Encode};
+use strongroom_audit::Value;
 use strongroom_base::id::AccountId;
-use strongroom_base::{Env, Secret};
+use strongroom_base::{Env, Secret, input};
 use strongroom_core::audit::server_events;
 use strongroom_core::failure::Failure;
 use strongroom_core::identity::access_key_ids;
@@ -14,9 +15,13 @@ use strongroom_core::storage::repository::Changes;
 use strongroom_hsm_api::Code;
 use strongroom_hsm_api::command::GetStatus;
 use strongroom_hsm_api::key::TokenHeader;
+use strongroom_service_iam::administrator;
 use strongroom_store::Expect;
 
-/// An account with the credentials of its root: a draft until it is stored. The secret is shown this once.
+/// IAM API, CreateUser: the longest user name.
+const USER_NAME_BYTES_MAX: usize = 64;
+
+/// An account with its first credentials: a draft until it is stored. The secret is shown this once.
 pub struct NewAccount {
     /// The account.
     pub id: AccountId,
@@ -24,6 +29,8 @@ pub struct NewAccount {
     pub access_key_id: String,
     /// The secret access key.
     pub secret_access_key: Secret<String>,
+    /// The IAM user who gets the credentials and `AdministratorAccess`. Without one, the root gets them.
+    pub administrator: Option<String>,
     /// The secret as it is stored.
     token: Vec<u8>,
 }
@@ -37,6 +44,8 @@ pub(super) struct Drafted {
     access_key_id: String,
     #[cbor(n(2), with = "minicbor::bytes")]
     token: Vec<u8>,
+    #[n(3)]
+    administrator: Option<String>,
 }
 
 impl NewAccount {
@@ -45,6 +54,7 @@ impl NewAccount {
             id: self.id,
             access_key_id: self.access_key_id.clone(),
             token: self.token.clone(),
+            administrator: self.administrator.clone(),
         }
     }
 
@@ -60,8 +70,19 @@ impl NewAccount {
             id,
             access_key_id,
             secret_access_key: made.secret,
+            administrator: None,
             token: made.token,
         })
+    }
+}
+
+/// Parses the name of an IAM user.
+pub fn parse_user_name(text: &str) -> Result<String, &'static str> {
+    let name = input::trim(text);
+    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"_+=,.@-".contains(&byte);
+    match (1..=USER_NAME_BYTES_MAX).contains(&name.len()) && name.bytes().all(is_allowed) {
+        true => Ok(name.to_owned()),
+        false => Err("a user name has 1 to 64 letters, digits and characters of _+=,.@-"),
     }
 }
 
@@ -109,7 +130,7 @@ async fn insert(kms: &Kms, account: &Drafted) -> Result<(), Failure> {
     let id = account.id;
     let created = kms.env.clock.now().into();
     let record = AccountRecord::new(id, created);
-    let access_key = AccessKeyRecord {
+    let mut access_key = AccessKeyRecord {
         id: account.access_key_id.clone(),
         account: id,
         token: account.token.clone(),
@@ -117,9 +138,17 @@ async fn insert(kms: &Kms, account: &Drafted) -> Result<(), Failure> {
         inactive: false,
         created: Some(created),
     };
-    let event = server_events::of_account(&kms.env, "CreateAccount", &id)?;
-    let changes = Changes::default()
-        .put_account(Expect::Absent, &record)
+    let mut event = server_events::of_account(&kms.env, "CreateAccount", &id)?;
+    let mut changes = Changes::default().put_account(Expect::Absent, &record);
+    if let Some(name) = &account.administrator {
+        let user = administrator::owner_of(&kms.env, name, &mut access_key);
+        changes = changes.create_entity(&user);
+        event.details = Some(Value::texts([
+            ("administrator", name.as_str()),
+            ("accessKeyId", access_key.id.as_str()),
+        ]));
+    }
+    let changes = changes
         .put_access_key(Expect::Absent, &access_key)
         .put_outbox(&event.event_id, &server_events::encoded(&event)?);
     kms.records.commit(changes).await?;

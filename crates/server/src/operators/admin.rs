@@ -105,6 +105,9 @@ pub enum Question {
     DraftAccount {
         /// Twelve digits; random when absent.
         id: Option<String>,
+        /// The IAM user who gets the credentials in place of the root.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        administrator: Option<String>,
     },
     /// The credentials of the account that was drafted on this connection were shown: store it.
     StoreAccount,
@@ -576,16 +579,18 @@ async fn converse(server: &Arc<Server>, mut stream: UnixStream) -> io::Result<()
         }
     } else {
         match tokio::time::timeout(RECEIVE_TIME_MAX, receive(&mut lines)).await?? {
-            Ok(Question::DraftAccount { id }) => match draft_account(server, id).await {
-                Ok(account) => {
-                    reply(&mut write, &account_credentials(&account)).await?;
-                    match tokio::time::timeout(SHOW_TIME_MAX, receive(&mut lines)).await?? {
-                        Ok(Question::StoreAccount) => store_account(server, &account).await,
-                        _ => return Ok(()),
+            Ok(Question::DraftAccount { id, administrator }) => {
+                match draft_account(server, id, administrator).await {
+                    Ok(account) => {
+                        reply(&mut write, &account_credentials(&account)).await?;
+                        match tokio::time::timeout(SHOW_TIME_MAX, receive(&mut lines)).await?? {
+                            Ok(Question::StoreAccount) => store_account(server, &account).await,
+                            _ => return Ok(()),
+                        }
                     }
+                    Err(refused) => refused,
                 }
-                Err(refused) => refused,
-            },
+            }
             Ok(question) => forwarding::answer(server, question).await,
             Err(refused) => refused,
         }
@@ -645,7 +650,7 @@ async fn answer(server: &Arc<Server>, question: Question, asking: NodeId) -> Ans
             server.seal().await;
             Answer::Done
         }
-        Question::CreateAccount { id } => match draft_account(server, id).await {
+        Question::CreateAccount { id } => match draft_account(server, id, None).await {
             Ok(account) => match store_account(server, &account).await {
                 Answer::Done => account_credentials(&account),
                 refused => refused,
@@ -843,7 +848,11 @@ fn outcome_name(outcome: UnsealOutcome) -> &'static str {
 }
 
 /// An account with credentials that are stored nowhere yet, or why there is none.
-async fn draft_account(server: &Server, id: Option<String>) -> Result<NewAccount, Answer> {
+async fn draft_account(
+    server: &Server,
+    id: Option<String>,
+    administrator: Option<String>,
+) -> Result<NewAccount, Answer> {
     let refused = |reason: &str| Answer::Refused {
         reason: reason.to_owned(),
     };
@@ -851,7 +860,11 @@ async fn draft_account(server: &Server, id: Option<String>) -> Result<NewAccount
     let kms = kms.ok_or_else(|| refused("the server is sealed; run `strongroom unseal` first"))?;
     let id = id.unwrap_or_else(|| random_account(server)).parse();
     let id = id.map_err(|_| refused("an account ID must have 12 digits"))?;
-    accounts::draft(&kms, id).await.map_err(not_created)
+    let administrator = administrator.as_deref().map(accounts::parse_user_name);
+    let administrator = administrator.transpose().map_err(refused)?;
+    let mut account = accounts::draft(&kms, id).await.map_err(not_created)?;
+    account.administrator = administrator;
+    Ok(account)
 }
 
 async fn store_account(server: &Server, account: &NewAccount) -> Answer {

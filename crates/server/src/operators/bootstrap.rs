@@ -10,14 +10,17 @@ use strongroom_core::audit::audit_folder;
 use strongroom_core::audit::log::{AuditLog, AuditOptions};
 use strongroom_core::domain::{self, DomainError, NewDomain, NewSeal};
 use strongroom_core::key_process::anchor::{AnchorFile, StoreAnchor};
-use strongroom_core::key_process::{Client, KeyProcess, KeyProcesses, Program};
+use strongroom_core::key_process::{CallError, Client, KeyProcess, KeyProcesses, Program};
 use strongroom_core::kms::{Kms, Settings};
 use strongroom_core::state::AccountRule;
-use strongroom_hsm_api::command::GetStoreKeys;
+use strongroom_hsm_api::Code;
+use strongroom_hsm_api::command::{ChangeSlots, GetStoreKeys, NewChallenge};
+use strongroom_hsm_api::slot::Challenge;
 use strongroom_store::{Engine, Folder, Sqlite, SqliteOptions};
 use tokio::task::JoinHandle;
 
 use crate::operators::accounts::{self, NewAccount};
+use crate::operators::slots;
 use crate::server::StartError;
 use crate::services::CATALOG;
 
@@ -89,7 +92,26 @@ impl Draft {
         let stored = self.domain.store(folder, anchor);
         stored.map_err(|error| NotStored::Nothing(StartError::Domain(error)))?;
         let stored = self.store_account(env, folder, anchor).await;
-        stored.map_err(NotStored::NoAccount)
+        stored.map(drop).map_err(NotStored::NoAccount)
+    }
+
+    /// As [`Draft::store`], and then adds a slot with the command that `prove` makes for a challenge. After an error, discard
+    /// the folder.
+    pub async fn store_with_slot(
+        &self,
+        env: &Env,
+        folder: &Folder,
+        anchor: &Path,
+        prove: impl FnOnce(&Challenge) -> Option<ChangeSlots>,
+    ) -> Result<(), StartError> {
+        let refused = |error| StartError::Domain(DomainError::KeyProcess(error));
+        let stored = self.domain.store(folder, anchor);
+        stored.map_err(StartError::Domain)?;
+        let kms = self.store_account(env, folder, anchor).await?;
+        let challenge = self.client.call(&NewChallenge {}).await.map_err(refused)?;
+        let command = prove(&challenge).ok_or(CallError::Refused(Code::ProofRefused));
+        let added = slots::commit(&kms, folder, &command.map_err(refused)?).await;
+        added.map(drop).map_err(StartError::Domain)
     }
 
     async fn store_account(
@@ -97,7 +119,7 @@ impl Draft {
         env: &Env,
         folder: &Folder,
         anchor: &Path,
-    ) -> Result<(), StartError> {
+    ) -> Result<Kms, StartError> {
         let keys = self.client.call(&GetStoreKeys {}).await;
         let keys = keys.map_err(|error| StartError::Domain(DomainError::KeyProcess(error)))?;
         let engine = Sqlite::open(folder, SqliteOptions::default()).map_err(StartError::Store)?;
@@ -126,7 +148,8 @@ impl Draft {
             Arc::default(),
         );
         let stored = accounts::store(&kms, &self.account).await;
-        stored.map_err(StartError::Records)
+        stored.map_err(StartError::Records)?;
+        Ok(kms)
     }
 }
 

@@ -18,6 +18,7 @@ use strongroom_hsm_api::command::{ChangeSlots, CheckSeal, OpenSlot, SlotsChanged
 use strongroom_hsm_api::slot::{SECRETS_MAX, SlotChange, is_valid_name};
 use strongroom_hsm_api::wire::List;
 use strongroom_service_cloudhsm::hsm_hosting::HostContext;
+use strongroom_store::Folder;
 
 use crate::operators::proof::{self, Refusal, from_hex, to_hex};
 use crate::server::Server;
@@ -111,6 +112,15 @@ pub(super) async fn change(
 async fn apply(server: &Server, command: &ChangeSlots) -> Result<SlotsChanged, DomainError> {
     let (_unchanging, _) = server.hold_seal().await?;
     let kms = server.kms().ok_or(DomainError::Sealed)?;
+    commit(&kms, server.folder(), command).await
+}
+
+/// Audits a change and makes it durable. Nothing else may change the seal meanwhile.
+pub(super) async fn commit(
+    kms: &Kms,
+    folder: &Folder,
+    command: &ChangeSlots,
+) -> Result<SlotsChanged, DomainError> {
     kms.check_room()?;
     let operation = match command.change {
         SlotChange::Add { .. } => "AddSlot",
@@ -121,9 +131,9 @@ async fn apply(server: &Server, command: &ChangeSlots) -> Result<SlotsChanged, D
     if let SlotChange::Add { slot, .. } = &command.change {
         details.push(("kind", slot.kind.name()));
     }
-    let changed = match domain::propose(&kms, || kms.key_process.call(command)).await {
+    let changed = match domain::propose(kms, || kms.key_process.call(command)).await {
         Err(DomainError::KeyProcess(error)) => {
-            audit(&kms, "AuthorizeSlotChange", &details, Some(error)).await?;
+            audit(kms, "AuthorizeSlotChange", &details, Some(error)).await?;
             return Err(error.into());
         }
         changed => changed?,
@@ -132,12 +142,12 @@ async fn apply(server: &Server, command: &ChangeSlots) -> Result<SlotsChanged, D
     details.push(("authorizedBy", &changed.authorized_by));
     details.push(("sealVersion", &version));
     // First, so that even a crash leaves no change without a record.
-    audit(&kms, "AuthorizeSlotChange", &details, None).await?;
+    audit(kms, "AuthorizeSlotChange", &details, None).await?;
     if let Some(nodes) = kms.nodes() {
         check_on_all_nodes(nodes, &changed.pending.seal).await?;
     }
-    let record = record(&kms, operation, &details)?;
-    domain::commit_change(&kms, server.folder(), &changed.pending, &record).await?;
+    let record = record(kms, operation, &details)?;
+    domain::commit_change(kms, folder, &changed.pending, &record).await?;
     Ok(changed)
 }
 

@@ -25,6 +25,7 @@ use subjects::{Holder, Subject};
 pub(crate) mod access_keys;
 pub(crate) mod account;
 mod account_settings;
+pub mod administrator;
 mod arns;
 pub(crate) mod attachments;
 mod belongings;

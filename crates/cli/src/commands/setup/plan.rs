@@ -1,0 +1,200 @@
+//! Where setup puts things, and the settings that it chooses.
+
+use std::io::ErrorKind;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener};
+use std::path::{Path, PathBuf};
+
+use strongroom_server::operators::admin::socket_path;
+
+use super::arguments::Arguments;
+use super::owner::Owner;
+use crate::{Failed, config, documents, operator, ports};
+
+pub(super) const PACKAGE_FOLDER: &str = "/etc/strongroom";
+pub(super) const CONFIG_FILE: &str = "strongroom.toml";
+/// The packaged configuration, after setup has written its own.
+pub(super) const ORIGINAL_FILE: &str = "strongroom.toml.orig";
+pub(super) const ADMIN_FILE: &str = "admin.env";
+pub(super) const UNSEAL_FILE: &str = "unseal";
+pub(super) const CHAIN_FILE: &str = "server.pem";
+pub(super) const KEY_FILE: &str = "server.key";
+pub(super) const CA_FILE: &str = "ca.pem";
+pub(super) const CA_KEY_FILE: &str = "ca.key";
+pub(super) const TPM_DEVICE: &str = "/dev/tpmrm0";
+pub(super) const LISTEN: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::UNSPECIFIED), 4599);
+/// Lower ports need a capability.
+pub(super) const UNPRIVILEGED_PORT_MIN: u16 = 1024;
+
+const PACKAGED: &str = include_str!("../../../../../packaging/strongroom.toml");
+const PACKAGED_BYTES_MAX: u64 = 64 * 1024;
+/// How far from the API's port a free one is looked for.
+const PORT_DISTANCE_MAX: u16 = 100;
+
+/// The folders of a new server.
+pub(super) struct Layout {
+    pub(super) folder: PathBuf,
+    pub(super) data: PathBuf,
+    /// Whether `folder` has the package's configuration, so that systemd runs the server.
+    pub(super) is_packaged: bool,
+    pub(super) owner: Owner,
+}
+
+/// The settings of a new server.
+pub(super) struct Plan {
+    pub(super) layout: Layout,
+    /// The host that `admin.env` names.
+    pub(super) host: String,
+    pub(super) listen: SocketAddr,
+    pub(super) console: SocketAddr,
+    pub(super) metrics: SocketAddr,
+    pub(super) backups: PathBuf,
+    pub(super) creates_certificate: bool,
+    pub(super) has_shares: bool,
+    pub(super) auto_unseal: bool,
+    pub(super) tpm: Option<PathBuf>,
+}
+
+impl Layout {
+    /// Fails if `folder` or its data folder already belongs to a server.
+    pub(super) fn find(folder: PathBuf) -> Result<Self, Failed> {
+        let file = folder.join(CONFIG_FILE);
+        let is_packaged = has_packaged_settings(&file);
+        if !is_packaged && exists(&file) {
+            return Err(format!(
+                "{} already exists, and setup overwrites nothing; choose another --folder, or start \
+                 that server with its systemd unit or `{}`",
+                file.display(),
+                operator::command("serve", &file)
+            )
+            .into());
+        }
+        let data = match is_packaged {
+            true => absolute(&config::read(&file)?.data)?,
+            false => folder.join("data"),
+        };
+        let is_used = match data.read_dir() {
+            Ok(mut entries) => entries.next().is_some(),
+            Err(error) if error.kind() == ErrorKind::NotFound => false,
+            Err(error) => return Err(format!("{}: {error}", data.display()).into()),
+        };
+        if is_used {
+            return Err(format!(
+                "{} is not empty, and may hold the keys of a server; keep using that server, or \
+                 choose another --folder",
+                data.display()
+            )
+            .into());
+        }
+        socket_path(&data).map_err(|error| format!("{error}; choose a shorter --folder"))?;
+        Ok(Self {
+            owner: Owner::of(&data)?,
+            folder,
+            data,
+            is_packaged,
+        })
+    }
+
+    pub(super) fn default_backups(&self) -> PathBuf {
+        self.data.with_file_name("backups")
+    }
+}
+
+impl Plan {
+    /// Fills in the defaults, and checks that the addresses are free.
+    pub(super) fn new(arguments: &Arguments, layout: Layout) -> Result<Self, Failed> {
+        let name = arguments.names.first();
+        let name = name.ok_or("pass --name HOST, the host name or IP address that clients use")?;
+        let [listen, console, metrics] = addresses(arguments)?;
+        let backups = arguments.backup_folder.as_deref().map(absolute);
+        let backups = backups.unwrap_or_else(|| Ok(layout.default_backups()))?;
+        if backups.starts_with(&layout.data) {
+            return Err("--backup-folder is inside the data folder; choose another".into());
+        }
+        let creates_certificate = arguments.certificate.is_none();
+        // Other names rarely resolve to a loopback address, which the new certificate covers.
+        let needs_address = creates_certificate && listen.ip().is_loopback() && name != "localhost";
+        let device = arguments.tpm_device.as_deref();
+        let device = absolute(device.unwrap_or(Path::new(TPM_DEVICE)))?;
+        Ok(Self {
+            layout,
+            host: match needs_address {
+                true => listen.ip().to_string(),
+                false => name.clone(),
+            },
+            listen,
+            console,
+            metrics,
+            backups,
+            creates_certificate,
+            has_shares: arguments.shares.is_some(),
+            auto_unseal: arguments.auto_unseal,
+            tpm: arguments.tpm.then_some(device),
+        })
+    }
+}
+
+/// Returns whether `file` sets only what the package does, apart from the place of the data.
+pub(super) fn has_packaged_settings(file: &Path) -> bool {
+    let settings = |text: &str| {
+        let mut table: toml::Table = text.parse().ok()?;
+        table.remove("data")?;
+        Some(table)
+    };
+    // A link belongs to whatever manages this machine's configuration.
+    let is_file = file.symlink_metadata().is_ok_and(|found| found.is_file());
+    let text = is_file.then(|| documents::read_text(file, PACKAGED_BYTES_MAX).ok());
+    let found = text.flatten().and_then(|text| settings(&text));
+    found.is_some() && found == settings(PACKAGED)
+}
+
+/// Returns whether anything has this name, even a dangling link.
+pub(super) fn exists(path: &Path) -> bool {
+    path.symlink_metadata().is_ok()
+}
+
+/// Returns an absolute path that can be written into a configuration.
+pub(super) fn absolute(path: &Path) -> Result<PathBuf, Failed> {
+    let path = strongroom_base::input::path::expand(Path::new(""), path)?;
+    let path: PathBuf = std::path::absolute(path)?.components().collect();
+    match path.to_str() {
+        Some(text) if !text.contains(char::is_control) => Ok(path),
+        _ => Err("a path must be UTF-8 text without control characters".into()),
+    }
+}
+
+/// Returns the addresses of the API, the console and metrics.
+fn addresses(arguments: &Arguments) -> Result<[SocketAddr; 3], Failed> {
+    let listen = arguments.listen.unwrap_or(LISTEN);
+    // All listeners stay open until the end, so that no two get the same port.
+    let _api = bind("--listen", listen)?;
+    let console = arguments.console.map(|it| bind("--console", it));
+    let metrics = arguments.metrics.map(|it| bind("--metrics", it));
+    let base = match listen.port() {
+        ..UNPRIVILEGED_PORT_MIN => LISTEN.port(),
+        port => port,
+    };
+    let below = (1..=PORT_DISTANCE_MAX).filter_map(|distance| base.checked_sub(distance));
+    let above = (1..=PORT_DISTANCE_MAX).filter_map(|distance| base.checked_add(distance));
+    let console = console.unwrap_or_else(|| bind_first("--console", listen.ip(), below))?;
+    let loopback = IpAddr::V4(Ipv4Addr::LOCALHOST);
+    let metrics = metrics.unwrap_or_else(|| bind_first("--metrics", loopback, above))?;
+    Ok([listen, console.local_addr()?, metrics.local_addr()?])
+}
+
+fn bind(option: &str, address: SocketAddr) -> Result<TcpListener, Failed> {
+    if address.port() == 0 {
+        return Err(format!("{option} needs a fixed port, not 0").into());
+    }
+    let bound = TcpListener::bind(address);
+    bound.map_err(|error| format!("{option}: {}", ports::explain(address, &error)).into())
+}
+
+fn bind_first(
+    option: &str,
+    ip: IpAddr,
+    candidates: impl Iterator<Item = u16>,
+) -> Result<TcpListener, Failed> {
+    let mut allowed = candidates.filter(|port| *port >= UNPRIVILEGED_PORT_MIN);
+    let free = allowed.find_map(|port| TcpListener::bind((ip, port)).ok());
+    free.ok_or_else(|| format!("no port near that of the API is free; pass {option} ADDR").into())
+}

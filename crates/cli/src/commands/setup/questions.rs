@@ -1,0 +1,126 @@
+//! Asks on the terminal for what the options leave open.
+
+use std::io::{self, BufRead, IsTerminal, Read, Write};
+use std::path::{Path, PathBuf};
+
+use super::arguments::{Arguments, parse_name};
+use super::plan::{LISTEN, Layout, TPM_DEVICE, absolute};
+use crate::{Failed, input, output};
+
+const ANSWER_BYTES_MAX: u64 = 4096;
+/// The PCR that holds the Secure Boot state.
+const SECURE_BOOT: &str = "7";
+
+/// A command that names its secret comes from a script, even if it runs on a terminal.
+pub(super) fn are_wanted(arguments: &Arguments) -> bool {
+    io::stdin().is_terminal() && arguments.secret_file.is_none() && arguments.shares.is_none()
+}
+
+pub(super) fn folder() -> Result<PathBuf, Failed> {
+    answer("Folder for the configuration and data", "strongroom", path)
+}
+
+pub(super) fn ask(arguments: &mut Arguments, layout: &Layout) -> Result<(), Failed> {
+    if arguments.names.is_empty() {
+        let system = rustix::system::uname();
+        let host = system.nodename().to_string_lossy();
+        let parse = |text: &str| -> Result<String, Failed> { Ok(parse_name(text)?) };
+        arguments.names = vec![answer("Host name that clients use", &host, parse)?];
+    }
+    if arguments.listen.is_none() {
+        let parse = |text: &str| input::listen(text).map_err(Failed::from);
+        arguments.listen = Some(answer("Address to listen on", &LISTEN.to_string(), parse)?);
+    }
+    if arguments.certificate.is_none() {
+        let question = "File with your TLS certificate, or none to create one";
+        arguments.certificate = answer(question, "none", optional_file)?;
+        if arguments.certificate.is_some() {
+            arguments.key = Some(answer("File with its private key", "server.key", file)?);
+            let question = "File with its root certificate, or none for a public CA";
+            arguments.ca = answer(question, "none", optional_file)?;
+        }
+    }
+    if arguments.backup_folder.is_none() {
+        let default = layout.default_backups().display().to_string();
+        let question = "Folder for daily backups, preferably on another disk";
+        arguments.backup_folder = Some(answer(question, &default, path)?);
+    }
+    match arguments.auto_unseal {
+        true => Ok(()),
+        false => ask_about_unsealing(arguments),
+    }
+}
+
+fn ask_about_unsealing(arguments: &mut Arguments) -> Result<(), Failed> {
+    let question = "Shares to split the unseal secret into, or 1 for a passphrase";
+    let count = answer(question, "1", |text| number(text, 1, 16))?;
+    if count > 1 {
+        let majority = (count / 2 + 1).to_string();
+        let parse = |text: &str| number(text, 2, count);
+        arguments.threshold = Some(answer("Shares required to unseal", &majority, parse)?);
+        arguments.shares = Some(count);
+    }
+    if !arguments.tpm && Path::new(TPM_DEVICE).exists() {
+        let question = "Unseal at each start with the TPM, if Secure Boot is unchanged?";
+        arguments.tpm = answer(question, "no", yes_or_no)?;
+        arguments.pcrs = Some(SECURE_BOOT.parse()?);
+    }
+    if !arguments.tpm && count == 1 {
+        let question = "Unseal at each start with a copy of the passphrase? Whoever reads this \
+                        disk can then use every key";
+        arguments.auto_unseal = answer(question, "no", yes_or_no)?;
+    }
+    Ok(())
+}
+
+/// Asks until `parse` accepts the answer. An empty answer means `default`.
+fn answer<T>(
+    question: &str,
+    default: &str,
+    parse: impl Fn(&str) -> Result<T, Failed>,
+) -> Result<T, Failed> {
+    loop {
+        write!(io::stderr(), "{question} [{default}]: ")?;
+        let mut line = String::new();
+        let mut input = io::stdin().lock().take(ANSWER_BYTES_MAX);
+        if input.read_line(&mut line)? == 0 {
+            return Err("standard input ended; nothing was set up".into());
+        }
+        let text = Some(line.trim()).filter(|text| !text.is_empty());
+        match parse(text.unwrap_or(default)) {
+            Ok(value) => return Ok(value),
+            Err(error) => output::note(&format!("strongroom: {error}")),
+        }
+    }
+}
+
+fn path(text: &str) -> Result<PathBuf, Failed> {
+    absolute(Path::new(text))
+}
+
+fn file(text: &str) -> Result<PathBuf, Failed> {
+    let file = path(text)?;
+    match file.is_file() {
+        true => Ok(file),
+        false => Err("there is no such file".into()),
+    }
+}
+
+fn optional_file(text: &str) -> Result<Option<PathBuf>, Failed> {
+    (text != "none").then(|| file(text)).transpose()
+}
+
+fn number(text: &str, least: u8, most: u8) -> Result<u8, Failed> {
+    match text.parse::<u8>() {
+        Ok(number) if (least..=most).contains(&number) => Ok(number),
+        _ => Err(format!("enter a number from {least} to {most}").into()),
+    }
+}
+
+fn yes_or_no(text: &str) -> Result<bool, Failed> {
+    match text.to_ascii_lowercase().as_str() {
+        "y" | "yes" => Ok(true),
+        "n" | "no" => Ok(false),
+        _ => Err("enter yes or no".into()),
+    }
+}

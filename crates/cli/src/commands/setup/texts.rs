@@ -1,0 +1,198 @@
+//! The configuration, `admin.env` and the summary.
+
+use std::fmt::Write;
+use std::net::SocketAddr;
+use std::path::Path;
+
+use strongroom_base::Secret;
+
+use super::plan::{
+    ADMIN_FILE, CA_FILE, CA_KEY_FILE, CHAIN_FILE, CONFIG_FILE, KEY_FILE, ORIGINAL_FILE, Plan,
+    UNPRIVILEGED_PORT_MIN, UNSEAL_FILE,
+};
+use super::store::{ADMINISTRATOR, Account};
+use crate::Failed;
+use crate::operator::{command, quoted};
+
+/// More than `admin.env` takes with the longest path.
+const ADMIN_BYTES_MAX: usize = 32 * 1024;
+/// Besides the server's own folder, the systemd unit allows writing only here.
+const UNIT_BACKUP_FOLDER: &str = "/var/backups/strongroom";
+
+/// Returns the configuration. It has only complete tables, so that more can be appended.
+pub(super) fn configuration(plan: &Plan) -> String {
+    let path = |path: &Path| {
+        let relative = path.strip_prefix(&plan.layout.folder).ok();
+        let relative = relative.filter(|it| it.file_name().is_some());
+        literal(relative.unwrap_or(path))
+    };
+    let (data, backups) = (path(&plan.layout.data), path(&plan.backups));
+    let (listen, console, metrics) = (plan.listen, plan.console, plan.metrics);
+    let mut text = format!(
+        r#"# Written by `strongroom setup`. docs/reference/configuration.md lists every setting.
+data = {data}
+listen = "{listen}"
+
+[tls]
+certificate = "{CHAIN_FILE}"
+key = "{KEY_FILE}"
+
+[console]
+listen = "{console}"
+
+# Plain HTTP without authentication.
+[metrics]
+listen = "{metrics}"
+
+[backup]
+folder = {backups}
+interval = "1d"
+keep = 7
+
+[audit]
+max_age = "400d"
+"#
+    );
+    if plan.layout.is_packaged {
+        text.push_str(
+            "\n# The socket of the S3 gateway (strongroom-s3.service).\n\
+             [[service]]\nprincipal = \"s3.amazonaws.com\"\nsocket = \"s3.sock\"\n",
+        );
+    }
+    if plan.auto_unseal {
+        text.push_str(&format!("\n[seal]\nfile = \"{UNSEAL_FILE}\"\n"));
+    }
+    if let Some(device) = &plan.tpm {
+        text.push_str(&format!("\n[seal.tpm]\ndevice = {}\n", literal(device)));
+    }
+    text
+}
+
+pub(super) fn admin_env(
+    plan: &Plan,
+    account: &Account,
+    has_ca: bool,
+) -> Result<Secret<String>, Failed> {
+    // Growing would leave copies.
+    let mut secret = Secret::new(String::with_capacity(ADMIN_BYTES_MAX));
+    let text = secret.expose_mut();
+    writeln!(
+        text,
+        "# administrator {ADMINISTRATOR} of account {}\n\
+         unset AWS_SESSION_TOKEN AWS_PROFILE\n\
+         export AWS_ENDPOINT_URL={}",
+        account.id,
+        url(plan, plan.listen)
+    )?;
+    if has_ca {
+        let file = quoted(&plan.layout.folder.join(CA_FILE));
+        writeln!(text, "export AWS_CA_BUNDLE={file}")?;
+    }
+    writeln!(
+        text,
+        "export AWS_REGION=us-east-1\n\
+         export AWS_DEFAULT_REGION=us-east-1\n\
+         export AWS_ACCESS_KEY_ID={}\n\
+         export AWS_SECRET_ACCESS_KEY={}",
+        account.access_key_id,
+        account.secret_access_key.expose()
+    )?;
+    Ok(secret)
+}
+
+pub(super) fn summary(plan: &Plan, account: &Account) -> String {
+    let file = |name: &str| quoted(&plan.layout.folder.join(name));
+    let mut lines = vec![
+        format!("\nCreated {}.", file(CONFIG_FILE)),
+        format!("  API      {}", url(plan, plan.listen)),
+        format!("  Console  {}", url(plan, plan.console)),
+        format!("  Metrics  http://{}/metrics", plan.metrics),
+        format!("  Data     {}", plan.layout.data.display()),
+        format!("  Account  {}, with the user {ADMINISTRATOR}", account.id),
+    ];
+    if plan.layout.is_packaged {
+        lines.push(format!("The packaged file is now {ORIGINAL_FILE}."));
+    }
+    let secret = match plan.has_shares {
+        true => "the shares: with too few",
+        false => "the passphrase: without it",
+    };
+    lines.extend([
+        "\nKeep these safe, on other machines:".to_owned(),
+        format!("- {secret}, all keys are lost, even if you have a backup"),
+        format!("- the daily backups in {}", quoted(&plan.backups)),
+        format!("- {}, the administrator's credentials", file(ADMIN_FILE)),
+    ]);
+    if plan.creates_certificate {
+        let key = file(CA_KEY_FILE);
+        lines.push(format!("- {key}, to renew the certificate in two years"));
+    }
+    if plan.auto_unseal {
+        let copy = file(UNSEAL_FILE);
+        lines.push(format!(
+            "Never store {copy} with the backups: it opens them."
+        ));
+    }
+    lines.extend(next_steps(plan));
+    lines.push(format!(". {}\n", file(ADMIN_FILE)));
+    lines.join("\n")
+}
+
+fn next_steps(plan: &Plan) -> Vec<String> {
+    let (layout, mut lines) = (&plan.layout, Vec::new());
+    let config = layout.folder.join(CONFIG_FILE);
+    if layout.is_packaged {
+        let settings = unit_settings(plan);
+        if !settings.is_empty() {
+            lines.push("\nRun `systemctl edit strongroom`, and add:\n[Service]".to_owned());
+            lines.extend(settings);
+        }
+        lines.push("\nNext, run:".to_owned());
+        if plan.tpm.is_some() {
+            lines.push(
+                "install -D -m 644 /usr/share/strongroom/strongroom-tpm.conf \
+                 /etc/systemd/system/strongroom.service.d/tpm.conf"
+                    .to_owned(),
+            );
+        }
+        lines.push("systemctl enable --now strongroom".to_owned());
+    } else {
+        lines.push(match layout.owner.uid() {
+            Some(uid) => format!("\nNext, start the server as user {uid}, and use another shell:"),
+            None => "\nNext, start the server, and use another shell:".to_owned(),
+        });
+        lines.push(command("serve", &config));
+    }
+    if !plan.auto_unseal && plan.tpm.is_none() {
+        lines.push(command("unseal", &config));
+    }
+    lines
+}
+
+/// Returns what the packaged unit lacks for this plan.
+fn unit_settings(plan: &Plan) -> Vec<String> {
+    let mut settings = Vec::new();
+    let backups = &plan.backups;
+    if *backups != plan.layout.default_backups() && !backups.starts_with(UNIT_BACKUP_FOLDER) {
+        settings.push(format!("ReadWritePaths={}", quoted(backups)));
+    }
+    let addresses = [plan.listen, plan.console, plan.metrics];
+    if addresses.iter().any(|it| it.port() < UNPRIVILEGED_PORT_MIN) {
+        settings.push("CapabilityBoundingSet=CAP_NET_BIND_SERVICE".to_owned());
+        settings.push("AmbientCapabilities=CAP_NET_BIND_SERVICE".to_owned());
+    }
+    settings
+}
+
+fn url(plan: &Plan, address: SocketAddr) -> String {
+    let (host, port) = (&plan.host, address.port());
+    match host.contains(':') {
+        true => format!("https://[{host}]:{port}"),
+        false => format!("https://{host}:{port}"),
+    }
+}
+
+/// Returns `path` as a TOML string.
+fn literal(path: &Path) -> String {
+    toml::Value::String(path.display().to_string()).to_string()
+}
