@@ -129,7 +129,7 @@ async fn move_store(
         );
     }
     Ok(format!(
-        "Moved {rows} records to {location}. This is the cluster's first node; invite others once it serves."
+        "Moved {rows} records to {location}. This is the cluster's first node; others can join once it serves."
     ))
 }
 
