@@ -1,277 +1,297 @@
-"""Runs docs/operations/high-availability.md, with a folder for each machine and loopback ports for its addresses."""
+"""Runs docs/operations/high-availability.md as printed, on three machines that have the Debian package."""
 
-import contextlib
-import os
 import pathlib
 import re
-import shutil
-import subprocess
 from collections.abc import Iterator
 
-import boto3
 import pytest
 from deployment import eventually
-from nodes import STANDARD_RETRIES, Client, credentials_in
-from pages import ROOT, block, blocks, free_ports, is_free, process_group
+from machines import Machine, Network
+from pages import ROOT, block, blocks
 
 pytestmark = pytest.mark.timeout(900)
 
 PAGE = "docs/operations/high-availability.md"
-NAMES = "abc"
-PORTS = (2379, 2380, 4599, 4600, 4601)
-
-
-class Machine:
-    """Runs the guide's commands in a folder. A line that calls `systemctl` starts or stops its server."""
-
-    def __init__(self, site: "Site", name: str) -> None:
-        self.site, self.name = site, name
-        self.folder = site.folder / name
-        (self.folder / "var/lib/etcd").mkdir(parents=True)
-        (self.folder / "var/lib/strongroom").mkdir()
-        (self.folder / "typed").write_text("correct horse battery\n" * 2)
-        self.processes: dict[str, subprocess.Popen[bytes]] = {}
-
-    def follow(self, text: str, page: str = PAGE) -> str:
-        """Runs the block that contains `text`."""
-        self.site.followed.add(block(page, text))
-        printed = ""
-        for part in re.split(r"^(systemctl .*)\n", block(page, text), flags=re.MULTILINE):
-            if part.startswith(("systemctl stop", "systemctl restart")):
-                self.stop()
-            if part.startswith(("systemctl start", "systemctl restart")):
-                self.start()
-            if not part.startswith("systemctl"):
-                printed += self.run(part)
-        return printed
-
-    def run(self, commands: str, status: int = 0) -> str:
-        commands = re.sub(r"strongroom (init|unseal|move)", r"\g<0> < typed", commands)
-        command = ["bash", "-euo", "pipefail", "-c", f"{self._localize(commands)}\n[ $? = 0 ]"]
-        done = subprocess.run(command, cwd=self.folder, capture_output=True, text=True, check=False)
-        assert done.returncode == status, commands + done.stdout + done.stderr
-        return done.stdout
-
-    def spawn(self, name: str, command: str) -> None:
-        with (self.folder / f"{name}.log").open("ab") as log:
-            shell = ["bash", "-c", self._localize(f"exec {command}")]
-            group = self.site.group
-            self.processes[name] = subprocess.Popen(shell, cwd=self.folder, stdout=log, stderr=log, process_group=group)
-
-    def start(self) -> None:
-        self.spawn("server", "strongroom serve --config strongroom.toml")
-
-    def start_etcd(self) -> None:
-        self.site.followed.add(block(PAGE, "etcd --name"))
-        self.spawn("etcd", block(PAGE, "etcd --name"))
-
-    def stop(self) -> None:
-        server = self.processes.pop("server")
-        server.terminate()
-        assert server.wait() == 0
-
-    def kill(self, name: str) -> None:
-        process = self.processes.pop(name)
-        process.kill()
-        process.wait()
-
-    def wait_until_ready(self) -> None:
-        self.run(block(PAGE, "--retry").splitlines()[-1])
-
-    def wait_for_etcd(self) -> None:
-        def is_healthy() -> bool:
-            with contextlib.suppress(AssertionError):
-                self.follow("endpoint health")
-                return True
-            return False
-
-        eventually(is_healthy)
-
-    def _localize(self, commands: str) -> str:
-        number = NAMES.index(self.name) + 1
-        commands = commands.replace("$ADDRESS", f"10.0.0.{number}").replace("/var/", f"{self.folder}/var/")
-        commands = commands.replace("127.0.0.1:4599", f"10.0.0.{number}:4599")
-        return f"NAME={self.name} PATH={self.site.folder}:$PATH no_proxy=127.0.0.1\n{self.site.localize(commands)}"
+COMMANDS_MAX = 10
+CONFIG = "/etc/strongroom/strongroom.toml"
+AS_SERVER = "runuser -u strongroom -- strongroom"
+PASSPHRASE = "correct horse battery\n"
+# So that a few writes raise etcd's space alarm.
+SMALL_QUOTA = f"ETCD_QUOTA_BACKEND_BYTES={8 << 20}"
 
 
 class Site:
-    """The three machines of the guide."""
+    """The machines of the guide, and the blocks that ran on them."""
 
-    def __init__(self, folder: pathlib.Path, group: int) -> None:
-        self.folder, self.group = folder, group
-        (folder / "strongroom").symlink_to(os.environ["STRONGROOM"])
-        addresses = [f"10.0.0.{number}:{port}" for number in (1, 2, 3) for port in PORTS]
-        self.ports = dict(zip(addresses, free_ports(len(addresses)), strict=True))
-        self.machines = [Machine(self, name) for name in NAMES]
+    def __init__(self, network: Network) -> None:
+        self.network = network
         self.followed: set[str] = set()
-        self.ciphertexts: list[bytes] = []
-        self.printed_by_init = ""
+        self.a, self.b, self.c = (network.add(name, number) for number, name in enumerate("abc", 1))
+        self.shared = network.folder / "shared"
+        self.shared.mkdir()
 
-    def localize(self, text: str) -> str:
-        text = re.sub(r"(10\.0\.0\.\d)(:\d+ check port )(\d+)", lambda m: m[1] + m[2] + self._port(m[1], m[3]), text)
-        text = re.sub(r"(10\.0\.0\.\d):(\d+)", lambda m: f"127.0.0.1:{self._port(m[1], m[2])}", text)
-        return re.sub(r"10\.0\.0\.\d", "127.0.0.1", text)
+    def __iter__(self) -> Iterator[Machine]:
+        return iter((self.a, self.b, self.c))
 
-    def kms(self, port: int) -> Client:
-        root = credentials_in(self.printed_by_init)
-        session = boto3.Session(root["AccessKeyId"], root["SecretAccessKey"], region_name="us-east-1")
-        ca = str(self.machines[0].folder / "ca.pem")
-        return session.client("kms", endpoint_url=f"https://127.0.0.1:{port}", verify=ca, config=STANDARD_RETRIES)
+    def follow(self, machine: Machine, text: str, changes: dict[str, str] | None = None) -> str:
+        """Runs the block that contains `text`, with the changes that the page asks for."""
+        commands = block(PAGE, text)
+        self.followed.add(commands)
+        for old, new in (changes or {}).items():
+            assert old in commands
+            commands = commands.replace(old, new)
+        if "etcdctl" in commands:
+            commands = self.etcdctl() + commands
+        return machine.run(commands, typed=PASSPHRASE * 2)
 
-    def verify(self, *ports: int) -> None:
-        """Encrypts under a new key, and decrypts everything so far at these ports, or at every running server."""
-        running = (number for number, one in enumerate(self.machines, 1) if "server" in one.processes)
-        clients = [self.kms(port) for port in ports or [self.ports[f"10.0.0.{number}:4599"] for number in running]]
-        key = clients[-1].create_key()["KeyMetadata"]["Arn"]
-        self.ciphertexts.append(clients[0].encrypt(KeyId=key, Plaintext=b"text")["CiphertextBlob"])
-        for kms in clients:
-            assert {kms.decrypt(CiphertextBlob=blob)["Plaintext"] for blob in self.ciphertexts} == {b"text"}
+    def etcdctl(self) -> str:
+        self.followed.add(block(PAGE, "export ETCDCTL"))
+        return block(PAGE, "export ETCDCTL")
 
-    def add(self, inviter: Machine, *machines: Machine) -> None:
+    def copy(self, source: Machine, *targets: Machine) -> None:
+        for target in targets:
+            self.follow(source, "--no-recursion", {"10.0.0.2": target.address})
+
+    def describe(self, machine: Machine, *more: str) -> None:
+        lines = "".join(f"{line}\n" for line in (SMALL_QUOTA, *more))
+        own = {"=a\n": f"={machine.name}\n", "=10.0.0.1\n": f"={machine.address}\n{lines}"}
+        self.follow(machine, "STRONGROOM_NODE_NAME", own)
+
+    def replace(self, lost: Machine, source: Machine, *more: str) -> Machine:
+        """Steps 1, 6, 7 and 8, for a machine that was destroyed."""
+        machine = self.network.add(lost.name, "abc".index(lost.name) + 1)
+        setattr(self, lost.name, machine)
+        self.copy(source, machine)
+        self.describe(machine, *more)
+        self.follow(machine, "enable --now")
+        return machine
+
+    def wait_for_etcd(self, *machines: Machine) -> None:
         for machine in machines:
-            inviter.follow("node invite")
-            shutil.move(inviter.folder / "invitation", machine.folder)
-            machine.follow("strongroom join")
+            check = f"{self.etcdctl()}ETCDCTL_ENDPOINTS=https://{machine.address}:2379 etcdctl endpoint health"
+            wait(machine, check)
 
-    def _port(self, host: str, port: str) -> str:
-        return str(self.ports[f"{host}:{port}"])
+    def verify(self, *machines: Machine) -> None:
+        """Encrypts under a new key, and decrypts everything so far on these machines, or on every running node."""
+        machines = machines or tuple(machine for machine in self if "strongroom" in machine.services)
+        for machine in set(machines) & set(self):
+            wait(machine, "curl --silent --fail http://127.0.0.1:4600/ready")
+        sign_in = f"cd {self.shared}\n. ./admin.env\nAWS_CA_BUNDLE=ca.pem\n"
+        name = f"key{len(list(self.shared.glob('*.encrypted')))}"
+        encrypt = (
+            f"strongroom key create --alias {name}\necho text > {name}\nstrongroom encrypt {name} --key alias/{name}"
+        )
+        machines[-1].run(sign_in + encrypt)
+        for machine in machines:
+            printed = machine.run(sign_in + 'for file in *.encrypted; do strongroom decrypt "$file" --output -; done')
+            assert set(printed.split()) == {"text"}
+
+
+def wait(machine: Machine, commands: str) -> None:
+    try:
+        eventually(lambda: machine.attempt(commands).returncode == 0)
+    except AssertionError:
+        machine.run(commands)
+        raise
+
+
+def commands_in(text: str) -> list[str]:
+    """Splits a block into its commands. A pipeline is one command, and so is a command with its here-document."""
+    text = re.sub(r"<<END\n.*?\nEND$", "", text, flags=re.DOTALL | re.MULTILINE)
+    text = re.sub(r"[\\|]\n", " ", text)
+    return [command.strip() for command in re.split(r"\n|;|&&|\|\|", text) if command.strip()]
 
 
 @pytest.fixture
 def site(folder: pathlib.Path) -> Iterator[Site]:
-    with process_group() as group:
-        yield Site(folder, group)
+    with Network(folder) as network:
+        yield Site(network)
 
 
-def test_from_one_machine_to_three_and_through_every_runbook(site: Site) -> None:
-    start_one_server(site)
+def test_three_nodes_from_the_package_and_every_runbook(site: Site) -> None:
+    # Every machine has the package already.
+    site.followed.add(block(PAGE, "apt install"))
+    set_up_three_nodes(site)
     site.verify()
-    grow_to_three_nodes(site)
-    balanced = start_haproxy(site)
-    site.verify(balanced)
-    runbooks = [replace_a_node, resume_alone, regain_quorum, replace_etcd, upgrade, restore_a_backup]
-    for runbook in [renew_a_certificate, *runbooks, return_to_one_machine]:
+    commands = [command for text in site.followed - {site.etcdctl()} for command in commands_in(text)]
+    assert len(commands) <= COMMANDS_MAX, commands
+
+    start_haproxy(site)
+    for runbook in [
+        list_the_nodes,
+        renew_the_certificate,
+        disarm_the_space_alarm,
+        revoke_the_credential,
+        replace_a_machine,
+        join_with_an_invitation,
+        upgrade,
+        resume_alone,
+        regain_quorum,
+        replace_two_machines,
+        replace_etcd,
+        restore_a_backup,
+        return_to_one_machine,
+    ]:
         runbook(site)
         site.verify()
-    assert set(blocks(PAGE)) - site.followed == {block(PAGE, "NAME=a")}
+    assert site.followed == set(blocks(PAGE))
 
 
-def start_one_server(site: Site) -> None:
-    first, production = site.machines[0], "docs/operations/production.md"
-    first.follow("cat > strongroom.toml", production)
-    first.follow("openssl req", production)
-    site.printed_by_init = first.follow("init --config strongroom.toml\n", production)
-    first.start()
-    first.run("strongroom unseal --config strongroom.toml")
-
-
-def grow_to_three_nodes(site: Site) -> None:
-    first, *others = site.machines
-    first.follow("etcd CA")
-    for other in others:
-        for name in ("etcd-ca.pem", f"etcd-{other.name}.pem", f"etcd-{other.name}.key", "server.pem", "server.key"):
-            shutil.copy(first.folder / name, other.folder)
-    for machine in site.machines:
-        machine.start_etcd()
-        machine.follow("cat > strongroom.toml")
-    first.wait_for_etcd()
-    first.follow("2379/strongroom")
-    site.add(first, *others)
-    assert first.follow("status --all").count("serving") >= 3
-
-
-def start_haproxy(site: Site) -> int:
-    [port], first = free_ports(1), site.machines[0]
-    configuration = (ROOT / "packaging/haproxy.cfg").read_text().replace("bind :4599", f"bind 127.0.0.1:{port}")
-    (first.folder / "haproxy.cfg").write_text(site.localize(configuration))
-    first.spawn("haproxy", "/usr/sbin/haproxy -db -n 256 -f haproxy.cfg")
-    eventually(lambda: not is_free(port))
-    return port
-
-
-def renew_a_certificate(site: Site) -> None:
-    first = site.machines[0]
-    before = (first.folder / "etcd-a.pem").read_text()
-    first.follow("renewed.pem")
-    assert (first.folder / "etcd-a.pem").read_text() != before
-    first.wait_for_etcd()
-
-
-def replace_a_node(site: Site) -> None:
-    first, _, lost = site.machines
-    lost.kill("server")
-    shutil.rmtree(lost.folder / "var/lib/strongroom/data")
-    first.follow("node remove")
-    site.add(first, lost)
-
-
-def resume_alone(site: Site) -> None:
-    first, *others = site.machines
-    for machine in site.machines:
-        machine.kill("server")
-    first.start()
-    assert "node resume" in first.run("strongroom unseal --config strongroom.toml 2>&1 || true")
-    first.follow("node resume")
-    first.wait_until_ready()
-    site.verify()
+def set_up_three_nodes(site: Site) -> None:
+    a, *others = site
+    for text in ("strongroom setup", "etcd CA", "openssl rand", "[cluster]"):
+        site.follow(a, text)
+    site.copy(a, *others)
+    for machine in site:
+        site.describe(machine)
     for machine in others:
-        machine.start()
-        machine.run("strongroom unseal --config strongroom.toml")
+        site.follow(machine, "enable --now")
+    site.wait_for_etcd(*others)
+    site.follow(a, "2379/strongroom")
+    site.follow(a, "enable --now")
+    a.run(f"cp /etc/strongroom/{{admin.env,ca.pem}} {site.shared}")
 
 
-def regain_quorum(site: Site) -> None:
-    first, *others = site.machines
-    for machine in others:
-        machine.kill("etcd")
-    eventually(lambda: "etcd_unavailable" in first.run("strongroom status --config strongroom.toml"))
-    assert "Serving read-only" in first.follow("serve-read-only")
-    for machine in others:
-        machine.start_etcd()
-    first.wait_for_etcd()
-    for machine in site.machines:
-        machine.wait_until_ready()
+def start_haproxy(site: Site) -> None:
+    client = site.network.client
+    client.spawn("haproxy", ["haproxy", "-db", "-n", "256", "-f", str(ROOT / "packaging/haproxy.cfg")], {})
+    wait(client, f"curl --silent --cacert {site.shared}/ca.pem https://kms.example.com:4599")
+    site.verify(client)
+    client.kill("haproxy")
 
 
-def replace_etcd(site: Site) -> None:
-    for machine in site.machines:
-        machine.kill("etcd")
-        shutil.rmtree(machine.folder / "var/lib/etcd/strongroom")
-    newest, *others = sorted(site.machines, key=lambda machine: -int(machine.follow("jq .node.index")))
-    for machine in site.machines:
-        machine.start_etcd()
-    newest.wait_for_etcd()
-    newest.follow("--abandon-etcd")
-    for machine in others:
-        machine.follow("mv /var")
-    site.add(newest, *others)
+def list_the_nodes(site: Site) -> None:
+    assert site.follow(site.b, "status --all").count("serving") >= 3
+
+
+def renew_the_certificate(site: Site) -> None:
+    a, *others = site
+    before = a.path("/etc/strongroom/etcd.pem").read_text()
+    site.follow(a, "-key /etc/strongroom/etcd.key")
+    site.copy(a, *others)
+    assert site.c.path("/etc/strongroom/etcd.pem").read_text() != before
+    site.wait_for_etcd(*site)
+
+
+def disarm_the_space_alarm(site: Site) -> None:
+    a = site.a
+    fill = "for _ in {1..99}; do head -c 1000000 /dev/zero | etcdctl put /filler; done"
+    assert "space exceeded" in a.attempt(site.etcdctl() + fill).stderr
+    assert "NOSPACE" in site.follow(a, "alarm disarm")
+
+
+def revoke_the_credential(site: Site) -> None:
+    a, *others = site
+    site.follow(site.b, "revoke-credential")
+    site.follow(a, "openssl rand")
+    site.copy(a, *others)
+
+
+def replace_a_machine(site: Site) -> None:
+    a, c = site.a, site.c
+    # etcd changes its members only after they have been connected for five seconds.
+    remove, add = commands_in(block(PAGE, "member remove"))
+    site.followed.add(block(PAGE, "member remove"))
+    site.network.destroy(c)
+    for command in (remove, add):
+        eventually(lambda command=command: is_accepted(a, site.etcdctl() + command))  # type: ignore[misc]
+    site.wait_for_etcd(site.replace(c, a, "ETCD_INITIAL_CLUSTER_STATE=existing"))
+
+
+def is_accepted(machine: Machine, commands: str) -> bool:
+    done = machine.attempt(commands)
+    assert done.returncode == 0 or "unhealthy cluster" in done.stderr, done.stderr
+    return done.returncode == 0
+
+
+def join_with_an_invitation(site: Site) -> None:
+    a, c = site.a, site.c
+    c.run("systemctl stop strongroom\nrm -r /var/lib/strongroom/data")
+    site.follow(a, "node remove")
+    site.follow(a, "node invite")
+    site.follow(c, "strongroom join")
+    site.follow(c, "enable --now")
 
 
 def upgrade(site: Site) -> None:
-    for machine in site.machines:
-        machine.follow("systemctl restart")
-        site.verify()
+    for machine in site:
+        site.follow(machine, "systemctl restart")
+
+
+def resume_alone(site: Site) -> None:
+    a, *others = site
+    for machine in site:
+        machine.kill("strongroom")
+    a.run("systemctl start strongroom")
+    wait(a, f"(strongroom status --config {CONFIG} || true) | grep 'node resume'")
+    site.follow(a, "node resume")
+    site.verify()
+    for machine in others:
+        machine.run("systemctl start strongroom")
+
+
+def regain_quorum(site: Site) -> None:
+    a, *others = site
+    for machine in others:
+        machine.kill("strongroom-etcd")
+    wait(a, f"(strongroom status --config {CONFIG} || true) | grep etcd_unavailable")
+    for machine in others:
+        machine.run("systemctl start strongroom-etcd")
+    site.wait_for_etcd(*site)
+
+
+def replace_two_machines(site: Site) -> None:
+    *lost, survivor = site
+    for machine in lost:
+        site.network.destroy(machine)
+    wait(survivor, f"(strongroom status --config {CONFIG} || true) | grep serve-read-only")
+    assert "Serving read-only" in site.follow(survivor, "serve-read-only")
+    site.follow(survivor, "jq .node.index")
+    site.wait_for_etcd(*[site.replace(machine, survivor) for machine in lost])
+    site.follow(survivor, "--abandon-etcd")
+
+
+def replace_etcd(site: Site) -> None:
+    for machine in site:
+        machine.kill("strongroom-etcd")
+    newest, *others = sorted(site, key=lambda machine: -int(site.follow(machine, "jq .node.index")))
+    for machine in others:
+        machine.run("systemctl start strongroom-etcd")
+        site.follow(machine, "mv /var/lib/strongroom/data")
+    site.wait_for_etcd(*others)
+    site.follow(newest, "--abandon-etcd")
+
+
+def remove_cluster_tables(machine: Machine) -> None:
+    path = machine.path(CONFIG)
+    text, count = re.subn(r"^\[cluster.*\n(?:[^\[\n].*\n|\n)*", "", path.read_text(), flags=re.MULTILINE)
+    assert count == 3
+    path.write_text(text)
 
 
 def restore_a_backup(site: Site) -> None:
-    first, second, third = site.machines
-    third.run(f"strongroom backup {site.folder}/backup --config strongroom.toml")
-    for machine in site.machines:
-        machine.stop()
-        machine.follow("mv /var")
-    first.run(block(PAGE, "--to sqlite").splitlines()[1])
-    printed = first.run(f"strongroom restore {site.folder}/backup --config strongroom.toml")
-    [accept] = re.findall("strongroom anchor accept .*", printed)
-    first.start()
-    first.run("strongroom unseal --config strongroom.toml", status=1)
-    first.run(accept)
-    first.follow("cat > strongroom.toml")
-    first.follow("2379/strongroom")
-    site.add(first, second, third)
+    a, *others = site
+    backup = "/var/lib/strongroom/backup"
+    a.run(f"{AS_SERVER} backup {backup} --config {CONFIG}")
+    for machine in site:
+        machine.run("systemctl stop strongroom\nmv /var/lib/strongroom/data /var/lib/strongroom/data.old")
+    remove_cluster_tables(a)
+    [accept] = re.findall("strongroom (anchor accept .*)", a.run(f"{AS_SERVER} restore {backup} --config {CONFIG}"))
+    a.run("systemctl start strongroom")
+    assert "anchor" in a.attempt(f"{AS_SERVER} unseal --config {CONFIG}", PASSPHRASE).stderr
+    a.run(f"{AS_SERVER} {accept}\nsystemctl stop strongroom")
+    site.follow(a, "[cluster]")
+    for machine in others:
+        site.follow(machine, "enable --now")
+    site.follow(a, "2379/strongroom")
+    site.follow(a, "enable --now")
 
 
 def return_to_one_machine(site: Site) -> None:
-    for machine in site.machines:
-        machine.stop()
-    site.machines[-1].follow("--to sqlite")
-    for machine in site.machines:
-        machine.kill("etcd")
+    for machine in site:
+        machine.run("systemctl stop strongroom")
+    site.follow(site.c, "--to sqlite")
+    remove_cluster_tables(site.c)
+    site.c.run("systemctl start strongroom")
+    for machine in site:
+        machine.kill("strongroom-etcd")
