@@ -17,7 +17,6 @@ import pytest
 from cluster import PASSWORD, ZONES, Cluster, until
 from etcd import Authority
 from watched import Watch
-
 from xks import Client, ProxyError, ProxyServer, key_store_table, listener_table, new_credential, replace
 
 KMS = "cks.kms.eu-west-1.amazonaws.com"
