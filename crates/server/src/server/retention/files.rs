@@ -5,6 +5,7 @@ use std::io::{self, BufReader, ErrorKind};
 use std::path::{Path, PathBuf};
 
 use rustix::fs::statvfs;
+use strongroom_audit::log::Link;
 use strongroom_audit::retention::Summary;
 use strongroom_audit::{Header, LogError, LogReader};
 use strongroom_core::audit::log::segments;
@@ -36,6 +37,23 @@ impl SegmentFile {
             Some(Ok(frame)) => Ok(Header::from_bytes(&frame.payload)),
             Some(Err(LogError::Read(error))) => Err(error),
             Some(Err(LogError::Torn { .. } | LogError::Damaged { .. })) | None => Ok(None),
+        })
+    }
+
+    /// Returns its header, and the link of its last intact frame.
+    pub(super) fn ends(&self) -> io::Result<Option<(Header, Link)>> {
+        self.read(|segment| {
+            let (mut header, mut link) = (None, None);
+            for frame in LogReader::new(segment) {
+                let frame = match frame {
+                    Ok(frame) => frame,
+                    Err(LogError::Read(error)) => return Err(error),
+                    Err(LogError::Torn { .. } | LogError::Damaged { .. }) => break,
+                };
+                header = header.or_else(|| Header::from_bytes(&frame.payload));
+                link = frame.link;
+            }
+            Ok(header.zip(link))
         })
     }
 

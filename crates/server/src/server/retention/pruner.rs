@@ -4,6 +4,7 @@
 //! after all older segments. So the log verifies whenever the process is killed.
 
 use std::fs::File;
+use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -233,7 +234,7 @@ impl Pruner {
         };
         let is_explained = match self.start {
             Some((checked, is_explained)) if checked == first => is_explained,
-            Some(_) | None => find_statement(server, files).await?,
+            Some(_) | None => find_statement(server, files, first).await?,
         };
         self.start = Some((first, is_explained));
         Ok((!is_explained).then(|| format!("segment {}: {}", first.segment, What::BeginsLate)))
@@ -315,23 +316,43 @@ async fn lock(server: &Server) -> Result<File, Obstacle> {
     Err(Obstacle::Backup)
 }
 
-/// Returns whether one of `files` has a signed statement that explains their beginning.
-async fn find_statement(server: &Server, files: &[SegmentFile]) -> Result<bool, Obstacle> {
+/// Returns whether one of `files` has a signed statement that explains why they begin with `first`.
+async fn find_statement(
+    server: &Server,
+    files: &[SegmentFile],
+    first: Header,
+) -> Result<bool, Obstacle> {
     let (keys, files) = (checkpoint_keys(server)?, files.to_vec());
     let found = blocking(move || {
         let key = |id: &CheckpointKeyId| keys.get(id).cloned();
-        let mut headers = Vec::new();
-        for file in &files {
-            headers.extend(file.header()?);
-        }
-        for file in files.iter().rev() {
-            if file.read(|segment| holds_statement(segment, &headers, &key))? {
-                return Ok(true);
+        let is_named = |headers: &[Header]| -> io::Result<bool> {
+            for file in files.iter().rev() {
+                if file.read(|segment| holds_statement(segment, headers, &key))? {
+                    return Ok(true);
+                }
             }
-        }
-        Ok(false)
+            Ok(false)
+        };
+        // Only an interrupted pruning names a later header.
+        Ok(is_named(&[first])? || is_named(&linked_headers(&files, first)?)?)
     });
     Ok(found.await?)
+}
+
+/// Returns the headers to which the chain leads from `first`. Anyone could have added the others.
+fn linked_headers(files: &[SegmentFile], first: Header) -> io::Result<Vec<Header>> {
+    let (mut headers, mut link) = (Vec::new(), first.previous);
+    for file in files {
+        let Some((header, last)) = file.ends()? else {
+            continue;
+        };
+        if header.previous != link {
+            break;
+        }
+        headers.push(header);
+        link = last;
+    }
+    Ok(headers)
 }
 
 /// Returns the public keys from the store. Anyone who can alter the log can alter those beside it.
