@@ -177,7 +177,7 @@ def write_chain(segment: pathlib.Path, link: bytes, contents: list[bytes]) -> by
 
 
 def test_a_statement_about_forged_segments_explains_nothing(server: AuditedServer) -> None:
-    write_segments(server, 3)
+    *_, last = write_segments(server, 3)
     genuine = {segment: segment.rename(server.folder / segment.name) for segment in server.segments()}
     header, *entries, record, _ = payloads(server.folder / "000000000001.log")
     link = write_chain(server.log / "000000000001.log", bytes(32), [header, *entries, *[record] * 100])
@@ -185,11 +185,37 @@ def test_a_statement_about_forged_segments_explains_nothing(server: AuditedServe
     write_chain(forged, link, [header[:17] + struct.pack(">QQ", 99, 100) + link + header[-8:]])
     soon = datetime.datetime.now(datetime.UTC) + datetime.timedelta(minutes=2)
     assert "Removed 100 records" in server.prune(soon.isoformat())
-    forged.unlink()
     for segment, moved in list(genuine.items())[2:]:
         moved.rename(segment)
+    assert "earlier segments are missing" in server.prune(last, status=1)
+    forged.unlink()
     assert "no signed statement" in server.verify(status=1)
     assert "would hide a fault" in server.prune(now(), status=1)
+
+
+def test_a_copied_header_does_not_hide_missing_segments(server: AuditedServer) -> None:
+    first, _, third, _ = write_segments(server, 4)
+    server.prune(first)
+    oldest = server.segments()[0]
+    header = next(payloads(oldest))
+    oldest.unlink()
+    # Enough lower numbers to lead a binary search to the copy.
+    lower = header[:17] + struct.pack(">Q", 1) + header[25:]
+    for number, copy in enumerate([*[lower] * 20, header], start=100):
+        write_chain(server.log / f"{number:012}.log", header[33:65], [copy])
+    assert "earlier segments are missing" in server.prune(third, status=1)
+
+
+def test_an_interrupted_pruning_can_be_followed_by_a_shorter_one(server: AuditedServer) -> None:
+    _, second, last = write_segments(server, 3)
+    remaining = {segment: segment.read_bytes() for segment in server.segments()[1:3]}
+    server.prune(last)
+    server.kill()
+    for segment, content in remaining.items():
+        segment.write_bytes(content)
+    server.start()
+    assert "Removed 1 records" in server.prune(second)
+    server.verify()
 
 
 @pytest.mark.parametrize(("checkpoints", "cause"), [(0, "earlier than they were signed"), (1, "would hide a fault")])
