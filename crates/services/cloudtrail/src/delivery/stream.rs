@@ -119,6 +119,8 @@ pub(super) struct Stream<'a> {
 struct Batch {
     events: Vec<(UnixMillis, String)>,
     to: Position,
+    /// Whether the rest begins with damage. Only a read from `to` reports it.
+    ends_at_damage: bool,
 }
 
 impl<'a> Stream<'a> {
@@ -141,7 +143,7 @@ impl<'a> Stream<'a> {
             let path = log.to_owned();
             let batch = blocking(move || collect(&path, from)).await??;
             let is_far = is_far(from, batch.to);
-            if batch.events.is_empty() && !is_far {
+            if batch.events.is_empty() && !is_far && !batch.ends_at_damage {
                 return Ok(());
             }
             self.send(&batch.events).await?;
@@ -219,8 +221,12 @@ fn collect(log: &Path, from: Position) -> Result<Batch, Unread> {
         }
         ControlFlow::Continue(())
     };
-    let to = reader::read(log, from, None, take)?.at;
-    Ok(Batch { events, to })
+    let stop = reader::read(log, from, None, take)?;
+    Ok(Batch {
+        events,
+        to: stop.at,
+        ends_at_damage: stop.is_damaged,
+    })
 }
 
 fn is_far(from: Position, to: Position) -> bool {
