@@ -414,6 +414,16 @@ def test_records_stay_until_syslog_has_received_them(server: AuditedServer) -> N
         eventually(lambda: call not in server.request_ids())
 
 
+def test_damage_before_the_next_event_is_reported_for_syslog(server: AuditedServer) -> None:
+    write_segments(server, 1)
+    server.stop()
+    damage(server.segments()[0])
+    settings = server.folder / "delivery.toml"
+    settings.write_text(f"[delivery.syslog]\nsocket = {json.dumps(str(server.folder / 'syslog'))}\n")
+    server.start("--delivery-config", settings)
+    assert "is damaged" in health.wait_for(server.status, server.metrics, "syslog_delivery_failing")["cause"]
+
+
 def exhaust(server: AuditedServer, key: str, fill: Callable[[], None]) -> None:
     """Fills the disk, and then the reserve of the log, until calls fail."""
 
