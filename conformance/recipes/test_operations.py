@@ -48,18 +48,19 @@ class Reader(Shell):
         return self.run(FUNCTIONS, *answered, AWS_CONFIG_FILE=str(self.folder / "aws-config"))
 
     def production(self, settings: str = "") -> str:
-        """The commands of production.md up to the first call, with more `settings`."""
-        clients = self.step("production", "get-caller-identity").replace("https://127.0.0.1:4599", "$AWS_ENDPOINT_URL")
-        return "\n".join(
-            [
-                self.step("production", "cat > strongroom.toml"),
-                f"cat >> strongroom.toml <<'END'\n{settings}END",
-                self.step("production", "openssl req"),
-                "{ " + self.step("production", "init --config strongroom.toml\n") + "} > credentials",
-                re.sub("strongroom serve .*", "start", self.step("production", "strongroom serve")),
-                re.sub(".*….*", ". <(grep ^export credentials)", clients),
-            ]
-        )
+        """Starts a server with TLS and more `settings`, and exports the credentials of its root."""
+        return f"""
+cat > strongroom.toml <<'END'
+data = "{self.folder}/var/lib/strongroom/data"
+listen = "127.0.0.1:0"
+tls = {{ certificate = "server.pem", key = "server.key" }}
+{settings}END
+openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout server.key -out server.pem \\
+  -subj /CN=Strongroom -addext subjectAltName=DNS:strongroom.example.com,IP:127.0.0.1
+strongroom init --config strongroom.toml > credentials
+start; {UNSEAL}
+. <(grep ^export credentials); export AWS_CA_BUNDLE=server.pem
+"""
 
 
 @pytest.fixture

@@ -1,0 +1,232 @@
+"""`strongroom setup`: what it creates, what it refuses, and what it leaves alone."""
+
+import datetime
+import fcntl
+import json
+import os
+import re
+import socket
+import ssl
+import stat
+import tomllib
+import urllib.request
+from collections.abc import Iterator
+
+import pytest
+from cryptography import x509
+from cryptography.hazmat.primitives import hashes, serialization
+from cryptography.hazmat.primitives.asymmetric import ec
+from deployment import eventually
+from new_server import (
+    PASSPHRASE,
+    SHARES,
+    NewServer,
+    check_repetition,
+    converse,
+    exports,
+    interrupted_setups,
+    shares_in,
+)
+from swtpm import Swtpm
+
+SECRET = ("--secret-file", "passphrase")
+OWN = ("--certificate", "own.pem", "--key", "own.key")
+
+
+@pytest.fixture
+def server() -> Iterator[NewServer]:
+    with NewServer() as server:
+        yield server
+
+
+def issue(server: NewServer, host: str = "localhost", last_day: int = 90) -> None:
+    """Writes root.pem, and own.pem and own.key for `host`."""
+    now, root_key, key = datetime.datetime.now(datetime.UTC), *(ec.generate_private_key(ec.SECP256R1()) for _ in "ab")
+    root, subject = (x509.Name.from_rfc4514_string(f"CN={name}") for name in ("root", host))
+    start, end = (now + datetime.timedelta(days=days) for days in (-9, last_day))
+    authority = x509.CertificateBuilder(root, root, root_key.public_key(), 1, start, end)
+    authority = authority.add_extension(x509.BasicConstraints(ca=True, path_length=None), critical=True)
+    own = x509.CertificateBuilder(root, subject, key.public_key(), 2, start, end)
+    own = own.add_extension(x509.SubjectAlternativeName([x509.DNSName(host)]), critical=False)
+    pem = serialization.Encoding.PEM
+    for name, builder in (("root.pem", authority), ("own.pem", own)):
+        (server.home / name).write_bytes(builder.sign(root_key, hashes.SHA256()).public_bytes(pem))
+    plain = key.private_bytes(pem, serialization.PrivateFormat.PKCS8, serialization.NoEncryption())
+    (server.home / "own.key").write_bytes(plain)
+
+
+def fetch(url: str, context: ssl.SSLContext | None = None) -> str:
+    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=context))
+    with opener.open(url) as response:
+        return str(response.read().decode())
+
+
+def test_four_options_give_a_healthy_server_with_an_administrator(server: NewServer) -> None:
+    # Only these: the console and metrics find their own ports.
+    listen = f"127.0.0.1:{server.ports[1]}"
+    printed = server.run(server.program, "setup", "--folder", "kms", "--name", "localhost", "--listen", listen, *SECRET)
+    modes = {path.name: stat.S_IMODE(path.stat().st_mode) for path in server.folder.iterdir()}
+    assert modes == {
+        **dict.fromkeys(["strongroom.toml", "server.pem", "ca.pem"], 0o644),
+        **dict.fromkeys(["admin.env", "server.key", "ca.key"], 0o600),
+        **dict.fromkeys(["data", "backups"], 0o700),
+    }
+    assert server.settings()["AWS_SECRET_ACCESS_KEY"] not in printed
+    assert [path.name for path, text in server.files().items() if text and PASSPHRASE.encode() in text] == [
+        "passphrase"
+    ]
+    assert f"strongroom serve --config {server.config}\nstrongroom unseal --config {server.config}\n" in printed
+    assert tomllib.loads(server.config.read_text())["audit"] == {"max_age": "400d"}
+
+    server.start()
+    server.unseal(PASSPHRASE)
+    assert server.caller().endswith(":user/admin")
+    iam = server.client("iam")
+    summary = iam.get_account_summary()["SummaryMap"]
+    assert (summary["Users"], summary["AccountAccessKeysPresent"]) == (1, 0)
+    [key] = iam.list_access_keys()["AccessKeyMetadata"]
+    assert key["AccessKeyId"] == server.settings()["AWS_ACCESS_KEY_ID"]
+    server.client("kms").create_key()
+
+    strict = ssl.create_default_context(cafile=server.folder / "ca.pem")
+    strict.verify_flags |= ssl.VERIFY_X509_STRICT
+    urls = dict(re.findall(r"^  (\w+) +(http\S+)$", printed, re.MULTILINE))
+    assert "<html" in fetch(urls["Console"], strict)
+    assert "strongroom_health_condition" in fetch(urls["Metrics"])
+    eventually(lambda: any((server.folder / "backups").iterdir()))
+    assert json.loads(server.operate("status", "--json"))["conditions"] == []
+
+    # A second account starts the same way.
+    second = server.operate("account", "create", "--id", "111122223333", "--administrator", "ops@example.com")
+    assert server.caller(**exports(second)) == "arn:aws:iam::111122223333:user/ops@example.com"
+    server.client("iam", **exports(second)).create_user(UserName="another")
+    invalid = server.attempt(server.program, "account", "create", "--administrator", "a/b")
+    assert "a user name has 1 to 64" in invalid.stderr
+
+
+def test_the_questions_are_asked_again_until_their_answers_are_valid(server: NewServer) -> None:
+    issue(server)
+    answers = {
+        "Host name": ["https://localhost", "localhost"],
+        "Address": ["no address", f"127.0.0.1:{server.ports[0]}"],
+        "TLS certificate": ["missing.pem", "own.pem"],
+        "private key": ["own.key"],
+        "root certificate": ["root.pem"],
+        "daily backups": ["elsewhere"],
+        "Shares to split": ["17", "3"],
+        "Shares required": ["4", "2"],
+    }
+    printed = converse([server.program, "setup", "--folder", "kms"], answers, cwd=server.home)
+    assert tomllib.loads(server.config.read_text())["backup"]["folder"] == str(server.home / "elsewhere")
+    assert (server.folder / "ca.pem").read_text() == (server.home / "root.pem").read_text()
+    assert not (server.folder / "ca.key").exists()
+    server.start()
+    server.unseal("\n".join(shares_in(printed).splitlines()[1:]))
+    assert server.settings()["AWS_ENDPOINT_URL"] == f"https://localhost:{server.ports[0]}"
+
+
+def test_a_key_in_the_certificate_file_stays_private(server: NewServer) -> None:
+    issue(server)
+    both = "".join((server.home / name).read_text() for name in ("own.key", "own.pem", "root.pem"))
+    (server.home / "both.pem").write_text(both)
+    server.setup("--certificate", "both.pem", "--key", "both.pem", *SHARES)
+    assert "PRIVATE" not in (server.folder / "server.pem").read_text()
+    assert (server.folder / "ca.pem").read_text() == (server.home / "root.pem").read_text()
+
+
+@pytest.mark.parametrize("secret", [SECRET, SHARES], ids=["passphrase", "shares"])
+def test_the_tpm_unseals_from_the_first_start(server: NewServer, secret: tuple[str, ...]) -> None:
+    tpm = server.enter_context(Swtpm(server.home / "tpm"))
+    printed = server.setup(*secret, "--tpm", "--pcrs", "7", "--tpm-device", str(tpm.socket))
+    assert "strongroom unseal" not in printed
+    server.start()
+    server.wait_until_unsealed()
+    assert server.caller().endswith(":user/admin")
+    assert [slot["name"] for slot in json.loads(server.operate("slot", "list", "--json"))] == ["initial", "tpm"]
+    assert "AddSlot" in server.operate("audit", "list")
+    server.operate("seal")
+    server.unseal(PASSPHRASE if secret == SECRET else shares_in(printed))
+
+
+def test_bad_input_is_refused_before_the_passphrase_with_a_remedy(server: NewServer) -> None:
+    taken = server.enter_context(socket.create_server(("127.0.0.1", 0)))
+    used = f"127.0.0.1:{taken.getsockname()[1]}"
+    issue(server)
+    for options, expected in [
+        (("--listen", used), f"--listen: {used} is in use"),
+        (("--console", used), f"--console: {used} is in use"),
+        (("--metrics", used), f"--metrics: {used} is in use"),
+        (("--console", f"127.0.0.1:{server.ports[0]}"), "is in use"),
+        (("--listen", "127.0.0.1:0"), "needs a fixed port"),
+        (("--name", "https://kms.example.com"), "without a scheme or port"),
+        (("--folder", "x" * 100), "shorter --folder"),
+        (("--folder", "passphrase"), "move it away"),
+        (("--backup-folder", "kms/data/backups"), "inside the data folder"),
+        (("--backup-folder", "missing/backups"), "create the folder above it"),
+        (("--shares", "2", "--threshold", "3"), "must not exceed"),
+        (("--secret-file", "missing"), "the secret file"),
+        (("--tpm", "--tpm-device", "missing"), "cannot use the TPM"),
+        ((*OWN, "--ca", "root.pem", "--name", "kms.example.com"), "pass a --name that it covers"),
+        ((*OWN, "--ca", "root.pem", "--name", "localhost", "--name", "127.0.0.1"), "pass a --name that it covers"),
+        (OWN, "with --ca"),
+        (("--certificate", "root.pem", "--key", "own.key"), "does not match"),
+    ]:
+        assert expected in server.refusal(*options), options
+    issue(server, last_day=-1)
+    assert "expired" in server.refusal(*OWN, "--ca", "root.pem")
+
+
+def test_nothing_is_overwritten(server: NewServer) -> None:
+    server.folder.mkdir()
+    for name in ("strongroom.toml", "admin.env", "server.pem", "server.key", "ca.pem", "ca.key", "data.setup-draft"):
+        path = server.folder / name
+        path.write_text("mine")
+        assert f"{path} already exists" in server.refusal()
+        path.unlink()
+        path.symlink_to(server.home / "dangling")
+        assert f"{path} already exists" in server.refusal()
+        path.unlink()
+    (server.folder / "unseal").write_text("mine")
+    assert "unseal already exists" in server.refusal(*SECRET, "--auto-unseal")
+    server.data.mkdir()
+    (server.data / "hsm.seal").write_text("mine")
+    assert f"{server.data} is not empty" in server.refusal()
+
+    (server.data / "hsm.seal").unlink()
+    server.setup(*SHARES)
+    assert (server.folder / "unseal").read_text() == "mine"
+    assert "strongroom serve --config" in server.refusal(*SHARES)
+
+
+def test_a_packaged_configuration_that_is_in_use_stays(server: NewServer) -> None:
+    server.install_package()
+    packaged = server.config.read_text()
+    server.config.write_text(packaged.replace("#[audit]\n#", "[audit]\n"))
+    assert "already exists" in server.refusal()
+    server.config.write_text(packaged)
+    server.operate("init", *SHARES)
+    assert "is not empty" in server.refusal()
+
+
+def test_two_setups_cannot_share_a_folder(server: NewServer) -> None:
+    server.folder.mkdir()
+    folder = os.open(server.folder, os.O_RDONLY)
+    server.callback(os.close, folder)
+    fcntl.flock(folder, fcntl.LOCK_EX)
+    assert "the other setup" in server.refusal()
+
+
+def test_shares_that_nobody_received_seal_nothing(server: NewServer) -> None:
+    for target in ("/dev/null", "/dev/full"):
+        assert server.attempt("sh", "-c", f'"$@" > {target}', "sh", *server.command(*SHARES)).returncode == 1
+        assert not server.folder.exists()
+
+
+def test_a_setup_that_is_killed_around_its_commit_can_be_repeated() -> None:
+    for number, (server, printed) in enumerate(interrupted_setups(["renameat2"])):
+        if number == 1:
+            assert "other options" in server.refusal(*SECRET)
+        check_repetition(server, printed)
+        if number == 2:
+            return
+    pytest.fail("the setup was not killed")
