@@ -138,7 +138,7 @@ const FOR_OPENTOFU: &[Tool] = &[
 const FOR_PODS: &[Tool] = &[
     OPENSSL,
     tool(&["buildah", "--version"], "buildah", "Buildah"),
-    tool(&["crun", "--version"], "crun", "crun"),
+    tool(&["mount", "--version"], "mount", "mount of util-linux"),
 ];
 const FOR_PROOF: &[Tool] = &[
     VALGRIND,
