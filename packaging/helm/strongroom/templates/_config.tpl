@@ -1,0 +1,116 @@
+{{/* strongroom.toml. JSON's strings and arrays are also TOML's. */}}
+{{- define "strongroom.config" -}}
+{{- $name := include "strongroom.name" . -}}
+{{- $host := .Values.listenAddress -}}
+# The volume belongs to root, so the server creates its own folder in it.
+data = "/data/server"
+listen = "{{ $host }}:4599"
+require_secret_memory = {{ .Values.requireSecretMemory }}
+
+[tls]
+certificate = "/secrets/tls/tls.crt"
+key = "/secrets/tls/tls.key"
+expiry_notice_hours = {{ int .Values.tls.expiryNoticeHours }}
+{{- with .Values.unseal.kms }}
+{{- if .key }}
+
+[seal.kms]
+endpoint = {{ toJson .endpoint }}
+region = {{ toJson .region }}
+key = {{ toJson .key }}
+credentials_file = "/secrets/kms/credentials"
+{{- if .ca }}
+ca = "kms-ca.pem"
+{{- end }}
+{{- else }}
+
+[seal]
+credential = "passphrase"
+{{- end }}
+{{- end }}
+
+[metrics]
+listen = "{{ $host }}:4600"
+
+[log]
+format = {{ toJson .Values.logFormat }}
+{{- if .Values.console.enabled }}
+
+[console]
+listen = "{{ $host }}:4443"
+{{- end }}
+{{- with .Values.audit.maxAge }}
+
+[audit]
+max_age = {{ toJson . }}
+{{- end }}
+
+[backup]
+interval = {{ toJson .Values.backup.interval }}
+keep = {{ int .Values.backup.keep }}
+{{- with .Values.backup.bucket }}
+{{- if .name }}
+bucket = {{ toJson .name }}
+{{- with .prefix }}
+prefix = {{ toJson . }}
+{{- end }}
+
+[backup.s3]
+endpoint = {{ toJson .endpoint }}
+region = {{ toJson .region }}
+access_key_id_file = "/secrets/backup/access-key-id"
+secret_access_key_file = "/secrets/backup/secret-access-key"
+{{- if .ca }}
+ca = "backup-ca.pem"
+{{- end }}
+{{- else }}
+folder = "/backups"
+{{- end }}
+{{- end }}
+{{- if .Values.oidc.issuer }}
+
+[[oidc]]
+issuer = {{ toJson .Values.oidc.issuer }}
+keys = "oidc-keys.json"
+audiences = {{ toJson .Values.oidc.audiences }}
+{{- end }}
+{{- if .Values.s3.enabled }}
+
+[[service]]
+principal = "s3.amazonaws.com"
+socket = "/run/strongroom/s3/s3.sock"
+{{- end }}
+{{- if include "strongroom.clustered" . }}
+
+[cluster]
+listen = "{{ $host }}:4601"
+
+[cluster.etcd]
+endpoints = {{ join "," .Values.etcd.endpoints | toJson }}
+ca = "/secrets/etcd/ca.crt"
+certificate = "/secrets/etcd/tls.crt"
+key = "/secrets/etcd/tls.key"
+
+[cluster.join]
+listen = "{{ $host }}:4602"
+credential_file = "/secrets/join/credential"
+nodes = [
+{{- range until (int .Values.replicas) }}
+  "{{ $name }}-{{ . }}.{{ $name }}-pods.{{ $.Release.Namespace }}.svc:4602",
+{{- end }}
+]
+{{- end }}
+{{- with .Values.extraConfig }}
+
+{{ trim . }}
+{{- end }}
+{{ end -}}
+
+{{/* The files that are read only at startup, as the data of a ConfigMap. */}}
+{{- define "strongroom.files" -}}
+{{- $files := dict "strongroom.toml" (include "strongroom.config" .) -}}
+{{- range $name, $table := dict "kms" .Values.unseal.kms "backup" .Values.backup.bucket "store" .Values.s3.store -}}
+{{- with $table.ca }}{{ $_ := set $files (printf "%s-ca.pem" $name) . }}{{ end -}}
+{{- end -}}
+{{- toYaml $files -}}
+{{- end -}}
