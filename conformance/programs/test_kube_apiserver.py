@@ -3,80 +3,27 @@
 import base64
 import contextlib
 import json
-import os
-import ssl
-import subprocess
 import time
-import urllib.error
-import urllib.request
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from pathlib import Path
 
 import dev_server
 import pytest
 from clients import fresh_account
-from etcd import Authority, Etcd
+from etcd import Etcd
+from kube_apiserver import ApiServer
 from kubernetes_plugin import GUIDE, RUNTIME_DIRECTORY, follow_guide, running
-from pages import block, free_ports, process_group
+from pages import block
 
-TOKEN = "test-token"
 SECRETS = "/api/v1/namespaces/default/secrets"
 VALUE = "correct horse battery staple"
 
 
-class ApiServer:
+class EncryptingServer(ApiServer):
     def __init__(self, folder: Path, etcd: Etcd) -> None:
-        self.folder, self.etcd, [self.port] = folder, etcd, free_ports(1)
-        Authority(folder).issue("api")
-        (folder / "tokens.csv").write_text(f"{TOKEN},admin,1,system:masters\n")
+        super().__init__(folder, etcd, {"encryption-provider-config": "encryption.yaml"})
         configuration = block(GUIDE, "EncryptionConfiguration", "yaml")
         (folder / "encryption.yaml").write_text(configuration.replace(RUNTIME_DIRECTORY, str(folder / "run")))
-        context = ssl.create_default_context(cafile=folder / "ca.pem")
-        context.verify_flags &= ~ssl.VERIFY_X509_STRICT
-        handlers = urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=context)
-        self.opener = urllib.request.build_opener(*handlers)
-
-    @contextlib.contextmanager
-    def running(self) -> Iterator[None]:
-        flags = {
-            "etcd-servers": f"http://127.0.0.1:{self.etcd.ports[0]}",
-            "secure-port": self.port,
-            "bind-address": "127.0.0.1",
-            "advertise-address": "127.0.0.1",
-            "endpoint-reconciler-type": "none",
-            "tls-cert-file": "api.pem",
-            "tls-private-key-file": "api.key",
-            "token-auth-file": "tokens.csv",
-            "authorization-mode": "AlwaysAllow",
-            "service-cluster-ip-range": "10.0.0.0/24",
-            "service-account-issuer": "https://127.0.0.1",
-            "service-account-key-file": "api.pem",
-            "service-account-signing-key-file": "api.key",
-            "encryption-provider-config": "encryption.yaml",
-        }
-        command = [os.environ["KUBE_APISERVER"], *(f"--{name}={value}" for name, value in flags.items())]
-        with (
-            (self.folder / "apiserver.log").open("a") as log,
-            process_group() as group,
-            subprocess.Popen(command, cwd=self.folder, stdout=log, stderr=log, process_group=group) as process,
-        ):
-            try:
-                yield
-            finally:
-                process.kill()
-
-    def request(self, method: str, path: str, body: object = None) -> tuple[int, str]:
-        headers = {"Authorization": f"Bearer {TOKEN}", "Content-Type": "application/json"}
-        data = None if body is None else json.dumps(body).encode()
-        request = urllib.request.Request(f"https://127.0.0.1:{self.port}{path}", data, headers, method=method)
-        try:
-            with self.opener.open(request, timeout=60) as response:
-                return response.status, response.read().decode()
-        except urllib.error.HTTPError as error:
-            return error.code, error.read().decode()
-
-    def is_ready(self) -> bool:
-        return self.request("GET", "/readyz")[0] == 200
 
     def write(self, name: str) -> int:
         return self.request("POST", SECRETS, {"metadata": {"name": name}, "stringData": {"password": VALUE}})[0]
@@ -114,7 +61,7 @@ def test_secrets_follow_the_key(tmp_path_factory: pytest.TempPathFactory) -> Non
         variables = follow_guide(folder, endpoint, account)
         kms, key = dev_server.client(endpoint, "kms", account), variables["KEY"]
         plugin = stack.enter_context(running(folder, variables))
-        api = ApiServer(folder, stack.enter_context(Etcd(folder / "etcd")))
+        api = EncryptingServer(folder, stack.enter_context(Etcd(folder / "etcd")))
 
         with api.running():
             wait_until(lambda: api.is_ready() and api.write("first") == 201)

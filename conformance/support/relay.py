@@ -5,6 +5,7 @@ import select
 import socket
 import threading
 import time
+from typing import Self
 
 CHUNK_BYTES = 1 << 16
 # Held data is replayed this much faster than it was sent. If it arrived all at once, a server would see each late
@@ -12,21 +13,28 @@ CHUNK_BYTES = 1 << 16
 REPLAY_SPEED = 10
 
 
-class Relay(contextlib.AbstractContextManager["Relay"]):
+class Relay:
     """Forwards connections to a port. While it is cut, data is held back silently, and arrives late after `heal`."""
 
-    def __init__(self, target: int) -> None:
+    def __init__(self, target: int, port: int = 0) -> None:
         self.target = target
-        self._listener = socket.create_server(("127.0.0.1", 0))
+        self._listener = socket.create_server(("127.0.0.1", port))
         self.port: int = self._listener.getsockname()[1]
         self._is_whole = threading.Event()
         self.heal()
         threading.Thread(target=self._accept, daemon=True).start()
 
+    def __enter__(self) -> Self:
+        return self
+
     def __exit__(self, *_: object) -> None:
         self.heal()
         self._listener.shutdown(socket.SHUT_RDWR)
         self._listener.close()
+
+    def destination(self) -> tuple[str, int]:
+        """Where the next connection goes."""
+        return "127.0.0.1", self.target
 
     def cut(self) -> None:
         self._is_whole.clear()
@@ -41,7 +49,7 @@ class Relay(contextlib.AbstractContextManager["Relay"]):
 
     def _serve(self, client: socket.socket) -> None:
         self._is_whole.wait()
-        with contextlib.suppress(OSError), client, socket.create_connection(("127.0.0.1", self.target)) as server:
+        with contextlib.suppress(OSError), client, socket.create_connection(self.destination()) as server:
             responses = threading.Thread(target=self._forward, args=(server, client), daemon=True)
             responses.start()
             self._forward(client, server)

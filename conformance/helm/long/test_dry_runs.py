@@ -1,0 +1,65 @@
+"""Every variant of the chart against the real API server, under the restricted Pod Security level."""
+
+import json
+
+import pytest
+from chart import CHART, VARIANTS, Object, helm, of_kind, render
+from deployment import eventually
+from kube_apiserver import ApiServer
+
+NAMESPACE = "dry"
+MONITORS = f"/apis/monitoring.coreos.com/v1/namespaces/{NAMESPACE}/servicemonitors"
+
+
+@pytest.fixture(scope="module", autouse=True)
+def namespace(api: ApiServer) -> None:
+    labels = {"pod-security.kubernetes.io/enforce": "restricted"}
+    assert api.request("POST", "/api/v1/namespaces", {"metadata": {"name": NAMESPACE, "labels": labels}})[0] == 201
+    # The Prometheus Operator's own definition is in no package, so this one accepts any fields.
+    schema = {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}
+    definition = {
+        "metadata": {"name": "servicemonitors.monitoring.coreos.com"},
+        "spec": {
+            "group": "monitoring.coreos.com",
+            "scope": "Namespaced",
+            "names": {"kind": "ServiceMonitor", "plural": "servicemonitors"},
+            "versions": [{"name": "v1", "served": True, "storage": True, "schema": schema}],
+        },
+    }
+    assert api.request("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", definition)[0] == 201
+    account = f"/api/v1/namespaces/{NAMESPACE}/serviceaccounts/default"
+    eventually(lambda: api.request("GET", MONITORS)[0] == api.request("GET", account)[0] == 200)
+
+
+def dry_run(api: ApiServer, found: Object) -> tuple[int, str]:
+    group = "apis" if "/" in found["apiVersion"] else "api"
+    path = f"/{group}/{found['apiVersion']}/namespaces/{NAMESPACE}/{found['kind'].lower()}s"
+    return api.request("POST", f"{path}?dryRun=All&fieldValidation=Strict", found)
+
+
+def pod_of(objects: list[Object]) -> Object:
+    """The StatefulSet's first pod. Pod Security only warns about a StatefulSet, but refuses a pod."""
+    [workload] = of_kind(json.loads(json.dumps(objects)), "StatefulSet")
+    pod: Object = workload["spec"]["template"] | {"apiVersion": "v1", "kind": "Pod"}
+    pod["metadata"]["name"] = f"{workload['metadata']['name']}-0"
+    for name in (claim["metadata"]["name"] for claim in workload["spec"]["volumeClaimTemplates"]):
+        pod["spec"]["volumes"].append({"name": name, "persistentVolumeClaim": {"claimName": name}})
+    return pod
+
+
+@pytest.mark.parametrize("variant", VARIANTS)
+def test_the_api_server_accepts(api: ApiServer, variant: str) -> None:
+    options = ["--dry-run=server", f"--namespace={NAMESPACE}", f"--kubeconfig={api.kubeconfig()}"]
+    done = helm("install", variant, CHART, *options, values=VARIANTS[variant])
+    assert (done.returncode, done.stderr) == (0, "")
+    objects = render(VARIANTS[variant], variant, NAMESPACE)
+    for found in [*objects, pod_of(objects)]:
+        status, text = dry_run(api, found)
+        assert status == 201, text
+
+
+def test_the_dry_run_refuses_a_root_user_and_an_unknown_field(api: ApiServer) -> None:
+    status, text = dry_run(api, pod_of(render({"podSecurityContext": {"runAsUser": 0}}, namespace=NAMESPACE)))
+    assert status == 403 and "restricted" in text
+    status, text = dry_run(api, pod_of(render({"tolerations": [{"kee": "a"}]}, namespace=NAMESPACE)))
+    assert status == 400 and "unknown field" in text

@@ -1,0 +1,274 @@
+"""The Helm guide as printed, with the chart's pods in containers of the image."""
+
+import contextlib
+import json
+import re
+import shutil
+import socket
+import ssl
+import threading
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+from botocore.exceptions import BotoCoreError, ClientError
+from chart import IMAGE, Object
+from deployment import eventually
+from helm_site import GUIDE, Site
+from image import Image
+from kube_apiserver import ApiServer
+from pages import ROOT, block
+
+ROLE = "arn:aws:iam::111122223333:role/orders"
+CLIENT = ". ./admin.env"
+
+pytestmark = pytest.mark.timeout(900)
+
+
+@pytest.fixture
+def site(tmp_path_factory: pytest.TempPathFactory, api: ApiServer, image: Image) -> Iterator[Site]:
+    with Site(tmp_path_factory.mktemp("site"), api, image) as site:
+        yield site
+
+
+class Writer(threading.Thread):
+    """Creates keys, encrypts under them and disables some, and remembers what was acknowledged."""
+
+    def __init__(self, site: Site) -> None:
+        super().__init__()
+        self.site, self.kms = site, site.client("kms")
+        self.enabled: dict[str, bytes] = {}
+        self.disabled: list[str] = []
+        self.errors: list[Exception] = []
+        self._is_ending = threading.Event()
+
+    def run(self) -> None:
+        while not self._is_ending.wait(0.1):
+            try:
+                key = self.kms.create_key()["KeyMetadata"]["KeyId"]
+                if len(self.enabled) > 3 * len(self.disabled):
+                    self.kms.disable_key(KeyId=key)
+                    self.disabled.append(key)
+                else:
+                    self.enabled[key] = self.kms.encrypt(KeyId=key, Plaintext=key)["CiphertextBlob"]
+            except (BotoCoreError, ClientError) as error:
+                self.errors.append(error)
+
+    def wait_for_changes(self) -> None:
+        count = len(self.enabled)
+        eventually(lambda: len(self.enabled) > count + 5)
+
+    def finish(self) -> None:
+        self._is_ending.set()
+        self.join()
+
+
+@contextlib.contextmanager
+def writing(site: Site, writers: list[Writer]) -> Iterator[Writer]:
+    """Writes during the block, and then checks that all three pods have every change of all `writers`."""
+    writers.append(writer := Writer(site))
+    writer.start()
+    try:
+        writer.wait_for_changes()
+        yield writer
+        eventually(lambda: len(site.pods()) == 3)
+        writer.wait_for_changes()
+    finally:
+        writer.finish()
+    for pod in site.pods():
+        with site.only(pod):
+            kms = site.client("kms")
+            for key, blob in (pair for one in writers for pair in one.enabled.items()):
+                assert kms.decrypt(CiphertextBlob=blob)["Plaintext"] == key.encode()
+            for key in (key for one in writers for key in one.disabled):
+                assert kms.describe_key(KeyId=key)["KeyMetadata"]["KeyState"] == "Disabled"
+    assert site.kubelet.faults == []
+
+
+def survive_faults(site: Site) -> None:
+    writers: list[Writer] = []
+    # The first pod is the only one that could initialize again.
+    with writing(site, writers):
+        lost = site.kubelet.call("GET", "persistentvolumeclaims/data-strongroom-0")
+        site.run("kubectl delete persistentvolumeclaim data-strongroom-0 --wait=false")
+        site.kubelet.crash(site.pods()[0])
+    assert site.kubelet.call("GET", "persistentvolumeclaims/data-strongroom-0")["metadata"] != lost["metadata"]
+
+    with writing(site, writers):
+        before = site.pods()
+        site.kubelet.crash(*before)
+    assert {pod.address for pod in before}.isdisjoint(pod.address for pod in site.pods())
+
+    with writing(site, writers) as writer:
+        before = site.pods()
+        site.run("kubectl rollout restart statefulset/strongroom", "kubectl rollout status statefulset/strongroom")
+    assert set(before).isdisjoint(site.pods()) and writer.errors == []
+
+    assert site.kubelet.logs().count("/data/server was initialized") == 1 + ("remote-" in site.kubelet.logs())
+    listed = site.strongroom("status --all")
+    assert all(f"{pod.address}:4601" in listed for pod in site.pods()), listed
+    site.check_clean()
+
+
+def create_administrator(site: Site) -> None:
+    """Runs only the first command of the guide's block, so that pods still try to initialize."""
+    site.run(block(GUIDE, "account create").removesuffix("configure --wait --set initialize=false\n"))
+
+
+def evict(site: Site, pod: str) -> int:
+    eviction = {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": pod}}
+    return site.api.request("POST", f"/api/v1/namespaces/{site.namespace}/pods/{pod}/eviction", eviction)[0]
+
+
+def test_three_pods_need_no_operator(site: Site) -> None:
+    site.start_etcd()
+    site.follow("strongroom-join")
+    create_administrator(site)
+    survive_faults(site)
+
+    budget = "kubectl get poddisruptionbudget strongroom --output jsonpath={.status.disruptionsAllowed}"
+    eventually(lambda: site.run(budget) == "1")
+    assert [evict(site, "strongroom-1"), evict(site, "strongroom-2")] == [201, 429]
+
+
+def install_remote(site: Site) -> Object:
+    """Installs a second release as another KMS and S3 store, and returns the values that use it."""
+    host = f"remote-strongroom-0.remote-strongroom-pods.{site.namespace}.svc"
+    aws = "kubectl exec remote-strongroom-0 -- strongroom"
+    site.run(
+        f"helm install remote packaging/helm/strongroom --wait --set image.repository={IMAGE},s3.enabled=true",
+        f"{aws} account create --config strongroom.toml --administrator admin > remote.env",
+        ". ./remote.env",
+        "printf '[default]\\naws_access_key_id=%s\\naws_secret_access_key = %s\\n' "
+        '"$AWS_ACCESS_KEY_ID" "$AWS_SECRET_ACCESS_KEY" > credentials',
+        "kubectl create secret generic strongroom-kms --from-file credentials",
+        "kubectl create secret generic strongroom-store --from-file credentials",
+        'kubectl create secret generic strongroom-backup --from-literal "access-key-id=$AWS_ACCESS_KEY_ID" '
+        '--from-literal "secret-access-key=$AWS_SECRET_ACCESS_KEY"',
+    )
+    with site.release("remote-strongroom"):
+        key = site.client("kms", **site.credentials("remote.env")).create_key()["KeyMetadata"]["Arn"]
+        site.client("s3", **site.credentials("remote.env")).create_bucket(Bucket="backups")
+    # Only the store has its own CA file. The others depend on the image's bundle.
+    store = {"url": f"https://{host}:9000", "ca": (site.folder / "ca.crt").read_text()}
+    return {
+        "unseal": {"kms": {"key": key, "endpoint": f"https://{host}:4599"}},
+        "backup": {"bucket": {"name": "backups", "prefix": "kms", "endpoint": f"https://{host}:9000"}},
+        "s3": {"enabled": True, "store": store},
+    }
+
+
+def test_three_pods_with_another_kms_and_remote_storage(site: Site) -> None:
+    site.start_etcd()
+    (site.folder / "values.json").write_text(json.dumps(install_remote(site)))
+    site.run(block(GUIDE, "strongroom-join").replace("configure --wait", "configure --wait --values values.json"))
+    create_administrator(site)
+    site.run("kubectl delete secret strongroom-unseal")
+    site.client("s3").create_bucket(Bucket="orders")
+    site.client("s3").put_object(Bucket="orders", Key="first", Body=b"an order", ServerSideEncryption="aws:kms")
+
+    survive_faults(site)
+
+    for pod in site.pods():
+        with site.only(pod):
+            assert site.client("s3").get_object(Bucket="orders", Key="first")["Body"].read() == b"an order"
+    with site.release("remote-strongroom"):
+        remote = site.client("s3", **site.credentials("remote.env"))
+        assert remote.list_objects_v2(Bucket="backups", Prefix="kms/")["KeyCount"] >= 1
+
+
+def certificate_at(port: int, authority: Path) -> object:
+    context = ssl.create_default_context(cafile=authority)
+    context.verify_flags &= ~ssl.VERIFY_X509_STRICT
+    with context.wrap_socket(socket.create_connection(("127.0.0.1", port)), server_hostname="localhost") as stream:
+        return stream.getpeercert(binary_form=True)
+
+
+def test_one_server_keeps_its_data_its_sandbox_and_a_current_certificate(site: Site) -> None:
+    site.run("configure --wait")
+    site.follow("account create")
+    # Without OnRootMismatch the kubelet changes every file, as it does for a copied volume.
+    site.configure({"s3": {"enabled": True}, "podSecurityContext": {"fsGroupChangePolicy": "Always"}})
+    site.client("s3").create_bucket(Bucket="orders")
+    site.client("s3").put_object(Bucket="orders", Key="first", Body=b"an order", ServerSideEncryption="aws:kms")
+    site.run("kubectl delete pod strongroom-0")
+    eventually(site.pods)
+    assert site.client("s3").get_object(Bucket="orders", Key="first")["Body"].read() == b"an order"
+    assert "<html" in site.run("curl --silent --fail --cacert ca.crt https://localhost:4443/")
+
+    backups = site.kubelet.volume_of(site.kubelet.call("GET", "persistentvolumeclaims/backups-strongroom-0"))
+    [backup] = [path for path in backups.iterdir() if path.is_file()]
+    site.run(f"kubectl exec strongroom-0 -- strongroom backup verify /backups/{backup.name}")
+    holding = set(re.findall(r"holds  (\S+)", site.strongroom("status")))
+    assert holding >= {"never-swapped", "not-dumpable", "no-capabilities", "no-new-privileges", "seccomp"}
+
+    site.issue("tls.crt", "tls.key", "localhost")
+    renewed = ssl.PEM_cert_to_DER_cert((site.folder / "tls.crt").read_text())
+    secret = "kubectl create secret tls strongroom-tls --cert tls.crt --key tls.key --dry-run=client --output json"
+    site.run(f"{secret} | kubectl replace --filename -")
+    eventually(lambda: all(certificate_at(port, site.folder / "ca.crt") == renewed for port in site.services))
+    site.check_clean()
+
+    site.run("kubectl delete persistentvolumeclaim data-strongroom-0 --wait=false", "kubectl delete pod strongroom-0")
+    eventually(lambda: site.kubelet.faults)
+    assert site.pods() == [] and site.kubelet.logs().count("was initialized") == 1
+
+
+def assume(site: Site, account: str, audience: str = "sts.amazonaws.com") -> str:
+    """Calls as a pod would, and returns its identity or the error."""
+    return site.run(
+        block(GUIDE, CLIENT),
+        f"kubectl create token {account} --namespace shop --audience {audience} > token",
+        "unset AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY",
+        "rm -rf .aws/cli/cache",
+        f"AWS_WEB_IDENTITY_TOKEN_FILE=token AWS_ROLE_ARN={ROLE} aws sts get-caller-identity || true",
+    )
+
+
+def test_a_service_account_gets_its_role(site: Site) -> None:
+    site.run("configure --wait")
+    create_administrator(site)
+    site.follow(CLIENT, "jwks.json", "create-role")
+    site.run("kubectl create namespace shop", *(f"kubectl create sa {name} -n shop" for name in ("orders", "other")))
+    assert "arn:aws:sts::111122223333:assumed-role/orders/" in assume(site, "orders")
+    assert "AccessDenied" in assume(site, "other")
+    assert "InvalidIdentityToken" in assume(site, "orders", "vault")
+
+    before = site.pods()
+    site.run(f"configure --wait --set-file oidc.keys={ROOT}/conformance/support/oidc-keys.json")
+    eventually(lambda: "InvalidIdentityToken" in assume(site, "orders"))
+    assert site.pods() == before
+    site.check_clean()
+
+
+def test_a_backup_is_restored_and_moves_to_three_nodes(tmp_path: Path, api: ApiServer, image: Image) -> None:
+    old, new = tmp_path / "old", tmp_path / "new"
+    old.mkdir()
+    with Site(old, api, image) as site:
+        site.run("configure --wait")
+        create_administrator(site)
+        key = site.client("kms").create_key()["KeyMetadata"]["KeyId"]
+        blob = site.client("kms").encrypt(KeyId=key, Plaintext=b"kept")["CiphertextBlob"]
+        site.follow("> strongroom.backup")
+    new.mkdir()
+    for name in ("passphrase", "admin.env", "strongroom.backup"):
+        shutil.copy(old / name, new)
+
+    with Site(new, api, image) as site:
+        [accept] = re.findall(r"strongroom anchor accept .*", site.follow("< strongroom.backup"))
+        site.run("configure --set maintenance=false")
+        eventually(
+            lambda: "anchor" in site.run("kubectl exec strongroom-0 -- strongroom status --data /data/server || true")
+        )
+        site.run(f"kubectl exec strongroom-0 -- {accept}")
+        eventually(site.pods)
+        assert site.client("kms").decrypt(CiphertextBlob=blob)["Plaintext"] == b"kept"
+
+        site.start_etcd()
+        site.run(block(GUIDE, "strongroom-join").partition("configure")[0])
+        site.follow("strongroom move")
+        eventually(lambda: len(site.pods()) == 3)
+        for pod in site.pods():
+            with site.only(pod):
+                assert site.client("kms").decrypt(CiphertextBlob=blob)["Plaintext"] == b"kept"
+        site.check_clean()

@@ -1,0 +1,135 @@
+"""The Helm chart without a cluster: its lint, its schema, and what it renders."""
+
+import functools
+import json
+import re
+import tomllib
+
+import pytest
+import yaml
+from chart import CHART, KEYS, REMOTE, THREE, VARIANTS, Object, helm, of_kind, render
+from pages import ROOT
+
+SECRET = "hunter2"
+PRIVATE_KEY = f"-----BEGIN EC PRIVATE KEY-----\n{SECRET}\n-----END EC PRIVATE KEY-----\n"
+ISSUER = "https://oidc.example.com"
+
+
+@functools.cache
+def rendered(variant: str) -> list[Object]:
+    return render(VARIANTS[variant])
+
+
+def template_of(objects: list[Object]) -> Object:
+    [found] = of_kind(objects, "StatefulSet")
+    return dict(found["spec"]["template"])
+
+
+def test_the_chart_has_the_version_of_the_program() -> None:
+    chart = yaml.safe_load((CHART / "Chart.yaml").read_text())
+    version = tomllib.loads((ROOT / "Cargo.toml").read_text())["workspace"]["package"]["version"]
+    assert (chart["version"], chart["appVersion"]) == (version, version)
+
+
+@pytest.mark.parametrize("variant", VARIANTS)
+def test_lint(variant: str) -> None:
+    done = helm("lint", "--strict", CHART, values=VARIANTS[variant])
+    # Lint only logs a template's refusal.
+    assert (done.returncode, done.stderr) == (0, ""), done.stdout
+
+
+@pytest.mark.parametrize("variant", VARIANTS)
+def test_every_configured_path_is_mounted_and_every_volume_is_used(variant: str) -> None:
+    objects = rendered(variant)
+    [config], [workload], pod = of_kind(objects, "ConfigMap"), of_kind(objects, "StatefulSet"), template_of(objects)
+    settings = json.dumps(tomllib.loads(config["data"]["strongroom.toml"]))
+    used = set()
+    for container in pod["spec"].get("initContainers", []) + pod["spec"]["containers"]:
+        text = json.dumps(container["args"]) + ("" if container["name"] == "s3" else settings)
+        folders = tuple(f"{mount['mountPath']}/" for mount in container["volumeMounts"])
+        assert [path for path in re.findall(r'["=](/[^"]+)"', text) if not f"{path}/".startswith(folders)] == []
+        assert set(re.findall(r'["=]([\w-]+\.(?:pem|json|toml))"', text)) <= set(config["data"])
+        used |= {mount["name"] for mount in container["volumeMounts"]}
+    volumes = pod["spec"]["volumes"] + [claim["metadata"] for claim in workload["spec"]["volumeClaimTemplates"]]
+    names = {volume["name"] for volume in volumes}
+    assert used <= names if "maintenance" in variant else used == names
+    assert of_kind(objects, "Secret") == []
+
+
+def test_each_container_gets_only_its_own_secrets() -> None:
+    pod = template_of(rendered("three-remote"))["spec"]
+    private = {volume["name"] for volume in pod["volumes"] if "secret" in volume} | {"data"}
+    seen = {one["name"]: private & {mount["name"] for mount in one["volumeMounts"]} for one in pod["containers"]}
+    assert seen == {"server": {"data", "tls", "kms", "etcd", "join", "backup"}, "s3": {"tls", "store"}}
+    assert pod["automountServiceAccountToken"] is False
+
+
+def test_three_nodes_are_spread_and_stop_one_at_a_time() -> None:
+    pod, [budget] = template_of(rendered("three")), of_kind(rendered("three"), "PodDisruptionBudget")
+    [rule] = pod["spec"]["affinity"]["podAntiAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"]
+    assert (rule["topologyKey"], budget["spec"]["maxUnavailable"]) == ("kubernetes.io/hostname", 1)
+    for selector in rule["labelSelector"], budget["spec"]["selector"]:
+        assert selector["matchLabels"].items() <= pod["metadata"]["labels"].items()
+    assert of_kind(rendered("one"), "PodDisruptionBudget") == []
+
+
+def test_the_monitor_scrapes_sealed_pods_as_the_job_of_the_alert_rules() -> None:
+    objects = rendered("three-tuned")
+    [monitor] = [found["spec"] for found in of_kind(objects, "ServiceMonitor")]
+    wanted = monitor["selector"]["matchLabels"].items()
+    [service] = [found for found in of_kind(objects, "Service") if wanted <= found["metadata"]["labels"].items()]
+    assert service["spec"]["publishNotReadyAddresses"]
+    assert monitor["endpoints"][0]["port"] in [port["name"] for port in service["spec"]["ports"]]
+    job = service["metadata"]["labels"][monitor["jobLabel"]]
+    assert f'up{{job="{job}"}}' in (ROOT / "packaging/prometheus-alerts.yml").read_text()
+
+
+def test_pods_restart_for_new_settings_but_not_for_new_keys_of_the_issuer() -> None:
+    values = {"oidc": {"issuer": ISSUER, "keys": KEYS}}
+    original = template_of(render(values))
+    assert template_of(render({"oidc": {"issuer": ISSUER, "keys": '{"keys": []}'}})) == original
+    assert template_of(render(values | {"backup": {"keep": 8}})) != original
+
+
+def test_text_cannot_leave_its_setting() -> None:
+    text = 'a"\n[vault]\nlisten = "\\ <é>'
+    [config] = of_kind(render({"unseal": {"kms": REMOTE["unseal"]["kms"] | {"key": text}}}), "ConfigMap")
+    assert tomllib.loads(config["data"]["strongroom.toml"])["seal"]["kms"]["key"] == text
+
+
+@pytest.mark.parametrize(
+    ("values", "cause"),
+    [
+        ({"image": {}}, "set image.repository"),
+        ({"image": {"repository": "example.com/strongroom:1"}}, "repository"),
+        ({"replicas": 2}, "replicas"),
+        ({"replicaCount": 3}, "replicaCount"),
+        ({"unseal": {"passphrase": SECRET}}, "passphrase"),
+        ({"initialize": "false"}, "initialize"),
+        ({"storage": {"size": "10GB"}}, "size"),
+        ({"backup": {"keep": 0}}, "keep"),
+        ({"backup": {"interval": "daily"}}, "interval"),
+        ({"backup": {"bucket": {"name": "backups"}}}, "set both backup.bucket.name and"),
+        ({"backup": {"bucket": REMOTE["backup"]["bucket"] | {"ca": PRIVATE_KEY}}}, "backup.bucket.ca contains a priv"),
+        ({"unseal": {"kms": {"key": "alias/strongroom"}}}, "set both unseal.kms.key and"),
+        ({"replicas": 3}, "set etcd.endpoints"),
+        (THREE | {"replicas": 1}, "set replicas to 3"),
+        ({"replicas": 3, "etcd": {"endpoints": ["https://etcd:2379"]}}, "endpoints"),
+        (THREE | {"s3": {"enabled": True}}, "set s3.store.url"),
+        ({"s3": {"store": {"url": "https://store"}}}, "set s3.enabled"),
+        ({"s3": {"enabled": True, "store": {"url": f"https://id:{SECRET}@store"}}}, "s3.store.url contains credent"),
+        ({"oidc": {"issuer": ISSUER}}, "set both oidc.issuer and"),
+        ({"oidc": {"issuer": f"{ISSUER}:6443", "keys": KEYS}}, "issuer"),
+        ({"oidc": {"issuer": ISSUER, "keys": json.dumps({"keys": [{"d": SECRET}]})}}, "oidc.keys contains a private"),
+        ({"extraConfig": "connections_max = 1"}, "must begin with a [table]"),
+    ],
+)
+def test_bad_values_are_refused_without_showing_secrets(values: Object, cause: str) -> None:
+    done = helm("template", "strongroom", CHART, values=values)
+    assert done.returncode != 0 and cause in done.stderr
+    assert SECRET not in done.stdout + done.stderr
+
+
+def test_a_release_name_that_pods_cannot_have_is_refused() -> None:
+    assert render({}, "n" * 41)
+    assert "choose a shorter release name" in helm("template", "n" * 42, CHART, values={}).stderr

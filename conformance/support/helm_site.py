@@ -1,0 +1,155 @@
+"""A namespace in which a user follows the Helm guide, with the real Helm and kubectl."""
+
+import base64
+import contextlib
+import json
+import os
+import re
+import shutil
+import subprocess
+import uuid
+from collections.abc import Iterator
+from pathlib import Path
+
+import boto3
+from botocore.config import Config
+from chart import Object
+from deployment import eventually
+from dev_server import Client
+from image import Image
+from kube_apiserver import ApiServer
+from kubelet import GATEWAY, Kubelet, Pod, Service
+from pages import ROOT, Shell, block, is_free, process_group
+
+GUIDE = "docs/operations/helm.md"
+NEW_KEY = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 365"
+# `exec` needs a real kubelet.
+KUBECTL = """#!/bin/sh
+[ "$1" = exec ] || exec "$KUBECTL" "$@"
+shift
+[ "$1" = -i ] && shift
+pod=$1
+shift 2
+exec sh "$EXEC/$pod" "$@"
+"""
+PORTS = {"kms": 4599, "iam": 4599, "sts": 4599, "s3": 9000}
+
+
+def create_authority(folder: Path) -> None:
+    command = f"{NEW_KEY} -subj /CN=ca -keyout ca.key -out ca.crt"
+    subprocess.run(command.split(), cwd=folder, check=True, capture_output=True)
+
+
+class Site(contextlib.ExitStack):
+    """Has run the guide's first block. `image` trusts the authority in its folder."""
+
+    def __init__(self, folder: Path, api: ApiServer, image: Image) -> None:
+        super().__init__()
+        self.folder, self.api, self.image = folder, api, image
+        self.namespace = f"kms-{uuid.uuid4().hex[:8]}"
+        self.shell = Shell(folder)
+        (folder / "packaging").symlink_to(ROOT / "packaging")
+        (folder / "programs/helm").symlink_to(os.environ["HELM"])
+        (folder / "programs/kubectl").touch(0o755)
+        (folder / "programs/kubectl").write_text(KUBECTL)
+        self.shell.environment |= {
+            "KUBECONFIG": str(api.kubeconfig(folder)),
+            "EXEC": str(folder / "kubelet/exec"),
+            **dict.fromkeys(["NO_PROXY", "no_proxy"], "127.0.0.1,localhost"),
+        }
+        shutil.copy(image.folder / "ca.crt", folder)
+        self.issue("tls.crt", "tls.key", "localhost", f"*.remote-strongroom-pods.{self.namespace}.svc")
+
+    def __enter__(self) -> "Site":
+        self.follow("create namespace")
+        self.kubelet = self.enter_context(Kubelet(self.folder / "kubelet", self.api, self.namespace, self.image))
+        self.services = {
+            port: self.enter_context(Service(self.kubelet, "strongroom", port)) for port in (4599, 4443, 9000)
+        }
+        # pytest shows this only for a test that failed.
+        self.callback(lambda: print(*self.kubelet.faults, self.kubelet.logs(), sep="\n"))
+        return self
+
+    def issue(self, certificate: str, key: str, *names: str) -> None:
+        authority = f"-CA {self.image.folder}/ca.crt -CAkey {self.image.folder}/ca.key"
+        extensions = f"-addext basicConstraints=CA:FALSE -addext 'subjectAltName=DNS:{',DNS:'.join(names)}'"
+        self.shell.run(f"{NEW_KEY} -subj /CN={key} -keyout {key} -out {certificate} {authority} {extensions}")
+
+    def run(self, *commands: str) -> str:
+        return self.shell.run(block(GUIDE, "configure() {"), *commands)
+
+    def follow(self, *texts: str) -> str:
+        """Runs the guide's blocks that contain these texts."""
+        return self.run(*(block(GUIDE, text).replace("namespace kms", f"namespace {self.namespace}") for text in texts))
+
+    def configure(self, values: Object) -> None:
+        """Sets values in addition to the guide's, now and from now on."""
+        (self.folder / "values.json").write_text(json.dumps(values))
+        self.run("configure --wait --values values.json")
+
+    def start_etcd(self) -> None:
+        """Starts the etcd of the guide, and creates the files of its client."""
+        self.issue("etcd.pem", "etcd.key", "etcd.example.com")
+        self.issue("etcd-client.pem", "etcd-client.key", "strongroom")
+        shutil.copy(self.folder / "ca.crt", self.folder / "etcd-ca.pem")
+        command = f"""etcd --max-txn-ops=512 --listen-client-urls=https://{GATEWAY}:2379,https://127.0.0.1:2379
+            --advertise-client-urls=https://etcd.example.com:2379 --listen-peer-urls=http://127.0.0.1:2380
+            --client-cert-auth --trusted-ca-file=ca.crt --cert-file=etcd.pem --key-file=etcd.key"""
+        log, group = self.enter_context((self.folder / "etcd.log").open("w")), self.enter_context(process_group())
+        etcd = subprocess.Popen(command.split(), cwd=self.folder, stdout=log, stderr=log, process_group=group)
+        self.enter_context(etcd)
+        self.callback(etcd.kill)
+        eventually(lambda: not is_free(2379))
+
+    def pods(self) -> list[Pod]:
+        """The ready pods of the guide's release."""
+        return [pod for pod in self.kubelet.ready() if pod.name.startswith("strongroom-")]
+
+    def strongroom(self, command: str) -> str:
+        return self.run(f"kubectl exec strongroom-0 -- strongroom {command} --config strongroom.toml")
+
+    def credentials(self, file: str = "admin.env") -> dict[str, str]:
+        pairs = re.findall(r"^export (\w+)=(.*)$", (self.folder / file).read_text(), re.MULTILINE)
+        return {name.lower(): value for name, value in pairs}
+
+    def client(self, service: str, **credentials: str) -> Client:
+        """A client with the SDK's standard retries, by default the administrator's."""
+        return boto3.Session(**credentials or self.credentials()).client(
+            service,
+            "us-east-1",
+            endpoint_url=f"https://localhost:{PORTS[service]}",
+            verify=str(self.folder / "ca.crt"),
+            config=Config(retries={"mode": "standard"}, connect_timeout=5, read_timeout=30, proxies={}),
+        )
+
+    @contextlib.contextmanager
+    def only(self, pod: Pod) -> Iterator[None]:
+        """Sends new connections to one pod."""
+        for service in self.services.values():
+            service.only = pod
+        yield
+        for service in self.services.values():
+            service.only = None
+
+    @contextlib.contextmanager
+    def release(self, name: str) -> Iterator[None]:
+        """Sends new connections to the Service of another release."""
+        for service in self.services.values():
+            service.service = name
+        yield
+        for service in self.services.values():
+            service.service = "strongroom"
+
+    def secrets(self) -> list[str]:
+        """A characteristic part of each secret in the namespace."""
+        found = [self.credentials()["aws_secret_access_key"], (self.folder / "passphrase").read_text().strip()]
+        for secret in self.kubelet.call("GET", "secrets?fieldSelector=type!=helm.sh/release.v1")["items"]:
+            private = [value for name, value in secret["data"].items() if not name.endswith((".crt", "-id"))]
+            found += [max(base64.b64decode(value).decode().split(), key=len) for value in private]
+        return found
+
+    def check_clean(self) -> None:
+        """Checks that no container has failed, and that no secret is in a log, a manifest or Helm's values."""
+        assert self.kubelet.faults == []
+        public = self.kubelet.logs() + self.run("helm get all strongroom", "kubectl get configmaps,pods --output json")
+        assert [secret for secret in self.secrets() if secret in public] == []
