@@ -137,7 +137,7 @@ pub(crate) fn start_logging(format: LogFormat, level: Level) {
 pub(crate) async fn run(
     listen: Listen,
     mut options: Options,
-    stop: impl Future<Output = ()>,
+    stop: impl Future<Output = ()> + Send,
     ready: impl FnOnce(Addresses, &Arc<Server>) -> Result<(), Failed>,
 ) -> Result<(), Failed> {
     let listener = bind(listen.address).await?;

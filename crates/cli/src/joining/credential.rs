@@ -10,7 +10,7 @@ use strongroom_core::nodes::LinkKey;
 use strongroom_crypto::digest::sha256;
 use strongroom_crypto::hmac::HmacSha256;
 
-use crate::{Failed, input, unseal_secret};
+use crate::{Failed, unseal_secret};
 
 /// Anyone who connects learns the public key, and can test guesses against it.
 const CHARACTERS_MIN: usize = 32;
@@ -35,7 +35,7 @@ impl Credential {
             return Err(FileFault::new(path, reason).into());
         }
         let text = unseal_secret::read(file, path)?;
-        let text = input::trim(text.expose());
+        let text = strongroom_base::input::trim(text.expose());
         if text.len() < CHARACTERS_MIN || !text.bytes().all(|byte| byte.is_ascii_graphic()) {
             let reason = "a join credential is one word of at least 32 random ASCII characters; \
                 create one with `openssl rand -hex 32`";
