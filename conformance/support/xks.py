@@ -190,5 +190,9 @@ class ProxyServer(Production):
         listed = self.run(self.program, "audit", "list", "--json", "--config", "server.toml")
         return [json.loads(line) for line in listed.splitlines()]
 
+    def calls(self) -> list[Json]:
+        """The proxy's events, without those that the server's timers add at any time."""
+        return [event for event in self.events() if event["eventSource"] == "kms-xks-proxy.amazonaws.com"]
+
     def log(self) -> str:
         return (self.folder / "server.log").read_text()

@@ -222,7 +222,7 @@ def test_the_longest_and_future_metadata_is_accepted(server: ProxyServer, client
     names = [*client.metadata(), "awsSourceVpc", "awsSourceVpce", "kmsViaService"]
     metadata = dict.fromkeys(names, "\n" + "a" * 2047)
     client.encrypt(key, requestMetadata=metadata | {"principalTags": {"team": ["payments"]}})
-    assert server.events()[-1]["requestParameters"].items() >= metadata.items()
+    assert server.calls()[-1]["requestParameters"].items() >= metadata.items()
 
 
 def test_only_a_valid_signature_of_the_key_store_is_accepted(server: ProxyServer, client: Client, key: str) -> None:
@@ -262,7 +262,7 @@ def test_a_key_store_has_its_own_keys_and_principals(server: ProxyServer, key: s
 def test_a_missing_user_or_cluster_is_named(server: ProxyServer) -> None:
     assert server.connect("nobody").problem().startswith("400 InvalidStateException: The crypto user does not exist")
     assert server.connect("nowhere").problem().startswith("400 InvalidStateException: The CloudHSM cluster does not")
-    assert server.events()[-1]["requestParameters"]["uriPath"] == "/nowhere/kms/xks/v1"
+    assert server.calls()[-1]["requestParameters"]["uriPath"] == "/nowhere/kms/xks/v1"
 
 
 def test_the_audit_record_names_the_principal_and_holds_no_data(server: ProxyServer, client: Client, key: str) -> None:
@@ -271,7 +271,7 @@ def test_the_audit_record_names_the_principal_and_holds_no_data(server: ProxySer
     client.decrypt(key, encrypted, aad)
     with fails("400 ValidationException"):
         client.encrypt(key, plaintext=encode(data) + "!")
-    events = [event for event in server.events() if event["eventSource"] == "kms-xks-proxy.amazonaws.com"][-3:]
+    events = server.calls()[-3:]
     outcomes = [(event["eventName"], event.get("errorCode")) for event in events]
     assert outcomes == [("Encrypt", None), ("Decrypt", None), ("Encrypt", "ValidationException")]
     assert [event["userIdentity"]["invokedBy"] for event in events] == [PRINCIPAL] * 3

@@ -80,7 +80,7 @@ def test_kms_uses_the_key_and_the_proxy_records_its_caller(guide: Guide) -> None
     encrypted = kms.encrypt(KeyId=guide.key, Plaintext=data, EncryptionContext=context)
     decrypted = kms.decrypt(CiphertextBlob=encrypted["CiphertextBlob"], EncryptionContext=context)
     assert decrypted["Plaintext"] == data
-    recorded = guide.proxy.events()[-1]["requestParameters"]
+    recorded = guide.proxy.calls()[-1]["requestParameters"]
     assert recorded["awsPrincipalArn"] == f"arn:aws:iam::{ACCOUNT}:root"
     assert (recorded["kmsKeyArn"], recorded["kmsOperation"]) == (guide.key, "Decrypt")
     assert recorded["kmsRequestId"] == decrypted["ResponseMetadata"]["RequestId"]
