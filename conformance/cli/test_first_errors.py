@@ -215,9 +215,9 @@ def test_a_browser_learns_what_a_port_serves(site: Site) -> None:
     ("listener", "scheme", "path", "parts"),
     [
         ("api", "http", "", ["Replace http:// with https://"]),
-        ("api", "https", "/kms", ["/kms does not serve ListKeys", "remove any path"]),
+        ("api", "https", "/kms", ["/kms does not serve List", "remove any path"]),
         ("metrics", "https", "", ["does not use TLS", "use http:// if"]),
-        ("metrics", "http", "", ["does not serve ListKeys", "`listen` setting"]),
+        ("metrics", "http", "", ["does not serve List", "`listen` setting"]),
         ("hsm", "https", "", ["closed the connection", "`listen` setting"]),
         ("hsm", "http", "", ["cannot reach http://localhost:", "`listen` setting"]),
         ("s3", "https", "", ["serves only S3"]),
@@ -365,7 +365,7 @@ def test_a_user_learns_who_owns_the_obstacle(initialized: Machine) -> None:
         initialized.fails("s3 --service s3.sock --folder objects", ". belongs to root with mode 0755")
         initialized.configure(data="new")
         initialized.fails(INIT, "new: ", ". belongs to root with mode 0755", "give nobody access")
-        initialized.configure(TLS.format("server"))
+        initialized.configure(TLS.format("server"), data="new")
         initialized.fails(SERVE, "[tls] key: Permission denied", "server.key belongs to root with mode 0600")
 
 

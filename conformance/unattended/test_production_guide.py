@@ -60,8 +60,8 @@ def test_the_guide(network: Network) -> None:
     assert "Next, run:\nsystemctl enable --now strongroom\n" in printed
     assert machine.path(f"{CONFIG}.orig").read_text() == packaged
     assert not machine.run("find /var/lib/strongroom ! -user strongroom")
-    readable = machine.run("runuser -u strongroom -- find /etc/strongroom -type f -readable -printf '%f '").split()
-    assert not {"admin.env", "ca.key"} & set(readable)
+    readable = machine.run("cd /etc/strongroom; runuser -u strongroom -- find -type f -readable -printf '%f '").split()
+    assert "server.key" in readable and not {"admin.env", "ca.key"} & set(readable)
     configuration = machine.path(CONFIG).read_text()
 
     machine.run(step("key create"), typed=f"{PASSPHRASE}\n")

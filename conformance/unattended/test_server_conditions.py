@@ -190,7 +190,11 @@ def test_an_audit_log_that_cannot_be_written(folder: pathlib.Path) -> None:
     server.program = str(wrapper)
     with server.running():
         kms, limits = server.connect("kms"), resource.getrlimit(resource.RLIMIT_FSIZE)
-        resource.prlimit(server.process.pid, resource.RLIMIT_FSIZE, (1, limits[1]))
+        # A failed write to the store ends the server, so the limit must lie beyond what the store uses.
+        key, limit = kms.create_key()["KeyMetadata"]["KeyId"], 2 << 20
+        while max(path.stat().st_size for path in (server.data / "audit").glob("*.log")) <= limit:
+            kms.encrypt(KeyId=key, Plaintext=b"a", EncryptionContext={"padding": os.urandom(3000).hex()})
+        resource.prlimit(server.process.pid, resource.RLIMIT_FSIZE, (limit, limits[1]))
         with pytest.raises(kms.exceptions.KMSInternalException, match="audit record"):
             kms.generate_random(NumberOfBytes=1)
         server.watch.wait_for("audit_stalled", "the last write")

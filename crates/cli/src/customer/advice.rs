@@ -112,7 +112,8 @@ fn after_handshake(fault: Option<&TlsFault>, settings: &Settings) -> String {
             "pass the CA certificate to trust: --ca FILE, or AWS_CA_BUNDLE".to_owned()
         }
         (Some(TlsFault::Untrusted), Some(ca)) => format!(
-            "{} must contain the server's CA, and the server's certificate file any intermediate CAs",
+            "--ca or AWS_CA_BUNDLE: {} must contain the server's CA, and the server's certificate \
+             file any intermediate CAs",
             ca.display()
         ),
         (Some(TlsFault::OtherNames(names)), _) if names.is_empty() => {
