@@ -82,9 +82,8 @@ pub async fn draft(
 
 impl Draft {
     /// Stores only the domain in `folder`, with its anchor in the file `anchor`.
-    pub fn store_domain(&self, folder: &Folder, anchor: &Path) -> Result<(), StartError> {
-        let stored = self.domain.store(folder, anchor);
-        stored.map_err(StartError::Domain)
+    pub fn store_domain(&self, folder: &Folder, anchor: &Path) -> Result<(), DomainError> {
+        self.domain.store(folder, anchor)
     }
 
     /// Stores the domain in `folder`, with its anchor in the file `anchor`, and then the account.

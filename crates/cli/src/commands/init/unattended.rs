@@ -9,6 +9,7 @@ use strongroom_core::domain::NewSeal;
 use strongroom_core::key_process::anchor::ANCHOR_FILE;
 use strongroom_core::nodes::files::NodeFile;
 use strongroom_server::operators::bootstrap;
+use strongroom_server::server::StartError;
 use strongroom_store::replica::transfer::{self, TransferError};
 use strongroom_store::{Folder, FolderDraft, Kind, replace_file};
 use strongroom_store_etcd::Location;
@@ -104,7 +105,8 @@ async fn create(
     let anchor = config.anchor.file.clone().unwrap_or_else(in_folder);
     let seal = NewSeal::Passphrase(&passphrase);
     let domain = bootstrap::draft(&env, &config.key_program(), &seal, &anchor, account).await?;
-    domain.store_domain(&draft.folder(), &anchor)?;
+    let stored = domain.store_domain(&draft.folder(), &anchor);
+    stored.map_err(StartError::Domain)?;
     if let Some(store) = store {
         NodeFile::first(&env, store.to_string()).write(draft.content())?;
     }
