@@ -12,7 +12,7 @@ use crate::{InvalidPublicKey, Unauthentic};
 mod tests;
 
 /// id-ecPublicKey (RFC 5480 §2.1.1), as an element.
-const EC_PUBLIC_KEY: &[u8] = &[6, 7, 0x2a, 0x86, 0x48, 0xce, 0x3d, 2, 1];
+pub(crate) const EC_PUBLIC_KEY: &[u8] = &[6, 7, 0x2a, 0x86, 0x48, 0xce, 0x3d, 2, 1];
 
 impl Curve {
     /// Its name: an OBJECT IDENTIFIER in DER (RFC 5480 §2.1.1.1).

@@ -23,6 +23,7 @@ pub mod memory;
 pub mod ml_kem;
 pub mod one_time_codes;
 pub mod padding;
+pub mod pkcs8;
 pub mod random;
 pub mod resumable_hash;
 mod rfc8410;
