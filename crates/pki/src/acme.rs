@@ -1,12 +1,15 @@
 //! The parts of ACME (RFC 8555) that need no stored state: signed requests, account keys, nonces,
-//! request payloads and problem documents.
+//! identifiers, request payloads, renewal information and problem documents.
 
+mod identifier;
 mod jwk;
 mod jws;
 mod nonce;
 pub mod payload;
 mod problem;
+pub mod renewal;
 
+pub use identifier::{Network, identifier_type, is_host_name};
 pub use jwk::Jwk;
 pub use jws::{Jws, Signer};
 pub use nonce::Nonces;

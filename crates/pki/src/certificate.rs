@@ -162,11 +162,11 @@ impl CertificateRequest<'_> {
         if !self.template.is_root() {
             // RFC 5280 §6.3.3 accepts a CA's CRL from another key that has the CA's name.
             let mut taken = issuer.chain.iter().map(|fields| fields.subject());
-            return match taken.any(|name| names::may_be_confused(&subject, name)) {
-                true => Err(Error::csr(
-                    "A certificate cannot have the subject of a CA in its chain.",
-                )),
-                false => Ok(subject),
+            return match taken.find(|name| names::may_be_confused(&subject, name)) {
+                Some(name) => Err(Error::csr(format!(
+                    "A certificate cannot have the subject of a CA in its chain, {name}."
+                ))),
+                None => Ok(subject),
             };
         }
         match self.csr.key == issuer.key && names::have_same_attributes(&subject, &issuer.name) {
@@ -183,7 +183,8 @@ impl CertificateRequest<'_> {
         if !self.template.is_root() && self.validity.not_after > expiry {
             return Err(Error::BeyondIssuer(format!(
                 "The certificate validity specified exceeds the certificate authority validity. \
-                 The CA expires at {}. Request a shorter Validity.",
+                 The certificate of {} expires at {}. Request a shorter Validity.",
+                issuer.first_to_expire(),
                 validity::rfc3339(expiry)
             )));
         }
@@ -191,7 +192,8 @@ impl CertificateRequest<'_> {
             (Role::Subordinate(length), Some(limit)) if length >= limit => {
                 Err(Error::BeyondIssuer(format!(
                     "Path length check failed for CA. The path length of a subordinate CA must be \
-                     less than that of its issuer, which is {limit}."
+                     less than that of its issuer, which is {limit}. {}",
+                    issuer.path_length_rule()
                 )))
             }
             _ => Ok(()),
@@ -210,7 +212,7 @@ impl CertificateRequest<'_> {
             extensions: extensions.as_slice(),
         };
         let result = match self.template.role {
-            Role::Root => Validation::default().add_authority(link),
+            Role::Root(_) => Validation::default().add_authority(link),
             Role::Subordinate(_) => issuer.validation()?.add_authority(link),
             Role::EndEntity | Role::CriticalEndEntity => {
                 issuer.validation()?.check_end_entity(link)

@@ -1,7 +1,8 @@
-//! Certificate signing requests (RFC 2986). A [`Csr`] always has an acceptable key and a valid
-//! signature.
+//! Certificate signing requests (RFC 2986). A [`Csr`] always has an acceptable key, and one that was
+//! parsed has a valid signature.
 
 use std::collections::BTreeSet;
+use std::net::IpAddr;
 
 use der::asn1::{ObjectIdentifier, SetOfVec};
 use der::oid::AssociatedOid;
@@ -21,7 +22,7 @@ use crate::error::Error;
 use crate::extensions::{Extensions, non_critical};
 use crate::public_key::{ACCEPTED_KEYS, KeyType};
 use crate::signature::{SignatureAlgorithm, SignatureError, Signed, Unsigned};
-use crate::{names, pem};
+use crate::{names, pem, summary};
 
 /// The second label is that of keytool and Windows.
 const LABELS: [&str; 2] = [CERTIFICATE_REQUEST, "NEW CERTIFICATE REQUEST"];
@@ -84,6 +85,23 @@ impl Csr {
         })
     }
 
+    /// Returns a request for `hosts` and the DER SubjectPublicKeyInfo `key`. It proves no possession,
+    /// so the caller must hold the private key.
+    ///
+    /// # Errors
+    /// [`Error::Csr`] or [`Error::Argument`] if the key or a host is unacceptable.
+    pub fn of_own_key(key: &[u8], hosts: &[String]) -> Result<Self, Error> {
+        let key = SubjectPublicKeyInfo::from_der(key)?;
+        let key_type = KeyType::of(&key).ok_or_else(|| Error::csr(ACCEPTED_KEYS))?;
+        let (subject, extensions) = host_fields(hosts)?;
+        Ok(Self {
+            subject,
+            key,
+            extensions,
+            key_type,
+        })
+    }
+
     /// Checks the subject and the extensions of a new CA.
     ///
     /// # Errors
@@ -125,8 +143,8 @@ impl Csr {
         Ok(self.key.to_der()?)
     }
 
-    /// Returns a request for the same key that asks for `hosts` and nothing else. The first host
-    /// that fits becomes the common name.
+    /// Returns a request for the same key that asks for `hosts` and nothing else. The first DNS
+    /// name that fits becomes the common name.
     ///
     /// # Errors
     /// [`Error::Csr`] unless this request names exactly `hosts`, in its common names and its
@@ -158,27 +176,39 @@ impl Csr {
         }
     }
 
-    /// Returns all names in lowercase, or `None` if one is not a DNS name.
+    /// Returns all names in their canonical form, or `None` if one is neither a DNS name nor an IP
+    /// address.
     fn hosts(&self) -> Option<BTreeSet<String>> {
         let common = self.subject.iter().filter(|it| it.oid == rfc4519::CN);
         let common = common.map(|it| DirectoryString::try_from(&it.value).ok().map(String::from));
         let alternative = self.extensions.get::<SubjectAltName>();
         let alternative = (alternative.iter().flat_map(|it| &it.0)).map(|name| match name {
-            GeneralName::DnsName(host) => Some(host.as_str().to_owned()),
+            GeneralName::DnsName(host) if host.as_str().parse::<IpAddr>().is_err() => {
+                Some(host.as_str().to_owned())
+            }
+            GeneralName::IpAddress(_) => summary::text(name).strip_prefix("IP:").map(str::to_owned),
             _ => None,
         });
+        let canonical = |host: String| match host.parse::<IpAddr>() {
+            Ok(address) => address.to_string(),
+            Err(_) => host.to_ascii_lowercase(),
+        };
         let hosts = common.chain(alternative);
-        hosts.map(|host| Some(host?.to_ascii_lowercase())).collect()
+        hosts.map(|host| host.map(canonical)).collect()
     }
 }
 
-/// Returns the subject and the extensions that name `hosts` and nothing else.
+/// Returns the subject and the extensions that name `hosts` and nothing else. An IP address is
+/// never the common name, which verifiers take for a DNS name.
 pub(crate) fn host_fields(hosts: &[String]) -> Result<(Name, Extensions), Error> {
-    let fits = |host: &&String| host.len() <= COMMON_NAME_CHARACTERS_MAX;
+    let fits = |host: &&String| {
+        host.len() <= COMMON_NAME_CHARACTERS_MAX && host.parse::<IpAddr>().is_err()
+    };
     let common_name = hosts.iter().find(fits).map(|it| (rfc4519::CN, it.as_str()));
-    let alternative = hosts
-        .iter()
-        .map(|host| names::ascii(host).map(GeneralName::DnsName));
+    let alternative = hosts.iter().map(|host| match host.parse::<IpAddr>() {
+        Ok(address) => Ok(GeneralName::from(address)),
+        Err(_) => names::ascii(host).map(GeneralName::DnsName),
+    });
     let alternative = SubjectAltName(alternative.collect::<Result<_, _>>()?);
     let mut extensions = Extensions::default();
     extensions.add(non_critical(&alternative)?);

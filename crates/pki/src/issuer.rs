@@ -1,8 +1,8 @@
 //! A CA's own certificate and chain: validation at import, and the facts that issuing needs.
 
-use der::Decode;
 use der::asn1::OctetString;
-use strongroom_aws::pem::CERTIFICATE;
+use der::oid::AssociatedOid;
+use der::{Decode, DecodeOwned};
 use x509_cert::ext::pkix::name::{DistributionPointName, GeneralName};
 use x509_cert::ext::pkix::{
     AuthorityKeyIdentifier, BasicConstraints, CrlDistributionPoints, KeyUsage, SubjectKeyIdentifier,
@@ -16,13 +16,8 @@ use crate::extensions::invalidates_authority;
 use crate::path::{Link, Validation};
 use crate::public_key::{ACCEPTED_KEYS, key_identifier};
 use crate::signature::{SignatureError, Signed};
-use crate::validity::{self, Period};
-use crate::{names, pem};
-
-/// The maximum number of certificates above a CA.
-pub const CHAIN_CERTIFICATES_MAX: usize = 10;
-/// The maximum size of those certificates together.
-const CHAIN_BYTES_MAX: usize = 128 << 10;
+use crate::validity::{Period, rfc3339};
+use crate::{chain, names};
 
 /// A CA as the issuer of certificates and CRLs.
 #[derive(Clone, Debug)]
@@ -87,29 +82,40 @@ impl Issuer {
     /// [`Error::Mismatch`] if the key or the subject is not the CA's, and [`Error::Certificate`] if
     /// the path is not valid.
     pub fn import(own: &Csr, certificate: &[u8], chain: &[u8]) -> Result<Vec<Vec<u8>>, Error> {
-        let path = decode_path(certificate, chain)?;
-        let issuer = Self::of_path(&path)?;
-        if issuer.key != own.key {
-            return Err(Error::Mismatch(
-                "The certificate is for another key. Have the CA's own CSR signed.".to_owned(),
-            ));
-        }
-        if !names::have_same_attributes(&issuer.name, &own.subject) {
-            return Err(Error::Mismatch(format!(
-                "The certificate's subject, {}, differs from the CA's subject.",
-                issuer.name
-            )));
+        let path = chain::decode(certificate, chain)?;
+        if let Some(der) = path.first() {
+            require_own(own, parse(der)?.tbs_certificate())?;
         }
         verify_path(&path)?;
+        let issuer = Self::of_path(&path)?;
         issuer.check_interoperability()?;
         Validation::of_chain(&issuer.chain).map_err(Error::Certificate)?;
         if issuer.validity.not_before > issuer.validity.not_after {
-            return Err(Error::certificate(
-                "The certificate and its chain are never valid at the same time, because one of them \
-                 expires before another begins. Renew the expired one.",
-            ));
+            return Err(Error::certificate(format!(
+                "The certificate and its chain are never valid at the same time: {} expires at {}, \
+                 and {} is not valid before {}. Renew the expired one.",
+                issuer.first_to_expire(),
+                rfc3339(issuer.validity.not_after),
+                issuer.last_to_begin(),
+                rfc3339(issuer.validity.not_before)
+            )));
         }
         Ok(path)
+    }
+
+    /// Returns its subject, as RFC 4514 writes it.
+    pub fn subject(&self) -> String {
+        self.name.to_string()
+    }
+
+    /// Returns the subject of the certificate of its path with which its validity ends.
+    pub fn first_to_expire(&self) -> String {
+        self.highest_with(|period| period.not_after == self.validity.not_after)
+    }
+
+    /// Returns the subject of the certificate of its path with which its validity begins.
+    pub fn last_to_begin(&self) -> String {
+        self.highest_with(|period| period.not_before == self.validity.not_before)
     }
 
     /// Returns whether certificates that `earlier` issued also verify under this issuer.
@@ -176,7 +182,7 @@ impl Issuer {
         let signers = self.chain.first().into_iter().chain(&self.chain);
         for (fields, signer) in self.chain.iter().zip(signers) {
             let subject = fields.subject();
-            if !is_identified(fields, signer).map_err(malformed)? {
+            if !is_identified(fields, signer)? {
                 return Err(Error::certificate(format!(
                     "The authority key identifier of {subject} names another certificate of {}. \
                      Put that one in CertificateChain.",
@@ -205,32 +211,52 @@ impl Issuer {
         SubjectKeyIdentifier(self.key_id.clone())
     }
 
+    /// Returns a sentence that names the strictest path length constraint of its path.
+    pub(crate) fn path_length_rule(&self) -> String {
+        let constraints = self.chain.iter().enumerate().filter_map(|(index, fields)| {
+            let (_, constraints) = fields.get_extension::<BasicConstraints>().ok()??;
+            let length = usize::from(constraints.path_len_constraint?);
+            let below = self.chain.iter().skip(index + 1);
+            let used = below.filter(|it| it.issuer() != it.subject()).count();
+            Some((length.saturating_sub(used), length, fields.subject()))
+        });
+        let strictest = constraints.min_by_key(|(left, ..)| *left);
+        strictest.map_or_else(String::new, |(_, length, subject)| {
+            format!("The path length constraint of {subject} limits the CAs below it to {length}.")
+        })
+    }
+
+    fn highest_with(&self, has_period: impl Fn(Period) -> bool) -> String {
+        let found = self.chain.iter().find(|it| has_period(Period::of(it)));
+        found.map_or(&self.name, |it| it.subject()).to_string()
+    }
+
     fn below(parent: Option<Self>, fields: &TbsCertificate) -> Result<Self, Error> {
         let key = fields.subject_public_key_info();
-        let constraints = fields
-            .get_extension::<BasicConstraints>()
-            .map_err(malformed)?;
-        let own_length = constraints.and_then(|(_, it)| it.path_len_constraint);
+        let constraints = extension::<BasicConstraints>(fields)?;
+        let own_length = constraints.and_then(|it| it.path_len_constraint);
         let inherited_length = match parent.as_ref().and_then(|parent| parent.path_length) {
             // RFC 5280 §6.1.4 (l): a self-issued certificate does not count.
             length if fields.issuer() == fields.subject() => length,
             Some(0) => {
-                return Err(Error::certificate(
-                    "The chain exceeds a path length constraint.",
-                ));
+                return Err(Error::certificate(format!(
+                    "{} exceeds the path length of its chain. {} Have a higher CA sign it.",
+                    fields.subject(),
+                    parent
+                        .as_ref()
+                        .map(Self::path_length_rule)
+                        .unwrap_or_default()
+                )));
             }
             length => length.map(|length| length - 1),
         };
-        let mut validity = Period {
-            not_before: validity::seconds(fields.validity().not_before),
-            not_after: validity::seconds(fields.validity().not_after),
-        };
+        let mut validity = Period::of(fields);
         if let Some(parent) = &parent {
             validity.not_before = validity.not_before.max(parent.validity.not_before);
             validity.not_after = validity.not_after.min(parent.validity.not_after);
         }
-        let key_id = match fields.get_extension().map_err(malformed)? {
-            Some((_, SubjectKeyIdentifier(id))) => id,
+        let key_id = match extension(fields)? {
+            Some(SubjectKeyIdentifier(id)) => id,
             None => key_identifier(key)?,
         };
         let mut chain = parent.map_or_else(Vec::new, |parent| parent.chain);
@@ -283,28 +309,20 @@ fn serial_of(fields: &TbsCertificate) -> &[u8] {
     bytes.strip_prefix(&[0]).unwrap_or(bytes)
 }
 
-fn decode_path(certificate: &[u8], chain: &[u8]) -> Result<Vec<Vec<u8>>, Error> {
-    let path = pem::decode(certificate, &[CERTIFICATE]).filter(|path| path.len() == 1);
-    let mut path = path.ok_or_else(|| {
-        Error::certificate(
-            "Certificate must be exactly one certificate in PEM. With the AWS CLI, pass the file \
-             as fileb://PATH.",
-        )
-    })?;
-    if chain.is_empty() {
-        return Ok(path);
+fn require_own(own: &Csr, fields: &TbsCertificate) -> Result<(), Error> {
+    let subject = fields.subject();
+    if *fields.subject_public_key_info() != own.key {
+        return Err(Error::Mismatch(format!(
+            "The certificate of {subject} is for another key. Have the CA's own CSR signed."
+        )));
     }
-    let above = pem::decode(chain, &[CERTIFICATE]).filter(|above| {
-        (1..=CHAIN_CERTIFICATES_MAX).contains(&above.len())
-            && above.iter().map(Vec::len).sum::<usize>() <= CHAIN_BYTES_MAX
-    });
-    path.extend(above.ok_or_else(|| {
-        Error::certificate(format!(
-            "CertificateChain must be 1 to {CHAIN_CERTIFICATES_MAX} certificates in PEM, of at \
-             most {CHAIN_BYTES_MAX} bytes."
-        ))
-    })?);
-    Ok(path)
+    match names::have_same_attributes(subject, &own.subject) {
+        true => Ok(()),
+        false => Err(Error::Mismatch(format!(
+            "The certificate's subject, {subject}, differs from the CA's subject, {}.",
+            own.subject
+        ))),
+    }
 }
 
 fn verify_path(path: &[Vec<u8>]) -> Result<(), Error> {
@@ -315,10 +333,18 @@ fn verify_path(path: &[Vec<u8>]) -> Result<(), Error> {
         let signer = parse(parent.unwrap_or(der))?;
         let signer = signer.tbs_certificate();
         if fields.issuer() != signer.subject() {
-            return Err(Error::certificate(format!(
-                "The issuer of {subject} is missing. CertificateChain must list each issuer in \
-                 order, and end with the root."
-            )));
+            let issuer = fields.issuer();
+            return Err(Error::certificate(match parent {
+                Some(_) => format!(
+                    "{subject} was issued by {issuer}, but is followed by {}. CertificateChain \
+                     must list each issuer once and in order, and end with the root.",
+                    signer.subject()
+                ),
+                None => format!(
+                    "The issuer of {subject} is missing. Add {issuer} to CertificateChain, which \
+                     must end with the root."
+                ),
+            }));
         }
         if parent.is_some() && fields.subject_public_key_info() == signer.subject_public_key_info()
         {
@@ -337,56 +363,67 @@ fn verify_path(path: &[Vec<u8>]) -> Result<(), Error> {
                     "{subject} names two different signature algorithms."
                 )));
             }
-            verify_signature(der, subject, signer.subject_public_key_info())?;
+            verify_signature(der, subject, signer)?;
         }
     }
     Ok(())
 }
 
 fn require_authority(fields: &TbsCertificate) -> Result<(), Error> {
-    let constraints = fields
-        .get_extension::<BasicConstraints>()
-        .map_err(malformed)?;
-    let usage = fields.get_extension::<KeyUsage>().map_err(malformed)?;
-    let may_sign = usage.is_none_or(|(_, usage)| usage.key_cert_sign());
-    match constraints.is_some_and(|(_, constraints)| constraints.ca) && may_sign {
-        true => Ok(()),
-        false => Err(Error::certificate(format!(
-            "{} is not a CA certificate. It needs CA:TRUE, and any key usage must include \
-             keyCertSign.",
-            fields.subject()
-        ))),
-    }
+    let is_authority = extension::<BasicConstraints>(fields)?.is_some_and(|it| it.ca);
+    let may_sign = extension::<KeyUsage>(fields)?.is_none_or(|it| it.key_cert_sign());
+    let rule = match (is_authority, may_sign) {
+        (true, true) => return Ok(()),
+        (true, false) => "Its key usage must include keyCertSign",
+        (false, _) => "Its basic constraints must have CA:TRUE",
+    };
+    let subject = fields.subject();
+    Err(Error::certificate(format!(
+        "{subject} is not a CA certificate. {rule}."
+    )))
 }
 
 /// Verifiers do not take a certificate for the issuer if the authority key identifier names another.
-fn is_identified(fields: &TbsCertificate, signer: &TbsCertificate) -> der::Result<bool> {
-    let wanted = fields.get_extension::<AuthorityKeyIdentifier>();
-    let wanted = wanted?.unwrap_or_default().1;
-    let actual = signer.get_extension::<SubjectKeyIdentifier>();
-    let ids = wanted.key_identifier.zip(actual?);
+fn is_identified(fields: &TbsCertificate, signer: &TbsCertificate) -> Result<bool, Error> {
+    let wanted = extension::<AuthorityKeyIdentifier>(fields)?.unwrap_or_default();
+    let actual = extension::<SubjectKeyIdentifier>(signer)?;
+    let ids = wanted.key_identifier.zip(actual);
     let serial = wanted.authority_cert_serial_number;
     let mut issuers = wanted.authority_cert_issuer.iter().flatten();
     let issuer = issuers.find_map(|name| match name {
         GeneralName::DirectoryName(name) => Some(name),
         _ => None,
     });
-    Ok(ids.is_none_or(|(wanted, (_, actual))| wanted == actual.0)
+    Ok(ids.is_none_or(|(wanted, actual)| wanted == actual.0)
         && issuer.is_none_or(|issuer| names::may_be_confused(issuer, signer.issuer()))
         && serial.is_none_or(|serial| serial == *signer.serial_number()))
 }
 
-fn verify_signature(der: &[u8], subject: &Name, key: &SubjectPublicKeyInfo) -> Result<(), Error> {
+fn verify_signature(der: &[u8], subject: &Name, signer: &TbsCertificate) -> Result<(), Error> {
     let signed = Signed::from_der(der).map_err(malformed)?;
+    let (issuer, key) = (signer.subject(), signer.subject_public_key_info());
     signed.verify(key).map_err(|error| {
         Error::certificate(match error {
-            SignatureError::Invalid => format!("The signature of {subject} is not valid."),
+            SignatureError::Invalid => format!(
+                "The signature of {subject} is not valid under the key of {issuer}. Another CA \
+                 with that name may have issued it."
+            ),
             SignatureError::UnsupportedAlgorithm => format!(
                 "The signature of {subject} uses a weak or unsupported key or hash. \
                  {ACCEPTED_KEYS} Sign with SHA-256, SHA-384 or SHA-512."
             ),
         })
     })
+}
+
+fn extension<T: AssociatedOid + DecodeOwned>(fields: &TbsCertificate) -> Result<Option<T>, Error> {
+    let found = fields.get_extension::<T>().map_err(|_| {
+        let (id, subject) = (T::OID, fields.subject());
+        Error::certificate(format!(
+            "The extension {id} of {subject} is malformed or repeated."
+        ))
+    })?;
+    Ok(found.map(|(_, value)| value))
 }
 
 pub(crate) fn parse(der: &[u8]) -> Result<Certificate, Error> {

@@ -6,9 +6,12 @@
 //! in seconds since the Unix epoch.
 
 pub mod acme;
+mod bundle;
 mod certificate;
+mod chain;
 pub mod crl;
 mod csr;
+mod details;
 mod error;
 mod extensions;
 mod issuer;
@@ -22,10 +25,13 @@ mod summary;
 mod template;
 pub mod validity;
 
+pub use bundle::import_bundle;
 pub use certificate::{CERTIFICATE_BYTES_MAX, CertificateRequest, Serial};
+pub use chain::CHAIN_CERTIFICATES_MAX;
 pub use csr::Csr;
+pub use details::Details;
 pub use error::Error;
-pub use issuer::{CHAIN_CERTIFICATES_MAX, Issuer, Revocable};
+pub use issuer::{Issuer, Revocable};
 pub use public_key::KeyType;
 pub use signature::{SignatureAlgorithm, Unsigned};
 pub use summary::Summary;

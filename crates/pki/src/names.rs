@@ -14,7 +14,7 @@ use x509_cert::name::{Name, RdnSequence, RelativeDistinguishedName};
 use crate::error::Error;
 
 /// RFC 5280, appendix A.1: id-at-pseudonym.
-const PSEUDONYM: ObjectIdentifier = ObjectIdentifier::new_unwrap("2.5.4.65");
+pub(crate) const PSEUDONYM: ObjectIdentifier = ObjectIdentifier::new_unwrap("2.5.4.65");
 const DNS_NAME_BYTES_MAX: usize = 253;
 const DNS_LABEL_BYTES_MAX: usize = 63;
 

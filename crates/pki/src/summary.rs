@@ -4,11 +4,12 @@ use std::net::IpAddr;
 
 use der::Encode;
 use strongroom_crypto::digest::sha256;
-use x509_cert::ext::pkix::SubjectAltName;
 use x509_cert::ext::pkix::name::GeneralName;
+use x509_cert::ext::pkix::{BasicConstraints, SubjectAltName};
 
 use crate::error::Error;
 use crate::issuer;
+use crate::validity::Period;
 
 /// The holder of a certificate.
 #[derive(Debug)]
@@ -19,6 +20,10 @@ pub struct Summary {
     pub names: Vec<String>,
     /// The SHA-256 hash of the SubjectPublicKeyInfo.
     pub key_hash: [u8; 32],
+    /// The validity period.
+    pub validity: Period,
+    /// Whether the holder is a CA.
+    pub is_authority: bool,
 }
 
 impl Summary {
@@ -31,10 +36,13 @@ impl Summary {
         let fields = certificate.tbs_certificate();
         let names = fields.get_extension::<SubjectAltName>()?;
         let names = names.map_or_else(Vec::new, |(_, names)| names.0);
+        let constraints = fields.get_extension::<BasicConstraints>();
         Ok(Self {
             subject: fields.subject().to_string(),
             names: names.iter().map(text).collect(),
             key_hash: sha256(&[&fields.subject_public_key_info().to_der()?]),
+            validity: Period::of(fields),
+            is_authority: matches!(constraints, Ok(Some((_, constraints))) if constraints.ca),
         })
     }
 }

@@ -21,8 +21,12 @@ const TEMPLATES: &[(&str, Role, Usage)] = &[
     ("OCSPSigningCertificate", Role::EndEntity, Usage::Signing(ID_KP_OCSP_SIGNING)),
     ("BlankEndEntityCertificate", Role::EndEntity, Usage::Blank),
     ("BlankEndEntityCertificate_CriticalBasicConstraints", Role::CriticalEndEntity, Usage::Blank),
-    ("RootCACertificate", Role::Root, Usage::Authority),
-    ("BlankRootCACertificate", Role::Root, Usage::Blank),
+    ("RootCACertificate", Role::Root(None), Usage::Authority),
+    ("BlankRootCACertificate", Role::Root(None), Usage::Blank),
+    ("BlankRootCACertificate_PathLen0", Role::Root(Some(0)), Usage::Blank),
+    ("BlankRootCACertificate_PathLen1", Role::Root(Some(1)), Usage::Blank),
+    ("BlankRootCACertificate_PathLen2", Role::Root(Some(2)), Usage::Blank),
+    ("BlankRootCACertificate_PathLen3", Role::Root(Some(3)), Usage::Blank),
     ("SubordinateCACertificate_PathLen0", Role::Subordinate(0), Usage::Authority),
     ("SubordinateCACertificate_PathLen1", Role::Subordinate(1), Usage::Authority),
     ("SubordinateCACertificate_PathLen2", Role::Subordinate(2), Usage::Authority),
@@ -50,7 +54,8 @@ pub(crate) enum Role {
     EndEntity,
     /// An end entity whose basic constraints are critical.
     CriticalEndEntity,
-    Root,
+    /// A self-signed CA, which may have a path length constraint.
+    Root(Option<u8>),
     /// A CA with this path length constraint.
     Subordinate(u8),
 }
@@ -97,7 +102,7 @@ impl Template {
         };
         let &(_, role, usage) = TEMPLATES.iter().find(|(known, ..)| *known == base)?;
         let exists = (usage != Usage::Blank || passes_api || passes_csr)
-            && !(role == Role::Root && passes_csr);
+            && !(matches!(role, Role::Root(_)) && passes_csr);
         exists.then_some(Self {
             role,
             usage,
@@ -108,11 +113,11 @@ impl Template {
 
     /// Returns whether the template is for a self-signed root certificate.
     pub fn is_root(self) -> bool {
-        self.role == Role::Root
+        matches!(self.role, Role::Root(_))
     }
 
     pub(crate) fn is_authority(self) -> bool {
-        matches!(self.role, Role::Root | Role::Subordinate(_))
+        matches!(self.role, Role::Root(_) | Role::Subordinate(_))
     }
 
     /// Returns the extensions that the template fixes for a subject key of type `key`.
@@ -121,12 +126,15 @@ impl Template {
             ca: self.is_authority(),
             path_len_constraint: match self.role {
                 Role::Subordinate(length) => Some(length),
-                Role::EndEntity | Role::CriticalEndEntity | Role::Root => None,
+                Role::Root(length) => length,
+                Role::EndEntity | Role::CriticalEndEntity => None,
             },
         };
         let mut extensions = vec![match self.role {
             Role::EndEntity => non_critical(&constraints)?,
-            Role::CriticalEndEntity | Role::Root | Role::Subordinate(_) => critical(&constraints)?,
+            Role::CriticalEndEntity | Role::Root(_) | Role::Subordinate(_) => {
+                critical(&constraints)?
+            }
         }];
         let mut usage = KeyUsage(KeyUsages::DigitalSignature.into());
         match self.usage {

@@ -6,6 +6,7 @@ use der::DateTime;
 use jiff::tz::Offset;
 use jiff::{Span, Timestamp, civil};
 use strongroom_aws::acm_pca::{Validity, ValidityPeriodType};
+use x509_cert::TbsCertificate;
 use x509_cert::time::Time;
 
 use crate::error::Error;
@@ -53,6 +54,13 @@ impl Period {
             not_before,
             not_after,
         })
+    }
+
+    pub(crate) fn of(certificate: &TbsCertificate) -> Self {
+        Self {
+            not_before: seconds(certificate.validity().not_before),
+            not_after: seconds(certificate.validity().not_after),
+        }
     }
 }
 

@@ -54,9 +54,9 @@ fn signed_parts(message: &[u8]) -> [Value; 2] {
 
 /// Any account holder can sign any payload.
 fn parse_payloads(data: &[u8]) {
-    if let Ok(names) = payload::order(data) {
+    if let Ok(payload::Order { names, .. }) = payload::order(data) {
         assert!((1..=payload::NAMES_MAX).contains(&names.len()));
-        let is_plain = |byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'.' | b'-' | b'_');
+        let is_plain = |byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'.' | b'-' | b'_' | b':');
         for name in names {
             assert!(
                 name.strip_prefix("*.")

@@ -6,7 +6,8 @@ use strongroom_crypto::signature::{self, Curve, Hash, Input, RsaPadding, Scheme,
 use strongroom_crypto::{Unauthentic, ec, rsa};
 
 use super::problem::{Problem, ProblemType};
-use super::{base64url, object, text};
+use super::{base64url, object};
+use crate::csr::Csr;
 use crate::jwk::{self, JwkError, PublicKey};
 use crate::public_key::{ACCEPTED_KEYS, KeyType};
 use crate::signature::digest;
@@ -36,9 +37,31 @@ impl Jwk {
     }
 
     pub(super) fn of(json: &Json<'_>) -> Result<Self, Problem> {
-        let (canonical, spki, point) = match jwk::parse(json)? {
+        Self::new(jwk::parse(json)?)
+    }
+
+    /// Returns the key of `csr`, if an account can have it.
+    pub fn of_request(csr: &Csr) -> Option<Self> {
+        let public = csr.key.subject_public_key.raw_bytes();
+        let key = match csr.key_type() {
+            KeyType::Rsa(_) => {
+                let spki = csr.key().ok()?;
+                let (modulus, exponent) = rsa::public_numbers(&spki).ok()?;
+                PublicKey::Rsa(modulus.to_vec(), exponent.to_vec())
+            }
+            KeyType::Ec(curve) => {
+                let (x, y) = public.get(1..)?.split_at_checked(curve.bytes())?;
+                PublicKey::Ec(curve, x.to_vec(), y.to_vec())
+            }
+            KeyType::Ed25519 => PublicKey::Ed25519(public.try_into().ok()?),
+        };
+        Self::new(key).ok()
+    }
+
+    fn new(key: PublicKey) -> Result<Self, Problem> {
+        let (canonical, spki, point) = match key {
             PublicKey::Rsa(modulus, exponent) => rsa_parts(&modulus, &exponent)?,
-            PublicKey::Ec(curve, x, y) => ec_parts(text(json, "crv")?, curve, &x, &y)?,
+            PublicKey::Ec(curve, x, y) => ec_parts(curve, &x, &y)?,
             PublicKey::Ed25519(public) => {
                 let x = base64url(&public);
                 let canonical = format!(r#"{{"crv":"Ed25519","kty":"OKP","x":"{x}"}}"#);
@@ -110,7 +133,13 @@ fn rsa_parts(modulus: &[u8], exponent: &[u8]) -> Result<Parts, Problem> {
     Ok((canonical, spki, Vec::new()))
 }
 
-fn ec_parts(name: &str, curve: Curve, x: &[u8], y: &[u8]) -> Result<Parts, Problem> {
+fn ec_parts(curve: Curve, x: &[u8], y: &[u8]) -> Result<Parts, Problem> {
+    let name = match curve {
+        Curve::P256 => "P-256",
+        Curve::P384 => "P-384",
+        Curve::P521 => "P-521",
+        _ => return Err(unacceptable()),
+    };
     let point = [&[4][..], x, y].concat();
     ec::check_point(curve, &point).map_err(|_| unacceptable())?;
     let (x, y) = (base64url(x), base64url(y));

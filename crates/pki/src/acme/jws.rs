@@ -39,7 +39,7 @@ impl Jws {
     /// Parses a request body.
     ///
     /// # Errors
-    /// `malformed` or `badPublicKey`.
+    /// `malformed`, `badSignatureAlgorithm` or `badPublicKey`.
     pub fn parse(body: &[u8]) -> Result<Self, Problem> {
         Self::of(&object(body, "The JWS")?)
     }
@@ -56,7 +56,11 @@ impl Jws {
             return Err(Problem::malformed("JWS extensions are not supported."));
         }
         let signer = match (header.get("jwk"), header.get("kid")) {
-            (Some(key), None) => Signer::Key(Jwk::of(key)?),
+            (Some(key), None) => {
+                // §6.2: the key of an unsupported algorithm is not judged.
+                require_algorithm(text(&header, "alg")?)?;
+                Signer::Key(Jwk::of(key)?)
+            }
             (None, Some(_)) => Signer::Id(text(&header, "kid")?.to_owned()),
             _ => {
                 return Err(Problem::malformed(
@@ -64,7 +68,10 @@ impl Jws {
                 ));
             }
         };
-        let nonce = header.get("nonce").map(|_| text(&header, "nonce"));
+        // §6.5.2: a nonce that is not base64url is malformed, not merely unknown.
+        let nonce = header
+            .get("nonce")
+            .map(|_| bytes(&header, "nonce").and_then(|_| text(&header, "nonce")));
         Ok(Self {
             signer,
             url: text(&header, "url")?.to_owned(),
@@ -81,10 +88,7 @@ impl Jws {
     /// # Errors
     /// `badSignatureAlgorithm`, or `malformed` if the signature is not valid.
     pub fn verify(&self, key: &Jwk) -> Result<&[u8], Problem> {
-        if !Self::ALGORITHMS.contains(&self.algorithm.as_str()) {
-            let detail = format!("Sign with one of {}.", Self::ALGORITHMS.join(", "));
-            return Err(Problem::new(ProblemType::BadSignatureAlgorithm, detail));
-        }
+        require_algorithm(&self.algorithm)?;
         key.verify(
             &self.algorithm,
             self.signing_input.as_bytes(),
@@ -111,4 +115,12 @@ impl Jws {
             && self.url == url
             && bound.as_ref() == Ok(account_key)
     }
+}
+
+fn require_algorithm(algorithm: &str) -> Result<(), Problem> {
+    if Jws::ALGORITHMS.contains(&algorithm) {
+        return Ok(());
+    }
+    let detail = format!("Sign with one of {}.", Jws::ALGORITHMS.join(", "));
+    Err(Problem::new(ProblemType::BadSignatureAlgorithm, detail))
 }

@@ -3,9 +3,11 @@
 use strongroom_aws::acm_pca::RevocationReason;
 use strongroom_aws::json::Json;
 
+use super::identifier::{Network, is_host_name};
 use super::jwk::Jwk;
 use super::jws::{Jws, Signer};
 use super::problem::{Problem, ProblemType};
+use super::renewal::CertificateId;
 use super::{bytes, object, text};
 use crate::csr::Csr;
 use crate::{crl, names};
@@ -30,11 +32,32 @@ pub struct Account {
     pub binding: Option<Jws>,
 }
 
-/// Parses a request to create or update an account.
+/// A new order (§7.4).
+pub struct Order {
+    /// Its distinct identifiers: DNS names in lowercase, and addresses as RFC 5952 writes them.
+    pub names: Vec<String>,
+    /// The well-formed identifier of the certificate that it replaces (RFC 9773 §5).
+    pub replaces: Option<String>,
+}
+
+/// Parses a request to create an account.
 ///
 /// # Errors
 /// `malformed`, `invalidContact` or `unsupportedContact`.
 pub fn account(payload: &[u8]) -> Result<Account, Problem> {
+    let json = object(payload, PAYLOAD)?;
+    let binding = member(&json, "externalAccountBinding").map(Jws::of);
+    Ok(Account {
+        binding: binding.transpose()?,
+        ..account_update(payload)?
+    })
+}
+
+/// Parses a request to update an account, which has no binding.
+///
+/// # Errors
+/// As [`account`].
+pub fn account_update(payload: &[u8]) -> Result<Account, Problem> {
     let json = object(payload, PAYLOAD)?;
     let contacts = match member(&json, "contact") {
         None => None,
@@ -46,20 +69,19 @@ pub fn account(payload: &[u8]) -> Result<Account, Problem> {
             return Err(Problem::new(ProblemType::InvalidContact, detail));
         }
     };
-    let binding = member(&json, "externalAccountBinding").map(Jws::of);
     Ok(Account {
         contacts,
         only_return_existing: matches!(json.get("onlyReturnExisting"), Some(Json::Bool(true))),
         deactivates: text(&json, "status") == Ok("deactivated"),
-        binding: binding.transpose()?,
+        binding: None,
     })
 }
 
-/// Returns the distinct DNS names of a new order (§7.4), in lowercase.
+/// Parses a new order.
 ///
 /// # Errors
 /// `malformed`, `unsupportedIdentifier` or `rejectedIdentifier`.
-pub fn order(payload: &[u8]) -> Result<Vec<String>, Problem> {
+pub fn order(payload: &[u8]) -> Result<Order, Problem> {
     let json = object(payload, PAYLOAD)?;
     let is_set = |name: &&str| member(&json, name).is_some() && text(&json, name) != Ok("");
     if let Some(name) = ["notBefore", "notAfter", "profile"]
@@ -82,7 +104,15 @@ pub fn order(payload: &[u8]) -> Result<Vec<String>, Problem> {
             hosts.push(host);
         }
     }
-    Ok(hosts)
+    let replaces = match is_set(&"replaces") {
+        true => Some(text(&json, "replaces")?),
+        false => None,
+    };
+    replaces.map(CertificateId::parse).transpose()?;
+    Ok(Order {
+        names: hosts,
+        replaces: replaces.map(str::to_owned),
+    })
 }
 
 /// Returns the verified CSR of a request to finalize an order (§7.4).
@@ -174,15 +204,26 @@ fn contact(url: &Json<'_>) -> Result<String, Problem> {
 }
 
 fn host(identifier: &Json<'_>) -> Result<String, Problem> {
-    if text(identifier, "type")? != "dns" {
-        let detail = "Only identifiers of type \"dns\" are supported.";
+    let rejected = |detail: &str| Problem::new(ProblemType::RejectedIdentifier, detail);
+    let kind = text(identifier, "type")?;
+    if !matches!(kind, "dns" | "ip") {
+        let detail = "Only identifiers of type \"dns\" and \"ip\" are supported.";
         return Err(Problem::new(ProblemType::UnsupportedIdentifier, detail));
     }
-    let host = text(identifier, "value")?;
-    match names::is_dns_name(host) {
-        true => Ok(host.to_ascii_lowercase()),
-        false => Err(Problem::new(
-            ProblemType::RejectedIdentifier,
+    let value = text(identifier, "value")?.to_ascii_lowercase();
+    match (
+        kind,
+        Network::parse(&value).filter(|_| !value.contains('/')),
+    ) {
+        ("ip", Some(address)) => Ok(address.to_string()),
+        ("ip", None) => Err(rejected(
+            "An identifier of type \"ip\" is not one IPv4 or IPv6 address, or is IPv4-mapped.",
+        )),
+        (_, Some(_)) => Err(rejected(
+            "An IP address must have the type \"ip\". Use a client that supports RFC 8738.",
+        )),
+        (_, None) if is_host_name(&value) => Ok(value),
+        (_, None) => Err(rejected(
             "An identifier is not a DNS name. Write international names in Punycode.",
         )),
     }

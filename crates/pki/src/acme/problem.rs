@@ -11,6 +11,8 @@ pub struct Problem {
     pub status: u16,
     /// The cause and the remedy.
     pub detail: String,
+    /// The seconds after which the request can succeed.
+    pub retry_after: Option<i64>,
 }
 
 macro_rules! problem_types {
@@ -65,6 +67,7 @@ impl Problem {
             kind,
             status: kind.status(),
             detail: detail.into(),
+            retry_after: None,
         }
     }
 

@@ -9,6 +9,7 @@ use der::oid::AssociatedOid;
 use x509_cert::ext::pkix::{
     CertificatePolicies, InhibitAnyPolicy, PolicyConstraints, PolicyMappings,
 };
+use x509_cert::name::Name;
 
 use super::Link;
 use crate::extensions::identified_elements;
@@ -21,6 +22,8 @@ pub(super) struct Policies<'c> {
     /// The union of the expected policy sets of the deepest nodes.
     expected: BTreeSet<&'c [u8]>,
     explicit_policy: u32,
+    /// The CA whose constraint set `explicit_policy`.
+    required_by: Option<&'c Name>,
     policy_mapping: u32,
     inhibit_any_policy: u32,
 }
@@ -30,6 +33,7 @@ impl<'c> Policies<'c> {
         Self {
             expected: BTreeSet::from([ANY_POLICY]),
             explicit_policy: u32::MAX,
+            required_by: None,
             policy_mapping: u32::MAX,
             inhibit_any_policy: u32::MAX,
         }
@@ -47,10 +51,11 @@ impl<'c> Policies<'c> {
         let advance = |counter: &mut u32, limit: Option<u32>| {
             *counter = counter.saturating_sub(step).min(limit.unwrap_or(u32::MAX));
         };
-        advance(
-            &mut self.explicit_policy,
-            constraints.and_then(|it| it.require_explicit_policy),
-        );
+        let required = constraints.and_then(|it| it.require_explicit_policy);
+        advance(&mut self.explicit_policy, required);
+        if required == Some(self.explicit_policy) {
+            self.required_by = Some(link.subject);
+        }
         advance(
             &mut self.policy_mapping,
             constraints.and_then(|it| it.inhibit_policy_mapping),
@@ -59,30 +64,32 @@ impl<'c> Policies<'c> {
             &mut self.inhibit_any_policy,
             link.get()?.map(|InhibitAnyPolicy(limit)| limit),
         );
-        match self.expected.is_empty() && self.requires_policy() {
-            true => Err(format!(
-                "A policy constraint requires a certificate policy that the whole chain has, and \
-                 {} has none. Give it a policy of its issuer.",
+        match self.requirer() {
+            Some(requirer) if self.expected.is_empty() => Err(format!(
+                "The policy constraint of {requirer} requires a certificate policy that the whole \
+                 chain has, and {} has none. Give it a policy of its issuer.",
                 link.subject
+            )),
+            _ => Ok(()),
+        }
+    }
+
+    pub(super) fn check_end_entity(&self, link: Link<'c>) -> Result<(), String> {
+        let Some(requirer) = self.requirer() else {
+            return Ok(());
+        };
+        match self.valid(link, self.inhibit_any_policy > 0)?.is_empty() {
+            true => Err(format!(
+                "The policy constraint of {requirer} requires a certificate policy that the whole \
+                 chain has. Pass one to IssueCertificate, with a passthrough template."
             )),
             false => Ok(()),
         }
     }
 
-    pub(super) fn check_end_entity(&self, link: Link<'c>) -> Result<(), String> {
-        match self.requires_policy() && self.valid(link, self.inhibit_any_policy > 0)?.is_empty() {
-            true => Err(
-                "A policy constraint in the CA's chain requires a certificate policy that the \
-                 whole chain has. Pass one to IssueCertificate, with a passthrough template."
-                    .to_owned(),
-            ),
-            false => Ok(()),
-        }
-    }
-
-    /// Returns whether an end entity needs a valid policy if it is next (§6.1.5 (a), (g)).
-    fn requires_policy(&self) -> bool {
-        self.explicit_policy <= 1
+    /// Returns the CA that requires a valid policy of an end entity that is next (§6.1.5 (a), (g)).
+    fn requirer(&self) -> Option<&'c Name> {
+        self.required_by.filter(|_| self.explicit_policy <= 1)
     }
 
     /// Returns the valid policies of the next level (§6.1.3 (d), (e)).

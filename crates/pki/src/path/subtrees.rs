@@ -87,7 +87,12 @@ impl<'c> Subtrees<'c> {
     pub(super) fn check_authority(&self, link: Link<'_>) -> Result<(), String> {
         match self.0.is_empty() {
             true => Ok(()),
-            false => self.check(&names_of(link)?),
+            false => self.check(&names_of(link)?).map_err(|reason| {
+                format!(
+                    "The certificate of {} is not allowed. {reason}",
+                    link.subject
+                )
+            }),
         }
     }
 
