@@ -7,12 +7,14 @@ mod authorities;
 mod certificates;
 mod common;
 mod patterns;
+mod permissions;
 mod tags;
 
 pub use crate::cloudtrail::Text;
 pub use authorities::*;
 pub use certificates::*;
 pub use common::*;
+pub use permissions::*;
 pub use tags::*;
 
 /// The prefix of X-Amz-Target.
@@ -23,9 +25,11 @@ pub const OPERATIONS: &[OperationModel] = &[
     OperationModel::new::<CreateCertificateAuthorityRequest, CreateCertificateAuthorityResponse>(
         "CreateCertificateAuthority",
     ),
+    OperationModel::new::<CreatePermissionRequest, NoOutput>("CreatePermission"),
     OperationModel::new::<DeleteCertificateAuthorityRequest, NoOutput>(
         "DeleteCertificateAuthority",
     ),
+    OperationModel::new::<DeletePermissionRequest, NoOutput>("DeletePermission"),
     OperationModel::new::<DescribeCertificateAuthorityRequest, DescribeCertificateAuthorityResponse>(
         "DescribeCertificateAuthority",
     ),
@@ -44,6 +48,7 @@ pub const OPERATIONS: &[OperationModel] = &[
     OperationModel::new::<ListCertificateAuthoritiesRequest, ListCertificateAuthoritiesResponse>(
         "ListCertificateAuthorities",
     ),
+    OperationModel::new::<ListPermissionsRequest, ListPermissionsResponse>("ListPermissions"),
     OperationModel::new::<ListTagsRequest, ListTagsResponse>("ListTags"),
     OperationModel::new::<RestoreCertificateAuthorityRequest, NoOutput>(
         "RestoreCertificateAuthority",

@@ -1,10 +1,12 @@
-//! The shapes of Strongroom's own API, which explains access decisions and reports health. AWS has
-//! no equivalent, but the protocol is AWS JSON 1.1.
+//! The shapes of Strongroom's own API, which explains access decisions, reports health and lists
+//! issued certificates. AWS has no equivalent, but the protocol is AWS JSON 1.1.
 
 use crate::shape::OperationModel;
 use crate::{boolean, enumeration, integer, list, structure, text, timestamp};
 
 boolean!(Allowed);
+boolean!(IsAuthority);
+boolean!(IsSelfSigned);
 integer!(PageSize, 1..=100);
 integer!(StatementNumber);
 text!(ActionName, 3..=128);
@@ -14,14 +16,18 @@ text!(EventId, 36..=36);
 text!(Marker, 1..=1024);
 text!(PrincipalName, 1..=2048);
 text!(ResourceName, 1..=2048);
+text!(SearchText, 1..=256);
 text!(Text);
+timestamp!(CertificateTime);
 timestamp!(EventTime);
+enumeration!(CertificateState { Issued = "ISSUED", Expired = "EXPIRED", Revoked = "REVOKED" });
 enumeration!(PrincipalType { Root = "Root", User = "User", Role = "Role" });
 list!(ActionList of ActionName, 1..=20);
 list!(ActionResultList of ActionResult);
 list!(ContextEntryList of ContextEntry, 0..=256);
 list!(ContextValueList of ContextValue, 1..=256);
 list!(HealthConditionList of HealthCondition);
+list!(IssuedCertificateList of IssuedCertificate);
 list!(PolicyList of EvaluatedPolicy);
 list!(PrincipalAccessList of PrincipalAccess);
 list!(StatementList of DecidingStatement);
@@ -194,6 +200,46 @@ structure! {
     }
 }
 
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    ListIssuedCertificatesRequest {
+        certificate_authority_arn: ResourceName = "CertificateAuthorityArn", required;
+        name: SearchText = "Name";
+        serial: SearchText = "Serial";
+        state: CertificateState = "State";
+        expires_after: CertificateTime = "ExpiresAfter";
+        expires_before: CertificateTime = "ExpiresBefore";
+        limit: PageSize = "Limit";
+        marker: Marker = "Marker";
+    }
+}
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    ListIssuedCertificatesResponse {
+        certificates: IssuedCertificateList = "Certificates", required;
+        next_marker: Marker = "NextMarker";
+    }
+}
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    IssuedCertificate {
+        certificate_arn: Text = "CertificateArn", required;
+        serial: Text = "Serial", required;
+        subject: Text = "Subject", required;
+        subject_alternative_names: TextList = "SubjectAlternativeNames", required;
+        is_authority: IsAuthority = "IsCertificateAuthority", required;
+        is_self_signed: IsSelfSigned = "IsSelfSigned", required;
+        state: CertificateState = "State", required;
+        not_before: CertificateTime = "NotBefore", required;
+        not_after: CertificateTime = "NotAfter", required;
+        revoked_at: CertificateTime = "RevokedAt";
+        revocation_reason: Text = "RevocationReason";
+        acme_account_id: Text = "AcmeAccountId";
+    }
+}
+
 /// The prefix of X-Amz-Target.
 pub const TARGET_PREFIX: &str = "Strongroom";
 
@@ -203,4 +249,7 @@ pub const OPERATIONS: &[OperationModel] = &[
     OperationModel::new::<ExplainAccessRequest, ExplainAccessResponse>("ExplainAccess"),
     OperationModel::new::<ExplainDenialRequest, ExplainDenialResponse>("ExplainDenial"),
     OperationModel::new::<ListAccessRequest, ListAccessResponse>("ListAccess"),
+    OperationModel::new::<ListIssuedCertificatesRequest, ListIssuedCertificatesResponse>(
+        "ListIssuedCertificates",
+    ),
 ];

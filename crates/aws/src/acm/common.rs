@@ -92,12 +92,8 @@ text!(
     r"arn:[\w+=/,.@-]+:acm:[\w+=/,.@-]*:[0-9]+:[\w+=,.@-]+(/[\w+=,.@-]+)*",
     patterns::is_arn
 );
-text!(
-    DomainName,
-    1..=253,
-    r"((?!-)[a-z0-9-]{0,62}[a-z0-9]\.)+(?!-)[a-z0-9-]{1,62}[a-z0-9]",
-    patterns::is_domain_name
-);
+// Without the model's pattern, which excludes single labels and IP addresses.
+text!(DomainName, 1..=253);
 text!(HostedZoneId, 1..=32, r"Z[A-Z0-9]+", patterns::is_zone_id);
 text!(
     RoleArn,

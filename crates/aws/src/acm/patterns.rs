@@ -1,7 +1,7 @@
 //! The patterns of the model, as predicates on a whole string.
 
-pub(super) use crate::patterns::is_tag_value;
 use crate::patterns::{is_arn_of, is_digits};
+pub(super) use crate::patterns::{is_document, is_tag_value, is_word};
 
 pub(super) fn is_arn(text: &str) -> bool {
     is_arn_of("acm", text) && text.split(':').nth(4) != Some("")
@@ -28,11 +28,35 @@ pub(super) fn is_role_arn(text: &str) -> bool {
     })
 }
 
-pub(super) fn is_domain_name(text: &str) -> bool {
+pub(super) fn is_authority_arn(text: &str) -> bool {
+    is_arn_of("acm-pca", text) && text.split(':').nth(4) != Some("")
+}
+
+pub(super) fn is_certificate_name(text: &str) -> bool {
     let is_valid = |label: &str| {
-        is_label(label) && label.len() <= 63 && !label.starts_with('-') && !label.ends_with('-')
+        is_id(label) && label.len() <= 63 && !label.starts_with('-') && !label.ends_with('-')
     };
-    text.split('.').all(is_valid) && text.rsplit_once('.').is_some_and(|(_, top)| top.len() >= 2)
+    let name = text.strip_prefix("*.").unwrap_or(text);
+    name.split('.').all(is_valid) && name.rsplit_once('.').is_some_and(|(_, top)| top.len() >= 2)
+}
+
+pub(super) fn is_serial_number(text: &str) -> bool {
+    let is_digit = |byte: u8| matches!(byte, b'0'..=b'9' | b'a'..=b'f');
+    let is_byte = |pair: &str| pair.len() == 2 && pair.bytes().all(is_digit);
+    text.contains(':') && text.split(':').all(is_byte)
+}
+
+// Only responses have these three, so their frames are enough.
+pub(super) fn is_certificate(text: &str) -> bool {
+    is_chain(text) && text.matches("-----BEGIN ").count() == 1
+}
+
+pub(super) fn is_chain(text: &str) -> bool {
+    text.starts_with("-----BEGIN CERTIFICATE-----")
+}
+
+pub(super) fn is_private_key(text: &str) -> bool {
+    text.trim_end().ends_with(" PRIVATE KEY-----")
 }
 
 pub(super) fn is_zone_id(text: &str) -> bool {

@@ -1,13 +1,17 @@
 //! The patterns of the model, as predicates on a whole string.
 
 use crate::patterns::{is_arn_of, is_latin};
-pub(super) use crate::patterns::{is_digits, is_tag_value};
+pub(super) use crate::patterns::{is_digits, is_document, is_tag_value};
 
 /// The symbols of a URI (RFC 2396 §2), except the slash.
 const URI_SYMBOLS: &str = "-;?:@&=+$,%_.!~*()'";
 
 pub(super) fn is_arn(text: &str) -> bool {
     is_arn_of("acm-pca", text)
+}
+
+pub(super) fn is_principal(text: &str) -> bool {
+    !text.is_empty() && !text.contains('*')
 }
 
 pub(super) fn is_letters(text: &str) -> bool {
