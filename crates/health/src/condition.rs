@@ -80,6 +80,8 @@ conditions! {
     CaExpired "ca_expired" Critical "A certificate authority has expired.";
     CrlExpiring "crl_expiring" Warning "A CRL cannot be renewed.";
     CrlUnavailable "crl_unavailable" Critical "A certificate authority has no valid CRL.";
+    CertificateRenewalFailed "certificate_renewal_failed" Warning "The managed renewal of a certificate has failed.";
+    ImportedCertificateExpiring "imported_certificate_expiring" Warning "An imported certificate expires soon, or has expired.";
     HsmCertificateExpiring "hsm_certificate_expiring" Warning "A certificate of an HSM cluster expires soon.";
     HsmCertificateExpired "hsm_certificate_expired" Critical "All client CAs of an HSM cluster have expired.";
     HsmBackupOverdue "hsm_backup_overdue" Warning "The daily backup of an HSM cluster is overdue.";

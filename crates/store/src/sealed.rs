@@ -168,6 +168,8 @@ pub enum Table {
     Revocations = 123,
     /// Id of a certificate authority, hash of a request -> the serial number that it was issued.
     CertificateRequests = 124,
+    /// Id of a certificate authority -> the permission of Certificate Manager to renew with it.
+    CertificatePermissions = 125,
     /// Account, Region, id -> ACME endpoint.
     AcmeEndpoints = 130,
     /// Id of an ACME endpoint, id -> domain validation.
@@ -180,6 +182,8 @@ pub enum Table {
     AcmeAccountKeys = 134,
     /// Id of an ACME endpoint, id -> order.
     AcmeOrders = 135,
+    /// Account, Region, id -> certificate of Certificate Manager, with its encrypted key.
+    ManagedCertificates = 136,
     /// Nothing -> the last scheduled backup.
     Backups = 140,
 }

@@ -39,7 +39,7 @@ use crate::storage::secrets::Secret;
 pub use buckets::denied_in_bucket;
 pub use conditions::{Keys, RequestContext};
 pub use decision::{Denied, Requester, Thing, Verdict};
-pub use entities::{Entity, NamedResource};
+pub use entities::{Entity, NamedResource, ResourceKeys};
 pub use secrets::{require_on_arn, require_on_secret};
 
 /// An operation as authorization needs it: its types, what it needs permission for, and what it does with that.
@@ -430,6 +430,12 @@ impl<'r> Asking<'r, '_> {
         let fill = |keys: &mut Keys<'r>| {
             (self.fill)(keys);
             keys.maybe("iam:permissionsboundary", boundary.clone());
+            for (key, value) in &known.keys.0 {
+                keys.one(key, value.clone());
+            }
+            for (key, values) in &known.keys.1 {
+                keys.many(key, values.iter().cloned().map(Cow::Owned).collect());
+            }
         };
         let thing = match &known.shared {
             Some((owner, policy)) => Thing::Shared(&known.arn, *owner, policy, &known.tags),

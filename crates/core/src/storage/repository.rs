@@ -168,6 +168,8 @@ enum Touched {
     Secret(#[n(0)] SecretName),
     #[n(120)]
     Revision(#[n(0)] String, #[n(1)] Option<Vec<u8>>),
+    #[n(121)]
+    Member(#[n(0)] String, #[n(1)] Vec<u8>),
     #[n(90)]
     KeyStore(#[n(0)] KeyStoreName),
 }
@@ -585,6 +587,7 @@ impl Repository {
                 self.views.note_change(Changed::Secret(name));
             }
             Touched::Revision(group, member) => self.revisions.increment(group, member.as_deref()),
+            Touched::Member(group, id) => self.views.note_change(Changed::Member(group, id)),
             Touched::Trails(account) => self.data_trails.invalidate(account),
         }
     }
@@ -927,6 +930,11 @@ impl Changes {
     /// Increments the [`Repository::revision`] of `group` on every node, for a change of `member`.
     pub fn revising(self, group: &str, member: &[u8]) -> Self {
         self.touching(Touched::Revision(group.to_owned(), Some(member.to_vec())))
+    }
+
+    /// Tells the views of every node that `member` of `group` has changed.
+    pub fn indexing(self, group: &str, member: &[u8]) -> Self {
+        self.touching(Touched::Member(group.to_owned(), member.to_vec()))
     }
 
     /// Lets the commit succeed on a full disk, from the space that is reserved for ending access.

@@ -127,6 +127,7 @@ fn unit(metric: MetricKind) -> StandardUnit {
         | MetricKind::DeniedCalls
         | MetricKind::PendingDeletionKeyUse
         | MetricKind::OverdueSecretRotations
+        | MetricKind::DaysToExpiry
         | MetricKind::HsmUnhealthy
         | MetricKind::HsmKeysSessionOccupied
         | MetricKind::HsmKeysTokenOccupied

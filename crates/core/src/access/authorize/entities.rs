@@ -75,6 +75,8 @@ pub enum Entity<'i> {
     Named(&'i str, ResourceLookup),
     /// As `Named`, but a denial repeats the client's name, because the ARN would reveal too much.
     Concealed(&'i str, ResourceLookup),
+    /// As `Named`, with a function that returns the resource's own condition keys.
+    WithKeys(&'i str, ResourceLookup, KeysLookup),
     /// A trail, by name in the Region called, or by ARN. Errors: InvalidTrailNameException,
     /// CloudTrailARNInvalidException.
     Trail(&'i str),
@@ -83,6 +85,11 @@ pub enum Entity<'i> {
 /// Looks up a resource by the id or ARN in a request. A missing resource still has an ARN, so that
 /// a caller without permission cannot tell whether it exists.
 pub(crate) type ResourceLookup = fn(&Call<'_>, &str) -> Result<NamedResource, Failure>;
+pub(crate) type KeysLookup = fn(&Call<'_>, &str) -> Result<ResourceKeys, Failure>;
+
+/// The condition keys with one value, and those with several. Names are lowercase.
+pub type ResourceKeys = (Named<String>, Named<Vec<String>>);
+type Named<T> = Vec<(&'static str, T)>;
 
 /// The attributes of a service's resource that policies are evaluated against.
 pub struct NamedResource {
@@ -108,6 +115,7 @@ impl From<NamedResource> for Known {
 pub(super) struct Known {
     pub arn: String,
     pub tags: Vec<TagRecord>,
+    pub keys: ResourceKeys,
     boundary: Option<PolicyReference>,
     /// What denials call it instead of its ARN.
     name: Option<String>,
@@ -223,6 +231,10 @@ impl Entity<'_> {
             Self::Named(reference, look_up) => look_up(call, reference).map(Known::from),
             Self::Concealed(reference, look_up) => Ok(Known {
                 name: Some(reference.to_owned()),
+                ..look_up(call, reference)?.into()
+            }),
+            Self::WithKeys(reference, look_up, keys) => Ok(Known {
+                keys: keys(call, reference)?,
                 ..look_up(call, reference)?.into()
             }),
             Self::Trail(reference) => trail(call, reference),

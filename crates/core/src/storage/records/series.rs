@@ -56,6 +56,9 @@ pub enum MetricKind {
     /// Secrets whose last rotation failed.
     #[n(35)]
     OverdueSecretRotations,
+    /// The days until a certificate of Certificate Manager expires.
+    #[n(36)]
+    DaysToExpiry,
 }
 
 /// The name of a custom metric.
@@ -76,6 +79,9 @@ pub struct CustomName {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 #[cbor(index_only)]
 pub enum MetricDimension {
+    /// A certificate of Certificate Manager.
+    #[n(31)]
+    CertificateArn,
     /// The cluster of an HSM.
     #[n(6)]
     ClusterId,

@@ -40,6 +40,7 @@ impl MetricKind {
         Self::HsmSessionCount,
         Self::HsmUsersAvailable,
         Self::HsmUsersMax,
+        Self::DaysToExpiry,
     ];
 
     /// The namespace, as CloudWatch has it.
@@ -59,6 +60,7 @@ impl MetricKind {
             | Self::HsmSessionCount
             | Self::HsmUsersAvailable
             | Self::HsmUsersMax => "AWS/CloudHSM",
+            Self::DaysToExpiry => "AWS/CertificateManager",
         }
     }
 
@@ -80,12 +82,14 @@ impl MetricKind {
             Self::HsmSessionCount => "HsmSessionCount",
             Self::HsmUsersAvailable => "HsmUsersAvailable",
             Self::HsmUsersMax => "HsmUsersMax",
+            Self::DaysToExpiry => "DaysToExpiry",
         }
     }
 }
 
 impl MetricDimension {
     const ALL: &[Self] = &[
+        Self::CertificateArn,
         Self::ClusterId,
         Self::DestinationKeyArn,
         Self::HsmId,
@@ -100,6 +104,7 @@ impl MetricDimension {
     /// The name, as CloudWatch has it.
     pub(crate) fn name(self) -> &'static str {
         match self {
+            Self::CertificateArn => "CertificateArn",
             Self::ClusterId => "ClusterId",
             Self::DestinationKeyArn => "DestinationKeyArn",
             Self::HsmId => "HsmId",

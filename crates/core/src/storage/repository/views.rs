@@ -34,6 +34,8 @@ pub type Current<V> = OwnedMappedMutexGuard<Option<V>, V>;
 pub enum Changed<'n> {
     Key(&'n KeyName),
     Secret(&'n SecretName),
+    /// The group and the member of [`Changes::indexing`](super::Changes::indexing).
+    Member(&'n str, &'n [u8]),
 }
 
 /// An index of the records in one scope.
@@ -75,6 +77,12 @@ impl Repository {
     pub async fn view<V: View>(&self, scope: &V::Scope) -> Result<Current<V>, Failure> {
         let views = self.views.of_type::<V>();
         views.current(self, scope).await
+    }
+
+    /// Drops the view of `scope`, so that its next use builds it again.
+    pub fn drop_view<V: View>(&self, scope: &V::Scope) {
+        let views = self.views.of_type::<V>();
+        locked(&views.0).remove(scope);
     }
 }
 
