@@ -24,10 +24,12 @@ mod creation;
 mod crl_entries;
 pub mod crls;
 mod health;
+pub mod inventory;
 pub(super) mod issuance;
-mod keys;
+pub(super) mod keys;
 mod own_certificate;
 pub(super) mod pagination;
+pub(super) mod permissions;
 pub mod queries;
 pub mod records;
 pub(super) mod revocation;
@@ -77,7 +79,9 @@ pub(crate) static SERVICE: Service = Service {
 
 table! {
     "CreateCertificateAuthority" each_protocol::<creation::CreateCertificateAuthority>, Named("the account, the new CA, and a key that it adopts") ["acm-pca:CreateCertificateAuthority", "acm-pca:TagCertificateAuthority", "kms:PutKeyPolicy", "kms:ScheduleKeyDeletion"], Mutation, Noted;
+    "CreatePermission" each_protocol::<permissions::CreatePermission>, Named(CA) ["acm-pca:CreatePermission"], Mutation;
     "DeleteCertificateAuthority" each_protocol::<authorities::DeleteCertificateAuthority>, Named(CA) ["acm-pca:DeleteCertificateAuthority"], Mutation;
+    "DeletePermission" each_protocol::<permissions::DeletePermission>, Named(CA) ["acm-pca:DeletePermission"], Mutation;
     "DescribeCertificateAuthority" each_protocol::<authorities::DescribeCertificateAuthority>, Named(CA) ["acm-pca:DescribeCertificateAuthority"], Read;
     "GetCertificate" each_protocol::<issuance::GetCertificate>, Named(CA) ["acm-pca:GetCertificate"], Read;
     "GetCertificateAuthorityCertificate" each_protocol::<own_certificate::GetCertificateAuthorityCertificate>, Named(CA) ["acm-pca:GetCertificateAuthorityCertificate"], Read;
@@ -85,6 +89,7 @@ table! {
     "ImportCertificateAuthorityCertificate" each_protocol::<own_certificate::ImportCertificateAuthorityCertificate>, Named(CA) ["acm-pca:ImportCertificateAuthorityCertificate"], Mutation;
     "IssueCertificate" each_protocol::<issuance::IssueCertificate>, Named(CA) ["acm-pca:IssueCertificate", "acm-pca:GetCertificate"], Mutation, Noted;
     "ListCertificateAuthorities" each_protocol::<authorities::ListCertificateAuthorities>, Account ["acm-pca:ListCertificateAuthorities"], Read;
+    "ListPermissions" each_protocol::<permissions::ListPermissions>, Named(CA) ["acm-pca:ListPermissions"], Read;
     "ListTags" each_protocol::<tags::ListTags>, Named(CA) ["acm-pca:ListTags"], Read;
     "RestoreCertificateAuthority" each_protocol::<authorities::RestoreCertificateAuthority>, Named(CA) ["acm-pca:RestoreCertificateAuthority"], Mutation;
     "RevokeCertificate" each_protocol::<revocation::RevokeCertificate>, Named(CA) ["acm-pca:RevokeCertificate"], Mutation;

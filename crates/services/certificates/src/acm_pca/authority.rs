@@ -204,8 +204,9 @@ impl AuthorityRecord {
         if kms.env.clock.now().seconds() < issuer.validity.not_before {
             let start = rfc3339(issuer.validity.not_before);
             return Err(invalid_state(format!(
-                "{} The CA's certificate is not valid before {start}.",
-                text::CANNOT_ISSUE
+                "{} The certificate of {} is not valid before {start}.",
+                text::CANNOT_ISSUE,
+                issuer.last_to_begin()
             )));
         }
         match revoked_path::find(kms, &self.name, &issuer).await? {

@@ -102,7 +102,7 @@ pub(super) fn require_adoptable(kms: &Kms, key: &Key, spec: KeySpec) -> Result<(
 }
 
 /// Reads the key of `authority`. Errors: InvalidStateException unless it is enabled.
-pub(super) fn usable(kms: &Kms, authority: &AuthorityRecord) -> Result<Arc<Key>, Failure> {
+pub(crate) fn usable(kms: &Kms, authority: &AuthorityRecord) -> Result<Arc<Key>, Failure> {
     let name = key_name(authority);
     let key = kms.records.key(&name)?;
     // A development server can create another key with the id of a deleted one.

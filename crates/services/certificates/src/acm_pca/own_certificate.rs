@@ -122,9 +122,12 @@ async fn check_revocation(
     issuer: &Issuer,
 ) -> Result<(), Failure> {
     if record.crl.is_some() && !issuer.may_sign_crls() {
-        let message = "The certificate lacks the key usage cRLSign, so verifiers would reject the \
-                       CA's CRL. Have it signed with cRLSign, or create the CA without a CRL.";
-        return Err(Error::Certificate(message.to_owned()).into());
+        let message = format!(
+            "The certificate of {} lacks the key usage cRLSign, so verifiers would reject the CA's \
+             CRL. Have it signed with cRLSign, or create the CA without a CRL.",
+            issuer.subject()
+        );
+        return Err(Error::Certificate(message).into());
     }
     if let Some(subject) = revoked_path::find(kms, &record.name, issuer).await? {
         let message = format!("The certificate of {subject} is revoked. Have a new one issued.");
@@ -137,7 +140,8 @@ fn check_replacement(kms: &Kms, record: &AuthorityRecord, issuer: &Issuer) -> Re
     let (now, later) = (kms.env.clock.now().seconds(), kms.later_time().seconds());
     if issuer.validity.not_after < later {
         let end = rfc3339(issuer.validity.not_after);
-        let message = format!("The certificate or its chain expired at {end}.");
+        let subject = issuer.first_to_expire();
+        let message = format!("The certificate of {subject} expired at {end}. Renew it.");
         return Err(Error::Certificate(message).into());
     }
     if record.path.is_empty() {
@@ -148,8 +152,9 @@ fn check_replacement(kms: &Kms, record: &AuthorityRecord, issuer: &Issuer) -> Re
     if can_issue && now < issuer.validity.not_before {
         let start = rfc3339(issuer.validity.not_before);
         let message = format!(
-            "The certificate or its chain is not valid before {start}, and the CA could not issue \
-             meanwhile. Import it then."
+            "The certificate of {} is not valid before {start}, and the CA could not issue \
+             meanwhile. Import it then.",
+            issuer.last_to_begin()
         );
         return Err(Error::Certificate(message).into());
     }

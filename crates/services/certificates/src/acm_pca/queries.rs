@@ -9,8 +9,12 @@ use strongroom_pki::Serial;
 use strongroom_store::{Cursor, Expect, Name, Table};
 
 use super::records::{
-    AuthorityRecord, CertificateRecord, IssueRequestRecord, ResourceName, RevocationRecord,
+    AuthorityRecord, CertificateRecord, IssueRequestRecord, PermissionRecord, ResourceName,
+    RevocationRecord,
 };
+
+/// Followed by the id of a CA, the group in which changes of its certificates are announced.
+pub(super) const INVENTORY_GROUP: &str = "issued/";
 
 /// A record whose content determines where it is stored.
 pub trait Keyed: Record {
@@ -23,6 +27,11 @@ pub trait Keyed: Record {
     /// Returns its name in the store.
     fn store_name(&self) -> Name {
         Name::new(Self::TABLE, &self.components())
+    }
+
+    /// Tells the views that index it that `changes` write or delete it.
+    fn announce(&self, changes: Changes) -> Changes {
+        changes
     }
 }
 
@@ -83,6 +92,11 @@ impl Keyed for CertificateRecord {
     fn components(&self) -> Vec<&[u8]> {
         vec![self.authority.as_bytes(), &self.serial]
     }
+
+    fn announce(&self, changes: Changes) -> Changes {
+        let group = format!("{INVENTORY_GROUP}{}", self.authority);
+        changes.indexing(&group, &self.serial)
+    }
 }
 
 impl Keyed for RevocationRecord {
@@ -91,6 +105,11 @@ impl Keyed for RevocationRecord {
     fn components(&self) -> Vec<&[u8]> {
         vec![self.authority.as_bytes(), &self.serial]
     }
+
+    fn announce(&self, changes: Changes) -> Changes {
+        let group = format!("{INVENTORY_GROUP}{}", self.authority);
+        changes.indexing(&group, &self.serial)
+    }
 }
 
 impl Keyed for IssueRequestRecord {
@@ -98,6 +117,14 @@ impl Keyed for IssueRequestRecord {
 
     fn components(&self) -> Vec<&[u8]> {
         vec![self.authority.as_bytes(), &self.hash]
+    }
+}
+
+impl Keyed for PermissionRecord {
+    const TABLE: Table = Table::CertificatePermissions;
+
+    fn components(&self) -> Vec<&[u8]> {
+        vec![self.authority.as_bytes()]
     }
 }
 
@@ -170,16 +197,17 @@ pub(crate) trait CertificateWrites {
 
 impl CertificateWrites for Changes {
     fn insert<R: Keyed>(self, record: &R) -> Self {
-        self.put(record.store_name(), Expect::Absent, record)
+        record.announce(self.put(record.store_name(), Expect::Absent, record))
     }
 
     fn update<R: Keyed>(self, stored: &Stored<R>) -> Self {
         let Stored { version, record } = stored;
-        self.put(record.store_name(), Expect::At(*version), record)
+        record.announce(self.put(record.store_name(), Expect::At(*version), record))
     }
 
     fn remove<R: Keyed>(self, stored: &Stored<R>) -> Self {
-        self.delete(stored.record.store_name(), stored.version)
+        let Stored { version, record } = stored;
+        record.announce(self.delete(record.store_name(), *version))
     }
 
     fn if_unchanged<R: Keyed>(self, stored: &Stored<R>) -> Self {

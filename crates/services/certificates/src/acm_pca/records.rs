@@ -9,7 +9,7 @@ use strongroom_base::id::{AccountId, KeyId, Region};
 use strongroom_core::storage::records::{Millis, TagRecord, records, text};
 
 /// How long a certificate and its revocation are kept after it expires.
-pub(super) const RETENTION: Duration = Duration::from_secs(30 * 24 * 60 * 60);
+pub(crate) const RETENTION: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 
 /// The full name of a CA or an ACME endpoint.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -153,10 +153,22 @@ pub(crate) struct IssueRequestRecord {
     pub serial: [u8; 16],
 }
 
+/// The permission of Certificate Manager to renew certificates with a CA.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub(crate) struct PermissionRecord {
+    /// The id of the CA.
+    #[n(0)]
+    pub authority: String,
+    /// The creation time.
+    #[n(1)]
+    pub created: Millis,
+}
+
 records!(
     AuthorityRecord,
     CertificateRecord,
     IssueRequestRecord,
+    PermissionRecord,
     ResourceName,
     RevocationRecord
 );

@@ -48,7 +48,7 @@ impl Charge {
     }
 
     /// Returns the charge for the growth of a record that had the charge `earlier`.
-    pub(super) fn beyond(self, earlier: &Self) -> Self {
+    pub(crate) fn beyond(self, earlier: &Self) -> Self {
         let bytes = self.bytes.saturating_sub(earlier.bytes);
         Self { bytes, ..self }
     }

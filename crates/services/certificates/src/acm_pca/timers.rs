@@ -18,10 +18,10 @@ use strongroom_store::{Cursor, StoreError};
 
 use super::authority::Authority;
 use super::records::{
-    AuthorityRecord, CertificateRecord, IssueRequestRecord, RETENTION, ResourceName,
-    RevocationRecord,
+    AuthorityRecord, CertificateRecord, IssueRequestRecord, PermissionRecord, RETENTION,
+    ResourceName, RevocationRecord,
 };
-use super::{SERVICE, crls, health, keys, retention_time, sweep};
+use super::{SERVICE, crls, health, inventory, keys, retention_time, sweep};
 use crate::acm_pca::queries::CertificateQueries;
 use crate::acm_pca::queries::CertificateWrites;
 
@@ -92,6 +92,10 @@ pub(crate) async fn tick(kms: &Kms) -> Result<(), Failure> {
             &it.authority,
             UnixMillis::from(it.expires).plus(RETENTION),
         )
+    })
+    .await?;
+    sweep::step(kms, |kms, it: &PermissionRecord| {
+        owner(kms, &it.authority, UnixMillis(i64::MAX))
     })
     .await?;
     sweep::step(kms, |kms, it: &IssueRequestRecord| {
@@ -175,6 +179,7 @@ async fn purge(kms: &Kms, authority: &Authority) -> Result<(), Failure> {
     kms.records
         .commit(changes.put_outbox(&event.event_id, &encoded(&event)?))
         .await?;
+    inventory::forget(kms, &name.id);
     tracing::info!(ca = arn, "CA deleted");
     Ok(())
 }
