@@ -1,0 +1,104 @@
+//! Generates, reads and exports private keys. Every buffer that holds one is wiped, and the slow
+//! steps run on a thread that serves no connection.
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use strongroom_aws::acm::KeyAlgorithm;
+use strongroom_aws::pem;
+use strongroom_base::{Env, Secret};
+use strongroom_core::failure::{Cause, Failure};
+use strongroom_crypto::pkcs8::{self, KeyPair, Unusable};
+use strongroom_crypto::signature::{Curve, EcKeyPair, RsaKeyPair, RsaKeySize};
+
+use crate::acm::invalid;
+
+/// Generates a key pair.
+pub(super) async fn generate(algorithm: KeyAlgorithm) -> Result<KeyPair, Failure> {
+    let generate: fn() -> KeyPair = match algorithm {
+        KeyAlgorithm::Rsa1024 => return Err(Cause::Invariant("RSA_1024 was accepted").into()),
+        KeyAlgorithm::Rsa2048 => || rsa(RsaKeySize::Rsa2048),
+        KeyAlgorithm::Rsa3072 => || rsa(RsaKeySize::Rsa3072),
+        KeyAlgorithm::Rsa4096 => || rsa(RsaKeySize::Rsa4096),
+        KeyAlgorithm::EcPrime256v1 => || ec(Curve::P256),
+        KeyAlgorithm::EcSecp384r1 => || ec(Curve::P384),
+        KeyAlgorithm::EcSecp521r1 => || ec(Curve::P521),
+    };
+    let generated = tokio::task::spawn_blocking(generate).await;
+    generated.map_err(|_| Cause::Task("generating a key pair").into())
+}
+
+/// Reads the only private key in `input`, which is PEM or DER. Errors: ValidationException.
+pub(super) fn read(input: &[u8]) -> Result<KeyPair, Failure> {
+    let pair = decode(input).and_then(|der| pkcs8::read(der.expose()));
+    pair.map_err(|error| {
+        let message = match error {
+            Unusable::Encrypted => {
+                "The private key is encrypted. Decrypt it first, for example with `openssl pkey`."
+            }
+            Unusable::Malformed => {
+                "PrivateKey must be exactly one RSA or EC private key in PEM or DER. With the AWS \
+                 CLI, pass the file as fileb://PATH."
+            }
+        };
+        invalid(message).into()
+    })
+}
+
+/// Returns `key` under `passphrase`, in PEM.
+pub(super) async fn export(
+    env: &Env,
+    key: Secret<Vec<u8>>,
+    passphrase: &Secret<Vec<u8>>,
+) -> Result<String, Failure> {
+    let (salt, iv) = (env.random_bytes::<16>(), env.random_bytes::<16>());
+    let passphrase = Secret::new(passphrase.expose().clone());
+    let encrypt = move || pkcs8::encrypt(key.expose(), passphrase.expose(), &salt, &iv);
+    let der = tokio::task::spawn_blocking(encrypt).await;
+    let der = der.map_err(|_| Cause::Task("encrypting a private key"))?;
+    Ok(pem::encode("ENCRYPTED PRIVATE KEY", &der))
+}
+
+fn rsa(size: RsaKeySize) -> KeyPair {
+    let pair = RsaKeyPair::generate(size);
+    KeyPair {
+        private: pair.to_pkcs8(),
+        public: pair.public_spki(),
+    }
+}
+
+fn ec(curve: Curve) -> KeyPair {
+    let pair = EcKeyPair::generate(curve);
+    KeyPair {
+        private: pair.to_pkcs8(),
+        public: pair.public_spki(),
+    }
+}
+
+/// Returns the content of the block that has a private key, or `input` if it has no blocks. Other
+/// blocks, such as EC PARAMETERS, are skipped.
+fn decode(input: &[u8]) -> Result<Secret<Vec<u8>>, Unusable> {
+    // Dropping all other bytes also reads a byte-order mark and UTF-16. The buffer never grows.
+    let mut text = Secret::new(String::with_capacity(input.len()));
+    let visible = input.iter().filter(|byte| byte.is_ascii_graphic());
+    text.expose_mut()
+        .extend(visible.map(|byte| char::from(*byte)));
+    if !text.expose().contains("-----BEGIN") {
+        return Ok(Secret::new(input.to_vec()));
+    }
+    let blocks = text.expose().split("-----BEGIN").skip(1);
+    let blocks = blocks.filter_map(|block| block.split_once("-----"));
+    let mut keys = blocks.filter(|(label, _)| label.ends_with("PRIVATEKEY"));
+    let (Some((_, rest)), None) = (keys.next(), keys.next()) else {
+        return Err(Unusable::Malformed);
+    };
+    // RFC 1421 §4.6.1.1: the header of OpenSSL's traditional encryption.
+    if rest.starts_with("Proc-Type:4,ENCRYPTED") {
+        return Err(Unusable::Encrypted);
+    }
+    let (body, _) = rest.split_once("-----END").ok_or(Unusable::Malformed)?;
+    let mut der = Secret::new(Vec::with_capacity(input.len()));
+    STANDARD
+        .decode_vec(body, der.expose_mut())
+        .map_err(|_| Unusable::Malformed)?;
+    Ok(der)
+}

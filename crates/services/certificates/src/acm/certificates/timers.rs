@@ -1,0 +1,245 @@
+//! Managed renewal. Every decision follows from the stored records, so a restart or a new leader
+//! continues where the last one stopped. Every node reports the health conditions.
+
+use std::sync::Weak;
+use std::time::Duration;
+
+use strongroom_audit::{Outcome, Value};
+use strongroom_aws::acm::FailureReason;
+use strongroom_aws::error::CertificateException;
+use strongroom_aws::json::Json;
+use strongroom_aws::time::iso8601;
+use strongroom_base::id::uuid;
+use strongroom_base::{Instant, UnixMillis};
+use strongroom_core::audit::server_events::encoded;
+use strongroom_core::call::Call;
+use strongroom_core::failure::{Cause, Failure, refuse_with};
+use strongroom_core::identity::Caller;
+use strongroom_core::kms::Kms;
+use strongroom_core::operation::Input;
+use strongroom_core::storage::repository::Changes;
+use strongroom_core::storage::scan;
+use strongroom_health::{Condition, EXPIRY_NOTICE, Finding, OCCURRENCES_MAX};
+use strongroom_store::{Cursor, StoreError};
+
+use super::issuing::{self, Obstacle};
+use super::records::{ManagedRecord, RenewalFailureRecord, RenewalRecord};
+use super::renewal::Plan;
+use super::sealing;
+use super::store::Certificate;
+use crate::acm::SERVICE;
+use crate::acm_pca::permissions::PRINCIPAL;
+use crate::acm_pca::queries::{CertificateQueries, CertificateWrites};
+use crate::acm_pca::records::ResourceName;
+
+/// ACM User Guide, "Private certificate renewal". A shorter certificate is renewed when a third of
+/// its lifetime is left.
+const RENEWAL_LEAD: Duration = Duration::from_secs(60 * 24 * 60 * 60);
+/// The wait after a renewal that failed although its checks had passed. Checks are repeated in every
+/// round, because they use no key.
+const RETRY_DELAY: Duration = Duration::from_secs(5 * 60);
+/// The time between two samples of DaysToExpiry.
+const SAMPLE_INTERVAL: Duration = Duration::from_secs(60 * 60);
+/// The number of records that a round holds at once.
+const PAGE_SIZE: usize = 100;
+// The pause between two rounds is a multiple of the last one's duration, within these limits.
+const PAUSE_FACTOR: u32 = 20;
+const PAUSE_MIN: Duration = Duration::from_secs(1);
+const PAUSE_MAX: Duration = Duration::from_secs(10 * 60);
+
+/// Renews certificates until `kms` is closed. It is a task of its own, because generating keys
+/// would delay the other timers.
+pub(crate) async fn run(kms: Weak<Kms>) {
+    let mut sampled_at: Option<Duration> = None;
+    while let Some(kms) = kms.upgrade() {
+        let Instant(start) = kms.env.clock.monotonic();
+        if kms.is_current() {
+            let is_due =
+                sampled_at.is_none_or(|last| start.saturating_sub(last) >= SAMPLE_INTERVAL);
+            let samples = is_due && kms.lead().is_some();
+            if samples {
+                sampled_at = Some(start);
+            }
+            let visit = |record: &ManagedRecord| {
+                if samples {
+                    record.sample(&kms);
+                }
+            };
+            let result = round(&kms, &visit).await;
+            kms.record_job("the renewal of certificates", result.as_ref().err());
+            match result {
+                Ok(()) | Err(Failure::Internal(Cause::Store(StoreError::Closed))) => {}
+                Err(failure) => tracing::warn!(%failure, "the renewal of certificates is delayed"),
+            }
+        }
+        let Instant(end) = kms.env.clock.monotonic();
+        drop(kms);
+        let pause = end.saturating_sub(start) * PAUSE_FACTOR;
+        tokio::time::sleep(pause.clamp(PAUSE_MIN, PAUSE_MAX)).await;
+    }
+}
+
+/// Examines every certificate, and shows it to `visit`. One that cannot be stored does not hold up
+/// the others.
+async fn round(kms: &Kms, visit: &(dyn Fn(&ManagedRecord) + Sync)) -> Result<(), Failure> {
+    let (mut after, mut findings, mut result) = (None, Vec::new(), Ok(()));
+    loop {
+        let read = |after: Option<&Cursor>, limit| {
+            kms.records.list_keyed::<ManagedRecord>(&[], after, limit)
+        };
+        let page = scan::page(after, PAGE_SIZE, read).await?;
+        for stored in page.records {
+            let mut record = stored.record;
+            visit(&record);
+            if is_due(kms, &record)? {
+                let renewed = renew(kms, &record.name).await;
+                match renewed {
+                    Ok(Some(current)) => record = current,
+                    Ok(None) | Err(Failure::Conflict) => {}
+                    Err(failure) => result = Err(failure),
+                }
+            }
+            if findings.len() < OCCURRENCES_MAX {
+                findings.extend(finding(kms, &record)?);
+            }
+        }
+        after = page.next;
+        if after.is_none() {
+            kms.health.post("managed certificates", findings);
+            return result;
+        }
+    }
+}
+
+fn is_due(kms: &Kms, record: &ManagedRecord) -> Result<bool, Failure> {
+    let (now, end) = (
+        kms.env.clock.now(),
+        UnixMillis::from(record.content.expires),
+    );
+    let lead = RENEWAL_LEAD.min(end.since(record.content.obtained.into()) / 3);
+    let is_waiting = record.renewal_failure().is_some_and(|(time, failure)| {
+        let is_costly = failure.reason == FailureReason::PcaRequestFailed.as_str();
+        is_costly && (time..time.plus(RETRY_DELAY)).contains(&now)
+    });
+    // A clock that has jumped ahead would produce certificates that are not yet valid.
+    let is_time = end <= now.plus(lead) && !is_waiting && !kms.is_time_held();
+    Ok(is_time && record.ineligibility(kms)?.is_none())
+}
+
+/// On the leader, renews a certificate or records why that failed. Returns its record if it changed.
+async fn renew(kms: &Kms, name: &ResourceName) -> Result<Option<ManagedRecord>, Failure> {
+    let Some(_lead) = kms.lead() else {
+        return Ok(None);
+    };
+    let Some(stored) = kms.records.keyed::<ManagedRecord>(&name.parts())? else {
+        return Ok(None);
+    };
+    if !is_due(kms, &stored.record)? {
+        return Ok(None);
+    }
+    kms.check_room()?;
+    let row = kms.catalog.find(&SERVICE, "RenewCertificate");
+    let row = row.ok_or(Cause::Invariant("RenewCertificate is missing"))?;
+    let (request_id, arn) = (uuid(&*kms.env.random), stored.record.arn());
+    let (caller, region) = (
+        Caller::service(PRINCIPAL, name.account),
+        name.region.clone(),
+    );
+    let (source, input) = (sealing::source(), Input::Json(Json::Null));
+    let call = Call::new(kms, &row.op, caller, region, &request_id, source, input);
+    call.note_parameters(Value::texts([("certificateArn", arn.as_str())]));
+    call.note_resource(arn.clone());
+    match attempt(&call, stored.clone()).await {
+        Ok(record) => {
+            tracing::info!(certificate = arn, "certificate renewed");
+            record.sample(kms);
+            Ok(Some(record))
+        }
+        Err(Obstacle(_, failure @ (Failure::Conflict | Failure::Internal(Cause::Store(_))))) => {
+            Err(failure)
+        }
+        Err(obstacle) => record_failure(&call, stored, obstacle).await,
+    }
+}
+
+async fn attempt(call: &Call<'_>, mut stored: Certificate) -> Result<ManagedRecord, Obstacle> {
+    let kms = call.kms;
+    let plan = Plan::of(kms, &stored.record).await?;
+    let end = issuing::validity(&plan.authority.record, kms.env.clock.now()).not_after;
+    if end <= UnixMillis::from(stored.record.content.expires).seconds() {
+        let message = format!(
+            "The CA {} expires no later than the certificate. Import a new certificate for the CA.",
+            plan.authority.record.arn()
+        );
+        let failure = refuse_with(CertificateException::InvalidState, message);
+        return Err(Obstacle(FailureReason::PcaInvalidDuration, failure));
+    }
+    let failed = |failure| Obstacle(FailureReason::PcaRequestFailed, failure);
+    let (changes, charge) = plan.carry_out(call, &mut stored).await.map_err(failed)?;
+    let commit = call.commit(kms.env.clock.now(), changes);
+    charge.commit(kms, commit).await.map_err(failed)?;
+    Ok(stored.record)
+}
+
+/// Stores and audits a failure, unless it is a check that failed in the same way before.
+async fn record_failure(
+    call: &Call<'_>,
+    mut stored: Certificate,
+    Obstacle(reason, error): Obstacle,
+) -> Result<Option<ManagedRecord>, Failure> {
+    let (refusal, now) = (error.refusal(), call.kms.env.clock.now());
+    let failure = RenewalFailureRecord {
+        reason: reason.as_str().to_owned(),
+        cause: refusal
+            .message
+            .unwrap_or_else(|| refusal.exception.name().to_owned()),
+    };
+    let is_known = stored
+        .record
+        .renewal_failure()
+        .is_some_and(|(_, known)| *known == failure);
+    if is_known && reason != FailureReason::PcaRequestFailed {
+        return Ok(None);
+    }
+    tracing::warn!(certificate = stored.record.arn(), %error, "a certificate was not renewed");
+    let outcome = Outcome::Exception {
+        code: SERVICE.errors.name(refusal.exception).to_owned(),
+        message: failure.cause.clone(),
+    };
+    if let Some(requested) = &mut stored.record.requested {
+        requested.renewal = Some(RenewalRecord {
+            time: now.into(),
+            failure: Some(failure),
+        });
+    }
+    let event = encoded(&call.record(now, outcome))?;
+    let changes = Changes::default()
+        .update(&stored)
+        .put_outbox(&call.event_id, &event);
+    call.kms.records.commit(changes).await?;
+    Ok(Some(stored.record))
+}
+
+fn finding(kms: &Kms, record: &ManagedRecord) -> Result<Option<Finding>, Failure> {
+    let (now, end) = (
+        kms.env.clock.now(),
+        UnixMillis::from(record.content.expires),
+    );
+    let expiry = || {
+        let verb = if end < now { "expired" } else { "expires" };
+        format!("{} {verb} at {}", record.arn(), iso8601(end))
+    };
+    let is_expiring = end <= now.plus(EXPIRY_NOTICE) && !record.is_obsolete(now);
+    let finding = match record.renewal_failure() {
+        Some((_, failure)) if record.ineligibility(kms)?.is_none() => Condition::CertificateRenewalFailed.found(
+            format!("{} and cannot be renewed: {}", expiry(), failure.cause),
+            "remove the cause, after which renewal resumes, or delete the certificate",
+        ),
+        None if is_expiring && record.requested.is_none() => Condition::ImportedCertificateExpiring.found(
+            format!("the imported certificate {}", expiry()),
+            "import its successor with `aws acm import-certificate --certificate-arn`, or delete it",
+        ),
+        Some(_) | None => return Ok(None),
+    };
+    Ok(Some(finding.in_account(record.name.account)))
+}
