@@ -116,6 +116,7 @@ const RECORD_LISTS: &[&[(&str, Reencode)]] = &[
     records::key_stores::ALL,
     records::secrets::ALL,
     secretsmanager::records::ALL,
+    acm::certificates::records::ALL,
     acm::records::ALL,
     acm_pca::records::ALL,
     cloudhsm::records::ALL,

@@ -53,6 +53,7 @@ pub(crate) async fn answer(server: &Server, request: &Request) -> Reply {
     let headers = [
         ("location", response.location),
         ("replay-nonce", response.nonce),
+        ("retry-after", response.retry_after.map(|it| it.to_string())),
         ("allow", (response.status == 405).then(|| "POST".to_owned())),
         (
             "link",
@@ -139,7 +140,13 @@ async fn dispatch(
         (&Method::GET | &Method::HEAD, Route::Directory) => Ok(to_endpoint.directory()),
         (&Method::HEAD, Route::NewNonce) => Ok(Response::empty(200)),
         (&Method::GET, Route::NewNonce) => Ok(Response::empty(204)),
-        (&Method::POST, _) if is_jose => to_endpoint.post(route, path, &request.body).await,
+        (&Method::GET | &Method::HEAD, Route::RenewalInfo(id)) => {
+            to_endpoint.renewal_info(id).await
+        }
+        (&Method::POST, _) if is_jose => {
+            let target = request.uri.path_and_query().map_or(path, |it| it.as_str());
+            to_endpoint.post(route, target, &request.body).await
+        }
         (&Method::POST, _) => {
             let detail = format!("The Content-Type must be {JOSE_CONTENT_TYPE}.");
             Err(Problem::malformed(detail).with_status(415).into())

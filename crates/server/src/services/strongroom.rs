@@ -1,5 +1,5 @@
-//! Strongroom's own API: who can use a resource and why, and what needs attention. It never
-//! reveals the policies or resources of another account.
+//! Strongroom's own API: who can use a resource and why, what needs attention, and what a CA has
+//! issued. It never reveals the policies or resources of another account.
 
 use strongroom_aws::kms::CONTENT_TYPE;
 use strongroom_aws::shape::NotShape;
@@ -8,6 +8,7 @@ use strongroom_core::catalog::Definition;
 use strongroom_core::operation::{ErrorForm, JsonForm, Limit, Most, Place, Service};
 use strongroom_core::request::json;
 use strongroom_core::table;
+use strongroom_service_certificates::acm_pca::inventory;
 
 mod describe_health;
 mod explain_access;
@@ -48,6 +49,7 @@ table! {
     "ExplainAccess" json::<explain_access::ExplainAccess>, Named("the resource; the principal") ["strongroom:ExplainAccess", "iam:SimulatePrincipalPolicy"], Read;
     "ExplainDenial" json::<explain_denial::ExplainDenial>, Named("the event history; the resource; the principal") ["cloudtrail:LookupEvents", "strongroom:ExplainAccess", "iam:SimulatePrincipalPolicy"], Read;
     "ListAccess" json::<list_access::ListAccess>, Named("the resource; all users and roles") ["strongroom:ListAccess", "iam:ListUsers", "iam:ListRoles", "iam:SimulatePrincipalPolicy"], Read;
+    "ListIssuedCertificates" json::<inventory::ListIssuedCertificates>, Named("the certificate authority") ["strongroom:ListIssuedCertificates"], Read;
 }
 
 const NOT_IN_AWS: &str =
@@ -60,6 +62,10 @@ const DIFFERENCES: &[(&str, &str)] = &[
     ("ExplainAccess", NOT_IN_AWS),
     ("ExplainDenial", NOT_IN_AWS),
     ("ListAccess", NOT_IN_AWS),
+    (
+        "ListIssuedCertificates",
+        "AWS has no such operation. See [Find certificates](../../operations/certificates.md#find-certificates).",
+    ),
 ];
 
 const LIMITS: &[Limit] = &[Limit(

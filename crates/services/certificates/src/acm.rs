@@ -1,8 +1,10 @@
-//! The ACME part of AWS Certificate Manager: endpoints, domain validations, external account
-//! bindings and accounts. `acme` serves the clients of an endpoint.
+//! AWS Certificate Manager: its `certificates`, and ACME endpoints with their domain validations,
+//! external account bindings and accounts. `acme` serves the clients of an endpoint.
 //!
 //! An endpoint issues from a CA of Private CA. Domains are approved in advance by a caller who may
 //! issue from that CA, so there are no challenges and the server connects to nobody.
+
+use std::sync::Arc;
 
 use strongroom_aws::acm as wire;
 use strongroom_aws::error::{CertificateException, Refusal};
@@ -20,6 +22,7 @@ use strongroom_pki::acme::payload;
 
 use super::acm_pca::records::ResourceName;
 use super::acm_pca::{sweep, tags::TAGS_MAX};
+use certificates::records::ManagedRecord;
 use records::{
     AccountKeyRecord, AcmeAccountRecord, BindingRecord, DomainRecord, EndpointRecord, OrderRecord,
 };
@@ -28,10 +31,13 @@ use resources::is_orphan;
 mod accounts;
 pub mod acme;
 mod bindings;
+pub mod certificates;
 mod domains;
 mod endpoints;
+mod lifetime;
 pub mod records;
 mod resources;
+mod tagging;
 mod tags;
 
 /// The service principal that assumes the role of a binding.
@@ -42,6 +48,7 @@ const PRINCIPAL: &str = "acm-acme.amazonaws.com";
 const ISSUANCE_LOCK: LockClass = LockClass("acm:issuance");
 
 // The resource types, in the API reference.
+const CERTIFICATE: &str = "the certificate";
 const ENDPOINT: &str = "the endpoint";
 const VALIDATION: &str = "the domain validation";
 const BINDING: &str = "the external account binding";
@@ -49,6 +56,9 @@ const TAGGED: &str = "the endpoint, domain validation or binding";
 
 /// The operations and background work of Certificate Manager.
 pub static DEFINITION: Definition = Definition {
+    start: |kms| {
+        tokio::spawn(certificates::timers::run(Arc::downgrade(kms)));
+    },
     jobs: &[Job {
         name: "ACME cleanup",
         schedule: Schedule::Tick,
@@ -79,25 +89,38 @@ pub(crate) static SERVICE: Service = Service {
 };
 
 table! {
+    "AddTagsToCertificate" json::<certificates::tagging::AddTagsToCertificate>, Named(CERTIFICATE) ["acm:AddTagsToCertificate"], Mutation;
     "CreateAcmeDomainValidation" json::<domains::CreateAcmeDomainValidation>, Named("the endpoint, its CA, and the new domain validation") ["acm:CreateAcmeDomainValidation", "acm-pca:IssueCertificate", "acm:TagResource"], Mutation, Arn;
     "CreateAcmeEndpoint" json::<endpoints::CreateAcmeEndpoint>, Named("the new endpoint, and its CA") ["acm:CreateAcmeEndpoint", "acm-pca:IssueCertificate", "acm:TagResource"], Mutation, Arn;
     "CreateAcmeExternalAccountBinding" json::<bindings::CreateAcmeExternalAccountBinding>, Named("the endpoint, the role, and the new binding") ["acm:CreateAcmeExternalAccountBinding", "iam:PassRole", "acm:TagResource"], Mutation, Arn;
     "DeleteAcmeDomainValidation" json::<domains::DeleteAcmeDomainValidation>, Named(VALIDATION) ["acm:DeleteAcmeDomainValidation"], Mutation;
     "DeleteAcmeEndpoint" json::<endpoints::DeleteAcmeEndpoint>, Named(ENDPOINT) ["acm:DeleteAcmeEndpoint"], Mutation;
     "DeleteAcmeExternalAccountBinding" json::<bindings::DeleteAcmeExternalAccountBinding>, Named(BINDING) ["acm:DeleteAcmeExternalAccountBinding"], Mutation;
+    "DeleteCertificate" json::<certificates::retirement::DeleteCertificate>, Named(CERTIFICATE) ["acm:DeleteCertificate"], Mutation;
     "DescribeAcmeAccount" json::<accounts::DescribeAcmeAccount>, Named(ENDPOINT) ["acm:DescribeAcmeAccount"], Read;
     "DescribeAcmeDomainValidation" json::<domains::DescribeAcmeDomainValidation>, Named(VALIDATION) ["acm:DescribeAcmeDomainValidation"], Read;
     "DescribeAcmeEndpoint" json::<endpoints::DescribeAcmeEndpoint>, Named(ENDPOINT) ["acm:DescribeAcmeEndpoint"], Read;
     "DescribeAcmeExternalAccountBinding" json::<bindings::DescribeAcmeExternalAccountBinding>, Named(BINDING) ["acm:DescribeAcmeExternalAccountBinding"], Read;
+    "DescribeCertificate" json::<certificates::description::DescribeCertificate>, Named(CERTIFICATE) ["acm:DescribeCertificate"], Read;
+    "ExportCertificate" json::<certificates::export::ExportCertificate>, Named(CERTIFICATE) ["acm:ExportCertificate"], Mutation;
     "GetAcmeExternalAccountBindingCredentials" json::<bindings::GetAcmeExternalAccountBindingCredentials>, Named("the binding, and its role") ["acm:GetAcmeExternalAccountBindingCredentials", "iam:PassRole"], Read;
+    "GetCertificate" json::<certificates::description::GetCertificate>, Named(CERTIFICATE) ["acm:GetCertificate"], Read;
+    "ImportCertificate" json::<certificates::import::ImportCertificate>, Named(CERTIFICATE) ["acm:ImportCertificate", "acm:AddTagsToCertificate"], Mutation, Noted;
     "ListAcmeAccounts" json::<accounts::ListAcmeAccounts>, Named(ENDPOINT) ["acm:ListAcmeAccounts"], Read;
     "ListAcmeDomainValidations" json::<domains::ListAcmeDomainValidations>, Named(ENDPOINT) ["acm:ListAcmeDomainValidations"], Read;
     "ListAcmeEndpoints" json::<endpoints::ListAcmeEndpoints>, Account ["acm:ListAcmeEndpoints"], Read;
     "ListAcmeExternalAccountBindings" json::<bindings::ListAcmeExternalAccountBindings>, Named(ENDPOINT) ["acm:ListAcmeExternalAccountBindings"], Read;
+    "ListCertificates" json::<certificates::listing::ListCertificates>, Account ["acm:ListCertificates"], Read;
+    "ListTagsForCertificate" json::<certificates::tagging::ListTagsForCertificate>, Named(CERTIFICATE) ["acm:ListTagsForCertificate"], Read;
     "ListTagsForResource" json::<tags::ListTagsForResource>, Named(TAGGED) ["acm:ListTagsForResource"], Read;
+    "RemoveTagsFromCertificate" json::<certificates::tagging::RemoveTagsFromCertificate>, Named(CERTIFICATE) ["acm:RemoveTagsFromCertificate"], Mutation;
+    "RenewCertificate" json::<certificates::renewal::RenewCertificate>, Named(CERTIFICATE) ["acm:RenewCertificate"], Mutation;
+    "RequestCertificate" json::<certificates::request::RequestCertificate>, Named("the new certificate, and its CA") ["acm:RequestCertificate", "acm-pca:IssueCertificate", "acm:AddTagsToCertificate"], Mutation, Noted;
     "RevokeAcmeAccount" json::<accounts::RevokeAcmeAccount>, Named(ENDPOINT) ["acm:RevokeAcmeAccount"], Mutation;
     "RevokeAcmeExternalAccountBinding" json::<bindings::RevokeAcmeExternalAccountBinding>, Named(BINDING) ["acm:RevokeAcmeExternalAccountBinding"], Mutation;
-    "TagResource" json::<tags::TagResource>, Named(TAGGED) ["acm:TagResource"], Mutation;
+    "RevokeCertificate" json::<certificates::retirement::RevokeCertificate>, Named(CERTIFICATE) ["acm:RevokeCertificate"], Mutation, Noted;
+    "SearchCertificates" json::<certificates::listing::SearchCertificates>, Account ["acm:SearchCertificates"], Read;
+    "TagResource" json::<tagging::TagResource>, Named("the endpoint, domain validation or binding; for a reserved tag also the endpoint's CA") ["acm:TagResource", "acm:UpdateAcmeEndpoint", "acm-pca:IssueCertificate"], Mutation;
     "UntagResource" json::<tags::UntagResource>, Named(TAGGED) ["acm:UntagResource"], Mutation;
     "UpdateAcmeDomainValidation" json::<domains::UpdateAcmeDomainValidation>, Named("the domain validation, and the endpoint's CA") ["acm:UpdateAcmeDomainValidation", "acm-pca:IssueCertificate"], Mutation;
     "UpdateAcmeEndpoint" json::<endpoints::UpdateAcmeEndpoint>, Named(ENDPOINT) ["acm:UpdateAcmeEndpoint"], Mutation;
@@ -107,11 +130,11 @@ table! {
 const DIFFERENCES: &[(&str, &str)] = &[
     (
         "CreateAcmeDomainValidation",
-        "The domain is valid at once, without a DNS record. HostedZoneId is refused. By default, only the exact domain is in scope.",
+        "The domain is valid at once, without a DNS record. HostedZoneId is refused. By default, only the exact domain is in scope. DomainName can also be a single label, an IP address or a CIDR range.",
     ),
     (
         "CreateAcmeEndpoint",
-        "The tag `strongroom:authority` must have the ARN of the private CA that issues. CertificateTags are refused.",
+        "The tag `strongroom:authority` must have the ARN of the private CA that issues. The tag `strongroom:lifetime` sets the lifetime of certificates, by default `90d`. CertificateTags are refused.",
     ),
     (
         "CreateAcmeExternalAccountBinding",
@@ -121,10 +144,53 @@ const DIFFERENCES: &[(&str, &str)] = &[
         "GetAcmeExternalAccountBindingCredentials",
         "The credentials let a client act as the binding's role, so the caller needs iam:PassRole on it.",
     ),
+    (
+        "ImportCertificate",
+        "DER, a chain in any order, and a chain after the certificate in Certificate are accepted. RSA_1024 is refused.",
+    ),
+    (
+        "ListCertificates",
+        "Certificates that ACME endpoints issue are not listed.",
+    ),
+    (
+        "RenewCertificate",
+        "The certificate is renewed when the call returns, or the call fails with the cause. It stays eligible from its first export until 30 days after it expires.",
+    ),
+    (
+        "RequestCertificate",
+        "CertificateAuthorityArn is required. The certificate is issued when the call returns, or the call fails with the cause. Its validity is shortened to what the CA permits. An idempotency token applies only to an identical request.",
+    ),
+    (
+        "RevokeCertificate",
+        "Revokes the current certificate at its private CA. CERTIFICATE_HOLD and REMOVE_FROM_CRL are refused.",
+    ),
+    (
+        "SearchCertificates",
+        "Certificates that ACME endpoints issue are not found.",
+    ),
+    (
+        "TagResource",
+        "On an endpoint, `strongroom:authority` changes the CA and `strongroom:lifetime` the lifetime of certificates.",
+    ),
 ];
 
 /// The fixed limits, in the order of the API reference.
 const LIMITS: &[Limit] = &[
+    Limit(
+        "certificates of an account in a Region",
+        Most::Count(&certificates::store::CERTIFICATES_MAX),
+        "LimitExceededException",
+    ),
+    Limit(
+        "tags of a certificate",
+        Most::Count(&TAGS_MAX),
+        "TooManyTagsException",
+    ),
+    Limit(
+        "statements of a search",
+        Most::Count(&certificates::filter::STATEMENTS_MAX),
+        "ValidationException",
+    ),
     Limit(
         "ACME endpoints of an account in a Region",
         Most::Count(&endpoints::ENDPOINTS_MAX),
@@ -167,6 +233,7 @@ pub(crate) async fn tick(kms: &Kms) -> Result<(), Failure> {
     let Some(_lead) = kms.lead() else {
         return Ok(());
     };
+    sweep::step(kms, |_, it: &ManagedRecord| Ok(Some(it.name.account))).await?;
     sweep::step(kms, |_, it: &EndpointRecord| Ok(Some(it.name.account))).await?;
     sweep::step(kms, |kms, it: &OrderRecord| {
         match kms.domain_time() > it.expires.into() {

@@ -1,4 +1,4 @@
-//! Private certificate authorities (AWS Private CA), and the ACME endpoints of Certificate Manager.
+//! Private certificate authorities (AWS Private CA), and Certificate Manager.
 
 #![expect(missing_docs, reason = "public only to this workspace")]
 

@@ -3,8 +3,10 @@
 
 mod accounts;
 mod certificates;
+mod issued;
 mod orders;
 pub(super) mod quotas;
+mod renewal;
 mod response;
 mod roles;
 mod route;
@@ -76,22 +78,34 @@ impl Request<'_> {
             "newAccount": self.url("new-account"),
             "newOrder": self.url("new-order"),
             "revokeCert": self.url("revoke-cert"),
+            "renewalInfo": self.url("renewal-info"),
             "keyChange": self.url("key-change"),
             "meta": { "externalAccountRequired": true },
         }))
     }
 
-    /// Answers a POST of `body` to `path`, which leads to `route`.
+    /// Returns the renewal information of the certificate with this identifier (RFC 9773 §4).
+    pub async fn renewal_info(&self, id: &str) -> Result<Response, Error> {
+        match renewal::info(self, id).await {
+            Err(Error::Failure(Failure::Long)) => aside().await,
+            result => return result,
+        }
+        renewal::info(self, id).await
+    }
+
+    /// Answers a POST of `body` to `path`, which includes any query and leads to `route`.
     pub async fn post(&self, route: Route<'_>, path: &str, body: &[u8]) -> Result<Response, Error> {
         let jws = Jws::parse(body)?;
+        // §6.5: even a request that fails uses up its nonce.
+        let nonce = jws.nonce.as_deref().unwrap_or_default();
+        let is_fresh = with_nonces(self.kms, |nonces| nonces.redeem(nonce));
         let url = format!("{}{path}", self.base_url);
         if jws.url != url {
             let detail = format!("The JWS must be signed for the URL {url}.");
             return Err(Problem::unauthorized(detail).into());
         }
         let payload = jws.verify(&self.signer(&jws)?.0)?;
-        let nonce = jws.nonce.as_deref().unwrap_or_default();
-        if !with_nonces(self.kms, |nonces| nonces.redeem(nonce)) {
+        if !is_fresh {
             let detail = "The nonce is unknown or was already used. Retry with a new one.";
             return Err(Problem::new(ProblemType::BadNonce, detail).into());
         }
@@ -143,10 +157,12 @@ impl Request<'_> {
                 certificates::get(self, &account, serial)
             }
             Route::Directory if payload.is_empty() => Ok(self.directory()),
-            Route::NewNonce if payload.is_empty() => Ok(Response::empty(200)),
+            Route::NewNonce if payload.is_empty() => Ok(Response::empty(204)),
+            Route::RenewalInfo(id) if payload.is_empty() => renewal::info(self, id).await,
             Route::Orders(_)
             | Route::Order(_)
             | Route::Certificate(_)
+            | Route::RenewalInfo(_)
             | Route::Directory
             | Route::NewNonce => {
                 Err(Problem::malformed("This resource is read with an empty payload.").into())

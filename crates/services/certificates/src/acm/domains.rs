@@ -1,5 +1,7 @@
 //! The operations on domain validations, and the names that they approve.
 
+use std::net::IpAddr;
+
 use strongroom_aws::acm::DomainScopeOption::{Disabled, Enabled};
 use strongroom_aws::acm::{
     AcmeDomainValidation, AcmeDomainValidationList, AcmeDomainValidationStatus,
@@ -17,13 +19,17 @@ use strongroom_core::access::authorize::{Authorized, Keys, Operation, Target};
 use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::kms::Kms;
 use strongroom_core::storage::repository::Changes;
+use strongroom_core::storage::scan;
 use strongroom_crypto::digest::sha256;
+use strongroom_pki::Issuer;
+use strongroom_pki::acme::{Network, is_host_name};
+use strongroom_store::Cursor;
 
 use super::records::{DomainRecord, ScopeRecord};
 use super::resources::{self, DOMAIN, child_arn, endpoint_arn};
 use super::{ISSUANCE_LOCK, endpoints, invalid, tags};
 use crate::acm_pca::authority;
-use crate::acm_pca::queries::CertificateWrites;
+use crate::acm_pca::queries::{CertificateQueries, CertificateWrites};
 use crate::acm_pca::records::ResourceName;
 
 const SCOPE_DEFAULT: ScopeRecord = ScopeRecord {
@@ -60,6 +66,7 @@ impl Operation for CreateAcmeDomainValidation {
     type Output = CreateAcmeDomainValidationResponse;
 
     fn check(input: &Self::Input) -> Result<(), Refusal> {
+        canonical(input.domain_name.as_str())?;
         tags::check(input.tags.as_ref(), "")
     }
 
@@ -86,12 +93,13 @@ impl Operation for CreateAcmeDomainValidation {
         let (call, input) = (request.call(), request.input());
         let endpoint = resources::endpoint(call, input.acme_endpoint_arn.as_str())?.record;
         let (issuer, endpoint) = (endpoint.authority, endpoint.name);
-        let (domain, now) = (input.domain_name.as_str(), request.env().clock.now().into());
+        let domain = canonical(input.domain_name.as_str())?;
+        let now = request.env().clock.now().into();
         let record = DomainRecord {
-            id: id(&endpoint, domain),
+            id: id(&endpoint, &domain),
             endpoint,
-            domain: domain.to_owned(),
-            scope: scope(&input.prevalidation_options, SCOPE_DEFAULT)?,
+            domain: domain.clone(),
+            scope: scope(&domain, &input.prevalidation_options, SCOPE_DEFAULT)?,
             created: now,
             updated: now,
             tags: tags::records(input.tags.as_ref()),
@@ -101,7 +109,10 @@ impl Operation for CreateAcmeDomainValidation {
         call.note_resource(arn.clone());
         match resources::child::<DomainRecord>(call.kms, &record.endpoint, &record.id)? {
             None => {
-                require_issuable(call.kms, &issuer, &record)?;
+                let found = authority::read(call.kms, &issuer)?;
+                let found = found.ok_or_else(|| invalid("The CA of this endpoint is deleted."))?;
+                check_issuable(&found.record.issuer()?, &record)
+                    .map_err(|error| invalid(error.to_string()))?;
                 resources::create(&request, &record).await?;
             }
             Some(earlier)
@@ -191,7 +202,7 @@ impl Operation for UpdateAcmeDomainValidation {
         let mut domain =
             resources::domain(request.call(), input.acme_domain_validation_arn.as_str())?;
         if let Some(options) = &input.prevalidation_options {
-            domain.record.scope = scope(options, domain.record.scope)?;
+            domain.record.scope = scope(&domain.record.domain, options, domain.record.scope)?;
         }
         domain.record.updated = request.env().clock.now().into();
         let _guard = request
@@ -224,8 +235,18 @@ impl Operation for DeleteAcmeDomainValidation {
     }
 }
 
-/// Returns whether a domain validation of `endpoint` covers the lowercase DNS name `name`.
+/// Returns whether a domain validation of `endpoint` covers the identifier `name`.
 pub(super) fn is_approved(kms: &Kms, endpoint: &ResourceName, name: &str) -> Result<bool, Failure> {
+    if let Ok(address) = name.parse::<IpAddr>() {
+        for network in Network::containing(address) {
+            let key = id(endpoint, &network.to_string());
+            let found = resources::child::<DomainRecord>(kms, endpoint, &key)?;
+            if found.is_some_and(|stored| stored.record.scope.exact) {
+                return Ok(true);
+            }
+        }
+        return Ok(false);
+    }
     let host = name.strip_prefix("*.").unwrap_or(name);
     let parents = std::iter::successors(Some(host), |host| Some(host.split_once('.')?.1));
     for domain in parents {
@@ -246,20 +267,49 @@ pub(super) fn is_approved(kms: &Kms, endpoint: &ResourceName, name: &str) -> Res
     Ok(false)
 }
 
-/// Errors: ValidationException if the chain of the CA `issuer` allows no name of the validation.
-fn require_issuable(
+/// Errors: ValidationException if `issuer` allows no name of some validation of `endpoint`.
+pub(super) async fn require_all_issuable(
     kms: &Kms,
-    issuer: &ResourceName,
-    record: &DomainRecord,
+    endpoint: &ResourceName,
+    issuer: &Issuer,
 ) -> Result<(), Failure> {
-    let found = authority::read(kms, issuer)?;
-    let found = found.ok_or_else(|| invalid("The CA of this endpoint is deleted."))?;
-    let (issuer, scope) = (found.record.issuer()?, record.scope);
-    let result = match scope.subdomains || scope.wildcards {
-        true => issuer.check_domain(&record.domain),
-        false => issuer.check_hosts(std::slice::from_ref(&record.domain)),
+    let leading = [endpoint.id.as_bytes()];
+    let read = |after: Option<&Cursor>, limit| {
+        kms.records
+            .list_keyed::<DomainRecord>(&leading, after, limit)
     };
-    result.map_err(|error| invalid(error.to_string()).into())
+    let validations = scan::all(read).await?;
+    for stored in validations {
+        check_issuable(issuer, &stored.record).map_err(|error| {
+            let arn = child_arn(endpoint, DOMAIN, &stored.record.id);
+            invalid(format!("{error} To drop the name, delete {arn}."))
+        })?;
+    }
+    Ok(())
+}
+
+/// Checks that the chain of `issuer` allows some name of the validation. The addresses of a range are
+/// checked when they are ordered.
+fn check_issuable(issuer: &Issuer, record: &DomainRecord) -> Result<(), strongroom_pki::Error> {
+    match Network::parse(&record.domain) {
+        Some(network) if !network.is_address() => Ok(()),
+        None if record.scope.subdomains || record.scope.wildcards => {
+            issuer.check_domain(&record.domain)
+        }
+        Some(_) | None => issuer.check_hosts(std::slice::from_ref(&record.domain)),
+    }
+}
+
+/// Returns the stored form of a DomainName.
+fn canonical(name: &str) -> Result<String, Refusal> {
+    match Network::parse(name) {
+        Some(network) => Ok(network.to_string()),
+        None if is_host_name(name) && !name.starts_with('*') => Ok(name.to_owned()),
+        None => Err(invalid(
+            "DomainName must be a DNS name in lowercase and without a wildcard, an IP address, or \
+             a range without host bits, such as 10.1.0.0/16.",
+        )),
+    }
 }
 
 /// Derives the id from the domain, so that an order finds its validations without a scan.
@@ -268,8 +318,12 @@ fn id(endpoint: &ResourceName, domain: &str) -> String {
     uuid_of_hash(hash.first_chunk().copied().unwrap_or_default())
 }
 
-/// Applies `options` to `base`.
-fn scope(options: &PrevalidationOptions, base: ScopeRecord) -> Result<ScopeRecord, Refusal> {
+/// Applies `options` to `base`, the scope of `domain`.
+fn scope(
+    domain: &str,
+    options: &PrevalidationOptions,
+    base: ScopeRecord,
+) -> Result<ScopeRecord, Refusal> {
     let options = options.dns_prevalidation.as_ref();
     let options = options.ok_or_else(|| invalid("PrevalidationOptions needs DnsPrevalidation."))?;
     if options.hosted_zone_id.is_some() {
@@ -283,6 +337,11 @@ fn scope(options: &PrevalidationOptions, base: ScopeRecord) -> Result<ScopeRecor
         subdomains: given.subdomains.map_or(base.subdomains, |it| it == Enabled),
         wildcards: given.wildcards.map_or(base.wildcards, |it| it == Enabled),
     };
+    if (scope.subdomains || scope.wildcards) && Network::parse(domain).is_some() {
+        return Err(invalid(
+            "IP addresses have no subdomains or wildcards. Enable only ExactDomain.",
+        ));
+    }
     match scope.exact || scope.subdomains || scope.wildcards {
         true => Ok(scope),
         false => Err(invalid(

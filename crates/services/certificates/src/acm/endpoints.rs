@@ -5,7 +5,7 @@ use strongroom_aws::acm::{
     AcmeEndpointSummary, CertificateAuthority, CreateAcmeEndpointRequest,
     CreateAcmeEndpointResponse, DeleteAcmeEndpointRequest, DescribeAcmeEndpointRequest,
     DescribeAcmeEndpointResponse, ListAcmeEndpointsRequest, ListAcmeEndpointsResponse,
-    PublicCertificateAuthority, PublicKeyAlgorithm, PublicKeyAlgorithmList, Timestamp,
+    PublicCertificateAuthority, PublicKeyAlgorithm, PublicKeyAlgorithmList, TagList, Timestamp,
     UpdateAcmeEndpointRequest,
 };
 use strongroom_aws::acm_pca::CertificateAuthorityStatus::Active;
@@ -17,6 +17,7 @@ use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::kms::Kms;
 use strongroom_core::request::lock_and_reauthorize;
+use strongroom_core::storage::records::TagRecord;
 use strongroom_core::storage::repository::Changes;
 use strongroom_core::storage::scan;
 use strongroom_core::threads::locks::LockClass;
@@ -24,18 +25,19 @@ use strongroom_store::Cursor;
 
 use super::records::EndpointRecord;
 use super::resources::{self, Resource, endpoint_arn};
-use super::{ISSUANCE_LOCK, invalid, tags};
+use super::{ISSUANCE_LOCK, invalid, lifetime, tags};
 use crate::acm_pca::authority;
 use crate::acm_pca::queries::CertificateQueries;
 use crate::acm_pca::queries::CertificateWrites;
 use crate::acm_pca::queries::scope;
-use crate::acm_pca::records::ResourceName;
+use crate::acm_pca::records::{AuthorityRecord, ResourceName};
+use crate::acm_pca::tags as rules;
 
 /// The maximum number of endpoints of an account in a Region.
 pub(super) const ENDPOINTS_MAX: usize = 1_000;
 
 /// The tag that names the CA of an endpoint.
-const AUTHORITY_TAG: &str = "strongroom:authority";
+pub(super) const AUTHORITY_TAG: &str = "strongroom:authority";
 /// Serializes the creation of endpoints in an account.
 const CREATION_LOCK: LockClass = LockClass("acm:endpoints");
 
@@ -78,7 +80,7 @@ impl Operation for CreateAcmeEndpoint {
                 "The tag {AUTHORITY_TAG} must have the ARN of the private CA that issues."
             )));
         }
-        tags::check(input.tags.as_ref(), AUTHORITY_TAG)
+        check_tags(input.tags.as_ref())
     }
 
     fn targets(input: &Self::Input) -> Vec<Target<'_>> {
@@ -109,16 +111,19 @@ impl Operation for CreateAcmeEndpoint {
             .into());
         }
         let now = request.env().clock.now().into();
+        let issuer = active_authority(call, authority_arn(input))?;
         let record = EndpointRecord {
             name: authority::name_in(call, uuid(&*request.env().random)),
-            authority: active_authority(call, authority_arn(input))?,
+            authority: issuer.name.clone(),
             created: now,
             updated: now,
             requires_contact: input.contact == Some(AcmeContact::Required),
             key_algorithms: key_algorithms(&input.certificate_authority)?,
             tags: tags::records(input.tags.as_ref()),
             request: resources::request_hash(input.idempotency_token.as_ref(), input),
+            former_authorities: None,
         };
+        lifetime::seconds(&record.tags, &issuer)?;
         let earlier = admit(call.kms, &record).await?;
         let arn = endpoint_arn(earlier.as_ref().unwrap_or(&record.name));
         call.note_resource(arn.clone());
@@ -251,16 +256,30 @@ fn authority_arn(input: &CreateAcmeEndpointRequest) -> &str {
         .map_or("", |(_, value)| value)
 }
 
-/// Errors: ValidationException, since the API has none of Private CA's exceptions.
-fn active_authority(call: &Call<'_>, arn: &str) -> Result<ResourceName, Failure> {
-    let found = authority::find(call, arn).and_then(|authority| {
-        authority.record.require_status(call.kms, &[Active])?;
-        Ok(authority.record.name)
-    });
-    found.map_err(|failure| match failure {
+/// Checks the tags of a request that may have the reserved tags of an endpoint.
+pub(super) fn check_tags(list: Option<&TagList>) -> Result<(), Refusal> {
+    let (lifetimes, others): (Vec<TagRecord>, Vec<TagRecord>) = tags::records(list)
+        .into_iter()
+        .partition(|tag| tag.key == lifetime::TAG);
+    rules::check_new(&lifetimes, lifetime::TAG).map_err(invalid)?;
+    rules::check_new(&others, AUTHORITY_TAG).map_err(invalid)
+}
+
+/// Reads the caller's CA, which must be active. Errors: ValidationException.
+pub(super) fn active_authority(call: &Call<'_>, arn: &str) -> Result<AuthorityRecord, Failure> {
+    let record = authority::find(call, arn).map_err(as_invalid)?.record;
+    record
+        .require_status(call.kms, &[Active])
+        .map_err(as_invalid)?;
+    Ok(record)
+}
+
+/// Converts an exception of Private CA, which this API lacks, to ValidationException.
+pub(super) fn as_invalid(failure: Failure) -> Failure {
+    match failure {
         Failure::Refused(refusal) => invalid(refusal.message.unwrap_or_default()).into(),
         other => other,
-    })
+    }
 }
 
 fn key_algorithms(authority: &CertificateAuthority) -> Result<Option<Vec<String>>, Refusal> {

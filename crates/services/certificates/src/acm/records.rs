@@ -34,6 +34,9 @@ pub struct EndpointRecord {
     /// The hash of the request that created it, if that had an idempotency token.
     #[cbor(n(7), with = "minicbor::bytes")]
     pub request: Option<[u8; 32]>,
+    /// The ids of the CAs that it issued from before, the latest first.
+    #[n(8)]
+    pub former_authorities: Option<Vec<String>>,
 }
 
 /// A domain that an endpoint issues for.
@@ -45,7 +48,7 @@ pub(crate) struct DomainRecord {
     /// A UUID that is derived from the endpoint and the domain.
     #[n(1)]
     pub id: String,
-    /// The domain, in lowercase.
+    /// The domain in lowercase, or a network in its canonical form.
     #[n(2)]
     pub domain: String,
     /// The names that it covers.
@@ -187,7 +190,7 @@ pub(crate) struct OrderRecord {
     /// The id of the account.
     #[n(2)]
     pub account: String,
-    /// The DNS names, in lowercase.
+    /// The DNS names and IP addresses, in their canonical form.
     #[n(3)]
     pub names: Vec<String>,
     /// When it expires.
@@ -199,6 +202,9 @@ pub(crate) struct OrderRecord {
     /// The serial number of its certificate.
     #[cbor(n(6), with = "minicbor::bytes")]
     pub serial: Option<[u8; 16]>,
+    /// The identifier of the certificate that it replaces, as the client wrote it.
+    #[n(7)]
+    pub replaces: Option<String>,
 }
 
 records!(

@@ -1,13 +1,12 @@
 //! The tags of endpoints, domain validations and bindings.
 
 use strongroom_aws::acm::{
-    ListTagsForResourceRequest, ListTagsForResourceResponse, Tag, TagList, TagResourceRequest,
-    UntagResourceRequest,
+    ListTagsForResourceRequest, ListTagsForResourceResponse, Tag, TagList, UntagResourceRequest,
 };
-use strongroom_aws::error::{CertificateException, Refusal};
+use strongroom_aws::error::Refusal;
 use strongroom_aws::shape::NoOutput;
 use strongroom_core::access::authorize::{Authorized, Keys, Operation, Target};
-use strongroom_core::failure::{Failure, refuse_with};
+use strongroom_core::failure::Failure;
 use strongroom_core::storage::records::TagRecord;
 use strongroom_core::tags::{self, KeyCase};
 
@@ -37,35 +36,6 @@ pub(super) fn check(tags: Option<&TagList>, allowed: &str) -> Result<(), Refusal
 /// Fills in aws:RequestTag and aws:TagKeys.
 pub(super) fn condition_keys<'i>(tags: Option<&'i TagList>, keys: &mut Keys<'i>) {
     keys.request_tag_texts(pairs(tags));
-}
-
-/// AWS Certificate Manager API, TagResource.
-pub(super) struct TagResource;
-
-impl Operation for TagResource {
-    type Input = TagResourceRequest;
-    type Output = NoOutput;
-
-    fn check(input: &Self::Input) -> Result<(), Refusal> {
-        check(Some(&input.tags), "")
-    }
-
-    fn targets(input: &Self::Input) -> Vec<Target<'_>> {
-        vec![resources::target(input.resource_arn.as_str())]
-    }
-
-    fn condition_keys<'i>(input: &'i Self::Input, _: usize, keys: &mut Keys<'i>) {
-        condition_keys(Some(&input.tags), keys);
-    }
-
-    async fn run(request: Authorized<'_, Self>) -> Result<NoOutput, Failure> {
-        let input = request.input();
-        let mut resource = Resource::find(request.call(), input.resource_arn.as_str())?;
-        rules::merge(resource.tags(), records(Some(&input.tags)))
-            .map_err(|message| refuse_with(CertificateException::ServiceQuotaExceeded, message))?;
-        request.commit(resource.update()).await?;
-        Ok(NoOutput)
-    }
 }
 
 /// AWS Certificate Manager API, UntagResource.

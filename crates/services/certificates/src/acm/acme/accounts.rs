@@ -21,6 +21,7 @@ use crate::acm_pca::storage_quota::Charge;
 
 /// Orders the registrations of an endpoint. Each updates its binding, so they would conflict.
 const REGISTRATION_LOCK: LockClass = LockClass("acm:registration");
+const BINDING_MEMBER: &str = "externalAccountBinding";
 
 /// Registers an account for `key`, or returns the one that it already has.
 pub(super) async fn create(
@@ -29,7 +30,7 @@ pub(super) async fn create(
     url: &str,
     payload: &[u8],
 ) -> Result<Response, Error> {
-    let wanted = payload::account(payload)?;
+    // §7.3.1: the fields of the request are ignored if the key has an account.
     if let Some(index) = key_index(request, key)? {
         let account: Option<Account> = child(request.kms, request.name(), &index.record.account)?;
         let missing = Cause::Inconsistent("an ACME key's account is missing");
@@ -37,6 +38,7 @@ pub(super) async fn create(
         request.require_valid(&account.record).await?;
         return Ok(describe(request, &account.record));
     }
+    let wanted = payload::account(payload)?;
     if wanted.only_return_existing {
         return Err(
             Problem::new(ProblemType::AccountDoesNotExist, "This key has no account.").into(),
@@ -68,7 +70,15 @@ pub(super) async fn create(
     Charge::of(account.endpoint.account, &account)
         .commit(request.kms, commit)
         .await?;
-    Ok(describe(request, &account).created())
+    // §7.3.4: the response repeats the binding.
+    let mut body = object(request, &account);
+    let sent = serde_json::from_slice::<serde_json::Value>(payload).unwrap_or_default();
+    if let (Some(signed), Some(body)) = (sent.get(BINDING_MEMBER), body.as_object_mut()) {
+        body.insert(BINDING_MEMBER.to_owned(), signed.clone());
+    }
+    Ok(Response::json(&body)
+        .at(request.account_url(&account.id))
+        .created())
 }
 
 /// Returns, updates or deactivates the account with this id.
@@ -83,7 +93,7 @@ pub(super) async fn update(
     }
     let before = account.record.clone();
     if !payload.is_empty() {
-        let wanted = payload::account(payload)?;
+        let wanted = payload::account_update(payload)?;
         if wanted.deactivates {
             account.record.status = AccountStatus::Deactivated;
         } else if let Some(contacts) = wanted.contacts {
@@ -187,7 +197,7 @@ fn require_contact(request: &Request<'_>, contacts: &[String]) -> Result<(), Pro
     }
 }
 
-fn key_index(
+pub(super) fn key_index(
     request: &Request<'_>,
     key: &Jwk,
 ) -> Result<Option<Stored<AccountKeyRecord>>, Failure> {
@@ -223,8 +233,11 @@ fn status(account: &AcmeAccountRecord) -> &'static str {
     }
 }
 
+fn object(request: &Request<'_>, account: &AcmeAccountRecord) -> serde_json::Value {
+    let orders = format!("{}/orders", request.account_url(&account.id));
+    json!({ "status": status(account), "contact": account.contacts, "orders": orders })
+}
+
 fn describe(request: &Request<'_>, account: &AcmeAccountRecord) -> Response {
-    let url = request.account_url(&account.id);
-    let body = json!({ "status": status(account), "contact": account.contacts, "orders": format!("{url}/orders") });
-    Response::json(&body).at(url)
+    Response::json(&object(request, account)).at(request.account_url(&account.id))
 }

@@ -8,48 +8,44 @@ use strongroom_base::UnixMillis;
 use strongroom_core::access::guardrails::PERMISSIONS_LOCK;
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, refuse_with};
+use strongroom_core::kms::Kms;
 use strongroom_core::storage::repository::Changes;
 use strongroom_pki::acme::{Jwk, Problem, ProblemType, payload};
 use strongroom_pki::validity::{BACKDATING_SECONDS, Period};
 use strongroom_pki::{CertificateRequest, Csr, Issuer, KeyType, Serial, Template};
 
+use super::issued::Issued;
 use super::{
-    Account, Error, REVOKE_CERTIFICATE, Request, Response, Sender, audited, not_found, roles,
+    Account, Error, REVOKE_CERTIFICATE, Request, Response, Sender, audited, not_found, orders,
+    roles,
 };
+use crate::acm::lifetime;
 use crate::acm::records::EndpointRecord;
 use crate::acm_pca::authority::{self, Authority};
-use crate::acm_pca::issuance::{self, SHORT_LIVED_SECONDS_MAX};
-use crate::acm_pca::queries::CertificateQueries;
 use crate::acm_pca::records::CertificateRecord;
-use crate::acm_pca::revocation;
-
-/// The validity of a certificate, unless its CA permits only less.
-const VALIDITY_SECONDS: i64 = 45 * 24 * 60 * 60;
+use crate::acm_pca::{issuance, revocation};
 
 /// Checks that the endpoint's CA can issue a certificate for `names`.
 pub(super) async fn check_names(request: &Request<'_>, names: &[String]) -> Result<(), Error> {
-    let record = issuer(request)?.record;
+    let record = issuer(request.kms, &request.endpoint.record)?.record;
     require_allowed(&record.active_issuer(request.kms).await?, names)
 }
 
 /// Signs a certificate for `csr`, which requests `names`, as [`issuance::issue`] does.
 pub(super) async fn issue(
-    request: &Request<'_>,
     call: &Call<'_>,
+    endpoint: &EndpointRecord,
     account: &Account,
     names: &[String],
     csr: &Csr,
 ) -> Result<(CertificateRecord, Changes), Error> {
-    let authority = issuer(request)?;
+    let authority = issuer(call.kms, endpoint)?;
     let record = &authority.record;
-    record.require_status(request.kms, &[Active])?;
-    // The CA may have imported other constraints since the order.
+    record.require_status(call.kms, &[Active])?;
+    // The CA or its constraints may have changed since the order.
     require_allowed(&record.issuer()?, names)?;
-    let now = request.kms.env.clock.now().seconds();
-    let validity = match record.is_short_lived {
-        true => SHORT_LIVED_SECONDS_MAX,
-        false => VALIDITY_SECONDS,
-    };
+    let now = call.kms.env.clock.now().seconds();
+    let validity = lifetime::seconds(&endpoint.tags, record).map_err(Failure::from)?;
     let expiry = record
         .expires
         .map_or(now, |end| UnixMillis::from(end).seconds());
@@ -76,15 +72,12 @@ pub(super) fn get(
     account: &Account,
     serial: &str,
 ) -> Result<Response, Error> {
-    let authority = issuer(request)?.record;
     let serial = Serial::parse(serial).ok_or_else(not_found)?;
-    let certificate = request
-        .kms
-        .records
-        .certificate(&authority.name.id, serial)?;
-    let certificate = certificate
-        .filter(|it| is_owner(account, it))
-        .ok_or_else(not_found)?;
+    let found = Issued::find(request, serial)?.filter(|it| it.is_owned_by(account));
+    let Issued {
+        authority,
+        certificate,
+    } = found.ok_or_else(not_found)?;
     // The root is omitted unless it is the issuer: certbot rejects a chain of one certificate.
     let issuers = authority
         .path
@@ -99,8 +92,8 @@ pub(super) fn get(
     ))
 }
 
-/// Revokes a certificate for the holder of its key, or for the account that ordered it if its role
-/// allows that. Other accounts may not: an approved domain proves no control of a name.
+/// Revokes a certificate for the holder of its key. If their role allows it, also for the account that
+/// ordered it, and for one that holds authorizations for all of its names.
 pub(super) async fn revoke(
     request: &Request<'_>,
     key: &Jwk,
@@ -108,31 +101,33 @@ pub(super) async fn revoke(
     payload: &[u8],
 ) -> Result<Response, Error> {
     let (der, reason) = payload::revocation(payload)?;
-    let authority = issuer(request)?.record;
     let denied = || {
         Problem::unauthorized(
-            "Only the account that ordered a certificate of this CA, or its key, can revoke it.",
+            "Only its key, the account that ordered it, or an account with orders for all of its \
+             names can revoke a certificate of this endpoint.",
         )
     };
     let (serial, certified_key) = Serial::of_certificate(&der).ok_or_else(denied)?;
-    let certificate = request
-        .kms
-        .records
-        .certificate(&authority.name.id, serial)?;
-    let certificate = certificate.filter(|it| it.der == der && it.acme_account.is_some());
-    let is_entitled = |certificate: &CertificateRecord| match account {
-        Some(account) => is_owner(account, certificate),
-        None => key.spki() == certified_key,
+    let issued = Issued::find(request, serial)?.filter(|it| it.certificate.der == der);
+    let is_entitled = match (&issued, account) {
+        (None, _) => false,
+        (Some(_), None) => key.spki() == certified_key,
+        (Some(issued), Some(account)) if issued.is_owned_by(account) => true,
+        (Some(issued), Some(account)) => {
+            let names = issued.names()?;
+            orders::holds_authorizations(request, account, &names).await?
+        }
     };
-    let certificate = certificate.filter(is_entitled);
     // Anybody can sign with a key of their own, so only the refusals of accounts are audited.
-    if certificate.is_none() && account.is_none() {
+    if !is_entitled && account.is_none() {
         return Err(denied().into());
     }
+    let current = &request.endpoint.record.authority;
+    let issuer_arn = authority::arn(issued.as_ref().map_or(current, |it| &it.authority.name));
     let parameters = vec![
         (
             "certificateArn".to_owned(),
-            Value::from(authority.certificate_arn(serial)),
+            Value::from(format!("{issuer_arn}/certificate/{serial}")),
         ),
         ("revocationReason".to_owned(), Value::from(reason.as_str())),
     ];
@@ -146,7 +141,10 @@ pub(super) async fn revoke(
     let id = account.map(|account| account.record.id.as_str());
     let call = request.call(&REVOKE_CERTIFICATE, caller, id, parameters)?;
     let revoked = async {
-        let certificate = certificate.ok_or_else(denied)?;
+        let Issued {
+            authority,
+            certificate,
+        } = issued.filter(|_| is_entitled).ok_or_else(denied)?;
         let locks = &request.kms.locks;
         let _permissions = locks.read(PERMISSIONS_LOCK, &call.caller.account).await;
         if account.is_some() {
@@ -169,12 +167,8 @@ fn require_allowed(issuer: &Issuer, names: &[String]) -> Result<(), Error> {
     })
 }
 
-fn is_owner(account: &Account, certificate: &CertificateRecord) -> bool {
-    certificate.acme_account.as_ref() == Some(&account.record.id)
-}
-
-fn issuer(request: &Request<'_>) -> Result<Authority, Failure> {
-    authority::read(request.kms, &request.endpoint.record.authority)?.ok_or_else(|| {
+fn issuer(kms: &Kms, endpoint: &EndpointRecord) -> Result<Authority, Failure> {
+    authority::read(kms, &endpoint.authority)?.ok_or_else(|| {
         refuse_with(
             CertificateException::InvalidState,
             "The CA of this endpoint is deleted.",

@@ -14,14 +14,14 @@ use strongroom_core::operation::Op;
 use strongroom_core::storage::records::Stored;
 use strongroom_core::storage::repository::Changes;
 use strongroom_core::storage::scan;
-use strongroom_pki::acme::{Jwk, Problem, ProblemType, payload};
+use strongroom_pki::acme::{Jwk, Problem, ProblemType, identifier_type, payload};
 use strongroom_pki::validity::rfc3339;
 use strongroom_pki::{KeyType, Serial};
 use strongroom_store::Cursor;
 
 use super::{
     Account, CREATE_ORDER, Error, REQUEST_CERTIFICATE, Request, Response, Sender, UPDATE_ORDER,
-    audited, certificates, not_found, quotas, roles,
+    accounts, audited, certificates, not_found, quotas, renewal, roles,
 };
 use crate::acm::records::{EndpointRecord, OrderRecord};
 use crate::acm::{ISSUANCE_LOCK, domains};
@@ -40,18 +40,21 @@ pub(super) async fn create(
 ) -> Result<Response, Error> {
     quotas::count_change(request.kms, &account.record, payload)?;
     let env = &request.kms.env;
+    let wanted = payload::order(payload)?;
     let order = OrderRecord {
         endpoint: request.name().clone(),
         id: uuid(&*env.random),
         account: account.record.id.clone(),
-        names: payload::order(payload)?,
+        names: wanted.names,
         expires: request.kms.later_time().plus(ORDER_LIFETIME).into(),
         is_deactivated: false,
         serial: None,
+        replaces: wanted.replaces,
     };
     let call = start(request, &CREATE_ORDER, account, &order)?;
     let created = async {
         authorize(request, &call, &order, None)?;
+        renewal::check_replaced(request, account, &order)?;
         certificates::check_names(request, &order.names).await?;
         let commit = call.commit(env.clock.now(), Changes::default().insert(&order));
         Charge::of(call.caller.account, &order)
@@ -76,19 +79,30 @@ pub(super) async fn list(
     if account.record.id != id {
         return Err(not_found().into());
     }
-    let (records, leading) = (
-        &request.kms.records,
-        [request.name().id.as_bytes(), id.as_bytes()],
-    );
-    let read =
-        |after: Option<&Cursor>, limit| records.list_keyed::<OrderRecord>(&leading, after, limit);
-    let orders = scan::all(read).await?;
+    let orders = all_of(request, account).await?;
     let urls: Vec<String> = orders
         .iter()
         .filter(|order| status(request, &order.record) != "invalid")
         .map(|order| request.url(&format!("order/{}", order.record.id)))
         .collect();
     Ok(Response::json(&json!({ "orders": urls })))
+}
+
+/// Returns whether the account has a valid authorization for each of `names` (§7.6).
+pub(super) async fn holds_authorizations(
+    request: &Request<'_>,
+    account: &Account,
+    names: &[String],
+) -> Result<bool, Failure> {
+    let mut orders = all_of(request, account).await?;
+    orders.retain(|order| !order.record.is_deactivated && !is_expired(request, &order.record));
+    for name in names {
+        let is_ordered = orders.iter().any(|it| it.record.names.contains(name));
+        if !is_ordered || !domains::is_approved(request.kms, request.name(), name)? {
+            return Ok(false);
+        }
+    }
+    Ok(!names.is_empty())
 }
 
 pub(super) async fn finalize(
@@ -134,7 +148,7 @@ pub(super) async fn authorization(
     };
     let mut body = json!({
         "status": status,
-        "identifier": { "type": "dns", "value": name.trim_start_matches("*.") },
+        "identifier": { "type": identifier_type(&name), "value": name.trim_start_matches("*.") },
         "expires": expiry(&order.record),
         "challenges": [],
     });
@@ -165,8 +179,10 @@ async fn issue(
         .restricted_to(&order.record.names)
         .map_err(Problem::from)?;
     // §11.1.
-    if csr.key().map_err(Problem::from)? == Jwk::parse(&account.record.key)?.spki() {
-        let detail = "The CSR has the account's key. Generate another key for the certificate.";
+    if let Some(key) = Jwk::of_request(&csr)
+        && accounts::key_index(request, &key)?.is_some()
+    {
+        let detail = "The CSR has an account's key. Generate another key for the certificate.";
         return Err(Problem::new(ProblemType::BadCsr, detail).into());
     }
     // INVARIANT: a permission that was revoked before this commit issues nothing.
@@ -188,7 +204,7 @@ async fn issue(
     certificates::require_key_algorithm(&endpoint, csr.key_type())?;
     authorize(request, call, &order.record, Some(csr.key_type()))?;
     let names = &order.record.names;
-    let (certificate, changes) = certificates::issue(request, call, account, names, &csr).await?;
+    let (certificate, changes) = certificates::issue(call, &endpoint, account, names, &csr).await?;
     order.record.serial = Some(certificate.serial);
     let changes = changes
         .insert(&certificate)
@@ -233,6 +249,14 @@ fn start<'r>(
     )
 }
 
+async fn all_of(request: &Request<'_>, account: &Account) -> Result<Vec<Order>, Failure> {
+    let records = &request.kms.records;
+    let leading = [request.name().id.as_bytes(), account.record.id.as_bytes()];
+    let read =
+        |after: Option<&Cursor>, limit| records.list_keyed::<OrderRecord>(&leading, after, limit);
+    scan::all(read).await
+}
+
 /// Another account's order is reported like one that does not exist.
 fn find(request: &Request<'_>, account: &Account, id: &str) -> Result<Order, Error> {
     let name = [request.name().id.as_str(), &account.record.id, id].map(str::as_bytes);
@@ -260,7 +284,7 @@ fn describe(request: &Request<'_>, order: &OrderRecord) -> Response {
     let identifiers = order
         .names
         .iter()
-        .map(|name| json!({ "type": "dns", "value": name }));
+        .map(|name| json!({ "type": identifier_type(name), "value": name }));
     let authorizations =
         (0..order.names.len()).map(|index| request.url(&format!("authorization/{id}/{index}")));
     let mut body = json!({
@@ -273,6 +297,9 @@ fn describe(request: &Request<'_>, order: &OrderRecord) -> Response {
     if let (Some(serial), Some(body)) = (order.serial, body.as_object_mut()) {
         let url = request.url(&format!("certificate/{}", Serial(serial)));
         body.insert("certificate".to_owned(), url.into());
+    }
+    if let (Some(replaces), Some(body)) = (&order.replaces, body.as_object_mut()) {
+        body.insert("replaces".to_owned(), replaces.as_str().into());
     }
     Response::json(&body).at(request.url(&format!("order/{id}")))
 }

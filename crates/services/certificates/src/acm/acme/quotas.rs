@@ -91,7 +91,10 @@ pub(super) fn count_change(
         let detail = format!(
             "{subject} sent {limit} orders and updates in an hour. Retry in {seconds_left} seconds."
         );
-        Problem::new(ProblemType::RateLimited, detail)
+        Problem {
+            retry_after: Some(seconds_left),
+            ..Problem::new(ProblemType::RateLimited, detail)
+        }
     })
 }
 

@@ -24,6 +24,9 @@ pub struct Response {
     /// The URL in the Link header with the relation "index".
     #[n(5)]
     pub index: Option<String>,
+    /// The Retry-After header, in seconds.
+    #[n(6)]
+    pub retry_after: Option<i64>,
 }
 
 #[derive(Clone, Copy, Encode, Decode)]
@@ -86,6 +89,7 @@ impl Response {
             location: None,
             nonce: None,
             index: None,
+            retry_after: None,
         }
     }
 }
@@ -113,7 +117,10 @@ impl From<Error> for Response {
         {
             body.insert("algorithms".to_owned(), json!(Jws::ALGORITHMS));
         }
-        Self::new(problem.status, Format::Problem, body.to_string())
+        Self {
+            retry_after: problem.retry_after,
+            ..Self::new(problem.status, Format::Problem, body.to_string())
+        }
     }
 }
 

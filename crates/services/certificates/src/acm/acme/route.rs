@@ -23,6 +23,8 @@ pub enum Route<'p> {
     Authorization(&'p str, usize),
     /// A certificate, by serial number.
     Certificate(&'p str),
+    /// The renewal information of a certificate, by its identifier (RFC 9773 §4.1).
+    RenewalInfo(&'p str),
 }
 
 impl<'p> Route<'p> {
@@ -43,6 +45,7 @@ impl<'p> Route<'p> {
             ["order", id, "finalize"] => Self::Finalization(id),
             ["authorization", id, index] => Self::Authorization(id, index.parse().ok()?),
             ["certificate", serial] => Self::Certificate(serial),
+            ["renewal-info", id] => Self::RenewalInfo(id),
             _ => return None,
         };
         let endpoint = ResourceName {

@@ -36,8 +36,14 @@ fn the_bytes_of_endpoints_domains_and_bindings_are_fixed() {
         key_algorithms: Some(vec!["b".into()]),
         tags: Vec::new(),
         request: None,
+        former_authorities: None,
     };
     check(&endpoint, 7, &format!("{NAME}0102f581616280"));
+    let moved = EndpointRecord {
+        former_authorities: Some(vec!["c".into()]),
+        ..endpoint
+    };
+    check(&moved, 9, &format!("{NAME}0102f581616280f6816163"));
     let domain = DomainRecord {
         endpoint: name(),
         id: "b".into(),
@@ -96,10 +102,17 @@ fn the_bytes_of_accounts_and_orders_are_fixed() {
         expires: Millis(1),
         is_deactivated: false,
         serial: Some([7; 16]),
+        replaces: None,
     };
     check(
         &order,
         7,
         &format!("6162616381616401f450{}", "07".repeat(16)),
     );
+    let renewal = OrderRecord {
+        serial: None,
+        replaces: Some("e".into()),
+        ..order
+    };
+    check(&renewal, 8, "6162616381616401f4f66165");
 }

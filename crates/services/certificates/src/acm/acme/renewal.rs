@@ -1,0 +1,83 @@
+//! Renewal information, and orders that replace a certificate (RFC 9773).
+
+use serde_json::json;
+use strongroom_core::failure::Failure;
+use strongroom_pki::acme::Problem;
+use strongroom_pki::acme::renewal::{CertificateId, window};
+use strongroom_pki::validity::rfc3339;
+
+use super::issued::Issued;
+use super::{Account, Error, Request, Response};
+use crate::acm::records::OrderRecord;
+use crate::acm_pca::queries::CertificateQueries;
+use crate::acm_pca::records::RevocationRecord;
+
+/// A client does not ask again during this time, so it delays the replacement of a revoked
+/// certificate. §4.3.2 suggests one minute as the least that clients accept.
+const RETRY_SECONDS: i64 = 60;
+
+/// Returns the window in which the certificate with this identifier should be renewed (§4.2).
+pub(super) async fn info(request: &Request<'_>, id: &str) -> Result<Response, Error> {
+    let issued = find(request, id)?.ok_or_else(|| {
+        Problem::malformed("This endpoint has no such certificate.").with_status(404)
+    })?;
+    let is_due = is_urgent(request, &issued).await?;
+    let period = window(&issued.certificate.der, is_due).map_err(Failure::from)?;
+    let (start, end) = (rfc3339(period.not_before), rfc3339(period.not_after));
+    let mut response =
+        Response::json(&json!({ "suggestedWindow": { "start": start, "end": end } }));
+    response.retry_after = Some(RETRY_SECONDS);
+    Ok(response)
+}
+
+/// Checks the certificate that `order` replaces (§5). One that is unknown or already replaced is
+/// accepted: replacing grants nothing, and a client must be able to renew after either side has
+/// restored a backup.
+pub(super) fn check_replaced(
+    request: &Request<'_>,
+    account: &Account,
+    order: &OrderRecord,
+) -> Result<(), Error> {
+    let found = order.replaces.as_deref().map(|id| find(request, id));
+    let Some(issued) = found.transpose()?.flatten() else {
+        return Ok(());
+    };
+    if !issued.is_owned_by(account) {
+        let detail = "Another account ordered the certificate in \"replaces\". Omit the member.";
+        return Err(Problem::unauthorized(detail).into());
+    }
+    if !issued.names()?.iter().any(|it| order.names.contains(it)) {
+        let detail = "The certificate in \"replaces\" has no name of this order. Omit the member.";
+        return Err(Problem::malformed(detail).into());
+    }
+    Ok(())
+}
+
+fn find(request: &Request<'_>, id: &str) -> Result<Option<Issued>, Error> {
+    let id = CertificateId::parse(id)?;
+    let Some(serial) = id.serial() else {
+        return Ok(None);
+    };
+    let found = Issued::find(request, serial)?;
+    Ok(found.filter(|issued| id.names_issuer_of(&issued.certificate.der)))
+}
+
+/// Returns whether the certificate is revoked, or is from a former CA that may no longer issue.
+async fn is_urgent(request: &Request<'_>, issued: &Issued) -> Result<bool, Failure> {
+    let (kms, authority) = (request.kms, &issued.authority);
+    let key = [
+        authority.name.id.as_bytes(),
+        issued.certificate.serial.as_slice(),
+    ];
+    if kms.records.keyed::<RevocationRecord>(&key)?.is_some() {
+        return Ok(true);
+    }
+    if authority.name == request.endpoint.record.authority {
+        return Ok(false);
+    }
+    match authority.active_issuer(kms).await {
+        Ok(_) => Ok(false),
+        Err(Failure::Refused(_)) => Ok(true),
+        Err(failure) => Err(failure),
+    }
+}
