@@ -171,7 +171,7 @@ impl Customer {
         asked: &Asked<'_>,
         member: &str,
     ) -> Result<Vec<Value>, Failed> {
-        match self.try_list(asked.operation, member, json!({}), MARKERS) {
+        match self.try_list(asked.operation, member, json!({}), MARKERS, usize::MAX) {
             Err(NotDone::Refused { code, .. }) if code == "AccessDeniedException" => Ok(Vec::new()),
             listed => listed.map_err(|error| self.explained(&error, asked)),
         }
@@ -186,7 +186,19 @@ impl Customer {
         input: Value,
         tokens: [&str; 2],
     ) -> Result<Vec<Value>, Failed> {
-        let listed = self.try_list(asked.operation, member, input, tokens);
+        let listed = self.try_list(asked.operation, member, input, tokens, usize::MAX);
+        listed.map_err(|error| self.explained(&error, asked))
+    }
+
+    /// As [`Customer::list`] with an input, but stops at the page that reaches `count` items.
+    pub(crate) fn list_first(
+        &mut self,
+        asked: &Asked<'_>,
+        member: &str,
+        input: Value,
+        count: usize,
+    ) -> Result<Vec<Value>, Failed> {
+        let listed = self.try_list(asked.operation, member, input, MARKERS, count);
         listed.map_err(|error| self.explained(&error, asked))
     }
 
@@ -196,6 +208,7 @@ impl Customer {
         member: &str,
         mut input: Value,
         [returned, sent]: [&str; 2],
+        count: usize,
     ) -> Result<Vec<Value>, NotDone> {
         let mut found = Vec::new();
         for _ in 0..PAGES_MAX {
@@ -207,7 +220,7 @@ impl Customer {
                 page.get_mut(returned).map(Value::take),
                 input.as_object_mut(),
             ) {
-                (Some(token @ Value::String(_)), Some(input)) => {
+                (Some(token @ Value::String(_)), Some(input)) if found.len() < count => {
                     input.insert(sent.to_owned(), token)
                 }
                 _ => return Ok(found),

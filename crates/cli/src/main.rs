@@ -104,11 +104,12 @@ enum Command {
         "strongroom decrypt report.bin --context tenant=7 --output copy.pdf",
     ]))]
     Decrypt(commands::decrypt::Arguments),
-    /// Create and list certificate authorities, and set up ACME
+    /// Manage certificate authorities, their certificates and ACME
     #[command(after_help = help::examples(&[
         r#"strongroom ca create "Example Root CA""#,
         r#"strongroom ca create "Example Issuing CA" --parent "$ROOT_CA_ARN""#,
         r#"strongroom ca root "$ROOT_CA_ARN" > root.pem"#,
+        "strongroom ca certificates --state issued --expires-within 30",
     ]))]
     Ca(commands::ca::Arguments),
     /// Manage HSM users and keys with the commands of cloudhsm-cli

@@ -1,6 +1,8 @@
 //! `strongroom ca`: certificate authorities, through the APIs that the AWS CLI also calls.
 
 mod acme;
+mod acme_move;
+mod certificates;
 mod create;
 
 use std::io::Write;
@@ -15,6 +17,7 @@ use crate::input::identifier;
 use crate::output::{self, Standard};
 use crate::table::table;
 
+const DAY_SECONDS: i64 = 24 * 60 * 60;
 const PRIVATE_CA: Service = Service {
     signing_name: "acm-pca",
     target_prefix: Some(acm_pca::TARGET_PREFIX),
@@ -32,6 +35,8 @@ enum Action {
     Create(create::Arguments),
     /// Let ACME clients obtain certificates from a CA, and print their URL and credentials
     Acme(acme::Arguments),
+    /// Move the ACME endpoints of a CA to another CA
+    AcmeMove(acme_move::Arguments),
     /// List the CAs of a Region, with their status and expiry
     List {
         #[command(flatten)]
@@ -40,6 +45,10 @@ enum Action {
         #[arg(long)]
         json: bool,
     },
+    /// Search the certificates that CAs have issued, in the order of their expiry
+    Certificates(certificates::Search),
+    /// Revoke a certificate; this cannot be undone
+    Revoke(certificates::Revocation),
     /// Print the root certificate that clients of a CA must trust
     Root {
         /// The ARN of the CA
@@ -54,6 +63,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     match &arguments.action {
         Action::Create(arguments) => create::run(arguments),
         Action::Acme(arguments) => acme::run(arguments),
+        Action::AcmeMove(arguments) => acme_move::run(arguments),
         Action::List { api, json } => {
             let mut customer = open(api, None)?;
             let authorities = list(
@@ -68,6 +78,8 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
             }
             Ok(())
         }
+        Action::Certificates(arguments) => certificates::search(arguments),
+        Action::Revoke(arguments) => certificates::revoke(arguments),
         Action::Root { authority, api } => {
             let root = root_certificate(&mut open(api, Some(authority.as_str()))?, authority)?;
             Ok(output::print(&root)?)

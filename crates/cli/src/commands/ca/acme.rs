@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::io::Write;
-use std::net::Ipv4Addr;
+use std::net::IpAddr;
 
 use serde_json::{Value, json};
 use strongroom_aws::{acm, uri};
@@ -15,7 +15,9 @@ use crate::customer::{Api, Asked, Customer};
 use crate::input::{self, identifier};
 use crate::output::{self, Standard};
 
-const CERTIFICATE_MANAGER: Service = Service {
+/// The tag that names the CA of an endpoint.
+pub(super) const AUTHORITY_TAG: &str = "strongroom:authority";
+pub(super) const CERTIFICATE_MANAGER: Service = Service {
     signing_name: "acm",
     target_prefix: Some(acm::TARGET_PREFIX),
 };
@@ -34,9 +36,15 @@ pub(super) struct Arguments {
     /// Allow this domain and every name below it, including wildcards; may be repeated
     #[arg(long, group = "names", value_name = "NAME", value_parser = dns_name)]
     domain: Vec<String>,
-    /// Allow exactly this name; may be repeated
-    #[arg(long, group = "names", value_name = "NAME", value_parser = dns_name)]
+    /// Allow exactly this name or IP address; may be repeated
+    #[arg(long, group = "names", value_name = "NAME", value_parser = host)]
     host: Vec<String>,
+    /// Allow the IP addresses of this range; may be repeated
+    #[arg(long, group = "names", value_name = "CIDR", value_parser = network)]
+    network: Vec<(IpAddr, u8)>,
+    /// How long certificates are valid, such as 12h; 90d by default
+    #[arg(long, value_name = "TIME")]
+    lifetime: Option<String>,
     /// How long clients can register with the credentials; unlimited by default
     #[arg(long, value_name = "DAYS", value_parser = clap::value_parser!(u16).range(1..))]
     register_days: Option<u16>,
@@ -50,10 +58,14 @@ pub(super) struct Arguments {
 pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
     let mut customer = open(&arguments.api, Some(arguments.authority.as_str()))?;
     customer.switch_to(CERTIFICATE_MANAGER)?;
+    let mut tags = vec![json!({ "Key": AUTHORITY_TAG, "Value": arguments.authority })];
+    if let Some(lifetime) = &arguments.lifetime {
+        tags.push(json!({ "Key": "strongroom:lifetime", "Value": lifetime }));
+    }
     let creation = json!({
         "AuthorizationBehavior": "PRE_APPROVED",
         "CertificateAuthority": { "PublicCertificateAuthority": {} },
-        "Tags": [{ "Key": "strongroom:authority", "Value": arguments.authority }],
+        "Tags": tags,
     });
     let endpoint = text(
         &call(&mut customer, "CreateAcmeEndpoint", &creation)?,
@@ -84,7 +96,9 @@ fn set_up(
     created: &mut Vec<String>,
 ) -> Result<(), Failed> {
     // Of repeated names the last remains, so a domain replaces the host of the same name.
-    let hosts = arguments.host.iter().map(|name| (name, "DISABLED"));
+    let networks: Vec<String> = arguments.network.iter().copied().map(range).collect();
+    let hosts = arguments.host.iter().chain(&networks);
+    let hosts = hosts.map(|name| (name, "DISABLED"));
     let domains = arguments.domain.iter().map(|name| (name, "ENABLED"));
     let mut scopes = BTreeMap::new();
     scopes.extend(hosts.chain(domains));
@@ -164,7 +178,8 @@ fn create_role(
         .iter()
         .chain(&arguments.host)
         .cloned()
-        .chain(below);
+        .chain(below)
+        .chain(arguments.network.iter().copied().map(pattern));
     let issuing = json!({
         "Effect": "Allow",
         "Action": "acm:RequestCertificate",
@@ -206,20 +221,55 @@ fn call_iam(
     customer.call_with_form(&Asked::of(action), &form)
 }
 
+fn range((address, length): (IpAddr, u8)) -> String {
+    match (address, length) {
+        (IpAddr::V4(_), 32) | (IpAddr::V6(_), 128) => address.to_string(),
+        _ => format!("{address}/{length}"),
+    }
+}
+
+/// Returns a policy's pattern that covers a range. The domain validation enforces its exact bounds.
+fn pattern((address, length): (IpAddr, u8)) -> String {
+    let IpAddr::V4(address) = address else {
+        return "*:*".to_owned();
+    };
+    let mut octets = address.octets().map(|octet| octet.to_string());
+    for octet in octets.iter_mut().skip(usize::from(length / 8)) {
+        "*".clone_into(octet);
+    }
+    octets.join(".")
+}
+
+fn network(text: &str) -> Result<(IpAddr, u8), &'static str> {
+    let (address, length) = text.trim().split_once('/').unwrap_or_default();
+    match (address.parse(), length.parse()) {
+        (Ok(address), Ok(length)) => Ok((address, length)),
+        _ => Err("expected a range such as 10.1.0.0/16; --host allows one address"),
+    }
+}
+
+fn host(text: &str) -> Result<String, &'static str> {
+    match text.trim().trim_matches(['[', ']']).parse::<IpAddr>() {
+        Ok(address) => Ok(address.to_string()),
+        Err(_) => dns_name(text),
+    }
+}
+
 /// A wildcard is refused, because stripping it would allow more than was asked for.
 fn dns_name(text: &str) -> Result<String, &'static str> {
     if text.contains('*') {
         return Err("expected a name without a wildcard; --domain allows every name below it");
     }
+    let address = text.trim().split('/').next().unwrap_or_default();
+    if address.parse::<IpAddr>().is_ok() {
+        return Err("expected a DNS name; --host allows an IP address, and --network a range");
+    }
     let name = input::domain(text.trim().trim_end_matches('.'))?;
     let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-.".contains(&byte);
-    if name.parse::<Ipv4Addr>().is_ok() {
-        Err("expected a DNS name; ACME certificates cannot have IP addresses")
-    } else if !name.bytes().all(is_allowed) {
-        Err("expected letters, digits, hyphens and dots; write international names in Punycode")
-    } else if !name.contains('.') {
-        Err("expected at least two labels, such as nas.internal")
-    } else {
-        Ok(name)
+    match name.bytes().all(is_allowed) {
+        true => Ok(name),
+        false => {
+            Err("expected letters, digits, hyphens and dots; write international names in Punycode")
+        }
     }
 }

@@ -5,8 +5,9 @@ use std::io::Write;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Map, Value, json};
+use strongroom_base::Env;
 
-use super::{call, open, text};
+use super::{DAY_SECONDS, call, open, text};
 use crate::Failed;
 use crate::customer::{Api, Customer};
 use crate::input::identifier;
@@ -14,6 +15,10 @@ use crate::output::{self, Standard};
 
 const ROOT_DAYS: u32 = 3650;
 const SUBORDINATE_DAYS: u32 = 1825;
+/// The longest validity that a CA for short-lived certificates gives.
+const SHORT_LIVED_DAYS: u32 = 7;
+/// How far the server's clock may be ahead when it turns a number of days into a date.
+const MARGIN_SECONDS: i64 = 15 * 60;
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {
@@ -28,9 +33,14 @@ pub(super) struct Arguments {
     /// The key type
     #[arg(long, value_enum, default_value = "p256", ignore_case = true)]
     key_type: KeyType,
-    /// The validity in days; defaults to 3650 for a root CA and 1825 for a subordinate CA
+    /// The validity in days; defaults to 3650 for a root CA, and for a subordinate CA to 1825 or
+    /// until its parent expires
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..))]
     days: Option<u32>,
+    /// The levels of CAs allowed below this one, from 0 to 3; defaults to no limit for a root CA
+    /// and to 0 for a subordinate CA
+    #[arg(long, value_name = "LEVELS", value_parser = clap::value_parser!(u8).range(0..=3))]
+    path_length: Option<u8>,
     /// Publish a CRL, which clients fetch from the server's CRL listener at this address
     #[arg(long, value_name = "HOST[:PORT]")]
     crl_host: Option<String>,
@@ -62,11 +72,23 @@ impl KeyType {
     }
 }
 
+/// The parameters of IssueCertificate that depend on the issuer.
+struct Signing {
+    algorithm: String,
+    validity: Value,
+    /// Whether the parent has shortened the default validity.
+    is_shortened: bool,
+}
+
 pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
     let mut customer = open(&arguments.api, arguments.parent.as_deref())?;
-    let signing_algorithm = match &arguments.parent {
-        Some(parent) => signing_algorithm_of(&mut customer, parent)?,
-        None => arguments.key_type.algorithms().1.to_owned(),
+    let signing = match &arguments.parent {
+        Some(parent) => signing_by(&mut customer, parent, arguments.days)?,
+        None => Signing {
+            algorithm: arguments.key_type.algorithms().1.to_owned(),
+            validity: in_days(arguments.days.unwrap_or(ROOT_DAYS)),
+            is_shortened: false,
+        },
     };
     let created = call(
         &mut customer,
@@ -74,7 +96,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
         &creation(arguments),
     )?;
     let arn = text(&created, "/CertificateAuthorityArn")?;
-    if let Err(error) = activate(&mut customer, arguments, &arn, &signing_algorithm) {
+    if let Err(error) = activate(&mut customer, arguments, &arn, &signing) {
         let input = json!({ "CertificateAuthorityArn": arn, "PermanentDeletionTimeInDays": 7 });
         let outcome = match call(&mut customer, "DeleteCertificateAuthority", &input) {
             Ok(_) => "was deleted",
@@ -88,6 +110,11 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
         "strongroom: the CA is active, and its KMS key is {id}\n  \
          print the certificate to trust: strongroom ca root {arn}"
     ));
+    if signing.is_shortened {
+        output::note(&format!(
+            "  its parent allows less than {SUBORDINATE_DAYS} days; see strongroom ca list"
+        ));
+    }
     if arguments.crl_host.is_none() {
         output::note(
             "  it publishes no CRL, so clients cannot learn of revocations; see --crl-host",
@@ -96,13 +123,47 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
     Ok(())
 }
 
-fn signing_algorithm_of(customer: &mut Customer, authority: &str) -> Result<String, Failed> {
-    let input = json!({ "CertificateAuthorityArn": authority });
+fn signing_by(customer: &mut Customer, parent: &str, days: Option<u32>) -> Result<Signing, Failed> {
+    let input = json!({ "CertificateAuthorityArn": parent });
     let described = call(customer, "DescribeCertificateAuthority", &input)?;
-    text(
-        &described,
-        "/CertificateAuthority/CertificateAuthorityConfiguration/SigningAlgorithm",
-    )
+    let mode = text(&described, "/CertificateAuthority/UsageMode").unwrap_or_default();
+    let usual_days = match mode.as_str() {
+        "SHORT_LIVED_CERTIFICATE" => SHORT_LIVED_DAYS,
+        _ => SUBORDINATE_DAYS,
+    };
+    let now = Env::system().clock.now().seconds();
+    let usual_end = now + i64::from(usual_days) * DAY_SECONDS;
+    // An expired parent keeps the usual validity, so that the server reports its state.
+    let parent_end = described
+        .pointer("/CertificateAuthority/NotAfter")
+        .and_then(Value::as_i64)
+        .filter(|end| (now + 1..usual_end + MARGIN_SECONDS).contains(end));
+    let validity = match (days, parent_end) {
+        (None, Some(end)) => json!({ "Type": "ABSOLUTE", "Value": end.min(usual_end) }),
+        _ => in_days(days.unwrap_or(usual_days)),
+    };
+    Ok(Signing {
+        algorithm: text(
+            &described,
+            "/CertificateAuthority/CertificateAuthorityConfiguration/SigningAlgorithm",
+        )?,
+        validity,
+        is_shortened: days.is_none() && (parent_end.is_some() || usual_days < SUBORDINATE_DAYS),
+    })
+}
+
+fn in_days(days: u32) -> Value {
+    json!({ "Type": "DAYS", "Value": days })
+}
+
+/// Returns the name of the template. AWS has a path length for roots only in blank templates, to
+/// which the server adds the usual key usage.
+fn template(arguments: &Arguments) -> String {
+    match (&arguments.parent, arguments.path_length) {
+        (Some(_), length) => format!("SubordinateCACertificate_PathLen{}", length.unwrap_or(0)),
+        (None, Some(length)) => format!("BlankRootCACertificate_PathLen{length}_APIPassthrough"),
+        (None, None) => "RootCACertificate".to_owned(),
+    }
 }
 
 fn creation(arguments: &Arguments) -> Value {
@@ -132,16 +193,12 @@ fn activate(
     customer: &mut Customer,
     arguments: &Arguments,
     arn: &str,
-    signing_algorithm: &str,
+    signing: &Signing,
 ) -> Result<(), Failed> {
-    let (issuer, template, days) = match &arguments.parent {
-        Some(parent) => (
-            parent.as_str(),
-            "SubordinateCACertificate_PathLen0",
-            SUBORDINATE_DAYS,
-        ),
-        None => (arn, "RootCACertificate", ROOT_DAYS),
-    };
+    let (issuer, template) = (
+        arguments.parent.as_deref().unwrap_or(arn),
+        template(arguments),
+    );
     let partition = arn.split(':').nth(1).unwrap_or_default();
     let csr = call(
         customer,
@@ -151,9 +208,9 @@ fn activate(
     let request = json!({
         "CertificateAuthorityArn": issuer,
         "Csr": STANDARD.encode(text(&csr, "/Csr")?),
-        "SigningAlgorithm": signing_algorithm,
+        "SigningAlgorithm": signing.algorithm,
         "TemplateArn": format!("arn:{partition}:acm-pca:::template/{template}/V1"),
-        "Validity": { "Type": "DAYS", "Value": arguments.days.unwrap_or(days) },
+        "Validity": signing.validity,
         "ReturnValues": "CERTIFICATE",
     });
     let issued = call(customer, "IssueCertificate", &request)?;
