@@ -288,6 +288,17 @@ interface CertificateAuthority {
   RevocationConfiguration?: { CrlConfiguration?: { Enabled: boolean }; OcspConfiguration?: { Enabled: boolean } };
 }
 
+interface IssuedCertificate {
+  Serial: string;
+  Subject: string;
+  SubjectAlternativeNames: string[];
+  IsCertificateAuthority: boolean;
+  IsSelfSigned: boolean;
+  State: "ISSUED" | "EXPIRED" | "REVOKED";
+  NotAfter: number;
+  RevocationReason?: string;
+}
+
 type AttachedPolicies = { AttachedPolicies: { PolicyName: string; PolicyArn: string }[] };
 
 /** The response of each operation that the worker signs. */
@@ -295,6 +306,7 @@ interface Responses {
   "acm-pca:DescribeCertificateAuthority": { CertificateAuthority: CertificateAuthority };
   "acm-pca:GetCertificateAuthorityCertificate": { Certificate: string; CertificateChain?: string };
   "acm-pca:ListCertificateAuthorities": { CertificateAuthorities: CertificateAuthority[] };
+  "acm-pca:RevokeCertificate": object;
   "cloudhsm:DescribeBackups": {
     Backups: { BackupId: string; BackupState: string; CreateTimestamp: number; NeverExpires?: boolean }[];
   };
@@ -393,6 +405,7 @@ interface Responses {
   "strongroom:ExplainAccess": Explanation;
   "strongroom:ExplainDenial": { EventName: string; Message?: string; Denial?: RecordedDenial };
   "strongroom:ListAccess": { Principals: PrincipalAccess[] };
+  "strongroom:ListIssuedCertificates": { Certificates: IssuedCertificate[] };
   "sts:DecodeAuthorizationMessage": { DecodedMessage: string };
   "tag:GetResources": { ResourceTagMappingList: { ResourceARN: string }[] };
 }

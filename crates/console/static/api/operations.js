@@ -5,6 +5,7 @@ export const OPERATIONS = {
   "acm-pca:DescribeCertificateAuthority": "read",
   "acm-pca:GetCertificateAuthorityCertificate": "read",
   "acm-pca:ListCertificateAuthorities": "read",
+  "acm-pca:RevokeCertificate": "change",
   "cloudhsm:DescribeBackups": "read",
   "cloudhsm:DescribeClusters": "read",
   "cloudtrail:DescribeTrails": "read",
@@ -84,6 +85,7 @@ export const OPERATIONS = {
   "strongroom:ExplainAccess": "read",
   "strongroom:ExplainDenial": "read",
   "strongroom:ListAccess": "read",
+  "strongroom:ListIssuedCertificates": "read",
   "sts:DecodeAuthorizationMessage": "read",
   "tag:GetResources": "read",
 };

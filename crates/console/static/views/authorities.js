@@ -21,6 +21,7 @@ import { h } from "../ui/dom.js";
 import { searchableTable } from "../ui/filters.js";
 import { DAY_SECONDS, date, dateTime, humanize, nowSeconds, relativeTime } from "../ui/format.js";
 import { loaded } from "../ui/loading.js";
+import { issuedCertificates } from "./issued-certificates.js";
 
 const EXPIRY_WARNING_SECONDS = 90 * DAY_SECONDS;
 
@@ -104,6 +105,7 @@ export async function authorityPage(id) {
         ["Serial number", ca.Serial && mono(ca.Serial)],
       ),
     ),
+    issuedCertificates(ca),
     panel({ title: "Subject" }, properties(...subject)),
     panel(
       { title: "CA certificate" },
