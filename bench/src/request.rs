@@ -76,6 +76,12 @@ pub const PRIVATE_CA: Api = Api {
     content_type: kms::CONTENT_TYPE,
     target_prefix: Some("ACMPrivateCA"),
 };
+/// Strongroom's own API.
+pub const STRONGROOM: Api = Api {
+    service: "strongroom",
+    content_type: kms::CONTENT_TYPE,
+    target_prefix: Some("Strongroom"),
+};
 /// The Resource Groups Tagging API.
 pub const TAGGING: Api = Api {
     service: "tagging",

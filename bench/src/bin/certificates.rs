@@ -1,4 +1,4 @@
-//! Prepares a CA with revoked certificates, or times one rebuild of its CRL. Prints one JSON object.
+//! Prepares a CA with certificates, or times one rebuild of its CRL. Prints one JSON object.
 #![allow(
     clippy::print_stdout,
     clippy::print_stderr,
@@ -16,13 +16,15 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use clap::Parser;
 use serde_json::{Value, json};
-use strongroom_bench::request::{Call, PRIVATE_CA, Signer};
+use strongroom_bench::request::{Call, PRIVATE_CA, STRONGROOM, Signer};
 use strongroom_bench::set_up::call_all;
 use strongroom_bench::stream::Endpoint;
 use strongroom_bench::{Outcome, fault};
 
 /// The size of a CRL entry without extensions.
 const ENTRY_BYTES: usize = 35;
+/// The longest validity of a certificate, which is less than that of the CA.
+const DAYS_MAX: usize = 360;
 
 /// Prepares a CA, or times its CRL
 #[derive(Parser)]
@@ -36,6 +38,9 @@ struct Arguments {
     /// The number of revoked certificates
     #[arg(long)]
     revoked: usize,
+    /// The number of other certificates, which expire on different days
+    #[arg(long, default_value_t = 0)]
+    issued: usize,
     /// Instead of preparing a CA: revoke one more certificate of this one, and fetch its CRL
     #[arg(long, requires = "crl")]
     authority: Option<String>,
@@ -79,6 +84,7 @@ fn run(arguments: &Arguments) -> Outcome<Value> {
     let (Some(authority), Some(listener)) = (&arguments.authority, &arguments.crl) else {
         let authority = client.create_root()?;
         client.revoke_new(&authority, arguments.revoked)?;
+        client.issue(&authority, arguments.issued)?;
         return Ok(json!({ "authority": authority, "csr": client.csr }));
     };
     // The server signs at most one CRL a second, and that wait is not to be measured.
@@ -119,6 +125,32 @@ impl Client {
         let import = json!({ "CertificateAuthorityArn": arn, "Certificate": certificate });
         self.call("ImportCertificateAuthorityCertificate", &import, "")?;
         Ok(arn)
+    }
+
+    /// Issues `count` certificates, and has the server index them.
+    fn issue(&self, authority: &str, count: usize) -> Outcome<()> {
+        if count == 0 {
+            return Ok(());
+        }
+        let request = |number: usize| {
+            issuing(
+                authority,
+                &self.csr,
+                "EndEntityCertificate",
+                1 + number % DAYS_MAX,
+            )
+        };
+        self.calls("IssueCertificate", count, request, "")?;
+        let input = json!({ "CertificateAuthorityArn": authority }).to_string();
+        let list = |_| {
+            Call::Aws(
+                STRONGROOM,
+                "ListIssuedCertificates".to_owned(),
+                input.clone(),
+            )
+        };
+        let listed = |reply: &Value| reply.get("Certificates").map(|_| String::new());
+        call_all(&self.endpoint, &self.signer, 1, list, listed).map(drop)
     }
 
     /// Issues `count` certificates and revokes them.
@@ -169,7 +201,7 @@ impl Client {
     }
 }
 
-fn issuing(authority: &str, csr: &str, template: &str, days: u32) -> Value {
+fn issuing(authority: &str, csr: &str, template: &str, days: usize) -> Value {
     json!({
         "CertificateAuthorityArn": authority,
         "Csr": csr,

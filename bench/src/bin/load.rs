@@ -19,7 +19,7 @@ use strongroom_bench::lists;
 use strongroom_bench::operation::{Operation, Places, fill, operation};
 use strongroom_bench::process::{Used, used, used_by_itself};
 use strongroom_bench::report::{Costs, Figures, Report};
-use strongroom_bench::request::{Call, PRIVATE_CA, Prepared, SECRETS_MANAGER, Signer};
+use strongroom_bench::request::{Call, PRIVATE_CA, Prepared, SECRETS_MANAGER, STRONGROOM, Signer};
 use strongroom_bench::set_up::{await_answer, call_each, calls, make_keys};
 use strongroom_bench::stream::Endpoint;
 use strongroom_bench::tally::Tally;
@@ -233,6 +233,8 @@ fn main_load(arguments: &Arguments, endpoint: &Endpoint, signer: &Signer) -> Out
     if let (Some(service), Some(body)) = (&arguments.service, &body) {
         let api = if service == PRIVATE_CA.service {
             PRIVATE_CA
+        } else if service == STRONGROOM.service {
+            STRONGROOM
         } else {
             SECRETS_MANAGER
         };

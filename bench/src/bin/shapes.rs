@@ -67,7 +67,8 @@ fn service(operations: &[OperationModel]) -> Value {
 
 /// Adds `model` and all that it is made of.
 fn reach(model: &Model, shapes: &mut Map<String, Value>) {
-    shapes.insert(model.name.to_owned(), shape(model));
+    // Within a recursive shape, a model without members stands for it.
+    shapes.entry(model.name).or_insert_with(|| shape(model));
     match &model.kind {
         Kind::List(member, _) => reach(member, shapes),
         Kind::Map(key, value) => {

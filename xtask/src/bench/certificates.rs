@@ -1,5 +1,5 @@
-//! Private CA: issuing compared with OpenBao's PKI engine, and the cost of a CRL with ten times as
-//! many entries. All keys are P-256.
+//! Private CA: issuing compared with OpenBao's PKI engine, and the cost of a CRL and of a search
+//! with ten times as many certificates. All keys are P-256.
 
 use std::fs;
 use std::path::Path;
@@ -17,7 +17,7 @@ use crate::server::member;
 
 const CONNECTIONS: u64 = 16;
 
-/// Measures a CRL with as many entries as `--keys` specifies, and one with a tenth of them.
+/// Measures CAs with as many certificates as `--keys` specifies, and with a tenth of them.
 pub(crate) fn measure(lab: &mut Lab) -> Outcome<Vec<Finding>> {
     let csr = lab.folder().join("certificates.csr");
     let mut openssl = Command::new("openssl");
@@ -32,7 +32,11 @@ pub(crate) fn measure(lab: &mut Lab) -> Outcome<Vec<Finding>> {
     openssl.args(["-noenc", "-subj", "/CN=load.example.com", "-keyout"]);
     openssl.arg(csr.with_extension("key")).arg("-out").arg(&csr);
     output(openssl.args(["-addext", "subjectAltName=DNS:load.example.com"]))?;
-    Ok(vec![issuing(lab, &csr)?, crl_growth(lab, &csr)?])
+    Ok(vec![
+        issuing(lab, &csr)?,
+        crl_growth(lab, &csr)?,
+        inventory_growth(lab, &csr)?,
+    ])
 }
 
 /// Both servers store each certificate and write an audit record. OpenBao's development server
@@ -77,6 +81,30 @@ fn crl_growth(lab: &mut Lab, csr: &Path) -> Outcome<Finding> {
     }
     let what = format!("CRL: time with {many} entries / with {few}");
     of_base(what, &large.runs, &small.runs, "crl_us", Goal::AtMost(13.0))
+}
+
+/// Finds the 50 certificates that expire next. The server has built its index before.
+fn inventory_growth(lab: &mut Lab, csr: &Path) -> Outcome<Finding> {
+    let many = lab.plan().keys;
+    let few = many.div_ceil(10);
+    let mut variants = Vec::new();
+    for (name, count) in [("inventory-small", few), ("inventory-large", many)] {
+        let server = Rc::new(lab.start(name, &[])?);
+        let prepared = output(tool(lab, &server, csr, 0).args(["--issued", &count.to_string()]))?;
+        let authority = member(&prepared, "authority").ok_or("no CA was created")?;
+        let body =
+            format!(r#"{{"CertificateAuthorityArn":"{authority}","State":"ISSUED","Limit":50}}"#);
+        let load = Load::new("ListIssuedCertificates", 1)
+            .with("--service", "strongroom")
+            .with("--body", body)
+            .with("--expect", "NotAfter");
+        variants.push(Variant::new(name, &server, load));
+    }
+    let what = format!("the 50 that expire next: time among {many} certificates / among {few}");
+    match lab.in_turns(&variants)?.as_slice() {
+        [small, large] => of_base(what, large, small, "p50_us", Goal::AtMost(1.3)),
+        _ => Err("nothing was run".to_owned()),
+    }
 }
 
 /// A server whose CA has revoked certificates, and the command that times its CRL.
