@@ -36,7 +36,9 @@ def test_every_kind_of_account_key(endpoint: Endpoint, root: Authority) -> None:
     for key in [*keys, rsa.generate_private_key(65537, 2048), ed25519.Ed25519PrivateKey.generate()]:
         url = endpoint.account(key).url
         again = Account(endpoint.url, key)
-        assert (again.register(*endpoint.credentials).status, again.url) == (200, url)
+        assert (again.register(*endpoint.credentials, contact=["tel:1"]).status, again.url) == (200, url)
+        other = endpoint.account()
+        assert other.finalize(other.order(WEB), csr(key=key, encoding=Encoding.DER)).problem == "badCSR"
     leaf, issuer = obtain(again)
     assert issuer == root.certificate()
     lint_certificate(leaf, issuer)
@@ -65,6 +67,24 @@ def test_registration_needs_a_valid_binding(endpoint: Endpoint, connect: Connect
     assert earlier.order(WEB).problem == "unauthorized"
 
 
+def test_a_new_account_repeats_its_binding(endpoint: Endpoint) -> None:
+    account = Account(endpoint.url)
+    binding = account.binding(*endpoint.credentials)
+    assert account.register(*endpoint.credentials).json["externalAccountBinding"] == binding
+    assert account.post(str(account.url), {"externalAccountBinding": 1, "orders": 2}).status == 200
+
+
+def test_authorizations_for_all_names_allow_revoking(endpoint: Endpoint) -> None:
+    owner, other, names = endpoint.account(), endpoint.account(), (WEB, "*.example.com")
+    done = owner.finalize(owner.order(*names), request(names=names))
+    certificate = x509.load_pem_x509_certificate(owner.post(done.json["certificate"]).body)
+    other.order(WEB, "example.com")
+    other.post(other.order("*.example.com").json["authorizations"][0], {"status": "deactivated"})
+    assert revoke(other, certificate).problem == "unauthorized"
+    other.order("*.example.com")
+    assert revoke(other, certificate).status == 200
+
+
 def test_a_nonce_is_accepted_once(endpoint: Endpoint) -> None:
     account = endpoint.account()
     url, payload = account.directory["newOrder"], {"identifiers": [{"type": "dns", "value": WEB}]}
@@ -74,6 +94,11 @@ def test_a_nonce_is_accepted_once(endpoint: Endpoint) -> None:
     assert replayed.problem == "badNonce"
     assert account.post(url, payload, {"nonce": replayed.headers["Replay-Nonce"]}).status == 201
     assert account.post(url, payload, {"nonce": encode(bytes(40))}).problem == "badNonce"
+    nonce = {"nonce": account.nonce()}
+    assert account.post(url, payload, nonce | {"url": endpoint.url}).problem == "unauthorized"
+    assert account.post(url, payload, nonce).problem == "badNonce"
+    fresh = account.post(account.directory["newNonce"])
+    assert fresh.status == 204 and "no-store" in fresh.headers["Cache-Control"]
 
 
 def test_bad_messages_are_refused(endpoint: Endpoint) -> None:
@@ -88,9 +113,14 @@ def test_bad_messages_are_refused(endpoint: Endpoint) -> None:
         ({"kid": f"{url}0"}, "accountDoesNotExist"),
         ({"jwk": jwk(account.key)}, "malformed"),
         ({"crit": ["b64"]}, "malformed"),
+        ({"nonce": "not base64url"}, "malformed"),
     ]
     for header, problem in cases:
         assert account.post(url, None, header).problem == problem, header
+    unsupported = {"alg": "ES256K", "jwk": jwk(account.key) | {"crv": "secp256k1"}}
+    refusal = Account(endpoint.url).post(account.directory["newAccount"], {}, unsupported)
+    assert refusal.problem == "badSignatureAlgorithm" and "ES256" in refusal.json["algorithms"]
+    assert fetch(f"{url}?query", "POST", account.signed(url, None)).problem == "unauthorized"
     changed = account.signed(url, None) | {"payload": encode({"status": "deactivated"})}
     assert fetch(url, "POST", changed).problem == "malformed"
     assert fetch(url, "POST", account.signed(url, None), "application/json").status == 415
@@ -154,7 +184,7 @@ def test_only_approved_names_are_ordered(endpoint: Endpoint) -> None:
         endpoint.approve(domain, {"ExactDomain": "DISABLED"} | dict.fromkeys(scopes.split(), "ENABLED"))
         assert [it for it in ["", "a.", "a.b.", "*.", "*.b."] if account.order(it + domain).status == 201] == expected
     url = account.directory["newOrder"]
-    assert account.post(url, {"identifiers": [{"type": "ip", "value": "::1"}]}).problem == "unsupportedIdentifier"
+    assert account.post(url, {"identifiers": [{"type": "email", "value": "a@b"}]}).problem == "unsupportedIdentifier"
     order = account.order(WEB)
     endpoint.acm.delete_acme_domain_validation(AcmeDomainValidationArn=endpoint.domain)
     assert account.finalize(order, request()).problem == "rejectedIdentifier"
@@ -314,7 +344,8 @@ def test_orders_are_limited(endpoint: Endpoint) -> None:
     assert account.order("-a.example.com").problem == "rejectedIdentifier"
     # Refused orders count too, and these cost no commit.
     assert {account.order().problem for _ in range(999)} == {"malformed"}
-    assert account.order(WEB).problem == "rateLimited"
+    limited = account.order(WEB)
+    assert limited.problem == "rateLimited" and 0 < int(limited.headers["Retry-After"]) <= 3600
     assert account.post(str(account.url), {"contact": ["mailto:a@example.com"]}).problem == "rateLimited"
     assert account.post(str(account.url), {"status": "deactivated"}).status == 200
     assert endpoint.account().order(WEB).status == 201
@@ -358,8 +389,16 @@ def test_delegating_needs_the_right_to_issue(endpoint: Endpoint, root: Authority
         acm.update_acme_domain_validation(AcmeDomainValidationArn=endpoint.domain, **options)
     with refused("AccessDenied", "iam:PassRole"):
         acm.create_acme_external_account_binding(AcmeEndpointArn=endpoint.arn, RoleArn=endpoint.role_arn)
-    with refused("Validation", "reserved"):
-        acm.tag_resource(ResourceArn=endpoint.arn, Tags=Endpoint.request(root.arn)["Tags"])
+    tagger = connect_user("acm", {"Action": ["acm:TagResource", "acm-pca:*"], "Resource": "*"})
+    tagger.tag_resource(ResourceArn=endpoint.arn, Tags=[{"Key": "team", "Value": "web"}])
+    for tags in (Endpoint.request(root.arn)["Tags"], [{"Key": "strongroom:lifetime", "Value": "1d"}]):
+        for user, action in [(acm, "acm-pca:IssueCertificate"), (tagger, "acm:UpdateAcmeEndpoint")]:
+            with refused("AccessDenied", action):
+                user.tag_resource(ResourceArn=endpoint.arn, Tags=tags)
+        with refused("Validation", "reserved"):
+            endpoint.acm.tag_resource(ResourceArn=endpoint.domain, Tags=tags)
+        with refused("Validation", "reserved"):
+            endpoint.acm.untag_resource(ResourceArn=endpoint.arn, TagKeys=[tags[0]["Key"]])
     with refused("Validation", "There is no CA"):
         endpoint.acm.create_acme_endpoint(**Endpoint.request(root.arn.replace("800", "900", 1)))
 

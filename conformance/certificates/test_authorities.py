@@ -226,7 +226,7 @@ def test_bad_imports_are_refused(root: Authority, pca: Client) -> None:
         (good, chain + chain, "MalformedCertificate", "self-signed"),
         (good, b"text", "MalformedCertificate", "CertificateChain must be"),
         (forged(root.certificate(), new_key(), False), chain, "MalformedCertificate", "not a CA"),
-        (forged(last.certificate(), new_key(), True), last.path(), "MalformedCertificate", "path length"),
+        (forged(last.certificate(), new_key(), True), last.path(), "MalformedCertificate", "signature of CN=Child"),
     ]:
         with refused(code, text):
             child.install(certificate, above)

@@ -20,6 +20,7 @@ from secret_server import SecretServer
 
 pytestmark = pytest.mark.timeout(600)
 GUIDE, ACME_GUIDE = "docs/operations/certificates.md", "docs/operations/acme.md"
+REPLACING = "docs/operations/replace-ca.md"
 CERTBOT = 'certbot() { command certbot "$@" --config-dir certbot --work-dir work --logs-dir logs; }'
 CADDY_OPTIONS = (
     "{\nadmin off\nauto_https disable_redirects\nocsp_stapling off\ndefault_bind 127.0.0.1\nhttps_port %d\n}\n"
@@ -81,8 +82,10 @@ def guide(server: Deployment) -> list[str]:
 @pytest.fixture
 def acme(shell: Shell, tls_server: Deployment) -> Shell:
     """A shell whose environment has a new CA and its ACME credentials."""
-    printed = shell.run(guide(tls_server)[0], block(ACME_GUIDE, "ca acme"), 'echo "CA=$CA"; cat acme.env')
-    shell.environment |= dict(re.findall(r"^(CA|ACME_\w+)='?(.*?)'?$", printed, re.MULTILINE))
+    printed = shell.run(
+        guide(tls_server)[0], block(ACME_GUIDE, "ca acme"), 'echo "CA=$CA"; echo "ROOT_CA=$ROOT_CA"; cat acme.env'
+    )
+    shell.environment |= dict(re.findall(r"^(CA|ROOT_CA|ACME_\w+)='?(.*?)'?$", printed, re.MULTILINE))
     return shell
 
 
@@ -98,9 +101,19 @@ def revoked(shell: Shell, server: Deployment) -> set[int]:
     return Authority(None, shell.environment["CA"]).revoked(server.crls)
 
 
+def replacement(server: Deployment) -> str:
+    return block(REPLACING, "acme-move").replace("pki.example.internal:4605", server.crl_host)
+
+
+def replace_ca(shell: Shell, server: Deployment) -> None:
+    """Moves the endpoint to a new CA, which becomes the shell's."""
+    shell.environment["CA"] = shell.run(replacement(server), 'echo "$NEW_CA"').splitlines()[-1]
+
+
 def test_the_guide(shell: Shell, tls_server: Deployment) -> None:
-    create, issue, revoke, stop, offline, below, end = guide(tls_server)
-    printed = shell.run(create, issue, revoke, stop)
+    create, issue, find, revoke, stop, offline, below, end = guide(tls_server)
+    printed = shell.run(create, issue, find, revoke, stop)
+    assert re.search("ISSUED .* DNS:web.example.internal", printed)
     assert "web.pem: OK" in printed and re.search(r"Example Issuing CA +SUBORDINATE +ACTIVE +20", printed)
     issue = issue.replace("root.pem", "offline.pem").replace("openssl verify", "openssl verify -x509_strict")
     request = issue.partition("aws acm-pca get-certificate")[0]
@@ -146,8 +159,14 @@ def test_a_failed_command_leaves_nothing_in_use(acme: Shell) -> None:
 
 
 def test_acme_names_are_checked_and_merged(acme: Shell) -> None:
-    for name, text in [("10.0.0.10", "IP addresses"), ("nas", "two labels"), ("bücher.example", "Punycode")]:
-        assert text in acme.run(f'! strongroom ca acme "$CA" --host {name}')
+    for option, text in [
+        ("--domain 10.0.0.10", "--host allows"),
+        ("--host 10.0.0.0/8", "--network"),
+        ("--network 10.0.0.1/8", "host bits"),
+        ("--host bücher.example", "Punycode"),
+        ("--host nas --lifetime 90", "such as 90d"),
+    ]:
+        assert text in acme.run(f'! strongroom ca acme "$CA" {option}')
     assert "ACME_SERVER" in acme.run('strongroom ca acme "$CA" --host a.example --domain A.example --host a.example')
 
 
@@ -156,18 +175,39 @@ def test_certbot(acme: Shell, tls_server: Deployment) -> None:
     trust = issue.splitlines()[0]
     acme.run(CERTBOT, issue)
     first = verified(acme, chain)
-    acme.run(CERTBOT, trust, "certbot renew --force-renewal --no-random-sleep-on-renew")
+    acme.run(block(REPLACING, "DISABLED"))
+    replace_ca(acme, tls_server)
+    assert "No renewals were attempted" not in acme.run(CERTBOT, trust, "certbot renew --no-random-sleep-on-renew")
     second = verified(acme, chain)
     acme.run(CERTBOT, trust, "certbot revoke -n --cert-name web.example.internal --no-delete-after-revoke")
     assert first != second and revoked(acme, tls_server) == {second}
+    # certbot asks for renewal information at most once a minute.
+    acme.run("sed -i /ari_retry_after/d certbot/renewal/*.conf")
+    acme.run(CERTBOT, trust, "certbot renew --no-random-sleep-on-renew")
+    assert verified(acme, chain) != second
+    acme.run("sed -i /ari_retry_after/d certbot/renewal/*.conf")
+    assert "not yet due" in acme.run(CERTBOT, trust, "certbot renew")
     foreign = issue.replace("web.example.internal", "example.com").replace("certbot certonly", "! certbot certonly")
     assert "No domain validation of this endpoint covers example.com" in acme.run(CERTBOT, foreign)
+
+
+def test_certbot_obtains_addresses_and_single_labels(acme: Shell) -> None:
+    create = 'strongroom ca acme "$CA" --host nas --host FD00:0::1 --network 10.1.0.0/20 --lifetime 12h > acme.env'
+    names = "--domain nas --ip-address 10.1.15.3 --ip-address fd00::1"
+    issue = block(ACME_GUIDE, "certbot certonly").replace("--domain web.example.internal", names)
+    leaf = "certbot/live/nas/fullchain.pem"
+    checks = ["-verify_hostname nas", "-verify_ip 10.1.15.3", "-verify_ip fd00::1"]
+    verify = (f"openssl verify -x509_strict -CAfile root.pem -untrusted {leaf} {it} {leaf}" for it in checks)
+    acme.run(CERTBOT, create, ". ./acme.env", issue, *verify)
+    assert "will expire" in acme.run(f"! openssl x509 -in {leaf} -noout -checkend {12 * 3600 + 1}")
 
 
 def test_lego(acme: Shell, tls_server: Deployment) -> None:
     issue, chain = block(ACME_GUIDE, "lego --server"), ".lego/certificates/web.example.internal.crt"
     acme.run(issue)
     first = verified(acme, chain)
+    assert "web.example.internal" in acme.run(block(REPLACING, "ca certificates"))
+    replace_ca(acme, tls_server)
     acme.run(issue.replace(" run", " renew --days 99 --no-random-sleep"))
     second = verified(acme, chain)
     acme.run(issue.replace(" run", " revoke"))
@@ -184,7 +224,7 @@ def test_dehydrated(acme: Shell, tls_server: Deployment) -> None:
     assert first != second and revoked(acme, tls_server) == {second}
 
 
-def test_caddy(acme: Shell) -> None:
+def test_caddy(acme: Shell, tls_server: Deployment) -> None:
     [port], [site] = free_ports(1), blocks(ACME_GUIDE, "caddyfile")
     (acme.folder / "Caddyfile").write_text(CADDY_OPTIONS % port + site)
     config = json.loads(acme.run("caddy adapt 2> /dev/null"))
@@ -199,13 +239,14 @@ def test_caddy(acme: Shell) -> None:
     acme.run(
         "XDG_DATA_HOME=$PWD XDG_CONFIG_HOME=$PWD caddy run --config caddy.json &",
         f"""
-        serial() {{
+        issuer() {{
             openssl s_client -connect 127.0.0.1:{port} -servername web.example.internal -CAfile root.pem \\
                 -verify_return_error -verify_hostname web.example.internal < /dev/null 2> /dev/null |
-                openssl x509 -noout -serial 2> /dev/null
+                openssl x509 -noout -issuer 2> /dev/null
         }}
-        until first=$(serial); do ((SECONDS < 60)); sleep 0.2; done
-        until second=$(serial) && [ $first != $second ]; do ((SECONDS < 90)); sleep 0.2; done
+        until [[ $(issuer) == *"Issuing CA" ]]; do ((SECONDS < 60)); sleep 0.2; done
+        {replacement(tls_server)}
+        until [[ $(issuer) == *"Issuing CA 2" ]]; do ((SECONDS < 90)); sleep 0.2; done
         """,
     )
 

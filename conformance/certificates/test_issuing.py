@@ -66,6 +66,10 @@ def test_every_authority_template(root: Authority) -> None:
     for name in ["RootCACertificate", "RootCACertificate_APIPassthrough", "BlankRootCACertificate_APIPassthrough"]:
         certificate = root.issue(root.csr(), name, Validity={"Type": "YEARS", "Value": 40})
         lint_certificate(certificate, certificate)
+    for length in range(4):
+        certificate = root.issue(root.csr(), f"BlankRootCACertificate_PathLen{length}_APIPassthrough")
+        lint_certificate(certificate, certificate)
+        assert x509.BasicConstraints(True, length) in extensions(certificate)
 
 
 @pytest.mark.parametrize(

@@ -3,9 +3,11 @@
 from collections.abc import Iterator
 
 import pytest
+from access_api import AccessApi
 from acme_client import Account, fetch
 from authorities import Authority, Endpoint, obtain, refused
 from etcd import Etcd
+from managed import Managed, permit_renewal
 from nodes import Node, Nodes
 from pages import free_ports
 
@@ -40,6 +42,21 @@ def test_a_revocation_is_in_every_crl_when_the_call_returns(nodes: Nodes) -> Non
         root.issue()
 
 
+def test_every_node_lists_a_certificate_when_the_call_returns(nodes: Nodes) -> None:
+    root = Authority.root(nodes.leader().connect("acm-pca"))
+
+    def counts(state: str) -> list[int]:
+        request = {"CertificateAuthorityArn": root.arn, "State": state, "Name": "web"}
+        pages = (AccessApi(node.endpoint, nodes.root).list_issued_certificates(**request) for node in nodes)
+        return [len(page["Certificates"]) for page in pages]
+
+    assert counts("ISSUED") == [0] * 3
+    leaf = root.issue()
+    assert counts("ISSUED") == [1] * 3
+    root.revoke(leaf)
+    assert (counts("ISSUED"), counts("REVOKED")) == ([0] * 3, [1] * 3)
+
+
 def test_different_crls_have_different_times(nodes: Nodes) -> None:
     root = Authority.root(nodes.leader().connect("acm-pca"))
     leaves = [root.issue() for _ in nodes]
@@ -65,3 +82,20 @@ def test_acme_through_a_follower_survives_the_leader(nodes: Nodes) -> None:
     assert fetch(str(account.url), "POST", message).problem == "badNonce"
     root.revoke(second := obtain(account)[0])
     assert root.revoked(crls(other)) == {first.serial_number, second.serial_number}
+
+
+def test_a_new_leader_renews(nodes: Nodes) -> None:
+    for node in nodes:
+        if not node.is_running:
+            node.start()
+    leader, (follower, _) = nodes.leader(), nodes.followers()
+    authority = Authority.pending(follower.connect("acm-pca"), "Root")
+    managed = Managed.due_soon(follower.connect("acm"), authority, seconds=8)
+    first = managed.certificate()
+    managed.wait_for_renewal("FAILED", "PCA_ACCESS_DENIED")
+    leader.kill()
+    nodes.leader()
+    follower.wait_until_ready()
+    permit_renewal(authority)
+    managed.wait_for_renewal("SUCCESS")
+    assert first.public_key() != managed.certificate().public_key() == managed.key().public_key()

@@ -12,6 +12,7 @@ import urllib.parse
 from collections.abc import Callable, Iterator
 
 import pytest
+from access_api import AccessApi
 from acme_client import Account
 from authorities import Authority, obtain, refused
 from botocore.compat import HAS_CRT
@@ -160,6 +161,7 @@ def known_part(found: object, expected: object) -> object:
 def check_changes(api: Api, stored: Stored) -> None:
     check_secrets(api)
     check_key_store(api, stored.known["key_store"])
+    check_inventory(api, stored.known)
     check_authority(api, stored.known["authority"])
     check_alarms(api, stored)
 
@@ -188,6 +190,17 @@ def check_key_store(api: Api, known: Json) -> None:
     for key in (known["key"], kms.create_key(Origin="AWS_CLOUDHSM", **store)["KeyMetadata"]["Arn"]):
         blob = kms.encrypt(KeyId=key, Plaintext=MESSAGE)["CiphertextBlob"]
         assert kms.decrypt(CiphertextBlob=blob)["Plaintext"] == MESSAGE
+
+
+def check_inventory(api: Api, known: Json) -> None:
+    inventory, authority = AccessApi(api.node.endpoint, known["credentials"]["root"]), known["authority"]
+    page = inventory.list_issued_certificates(CertificateAuthorityArn=authority["arn"], Name="web.example.com")
+    *direct, ordered = page["Certificates"]
+    assert "AcmeAccountId" in ordered
+    assert {int(it["Serial"], 16): it["State"] for it in direct} == {
+        x509.load_pem_x509_certificate(authority[name].encode()).serial_number: name.upper()
+        for name in ("issued", "revoked")
+    }
 
 
 def check_authority(api: Api, known: Json) -> None:

@@ -10,7 +10,7 @@ from programs import answers
 
 # How many operations are served, which is all that botocore knows of KMS.
 SERVED = {"kms": 56, "iam": 130, "sts": 7, "cloudtrail": 16, "cloudwatch": 19, "cloudhsmv2": 18}
-SERVED |= {"secretsmanager": 26, "resourcegroupstaggingapi": 5, "acm-pca": 15, "acm": 22}
+SERVED |= {"secretsmanager": 26, "resourcegroupstaggingapi": 5, "acm-pca": 18, "acm": 35}
 # Whose exceptions are one set of ours.
 FAMILIES = {
     "kms": ["kms"],
@@ -92,6 +92,9 @@ def in_our_names(name: str, shape: Shape) -> Shape:
 
 def comparable(name: str, shape: Shape) -> Shape:
     shape = {trait: value for trait, value in shape.items() if value is not None and value != []}
+    # An ACME domain validation also approves single labels and IP addresses.
+    if name == "DomainName":
+        shape.pop("pattern", None)
     if name == REORDERED:
         shape["members"] = sorted(shape["members"])
     return shape

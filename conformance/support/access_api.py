@@ -31,6 +31,9 @@ class AccessApi:
     def list_access(self, **request: object) -> dict[str, Any]:
         return self._call("ListAccess", request)
 
+    def list_issued_certificates(self, **request: object) -> dict[str, Any]:
+        return self._call("ListIssuedCertificates", request)
+
     def describe_health(self) -> list[dict[str, str]]:
         return list(self._call("DescribeHealth", {})["Conditions"])
 

@@ -82,7 +82,8 @@ def fetch(url: str, method: str = "GET", body: Json | None = None, media: str = 
     parts = urllib.parse.urlsplit(url)
     connection = http.client.HTTPConnection(parts.netloc, timeout=60)
     try:
-        connection.request(method, parts.path, None if body is None else json.dumps(body), {"Content-Type": media})
+        target = f"{parts.path}?{parts.query}" if parts.query else parts.path
+        connection.request(method, target, None if body is None else json.dumps(body), {"Content-Type": media})
         response = connection.getresponse()
         return Response(response.status, response.headers, response.read())
     finally:

@@ -1,7 +1,7 @@
-// Private CA, and the ACME endpoints of Certificate Manager.
+// Private CA and Certificate Manager.
 
 import assert from "node:assert/strict";
-import { createHmac, generateKeyPairSync, sign, X509Certificate } from "node:crypto";
+import { createHmac, createPrivateKey, generateKeyPairSync, sign, X509Certificate } from "node:crypto";
 import { ACM } from "@aws-sdk/client-acm";
 import { ACMPCA } from "@aws-sdk/client-acm-pca";
 import { IAM } from "@aws-sdk/client-iam";
@@ -37,6 +37,38 @@ export async function authorities(server, account) {
   await check(pca.listCertificateAuthorities({}), {
     CertificateAuthorities: [{ Arn: named.CertificateAuthorityArn, Status: "DISABLED" }],
   });
+}
+
+export async function managedCertificates(server, account) {
+  const [acm, pca] = [server.connect(ACM, account), server.connect(ACMPCA, account)];
+  const authority = await createRoot(pca);
+  const grantee = { ...authority, Principal: "acm.amazonaws.com" };
+  await pca.createPermission({ ...grantee, Actions: ["IssueCertificate", "GetCertificate", "ListPermissions"] });
+  await check(pca.listPermissions(authority), { Permissions: [{ ...grantee, CreatedAt: recent }] });
+  const DomainName = "web.example.com";
+  const { CertificateArn } = await acm.requestCertificate({ ...authority, DomainName });
+  const named = { CertificateArn };
+  const exported = await acm.exportCertificate({ ...named, Passphrase: Buffer.from("secret") });
+  const key = createPrivateKey({ key: exported.PrivateKey, passphrase: "secret" });
+  assert.ok(new X509Certificate(exported.Certificate).checkPrivateKey(key));
+  await check(acm.getCertificate(named), { Certificate: exported.Certificate });
+  await acm.renewCertificate(named);
+  await pca.deletePermission(grantee);
+  await acm.addTagsToCertificate({ ...named, Tags });
+  await acm.removeTagsFromCertificate({ ...named, Tags: [Tags[0]] });
+  await check(acm.listTagsForCertificate(named), { Tags: [Tags[1]] });
+  await acm.revokeCertificate({ ...named, RevocationReason: "SUPERSEDED" });
+  await check(acm.describeCertificate(named), {
+    Certificate: { DomainName, Status: "REVOKED", NotAfter: future, RenewalSummary: { RenewalStatus: "SUCCESS" } },
+  });
+  const imported = await acm.importCertificate({
+    Certificate: Buffer.from(exported.Certificate),
+    PrivateKey: Buffer.from(key.export({ type: "pkcs1", format: "pem" })),
+  });
+  const FilterStatement = { Not: { Filter: { AcmCertificateMetadataFilter: { Type: "IMPORTED" } } } };
+  await check(acm.searchCertificates({ FilterStatement }), { Results: [named] });
+  await acm.deleteCertificate(named);
+  await check(acm.listCertificates({}), { CertificateSummaryList: [{ CertificateArn: imported.CertificateArn }] });
 }
 
 export async function acme(server, account) {

@@ -2,16 +2,19 @@
 
 from functools import cached_property
 
-from authorities import Authority, Endpoint, csr, days, pem, policy, template
+from authorities import Authority, Endpoint, csr, days, new_key, pem, policy, template
 from cryptography import x509
+from managed import ACTIONS, PASSPHRASE, PRINCIPAL, Managed, permit_renewal, private_pem
 
 from .engine import Account, Case, Changes, Fails, Json, Service, Value, call, reading
 
 TAGS = [{"Key": key, "Value": "1"} for key in "ab"]
 MISSING = "11111111-1111-4111-8111-111111111111"
 NO_AUTHORITY = f"arn:aws:acm-pca:us-east-1:ACCOUNT:certificate-authority/{MISSING}"
+NO_CERTIFICATE = f"arn:aws:acm:us-east-1:ACCOUNT:certificate/{MISSING}"
 NO_ENDPOINT = f"arn:aws:acm:us-east-1:ACCOUNT:acme-endpoint/{MISSING}"
 CONFIGURATION = {"KeyAlgorithm": "EC_prime256v1", "SigningAlgorithm": "SHA256WITHECDSA", "Subject": {"Title": "a"}}
+KEY = new_key()
 CRL = {"Enabled": True, "CustomCname": "a.example"}
 SUBJECT = (
     "Organization OrganizationalUnit DistinguishedNameQualifier State CommonName SerialNumber Locality Title Surname "
@@ -56,6 +59,9 @@ class Authorities(Account):
             self.root.issue(self.root.csr(), "RootCACertificate", Validity=days(3650), ValidityNotBefore=since)
         )
 
+    def permitted(self) -> None:
+        permit_renewal(self.root)
+
     def second(self) -> None:
         Authority.pending(self.client, "Second")
 
@@ -90,6 +96,7 @@ PRIVATE_CA = Service(
     Authorities,
     observe=authorities,
     values={
+        "Actions": ACTIONS,
         "ApiPassthrough": PASSTHROUGH,
         "Certificate": "$renewal",
         "CertificateArn": "$leaf_arn",
@@ -98,6 +105,7 @@ PRIVATE_CA = Service(
         "CertificateAuthorityType": "ROOT",
         "CertificateSerial": "$leaf",
         "Csr": csr(),
+        "Principal": PRINCIPAL,
         "RevocationConfiguration": {"CrlConfiguration": CRL},
         "RevocationReason": "SUPERSEDED",
         "SigningAlgorithm": "SHA256WITHECDSA",
@@ -109,6 +117,7 @@ PRIVATE_CA = Service(
         **dict.fromkeys(SUBJECT.split(), "DE"),
         **dict.fromkeys(KEY_USAGES.split(), True),
         **dict.fromkeys(["KeyCertSign", "CRLSign"], Fails(True)),
+        "Actions": Fails(ACTIONS[:1]),
         "Certificate": Fails(b"text"),
         "CertificateArn": Fails(f"{NO_AUTHORITY}/certificate/1"),
         "CertificateAuthorityArn": Fails(NO_AUTHORITY),
@@ -135,12 +144,14 @@ PRIVATE_CA = Service(
         "ObjectIdentifier": "1.2.3.5",
         "OcspConfiguration": Fails({"Enabled": True}),
         "PermanentDeletionTimeInDays": 7,
+        "Principal": Fails("s3.amazonaws.com"),
         "ResourceOwner": "OTHER_ACCOUNTS",
         "ReturnValues": "CERTIFICATE",
         "S3BucketName": Fails("bucket"),
         "S3ObjectAcl": Fails("PUBLIC_READ"),
         "ServiceAffiliation": Fails({"ServiceAffiliationCode": "A"}),
         "SigningAlgorithm": "SHA384WITHECDSA",
+        "SourceAccount": Fails("111111111111"),
         "Status": "DISABLED",
         "Tags.Value": "2",
         "TemplateArn": Fails(template("EndEntityCertificate")),
@@ -150,6 +161,7 @@ PRIVATE_CA = Service(
         "ValidityNotBefore.Type": Fails("DAYS"),
         "ValidityNotBefore.Value": 100_000,
     },
+    harmless={"ListPermissions.MaxResults": "A CA has at most one permission."},
     # The suite `certificates` shows their effect: in a second request, a CSR, a CRL or a union.
     skipped=(
         "CrlDistributionPointExtensionConfiguration",
@@ -163,6 +175,7 @@ PRIVATE_CA = Service(
     ),
     cases={
         "DeleteCertificateAuthority": Case("disabled"),
+        "DeletePermission": Case("permitted"),
         "IssueCertificate": Case(
             "backdated",
             observe=issued,
@@ -205,6 +218,20 @@ class Endpoints(Authorities):
         trust = policy({"Principal": {"Service": "acm-acme.amazonaws.com"}, "Action": "sts:AssumeRole"})
         return self.connect("iam").create_role(RoleName="client", AssumeRolePolicyDocument=trust)["Role"]["Arn"]
 
+    @cached_property
+    def managed(self) -> str:
+        return Managed.request(self.client, self.root, Tags=TAGS).arn
+
+    @cached_property
+    def imported(self) -> bytes:
+        return pem(self.root.issue(csr(key=KEY)))
+
+    def another(self) -> None:
+        Managed.request(self.client, self.root, "a.example")
+
+    def exported(self) -> None:
+        Managed(self.client, self.managed).export()
+
     def more(self) -> None:
         self.client.create_acme_endpoint(**Endpoint.request(self.arn))
         self.client.create_acme_external_account_binding(AcmeEndpointArn=self.endpoint, RoleArn=self.role)
@@ -228,6 +255,22 @@ def endpoints(account: Endpoints, *_: Json) -> object:
     return found
 
 
+def certificates(account: Endpoints, *_: Json) -> object:
+    def state(managed: Managed) -> object:
+        found = managed.describe()
+        members = ("SubjectAlternativeNames", "KeyAlgorithm", "Options", "RevocationReason")
+        return [found.get(name) for name in members], managed.call("list_tags_for_certificate")["Tags"]
+
+    found = account.client.search_certificates()["Results"]
+    return [state(Managed(account.client, it["CertificateArn"])) for it in found]
+
+
+def found_names(_account: Endpoints, _request: Json, response: Json) -> object:
+    names = " ".join(it["X509Attributes"]["Subject"]["CommonName"] for it in response["Results"])
+    response.clear()
+    return names
+
+
 NO_DOMAIN = f"{NO_ENDPOINT}/acme-domain-validation/{MISSING}"
 NO_BINDING = f"{NO_ENDPOINT}/acme-external-account-binding/{MISSING}"
 CERTIFICATE_MANAGER = Service(
@@ -239,11 +282,17 @@ CERTIFICATE_MANAGER = Service(
         "AcmeEndpointArn": "$endpoint",
         "AcmeExternalAccountBindingArn": "$binding",
         "AuthorizationBehavior": "PRE_APPROVED",
+        "Certificate": "$imported",
+        "CertificateArn": "$managed",
         "CertificateAuthority": {"PublicCertificateAuthority": {}},
         "DomainName": "a.example",
         "Expiration": days(1),
+        "Options": {},
+        "Passphrase": PASSPHRASE,
         "PrevalidationOptions": {"DnsPrevalidation": {"DomainScope": {"Subdomains": "ENABLED"}}},
+        "PrivateKey": private_pem(KEY),
         "ResourceArn": "$endpoint",
+        "RevocationReason": "SUPERSEDED",
         "RoleArn": "$role",
         "TagKeys": ["a"],
         "Tags": TAGS,
@@ -274,9 +323,47 @@ CERTIFICATE_MANAGER = Service(
         "Tags.Value": "2",
         "UpdateAcmeDomainValidation.PrevalidationOptions.DnsPrevalidation.DomainScope.Wildcards": "DISABLED",
         "Wildcards": "ENABLED",
+        # Certificates.
+        **dict.fromkeys(["Certificate", "CertificateChain", "PrivateKey", "Passphrase"], Fails(b"text\n")),
+        "CertificateArn": Fails(NO_CERTIFICATE),
+        "CertificateAuthorityArn": Fails(NO_AUTHORITY),
+        "CertificateKeyPairOrigins": ["ACME"],
+        "CertificateStatuses": ["EXPIRED"],
+        "CertificateTransparencyLoggingPreference": "ENABLED",
+        "CertificateUsage": Fails("CLIENT_AUTH_ONLY"),
+        "DomainValidationOptions": Fails([{"DomainName": "a.example", "ValidationDomain": "a.example"}]),
+        "Export": "DISABLED",
+        "exportOption": "DISABLED",
+        "extendedKeyUsage": ["CODE_SIGNING"],
+        "KeyAlgorithm": "EC_secp384r1",
+        "keyTypes": ["RSA_4096"],
+        "keyUsage": ["CRL_SIGNING"],
+        "ListCertificates.SortOrder": Fails("ASCENDING"),
+        "MaxItems": 1,
+        "RevocationReason": "KEY_COMPROMISE",
+        "RootHierarchyType": Fails("N2_AMAZON_MANAGED"),
+        "RootHierarchyTypes": ["N2_AMAZON_MANAGED"],
+        "SearchCertificates.SortBy": "COMMON_NAME",
+        "SortOrder": "DESCENDING",
+        "SubjectAlternativeNames": ["c.example"],
+        "ValidationMethod": Fails("DNS"),
     },
-    skipped=("IdempotencyToken",),
+    # The suite `certificates` shows their effect. FilterStatement is recursive.
+    skipped=("FilterStatement", "IdempotencyToken"),
     cases={
+        **{
+            operation: Case(observe=certificates)
+            for operation in (
+                "AddTagsToCertificate",
+                "ImportCertificate",
+                "RemoveTagsFromCertificate",
+                "RevokeCertificate",
+            )
+        },
+        "ListCertificates": Case("managed another", Includes={"keyTypes": ["EC_prime256v1"]}),
+        "RenewCertificate": Case("permitted exported"),
+        "RequestCertificate": Case(observe=certificates, CertificateAuthorityArn="$arn", KeyAlgorithm="EC_prime256v1"),
+        "SearchCertificates": Case("managed another", observe=found_names),
         "CreateAcmeEndpoint": Case(Tags=[*TAGS, {"Key": "strongroom:authority", "Value": "$arn"}]),
         "RevokeAcmeAccount": Case(observe=reading("ListAcmeAccounts", AcmeEndpointArn="$endpoint")),
         **{

@@ -1,9 +1,84 @@
-# ACM serves only ACME endpoints, for which the provider has no resources.
-
 variable "revision" {
   type = number
 }
 
+resource "aws_acmpca_certificate_authority" "root" {
+  type = "ROOT"
+
+  certificate_authority_configuration {
+    key_algorithm     = "EC_prime256v1"
+    signing_algorithm = "SHA256WITHECDSA"
+
+    subject {
+      common_name = "Example Root"
+    }
+  }
+
+  tags = { revision = var.revision }
+}
+
+resource "aws_acmpca_certificate" "root" {
+  certificate_authority_arn   = aws_acmpca_certificate_authority.root.arn
+  certificate_signing_request = aws_acmpca_certificate_authority.root.certificate_signing_request
+  signing_algorithm           = "SHA256WITHECDSA"
+  template_arn                = "arn:aws:acm-pca:::template/RootCACertificate/V1"
+
+  validity {
+    type  = "YEARS"
+    value = 10
+  }
+}
+
+resource "aws_acmpca_certificate_authority_certificate" "root" {
+  certificate_authority_arn = aws_acmpca_certificate_authority.root.arn
+  certificate               = aws_acmpca_certificate.root.certificate
+}
+
+resource "aws_acmpca_permission" "renewal" {
+  certificate_authority_arn = aws_acmpca_certificate_authority.root.arn
+  principal                 = "acm.amazonaws.com"
+  actions                   = ["GetCertificate", "IssueCertificate", "ListPermissions"]
+}
+
+resource "aws_acm_certificate" "web" {
+  certificate_authority_arn = aws_acmpca_certificate_authority_certificate.root.certificate_authority_arn
+  domain_name               = "web.example.com"
+  subject_alternative_names = ["*.web.example.com"]
+  # The change removes one tag, modifies one and adds one.
+  tags = { revision = var.revision, "only-${var.revision}" = "" }
+}
+
+data "aws_acm_certificate" "web" {
+  domain = aws_acm_certificate.web.domain_name
+  types  = [aws_acm_certificate.web.type]
+
+  lifecycle {
+    postcondition {
+      condition     = self.arn == aws_acm_certificate.web.arn && self.certificate_chain == aws_acmpca_certificate.root.certificate
+      error_message = "Another certificate was found."
+    }
+  }
+}
+
 output "imports" {
-  value = {}
+  value = {
+    "aws_acm_certificate.web"                           = aws_acm_certificate.web.arn
+    "aws_acmpca_certificate.root"                       = aws_acmpca_certificate.root.arn
+    "aws_acmpca_certificate_authority.root"             = aws_acmpca_certificate_authority.root.arn
+    "aws_acmpca_certificate_authority_certificate.root" = aws_acmpca_certificate_authority.root.arn
+  }
+}
+
+output "unchangeable" {
+  value = ["aws_acmpca_certificate", "aws_acmpca_certificate_authority_certificate", "aws_acmpca_permission"]
+}
+
+output "not_importable" {
+  value = ["aws_acmpca_permission"]
+}
+
+output "import_differences" {
+  value = {
+    aws_acmpca_certificate = ["certificate_signing_request", "signing_algorithm", "template_arn", "validity"]
+  }
 }

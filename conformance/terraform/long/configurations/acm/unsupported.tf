@@ -1,12 +1,10 @@
-resource "aws_acm_certificate" "unsupported" {
+# Fails with: cannot issue publicly trusted certificates
+resource "aws_acm_certificate" "public" {
   domain_name       = "web.example.com"
   validation_method = "DNS"
 }
 
+# Fails with: no validation necessary
 resource "aws_acm_certificate_validation" "unsupported" {
-  certificate_arn = "arn:aws:acm:us-east-1:000000000000:certificate/00000000-0000-4000-8000-000000000000"
-}
-
-data "aws_acm_certificate" "unsupported" {
-  domain = "web.example.com"
+  certificate_arn = aws_acm_certificate.web.arn
 }

@@ -1,9 +1,3 @@
-resource "aws_acmpca_permission" "unsupported" {
-  certificate_authority_arn = aws_acmpca_certificate_authority.root.arn
-  principal                 = "acm.amazonaws.com"
-  actions                   = ["GetCertificate", "IssueCertificate", "ListPermissions"]
-}
-
 resource "aws_acmpca_policy" "unsupported" {
   resource_arn = aws_acmpca_certificate_authority.root.arn
   policy = jsonencode({
