@@ -49,7 +49,7 @@ struct Arguments {
     #[arg(long)]
     expect: Option<String>,
     /// Instead of KMS: the service of the operation
-    #[arg(long, requires = "body", value_parser = ["secretsmanager", "acm-pca"], conflicts_with_all = ["create", "path", "object"])]
+    #[arg(long, requires = "body", value_parser = ["secretsmanager", "acm-pca", "strongroom"], conflicts_with_all = ["create", "path", "object"])]
     service: Option<String>,
     /// Instead of a load: a list of secrets that is read to its end, again and again
     #[arg(long, conflicts_with = "body")]
