@@ -40,9 +40,10 @@ def test_a_subordinate_whose_certificate_terraform_is_replacing(root: Authority)
 def test_a_disabled_and_a_deleted_ca(root: Authority) -> None:
     request, issued = root.csr(), root.issue()
     root.call("update_certificate_authority", Status="DISABLED")
-    for arguments in [(), (request, "RootCACertificate")]:
-        with refused("InvalidState", CANNOT_ISSUE):
-            root.issue(*arguments)
+    with refused("InvalidState", CANNOT_ISSUE):
+        root.issue()
+    with refused("InvalidState", CANNOT_ISSUE):
+        root.issue(request, "RootCACertificate")
     root.call("delete_certificate_authority")
     with refused("InvalidState", CANNOT_ISSUE):
         root.issue()

@@ -229,7 +229,7 @@ def test_an_object_folder_that_fills(folder: pathlib.Path) -> None:
     if subprocess.run(["mount", "-t", "tmpfs", "-o", "size=74m,mode=700", "tmpfs", disk], check=False).returncode:
         pytest.skip("mounting a small disk needs root")
     with Deployment(folder) as site, DevServer(folder, "--service", "s3.amazonaws.com=s3.sock").running() as server:
-        site.callback(subprocess.run, ["umount", "--lazy", disk], check=True)
+        site.callback(subprocess.check_call, ["umount", "--lazy", str(disk)])
         site.gateway("--folder", disk / "objects", data=str(server.data))
         # The gateway keeps 64 MiB in reserve.
         room = os.statvfs(disk).f_bavail * os.statvfs(disk).f_frsize - (64 << 20)
