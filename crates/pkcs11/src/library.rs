@@ -8,7 +8,7 @@ use cryptoki_sys::{
     CK_SESSION_HANDLE, CK_SLOT_ID, CKR_GENERAL_ERROR, CKR_SESSION_COUNT,
     CKR_SESSION_HANDLE_INVALID, CKR_SLOT_ID_INVALID,
 };
-use strongroom_hsm_client::Configuration;
+use strongroom_hsm_client::{Cluster, Configuration};
 
 use crate::error::{Result, Rv};
 use crate::session::Session;
@@ -35,7 +35,15 @@ impl Library {
                 report_configuration_error(&error);
                 Rv(CKR_GENERAL_ERROR)
             })?;
-        let slots = (0..).zip(&configuration.clusters);
+        Self::with_clusters(&configuration.clusters)
+    }
+
+    /// Creates a slot for each cluster.
+    ///
+    /// # Errors
+    /// Those of [`Slot::new`].
+    pub(crate) fn with_clusters(clusters: &[Cluster]) -> Result<Self> {
+        let slots = (0..).zip(clusters);
         let slots = slots.map(|(id, cluster)| Slot::new(id, cluster).map(Arc::new));
         Ok(Self {
             slots: slots.collect::<Result<_>>()?,

@@ -73,6 +73,20 @@ impl SignatureOperation {
         }
     }
 
+    /// Creates an operation whose input is already hashed, if the mechanism signs a digest.
+    pub(crate) fn prehashed(mode: SignMode, mechanism: Mechanism, key: Key) -> Self {
+        Self {
+            input: Input::Buffered(Vec::new().into()),
+            ..Self::new(mode, mechanism, key)
+        }
+    }
+
+    /// Returns the signature of a complete message.
+    pub(crate) fn sign_all(&mut self, slot: &Slot, data: &[u8]) -> Result<Secret<Vec<u8>>> {
+        self.absorb(slot, data)?;
+        self.sign(slot)
+    }
+
     /// Adds one part of a multi-part message.
     pub(crate) fn update(&mut self, slot: &Slot, data: &[u8]) -> Result<Status> {
         self.is_multi_part = true;
@@ -93,8 +107,7 @@ impl SignatureOperation {
         if !out.reserve(self.length()?)? {
             return Ok(Status::Active);
         }
-        self.absorb(slot, data)?;
-        out.write(self.sign(slot)?.expose())?;
+        out.write(self.sign_all(slot, data)?.expose())?;
         Ok(Status::Finished)
     }
 
