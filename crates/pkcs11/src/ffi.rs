@@ -11,4 +11,5 @@ mod fork;
 mod instance;
 mod interfaces;
 mod iv_buffer;
+mod jni;
 mod parameters;

@@ -2,12 +2,15 @@
 //!
 //! Sessions, digests, public-key operations, padding and attribute conversion run in the
 //! application's process. Everything that needs a secret or private key runs in the HSM. The
-//! library starts no threads, and no panic crosses the C boundary.
+//! library starts no threads, and no panic crosses the C boundary. It also holds the native half of
+//! the Java provider.
 //!
 //! Section numbers refer to PKCS#11 3.1 unless another version is named.
 
 // Each group of modules uses only the groups after it.
 mod ffi;
+
+mod java;
 
 mod functions;
 
