@@ -1,0 +1,11 @@
+package com.amazonaws.cloudhsm.jce.provider.attributes;
+
+/** The values of {@link KeyAttribute#OBJECT_CLASS}. */
+public enum ObjectClassType {
+    /** The public key of a pair. */
+    PUBLIC_KEY,
+    /** The private key of a pair. */
+    PRIVATE_KEY,
+    /** A symmetric key. */
+    SECRET_KEY
+}
