@@ -1,0 +1,106 @@
+package com.amazonaws.cloudhsm.jce.provider;
+
+import java.io.IOException;
+import java.math.BigInteger;
+import java.nio.ByteBuffer;
+import java.security.AlgorithmParameters;
+import java.security.spec.AlgorithmParameterSpec;
+import java.security.spec.ECParameterSpec;
+import java.security.spec.ECPoint;
+import java.security.spec.InvalidParameterSpecException;
+import strongroom.jce.HsmException;
+import strongroom.jce.HsmObject;
+import strongroom.jce.Pkcs11;
+import strongroom.jce.Status;
+
+/** Converts curves and points between the JCA's types and the encodings of PKCS#11. */
+final class Curves {
+    private static final byte OCTET_STRING = 4;
+    private static final byte UNCOMPRESSED = 4;
+
+    private Curves() {}
+
+    /** Returns the object identifier of a curve that is given by name, size or parameters. */
+    static byte[] encode(AlgorithmParameterSpec curve) throws HsmException {
+        try {
+            AlgorithmParameters parameters = newParameters();
+            parameters.init(curve);
+            return parameters.getEncoded();
+        } catch (InvalidParameterSpecException | IOException e) {
+            throw unknown();
+        }
+    }
+
+    static ECParameterSpec decode(byte[] identifier) throws HsmException {
+        try {
+            AlgorithmParameters parameters = newParameters();
+            parameters.init(identifier);
+            return parameters.getParameterSpec(ECParameterSpec.class);
+        } catch (InvalidParameterSpecException | IOException e) {
+            throw unknown();
+        }
+    }
+
+    /** Returns the curve of a key in the HSM. */
+    static ECParameterSpec of(HsmObject key) {
+        try {
+            return decode(key.attributes().bytes(Pkcs11.CKA_EC_PARAMS));
+        } catch (HsmException e) {
+            throw Failures.unchecked(e);
+        }
+    }
+
+    /** Returns an uncompressed point (SEC 1 §2.3.3) in a DER OCTET STRING. */
+    static byte[] encodePoint(ECPoint point, ECParameterSpec curve) throws HsmException {
+        int size = fieldBytes(curve);
+        if (point == ECPoint.POINT_INFINITY || !fits(point.getAffineX(), size)
+            || !fits(point.getAffineY(), size)) {
+            throw new HsmException(Status.PUBLIC_KEY_INVALID, "the point is not on the curve");
+        }
+        ByteBuffer encoded = ByteBuffer.allocate(1 + 2 * size).put(UNCOMPRESSED);
+        encoded.put(fixed(point.getAffineX(), size)).put(fixed(point.getAffineY(), size));
+        return der(OCTET_STRING, encoded.array());
+    }
+
+    static ECPoint decodePoint(byte[] encoded, ECParameterSpec curve) {
+        int size = fieldBytes(curve);
+        return new ECPoint(
+                new BigInteger(1, encoded, encoded.length - 2 * size, size),
+                new BigInteger(1, encoded, encoded.length - size, size));
+    }
+
+    static int fieldBytes(ECParameterSpec curve) {
+        return (curve.getCurve().getField().getFieldSize() + Byte.SIZE - 1) / Byte.SIZE;
+    }
+
+    static boolean fits(BigInteger number, int size) {
+        return number.signum() >= 0 && number.bitLength() <= Byte.SIZE * size;
+    }
+
+    /** Returns a number that {@link #fits} in exactly {@code size} bytes. */
+    static byte[] fixed(BigInteger number, int size) {
+        byte[] minimal = number.toByteArray();
+        byte[] fixed = new byte[size];
+        int length = Math.min(minimal.length, size);
+        System.arraycopy(minimal, minimal.length - length, fixed, size - length, length);
+        return fixed;
+    }
+
+    /** Returns a DER value with at most 255 bytes of content. */
+    static byte[] der(byte tag, byte[] content) {
+        boolean isLong = content.length >= 0x80;
+        ByteBuffer value = ByteBuffer.allocate((isLong ? 3 : 2) + content.length).put(tag);
+        if (isLong) {
+            value.put((byte) 0x81);
+        }
+        return value.put((byte) content.length).put(content).array();
+    }
+
+    private static AlgorithmParameters newParameters() {
+        return Jdk.require(() -> AlgorithmParameters.getInstance("EC", "SunEC"));
+    }
+
+    private static HsmException unknown() {
+        return new HsmException(Status.ATTRIBUTE_INVALID, "unknown curve; use one of EcParams");
+    }
+}

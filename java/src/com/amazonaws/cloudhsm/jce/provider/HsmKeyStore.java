@@ -1,0 +1,261 @@
+package com.amazonaws.cloudhsm.jce.provider;
+
+import java.io.IOException;
+import java.io.InputStream;
+import java.io.OutputStream;
+import java.security.InvalidKeyException;
+import java.security.Key;
+import java.security.KeyStore;
+import java.security.KeyStoreException;
+import java.security.KeyStoreSpi;
+import java.security.NoSuchAlgorithmException;
+import java.security.PrivateKey;
+import java.security.PublicKey;
+import java.security.UnrecoverableEntryException;
+import java.security.UnrecoverableKeyException;
+import java.security.cert.Certificate;
+import java.security.cert.CertificateException;
+import java.security.cert.X509Certificate;
+import java.util.Collections;
+import java.util.Date;
+import java.util.Enumeration;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Set;
+import java.util.stream.Stream;
+import javax.crypto.SecretKey;
+import strongroom.jce.Attributes;
+import strongroom.jce.HsmException;
+import strongroom.jce.HsmObject;
+import strongroom.jce.Pkcs11;
+
+/** The key store: the user's keys by label, and certificates from a file. Keys need no password. */
+final class HsmKeyStore extends KeyStoreSpi {
+    private final Token token;
+    /** Session keys that become token keys when the store is saved, by alias. */
+    private final Map<String, CloudHsmKey> unsaved = new LinkedHashMap<>();
+    private CertificateFile file = new CertificateFile();
+
+    HsmKeyStore(Token token) {
+        this.token = token;
+    }
+
+    @Override
+    public synchronized void engineLoad(InputStream in, char[] password)
+            throws IOException, NoSuchAlgorithmException, CertificateException {
+        file = CertificateFile.read(in, password);
+        unsaved.clear();
+    }
+
+    @Override
+    public synchronized void engineStore(OutputStream out, char[] password)
+            throws IOException, NoSuchAlgorithmException, CertificateException {
+        // The file is written first, because the caller has already truncated its old content.
+        if (out != null) {
+            file.write(out, password);
+        }
+        for (String alias : List.copyOf(unsaved.keySet())) {
+            try {
+                persist(unsaved.get(alias));
+            } catch (HsmException e) {
+                throw new IOException("cannot store the key " + alias + ": " + e.getMessage(), e);
+            }
+            unsaved.remove(alias);
+        }
+    }
+
+    @Override
+    public synchronized Key engineGetKey(String alias, char[] password)
+            throws UnrecoverableKeyException {
+        List<HsmObject> found = labelled(alias);
+        if (found.size() > 1) {
+            throw new UnrecoverableKeyException(
+                    found.size() + " keys have the label " + alias
+                    + "; use KeyStoreWithAttributes");
+        }
+        if (found.isEmpty()) {
+            return null;
+        }
+        // Only the instance that was set follows the key when it becomes a token key.
+        CloudHsmKey key = token.key(found.get(0));
+        return key.equals(unsaved.get(alias)) ? unsaved.get(alias) : key;
+    }
+
+    @Override
+    public synchronized KeyStore.Entry engineGetEntry(
+            String alias, KeyStore.ProtectionParameter protection)
+            throws UnrecoverableEntryException {
+        if (engineIsCertificateEntry(alias)) {
+            return new KeyStore.TrustedCertificateEntry(file.trusted.get(alias));
+        }
+        Key key = engineGetKey(alias, null);
+        if (key instanceof SecretKey secret) {
+            return new KeyStore.SecretKeyEntry(secret);
+        }
+        if (key instanceof PrivateKey privateKey && file.chains.containsKey(alias)) {
+            return new KeyStore.PrivateKeyEntry(privateKey, engineGetCertificateChain(alias));
+        }
+        if (key != null) {
+            throw new UnrecoverableEntryException(alias + " has no certificate; call getKey()");
+        }
+        return null;
+    }
+
+    @Override
+    public synchronized void engineSetKeyEntry(
+            String alias, Key key, char[] password, Certificate[] chain) throws KeyStoreException {
+        boolean isOwn = key instanceof CloudHsmKey own && own.token() == token;
+        boolean isTaken = labelled(alias)
+                                  .stream()
+                                  .filter(other -> !isPublic(other) || key instanceof PublicKey)
+                                  .anyMatch(other -> !token.key(other).equals(key));
+        if (alias.isEmpty() || isTaken || engineIsCertificateEntry(alias)) {
+            throw new KeyStoreException("the alias \"" + alias + "\" is empty or already in use");
+        }
+        try {
+            CloudHsmKey own =
+                    isOwn ? label(token.own(key), alias) : Imports.copy(token, key, alias);
+            if (!own.attributes().flag(Pkcs11.CKA_TOKEN)) {
+                unsaved.put(alias, own);
+            }
+        } catch (InvalidKeyException | HsmException e) {
+            throw new KeyStoreException(e.getMessage(), e);
+        }
+        if (chain == null || chain.length == 0) {
+            file.chains.remove(alias);
+        } else {
+            file.chains.put(alias, List.of(chain));
+        }
+    }
+
+    @Override
+    public void engineSetKeyEntry(String alias, byte[] key, Certificate[] chain)
+            throws KeyStoreException {
+        throw new KeyStoreException("pass a Key instead of its protected bytes");
+    }
+
+    @Override
+    public synchronized void engineSetCertificateEntry(String alias, Certificate certificate)
+            throws KeyStoreException {
+        if (alias.isEmpty() || engineContainsAlias(alias)) {
+            throw new KeyStoreException("the alias \"" + alias + "\" is empty or already in use");
+        }
+        file.trusted.put(alias, Objects.requireNonNull(certificate));
+    }
+
+    @Override
+    public synchronized void engineDeleteEntry(String alias) throws KeyStoreException {
+        if (file.trusted.remove(alias) != null) {
+            return;
+        }
+        if (!labelled(alias).isEmpty()) {
+            throw new KeyStoreException(
+                    "a key store deletes no key; call destroy(), or use the CloudHSM CLI");
+        }
+        file.chains.remove(alias);
+        unsaved.remove(alias);
+    }
+
+    @Override
+    public synchronized Certificate[] engineGetCertificateChain(String alias) {
+        List<Certificate> chain = file.chains.get(alias);
+        return chain == null ? null : chain.toArray(Certificate[] ::new);
+    }
+
+    @Override
+    public synchronized Certificate engineGetCertificate(String alias) {
+        return file.certificate(alias);
+    }
+
+    @Override
+    public synchronized String engineGetCertificateAlias(Certificate certificate) {
+        Stream<String> aliases = file.aliases().stream();
+        return aliases.filter(alias -> file.certificate(alias).equals(certificate))
+                .findFirst()
+                .orElse(null);
+    }
+
+    /** Returns the start of the certificate's validity, or null: the HSM records no dates. */
+    @Override
+    public Date engineGetCreationDate(String alias) {
+        return engineGetCertificate(alias) instanceof X509Certificate x509 ? x509.getNotBefore()
+                                                                           : null;
+    }
+
+    @Override
+    public Enumeration<String> engineAliases() {
+        return Collections.enumeration(aliases());
+    }
+
+    @Override
+    public int engineSize() {
+        return aliases().size();
+    }
+
+    @Override
+    public boolean engineContainsAlias(String alias) {
+        return engineIsCertificateEntry(alias) || engineIsKeyEntry(alias);
+    }
+
+    @Override
+    public synchronized boolean engineIsKeyEntry(String alias) {
+        return !engineIsCertificateEntry(alias)
+                && (file.chains.containsKey(alias) || !labelled(alias).isEmpty());
+    }
+
+    @Override
+    public synchronized boolean engineIsCertificateEntry(String alias) {
+        return file.trusted.containsKey(alias);
+    }
+
+    private synchronized Set<String> aliases() {
+        Set<String> aliases = file.aliases();
+        find(new Attributes()).forEach(key -> aliases.add(key.attributes().text(Pkcs11.CKA_LABEL)));
+        aliases.remove("");
+        return aliases;
+    }
+
+    /** Returns the keys with a label. A public key counts only if no other kind has the label. */
+    private List<HsmObject> labelled(String alias) {
+        List<HsmObject> all = find(new Attributes().put(Pkcs11.CKA_LABEL, alias));
+        List<HsmObject> hidden = all.stream().filter(key -> !isPublic(key)).toList();
+        return hidden.isEmpty() ? all : hidden;
+    }
+
+    private List<HsmObject> find(Attributes template) {
+        try {
+            return token.findKeys(template);
+        } catch (HsmException e) {
+            throw Failures.unchecked(e);
+        }
+    }
+
+    /** Labels a key that has no label. Renaming it would hide it from other programs. */
+    private CloudHsmKey label(CloudHsmKey key, String alias)
+            throws HsmException, KeyStoreException {
+        key.rebind(token.hsm().get(key.handle()));
+        if (key.label().isEmpty()) {
+            key.rebind(
+                    token.hsm().set(key.handle(), new Attributes().put(Pkcs11.CKA_LABEL, alias)));
+        } else if (!key.label().equals(alias)) {
+            throw new KeyStoreException("the alias must be the key's label, " + key.label());
+        }
+        return key;
+    }
+
+    /** Replaces a session key with a token key. */
+    private void persist(CloudHsmKey key) throws HsmException {
+        if (key.isDestroyed() || key.attributes().flag(Pkcs11.CKA_TOKEN)) {
+            return;
+        }
+        long session = key.handle();
+        key.rebind(token.hsm().copy(session, new Attributes().put(Pkcs11.CKA_TOKEN, true)));
+        token.hsm().destroy(session);
+    }
+
+    private static boolean isPublic(HsmObject key) {
+        return key.attributes().number(Pkcs11.CKA_CLASS) == Pkcs11.CKO_PUBLIC_KEY;
+    }
+}

@@ -1,0 +1,84 @@
+package com.amazonaws.cloudhsm.jce.provider;
+
+import com.amazonaws.cloudhsm.jce.jni.exception.ProviderInitializationException;
+import com.amazonaws.cloudhsm.jce.provider.attributes.KeyAttribute;
+import java.security.InvalidKeyException;
+import java.security.Key;
+import java.util.List;
+import strongroom.jce.Attributes;
+import strongroom.jce.Hsm;
+import strongroom.jce.HsmException;
+import strongroom.jce.HsmObject;
+import strongroom.jce.Pkcs11;
+
+/**
+ * What the engines and keys of one provider share.
+ *
+ * @param hsm the cluster
+ * @param validatesAtInit whether initializing an engine asks the HSM if the key still exists
+ */
+record Token(Hsm hsm, boolean validatesAtInit) {
+    static Token open(String toml, String cluster, boolean validatesAtInit) {
+        try {
+            return new Token(Hsm.open(toml, cluster), validatesAtInit);
+        } catch (HsmException e) {
+            throw new ProviderInitializationException(e);
+        }
+    }
+
+    /** Returns the Java key for an object of the HSM. */
+    CloudHsmKey key(HsmObject object) {
+        long type = object.attributes().number(Pkcs11.CKA_KEY_TYPE);
+        long objectClass = object.attributes().number(Pkcs11.CKA_CLASS);
+        boolean isPublic = objectClass == Pkcs11.CKO_PUBLIC_KEY;
+        if (objectClass == Pkcs11.CKO_SECRET_KEY) {
+            return new HsmSecretKey(this, object, null);
+        }
+        if (type == Pkcs11.CKK_RSA) {
+            return isPublic ? new RsaPublicKey(this, object) : new RsaPrivateKey(this, object);
+        }
+        return isPublic ? new EcPublicKey(this, object) : new EcPrivateKey(this, object);
+    }
+
+    /** Returns the matching objects that {@link #key} can represent. */
+    List<HsmObject> findKeys(Attributes template) throws HsmException {
+        return hsm.find(template).stream().filter(Token::isSupportedKey).toList();
+    }
+
+    /** Returns {@code key} if it belongs to this provider. */
+    CloudHsmKey own(Key key) throws InvalidKeyException {
+        if (!(key instanceof CloudHsmKey own) || own.token() != this) {
+            throw new InvalidKeyException(
+                    "the key belongs to another provider; import it with translateKey()");
+        }
+        if (own.isDestroyed()) {
+            throw new InvalidKeyException("the key has been destroyed");
+        }
+        return own;
+    }
+
+    /** Returns {@code key} if it also has this type, and the attribute {@code usage} is true. */
+    CloudHsmKey usable(Key key, int type, KeyAttribute usage) throws InvalidKeyException {
+        CloudHsmKey own = own(key);
+        if (own.type() != type) {
+            throw new InvalidKeyException("this algorithm takes no " + key.getAlgorithm() + " key");
+        }
+        int flag = Templates.typeOf(usage);
+        try {
+            // Another program may have changed the attribute. The HSM has the last word anyway.
+            boolean asks = validatesAtInit || !own.attributes().flag(flag);
+            if (asks && !hsm.get(own.handle()).attributes().flag(flag)) {
+                throw new InvalidKeyException("the key's attribute " + usage + " is not true");
+            }
+        } catch (HsmException e) {
+            throw Failures.ofKey(e);
+        }
+        return own;
+    }
+
+    static boolean isSupportedKey(HsmObject object) {
+        long type = object.attributes().number(Pkcs11.CKA_KEY_TYPE);
+        return type == Pkcs11.CKK_RSA || type == Pkcs11.CKK_EC
+                || object.attributes().number(Pkcs11.CKA_CLASS) == Pkcs11.CKO_SECRET_KEY;
+    }
+}
