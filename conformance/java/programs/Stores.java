@@ -1,0 +1,127 @@
+import com.amazonaws.cloudhsm.jce.provider.CloudHsmProvider;
+import com.amazonaws.cloudhsm.jce.provider.KeyStoreWithAttributes;
+import com.amazonaws.cloudhsm.jce.provider.attributes.KeyAttribute;
+import com.amazonaws.cloudhsm.jce.provider.attributes.KeyAttributesMap;
+import com.amazonaws.cloudhsm.jce.provider.attributes.KeyReferenceSpec;
+import com.amazonaws.cloudhsm.jce.provider.attributes.KeyType;
+import java.io.ByteArrayInputStream;
+import java.io.ByteArrayOutputStream;
+import java.io.IOException;
+import java.net.InetAddress;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.security.KeyStore;
+import java.security.KeyStoreException;
+import java.security.Provider;
+import java.security.UnrecoverableKeyException;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.Future;
+import javax.crypto.SecretKey;
+import javax.net.ssl.KeyManagerFactory;
+import javax.net.ssl.SSLContext;
+import javax.net.ssl.SSLSocket;
+import javax.net.ssl.TrustManagerFactory;
+
+/** The key store, with keys that keytool makes and a TLS server uses. */
+final class Stores {
+    private static final char[] PASSWORD = "changeit".toCharArray();
+
+    private Stores() {}
+
+    public static void main(String[] args) throws Exception {
+        Provider hsm = Fixtures.provider();
+        for (String algorithm : List.of("RSA", "EC")) {
+            Path file = Path.of(algorithm + ".p12");
+            keytool(file,
+                    "-genkeypair -alias Web" + algorithm + " -dname CN=localhost -keyalg "
+                            + algorithm);
+            KeyStore store = KeyStore.getInstance("CloudHSM");
+            store.load(new ByteArrayInputStream(Files.readAllBytes(file)), PASSWORD);
+            for (String protocol : List.of("TLSv1.2", "TLSv1.3")) {
+                handshake(store, protocol);
+            }
+        }
+        entries(hsm);
+    }
+
+    /** Without -providerName, keytool generates the key itself and the key store imports it. */
+    private static void keytool(Path file, String command) throws Exception {
+        String options = " -storetype CLOUDHSM -storepass changeit -keypass changeit"
+                + " -J-XX:TieredStopAtLevel=1 -J-DHSM_USER=user -J-DHSM_PASSWORD=1234 -providerClass ";
+        List<String> words = new ArrayList<>(List.of(
+                ("keytool " + command + options + CloudHsmProvider.class.getName()).split(" ")));
+        words.addAll(
+                List.of("-keystore", file.toString(), "-providerPath",
+                        System.getProperty("java.class.path")));
+        Process keytool = new ProcessBuilder(words).redirectErrorStream(true).start();
+        keytool.getOutputStream().close();
+        String printed =
+                new String(keytool.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
+        Check.that(keytool.waitFor() == 0, printed);
+    }
+
+    private static void handshake(KeyStore store, String protocol) throws Exception {
+        KeyManagerFactory keys =
+                KeyManagerFactory.getInstance(KeyManagerFactory.getDefaultAlgorithm());
+        keys.init(store, PASSWORD);
+        TrustManagerFactory trust = TrustManagerFactory.getInstance("PKIX");
+        trust.init(store);
+        SSLContext context = SSLContext.getInstance(protocol);
+        context.init(keys.getKeyManagers(), trust.getTrustManagers(), null);
+        InetAddress loopback = InetAddress.getLoopbackAddress();
+        ExecutorService executor = Executors.newSingleThreadExecutor();
+        try (var listener = context.getServerSocketFactory().createServerSocket(0, 1, loopback);
+             var client =
+                     context.getSocketFactory().createSocket(loopback, listener.getLocalPort());
+             var server = listener.accept()) {
+            Future<Integer> received = executor.submit(() -> client.getInputStream().read());
+            server.getOutputStream().write(42);
+            Check.that(received.get() == 42, protocol);
+            Check.that(((SSLSocket) server).getSession().getProtocol().equals(protocol), protocol);
+        } finally {
+            executor.shutdown();
+        }
+    }
+
+    private static void entries(Provider hsm) throws Exception {
+        KeyStoreWithAttributes store = Fixtures.store(hsm);
+        SecretKey key = Fixtures.aes(hsm, Map.of());
+        store.setKeyEntry("Saved", key, null, null);
+        SecretKey other = Fixtures.aes(hsm, Map.of(KeyAttribute.LABEL, "other"));
+        Check.fails(
+                KeyStoreException.class, "in use",
+                () -> store.setKeyEntry("Saved", other, null, null));
+        Check.fails(
+                KeyStoreException.class, "label",
+                () -> store.setKeyEntry("renamed", other, null, null));
+        Check.fails(KeyStoreException.class, "destroy()", () -> store.deleteEntry("Saved"));
+
+        Provider second = Fixtures.provider();
+        Check.that(!Fixtures.store(second).containsAlias("Saved"), "a session key is private");
+        ByteArrayOutputStream file = new ByteArrayOutputStream();
+        store.store(file, PASSWORD);
+        Check.that(
+                Fixtures.store(second).getKey("Saved", null) != null, "store() makes token keys");
+        Check.that(key.equals(store.getKey("Saved", null)), "the key follows its token key");
+        Check.that(store.getKey("saved", null) == null, "labels are case-sensitive");
+        Check.fails(
+                IOException.class, "",
+                () -> store.load(new ByteArrayInputStream(file.toByteArray()), new char[1]));
+
+        // More than one page of results.
+        for (int count = 0; count < 300; count++) {
+            Fixtures.aes(hsm, Map.of(KeyAttribute.LABEL, "many"));
+        }
+        KeyAttributesMap many = Fixtures.attributes(
+                Map.of(KeyAttribute.LABEL, "many", KeyAttribute.KEY_TYPE, KeyType.AES));
+        Check.that(Set.copyOf(store.getKeys(many)).size() == 300, "all keys are found");
+        Check.fails(UnrecoverableKeyException.class, "300 keys", () -> store.getKey("many", null));
+        Check.that(store.getKey(KeyReferenceSpec.getInstance(1)) == null, "an unknown reference");
+    }
+}
