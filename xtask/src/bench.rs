@@ -6,6 +6,7 @@ mod certificates;
 mod clusters;
 mod console;
 mod finding;
+mod java;
 mod key_stores;
 mod keys;
 mod lab;
@@ -88,6 +89,7 @@ const ROWS: &[Row] = &[
     Row::always("pkcs11", pkcs11::measure),
     Row::always("clusters", clusters::measure),
     Row::always("console", console::measure),
+    Row::asked("java", java::measure),
     Row::asked("nodes", nodes::measure),
     Row::asked("key-stores", key_stores::measure),
     Row::asked("token-keys", token_keys::measure),

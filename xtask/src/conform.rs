@@ -42,6 +42,7 @@ const SUITES: &[(&str, Client)] = &[
     ("hardware", Client::Python("hardware")),
     ("unattended", Client::Python("unattended")),
     ("hsm", Client::Python("hsm")),
+    ("java", Client::Python("java")),
     ("cli", Client::Python("cli")),
     ("cloudhsm", Client::Python("cloudhsm")),
     ("cloudhsm-cli", Client::Python("cloudhsm_cli")),
@@ -61,6 +62,7 @@ const LONG: &[(&str, &str)] = &[
     ("terraform-long", "terraform/long"),
     ("unattended-long", "unattended/long"),
     ("helm-long", "helm/long"),
+    ("java-long", "java/long"),
     ("table", "python/table"),
     ("vectors", "python/vectors"),
     ("programs", "programs"),
@@ -295,6 +297,10 @@ fn command(client: Client) -> Outcome<Command> {
             let kubernetes = tools::install_kube_apiserver()?;
             command.env("KUBE_APISERVER", kubernetes.join("kube-apiserver"));
             Ok(command)
+        }
+        Client::Python(folder @ ("java" | "java/long")) => {
+            tools::install_jdk()?;
+            pytest(folder)
         }
         Client::Python("secrets") => {
             tools::install_databases()?;

@@ -17,6 +17,7 @@ mod counts;
 mod failures;
 mod fuzz;
 mod group;
+mod java;
 mod lanes;
 mod limit;
 mod network;
@@ -46,6 +47,7 @@ cargo xtask test [--minutes N]
 cargo xtask prove [PART...] the slow tests, all or those named: release, package, instructions, growth, evaluators, suites,
                             corruption, campaigns, sim, hsm-sim, fuzz, bugs
 cargo xtask tidy            dependency table, file headers, where unsafety may stand, what SPECIFICATION.md names
+cargo xtask java            the Java provider, target/java/strongroom-jce.jar
 cargo xtask release [--profiled]
                             the binary as it is shipped, run where there is nothing else; its size, and its memory at rest;
                             a profiled one was compiled for what servers do, which takes two whole builds
@@ -77,6 +79,7 @@ fn main() -> ExitCode {
         ["test", options @ ..] => test::test(options),
         ["prove", parts @ ..] => prove::prove(parts),
         ["tidy"] => tidy::tidy(),
+        ["java"] => java::java(),
         ["release"] => release::release(),
         ["release", "--profiled"] => release::release_profiled(),
         ["package"] => package::package(),

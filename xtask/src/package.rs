@@ -9,6 +9,7 @@ use std::process::Command;
 use crate::Outcome;
 use crate::bench::build_profiled;
 use crate::conform::python_programs;
+use crate::java::build_jar;
 use crate::release::refuse_test_hooks;
 use crate::run::{output, root, run, target};
 use crate::server::{LIBRARY, build_token, build_tools, empty, library_of};
@@ -26,11 +27,12 @@ pub(crate) fn package_binary(built: &Path) -> Outcome<()> {
     let library = library_of(built).map_or_else(build_library, Ok)?;
     let folder = target()?.join("package");
     empty(&folder)?;
-    let told = output(
-        script("build")
-            .arg(built)
-            .args([folder, library, build_token()?]),
-    )?;
+    let told =
+        output(
+            script("build")
+                .arg(built)
+                .args([folder, library, build_token()?, build_jar()?]),
+        )?;
     let package = told.trim();
     run(script("check").arg(package).env("PATH", path_with_aws()?))?;
     println!("{package}");

@@ -54,11 +54,7 @@ const FOR_TESTS: &[Tool] = &[
         "libengine-pkcs11-openssl",
         "the engine pkcs11 of OpenSSL",
     ),
-    tool(
-        &["keytool", "-help"],
-        "default-jdk-headless",
-        "a Java development kit, 17 or newer",
-    ),
+    JDK,
     CRYPTSETUP,
     tool(&["qemu-img", "--version"], "qemu-utils", "qemu-img"),
     CURL,
@@ -188,6 +184,11 @@ const CHROMIUM: Tool = tool(
 );
 const CURL: Tool = tool(&["curl", "--version"], "curl", "curl");
 const JQ: Tool = tool(&["jq", "--version"], "jq", "jq");
+const JDK: Tool = tool(
+    &["javac", "--release", "17", "--version"],
+    "default-jdk-headless",
+    "a Java development kit, 17 or newer",
+);
 const SOFTHSM: Tool = tool(&["softhsm2-util", "--version"], "softhsm2", "SoftHSM 2");
 const SWTPM: Tool = tool(&["swtpm", "--version"], "swtpm", "swtpm");
 const TPM2_TOOLS: Tool = tool(&["tpm2", "getcap", "--version"], "tpm2-tools", "tpm2-tools");
@@ -344,6 +345,11 @@ pub(crate) fn install_valgrind() -> Outcome<()> {
 /// Makes sure of SoftHSM, beside which the HSM is measured.
 pub(crate) fn install_softhsm() -> Outcome<()> {
     install(&[SOFTHSM])
+}
+
+/// Makes sure of a Java development kit.
+pub(crate) fn install_jdk() -> Outcome<()> {
+    install(&[JDK])
 }
 
 /// Installs the packages of those that are missing, where that is possible; otherwise names all of them in one line.
