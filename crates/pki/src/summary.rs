@@ -16,6 +16,8 @@ use crate::validity::Period;
 pub struct Summary {
     /// The subject, as RFC 4514 writes it.
     pub subject: String,
+    /// The values of the subject's attributes, without the escapes of RFC 4514.
+    pub subject_values: Vec<String>,
     /// The alternative names, such as `DNS:example.com`.
     pub names: Vec<String>,
     /// The SHA-256 hash of the SubjectPublicKeyInfo.
@@ -39,6 +41,7 @@ impl Summary {
         let constraints = fields.get_extension::<BasicConstraints>();
         Ok(Self {
             subject: fields.subject().to_string(),
+            subject_values: fields.subject().iter().map(crate::names::text).collect(),
             names: names.iter().map(text).collect(),
             key_hash: sha256(&[&fields.subject_public_key_info().to_der()?]),
             validity: Period::of(fields),

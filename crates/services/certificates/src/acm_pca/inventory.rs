@@ -3,6 +3,7 @@
 
 mod index;
 
+use std::net::IpAddr;
 use std::ops::Bound;
 
 use strongroom_aws::error::CertificateException;
@@ -72,7 +73,7 @@ pub(super) fn forget(kms: &Kms, authority: &str) {
 struct Query {
     now: UnixMillis,
     state: Option<CertificateState>,
-    /// In lowercase.
+    /// In lowercase. An IP address has its canonical form.
     name: Option<String>,
     /// The alternative name of a wildcard certificate that covers `name`.
     wildcard: Option<String>,
@@ -107,8 +108,11 @@ impl Query {
             })?;
             after = after.max(position);
         }
-        let name = input.name.as_ref();
-        let name = name.map(|name| name.as_str().trim().to_lowercase());
+        let name = input.name.as_ref().map(|name| name.as_str().trim());
+        let name = name.map(|name| match name.parse::<IpAddr>() {
+            Ok(address) => address.to_string(),
+            Err(_) => name.to_lowercase(),
+        });
         let parent = name.as_ref().and_then(|name| name.split_once('.'));
         let wildcard = parent.map(|(_, parent)| format!("dns:*.{parent}"));
         Ok(Self {

@@ -34,7 +34,7 @@ pub(super) struct Position {
 
 /// The fields that a search compares.
 pub(super) struct Entry {
-    /// The subject and each alternative name on a line of its own, in lowercase.
+    /// The subject, its escaped values and the alternative names, one on each line, in lowercase.
     pub(super) names: Box<str>,
     pub(super) is_revoked: bool,
 }
@@ -152,8 +152,14 @@ fn entry(
     certificate: &CertificateRecord,
 ) -> Result<(Position, Entry), Failure> {
     let Summary {
-        subject, mut names, ..
+        subject,
+        subject_values,
+        mut names,
+        ..
     } = Summary::of_certificate(&certificate.der)?;
+    // RFC 4514 escapes a comma, and writes a BMPString in hexadecimal.
+    let values = subject_values.into_iter();
+    names.extend(values.filter(|value| !subject.contains(value.as_str())));
     names.push(subject);
     let position = Position {
         expires: certificate.expires.into(),
