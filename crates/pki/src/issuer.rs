@@ -10,6 +10,7 @@ use x509_cert::ext::pkix::{
 use x509_cert::name::Name;
 use x509_cert::{Certificate, SubjectPublicKeyInfo, TbsCertificate, Version};
 
+use crate::acme::Network;
 use crate::csr::{self, Csr};
 use crate::error::Error;
 use crate::extensions::invalidates_authority;
@@ -150,6 +151,15 @@ impl Issuer {
     /// As [`Issuer::check_hosts`].
     pub fn check_domain(&self, domain: &str) -> Result<(), Error> {
         let result = self.validation()?.check_domain(domain);
+        result.map_err(Error::Argument)
+    }
+
+    /// Checks that its chain allows some address of `network`.
+    ///
+    /// # Errors
+    /// As [`Issuer::check_hosts`].
+    pub fn check_network(&self, network: Network) -> Result<(), Error> {
+        let result = self.validation()?.check_network(network);
         result.map_err(Error::Argument)
     }
 

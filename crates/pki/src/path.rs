@@ -18,6 +18,7 @@ use x509_cert::ext::pkix::{
 };
 use x509_cert::name::Name;
 
+use crate::acme::Network;
 use policies::Policies;
 use subtrees::Subtrees;
 
@@ -110,6 +111,11 @@ impl<'c> Validation<'c> {
     /// Checks that the name constraints allow `domain` or some name below it.
     pub(crate) fn check_domain(&self, domain: &str) -> Result<(), String> {
         self.subtrees.check_domain(domain)
+    }
+
+    /// Checks that the name constraints allow some address of `network`.
+    pub(crate) fn check_network(&self, network: Network) -> Result<(), String> {
+        self.subtrees.check_network(network)
     }
 }
 

@@ -63,6 +63,17 @@ impl Network {
     pub fn is_address(self) -> bool {
         self.prefix_length == bits(self.first)
     }
+
+    /// Returns its first address and its mask, as a name constraint encodes them.
+    pub(crate) fn address_and_mask(self) -> (Vec<u8>, Vec<u8>) {
+        let address = match self.first {
+            IpAddr::V4(address) => address.octets().to_vec(),
+            IpAddr::V6(address) => address.octets().to_vec(),
+        };
+        let mask = !u128::MAX.checked_shr(self.prefix_length).unwrap_or(0);
+        let mask = mask.to_be_bytes().into_iter().take(address.len()).collect();
+        (address, mask)
+    }
 }
 
 impl fmt::Display for Network {

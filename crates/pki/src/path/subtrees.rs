@@ -13,6 +13,7 @@ use x509_cert::ext::pkix::{NameConstraints, SubjectAltName};
 use x509_cert::name::Name;
 
 use super::Link;
+use crate::acme::Network;
 use crate::{names, summary};
 
 /// The maximum product of a certificate's names and the subtrees above it. Go's verifier has the
@@ -130,6 +131,31 @@ impl<'c> Subtrees<'c> {
         match candidates.any(is_allowed) {
             true => Ok(()),
             false => self.check(&[(Form::dns(domain), format!("DNS:{domain}"))]),
+        }
+    }
+
+    /// Checks that some address of `network` is allowed.
+    pub(super) fn check_network(&self, network: Network) -> Result<(), String> {
+        let (first, mask) = network.address_and_mask();
+        let range = [first.as_slice(), mask.as_slice()].concat();
+        // The lowest such address begins the network or a subtree, or follows a subtree.
+        let subtrees = self.0.iter();
+        let subtrees = subtrees.flat_map(|it| it.permitted.iter().chain(&it.excluded));
+        let edges = subtrees.filter_map(|subtree| match &subtree.base {
+            Form::Ip(base) => edges(base),
+            _ => None,
+        });
+        let mut candidates = edges
+            .flatten()
+            .filter(|address| is_in_range(address, &range) == Some(true))
+            .take(COMPARISONS_MAX / self.count().max(1));
+        let is_allowed = |address: Vec<u8>| {
+            let name = Form::Ip(address);
+            self.0.iter().all(|it| it.violation(&name).is_none())
+        };
+        match candidates.any(is_allowed) {
+            true => Ok(()),
+            false => self.check(&[(Form::Ip(first), format!("IP:{network}"))]),
         }
     }
 
@@ -365,6 +391,21 @@ fn host_of(uri: &str) -> Option<String> {
     let host = authority.rsplit('@').next()?.split(':').next()?;
     let is_name = names::is_dns_name(host) && host.parse::<Ipv4Addr>().is_err();
     is_name.then(|| host.to_ascii_lowercase())
+}
+
+/// Returns the first address of `range`, and the one after its last.
+fn edges(range: &[u8]) -> Option<[Vec<u8>; 2]> {
+    let (base, mask) = range.split_at_checked(range.len() / 2)?;
+    let bytes = base.iter().zip(mask);
+    let first = bytes.clone().map(|(base, mask)| base & mask).collect();
+    let mut next: Vec<u8> = bytes.map(|(base, mask)| base | !mask).collect();
+    for byte in next.iter_mut().rev() {
+        *byte = byte.wrapping_add(1);
+        if *byte != 0 {
+            break;
+        }
+    }
+    Some([first, next])
 }
 
 /// Returns `None` if `range` is not an address with a mask.

@@ -288,11 +288,10 @@ pub(super) async fn require_all_issuable(
     Ok(())
 }
 
-/// Checks that the chain of `issuer` allows some name of the validation. The addresses of a range are
-/// checked when they are ordered.
+/// Checks that the chain of `issuer` allows some name or address of the validation.
 fn check_issuable(issuer: &Issuer, record: &DomainRecord) -> Result<(), strongroom_pki::Error> {
     match Network::parse(&record.domain) {
-        Some(network) if !network.is_address() => Ok(()),
+        Some(network) if !network.is_address() => issuer.check_network(network),
         None if record.scope.subdomains || record.scope.wildcards => {
             issuer.check_domain(&record.domain)
         }

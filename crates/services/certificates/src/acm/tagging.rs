@@ -13,8 +13,8 @@ use super::endpoints::{self, AUTHORITY_TAG};
 use super::records::EndpointRecord;
 use super::resources::{self, Resource};
 use super::{ISSUANCE_LOCK, domains, invalid, lifetime, tags};
-use crate::acm_pca::authority;
 use crate::acm_pca::tags as rules;
+use crate::acm_pca::{authority, keys};
 
 /// The number of former CAs whose certificates an endpoint still serves.
 const FORMER_AUTHORITIES_MAX: usize = 32;
@@ -88,6 +88,7 @@ async fn apply_settings(
     if record.name == endpoint.authority {
         return Ok(());
     }
+    keys::usable(call.kms, &record).map_err(endpoints::as_invalid)?;
     let issuer = record.active_issuer(call.kms).await;
     let issuer = issuer.map_err(endpoints::as_invalid)?;
     domains::require_all_issuable(call.kms, &endpoint.name, &issuer).await?;

@@ -93,7 +93,7 @@ pub(super) fn get(
 }
 
 /// Revokes a certificate for the holder of its key. If their role allows it, also for the account that
-/// ordered it, and for one that holds authorizations for all of its names.
+/// ordered it, and for another of the same endpoint that holds authorizations for all of its names.
 pub(super) async fn revoke(
     request: &Request<'_>,
     key: &Jwk,
@@ -103,8 +103,8 @@ pub(super) async fn revoke(
     let (der, reason) = payload::revocation(payload)?;
     let denied = || {
         Problem::unauthorized(
-            "Only its key, the account that ordered it, or an account with orders for all of its \
-             names can revoke a certificate of this endpoint.",
+            "A certificate can be revoked only with its key, by the account that ordered it, or by \
+             an account of the same endpoint with orders for all of its names.",
         )
     };
     let (serial, certified_key) = Serial::of_certificate(&der).ok_or_else(denied)?;
@@ -114,8 +114,8 @@ pub(super) async fn revoke(
         (Some(_), None) => key.spki() == certified_key,
         (Some(issued), Some(account)) if issued.is_owned_by(account) => true,
         (Some(issued), Some(account)) => {
-            let names = issued.names()?;
-            orders::holds_authorizations(request, account, &names).await?
+            let (is_local, names) = (issued.owner(request)?.is_some(), issued.names()?);
+            is_local && orders::holds_authorizations(request, account, &names).await?
         }
     };
     // Anybody can sign with a key of their own, so only the refusals of accounts are audited.
@@ -141,16 +141,18 @@ pub(super) async fn revoke(
     let id = account.map(|account| account.record.id.as_str());
     let call = request.call(&REVOKE_CERTIFICATE, caller, id, parameters)?;
     let revoked = async {
-        let Issued {
-            authority,
-            certificate,
-        } = issued.filter(|_| is_entitled).ok_or_else(denied)?;
+        let issued = issued.filter(|_| is_entitled).ok_or_else(denied)?;
         let locks = &request.kms.locks;
         let _permissions = locks.read(PERMISSIONS_LOCK, &call.caller.account).await;
         if account.is_some() {
             roles::require_revoking(request, &call, serial)?;
         }
-        let changes = revocation::revoke(request.kms, &authority, &certificate, reason)?;
+        // An authorization ends with the role's permission for its name.
+        if account.is_some_and(|account| !issued.is_owned_by(account)) {
+            roles::require_issuing(request, &call, &issued.names()?, None)?;
+        }
+        let (authority, certificate) = (&issued.authority, &issued.certificate);
+        let changes = revocation::revoke(request.kms, authority, certificate, reason)?;
         call.commit(request.kms.env.clock.now(), changes).await?;
         Ok(Response::empty(200))
     };

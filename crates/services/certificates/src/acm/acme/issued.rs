@@ -6,6 +6,7 @@ use strongroom_core::failure::Failure;
 use strongroom_pki::{Serial, Summary};
 
 use super::{Account, Request};
+use crate::acm::resources;
 use crate::acm_pca::authority;
 use crate::acm_pca::queries::CertificateQueries;
 use crate::acm_pca::records::{AuthorityRecord, CertificateRecord, ResourceName};
@@ -39,6 +40,13 @@ impl Issued {
 
     pub(super) fn is_owned_by(&self, account: &Account) -> bool {
         self.certificate.acme_account.as_ref() == Some(&account.record.id)
+    }
+
+    /// Returns the account that ordered it, unless that belongs to another endpoint of the CA or was
+    /// lost in a restore.
+    pub(super) fn owner(&self, request: &Request<'_>) -> Result<Option<Account>, Failure> {
+        let id = self.certificate.acme_account.as_deref().unwrap_or_default();
+        resources::child(request.kms, request.name(), id)
     }
 
     /// Returns the identifiers of its order.

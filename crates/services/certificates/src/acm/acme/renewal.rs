@@ -8,7 +8,8 @@ use strongroom_pki::validity::rfc3339;
 
 use super::issued::Issued;
 use super::{Account, Error, Request, Response};
-use crate::acm::records::OrderRecord;
+use crate::acm::records::{AccountStatus, OrderRecord};
+use crate::acm_pca::keys;
 use crate::acm_pca::queries::CertificateQueries;
 use crate::acm_pca::records::RevocationRecord;
 
@@ -30,9 +31,9 @@ pub(super) async fn info(request: &Request<'_>, id: &str) -> Result<Response, Er
     Ok(response)
 }
 
-/// Checks the certificate that `order` replaces (§5). One that is unknown or already replaced is
-/// accepted: replacing grants nothing, and a client must be able to renew after either side has
-/// restored a backup.
+/// Checks the certificate that `order` replaces (§5). One that is unknown, already replaced or
+/// without a valid account at this endpoint is accepted: replacing grants nothing, and a client must
+/// be able to renew after a restore, or after it has registered again.
 pub(super) fn check_replaced(
     request: &Request<'_>,
     account: &Account,
@@ -42,8 +43,11 @@ pub(super) fn check_replaced(
     let Some(issued) = found.transpose()?.flatten() else {
         return Ok(());
     };
-    if !issued.is_owned_by(account) {
-        let detail = "Another account ordered the certificate in \"replaces\". Omit the member.";
+    let owner = issued.owner(request)?;
+    let has_valid_owner = owner.is_some_and(|it| it.record.status == AccountStatus::Valid);
+    if has_valid_owner && !issued.is_owned_by(account) {
+        let detail = "Another account ordered the certificate in \"replaces\". Omit the member, or \
+                      close that account with `aws acm revoke-acme-account`.";
         return Err(Problem::unauthorized(detail).into());
     }
     if !issued.names()?.iter().any(|it| order.names.contains(it)) {
@@ -75,7 +79,8 @@ async fn is_urgent(request: &Request<'_>, issued: &Issued) -> Result<bool, Failu
     if authority.name == request.endpoint.record.authority {
         return Ok(false);
     }
-    match authority.active_issuer(kms).await {
+    let issuer = authority.active_issuer(kms).await;
+    match issuer.and_then(|_| keys::usable(kms, authority)) {
         Ok(_) => Ok(false),
         Err(Failure::Refused(_)) => Ok(true),
         Err(failure) => Err(failure),
