@@ -39,6 +39,17 @@ pub const SERVICES: &[(&str, &str)] = &[
     ("xray", "xray"),
 ];
 
+/// A managed renewal has no caller, so kms:ViaService is absent. It encrypts, and never decrypts.
+const RENEWAL_STATEMENT: &str = r#", {
+    "Sid" : "Allow Certificate Manager to encrypt the keys of renewed certificates",
+    "Effect" : "Allow",
+    "Principal" : {
+      "Service" : "acm.amazonaws.com"
+    },
+    "Action" : "kms:GenerateDataKey",
+    "Resource" : "*"
+  }"#;
+
 /// The names of all aliases of AWS managed keys, whether the keys exist or not.
 pub fn alias_names() -> impl Iterator<Item = String> {
     let names = SERVICES.iter();
@@ -58,6 +69,7 @@ pub fn policy(name: &str, key: &KeyName) -> String {
     let partition = region.partition();
     let via = via_service(name, region);
     let sid = text::managed_key_statement(name);
+    let renewal = if name == "acm" { RENEWAL_STATEMENT } else { "" };
     format!(
         r#"{{
   "Version" : "2012-10-17",
@@ -84,7 +96,7 @@ pub fn policy(name: &str, key: &KeyName) -> String {
     }},
     "Action" : [ "kms:Describe*", "kms:Get*", "kms:List*", "kms:RevokeGrant" ],
     "Resource" : "*"
-  }} ]
+  }}{renewal} ]
 }}"#
     )
 }
