@@ -17,8 +17,8 @@ const BYTES_MAX: usize = 128 << 10;
 
 type Parsed = (Vec<u8>, Certificate);
 
-/// Returns the first certificate of `certificate`, followed by its issuers in order, in DER. The
-/// issuers may be in either argument.
+/// Returns the first certificate that issued none of the others, followed by its issuers in order,
+/// in DER. Each may be in either argument.
 ///
 /// # Errors
 /// [`Error::Certificate`] if one is malformed, is not valid at `now`, or is not part of the chain.
@@ -49,7 +49,10 @@ pub fn import_bundle(
     }
     let mut path: Vec<Parsed> = Vec::new();
     while !rest.is_empty() {
-        let next = path.last().map_or(Ok(0), |last| find_issuer(last, &rest))?;
+        let next = match path.last() {
+            Some(last) => find_issuer(last, &rest)?,
+            None => find_leaf(&rest),
+        };
         path.push(rest.remove(next));
     }
     Ok(path.into_iter().map(|(der, _)| der).collect())
@@ -80,6 +83,16 @@ fn require_current(certificate: &Certificate, now: i64) -> Result<(), Error> {
     Err(Error::certificate(format!(
         "The certificate of {subject} {fault} {time}."
     )))
+}
+
+/// Returns the position of the first certificate that no other names as its issuer, or else 0.
+fn find_leaf(all: &[Parsed]) -> usize {
+    let is_issuer = |(der, certificate): &Parsed| {
+        let subject = certificate.tbs_certificate().subject();
+        let mut others = all.iter().filter(|(other, _)| other != der);
+        others.any(|(_, other)| other.tbs_certificate().issuer() == subject)
+    };
+    all.iter().position(|it| !is_issuer(it)).unwrap_or(0)
 }
 
 /// Returns the position of the first of `candidates` that signed `certificate`.

@@ -162,7 +162,7 @@ const DIFFERENCES: &[(&str, &str)] = &[
     ),
     (
         "RevokeCertificate",
-        "Revokes the current certificate at its private CA. CERTIFICATE_HOLD and REMOVE_FROM_CRL are refused.",
+        "Revokes the certificate and its last 100 predecessors at its private CA. CERTIFICATE_HOLD and REMOVE_FROM_CRL are refused.",
     ),
     (
         "SearchCertificates",

@@ -155,6 +155,11 @@ fn retention_time(kms: &Kms) -> UnixMillis {
     }
 }
 
+/// Returns the time by which a certificate counts as expired: never before it could be forgotten.
+pub(crate) fn expiry_time(kms: &Kms) -> UnixMillis {
+    retention_time(kms).max(kms.env.clock.now())
+}
+
 fn invalid_args(message: impl Into<String>) -> Refusal {
     Refusal::new(CertificateException::InvalidArgs, message)
 }

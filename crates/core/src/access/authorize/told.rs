@@ -14,6 +14,13 @@ use crate::storage::records::{ConditionRecord, DenialRecord, GrantRecord, TagRec
 /// The condition keys that are told, as AWS's documentation writes them: all that need no look-up.
 const TOLD: &[&str] = &[
     "acm-pca:TemplateArn",
+    "acm:CertificateAuthority",
+    "acm:CertificateKeyPairOrigin",
+    "acm:CertificateTransparencyLogging",
+    "acm:DomainNames",
+    "acm:Export",
+    "acm:KeyAlgorithm",
+    "acm:ValidationMethod",
     "aws:CalledVia",
     "aws:CurrentTime",
     "aws:FederatedProvider",

@@ -67,7 +67,7 @@ impl Operation for RevokeCertificate {
                          CRL with UpdateCertificateAuthority first.",
                     ));
                 }
-                let commit = request.commit(listing(&entry));
+                let commit = request.commit(listing(Changes::default(), &entry));
                 Charge::of(record.name.account, &entry)
                     .commit(kms, commit)
                     .await?;
@@ -102,19 +102,33 @@ pub(crate) fn revoke(
     certificate: &CertificateRecord,
     reason: RevocationReason,
 ) -> Result<Changes, Failure> {
-    if certificate.is_self_signed {
+    revoke_all(kms, authority, std::slice::from_ref(certificate), reason)
+}
+
+/// As [`revoke`], for several certificates in one commit.
+pub(crate) fn revoke_all(
+    kms: &Kms,
+    authority: &AuthorityRecord,
+    certificates: &[CertificateRecord],
+    reason: RevocationReason,
+) -> Result<Changes, Failure> {
+    if certificates.iter().any(|it| it.is_self_signed) {
         let message = format!(
             "{} Remove the root from the trust stores.",
             text::SELF_SIGNED
         );
         return Err(refuse_with(CertificateException::InvalidRequest, message));
     }
-    let (serial, expires) = (certificate.serial.to_vec(), certificate.expires);
-    Ok(listing(&entry(kms, authority, serial, expires, reason)?))
+    let mut changes = Changes::default();
+    for certificate in certificates {
+        let (serial, expires) = (certificate.serial.to_vec(), certificate.expires);
+        changes = listing(changes, &entry(kms, authority, serial, expires, reason)?);
+    }
+    Ok(changes)
 }
 
-fn listing(entry: &RevocationRecord) -> Changes {
-    Changes::default()
+fn listing(changes: Changes, entry: &RevocationRecord) -> Changes {
+    changes
         .insert(entry)
         .revising(&entry.authority, &entry.serial)
 }

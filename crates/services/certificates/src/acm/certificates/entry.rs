@@ -11,6 +11,8 @@ use strongroom_core::kms::Kms;
 use strongroom_pki::Details;
 
 use super::records::ManagedRecord;
+use super::store;
+use crate::acm_pca::expiry_time;
 
 /// A certificate without its chain and its key.
 pub(super) struct Entry {
@@ -25,9 +27,10 @@ impl Entry {
         let (requested, revocation) = (record.requested.as_ref(), record.revocation(kms)?);
         let status = match revocation {
             Some(_) => CertificateStatus::Revoked,
-            None if UnixMillis::from(record.content.expires) < kms.env.clock.now() => {
+            None if UnixMillis::from(record.content.expires) < expiry_time(kms) => {
                 CertificateStatus::Expired
             }
+            None if record.is_orphan(kms)? => CertificateStatus::Inactive,
             None => CertificateStatus::Issued,
         };
         let obtained = Some(TStamp(record.content.obtained.into()));
@@ -80,13 +83,8 @@ impl Entry {
 
     /// Returns the DNS names, or else the common name.
     pub(super) fn domain_names(&self) -> DomainList {
-        let mut names = DomainList(self.details.hosts().map(Into::into).collect());
-        if names.0.is_empty() {
-            names
-                .0
-                .extend(self.details.common_name().map(DomainNameString::from));
-        }
-        names
+        let names = store::domain_names(&self.details).into_iter();
+        DomainList(names.map(DomainNameString::from).collect())
     }
 
     pub(super) fn extended_key_usages(&self) -> Vec<ExtendedKeyUsageName> {

@@ -31,7 +31,7 @@ impl Operation for ExportCertificate {
     }
 
     fn targets(input: &Self::Input) -> Vec<Target<'_>> {
-        vec![store::target_with_keys(&input.certificate_arn)]
+        vec![store::target(&input.certificate_arn)]
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<Self::Output, Failure> {
@@ -45,6 +45,10 @@ impl Operation for ExportCertificate {
         if stored.record.revocation(call.kms)?.is_some() {
             return Err(refuse("it is revoked. Request a new one"));
         }
+        // It may have been revoked, which its CA no longer remembers.
+        if stored.record.is_orphan(call.kms)? {
+            return Err(refuse("its CA is deleted. Request one from another CA"));
+        }
         let was_exported = match &mut stored.record.requested {
             None => return Err(refuse("it is imported")),
             Some(requested) if !requested.is_exportable => {
@@ -53,6 +57,11 @@ impl Operation for ExportCertificate {
             Some(requested) => std::mem::replace(&mut requested.is_exported, true),
         };
         let record = &stored.record;
+        if record.is_obsolete(call.kms) {
+            return Err(refuse(
+                "it expired more than 30 days ago. Request a new one",
+            ));
+        }
         let key = sealing::open(call, &record.arn(), &record.content.key).await?;
         let key = private_key::export(request.env(), key, &input.passphrase.0).await?;
         if !was_exported {

@@ -1,7 +1,9 @@
 //! ImportCertificate.
 
 use strongroom_audit::Value;
-use strongroom_aws::acm::{ImportCertificateRequest, ImportCertificateResponse};
+use strongroom_aws::acm::{
+    CertificateKeyPairOrigin, ImportCertificateRequest, ImportCertificateResponse,
+};
 use strongroom_aws::error::{CertificateException, Refusal};
 use strongroom_base::id::uuid;
 use strongroom_core::access::authorize::{Authorized, Keys, Operation, Target};
@@ -46,6 +48,10 @@ impl Operation for ImportCertificate {
     }
 
     fn condition_keys<'i>(input: &'i Self::Input, _: usize, keys: &mut Keys<'i>) {
+        if input.certificate_arn.is_none() {
+            let origin = CertificateKeyPairOrigin::CustomerProvided;
+            keys.one(store::ORIGIN_KEY, origin.as_str());
+        }
         tags::condition_keys(input.tags.as_ref(), keys);
     }
 

@@ -9,22 +9,25 @@ use strongroom_base::{Env, Secret};
 use strongroom_core::failure::{Cause, Failure};
 use strongroom_crypto::pkcs8::{self, KeyPair, Unusable};
 use strongroom_crypto::signature::{Curve, EcKeyPair, RsaKeyPair, RsaKeySize};
+use tokio::sync::Semaphore;
 
 use crate::acm::invalid;
 
+/// The maximum number of threads that generate RSA keys or derive keys from passphrases.
+const THREADS_MAX: usize = 2;
+
 /// Generates a key pair.
 pub(super) async fn generate(algorithm: KeyAlgorithm) -> Result<KeyPair, Failure> {
-    let generate: fn() -> KeyPair = match algorithm {
+    let size = match algorithm {
         KeyAlgorithm::Rsa1024 => return Err(Cause::Invariant("RSA_1024 was accepted").into()),
-        KeyAlgorithm::Rsa2048 => || rsa(RsaKeySize::Rsa2048),
-        KeyAlgorithm::Rsa3072 => || rsa(RsaKeySize::Rsa3072),
-        KeyAlgorithm::Rsa4096 => || rsa(RsaKeySize::Rsa4096),
-        KeyAlgorithm::EcPrime256v1 => || ec(Curve::P256),
-        KeyAlgorithm::EcSecp384r1 => || ec(Curve::P384),
-        KeyAlgorithm::EcSecp521r1 => || ec(Curve::P521),
+        KeyAlgorithm::Rsa2048 => RsaKeySize::Rsa2048,
+        KeyAlgorithm::Rsa3072 => RsaKeySize::Rsa3072,
+        KeyAlgorithm::Rsa4096 => RsaKeySize::Rsa4096,
+        KeyAlgorithm::EcPrime256v1 => return Ok(ec(Curve::P256)),
+        KeyAlgorithm::EcSecp384r1 => return Ok(ec(Curve::P384)),
+        KeyAlgorithm::EcSecp521r1 => return Ok(ec(Curve::P521)),
     };
-    let generated = tokio::task::spawn_blocking(generate).await;
-    generated.map_err(|_| Cause::Task("generating a key pair").into())
+    in_turn("generating a key pair", move || rsa(size)).await
 }
 
 /// Reads the only private key in `input`, which is PEM or DER. Errors: ValidationException.
@@ -53,9 +56,24 @@ pub(super) async fn export(
     let (salt, iv) = (env.random_bytes::<16>(), env.random_bytes::<16>());
     let passphrase = Secret::new(passphrase.expose().clone());
     let encrypt = move || pkcs8::encrypt(key.expose(), passphrase.expose(), &salt, &iv);
-    let der = tokio::task::spawn_blocking(encrypt).await;
-    let der = der.map_err(|_| Cause::Task("encrypting a private key"))?;
+    let der = in_turn("encrypting a private key", encrypt).await?;
     Ok(pem::encode("ENCRYPTED PRIVATE KEY", &der))
+}
+
+/// Runs `work` on one of [`THREADS_MAX`] threads, so that a burst of calls leaves processors and
+/// threads to the other services.
+async fn in_turn<T: Send + 'static>(
+    task: &'static str,
+    work: impl FnOnce() -> T + Send + 'static,
+) -> Result<T, Failure> {
+    static TURNS: Semaphore = Semaphore::const_new(THREADS_MAX);
+    let turn = TURNS.acquire().await.map_err(|_| Cause::Task(task))?;
+    let done = tokio::task::spawn_blocking(move || {
+        // The turn ends with the work, even if the caller is gone.
+        let _turn = turn;
+        work()
+    });
+    done.await.map_err(|_| Cause::Task(task).into())
 }
 
 fn rsa(size: RsaKeySize) -> KeyPair {

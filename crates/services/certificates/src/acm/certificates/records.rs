@@ -1,6 +1,6 @@
 //! The stored form of a certificate of Certificate Manager.
 
-use minicbor::bytes::ByteVec;
+use minicbor::bytes::{ByteArray, ByteVec};
 use minicbor::{Decode, Encode};
 use strongroom_core::storage::records::{Millis, TagRecord, records};
 use strongroom_store::Table;
@@ -80,6 +80,9 @@ pub(crate) struct RequestedRecord {
     /// The hash of the request that created it, if that had an idempotency token.
     #[cbor(n(6), with = "minicbor::bytes")]
     pub request: Option<[u8; 32]>,
+    /// The serial numbers of the certificates that renewals replaced, newest first.
+    #[n(7)]
+    pub predecessors: Vec<ByteArray<16>>,
 }
 
 /// The outcome of a renewal.

@@ -22,6 +22,9 @@ use crate::acm_pca::queries::CertificateWrites;
 use crate::acm_pca::records::PermissionRecord;
 use crate::acm_pca::storage_quota::Charge;
 
+/// The number of replaced certificates that a revocation includes. One commit revokes them all.
+const PREDECESSORS_MAX: usize = 100;
+
 /// A renewal that has passed every check that needs no key.
 pub(super) struct Plan {
     pub authority: Authority,
@@ -107,6 +110,9 @@ impl Plan {
         );
         let issued = issuing::issue(call, &self.authority, &arn, &self.hosts, &pair).await?;
         if let Some(requested) = &mut stored.record.requested {
+            let replaced = requested.unrevoked(call.kms)?.into_iter();
+            let replaced = replaced.take(PREDECESSORS_MAX).map(|it| it.serial.into());
+            requested.predecessors = replaced.collect();
             requested.serial = issued.serial;
             requested.renewal = Some(RenewalRecord {
                 time: issued.content.obtained,

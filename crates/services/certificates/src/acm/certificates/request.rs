@@ -154,6 +154,7 @@ impl Operation for RequestCertificate {
                 prefers_logging: logging == Some(CertificateTransparencyLoggingPreference::Enabled),
                 renewal: None,
                 request: hash,
+                predecessors: Vec::new(),
             }),
         };
         let response = respond(call, arn);

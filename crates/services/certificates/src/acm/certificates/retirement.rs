@@ -14,7 +14,7 @@ use strongroom_pki::Serial;
 
 use super::store;
 use crate::acm::invalid;
-use crate::acm_pca::queries::{CertificateQueries, CertificateWrites};
+use crate::acm_pca::queries::CertificateWrites;
 use crate::acm_pca::{authority, revocation};
 
 /// AWS Certificate Manager API, RevokeCertificate.
@@ -25,7 +25,7 @@ impl Operation for RevokeCertificate {
     type Output = RevokeCertificateResponse;
 
     fn targets(input: &Self::Input) -> Vec<Target<'_>> {
-        vec![store::target_with_keys(&input.certificate_arn)]
+        vec![store::target(&input.certificate_arn)]
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<Self::Output, Failure> {
@@ -42,22 +42,25 @@ impl Operation for RevokeCertificate {
         let requested = stored.record.requested.as_ref();
         let requested = requested
             .ok_or_else(|| invalid("The certificate is imported. Have its issuer revoke it."))?;
-        if stored.record.revocation(kms)?.is_some() {
+        // A host serves a replaced certificate until it exports the renewed one.
+        let certificates = requested.unrevoked(kms)?;
+        if certificates.is_empty() && stored.record.revocation(kms)?.is_some() {
             let message = "The certificate is already revoked.";
             return Err(refuse_with(CertificateException::Conflict, message));
         }
-        let (name, serial) = (&requested.authority, Serial(requested.serial));
-        let found = authority::read(kms, name)?.zip(kms.records.certificate(&name.id, serial)?);
-        let (issuer, certificate) = found.ok_or_else(|| {
+        let issuer = authority::read(kms, &requested.authority)?;
+        let issuer = issuer.filter(|_| !certificates.is_empty()).ok_or_else(|| {
             invalid("The certificate expired more than 30 days ago, or its CA is deleted.")
         })?;
-        let changes = revocation::revoke(kms, &issuer.record, &certificate, reason)?;
+        let changes = revocation::revoke_all(kms, &issuer.record, &certificates, reason)?;
         let arn = input.certificate_arn.clone();
         call.note_response(Value::texts([("certificateArn", arn.as_str())]));
+        let serials = certificates.iter().map(|it| Serial(it.serial).to_string());
         call.note_additional(
-            "issuedCertificateArn",
-            issuer.record.certificate_arn(serial).into(),
+            "serialNumbers",
+            Value::List(serials.map(Value::Text).collect()),
         );
+        call.note_additional("certificateAuthorityArn", issuer.record.arn().into());
         // The new version makes a concurrent renewal conflict.
         request.commit(changes.update(&stored)).await?;
         Ok(RevokeCertificateResponse {

@@ -16,13 +16,13 @@ use strongroom_core::storage::repository::Series;
 use strongroom_core::storage::scan;
 use strongroom_core::threads::locks::LockClass;
 use strongroom_core::usage::series::{dimension, note_sample};
-use strongroom_pki::Details;
+use strongroom_pki::{Details, Serial};
 use strongroom_store::Cursor;
 
-use super::records::{ManagedRecord, RenewalFailureRecord};
-use crate::acm_pca::authority;
+use super::records::{ManagedRecord, RenewalFailureRecord, RequestedRecord};
 use crate::acm_pca::queries::{CertificateQueries, scope};
-use crate::acm_pca::records::{RETENTION, ResourceName, RevocationRecord};
+use crate::acm_pca::records::{CertificateRecord, RETENTION, ResourceName, RevocationRecord};
+use crate::acm_pca::{authority, expiry_time};
 
 /// The maximum number of certificates of an account in a Region, as in AWS. Lists sort them all.
 pub(crate) const CERTIFICATES_MAX: usize = 2500;
@@ -45,13 +45,8 @@ pub(super) fn arn(name: &ResourceName) -> String {
     name.arn("acm", RESOURCE_TYPE)
 }
 
-/// Returns the target for the certificate with this ARN.
+/// Returns the target for the certificate with this ARN. Its names and origin are condition keys.
 pub(super) fn target(arn: &Arn) -> Target<'_> {
-    Target::Entity(Entity::Named(arn.as_str(), look_up))
-}
-
-/// As [`target`], with the certificate's names and origin as condition keys.
-pub(super) fn target_with_keys(arn: &Arn) -> Target<'_> {
     Target::Entity(Entity::WithKeys(arn.as_str(), look_up, condition_keys))
 }
 
@@ -79,6 +74,15 @@ pub(super) fn find(call: &Call<'_>, arn: &Arn) -> Result<Certificate, Failure> {
     })?;
     call.note_resource(arn.to_owned());
     Ok(certificate)
+}
+
+/// Returns the DNS names, or else the common name.
+pub(super) fn domain_names(details: &Details) -> Vec<&str> {
+    let mut names: Vec<&str> = details.hosts().collect();
+    if names.is_empty() {
+        names.extend(details.common_name());
+    }
+    names
 }
 
 /// Returns the certificate that a recent request with this hash created, or checks that the caller
@@ -157,8 +161,19 @@ impl ManagedRecord {
     }
 
     /// Returns whether it expired so long ago that its CA may have forgotten a revocation.
-    pub(super) fn is_obsolete(&self, now: UnixMillis) -> bool {
-        UnixMillis::from(self.content.expires).plus(RETENTION) <= now
+    pub(super) fn is_obsolete(&self, kms: &Kms) -> bool {
+        UnixMillis::from(self.content.expires).plus(RETENTION) <= expiry_time(kms)
+    }
+
+    /// Returns whether its CA is permanently deleted, and with it any revocation.
+    pub(super) fn is_orphan(&self, kms: &Kms) -> Result<bool, Failure> {
+        let Some(requested) = &self.requested else {
+            return Ok(false);
+        };
+        Ok(kms
+            .records
+            .authority_name(&requested.authority.id)?
+            .is_none())
     }
 
     /// Returns why it cannot be renewed, or `None` if it is eligible.
@@ -168,7 +183,7 @@ impl ManagedRecord {
             Some(requested) if !requested.is_exported => {
                 Some("it was never exported. Export it first")
             }
-            Some(_) if self.is_obsolete(kms.env.clock.now()) => {
+            Some(_) if self.is_obsolete(kms) => {
                 Some("it expired more than 30 days ago. Request a new one")
             }
             Some(_) => self
@@ -194,6 +209,22 @@ impl ManagedRecord {
         let series = Series::in_region(account, region, MetricKind::DaysToExpiry, dimensions);
         let days = end.since(now).as_secs() / DAY_SECONDS;
         note_sample(&kms.measurements, series, now, days as f64);
+    }
+}
+
+impl RequestedRecord {
+    /// Returns the current certificate and its predecessors, newest first, as far as the CA still
+    /// knows them and has not revoked them.
+    pub(super) fn unrevoked(&self, kms: &Kms) -> Result<Vec<CertificateRecord>, Failure> {
+        let (id, mut found) = (&self.authority.id, Vec::new());
+        let predecessors = self.predecessors.iter().map(|serial| **serial);
+        for serial in std::iter::once(self.serial).chain(predecessors) {
+            let name = [id.as_bytes(), serial.as_slice()];
+            if kms.records.keyed::<RevocationRecord>(&name)?.is_none() {
+                found.extend(kms.records.certificate(id, Serial(serial))?);
+            }
+        }
+        Ok(found)
     }
 }
 
@@ -223,7 +254,9 @@ fn condition_keys(call: &Call<'_>, arn: &str) -> Result<ResourceKeys, Failure> {
     let Some(Stored { record, .. }) = own(call, arn)? else {
         return Ok(ResourceKeys::default());
     };
-    let hosts = record.details()?.hosts().map(str::to_owned).collect();
+    let details = record.details()?;
+    let names = domain_names(&details).into_iter();
+    let hosts = names.map(str::to_ascii_lowercase).collect();
     let origin = record.origin().as_str().to_owned();
     Ok((vec![(ORIGIN_KEY, origin)], vec![(NAMES_KEY, hosts)]))
 }

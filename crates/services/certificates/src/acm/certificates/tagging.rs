@@ -8,12 +8,17 @@ use strongroom_aws::error::{CertificateException, Refusal};
 use strongroom_aws::shape::NoOutput;
 use strongroom_core::access::authorize::{Authorized, Keys, Operation, Target};
 use strongroom_core::failure::{Failure, refuse_with};
+use strongroom_core::request::lock_and_reauthorize;
 use strongroom_core::storage::repository::Changes;
+use strongroom_core::threads::locks::LockClass;
 
 use super::store;
 use crate::acm::tags;
 use crate::acm_pca::queries::CertificateWrites;
 use crate::acm_pca::tags as rules;
+
+/// Serializes the changes of a certificate's tags, which would otherwise use up their attempts.
+const TAGS_LOCK: LockClass = LockClass("acm:certificate-tags");
 
 /// Checks the tags of a request. Errors: InvalidTagException.
 pub(super) fn check(list: Option<&TagList>) -> Result<(), Refusal> {
@@ -42,6 +47,8 @@ impl Operation for AddTagsToCertificate {
 
     async fn run(request: Authorized<'_, Self>) -> Result<NoOutput, Failure> {
         let input = request.input();
+        let arn = input.certificate_arn.as_str();
+        let (_guard, request) = lock_and_reauthorize(request, TAGS_LOCK, &arn).await?;
         let mut stored = store::find(request.call(), &input.certificate_arn)?;
         rules::merge(&mut stored.record.tags, tags::records(Some(&input.tags)))
             .map_err(|message| refuse_with(CertificateException::TooManyTags, message))?;
@@ -72,6 +79,8 @@ impl Operation for RemoveTagsFromCertificate {
 
     async fn run(request: Authorized<'_, Self>) -> Result<NoOutput, Failure> {
         let input = request.input();
+        let arn = input.certificate_arn.as_str();
+        let (_guard, request) = lock_and_reauthorize(request, TAGS_LOCK, &arn).await?;
         let mut stored = store::find(request.call(), &input.certificate_arn)?;
         for Tag { key, value } in &input.tags.0 {
             stored.record.tags.retain(|tag| {

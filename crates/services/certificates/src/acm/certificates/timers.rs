@@ -42,8 +42,9 @@ const RETRY_DELAY: Duration = Duration::from_secs(5 * 60);
 const SAMPLE_INTERVAL: Duration = Duration::from_secs(60 * 60);
 /// The number of records that a round holds at once.
 const PAGE_SIZE: usize = 100;
-// The pause between two rounds is a multiple of the last one's duration, within these limits.
-const PAUSE_FACTOR: u32 = 20;
+// The pause between two rounds grows with the certificates that a round reads, within these limits.
+// It does not depend on a round's duration, because renewals would then delay the next ones.
+const PAUSE_PER_BYTE: Duration = Duration::from_micros(20);
 const PAUSE_MIN: Duration = Duration::from_secs(1);
 const PAUSE_MAX: Duration = Duration::from_secs(10 * 60);
 
@@ -53,6 +54,7 @@ pub(crate) async fn run(kms: Weak<Kms>) {
     let mut sampled_at: Option<Duration> = None;
     while let Some(kms) = kms.upgrade() {
         let Instant(start) = kms.env.clock.monotonic();
+        let mut pause = Duration::ZERO;
         if kms.is_current() {
             let is_due =
                 sampled_at.is_none_or(|last| start.saturating_sub(last) >= SAMPLE_INTERVAL);
@@ -60,29 +62,31 @@ pub(crate) async fn run(kms: Weak<Kms>) {
             if samples {
                 sampled_at = Some(start);
             }
-            let visit = |record: &ManagedRecord| {
+            let mut visit = |record: &ManagedRecord| {
+                let bytes: usize = record.content.path.iter().map(|der| der.len()).sum();
+                pause += PAUSE_PER_BYTE * u32::try_from(bytes).unwrap_or(u32::MAX);
                 if samples {
                     record.sample(&kms);
                 }
             };
-            let result = round(&kms, &visit).await;
+            let result = round(&kms, &mut visit).await;
             kms.record_job("the renewal of certificates", result.as_ref().err());
             match result {
                 Ok(()) | Err(Failure::Internal(Cause::Store(StoreError::Closed))) => {}
                 Err(failure) => tracing::warn!(%failure, "the renewal of certificates is delayed"),
             }
         }
-        let Instant(end) = kms.env.clock.monotonic();
         drop(kms);
-        let pause = end.saturating_sub(start) * PAUSE_FACTOR;
         tokio::time::sleep(pause.clamp(PAUSE_MIN, PAUSE_MAX)).await;
     }
 }
 
 /// Examines every certificate, and shows it to `visit`. One that cannot be stored does not hold up
 /// the others.
-async fn round(kms: &Kms, visit: &(dyn Fn(&ManagedRecord) + Sync)) -> Result<(), Failure> {
-    let (mut after, mut findings, mut result) = (None, Vec::new(), Ok(()));
+async fn round(kms: &Kms, visit: &mut (dyn FnMut(&ManagedRecord) + Send)) -> Result<(), Failure> {
+    let (mut after, mut result) = (None, Ok(()));
+    // Each condition has its own limit, so that neither hides the other.
+    let (mut of_requested, mut of_imported) = (Vec::new(), Vec::new());
     loop {
         let read = |after: Option<&Cursor>, limit| {
             kms.records.list_keyed::<ManagedRecord>(&[], after, limit)
@@ -99,12 +103,17 @@ async fn round(kms: &Kms, visit: &(dyn Fn(&ManagedRecord) + Sync)) -> Result<(),
                     Err(failure) => result = Err(failure),
                 }
             }
+            let findings = match record.requested {
+                Some(_) => &mut of_requested,
+                None => &mut of_imported,
+            };
             if findings.len() < OCCURRENCES_MAX {
                 findings.extend(finding(kms, &record)?);
             }
         }
         after = page.next;
         if after.is_none() {
+            let findings = of_requested.into_iter().chain(of_imported);
             kms.health.post("managed certificates", findings);
             return result;
         }
@@ -229,7 +238,7 @@ fn finding(kms: &Kms, record: &ManagedRecord) -> Result<Option<Finding>, Failure
         let verb = if end < now { "expired" } else { "expires" };
         format!("{} {verb} at {}", record.arn(), iso8601(end))
     };
-    let is_expiring = end <= now.plus(EXPIRY_NOTICE) && !record.is_obsolete(now);
+    let is_expiring = end <= now.plus(EXPIRY_NOTICE) && !record.is_obsolete(kms);
     let finding = match record.renewal_failure() {
         Some((_, failure)) if record.ineligibility(kms)?.is_none() => Condition::CertificateRenewalFailed.found(
             format!("{} and cannot be renewed: {}", expiry(), failure.cause),

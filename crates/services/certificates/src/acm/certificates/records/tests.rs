@@ -53,9 +53,10 @@ fn the_bytes_of_certificates_and_permissions_are_fixed() {
             }),
         }),
         request: Some([9; 32]),
+        predecessors: vec![[7; 16].into()],
     });
     let (serial, hash) = ("07".repeat(16), "09".repeat(32));
-    let requested = format!("87{NAME}50{serial}f5f4f5820882616261635820{hash}");
+    let requested = format!("88{NAME}50{serial}f5f4f5820882616261635820{hash}8150{serial}");
     check(&record, &format!("0185{common}{requested}"));
     let permission = PermissionRecord {
         authority: "a".into(),
