@@ -3,7 +3,6 @@
 The servers' clock starts where the writer's stopped, so metrics and certificates never expire with the age of the data.
 """
 
-import datetime
 import json
 import pathlib
 import subprocess
@@ -15,7 +14,6 @@ import pytest
 from access_api import AccessApi
 from acme_client import Account
 from authorities import Authority, obtain, refused
-from botocore.compat import HAS_CRT
 from cluster import until
 from cryptography import x509
 from cryptography.hazmat.primitives.asymmetric import ec
@@ -53,9 +51,6 @@ class Stored:
         self.ahead += seconds
         self.clock.set_ahead(self.ahead)
 
-    def now(self) -> datetime.datetime:
-        return datetime.datetime.now(datetime.UTC) + datetime.timedelta(seconds=self.ahead)
-
     def add(self, name: str) -> Node:
         node = add_node(self.nodes, name)
         node.program = self.clock.program
@@ -80,9 +75,7 @@ def unpack(folder: pathlib.Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Ca
 
         def unpack(name: str) -> Stored:
             stored = Stored(nodes, name)
-            # botocore signs with awscrt if that is installed.
-            for signer in ["botocore.auth", "botocore.crt.auth"] if HAS_CRT else ["botocore.auth"]:
-                monkeypatch.setattr(f"{signer}.get_current_datetime", lambda **_: stored.now())
+            stored.clock.sign_requests(monkeypatch)
             return stored
 
         yield unpack
@@ -132,7 +125,7 @@ def test_keys_secrets_and_authorities_work_after_a_stop_of_five_years(
     issuer = Authority(api.client("acm-pca"), stored.known["authority"]["arn"])
     issuer.issue().verify_directly_issued_by(issuer.certificate())
     expiry = current_crl(issuer, api.node).next_update_utc
-    assert expiry and expiry > stored.now()
+    assert expiry and expiry > stored.clock.now()
     check_audit_log(api.node, stored.known)
 
 
