@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 from authorities import Authority, Json, csr, days, events, refused, template
 from cryptography import x509
-from dev_server import Client, client
-from linting import lint_certificate
+from dev_server import Client, advance, client, running
+from linting import lint_certificate, lint_crl
 from managed import ACTIONS, PASSPHRASE, PRINCIPAL, Managed, permit_renewal
 
 Connect = Callable[..., Client]
@@ -26,14 +26,14 @@ def acm(connect: Connect) -> Client:
 
 @pytest.mark.parametrize("algorithm", ["RSA_2048", "EC_prime256v1", "EC_secp384r1", "EC_secp521r1"])
 def test_a_requested_certificate(acm: Client, root: Authority, algorithm: str) -> None:
-    others = ["*.Example.com", "web.example.com"]
+    others = ["Shop.example.com", "web.example.com"]
     managed = Managed.request(acm, root, "WEB.example.com", SubjectAlternativeNames=others, KeyAlgorithm=algorithm)
     leaf, found = managed.certificate(), managed.describe()
     lint_certificate(leaf, root.certificate())
     assert leaf.not_valid_after_utc - leaf.not_valid_before_utc == 395 * DAY + datetime.timedelta(hours=1)
     expected = {
         "DomainName": "web.example.com",
-        "SubjectAlternativeNames": ["web.example.com", "*.example.com"],
+        "SubjectAlternativeNames": ["web.example.com", "shop.example.com"],
         "Serial": leaf.serial_number.to_bytes(16).hex(":"),
         "Subject": "CN=web.example.com",
         "Issuer": "Root",
@@ -48,6 +48,13 @@ def test_a_requested_certificate(acm: Client, root: Authority, algorithm: str) -
     assert {name: found[name] for name in expected} == expected
     assert managed.key().public_key() == leaf.public_key()
     assert managed.describe()["RenewalEligibility"] == "ELIGIBLE"
+
+
+def test_a_wildcard_is_requested(acm: Client, root: Authority) -> None:
+    # pkilint's RFC 5280 profile rejects every wildcard, which only RFC 9525 defines.
+    leaf = Managed.request(acm, root, "*.Example.com").certificate()
+    names = leaf.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
+    assert (leaf.subject.rfc4514_string(), list(names)) == ("CN=*.example.com", [x509.DNSName("*.example.com")])
 
 
 def test_the_validity_fits_the_ca(acm: Client, pca: Client, root: Authority) -> None:
@@ -93,6 +100,21 @@ def test_bad_requests_are_refused(acm: Client, pca: Client, root: Authority, con
     with refused("InvalidState", "is Disabled"):
         Managed.request(acm, root)
     assert acm.search_certificates()["Results"] == []
+
+
+def test_an_expired_ca_neither_issues_nor_renews(tmp_path: Path, account: str) -> None:
+    with running(tmp_path) as api:
+        acm, root = client(api, "acm", account), Authority.pending(client(api, "acm-pca", account), "Root")
+        root.install(root.issue(root.csr(), "RootCACertificate", Validity=days(9)))
+        permit_renewal(root)
+        managed = Managed.request(acm, root)
+        managed.export()
+        advance(api, 10)
+        assert managed.describe()["Status"] == "EXPIRED"
+        with refused("InvalidState", "EXPIRED"):
+            Managed.request(acm, root)
+        with refused("InvalidState", "EXPIRED"):
+            managed.call("renew_certificate")
 
 
 def test_a_token_repeats_only_an_identical_request(acm: Client, root: Authority) -> None:
@@ -144,6 +166,7 @@ def test_a_revoked_certificate_is_neither_exported_nor_renewed(acm: Client, root
     direct.call("revoke_certificate", RevocationReason="CA_COMPROMISE")
     root.revoke(through_ca.certificate())
     assert root.revoked(crls) == {it.certificate().serial_number for it in (direct, through_ca)}
+    lint_crl(root.crl(crls), root.certificate())
     for managed, reason in [(direct, "CA_COMPROMISE"), (through_ca, "KEY_COMPROMISE")]:
         assert (managed.describe()["Status"], managed.describe()["RevocationReason"]) == ("REVOKED", reason)
         with refused("Validation", "revoked"):
@@ -271,6 +294,21 @@ def test_managed_policies(root: Authority, connect: Connect, api: str) -> None:
                 continue
             with refused("AccessDenied"):
                 authority.call("issue_certificate", TemplateArn=template(kind), **members)
+
+
+def test_only_full_access_exports(acm: Client, root: Authority, connect: Connect, api: str) -> None:
+    iam, arn = connect("iam"), Managed.request(acm, root).arn
+
+    def seen_with(name: str) -> Managed:
+        iam.create_user(UserName=name)
+        iam.attach_user_policy(UserName=name, PolicyArn=f"arn:aws:iam::aws:policy/{name}")
+        return Managed(client(api, "acm", iam.create_access_key(UserName=name)["AccessKey"]), arn)
+
+    key = seen_with("AWSCertificateManagerFullAccess").key()
+    for reader in map(seen_with, ("AWSCertificateManagerReadOnly", "ReadOnlyAccess")):
+        assert reader.certificate().public_key() == key.public_key()
+        with refused("AccessDenied", "acm:ExportCertificate"):
+            reader.export()
 
 
 def test_the_permission_of_a_ca(root: Authority, account: str) -> None:

@@ -90,7 +90,7 @@ def test_a_new_leader_renews(nodes: Nodes) -> None:
             node.start()
     leader, (follower, _) = nodes.leader(), nodes.followers()
     authority = Authority.pending(follower.connect("acm-pca"), "Root")
-    managed = Managed.due_soon(follower.connect("acm"), authority, seconds=8)
+    managed = Managed.due_soon(follower.connect("acm"), authority)
     first = managed.certificate()
     managed.wait_for_renewal("FAILED", "PCA_ACCESS_DENIED")
     leader.kill()

@@ -4,6 +4,7 @@ import time
 from dataclasses import dataclass
 
 from authorities import Authority, Json, days
+from botocore.exceptions import ClientError
 from cluster import until
 from cryptography import x509
 from cryptography.hazmat.primitives.asymmetric.types import PrivateKeyTypes
@@ -34,14 +35,22 @@ class Managed:
         return cls(client, client.request_certificate(**members | more)["CertificateArn"])
 
     @classmethod
-    def due_soon(cls, client: Client, authority: Authority, seconds: int = 6) -> "Managed":
-        """An exported certificate that expires in `seconds`, from a root that then lasts for ten years."""
+    def due_soon(cls, client: Client, authority: Authority, seconds: int = 4) -> "Managed":
+        """An exported certificate that expires within seconds, from a root that then lasts for ten years."""
 
         def install(validity: Json) -> None:
             authority.install(authority.issue(authority.csr(), "RootCACertificate", Validity=validity))
 
-        install({"Type": "ABSOLUTE", "Value": int(time.time()) + seconds})
-        managed = cls.request(client, authority)
+        end = int(time.time()) + seconds
+        try:
+            install({"Type": "ABSOLUTE", "Value": end})
+            managed = cls.request(client, authority)
+        except ClientError:
+            if time.time() < end:
+                raise
+            # The machine is too slow for so short a lifetime.
+            assert seconds < 30
+            return cls.due_soon(client, authority, seconds * 2)
         install(days(3650))
         managed.export()
         return managed

@@ -1,6 +1,7 @@
 """Managed renewal needs no operator, and announces what stops it."""
 
 import base64
+import json
 import pathlib
 from collections.abc import Iterator
 
@@ -38,13 +39,16 @@ def test_renewal_is_announced_until_it_succeeds(server: DevServer) -> None:
     managed.wait_for_renewal("SUCCESS")
     assert first.public_key() != managed.certificate().public_key() == managed.key().public_key()
     recorded = events(server.connect("cloudtrail"), "RenewCertificate", 3)
-    assert {it.get("errorCode") for it in recorded} == {"AccessDeniedException", "InvalidStateException", None}
+    assert {it.get("errorCode") for it in recorded} == {"AccessDenied", "InvalidStateException", None}
 
 
-def test_renewal_begins_60_days_ahead_and_needs_a_ca_that_lasts(tmp_path_factory: pytest.TempPathFactory) -> None:
+def test_renewal_begins_60_days_ahead_and_needs_a_ca_that_lasts(
+    tmp_path_factory: pytest.TempPathFactory, monkeypatch: pytest.MonkeyPatch
+) -> None:
     server, clock = DevServer(tmp_path_factory.mktemp("u")), MovedClock(tmp_path_factory.mktemp("c"))
     server.program = clock.program
     clock.set_ahead(0)
+    clock.sign_requests(monkeypatch)
     with server.running():
         acm, pca = server.connect("acm"), server.connect("acm-pca")
         root, expiring, later = Authority.root(pca), Authority.pending(pca, "Old"), Authority.pending(pca, "Later")
@@ -80,11 +84,13 @@ def test_an_imported_certificate_is_announced_and_no_key_is_on_disk(server: DevS
 
     generated = Managed.request(acm, root).key()
     assert isinstance(generated, ec.EllipticCurvePrivateKey)
-    events(server.connect("cloudtrail"), "ExportCertificate", 1)
+    counts = {"ImportCertificate": 2, "RequestCertificate": 1, "ExportCertificate": 1}
+    recorded = json.dumps([events(server.connect("cloudtrail"), *it) for it in counts.items()]).encode()
     server.stop()
     secrets = [PASSPHRASE, base64.b64encode(PASSPHRASE)[:16], base64.b64encode(private_pem(key))[60:120]]
     for it in (key, generated):
         secrets += [it.private_numbers().private_value.to_bytes(32), private_pem(it).splitlines()[2]]
+    assert [secret for secret in secrets if secret in recorded] == []
     files = [path for path in pathlib.Path(server.folder).rglob("*") if path.is_file()]
     assert {"store.db", "server.log"} <= {path.name for path in files}
     assert [path for path in files if any(secret in path.read_bytes() for secret in secrets)] == []
