@@ -125,6 +125,37 @@ def test_the_questions_are_asked_again_until_their_answers_are_valid(server: New
     assert server.settings()["AWS_ENDPOINT_URL"] == f"https://localhost:{server.ports[0]}"
 
 
+def test_the_authority_can_certify_no_other_site(server: NewServer) -> None:
+    server.setup("--name", "kms.example.com", "--name", "fd00::1", *SHARES)
+    request = "openssl req -x509 -key kms/server.key -subj /CN=test -CA kms/ca.pem -CAkey kms/ca.key -out new.pem"
+    for name, is_valid in [
+        ("DNS:kms.example.com,DNS:s3.kms.example.com,DNS:localhost,IP:127.0.0.1,IP:fd00::1", True),
+        ("DNS:example.com", False),
+        ("IP:127.0.0.2", False),
+        ("IP:fd00::2", False),
+    ]:
+        server.run(*request.split(), "-addext", f"subjectAltName={name}")
+        verified = server.attempt("openssl", "verify", "-CAfile", "kms/ca.pem", "new.pem")
+        assert verified.returncode == 0 if is_valid else "permitted subtree violation" in verified.stderr, name
+
+
+def test_an_odd_folder_and_a_lax_umask_give_a_working_server(server: NewServer) -> None:
+    server.folder = server.home / "a b'\"$x\\é#"
+    server.data = server.folder / "data"
+    server.run("sh", "-c", 'umask 0; "$@"', "sh", *server.command(*SECRET, "--auto-unseal", "--backup-folder", 'b"#\\'))
+    assert [path for path in [server.folder, *server.folder.rglob("*")] if path.stat().st_mode & 0o022] == []
+    server.start()
+    server.wait_until_unsealed()
+    server.run("sh", "-c", '. "$1/admin.env" && "$0" key list', server.program, str(server.folder))
+    eventually(lambda: any((server.home / 'b"#\\').iterdir()))
+
+
+def test_a_file_system_that_only_has_plain_renames_works(server: NewServer) -> None:
+    fault = ["-e", "trace=renameat2", "-e", "inject=renameat2:error=EINVAL"]
+    server.run("strace", "-o", "/dev/null", *fault, *server.command(*SHARES))
+    assert server.config.exists() and (server.data / "hsm.seal").exists()
+
+
 def test_a_key_in_the_certificate_file_stays_private(server: NewServer) -> None:
     issue(server)
     both = "".join((server.home / name).read_text() for name in ("own.key", "own.pem", "root.pem"))
@@ -162,6 +193,7 @@ def test_bad_input_is_refused_before_the_passphrase_with_a_remedy(server: NewSer
         (("--folder", "x" * 100), "shorter --folder"),
         (("--folder", "passphrase"), "move it away"),
         (("--backup-folder", "kms/data/backups"), "inside the data folder"),
+        (("--backup-folder", "kms/../kms/data"), "inside the data folder"),
         (("--backup-folder", "missing/backups"), "create the folder above it"),
         (("--shares", "2", "--threshold", "3"), "must not exceed"),
         (("--secret-file", "missing"), "the secret file"),
@@ -204,6 +236,7 @@ def test_a_packaged_configuration_that_is_in_use_stays(server: NewServer) -> Non
     server.config.write_text(packaged.replace("#[audit]\n#", "[audit]\n"))
     assert "already exists" in server.refusal()
     server.config.write_text(packaged)
+    assert "the systemd unit hides" in server.refusal("--backup-folder", "/var/tmp/backups")
     server.operate("init", *SHARES)
     assert "is not empty" in server.refusal()
 

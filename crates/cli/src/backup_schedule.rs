@@ -141,7 +141,7 @@ fn folder_target(folder: &Path, data: &Path) -> Result<Box<dyn Target>, Failed> 
 }
 
 /// Returns `path` as an absolute path without `..`. Links stay, because following them may hang.
-fn normalize(path: &Path) -> Result<PathBuf, Failed> {
+pub(crate) fn normalize(path: &Path) -> Result<PathBuf, Failed> {
     let mut normal = PathBuf::new();
     for part in std::path::absolute(path)?.components() {
         if part == Component::ParentDir {

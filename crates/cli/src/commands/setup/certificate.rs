@@ -1,5 +1,6 @@
 //! The TLS files of a new server: copies of the user's, or a new CA and its certificate.
 
+use std::net::IpAddr;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::time::Duration;
@@ -7,8 +8,8 @@ use std::time::Duration;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use rcgen::{
-    BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
-    KeyUsagePurpose, date_time_ymd,
+    BasicConstraints, CertificateParams, CidrSubnet, DnType, ExtendedKeyUsagePurpose,
+    GeneralSubtree, IsCa, Issuer, KeyPair, KeyUsagePurpose, NameConstraints, date_time_ymd,
 };
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::{CertificateError, Error as TlsError};
@@ -111,6 +112,11 @@ fn create(
             names.push(name);
         }
     }
+    // Browsers trust this CA, so its key must not be able to impersonate other sites.
+    ca.name_constraints = Some(NameConstraints {
+        permitted_subtrees: names.iter().map(|name| subtree(name)).collect(),
+        excluded_subtrees: Vec::new(),
+    });
     let mut server = CertificateParams::new(names)?;
     let subject = &mut server.distinguished_name;
     subject.push(DnType::CommonName, "Strongroom server");
@@ -130,6 +136,15 @@ fn create(
     staging.write(KEY_FILE, key_pem.expose(), access)?;
     staging.write(CA_FILE, &root, Access::Public)?;
     staging.write(CA_KEY_FILE, ca_key_pem.expose(), Access::Caller)
+}
+
+/// RFC 5280 §4.2.1.10: one address, or a host name and the names below it.
+fn subtree(name: &str) -> GeneralSubtree {
+    match name.parse() {
+        Ok(IpAddr::V4(ip)) => GeneralSubtree::IpAddress(CidrSubnet::V4(ip.octets(), [0xff; 4])),
+        Ok(IpAddr::V6(ip)) => GeneralSubtree::IpAddress(CidrSubnet::V6(ip.octets(), [0xff; 16])),
+        Err(_) => GeneralSubtree::DnsName(name.to_owned()),
+    }
 }
 
 fn refusal(file: &Path, name: &str, error: &TlsError) -> String {

@@ -8,6 +8,7 @@ use strongroom_server::operators::admin::socket_path;
 
 use super::arguments::Arguments;
 use super::owner::Owner;
+use crate::backup_schedule::normalize;
 use crate::{Failed, config, documents, operator, ports};
 
 pub(super) const PACKAGE_FOLDER: &str = "/etc/strongroom";
@@ -24,7 +25,11 @@ pub(super) const TPM_DEVICE: &str = "/dev/tpmrm0";
 pub(super) const LISTEN: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::UNSPECIFIED), 4599);
 /// Lower ports need a capability.
 pub(super) const UNPRIVILEGED_PORT_MIN: u16 = 1024;
+/// Besides the server's own folder, the systemd unit allows writing only here.
+pub(super) const UNIT_BACKUP_FOLDER: &str = "/var/backups/strongroom";
 
+/// `ProtectHome` and `PrivateTmp` hide these, even with `ReadWritePaths`.
+const UNIT_HIDDEN: [&str; 5] = ["/home", "/root", "/run/user", "/tmp", "/var/tmp"];
 const PACKAGED: &str = include_str!("../../../../../packaging/strongroom.toml");
 const PACKAGED_BYTES_MAX: u64 = 64 * 1024;
 /// How far from the API's port a free one is looked for.
@@ -97,6 +102,22 @@ impl Layout {
     pub(super) fn default_backups(&self) -> PathBuf {
         self.data.with_file_name("backups")
     }
+
+    fn check_backups(&self, backups: &Path) -> Result<(), Failed> {
+        let normal = normalize(backups)?;
+        if normal.starts_with(normalize(&self.data)?) {
+            return Err("--backup-folder is inside the data folder; choose another".into());
+        }
+        let is_hidden = UNIT_HIDDEN.iter().any(|folder| normal.starts_with(folder));
+        if self.is_packaged && is_hidden && backups != self.default_backups() {
+            return Err(format!(
+                "the systemd unit hides home and temporary folders from the server; choose another \
+                 --backup-folder, such as {UNIT_BACKUP_FOLDER}"
+            )
+            .into());
+        }
+        Ok(())
+    }
 }
 
 impl Plan {
@@ -107,9 +128,7 @@ impl Plan {
         let [listen, console, metrics] = addresses(arguments)?;
         let backups = arguments.backup_folder.as_deref().map(absolute);
         let backups = backups.unwrap_or_else(|| Ok(layout.default_backups()))?;
-        if backups.starts_with(&layout.data) {
-            return Err("--backup-folder is inside the data folder; choose another".into());
-        }
+        layout.check_backups(&backups)?;
         let creates_certificate = arguments.certificate.is_none();
         // Other names rarely resolve to a loopback address, which the new certificate covers.
         let needs_address = creates_certificate && listen.ip().is_loopback() && name != "localhost";

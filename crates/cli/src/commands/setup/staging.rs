@@ -4,13 +4,14 @@
 //! commits both. The next run discards what was not committed, and finishes what was. Nothing that
 //! has its final name is ever removed or replaced.
 
-use std::fs::{self, File, OpenOptions, Permissions};
+use std::fs::{self, DirBuilder, File, OpenOptions, Permissions};
 use std::io::{self, ErrorKind, Write};
-use std::os::unix::fs::{OpenOptionsExt, PermissionsExt, fchown, lchown};
+use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt, PermissionsExt, fchown, lchown};
 use std::path::{Path, PathBuf};
 
 use rustix::fs::{Access as Rights, CWD, FlockOperation, RenameFlags};
 use rustix::fs::{access, flock, renameat_with};
+use rustix::io::Errno;
 use rustix::process::geteuid;
 use serde::{Deserialize, Serialize};
 use strongroom_store::{folder_of, make_folder};
@@ -55,7 +56,9 @@ impl Staging {
     /// Creates `folder` if necessary, and keeps other runs out of it.
     pub(super) fn lock(folder: &Path) -> Result<Self, Failed> {
         let is_new = !exists(folder);
-        fs::create_dir_all(folder).map_err(fault(folder))?;
+        // Whatever the umask, others must not be able to replace files that people load or trust.
+        let created = DirBuilder::new().recursive(true).mode(0o755).create(folder);
+        created.map_err(fault(folder))?;
         let lock = File::open(folder).map_err(fault(folder))?;
         flock(&lock, FlockOperation::NonBlockingLockExclusive).map_err(|error| {
             let folder = folder.display();
@@ -267,8 +270,11 @@ fn create(path: &Path, text: &str, access: Access) -> io::Result<()> {
 }
 
 fn rename(from: &Path, to: &Path) -> Result<(), Failed> {
-    let renamed = renameat_with(CWD, from, CWD, to, RenameFlags::NOREPLACE);
-    renamed.map_err(|error| fault(to)(error.into()))
+    match renameat_with(CWD, from, CWD, to, RenameFlags::NOREPLACE) {
+        // rename(2): NFS and ZFS before 2.2 lack the flag. The lock still keeps other setups out.
+        Err(Errno::INVAL) if !exists(to) => fs::rename(from, to).map_err(fault(to)),
+        renamed => renamed.map_err(|error| fault(to)(error.into())),
+    }
 }
 
 fn sync(folder: &Path) -> Result<(), Failed> {

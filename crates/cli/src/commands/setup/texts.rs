@@ -8,7 +8,7 @@ use strongroom_base::Secret;
 
 use super::plan::{
     ADMIN_FILE, CA_FILE, CA_KEY_FILE, CHAIN_FILE, CONFIG_FILE, KEY_FILE, ORIGINAL_FILE, Plan,
-    UNPRIVILEGED_PORT_MIN, UNSEAL_FILE,
+    UNIT_BACKUP_FOLDER, UNPRIVILEGED_PORT_MIN, UNSEAL_FILE,
 };
 use super::store::{ADMINISTRATOR, Account};
 use crate::Failed;
@@ -16,8 +16,6 @@ use crate::operator::{command, quoted};
 
 /// More than `admin.env` takes with the longest path.
 const ADMIN_BYTES_MAX: usize = 32 * 1024;
-/// Besides the server's own folder, the systemd unit allows writing only here.
-const UNIT_BACKUP_FOLDER: &str = "/var/backups/strongroom";
 
 /// Returns the configuration. It has only complete tables, so that more can be appended.
 pub(super) fn configuration(plan: &Plan) -> String {
@@ -122,10 +120,16 @@ pub(super) fn summary(plan: &Plan, account: &Account) -> String {
         format!("- {secret}, all keys are lost, even if you have a backup"),
         format!("- the daily backups in {}", quoted(&plan.backups)),
         format!("- {}, the administrator's credentials", file(ADMIN_FILE)),
+        format!(
+            "- {} and the TLS files beside it, which no backup contains",
+            file(CONFIG_FILE)
+        ),
     ]);
     if plan.creates_certificate {
         let key = file(CA_KEY_FILE);
-        lines.push(format!("- {key}, to renew the certificate in two years"));
+        lines.push(format!(
+            "- {key}, to renew the certificate within two years"
+        ));
     }
     if plan.auto_unseal {
         let copy = file(UNSEAL_FILE);
