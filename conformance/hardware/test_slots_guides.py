@@ -118,7 +118,10 @@ def test_unseal_slots(folder: pathlib.Path, tpm: Swtpm, soft_token: SoftToken) -
 
 def test_recovery(own_server: Server, tpm: Swtpm) -> None:
     server, node = own_server, own_server.node
-    reader = Reader("recovery", server, {"111122223333": ACCOUNT, "/backup/strongroom-2026-12-01": "backup"})
+    reader = Reader("recovery", server, {"111122223333": ACCOUNT, "~/strongroom.backup": "backup"})
+    # test_production_guide.py runs these on a machine with the package.
+    reader.replacements["tar -xPf ~/settings.tar\ncd /etc/strongroom\nrunuser -u strongroom -- "] = ""
+    reader.replacements["systemctl enable --now"] = "systemctl start"
 
     initial = server.file("initial").read_text().split()
     shares = re.findall(r"srshare1-\w+", reader.follow("--shares", *initial))

@@ -1,5 +1,6 @@
 """Runs docs/operations/production.md as printed, on a machine that has the Debian package."""
 
+import re
 import shutil
 from collections.abc import Iterator
 
@@ -12,6 +13,7 @@ from pages import block, blocks
 PAGE = "docs/operations/production.md"
 CONFIG = "/etc/strongroom/strongroom.toml"
 IN_FOLDER = "cd /etc/strongroom\n"
+AT_HOME = "HOME=$PWD\n"
 AS_ADMINISTRATOR = ". /etc/strongroom/admin.env\n"
 READ_BACK = f"{AS_ADMINISTRATOR}strongroom decrypt note.encrypted --output - | cmp - note"
 
@@ -71,12 +73,13 @@ def test_the_guide(network: Network) -> None:
     wait(machine, "ls /var/lib/strongroom/backups/*")
 
     before = machine.path("/etc/strongroom/server.pem").read_text()
-    machine.run(IN_FOLDER + step("renewed.pem"))
+    machine.run(f"umask 077\n{IN_FOLDER}{step('renewed.pem')}")
     assert machine.path("/etc/strongroom/server.pem").read_text() != before
+    machine.run(f"{IN_FOLDER}openssl verify -x509_strict -purpose sslserver -CAfile ca.pem server.pem")
     machine.run(IN_FOLDER + step("domain rotate"))
 
     machine.run(f"echo {PASSPHRASE} | install -o strongroom -m 400 /dev/stdin /etc/strongroom/unseal")
-    restart_with(block(PAGE, 'file = "', "toml"))
+    restart_with(block(PAGE, "[seal]\nfile", "toml"))
 
     # The other KMS is a development server.
     machine.spawn("other", ["strongroom", "dev", "--listen", "127.0.0.1:5000", "--data", "/run/other"], {})
@@ -90,14 +93,27 @@ def test_the_guide(network: Network) -> None:
     restart_with(table)
 
     machine.run(f"echo {PASSPHRASE} > passphrase\n{step('--folder kms')}")
-    # Encrypted credentials need a running systemd.
-    assert set(blocks(PAGE)) - followed == {block(PAGE, "systemd-creds")}
+    # Encrypted credentials need a running systemd. The next test keeps the settings.
+    assert set(blocks(PAGE)) - followed == {block(PAGE, "systemd-creds"), block(PAGE, "settings.tar")}
 
 
-def test_the_installation_page_with_auto_unseal(network: Network) -> None:
+def test_the_installation_page_with_auto_unseal_and_a_restore_on_another_machine(network: Network) -> None:
     machine, page = network.add("installing", 2), "docs/operations/installing.md"
     answers = {"Host name": ["kms.example.com"], "copy of the passphrase": ["yes"]}
     assert "strongroom unseal" not in set_up(machine, block(page, "apt install"), answers)
     machine.run("systemctl restart strongroom")
     wait(machine, f"{AS_ADMINISTRATOR}strongroom key list")
     wait(machine, "curl --silent --output /dev/null --write-out '%{http_code}' 127.0.0.1:9000 | grep 403")
+
+    machine.run(f"{AS_ADMINISTRATOR}echo text > note; strongroom key create --alias first")
+    machine.run(f"{AS_ADMINISTRATOR}strongroom encrypt note --key alias/first")
+    machine.run(f"strongroom backup - --config {CONFIG} > strongroom.backup")
+    machine.run(AT_HOME + block(PAGE, "settings.tar"))
+    new = network.add("new", 3)
+    shutil.copytree(machine.folder / "home", new.folder / "home", dirs_exist_ok=True)
+    restore, unseal = block("docs/operations/recovery.md", "settings.tar").rstrip().rsplit("\n", 1)
+    [accept] = re.findall(r"strongroom anchor accept .*", new.run(f"{AT_HOME}{restore}\n"))
+    assert not new.path("/etc/strongroom/unseal").exists()
+    assert "anchor" in new.attempt(IN_FOLDER + unseal, typed=f"{PASSPHRASE}\n").stderr
+    new.run(IN_FOLDER + accept)
+    wait(new, READ_BACK)
