@@ -73,6 +73,25 @@ def test_three_nodes_are_spread_and_stop_one_at_a_time() -> None:
     assert of_kind(rendered("one"), "PodDisruptionBudget") == []
 
 
+def test_only_the_nodes_reach_the_link_and_join_ports() -> None:
+    objects = rendered("three-tuned")
+    [policy], labels = of_kind(objects, "NetworkPolicy"), template_of(objects)["metadata"]["labels"]
+    [own, others], selector = policy["spec"]["ingress"], policy["spec"]["podSelector"]
+    assert selector["matchLabels"].items() <= labels.items() and own == {"from": [{"podSelector": selector}]}
+    public, headless = ({port["port"] for port in one["spec"]["ports"]} for one in of_kind(objects, "Service"))
+    assert {port["port"] for port in others["ports"]} == public | {4600}
+    assert headless - public == {4600, 4601, 4602}
+
+
+def test_no_feature_changes_what_an_upgrade_cannot_change() -> None:
+    def immutable(variant: str) -> list[object]:
+        [workload] = of_kind(rendered(variant), "StatefulSet")
+        return [value for name, value in workload["spec"].items() if name not in {"replicas", "template"}]
+
+    # Those that are tuned have another size of volumes.
+    assert [name for name in VARIANTS if "tuned" not in name and immutable(name) != immutable("one")] == []
+
+
 def test_the_monitor_scrapes_sealed_pods_as_the_job_of_the_alert_rules() -> None:
     objects = rendered("three-tuned")
     [monitor] = [found["spec"] for found in of_kind(objects, "ServiceMonitor")]
@@ -112,6 +131,13 @@ def test_text_cannot_leave_its_setting() -> None:
         ({"backup": {"bucket": {"name": "backups"}}}, "set both backup.bucket.name and"),
         ({"backup": {"bucket": REMOTE["backup"]["bucket"] | {"ca": PRIVATE_KEY}}}, "backup.bucket.ca contains a priv"),
         ({"unseal": {"kms": {"key": "alias/strongroom"}}}, "set both unseal.kms.key and"),
+        ({"unseal": {"kms": {"ca": "text"}}}, "set both unseal.kms.key and"),
+        ({"backup": {"bucket": {"prefix": "kms"}}}, "set both backup.bucket.name and"),
+        ({"s3": {"domains": ["s3.example.com"]}}, "set s3.enabled"),
+        ({"s3": {"enabled": True, "store": {"ca": "text"}}}, "set s3.store.url"),
+        ({"podLabels": {"app.kubernetes.io/name": "kms"}}, "the chart sets the label"),
+        ({"podAnnotations": {"checksum/config": "1"}}, "the chart sets the annotation"),
+        ({"service": {"extraPorts": [{"name": "join", "port": 4602}]}}, "extraPorts"),
         ({"replicas": 3}, "set etcd.endpoints"),
         (THREE | {"replicas": 1}, "set replicas to 3"),
         ({"replicas": 3, "etcd": {"endpoints": ["https://etcd:2379"]}}, "endpoints"),

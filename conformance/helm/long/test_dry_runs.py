@@ -33,7 +33,8 @@ def namespace(api: ApiServer) -> None:
 
 def dry_run(api: ApiServer, found: Object) -> tuple[int, str]:
     group = "apis" if "/" in found["apiVersion"] else "api"
-    path = f"/{group}/{found['apiVersion']}/namespaces/{NAMESPACE}/{found['kind'].lower()}s"
+    plural = f"{found['kind'].lower()}s".replace("policys", "policies")
+    path = f"/{group}/{found['apiVersion']}/namespaces/{NAMESPACE}/{plural}"
     return api.request("POST", f"{path}?dryRun=All&fieldValidation=Strict", found)
 
 

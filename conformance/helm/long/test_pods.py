@@ -209,6 +209,13 @@ def test_one_server_keeps_its_data_its_sandbox_and_a_current_certificate(site: S
     eventually(lambda: all(certificate_at(port, site.folder / "ca.crt") == renewed for port in site.services))
     site.check_clean()
 
+    scaled = site.run("configure --set 'replicas=3,etcd.endpoints={etcd.example.com:2379},s3.enabled=false' || true")
+    assert "set maintenance to true and move the store" in scaled
+    site.run("helm uninstall strongroom --wait")
+    eventually(lambda: not site.kubelet.running())
+    site.configure({"s3": {"enabled": True}, "initialize": False})
+    assert site.client("s3").get_object(Bucket="orders", Key="first")["Body"].read() == b"an order"
+
     site.run("kubectl delete persistentvolumeclaim data-strongroom-0 --wait=false", "kubectl delete pod strongroom-0")
     eventually(lambda: site.kubelet.faults)
     assert site.pods() == [] and site.kubelet.logs().count("was initialized") == 1

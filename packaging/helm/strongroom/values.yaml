@@ -8,7 +8,7 @@ image:
   pullPolicy: IfNotPresent
   pullSecrets: []
 
-# 1 for a single server, or 3 for nodes that share a store in etcd.
+# 1 for a single server, or 3 for nodes that share a store in etcd. A change needs `maintenance`.
 replicas: 1
 
 # Whether empty volumes start a new store. Set it to false once you have keys.
@@ -26,7 +26,8 @@ tls:
 unseal:
   # A Secret with the key `passphrase`. With `kms`, only the first initialization needs it.
   secretName: strongroom-unseal
-  # Set `key` to unseal with another KMS.
+  # Set `key` to unseal with another KMS. Unless this installation initialized the store with it,
+  # each pod then stays sealed until you run `strongroom encrypt-secret` in it.
   kms:
     key: ""
     endpoint: ""
@@ -57,7 +58,7 @@ storage:
 backup:
   interval: 1d
   keep: 7
-  # Each pod's second volume, unless `bucket.name` is set. Choose before you install.
+  # Each pod's second volume, at /backups. With `bucket.name`, it serves only for manual backups.
   storage:
     size: 10Gi
     className: ""
@@ -107,6 +108,11 @@ service:
   annotations: {}
   # Listeners of `extraConfig`, such as {name: hsm, port: 2223}.
   extraPorts: []
+
+# Closes the link and join ports of three replicas to other pods, and opens the remaining ports to
+# all. Policies add up, so disable this one if your own are stricter.
+networkPolicy:
+  enabled: true
 
 serviceMonitor:
   enabled: false

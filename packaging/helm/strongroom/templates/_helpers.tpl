@@ -91,9 +91,7 @@ backup: {{ quote .Values.backup.bucket.secretName }}
 - {name: config, mountPath: /etc/strongroom, readOnly: true}
 - {name: data, mountPath: /data}
 - {name: tmp, mountPath: /tmp}
-{{- if not .Values.backup.bucket.name }}
 - {name: backups, mountPath: /backups}
-{{- end }}
 {{- if .Values.s3.enabled }}
 - {name: sockets, mountPath: /run/strongroom}
 {{- end }}

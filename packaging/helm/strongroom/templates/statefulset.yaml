@@ -207,15 +207,13 @@ spec:
           persistentVolumeClaim: {claimName: {{ $name }}-objects}
         {{- end }}
         {{- end }}
-  # These are immutable, so they have no label that changes with the version.
+  # These are immutable, so they have no label that changes with the version, and no condition.
   volumeClaimTemplates:
     - metadata:
         name: data
       spec:
         {{- include "strongroom.claim" .Values.storage | nindent 8 }}
-    {{- if not .Values.backup.bucket.name }}
     - metadata:
         name: backups
       spec:
         {{- include "strongroom.claim" .Values.backup.storage | nindent 8 }}
-    {{- end }}

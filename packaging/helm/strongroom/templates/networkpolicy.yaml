@@ -1,0 +1,32 @@
+{{- if and (include "strongroom.clustered" .) .Values.networkPolicy.enabled -}}
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: {{ include "strongroom.name" . }}
+  namespace: {{ quote .Release.Namespace }}
+  labels:
+    {{- include "strongroom.labels" . | nindent 4 }}
+spec:
+  podSelector:
+    matchLabels:
+      {{- include "strongroom.selector" . | nindent 6 }}
+  policyTypes: [Ingress]
+  ingress:
+    - from:
+        - podSelector:
+            matchLabels:
+              {{- include "strongroom.selector" . | nindent 14 }}
+    # Not all network plugins support ranges or names of ports.
+    - ports:
+        - port: 4599
+        - port: 4600
+        {{- if .Values.console.enabled }}
+        - port: 4443
+        {{- end }}
+        {{- if .Values.s3.enabled }}
+        - port: 9000
+        {{- end }}
+        {{- range .Values.service.extraPorts }}
+        - port: {{ int .port }}
+        {{- end }}
+{{- end }}
