@@ -100,6 +100,20 @@ def test_a_node_does_not_replace_its_running_namesake(nodes: Joiners) -> None:
     b.start()
 
 
+def test_empty_namesakes_wait_until_one_is_gone(nodes: Joiners) -> None:
+    a, b, c = nodes
+    nodes.initialize(a)
+    c.variables["STRONGROOM_NODE_NAME"] = "b"
+    for node in (b, c):
+        node.spawn()
+    for node in (b, c):
+        node.logs("are all called b")
+    a.start()
+    assert a.members().keys() == {"a"}
+    c.stop()
+    b.wait_until_ready()
+
+
 def test_both_kinds_of_invitation_bring_the_secret_for_another_kms(nodes: Joiners) -> None:
     a, b, c = nodes
     key = new_kms_key()

@@ -100,6 +100,23 @@ def test_without_the_unseal_secret_the_credential_replaces_no_node(folder: pathl
         assert a.members() == before and not sealed.is_ready()
 
 
+def test_a_node_that_returns_is_not_replaced_at_its_next_stop(folder: pathlib.Path) -> None:
+    with prepared(folder, "abc") as nodes:
+        a, b, late = nodes
+        nodes.found(a, b)
+        before = a.members()
+        b.stop()
+        late.variables["STRONGROOM_NODE_NAME"] = "b"
+        late.settings["seal"] = {}
+        late.configure()
+        late.spawn()
+        until(late.status, lambda status: status.get("state") == "sealed")
+        b.start()
+        b.stop()
+        assert "withdrawn" in late.command("unseal", "--secret-file", "../secret", status=1)
+        assert a.members() == before
+
+
 def test_a_revocation_outlasts_a_move_to_another_prefix(folder: pathlib.Path) -> None:
     with prepared(folder, "ab") as nodes:
         a, b = nodes
@@ -133,7 +150,8 @@ def test_a_killed_initialization_can_be_repeated(folder: pathlib.Path, kind: str
                     break
                 assert "killed by SIGKILL" in (node.folder / "trace").read_text(), node.log()
                 assert node.init().wait() == 0, f"after {call} {count}: {node.log()}"
-                node.start()
+                node.spawn()
+                node.wait_until_ready()
                 nodes.create_account(node)
                 assert decrypts(node, encrypt(node))
             shutil.rmtree(folder / "run")

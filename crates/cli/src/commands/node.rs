@@ -117,8 +117,8 @@ fn remove(server: &Server, name: &str) -> Result<(), Failed> {
         Standard,
         "Removed {name}; it no longer serves. Keep its audit/ folder: LookupEvents no longer \
          shows those events.\n\
-         If you do not trust its machine, revoke its access to etcd, replace every slot that it \
-         has opened, run `{}` and retire the old epoch.",
+         If you do not trust its machine, revoke its access to etcd and any join credential, \
+         replace every slot that it has opened, run `{}` and retire the old epoch.",
         server.command("domain rotate")
     )?;
     for slot in slots.iter().filter(|slot| slot.info.node == name) {

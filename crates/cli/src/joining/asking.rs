@@ -83,16 +83,24 @@ async fn try_to_join(config: &Config, table: &JoinTable, name: &str) -> Result<(
     let passing = |error: Failed| Obstacle::Passing(error.to_string());
     let credential = Credential::read(&table.credential_file).map_err(passing)?;
     invitations::check_destination(config).map_err(passing)?;
-    let (mut members, mut causes) = (Vec::new(), Vec::new());
+    let (mut members, mut empty_namesakes, mut causes) = (Vec::new(), Vec::new(), Vec::new());
     for (address, reply) in describe_all(table, &credential).await {
         match reply {
             Ok(Reply::Member { name: other }) if other == name => {
                 return Err(Obstacle::Namesake(address.to_owned()));
             }
             Ok(Reply::Member { .. }) => members.push(address),
+            Ok(Reply::Empty { name: other }) if other == name => empty_namesakes.push(address),
             Ok(_) => {}
             Err(cause) => causes.push(format!("{address}: {cause}")),
         }
+    }
+    // One of them is this node. The second invitation for a name would withdraw the first.
+    if empty_namesakes.len() > 1 {
+        return Err(Obstacle::Passing(format!(
+            "the nodes at {} are all called {name}; give each node its own name, and list it once",
+            empty_namesakes.join(" and ")
+        )));
     }
     for address in members {
         let request = Request::Invite {

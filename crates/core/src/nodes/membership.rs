@@ -123,7 +123,8 @@ impl Joiner<'_> {
         }
         if (roster.joined()).any(|it| it.name == self.name && it.may_hold_lease()) {
             return Err(format!(
-                "the cluster still waits for node {}; this node replaces it once it has stopped",
+                "the cluster still waits for node {}; this node replaces it once it has stopped; \
+                 if that is not intended, give this node another name",
                 self.name
             ));
         }
@@ -380,7 +381,9 @@ impl Nodes {
             )))
         };
         let Some(own) = roster.member(self.id()) else {
-            return refused("this node's invitation has expired, or the node was removed");
+            return refused(
+                "this node's invitation was withdrawn or has expired, or the node was removed",
+            );
         };
         match own.state {
             MemberState::Removed | MemberState::Retired => {
@@ -424,6 +427,9 @@ impl Nodes {
                     member.set_state(MemberState::Retired);
                 }
             }
+            // A node that has returned must not be replaced when it next stops.
+            let replacement = format!("{JOINING}{}", enroll.name);
+            roster.members.retain(|member| member.name != replacement);
             Ok(())
         })
         .await
