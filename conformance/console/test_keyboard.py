@@ -1,26 +1,8 @@
 """The console without a pointer."""
 
-from console_page import Console
+from console_page import Console, tab_to
 from console_server import Account
-from playwright.sync_api import Locator, expect
-
-TABS_MAX = 60
-HAS_FOCUS = "(elements) => elements.includes(document.activeElement)"
-HAS_FOCUS_RING = "getComputedStyle(document.activeElement).outlineStyle !== 'none'"
-
-
-def tab_to(console: Console, target: Locator, *keys: str) -> None:
-    """Presses Tab until `target` has a visible focus, then presses `keys`."""
-    keyboard = console.page.keyboard
-    for _ in range(TABS_MAX):
-        if target.evaluate_all(HAS_FOCUS):
-            break
-        keyboard.press("Tab")
-    assert target.evaluate_all(HAS_FOCUS)
-    assert console.page.evaluate(HAS_FOCUS_RING)
-    for key in keys:
-        keyboard.press(key)
-        console.settle()
+from playwright.sync_api import expect
 
 
 def test_sign_in_create_a_key_and_schedule_its_deletion(console: Console, account: Account) -> None:

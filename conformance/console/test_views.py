@@ -6,13 +6,12 @@ from collections.abc import Iterator
 
 import pytest
 from console_example import Example
-from console_page import Console, opened
+from console_page import Console, check_accessible_in_light_and_dark_and_narrow, opened
 from console_server import Account
 from console_views import VIEWS
 from pages import ROOT
 from playwright.sync_api import Browser, expect
 
-OVERFLOW = "document.documentElement.scrollWidth - document.documentElement.clientWidth"
 every_view = pytest.mark.parametrize("name", VIEWS)
 
 
@@ -35,20 +34,6 @@ def reader(browser: Browser, example: Example) -> Iterator[Console]:
 @pytest.fixture(scope="module")
 def nobody(browser: Browser, example: Example) -> Iterator[Console]:
     yield from signed_in(browser, example, example.nobody)
-
-
-def check_accessible_in_light_and_dark_and_narrow(console: Console) -> None:
-    page, size = console.page, console.page.viewport_size
-    assert size
-    assert console.accessibility_findings() == []
-    page.emulate_media(color_scheme="dark")
-    page.set_viewport_size({"width": 360, "height": 700})
-    try:
-        assert console.accessibility_findings("color-contrast") == []
-        assert page.evaluate(OVERFLOW) == 0
-    finally:
-        page.emulate_media(color_scheme="light")
-        page.set_viewport_size(size)
 
 
 @every_view

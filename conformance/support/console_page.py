@@ -37,6 +37,10 @@ SETTLE = """(timeout) => new Promise((resolve, reject) => {
   setTimeout(() => reject(new Error("The page is still loading.")), timeout);
   check();
 })"""
+TABS_MAX = 60
+HAS_FOCUS = "(elements) => elements.includes(document.activeElement)"
+HAS_FOCUS_RING = "getComputedStyle(document.activeElement).outlineStyle !== 'none'"
+OVERFLOW = "document.documentElement.scrollWidth - document.documentElement.clientWidth"
 RUN_AXE = """async (options) => (await axe.run({ ...options, resultTypes: ["violations"] })).violations
   .flatMap(({ id, nodes }) => nodes.map((node) => `${id}: ${node.html} ${node.failureSummary}`))"""
 
@@ -148,6 +152,34 @@ class Console:
         while not replies:
             self.page.wait_for_timeout(10)
         devtools.detach()
+
+
+def tab_to(console: Console, target: Locator, *keys: str) -> None:
+    """Presses Tab until `target` has a visible focus, then presses `keys`."""
+    keyboard = console.page.keyboard
+    for _ in range(TABS_MAX):
+        if target.evaluate_all(HAS_FOCUS):
+            break
+        keyboard.press("Tab")
+    assert target.evaluate_all(HAS_FOCUS)
+    assert console.page.evaluate(HAS_FOCUS_RING)
+    for key in keys:
+        keyboard.press(key)
+        console.settle()
+
+
+def check_accessible_in_light_and_dark_and_narrow(console: Console) -> None:
+    page, size = console.page, console.page.viewport_size
+    assert size
+    assert console.accessibility_findings() == []
+    page.emulate_media(color_scheme="dark")
+    page.set_viewport_size({"width": 360, "height": 700})
+    try:
+        assert console.accessibility_findings("color-contrast") == []
+        assert page.evaluate(OVERFLOW) == 0
+    finally:
+        page.emulate_media(color_scheme="light")
+        page.set_viewport_size(size)
 
 
 @functools.cache
