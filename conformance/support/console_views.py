@@ -58,6 +58,8 @@ VIEWS = {
     "secret": closed("secrets/orders%2Fdatabase", "AWSCURRENT", "secretsmanager:DescribeSecret"),
     "secret-rotation": closed("secrets/orders%2Fdatabase?tab=rotation", "Disabled", "secretsmanager:DescribeSecret"),
     "secret-policy": closed("secrets/orders%2Fdatabase?tab=policy", "No resource", "secretsmanager:DescribeSecret"),
+    "create-secret": View("secrets?create", "Edit as text", None, None),
+    "edit-secret": closed("secrets/orders%2Fdatabase/edit", "Load current value", "secretsmanager:DescribeSecret"),
     "buckets": closed("buckets", "SSE-KMS", "s3:ListAllMyBuckets"),
     "bucket": closed("buckets/invoices", "SSE-KMS", "s3:GetBucketPolicy"),
     "authorities": closed("authorities", "in 45 days", "acm-pca:ListCertificateAuthorities"),

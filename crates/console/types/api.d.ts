@@ -119,6 +119,7 @@ interface AuditRecord {
   errorCode?: string;
   errorMessage?: string;
   tlsDetails?: object;
+  serviceEventDetails?: { reason?: string };
   requestParameters?: { encryptionContext?: Record<string, string> } | null;
   resources?: { ARN?: string }[];
   userIdentity: {
@@ -224,7 +225,8 @@ interface Secret {
   KmsKeyId?: string;
   RotationEnabled?: boolean;
   RotationLambdaARN?: string;
-  RotationRules?: { AutomaticallyAfterDays?: number; ScheduleExpression?: string };
+  RotationRules?: { AutomaticallyAfterDays?: number; ScheduleExpression?: string; Duration?: string };
+  VersionIdsToStages?: Record<string, string[]>;
   CreatedDate?: number;
   LastAccessedDate?: number;
   LastChangedDate?: number;
@@ -232,6 +234,12 @@ interface Secret {
   NextRotationDate?: number;
   DeletedDate?: number;
   Tags?: Tag[];
+}
+
+interface SecretValue {
+  VersionId: string;
+  SecretString?: string;
+  SecretBinary?: string;
 }
 
 interface Bucket {
@@ -388,9 +396,12 @@ interface Responses {
   "s3:GetBucketVersioning": { Status?: string };
   "s3:GetPublicAccessBlock": Record<string, string>;
   "s3:ListBuckets": { Buckets: Bucket[] };
+  "secretsmanager:CancelRotateSecret": object;
+  "secretsmanager:CreateSecret": Pick<Secret, "ARN" | "Name">;
+  "secretsmanager:DeleteSecret": object;
   "secretsmanager:DescribeSecret": Secret;
   "secretsmanager:GetResourcePolicy": { ResourcePolicy?: string };
-  "secretsmanager:GetSecretValue": { SecretString?: string; SecretBinary?: string };
+  "secretsmanager:GetSecretValue": SecretValue;
   "secretsmanager:ListSecretVersionIds": {
     Versions: {
       VersionId: string;
@@ -401,6 +412,11 @@ interface Responses {
     }[];
   };
   "secretsmanager:ListSecrets": { SecretList: Secret[] };
+  "secretsmanager:PutSecretValue": object;
+  "secretsmanager:RestoreSecret": object;
+  "secretsmanager:RotateSecret": object;
+  "secretsmanager:UpdateSecret": object;
+  "secretsmanager:UpdateSecretVersionStage": object;
   "strongroom:DescribeHealth": { Conditions: HealthCondition[] };
   "strongroom:ExplainAccess": Explanation;
   "strongroom:ExplainDenial": { EventName: string; Message?: string; Denial?: RecordedDenial };

@@ -3,11 +3,14 @@
 /** The CLI would read these values as an option, a file or a URL. */
 const NOT_LITERAL = /^(-|(fileb?|https?):\/\/)/;
 
-/** The value of a binary parameter, which the CLI reads from a file. */
+/** The value of a binary or secret parameter, which the CLI reads from a file. */
 export class FileArgument {
-  /** @param {string} name */
-  constructor(name) {
-    this.name = name;
+  /**
+   * @param {string} name
+   * @param {"fileb" | "file"} [scheme] `file` is for text.
+   */
+  constructor(name, scheme = "fileb") {
+    this.url = `${scheme}://${name}`;
   }
 }
 
@@ -37,7 +40,7 @@ export function cliCommand({ operation, input }, region) {
  */
 function option(name, value) {
   if (typeof value === "boolean") return value ? `--${name}` : `--no-${name}`;
-  if (value instanceof FileArgument) return `--${name} ${quote(`fileb://${value.name}`)}`;
+  if (value instanceof FileArgument) return `--${name} ${quote(value.url)}`;
   return `--${name} ${quote(typeof value === "object" ? JSON.stringify(value) : String(value))}`;
 }
 

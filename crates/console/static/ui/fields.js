@@ -79,6 +79,19 @@ export function field(label, control, hint) {
   );
 }
 
+/**
+ * A field that is valid only when the user has typed `name`.
+ * @param {string} label
+ * @param {string} name
+ */
+export function confirmationField(label, name) {
+  const control = input();
+  const check = () => control.setCustomValidity(control.value.trim() === name ? "" : `Type ${name} to confirm.`);
+  control.addEventListener("input", check);
+  check();
+  return field(label, control, ["Type ", h("strong", {}, name), "."]);
+}
+
 /** @param {string} label */
 export const optionalLabel = (label) => [label, h("i", {}, " – optional")];
 

@@ -34,7 +34,7 @@ const CAUSES = [
   [/^Throttling/, "Too many requests", "Wait a moment and try again."],
   [/^MalformedPolicy/, "The policy is not valid"],
   [/^MfaDeviceRequired/, "An MFA device is required"],
-  [/^AlreadyExists/, "The name is already in use"],
+  [/^(AlreadyExists|ResourceExists)/, "The name is already in use"],
   [/^(Validation|Invalid)|InvalidInput/, "The input is not valid"],
   [/InvalidState|^Disabled/, "The resource's state does not allow this"],
   [/^LimitExceeded/, "A quota is exceeded"],
@@ -45,9 +45,11 @@ export class InputError extends Error {
   /**
    * @param {string} title
    * @param {string} message
+   * @param {Child} [action] A button that remedies the error.
    */
-  constructor(title, message) {
+  constructor(title, message, action) {
     super(message);
+    this.action = action;
     this.title = title;
   }
 }
@@ -66,7 +68,11 @@ export function problem(error, actions) {
   ];
   const reason = h("div", { class: "reason" });
   const encoded = details?.encodedMessage;
-  const buttons = [actions, encoded && button("Show reason", () => decode(encoded, reason))].filter(Boolean);
+  const buttons = [
+    error instanceof InputError && error.action,
+    actions,
+    encoded && button("Show reason", () => decode(encoded, reason)),
+  ].filter(Boolean);
   const element = notice(
     isDenied(error) || isOutcomeUnknown(error) ? "warning" : "danger",
     title,

@@ -115,6 +115,9 @@ export function pagedTable(options) {
   return { element, refresh };
 }
 
+/** The buttons and links of one row. @param {Child[]} actions */
+export const rowActions = (...actions) => h("span", { class: "row-actions" }, actions);
+
 /**
  * Names the causes of unknown cells once, above the table.
  * @param {HTMLElement} body

@@ -2,29 +2,32 @@
 
 import { call } from "../../api/client.js";
 import { isDenied } from "../../api/error.js";
-import { pages } from "../../api/pages.js";
 import { href } from "../../app/router.js";
-import { chips, codeBlock, copyable, emptyState, mono, page, panel, properties, stateBadge } from "../../ui/content.js";
-import { count, dateTime, indentJson, utcDate } from "../../ui/format.js";
+import { codeBlock, copyable, emptyState, notice, page, panel, properties, stateBadge } from "../../ui/content.js";
+import { dateTime, indentJson, utcDate } from "../../ui/format.js";
 import { problem } from "../../ui/problem.js";
-import { pagedTable } from "../../ui/table.js";
 import { tabs } from "../../ui/tabs.js";
 import { tagsPanel } from "../tags.js";
-import { rotationBadge, secretKey } from "./list.js";
+import { secretActions } from "./actions.js";
+import { secretKey } from "./list.js";
+import { rotationTab } from "./rotation.js";
+import { describeSecret } from "./secret.js";
 import { valuePanel } from "./value.js";
+import { versionsTab } from "./versions.js";
 
 /** @param {string} SecretId A name or an ARN. */
 export async function secretPage(SecretId) {
   /** @type {[string, string][]} */
   const parents = [["Secrets", href(["secrets"])]];
   try {
-    const secret = await call("secretsmanager:DescribeSecret", { SecretId });
+    const secret = await describeSecret(SecretId);
     return page(
       {
         title: secret.Name,
         parents,
         description: secret.Description,
         badge: secret.DeletedDate && stateBadge("PendingDeletion"),
+        actions: secretActions(secret),
       },
       details(secret),
     );
@@ -38,6 +41,12 @@ export async function secretPage(SecretId) {
 /** @param {Secret} secret */
 function details(secret) {
   return [
+    secret.DeletedDate &&
+      notice("danger", "This secret is scheduled for deletion", [
+        "It has been unreadable since ",
+        dateTime(secret.DeletedDate),
+        ". You can restore it until its recovery window of 7 to 30 days ends.",
+      ]),
     panel(
       { title: "Secret details" },
       properties(
@@ -48,53 +57,14 @@ function details(secret) {
         ["Last changed", dateTime(secret.LastChangedDate)],
       ),
     ),
-    valuePanel(secret.ARN),
+    !secret.DeletedDate && valuePanel(secret.ARN),
     tabs(
-      ["versions", "Versions", () => versions(secret.ARN)],
-      ["rotation", "Rotation", () => rotation(secret)],
+      ["versions", "Versions", () => versionsTab(secret)],
+      ["rotation", "Rotation", () => rotationTab(secret)],
       ["policy", "Resource permissions", () => resourcePolicy(secret.ARN)],
       ["tags", "Tags", () => tagsPanel(secret.Tags)],
     ),
   ];
-}
-
-/** @param {string} SecretId */
-function versions(SecretId) {
-  const list = pagedTable({
-    label: "Versions",
-    columns: [
-      ["Version ID", (version) => mono(version.VersionId)],
-      ["Staging labels", (version) => chips(version.VersionStages ?? [])],
-      ["Created", (version) => dateTime(version.CreatedDate)],
-      ["Last retrieved (UTC)", (version) => utcDate(version.LastAccessedDate)],
-    ],
-    source: () =>
-      pages(
-        "secretsmanager:ListSecretVersionIds",
-        { SecretId, IncludeDeprecated: true },
-        (response) => response.Versions,
-      ),
-    empty: () => emptyState("No versions", "This secret has no value yet."),
-  });
-  return panel({ title: "Versions" }, list.element);
-}
-
-/** @param {Secret} secret */
-function rotation(secret) {
-  const { ScheduleExpression, AutomaticallyAfterDays: days } = secret.RotationRules ?? {};
-  return panel(
-    { title: "Rotation configuration" },
-    properties(
-      ["Rotation status", rotationBadge(secret)],
-      ["Rotation schedule", ScheduleExpression ?? (days && `Every ${count(days, "day")}`)],
-      ["Last rotated", dateTime(secret.LastRotatedDate)],
-      ["Next rotation", dateTime(secret.NextRotationDate)],
-      secret.RotationLambdaARN && [
-        "Rotation function",
-        copyable("ARN of the rotation function", secret.RotationLambdaARN),
-      ],
-    ),
-  );
 }
 
 /** @param {string} SecretId */

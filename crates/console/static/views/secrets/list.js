@@ -3,7 +3,7 @@
 import { pages } from "../../api/pages.js";
 import { keyLink } from "../../app/links.js";
 import { href } from "../../app/router.js";
-import { link } from "../../ui/buttons.js";
+import { link, linkButton } from "../../ui/buttons.js";
 import { card, emptyState, page, stateBadge, status } from "../../ui/content.js";
 import { h } from "../../ui/dom.js";
 import { searchableTable } from "../../ui/filters.js";
@@ -27,6 +27,7 @@ export function rotationBadge({ RotationEnabled, NextRotationDate = Infinity }) 
 }
 
 export function secretList() {
+  const create = `${href(["secrets"])}?create`;
   const list = searchableTable({
     label: "Secrets",
     searchLabel: "Search secrets",
@@ -48,12 +49,18 @@ export function secretList() {
     source: secretPages,
     text: (secret) =>
       [secret.Name, secret.Description, ...(secret.Tags ?? []).map((tag) => `${tag.Key}=${tag.Value}`)].join("\n"),
-    empty: () => emptyState("No secrets", ["Store one with ", h("code", {}, "aws secretsmanager create-secret"), "."]),
+    empty: () =>
+      emptyState(
+        "No secrets",
+        "This account has no secrets in this Region.",
+        linkButton("Create your first secret", create),
+      ),
   });
   return page(
     {
       title: "Secrets",
       description: "Passwords, tokens and other values that Secrets Manager encrypts under your keys.",
+      actions: linkButton("Create secret", create, "primary"),
     },
     card(list.element),
   );

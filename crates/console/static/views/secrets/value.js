@@ -2,15 +2,20 @@
 
 import { call } from "../../api/client.js";
 import { button } from "../../ui/buttons.js";
-import { codeBlock, note, panel } from "../../ui/content.js";
+import { codeBlock, copyable, disclosure, note, panel } from "../../ui/content.js";
 import { fill, h } from "../../ui/dom.js";
 import { icon } from "../../ui/icons.js";
 import { problem } from "../../ui/problem.js";
+import { table } from "../../ui/table.js";
+import { parseFields, plainValue } from "./fields.js";
 
 const REVEAL_SECONDS = 30;
 
-/** @param {string} SecretId */
-export function valuePanel(SecretId) {
+/**
+ * @param {string} SecretId
+ * @param {string} [VersionId] The default is the current version.
+ */
+export function valuePanel(SecretId, VersionId) {
   const content = h("div", { class: "stack" });
   const feedback = h("div", { role: "status", class: "stack" });
   const toggle = button("", () => (timer ? hide() : withValue(reveal)));
@@ -29,7 +34,7 @@ export function valuePanel(SecretId) {
     isReading = true;
     fill(feedback);
     try {
-      const { SecretString, SecretBinary = "" } = await call("secretsmanager:GetSecretValue", { SecretId });
+      const { SecretString, SecretBinary = "" } = await call("secretsmanager:GetSecretValue", { SecretId, VersionId });
       await use(SecretString ?? SecretBinary, SecretString === undefined);
     } catch (error) {
       fill(feedback, problem(error));
@@ -41,7 +46,7 @@ export function valuePanel(SecretId) {
   function reveal(text, isBinary) {
     fill(
       content,
-      codeBlock("secret value", text),
+      isBinary ? codeBlock("secret value", text) : textValue(text),
       note(
         isBinary && "This value is binary, shown in Base64. ",
         `It is hidden again after ${REVEAL_SECONDS} seconds.`,
@@ -68,4 +73,19 @@ export function valuePanel(SecretId) {
     content,
     feedback,
   );
+}
+
+/** Shows a JSON object as fields, each without its JSON escapes. @param {string} text */
+function textValue(text) {
+  const [fields, whole] = [parseFields(text), codeBlock("secret value", text)];
+  if (!fields?.length) return whole;
+  const list = table(
+    "Fields",
+    [
+      ["Field", (field) => field.name],
+      ["Value", (field) => copyable(field.name, plainValue(field)), "verbatim"],
+    ],
+    fields,
+  );
+  return [list, disclosure("Show as text", whole)];
 }

@@ -1,0 +1,23 @@
+// What the views of a secret share.
+
+import { parseArn } from "../../api/arn.js";
+import { call } from "../../api/client.js";
+import { session } from "../../api/worker.js";
+import { href } from "../../app/router.js";
+
+/** @param {string} SecretId A name or an ARN. */
+export const describeSecret = (SecretId) => call("secretsmanager:DescribeSecret", { SecretId });
+
+/**
+ * Only an ARN can name the secret of another account.
+ * @param {Pick<Secret, "ARN" | "Name">} secret
+ * @param {string[]} more Further path segments.
+ */
+export function secretHref({ ARN, Name }, ...more) {
+  return href(["secrets", parseArn(ARN)?.account === session().account ? Name : ARN, ...more]);
+}
+
+/** Returns the ID of the version that has AWSCURRENT, if the secret has a value. @param {Secret} secret */
+export function currentVersion({ VersionIdsToStages = {} }) {
+  return Object.keys(VersionIdsToStages).find((id) => VersionIdsToStages[id].includes("AWSCURRENT"));
+}

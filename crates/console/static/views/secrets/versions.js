@@ -1,0 +1,66 @@
+// The versions of a secret, and the return to an earlier one.
+
+import { pages } from "../../api/pages.js";
+import { rowButton } from "../../ui/buttons.js";
+import { chips, emptyState, mono, note, notice, panel, properties } from "../../ui/content.js";
+import { confirmChange, openDialog } from "../../ui/dialog.js";
+import { dateTime, utcDate } from "../../ui/format.js";
+import { InputError } from "../../ui/problem.js";
+import { pagedTable, rowActions } from "../../ui/table.js";
+import { currentVersion, describeSecret } from "./secret.js";
+import { valuePanel } from "./value.js";
+
+/** @typedef {Responses["secretsmanager:ListSecretVersionIds"]["Versions"][number]} Version */
+
+/** @param {Secret} secret */
+export function versionsTab(secret) {
+  const input = { SecretId: secret.ARN, IncludeDeprecated: true };
+  /** @param {Version} version */
+  function actions(version) {
+    const { VersionId: id, VersionStages = [] } = version;
+    return rowActions(
+      rowButton("View", `version ${id}`, () => openDialog(`Version ${id}`, () => valuePanel(secret.ARN, id))),
+      !VersionStages.includes("AWSCURRENT") && rowButton("Make current", id, () => makeCurrent(secret, version)),
+    );
+  }
+  const list = pagedTable({
+    label: "Versions",
+    columns: [
+      ["Version ID", (version) => mono(version.VersionId)],
+      ["Staging labels", (version) => chips(version.VersionStages ?? [])],
+      ["Created", (version) => dateTime(version.CreatedDate)],
+      ["Last retrieved (UTC)", (version) => utcDate(version.LastAccessedDate)],
+      ["Actions", (version) => !secret.DeletedDate && actions(version), "shrink"],
+    ],
+    source: () => pages("secretsmanager:ListSecretVersionIds", input, (response) => response.Versions),
+    empty: () => emptyState("No versions", "This secret has no value yet."),
+  });
+  return panel({ title: "Versions" }, list.element);
+}
+
+/**
+ * @param {Secret} secret
+ * @param {Version} version
+ */
+function makeCurrent(secret, { VersionId, CreatedDate }) {
+  const current = currentVersion(secret);
+  // The server refuses the move unless `current` still has the label. The check only words that cause.
+  const move = { VersionStage: "AWSCURRENT", MoveToVersionId: VersionId, RemoveFromVersionId: current };
+  confirmChange({
+    title: "Make this version current",
+    content: [
+      properties(["Version ID", mono(VersionId)], ["Created", dateTime(CreatedDate)]),
+      note("Applications receive this version from their next read. The current version becomes AWSPREVIOUS."),
+      secret.RotationLambdaARN &&
+        notice("warning", "This secret has a rotation function", "The password of an earlier version might not work."),
+    ],
+    confirm: "Make current",
+    async check() {
+      if (currentVersion(await describeSecret(secret.ARN)) !== current) {
+        throw new InputError("Someone else has changed this secret", "Open the secret again to see its new version.");
+      }
+    },
+    changes: () => [{ operation: "secretsmanager:UpdateSecretVersionStage", input: { SecretId: secret.ARN, ...move } }],
+    success: `Version ${VersionId} is now current.`,
+  });
+}
