@@ -13,7 +13,7 @@ const CONTEXT_LINES = 3;
  * @param {string} after
  */
 export function diff(before, after) {
-  const lines = compare(before.split("\n"), after.split("\n"));
+  const lines = compare(before ? before.split("\n") : [], after.split("\n"));
   const isShown = lines.map((_, index) =>
     lines.slice(Math.max(0, index - CONTEXT_LINES), index + CONTEXT_LINES + 1).some(([mark]) => mark !== " "),
   );

@@ -1,15 +1,13 @@
 // Edits a key policy as a form or as JSON, and shows the difference from the stored policy before it is saved.
 
-import { href, navigate } from "../../app/router.js";
+import { href } from "../../app/router.js";
 import { linkButton, submitButton } from "../../ui/buttons.js";
 import { notice, page, panel } from "../../ui/content.js";
-import { confirmChange } from "../../ui/dialog.js";
-import { diff } from "../../ui/diff.js";
 import { fill, h } from "../../ui/dom.js";
 import { editor, field, showError, validate } from "../../ui/fields.js";
-import { form, parseJsonInput, protectInput } from "../../ui/form.js";
+import { form, protectInput } from "../../ui/form.js";
 import { indentJson } from "../../ui/format.js";
-import { InputError } from "../../ui/problem.js";
+import { reviewPolicy } from "../policy-review.js";
 import { keyParents, loadKey, readPolicy } from "./key.js";
 import { buildPolicy, parsePolicy } from "./policy.js";
 import { permissionFields } from "./principals.js";
@@ -89,27 +87,13 @@ function tryParse(key, text) {
  * @param {string} opened The policy when the editor was opened.
  * @param {string} Policy
  */
-async function review(key, opened, Policy) {
-  parseJsonInput("policy", Policy);
-  const stored = await readPolicy(key.Arn);
-  if (indentJson(stored) === indentJson(Policy)) {
-    throw new InputError("There are no changes", "The key already has this policy.");
-  }
-  confirmChange({
-    title: "Review changes to the key policy",
-    content: [
-      stored !== opened &&
-        notice("warning", "Someone else has changed this policy", "Saving replaces their changes, as shown below."),
-      diff(indentJson(stored), indentJson(Policy)),
-    ],
-    confirm: "Save changes",
-    async check() {
-      if ((await readPolicy(key.Arn)) !== stored) {
-        throw new InputError("The policy has just been changed", "Cancel, and review your changes again.");
-      }
-    },
-    changes: () => [{ operation: "kms:PutKeyPolicy", input: { KeyId: key.Arn, PolicyName: "default", Policy } }],
-    success: "Saved the key policy.",
-    then: () => navigate(href(["keys", key.KeyId])),
+function review({ Arn: KeyId, KeyId: id }, opened, Policy) {
+  return reviewPolicy({
+    subject: "key policy",
+    opened,
+    edited: Policy,
+    read: () => readPolicy(KeyId),
+    change: { operation: "kms:PutKeyPolicy", input: { KeyId, PolicyName: "default", Policy } },
+    back: href(["keys", id]),
   });
 }
