@@ -226,7 +226,7 @@ def test_an_unreachable_server_is_named(browser: Browser, tmp_path: Path) -> Non
 
 def test_the_worker_signs_only_its_list_of_operations(console: Console, account: Account) -> None:
     console.sign_in(account.root)
-    for operation in ("iam:CreateAccessKey", "sts:GetSessionToken", "sts:AssumeRole", "kms:Decrypt", "constructor"):
+    for operation in ("iam:CreateLoginProfile", "sts:GetSessionToken", "sts:AssumeRole", "kms:Decrypt", "constructor"):
         assert console.page.evaluate(CALL, [operation, {}]) == "OperationNotAllowed"
     assert "Users" in console.page.evaluate(CALL, ["iam:ListUsers", {"Action": "CreateAccessKey"}])
     assert account.iam.list_access_keys()["AccessKeyMetadata"] == []

@@ -40,6 +40,8 @@ class Example(Account):
         self.iam.create_group(GroupName="auditors")
         self.iam.put_group_policy(GroupName="auditors", PolicyName="audit", PolicyDocument=policy(allow("iam:Get*")))
         self.iam.add_user_to_group(GroupName="auditors", UserName="alice")
+        document = policy(allow("kms:Encrypt"))
+        self.iam.create_policy(PolicyName="orders", Description=f"Order keys{self.markup}", PolicyDocument=document)
         self.iam.tag_user(UserName="alice", Tags=[{"Key": "team", "Value": TAG}])
 
     def create_keys(self) -> None:

@@ -32,6 +32,7 @@ def of_key(address: str, shown: str, reader_needs: str | None) -> View:
 
 
 EXPLAIN = "explain?principal={contractor[Arn]}&action=kms:Decrypt&resource=alias/orders"
+POLICY = "policies/arn:aws:iam::{id}:policy%2Forders"
 VIEWS = {
     "keys": View("keys", "release-signing", "kms:ListKeys", "kms:ListAliases"),
     "managed-keys": closed("managed-keys", "aws/secretsmanager", "kms:ListAliases"),
@@ -69,6 +70,17 @@ VIEWS = {
     "user-credentials": closed("users/alice?tab=credentials", "AKIA", "iam:GetUser"),
     "roles": closed("roles", f"Order service{MARKUP}", "iam:ListRoles"),
     "role": closed("roles/orders-api?tab=trust", "sts:AssumeRole", "iam:GetRole"),
+    "user-policy": closed("users/dave/policy?name=inline", "Edit inline policy", "iam:GetUserPolicy"),
+    "groups": closed("groups", "auditors", "iam:ListGroups"),
+    "group": closed("groups/auditors?tab=users", "alice", "iam:GetGroup"),
+    "group-policy": View("groups/auditors/policy", "Policy name", None, None),
+    "create-role": View("roles?create", "Trust policy", None, None),
+    "role-policy": closed("roles/orders-api/policy?name=inline", "Policy document", "iam:GetRolePolicy"),
+    "role-trust": closed("roles/orders-api/trust", "Trust policy", "iam:GetRole"),
+    "policies": closed("policies", "orders", "iam:ListPolicies"),
+    "create-policy": View("policies?create", "Policy document", None, None),
+    "policy": closed(POLICY, f"Order keys{MARKUP}", "iam:GetPolicy"),
+    "edit-managed-policy": closed(f"{POLICY}/edit", "Policy document", "iam:GetPolicy"),
     "explain": closed(EXPLAIN, "OnlyOrders", "strongroom:ExplainAccess"),
     "denial": closed("explain/{denial}?time={denied_at}", f"billing{MARKUP}", "cloudtrail:LookupEvents"),
     "health": closed("health", "key_material_expiring", "strongroom:DescribeHealth"),

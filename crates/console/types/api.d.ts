@@ -260,6 +260,25 @@ interface User extends Identity {
   UserName: string;
 }
 
+interface Group extends Identity {
+  GroupName: string;
+}
+
+interface ManagedPolicy {
+  Arn: string;
+  PolicyName: string;
+  Description?: string;
+  DefaultVersionId: string;
+  AttachmentCount: string;
+  UpdateDate: string;
+}
+
+interface PolicyVersion {
+  VersionId: string;
+  IsDefaultVersion: string;
+  CreateDate: string;
+}
+
 interface Role extends Identity {
   RoleName: string;
   Description?: string;
@@ -337,9 +356,39 @@ interface Responses {
   "cloudwatch:ListMetrics": { Metrics: Metric[] };
   "cloudwatch:PutDashboard": { DashboardValidationMessages?: { DataPath?: string; Message: string }[] };
   "cloudwatch:PutMetricAlarm": object;
+  "iam:AddUserToGroup": object;
+  "iam:AttachGroupPolicy": object;
+  "iam:AttachRolePolicy": object;
+  "iam:AttachUserPolicy": object;
+  "iam:CreateAccessKey": { AccessKey: { AccessKeyId: string; SecretAccessKey: string } };
+  "iam:CreateGroup": object;
+  "iam:CreatePolicy": { Policy: ManagedPolicy };
+  "iam:CreatePolicyVersion": object;
+  "iam:CreateRole": object;
+  "iam:CreateUser": object;
+  "iam:CreateVirtualMFADevice": {
+    VirtualMFADevice: { SerialNumber: string; Base32StringSeed: string; QRCodePNG: string };
+  };
+  "iam:DeactivateMFADevice": object;
+  "iam:DeleteAccessKey": object;
+  "iam:DeleteGroup": object;
+  "iam:DeleteGroupPolicy": object;
+  "iam:DeletePolicy": object;
+  "iam:DeletePolicyVersion": object;
+  "iam:DeleteRole": object;
+  "iam:DeleteRolePolicy": object;
+  "iam:DeleteUser": object;
+  "iam:DeleteUserPolicy": object;
+  "iam:DeleteVirtualMFADevice": object;
+  "iam:DetachGroupPolicy": object;
+  "iam:DetachRolePolicy": object;
+  "iam:DetachUserPolicy": object;
+  "iam:EnableMFADevice": object;
+  "iam:GetAccessKeyLastUsed": { AccessKeyLastUsed?: { LastUsedDate?: string } };
+  "iam:GetGroup": { Group: Group; Users: User[] };
   "iam:GetGroupPolicy": { PolicyDocument: string };
   "iam:GetLoginProfile": object;
-  "iam:GetPolicy": { Policy: { DefaultVersionId: string } };
+  "iam:GetPolicy": { Policy: ManagedPolicy };
   "iam:GetPolicyVersion": { PolicyVersion: { Document: string } };
   "iam:GetRole": { Role: Role };
   "iam:GetRolePolicy": { PolicyDocument: string };
@@ -349,13 +398,27 @@ interface Responses {
   "iam:ListAttachedGroupPolicies": AttachedPolicies;
   "iam:ListAttachedRolePolicies": AttachedPolicies;
   "iam:ListAttachedUserPolicies": AttachedPolicies;
+  "iam:ListEntitiesForPolicy": {
+    PolicyUsers: { UserName: string }[];
+    PolicyGroups: { GroupName: string }[];
+    PolicyRoles: { RoleName: string }[];
+  };
   "iam:ListGroupPolicies": { PolicyNames: string[] };
+  "iam:ListGroups": { Groups: Group[] };
   "iam:ListGroupsForUser": { Groups: { GroupName: string }[] };
   "iam:ListMFADevices": { MFADevices: { SerialNumber: string; EnableDate: string }[] };
+  "iam:ListPolicies": { Policies: ManagedPolicy[] };
+  "iam:ListPolicyVersions": { Versions: PolicyVersion[] };
   "iam:ListRolePolicies": { PolicyNames: string[] };
   "iam:ListRoles": { Roles: Role[] };
   "iam:ListUserPolicies": { PolicyNames: string[] };
   "iam:ListUsers": { Users: User[] };
+  "iam:PutGroupPolicy": object;
+  "iam:PutRolePolicy": object;
+  "iam:PutUserPolicy": object;
+  "iam:RemoveUserFromGroup": object;
+  "iam:UpdateAccessKey": object;
+  "iam:UpdateAssumeRolePolicy": object;
   "kms:CancelKeyDeletion": object;
   "kms:CreateAlias": object;
   "kms:CreateGrant": { GrantId: string };

@@ -1,4 +1,4 @@
-// Messages between a tab and the shared worker. No message from the worker contains credentials.
+// Messages between a tab and the shared worker. No message from the worker contains the session's credentials.
 
 interface Session {
   account: string;

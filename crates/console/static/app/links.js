@@ -12,6 +12,7 @@ export const KEY_ID = /^([\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}|mrk-[\da-f]{32})
 const PAGES = [
   ["keys", /^kms:(?:key\/|(?=alias\/))(.+)/],
   ["users", /^iam:user\/(?:.*\/)?(.+)/],
+  ["groups", /^iam:group\/(?:.*\/)?(.+)/],
   ["roles", /^iam:role\/(?:.*\/)?(.+)/],
   ["roles", /^sts:assumed-role\/([^/]+)/],
   ["buckets", /^s3:([^/]+)/],

@@ -72,7 +72,7 @@ export function commandPreview(changes) {
  * @property {() => Change[]} changes Sent in order. Of several, all but the last must be safe to repeat.
  * @property {() => Promise<unknown>} [check] Runs first, and throws to prevent the changes.
  * @property {string} success
- * @property {() => void} [then] Replaces the default, which reloads the view.
+ * @property {(response: any) => void} [then] Receives the last response. The default reloads the view.
  */
 
 /** @param {ChangeDialog} options */
@@ -85,9 +85,10 @@ export function confirmChange({ title, content, confirm, variant, changes, check
       async submit() {
         const requests = changes();
         await check?.();
-        for (const { operation, input } of requests) await call(operation, input, region);
+        let response;
+        for (const { operation, input } of requests) response = await call(operation, input, region);
         dialog.close();
-        then();
+        then(response);
         flash(success);
       },
     }),

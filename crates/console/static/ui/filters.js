@@ -9,7 +9,7 @@ import { select } from "./fields.js";
 import { icon } from "./icons.js";
 import { pagedTable } from "./table.js";
 
-const TYPING_PAUSE_MILLISECONDS = 150;
+export const TYPING_PAUSE_MILLISECONDS = 150;
 
 /**
  * Calls `onSearch` on Enter, and after a pause in typing.

@@ -1,4 +1,4 @@
-// The shared worker, which holds the credentials and signs all requests. Tabs receive responses, never credentials.
+// The shared worker, which holds the credentials and signs all requests. Tabs never receive those credentials.
 
 import { ApiError } from "../api/error.js";
 import { withAccessKey, withToken } from "./identity.js";

@@ -7,10 +7,15 @@ const LISTS = new Set([
   "Buckets",
   "Groups",
   "MFADevices",
+  "Policies",
+  "PolicyGroups",
   "PolicyNames",
+  "PolicyRoles",
+  "PolicyUsers",
   "Roles",
   "Tags",
   "Users",
+  "Versions",
 ]);
 const TOKEN = /<(\/?)([\w:.-]+)[^>]*?(\/?)>|<[?!][^>]*>|([^<]+)/g;
 /** @type {Record<string, string>} */

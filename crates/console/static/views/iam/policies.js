@@ -1,83 +1,165 @@
 // The policies of a user, group or role. A policy's document is requested when the user opens it.
 
 import { call } from "../../api/client.js";
-import { collect, pages } from "../../api/pages.js";
-import { rowButton } from "../../ui/buttons.js";
+import { collect, concatPages, pages } from "../../api/pages.js";
+import { href } from "../../app/router.js";
+import { button, link, linkButton, rowButton } from "../../ui/buttons.js";
 import { codeBlock, emptyState, panel } from "../../ui/content.js";
-import { openDialog } from "../../ui/dialog.js";
+import { confirmChange, openDialog } from "../../ui/dialog.js";
+import { h } from "../../ui/dom.js";
 import { indentJson } from "../../ui/format.js";
 import { loaded } from "../../ui/loading.js";
-import { table } from "../../ui/table.js";
+import { picker } from "../../ui/picker.js";
+import { rowActions, table } from "../../ui/table.js";
+import { policyPages, suggestions } from "./directory.js";
+import { SECTIONS, confirmRemoval } from "./entity.js";
 
-/** @typedef {{ name: string, type: string, via: string, read: () => Promise<string> }} Policy */
+/** @typedef {import("./entity.js").Kind} Kind */
 
 /**
- * @param {"User" | "Group" | "Role"} kind
+ * @typedef {object} Policy
+ * @property {string} name
+ * @property {string} [arn] Absent for an inline policy.
+ * @property {{ kind: Kind, name: string }} [owner] Absent for a permissions boundary.
+ * @property {() => Promise<string>} read
+ */
+
+const REMOVAL = "Its permissions and its denials no longer apply to";
+
+/** @param {string} arn */
+export const isAwsManaged = (arn) => arn.includes("::aws:");
+
+/** @param {string} arn */
+const managedType = (arn) => (isAwsManaged(arn) ? "AWS managed" : "Customer managed");
+
+/** @param {string} PolicyArn */
+export async function readManaged(PolicyArn) {
+  const { Policy } = await call("iam:GetPolicy", { PolicyArn });
+  const { PolicyVersion } = await call("iam:GetPolicyVersion", { PolicyArn, VersionId: Policy.DefaultVersionId });
+  return decodeURIComponent(PolicyVersion.Document);
+}
+
+/**
+ * @param {Kind} kind
  * @param {string} owner
+ * @param {string} PolicyName
+ */
+export async function readInline(kind, owner, PolicyName) {
+  const { PolicyDocument } = await call(`iam:Get${kind}Policy`, { [`${kind}Name`]: owner, PolicyName });
+  return decodeURIComponent(PolicyDocument);
+}
+
+/**
+ * @param {Kind} kind
+ * @param {string} ownerName
  * @returns {Promise<Policy[]>}
  */
-export async function policiesOf(kind, owner) {
-  const input = { [`${kind}Name`]: owner };
-  const via = kind === "Group" ? `Group ${owner}` : "Directly";
+export async function policiesOf(kind, ownerName) {
+  const input = { [`${kind}Name`]: ownerName };
+  const owner = { kind, name: ownerName };
   const [attached, inline] = await Promise.all([
     collect(pages(`iam:ListAttached${kind}Policies`, input, (page) => page.AttachedPolicies)),
     collect(pages(`iam:List${kind}Policies`, input, (page) => page.PolicyNames)),
   ]);
-  /** @param {string} PolicyName */
-  const readInline = async (PolicyName) =>
-    (await call(`iam:Get${kind}Policy`, { ...input, PolicyName })).PolicyDocument;
   return [
-    ...attached.map(({ PolicyName, PolicyArn }) => managed(PolicyArn, via, PolicyName)),
-    ...inline.map((name) => ({ name, type: "Inline", via, read: () => readInline(name) })),
+    ...attached.map(({ PolicyArn }) => ({ ...managed(PolicyArn), owner })),
+    ...inline.map((name) => ({ name, owner, read: () => readInline(kind, ownerName, name) })),
   ];
 }
 
 /**
- * @param {Identity} identity
+ * @param {Kind} kind
+ * @param {string} name
  * @param {() => Promise<Policy[]>} list
+ * @param {Identity["PermissionsBoundary"]} [boundary]
  */
-export function policiesPanel({ PermissionsBoundary }, list) {
-  const boundary = PermissionsBoundary
-    ? [managed(PermissionsBoundary.PermissionsBoundaryArn, "Permissions boundary")]
-    : [];
+export function policiesPanel(kind, name, list, boundary) {
+  /** @param {Policy} policy */
+  function attachment({ owner }) {
+    if (!owner) return "Permissions boundary";
+    return owner.kind === kind ? "Directly" : link(`Group ${owner.name}`, href(["groups", owner.name]));
+  }
   const content = loaded(async () =>
     table(
       "Permissions policies",
       [
         ["Policy name", (policy) => rowButton(policy.name, "policy", () => showPolicy(policy))],
-        ["Type", (policy) => policy.type],
-        ["Attached", (policy) => policy.via],
+        ["Type", ({ arn }) => (arn ? link(managedType(arn), href(["policies", arn])) : "Inline")],
+        ["Attached", attachment],
+        ["Actions", (policy) => policy.owner?.kind === kind && policyActions(kind, name, policy), "shrink"],
       ],
-      [...(await list()), ...boundary],
+      [...(await list()), ...(boundary ? [managed(boundary.PermissionsBoundaryArn)] : [])],
       emptyState("No policies", "Resource policies and grants can still allow access."),
     ),
   );
-  return panel({ title: "Permissions policies" }, content);
+  const actions = [
+    linkButton("Create inline policy", href([SECTIONS[kind], name, "policy"])),
+    button("Attach policy", () => attach(kind, name)),
+  ];
+  return panel({ title: "Permissions policies", actions }, content);
+}
+
+/** @param {Pick<Policy, "name" | "read">} policy */
+export function showPolicy({ name, read }) {
+  openDialog(name, () => loaded(async () => codeBlock("policy document", indentJson(await read()))));
 }
 
 /**
- * @param {string} subject
- * @param {string} document URL-encoded, as IAM returns it.
- */
-export function policyDocument(subject, document) {
-  return codeBlock(subject, indentJson(decodeURIComponent(document)));
-}
-
-/**
- * @param {string} PolicyArn
- * @param {string} via
+ * @param {string} arn
  * @returns {Policy}
  */
-function managed(PolicyArn, via, name = PolicyArn.split("/").at(-1) ?? "") {
-  async function read() {
-    const { Policy } = await call("iam:GetPolicy", { PolicyArn });
-    return (await call("iam:GetPolicyVersion", { PolicyArn, VersionId: Policy.DefaultVersionId })).PolicyVersion
-      .Document;
-  }
-  return { name, type: PolicyArn.includes("::aws:") ? "AWS managed" : "Customer managed", via, read };
+function managed(arn) {
+  return { name: arn.split("/").at(-1) ?? "", arn, read: () => readManaged(arn) };
 }
 
-/** @param {Policy} policy */
-function showPolicy({ name, read }) {
-  openDialog(name, () => loaded(async () => policyDocument("policy document", await read())));
+/**
+ * @param {Kind} kind
+ * @param {string} owner
+ * @param {Policy} policy
+ */
+function policyActions(kind, owner, { name, arn }) {
+  const input = { [`${kind}Name`]: owner };
+  if (arn) {
+    return rowButton("Detach", name, () =>
+      confirmRemoval(
+        "Detach policy",
+        `${name} is detached. ${REMOVAL} ${owner}.`,
+        { operation: `iam:Detach${kind}Policy`, input: { ...input, PolicyArn: arn } },
+        `Detached ${name}.`,
+      ),
+    );
+  }
+  const remove = () =>
+    confirmRemoval(
+      "Delete inline policy",
+      `${name} is deleted, and you cannot restore it. ${REMOVAL} ${owner}.`,
+      { operation: `iam:Delete${kind}Policy`, input: { ...input, PolicyName: name } },
+      `Deleted ${name}.`,
+    );
+  const address = href([SECTIONS[kind], owner, "policy"], { name });
+  return rowActions(h("a", { href: address, "aria-label": `Edit ${name}` }, "Edit"), rowButton("Delete", name, remove));
+}
+
+/**
+ * @param {Kind} kind
+ * @param {string} owner
+ */
+function attach(kind, owner) {
+  const suggest = suggestions(
+    () => concatPages(policyPages("Local"), policyPages("AWS")),
+    ({ PolicyName, Arn }) => ({ name: PolicyName, value: Arn, detail: managedType(Arn) }),
+  );
+  const policy = picker("Policy ARN", "Type part of a name and select a policy, or enter its ARN.", suggest, {
+    pattern: "arn:.+:policy/.+",
+    "data-invalid": "Select a policy, or enter its ARN.",
+  });
+  confirmChange({
+    title: `Attach a policy to ${owner}`,
+    content: policy.element,
+    confirm: "Attach policy",
+    changes: () => [
+      { operation: `iam:Attach${kind}Policy`, input: { [`${kind}Name`]: owner, PolicyArn: policy.value() } },
+    ],
+    success: "Attached the policy.",
+  });
 }

@@ -5,15 +5,16 @@ import { switchRole } from "../../app/account-menu.js";
 import { resourceLink } from "../../app/links.js";
 import { href } from "../../app/router.js";
 import { button, link, linkButton } from "../../ui/buttons.js";
-import { card, chips, copyable, emptyState, page, panel, properties } from "../../ui/content.js";
+import { card, chips, codeBlock, copyable, emptyState, page, panel, properties } from "../../ui/content.js";
 import { h } from "../../ui/dom.js";
 import { searchableTable } from "../../ui/filters.js";
-import { date, dateTime, duration } from "../../ui/format.js";
+import { date, dateTime, duration, indentJson } from "../../ui/format.js";
 import { tabs } from "../../ui/tabs.js";
 import { allowedPrincipals } from "../access/statements.js";
 import { tagsPanel } from "../tags.js";
 import { rolePages } from "./directory.js";
-import { policiesOf, policiesPanel, policyDocument } from "./policies.js";
+import { deleteButton } from "./entity.js";
+import { policiesOf, policiesPanel } from "./policies.js";
 
 export function roleList() {
   const list = searchableTable({
@@ -27,10 +28,14 @@ export function roleList() {
     ],
     source: rolePages,
     text: (role) => role.Path + role.RoleName,
-    empty: () => emptyState("No roles", ["Create one with ", h("code", {}, "aws iam create-role"), "."]),
+    empty: () => emptyState("No roles"),
   });
   return page(
-    { title: "Roles", description: "IAM roles of this account. Use the AWS CLI to change them." },
+    {
+      title: "Roles",
+      description: "IAM roles of this account.",
+      actions: linkButton("Create role", `${href(["roles"])}?create`, "primary"),
+    },
     card(list.element),
   );
 }
@@ -41,6 +46,7 @@ export async function rolePage(RoleName) {
   const actions = [
     linkButton("Explain access", href(["explain"], { principal: role.Arn })),
     button("Switch to this role", () => switchRole(role.Arn)),
+    deleteButton("Role", role.RoleName, "First remove its policies."),
   ];
   return page(
     { title: role.RoleName, parents: [["Roles", href(["roles"])]], description: role.Description, actions },
@@ -53,14 +59,22 @@ export async function rolePage(RoleName) {
       ),
     ),
     tabs(
-      ["permissions", "Permissions", () => policiesPanel(role, () => policiesOf("Role", RoleName))],
       [
-        "trust",
-        "Trust relationships",
-        () => panel({ title: "Trust policy" }, policyDocument("trust policy", role.AssumeRolePolicyDocument)),
+        "permissions",
+        "Permissions",
+        () => policiesPanel("Role", RoleName, () => policiesOf("Role", RoleName), role.PermissionsBoundary),
       ],
+      ["trust", "Trust relationships", () => trustPanel(role)],
       ["tags", "Tags", () => tagsPanel(role.Tags)],
     ),
+  );
+}
+
+/** @param {Role} role */
+function trustPanel({ RoleName, AssumeRolePolicyDocument }) {
+  return panel(
+    { title: "Trust policy", actions: linkButton("Edit trust policy", href(["roles", RoleName, "trust"])) },
+    codeBlock("trust policy", indentJson(decodeURIComponent(AssumeRolePolicyDocument))),
   );
 }
 

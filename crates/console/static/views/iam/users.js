@@ -1,39 +1,21 @@
-// IAM users, their policies and their credentials. The console does not change IAM.
+// IAM users, their policies and their credentials.
 
 import { call } from "../../api/client.js";
 import { optional } from "../../api/error.js";
 import { collect, pages } from "../../api/pages.js";
 import { href } from "../../app/router.js";
 import { link, linkButton } from "../../ui/buttons.js";
-import {
-  card,
-  chips,
-  copyable,
-  emptyState,
-  mono,
-  muted,
-  page,
-  panel,
-  properties,
-  stateBadge,
-  status,
-} from "../../ui/content.js";
-import { h } from "../../ui/dom.js";
+import { card, chips, copyable, emptyState, muted, page, panel, properties, status } from "../../ui/content.js";
 import { searchableTable } from "../../ui/filters.js";
 import { date, dateTime } from "../../ui/format.js";
-import { lazy, loaded, shared } from "../../ui/loading.js";
-import { table } from "../../ui/table.js";
+import { lazy, shared } from "../../ui/loading.js";
 import { tabs } from "../../ui/tabs.js";
 import { tagsPanel } from "../tags.js";
+import { accessKeys, credentialsTab, mfaDevices } from "./credentials.js";
 import { userPages } from "./directory.js";
+import { createButton, deleteButton } from "./entity.js";
+import { membershipPanel } from "./groups.js";
 import { policiesOf, policiesPanel } from "./policies.js";
-
-/** @param {string} UserName */
-const accessKeys = (UserName) =>
-  collect(pages("iam:ListAccessKeys", { UserName }, (response) => response.AccessKeyMetadata));
-
-/** @param {string} UserName */
-const mfaDevices = (UserName) => collect(pages("iam:ListMFADevices", { UserName }, (response) => response.MFADevices));
 
 export function userList() {
   const list = searchableTable({
@@ -52,10 +34,10 @@ export function userList() {
     ],
     source: userPages,
     text: (user) => user.Path + user.UserName,
-    empty: () => emptyState("No users", ["Create one with ", h("code", {}, "aws iam create-user"), "."]),
+    empty: () => emptyState("No users"),
   });
   return page(
-    { title: "Users", description: "IAM users of this account. Use the AWS CLI to change them." },
+    { title: "Users", description: "IAM users of this account.", actions: createButton("User") },
     card(list.element),
   );
 }
@@ -75,6 +57,7 @@ export async function userPage(UserName) {
   const actions = [
     linkButton("View events", href(["audit"], { attribute: "Username", value: user.UserName })),
     linkButton("Explain access", href(["explain"], { principal: user.Arn })),
+    deleteButton("User", user.UserName, "First remove its access keys, MFA devices, policies and groups."),
   ];
   return page(
     { title: user.UserName, parents: [["Users", href(["users"])]], actions },
@@ -89,8 +72,9 @@ export async function userPage(UserName) {
       ),
     ),
     tabs(
-      ["permissions", "Permissions", () => policiesPanel(user, policies)],
-      ["credentials", "Security credentials", () => credentials(UserName)],
+      ["permissions", "Permissions", () => policiesPanel("User", UserName, policies, user.PermissionsBoundary)],
+      ["groups", "Groups", async () => membershipPanel("Group", await groups(), { UserName })],
+      ["credentials", "Security credentials", () => credentialsTab(user)],
       ["tags", "Tags", () => tagsPanel(user.Tags)],
     ),
   );
@@ -104,30 +88,4 @@ async function mfaStatus(name) {
 /** @param {string} UserName */
 async function passwordStatus(UserName) {
   return (await optional(call("iam:GetLoginProfile", { UserName }), /^NoSuchEntity/)) ? "Set" : muted("None");
-}
-
-/** @param {string} name */
-function credentials(name) {
-  const keys = async () =>
-    table(
-      "Access keys",
-      [
-        ["Access key ID", (key) => mono(key.AccessKeyId)],
-        ["Status", (key) => stateBadge(key.Status)],
-        ["Created", (key) => dateTime(key.CreateDate)],
-      ],
-      await accessKeys(name),
-      emptyState("No access keys"),
-    );
-  const devices = async () =>
-    table(
-      "MFA devices",
-      [
-        ["Identifier", (device) => mono(device.SerialNumber)],
-        ["Enabled", (device) => dateTime(device.EnableDate)],
-      ],
-      await mfaDevices(name),
-      emptyState("No MFA devices"),
-    );
-  return [panel({ title: "Access keys" }, loaded(keys)), panel({ title: "MFA devices" }, loaded(devices))];
 }

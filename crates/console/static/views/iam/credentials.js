@@ -1,0 +1,183 @@
+// A user's access keys and MFA devices. A new secret exists only in the dialog that shows it.
+
+import { call } from "../../api/client.js";
+import { collect, pages } from "../../api/pages.js";
+import { session } from "../../api/worker.js";
+import { reload } from "../../app/router.js";
+import { button, rowButton } from "../../ui/buttons.js";
+import { copyable, emptyState, mono, muted, note, notice, panel, properties, stateBadge } from "../../ui/content.js";
+import { confirmChange, openDialog } from "../../ui/dialog.js";
+import { h } from "../../ui/dom.js";
+import { checkbox, field, input } from "../../ui/fields.js";
+import { dateTime, relativeTime } from "../../ui/format.js";
+import { lazy, loaded } from "../../ui/loading.js";
+import { rowActions, table } from "../../ui/table.js";
+import { confirmRemoval, nameField } from "./entity.js";
+
+/** @param {string} UserName */
+export const accessKeys = (UserName) =>
+  collect(pages("iam:ListAccessKeys", { UserName }, (response) => response.AccessKeyMetadata));
+
+/** @param {string} UserName */
+export const mfaDevices = (UserName) =>
+  collect(pages("iam:ListMFADevices", { UserName }, (response) => response.MFADevices));
+
+/** @param {User} user */
+export function credentialsTab(user) {
+  const { UserName } = user;
+  const keys = async () =>
+    table(
+      "Access keys",
+      [
+        ["Access key ID", (key) => mono(key.AccessKeyId)],
+        ["Status", (key) => stateBadge(key.Status)],
+        ["Created", (key) => dateTime(key.CreateDate)],
+        ["Last used", (key) => lazy(lastUsed(key.AccessKeyId))],
+        ["Actions", (key) => keyActions(user, key), "shrink"],
+      ],
+      await accessKeys(UserName),
+      emptyState("No access keys"),
+    );
+  const devices = async () =>
+    table(
+      "MFA devices",
+      [
+        ["Identifier", (device) => mono(device.SerialNumber)],
+        ["Enabled", (device) => dateTime(device.EnableDate)],
+        ["Actions", ({ SerialNumber: id }) => rowButton("Deactivate", id, () => deactivateDevice(user, id)), "shrink"],
+      ],
+      await mfaDevices(UserName),
+      emptyState("No MFA devices"),
+    );
+  return [
+    panel({ title: "Access keys", actions: button("Create access key", () => createKey(user)) }, loaded(keys)),
+    panel({ title: "MFA devices", actions: button("Register MFA device", () => createDevice(user)) }, loaded(devices)),
+  ];
+}
+
+/** @param {string} AccessKeyId */
+async function lastUsed(AccessKeyId) {
+  const { AccessKeyLastUsed } = await call("iam:GetAccessKeyLastUsed", { AccessKeyId });
+  return relativeTime(AccessKeyLastUsed?.LastUsedDate) ?? muted("Not since the server started");
+}
+
+/**
+ * @param {User} user
+ * @param {{ AccessKeyId: string, Status: string }} key
+ */
+function keyActions({ UserName, Arn }, { AccessKeyId, Status }) {
+  /** @type {(verb: string, consequence: string, operation: Operation, more?: object) => Child} */
+  const action = (verb, consequence, operation, more) =>
+    rowButton(verb, AccessKeyId, () =>
+      confirmChange({
+        title: `${verb} access key`,
+        content: [
+          properties(["Access key ID", mono(AccessKeyId)], ["Last used", lazy(lastUsed(AccessKeyId))]),
+          note(consequence),
+          Status === "Active" &&
+            Arn === session().arn &&
+            notice("warning", "This is your own access key", "If you signed in with it, you lose access at once."),
+        ],
+        confirm: verb,
+        variant: verb === "Activate" ? "primary" : "danger",
+        changes: () => [{ operation, input: { UserName, AccessKeyId, ...more } }],
+        success: `${verb}d access key ${AccessKeyId}.`,
+      }),
+    );
+  return rowActions(
+    Status === "Active"
+      ? action("Deactivate", "Calls with this key fail until you activate it.", "iam:UpdateAccessKey", {
+          Status: "Inactive",
+        })
+      : action("Activate", "Anyone who has this key can use it again.", "iam:UpdateAccessKey", { Status: "Active" }),
+    action("Delete", "You cannot restore the key. If you are not sure, deactivate it first.", "iam:DeleteAccessKey"),
+  );
+}
+
+/** @param {User} user */
+function createKey({ UserName }) {
+  confirmChange({
+    title: "Create access key",
+    content: note(`The key has all permissions of ${UserName}, and does not expire.`),
+    confirm: "Create access key",
+    changes: () => [{ operation: "iam:CreateAccessKey", input: { UserName } }],
+    success: "Created the access key.",
+    then: ({ AccessKey }) => showKey(AccessKey),
+  });
+}
+
+/** @param {Responses["iam:CreateAccessKey"]["AccessKey"]} key */
+function showKey({ AccessKeyId, SecretAccessKey }) {
+  const dialog = openDialog("Your new access key", (close) =>
+    h(
+      "div",
+      { class: "form" },
+      notice("warning", "Copy the secret access key now", "You cannot see it again after you close this dialog."),
+      properties(["Access key ID", copyable("access key ID", AccessKeyId)]),
+      properties(["Secret access key", copyable("secret access key", SecretAccessKey)]),
+      h("div", { class: "form-actions" }, button("Done", close, "primary")),
+    ),
+  );
+  dialog.addEventListener("close", reload);
+}
+
+/** @param {User} user */
+function createDevice(user) {
+  const name = nameField("Device name", 128, user.UserName);
+  const replace = checkbox("Replace an unassigned device of this name, such as a deactivated one");
+  function changes() {
+    const SerialNumber = `arn:${session().partition}:iam::${session().account}:mfa/${name.value()}`;
+    /** @type {Change[]} */
+    const list = [{ operation: "iam:CreateVirtualMFADevice", input: { VirtualMFADeviceName: name.value() } }];
+    if (replace.control.checked) list.unshift({ operation: "iam:DeleteVirtualMFADevice", input: { SerialNumber } });
+    return list;
+  }
+  confirmChange({
+    title: "Register MFA device",
+    content: [note("You need an authenticator app for the next step."), name.element, replace.element],
+    confirm: "Next",
+    changes,
+    success: "Created the device. It stays unassigned until you enter its codes.",
+    then: ({ VirtualMFADevice }) => enableDevice(user, VirtualMFADevice),
+  });
+}
+
+/**
+ * @param {User} user
+ * @param {Responses["iam:CreateVirtualMFADevice"]["VirtualMFADevice"]} device
+ */
+function enableDevice({ UserName }, { SerialNumber, Base32StringSeed, QRCodePNG }) {
+  const code = () =>
+    input({ required: true, inputmode: "numeric", pattern: "\\d{6}", "data-invalid": "Enter six digits." });
+  const [first, second] = [code(), code()];
+  confirmChange({
+    title: "Set up the authenticator app",
+    content: [
+      note("Scan the QR code or type the secret key. Then enter two consecutive codes."),
+      h("img", { class: "qr-code", src: `data:image/png;base64,${QRCodePNG}`, alt: "QR code of the secret key" }),
+      properties(["Secret key", copyable("secret key", atob(Base32StringSeed))]),
+      h("div", { class: "field-row" }, field("First code", first), field("Second code", second)),
+    ],
+    confirm: "Register device",
+    changes: () => [
+      {
+        operation: "iam:EnableMFADevice",
+        input: { UserName, SerialNumber, AuthenticationCode1: first.value, AuthenticationCode2: second.value },
+      },
+    ],
+    success: "Registered the MFA device.",
+  });
+}
+
+/**
+ * @param {User} user
+ * @param {string} SerialNumber
+ */
+function deactivateDevice({ UserName }, SerialNumber) {
+  confirmRemoval(
+    "Deactivate MFA device",
+    `${UserName} can no longer satisfy policies that require MFA with this device.`,
+    { operation: "iam:DeactivateMFADevice", input: { UserName, SerialNumber } },
+    "Deactivated the MFA device.",
+  );
+}

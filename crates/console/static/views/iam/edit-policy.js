@@ -1,0 +1,96 @@
+// The editors of inline, trust and managed policies.
+
+import { call } from "../../api/client.js";
+import { optional } from "../../api/error.js";
+import { href, parameter } from "../../app/router.js";
+import { linkButton, submitButton } from "../../ui/buttons.js";
+import { card, notice, page } from "../../ui/content.js";
+import { h } from "../../ui/dom.js";
+import { form, protectInput } from "../../ui/form.js";
+import { reviewPolicy } from "../policy-review.js";
+import { breadthWarning, documentField } from "./document.js";
+import { SECTIONS, entityParents, nameField } from "./entity.js";
+import { isAwsManaged, readInline, readManaged } from "./policies.js";
+import { versionLimitPanel } from "./policy-versions.js";
+
+/**
+ * Edits the policy that the parameter `name` names, or a new one.
+ * @param {import("./entity.js").Kind} kind
+ * @param {string} owner
+ */
+export async function inlinePolicyPage(kind, owner) {
+  const existing = parameter("name");
+  const opened = existing && (await readInline(kind, owner, existing));
+  const [name, policy] = [nameField("Policy name", 128, existing), documentField("permissions", opened)];
+  const header = {
+    title: existing ? `Edit inline policy ${existing}` : "Create inline policy",
+    parents: entityParents(kind, owner),
+  };
+  return editorPage(header, href([SECTIONS[kind], owner]), card(!existing && name.element, policy.element), () => {
+    const [PolicyName, PolicyDocument] = [name.value(), policy.value()];
+    return {
+      subject: "inline policy",
+      opened,
+      edited: PolicyDocument,
+      read: async () => (await optional(readInline(kind, owner, PolicyName), /^NoSuchEntity/)) ?? "",
+      change: { operation: `iam:Put${kind}Policy`, input: { [`${kind}Name`]: owner, PolicyName, PolicyDocument } },
+    };
+  });
+}
+
+/** @param {string} RoleName */
+export async function trustPolicyPage(RoleName) {
+  const read = async () => decodeURIComponent((await call("iam:GetRole", { RoleName })).Role.AssumeRolePolicyDocument);
+  const opened = await read();
+  const policy = documentField("trust", opened);
+  const header = { title: "Edit trust policy", parents: entityParents("Role", RoleName) };
+  return editorPage(header, href(["roles", RoleName], { tab: "trust" }), card(policy.element), () => ({
+    subject: "trust policy",
+    opened,
+    edited: policy.value(),
+    read,
+    change: { operation: "iam:UpdateAssumeRolePolicy", input: { RoleName, PolicyDocument: policy.value() } },
+  }));
+}
+
+/** @param {string} PolicyArn */
+export async function managedPolicyEditor(PolicyArn) {
+  const back = href(["policies", PolicyArn]);
+  /** @type {[string, string][]} */
+  const parents = [
+    ["Policies", href(["policies"])],
+    [PolicyArn.split("/").at(-1) ?? "", back],
+  ];
+  const header = { title: "Edit policy", parents };
+  if (isAwsManaged(PolicyArn)) return page(header, notice("info", "An AWS managed policy cannot be changed"));
+  const opened = await readManaged(PolicyArn);
+  const policy = documentField("permissions", opened);
+  return editorPage(header, back, [card(policy.element), await versionLimitPanel(PolicyArn)], () => ({
+    subject: "policy",
+    opened,
+    edited: policy.value(),
+    read: () => readManaged(PolicyArn),
+    change: {
+      operation: "iam:CreatePolicyVersion",
+      input: { PolicyArn, PolicyDocument: policy.value(), SetAsDefault: true },
+    },
+  }));
+}
+
+/**
+ * @param {import("../../ui/content.js").PageHeader} header
+ * @param {string} back
+ * @param {Child} content
+ * @param {() => Omit<Parameters<typeof reviewPolicy>[0], "back">} edit
+ */
+function editorPage(header, back, content, edit) {
+  const editing = form({
+    content,
+    actions: [linkButton("Cancel", back, "plain"), submitButton("Review changes")],
+    submit() {
+      const review = edit();
+      return reviewPolicy({ ...review, back, warning: breadthWarning(review.edited) });
+    },
+  });
+  return page(header, h("div", { class: "narrow" }, protectInput(editing)));
+}

@@ -1,0 +1,94 @@
+// What users, groups, roles and managed policies share: their names, their creation and their deletion.
+
+import { href, navigate } from "../../app/router.js";
+import { button } from "../../ui/buttons.js";
+import { note } from "../../ui/content.js";
+import { confirmChange } from "../../ui/dialog.js";
+import { confirmationField, field, input } from "../../ui/fields.js";
+
+/** @typedef {"User" | "Group" | "Role"} Kind */
+
+export const SECTIONS = { User: "users", Group: "groups", Role: "roles", Policy: "policies" };
+
+/**
+ * @param {string} label
+ * @param {number} lengthMax
+ */
+export function nameField(label, lengthMax, value = "") {
+  const control = input({
+    value,
+    required: true,
+    pattern: `[\\w+=,.@\\-]{1,${lengthMax}}`,
+    "data-invalid": `Enter up to ${lengthMax} letters, digits and the characters +=,.@_-`,
+  });
+  return { element: field(label, control), value: () => control.value };
+}
+
+/** @param {"User" | "Group"} kind */
+export function createButton(kind) {
+  const noun = kind.toLowerCase();
+  function create() {
+    const name = nameField(`${kind} name`, kind === "User" ? 64 : 128);
+    confirmChange({
+      title: `Create ${noun}`,
+      content: [name.element, note(`A new ${noun} has no permissions. You add them on its page.`)],
+      confirm: `Create ${noun}`,
+      changes: () => [{ operation: `iam:Create${kind}`, input: { [`${kind}Name`]: name.value() } }],
+      success: `Created the ${noun}.`,
+      then: () => navigate(href([SECTIONS[kind], name.value()])),
+    });
+  }
+  return button(`Create ${noun}`, create, "primary");
+}
+
+/**
+ * @param {Kind | "Policy"} kind
+ * @param {string} name
+ * @param {string} prerequisite What IAM requires before it deletes this kind.
+ * @param {Change["input"]} request
+ */
+export function deleteButton(kind, name, prerequisite, request = { [`${kind}Name`]: name }) {
+  const label = `Delete ${kind.toLowerCase()}`;
+  const isPrincipal = kind === "User" || kind === "Role";
+  return button(label, () =>
+    confirmChange({
+      title: label,
+      content: [
+        note(`${prerequisite} You cannot undo a deletion.`),
+        isPrincipal && note("Key policies and grants that name it do not apply to a new one with the same name."),
+        confirmationField("Confirm the name", name),
+      ],
+      confirm: label,
+      variant: "danger",
+      changes: () => [{ operation: `iam:Delete${kind}`, input: request }],
+      success: `Deleted ${name}.`,
+      then: () => navigate(href([SECTIONS[kind]])),
+    }),
+  );
+}
+
+/**
+ * Returns the breadcrumbs of a page below an entity's page.
+ * @param {Kind} kind
+ * @param {string} name
+ * @returns {[string, string][]}
+ */
+export function entityParents(kind, name) {
+  return [
+    [`${kind}s`, href([SECTIONS[kind]])],
+    [name, href([SECTIONS[kind], name])],
+  ];
+}
+
+/**
+ * Confirms a change that takes something away.
+ * @param {string} action The title, and the label of the button.
+ * @param {string} consequence
+ * @param {Change} change
+ * @param {string} success
+ * @param {() => void} [then]
+ */
+export function confirmRemoval(action, consequence, change, success, then) {
+  const content = note(consequence);
+  confirmChange({ title: action, content, confirm: action, variant: "danger", changes: () => [change], success, then });
+}

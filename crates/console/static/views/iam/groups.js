@@ -1,0 +1,101 @@
+// IAM groups and their members.
+
+import { call } from "../../api/client.js";
+import { collect, pages } from "../../api/pages.js";
+import { href } from "../../app/router.js";
+import { button, link, rowButton } from "../../ui/buttons.js";
+import { card, copyable, emptyState, page, panel, properties } from "../../ui/content.js";
+import { confirmChange } from "../../ui/dialog.js";
+import { searchableTable } from "../../ui/filters.js";
+import { date, dateTime } from "../../ui/format.js";
+import { picker } from "../../ui/picker.js";
+import { table } from "../../ui/table.js";
+import { tabs } from "../../ui/tabs.js";
+import { groupPages, suggestions, userPages } from "./directory.js";
+import { SECTIONS, confirmRemoval, createButton, deleteButton } from "./entity.js";
+import { policiesOf, policiesPanel } from "./policies.js";
+
+export function groupList() {
+  const list = searchableTable({
+    label: "Groups",
+    searchLabel: "Search groups",
+    columns: [
+      ["Group name", (group) => link(group.GroupName, href(["groups", group.GroupName]))],
+      ["Path", (group) => group.Path],
+      ["Created", (group) => date(group.CreateDate)],
+    ],
+    source: groupPages,
+    text: (group) => group.Path + group.GroupName,
+    empty: () => emptyState("No groups"),
+  });
+  return page(
+    { title: "Groups", description: "The policies of a group apply to its users.", actions: createButton("Group") },
+    card(list.element),
+  );
+}
+
+/** @param {string} GroupName */
+export async function groupPage(GroupName) {
+  const { Group: group } = await call("iam:GetGroup", { GroupName, MaxItems: 1 });
+  const members = () =>
+    collect(pages("iam:GetGroup", { GroupName }, ({ Users }) => Users.map((user) => user.UserName)));
+  return page(
+    {
+      title: group.GroupName,
+      parents: [["Groups", href(["groups"])]],
+      actions: deleteButton("Group", group.GroupName, "First remove its users and policies."),
+    },
+    panel(
+      { title: "Summary" },
+      properties(["ARN", copyable("ARN", group.Arn)], ["Created", dateTime(group.CreateDate)]),
+    ),
+    tabs(
+      ["permissions", "Permissions", () => policiesPanel("Group", GroupName, () => policiesOf("Group", GroupName))],
+      ["users", "Users", async () => membershipPanel("User", await members(), { GroupName })],
+    ),
+  );
+}
+
+/**
+ * Lists the users of a group, or the groups of a user.
+ * @param {"User" | "Group"} kind The kind that is listed.
+ * @param {string[]} names
+ * @param {{ UserName: string } | { GroupName: string }} owner
+ */
+export function membershipPanel(kind, names, owner) {
+  /** @param {string} name */
+  const membership = (name) => ({ ...owner, [`${kind}Name`]: name });
+  const addition = kind === "User" ? "Add user" : "Add to group";
+  function add() {
+    const suggest =
+      kind === "User"
+        ? suggestions(userPages, ({ UserName }) => ({ name: UserName, value: UserName }))
+        : suggestions(groupPages, ({ GroupName }) => ({ name: GroupName, value: GroupName }));
+    const other = picker(`${kind} name`, "The user gets the permissions of the group.", suggest);
+    confirmChange({
+      title: addition,
+      content: other.element,
+      confirm: addition,
+      changes: () => [{ operation: "iam:AddUserToGroup", input: membership(other.value()) }],
+      success: "Added the user to the group.",
+    });
+  }
+  /** @param {string} name */
+  const remove = (name) =>
+    confirmRemoval(
+      "Remove from group",
+      `${kind} ${name} is removed. The group's policies, including its denials, no longer apply to the user.`,
+      { operation: "iam:RemoveUserFromGroup", input: membership(name) },
+      "Removed the user from the group.",
+    );
+  const list = table(
+    `${kind}s`,
+    [
+      [`${kind} name`, (name) => link(name, href([SECTIONS[kind], name]))],
+      ["Actions", (name) => rowButton("Remove", name, () => remove(name)), "shrink"],
+    ],
+    names.toSorted(),
+    emptyState(`No ${SECTIONS[kind]}`),
+  );
+  return panel({ title: `${kind}s`, actions: button(addition, add) }, list);
+}
