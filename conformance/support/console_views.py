@@ -49,6 +49,8 @@ VIEWS = {
     "edit-policy-form": of_key("keys/{signing}/policy", "nightly-backup", "kms:GetKeyPolicy"),
     "edit-policy-json": of_key("keys/{orders}/policy", "Policy view", "kms:GetKeyPolicy"),
     "import": of_key("keys/{unfilled}/import", "Upload the wrapped key material", None),
+    "public-key": of_key("keys/{signing}?tab=public-key", "BEGIN PUBLIC KEY", "kms:GetPublicKey"),
+    "replicate": of_key("keys/{backups}/replicate", "Replica Region", "is not authorized to perform: kms:"),
     "deletion": of_key("keys/{orders}/delete", "orders/database", "kms:GetKeyLastUsage"),
     "key-stores": closed("key-stores", f"vault{MARKUP}", "kms:DescribeCustomKeyStores"),
     "clusters": closed("clusters", "2 of 2 active", "cloudhsm:DescribeClusters"),

@@ -435,6 +435,7 @@ interface Responses {
   "kms:GetKeyPolicy": { Policy: string };
   "kms:GetKeyRotationStatus": RotationStatus;
   "kms:GetParametersForImport": { ImportToken: string; PublicKey: string; ParametersValidTo: number };
+  "kms:GetPublicKey": { PublicKey: string };
   "kms:ImportKeyMaterial": object;
   "kms:ListAliases": { Aliases: Alias[] };
   "kms:ListGrants": { Grants: Grant[] };
@@ -442,11 +443,13 @@ interface Responses {
   "kms:ListKeys": { Keys: { KeyId: string }[]; Truncated?: boolean };
   "kms:ListResourceTags": { Tags: { TagKey: string; TagValue: string }[] };
   "kms:PutKeyPolicy": object;
+  "kms:ReplicateKey": object;
   "kms:RevokeGrant": object;
   "kms:RotateKeyOnDemand": object;
   "kms:ScheduleKeyDeletion": { DeletionDate?: number };
   "kms:TagResource": object;
   "kms:UntagResource": object;
+  "kms:UpdateAlias": object;
   "kms:UpdateKeyDescription": object;
   "s3:GetBucketEncryption": {
     Rule?: {

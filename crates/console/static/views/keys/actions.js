@@ -6,7 +6,7 @@ import { note, properties } from "../../ui/content.js";
 import { confirmChange } from "../../ui/dialog.js";
 import { field, input, optionalLabel } from "../../ui/fields.js";
 import { lazy } from "../../ui/loading.js";
-import { isPendingDeletion, lastUsed } from "./key.js";
+import { isPendingDeletion, isPrimary, lastUsed } from "./key.js";
 
 /** @typedef {import("./key.js").NamedKey} NamedKey */
 
@@ -21,6 +21,7 @@ export function keyActions(named) {
     menu(
       "Key actions",
       menuItem("Edit description", () => editDescription(key)),
+      isPrimary(key) && link("Replicate key", href(["keys", key.KeyId, "replicate"])),
       key.KeyState === "Enabled" && menuItem("Disable", () => disable(named)),
       link("Schedule key deletion", href(["keys", key.KeyId, "delete"])),
     ),

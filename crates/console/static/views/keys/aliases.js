@@ -5,8 +5,9 @@ import { copyable, emptyState, note, panel } from "../../ui/content.js";
 import { confirmChange } from "../../ui/dialog.js";
 import { field, input } from "../../ui/fields.js";
 import { date } from "../../ui/format.js";
-import { table } from "../../ui/table.js";
+import { rowActions, table } from "../../ui/table.js";
 import { isEditable, listAliases, shortAlias } from "./key.js";
+import { moveAlias } from "./move-alias.js";
 
 /** A field for the name of a new alias. The prefix "alias/" is optional. */
 export function aliasField(initial = "") {
@@ -33,7 +34,15 @@ export async function aliasesTab(key) {
     ["Created", (alias) => date(alias.CreationDate)],
   ];
   if (key.KeyManager === "CUSTOMER") {
-    columns.push(["Actions", (alias) => rowButton("Delete", alias.AliasName, () => deleteAlias(alias)), "shrink"]);
+    columns.push([
+      "Actions",
+      (alias) =>
+        rowActions(
+          rowButton("Move", alias.AliasName, () => moveAlias(key, alias)),
+          rowButton("Delete", alias.AliasName, () => deleteAlias(alias)),
+        ),
+      "shrink",
+    ]);
   }
   return panel(
     { title: "Aliases", actions: isEditable(key) && button("Create alias", () => createAlias(key)) },

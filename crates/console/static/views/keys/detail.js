@@ -14,8 +14,9 @@ import { keyActions } from "./actions.js";
 import { activityTab } from "./activity.js";
 import { aliasesTab } from "./aliases.js";
 import { grantsTab } from "./grants.js";
-import { ORIGIN_LABELS, USAGE_LABELS, lastUsed, loadKey } from "./key.js";
+import { ORIGIN_LABELS, USAGE_LABELS, isAsymmetric, lastUsed, loadKey } from "./key.js";
 import { policyTab } from "./policy-tab.js";
+import { publicKeyTab } from "./public-key.js";
 import { rotationTab } from "./rotation.js";
 import { tagsTab } from "./tags.js";
 
@@ -49,6 +50,7 @@ function describedKeyPage(named) {
       ["grants", "Grants", () => grantsTab(key.Arn, key)],
       ["activity", "Activity", () => activityTab(key)],
       ["rotation", "Key material and rotations", () => rotationTab(key)],
+      isAsymmetric(key) && ["public-key", "Public key", () => publicKeyTab(key)],
       ["aliases", "Aliases", () => aliasesTab(key)],
       !isManaged && ["tags", "Tags", () => tagsTab(key.Arn, key)],
     ),

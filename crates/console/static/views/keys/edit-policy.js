@@ -1,13 +1,15 @@
 // Edits a key policy as a form or as JSON, and shows the difference from the stored policy before it is saved.
 
 import { href } from "../../app/router.js";
-import { linkButton, submitButton } from "../../ui/buttons.js";
+import { button, linkButton, submitButton } from "../../ui/buttons.js";
 import { notice, page, panel } from "../../ui/content.js";
 import { fill, h } from "../../ui/dom.js";
 import { editor, field, showError, validate } from "../../ui/fields.js";
 import { form, protectInput } from "../../ui/form.js";
 import { indentJson } from "../../ui/format.js";
+import { InputError } from "../../ui/problem.js";
 import { reviewPolicy } from "../policy-review.js";
+import { deletedPrincipals, deletedPrincipalsNotice, withoutDeletedPrincipals } from "./deleted-principals.js";
 import { keyParents, loadKey, readPolicy } from "./key.js";
 import { buildPolicy, parsePolicy } from "./policy.js";
 import { permissionFields } from "./principals.js";
@@ -34,10 +36,36 @@ export async function editPolicyPage(reference) {
  * @param {Key} key
  * @param {string} initial
  */
-function policyEditor(key, initial) {
+export function policyEditor(key, initial) {
   const element = h("div", { class: "stack" });
   const toggle = h("button", { type: "button", class: "button" });
+  const deleted = h("div", { hidden: true });
+  const whole = h("div", { class: "stack", oninput: markDeleted, onclick: markDeleted }, deleted, element);
   let value = () => initial;
+  let marked = "";
+
+  function markDeleted() {
+    const ids = deletedPrincipals(value());
+    if (ids.join() === marked) return;
+    marked = ids.join();
+    const action = h("div", { class: "actions" }, button("Remove deleted principals", removeDeleted));
+    fill(deleted, deletedPrincipalsNotice(ids, action));
+    deleted.hidden = ids.length === 0;
+  }
+
+  function removeDeleted() {
+    const text = withoutDeletedPrincipals(value());
+    if (element.querySelector("textarea") || !showForm(text)) showJson(text);
+    element.dispatchEvent(new Event("input", { bubbles: true }));
+    /** @type {HTMLElement | null} */ (element.querySelector("textarea, input"))?.focus();
+  }
+
+  /** @throws {InputError} */
+  function checkedValue() {
+    const ids = deletedPrincipals(value());
+    if (ids.length === 0) return value();
+    throw new InputError("The policy names deleted users or roles", `Remove ${ids.join(", ")} before you save it.`);
+  }
 
   /** @param {string} text */
   function showJson(text) {
@@ -67,7 +95,8 @@ function policyEditor(key, initial) {
   }
 
   if (!showForm(initial)) showJson(initial);
-  return { element, toggle, value: () => value() };
+  markDeleted();
+  return { element: whole, toggle, value: checkedValue };
 }
 
 /**

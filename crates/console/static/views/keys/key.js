@@ -53,6 +53,9 @@ export const isPendingDeletion = ({ KeyState }) => /^Pending.*Deletion$/.test(Ke
 export const isEditable = (key) => key.KeyManager === "CUSTOMER" && !isPendingDeletion(key);
 
 /** @param {Key} key */
+export const isPrimary = (key) => key.MultiRegionConfiguration?.MultiRegionKeyType === "PRIMARY";
+
+/** @param {Key} key */
 export const rotatesAutomatically = (key) => isSymmetric(key) && key.Origin === "AWS_KMS";
 
 /** @param {string} name */

@@ -15,6 +15,9 @@ import { keySearch } from "./search.js";
 
 /** @typedef {import("./search.js").KeyRow} KeyRow */
 
+/** A search by description then pauses after about 20,000 keys. */
+const REQUESTS_MAX = 1000;
+
 /** @type {import("../../ui/table.js").Column<KeyRow>[]} */
 const COLUMNS = [
   ["Aliases", aliasesCell],
@@ -32,7 +35,11 @@ const COLUMNS = [
 export function customerKeys() {
   const wizard = `${href(["keys"])}?create`;
   const list = keyTable("Customer managed keys", {
-    source: (search) => (parameter("by") === "tag" ? search.byTag : search.byName)(parameter("search")),
+    source: (search) => {
+      const [by, text] = [parameter("by"), parameter("search")];
+      if (by === "description") return search.byDescription(text);
+      return by === "tag" ? search.byTag(text) : search.byName(text);
+    },
     filters: (refresh) => [
       searchFilter("Search keys", refresh),
       selectFilter(
@@ -40,6 +47,7 @@ export function customerKeys() {
         "by",
         [
           ["name", "Alias or key ID"],
+          ["description", "Description"],
           ["tag", "Tag (key or key=value)"],
         ],
         refresh,
@@ -94,6 +102,7 @@ function keyTable(label, { source, filters, empty }) {
     empty: () => (parameter("search") ? noMatches(parameter("search")) : empty()),
     toolbar: [filters(() => list.refresh()), refreshButton(refresh)],
     retry: refresh,
+    requestsMax: REQUESTS_MAX,
   });
   function refresh() {
     search = keySearch();

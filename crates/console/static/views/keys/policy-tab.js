@@ -5,6 +5,7 @@ import { href } from "../../app/router.js";
 import { linkButton } from "../../ui/buttons.js";
 import { chips, codeBlock, note, panel, properties } from "../../ui/content.js";
 import { indentJson } from "../../ui/format.js";
+import { deletedPrincipals, deletedPrincipalsNotice } from "./deleted-principals.js";
 import { readPolicy } from "./key.js";
 import { parsePolicy } from "./policy.js";
 
@@ -22,6 +23,7 @@ export async function policyTab(KeyId, key) {
       description: "IAM policies and grants can allow more than this policy does.",
       actions: edit,
     },
+    deletedPrincipalsNotice(deletedPrincipals(policy)),
     permissions
       ? permissionsSummary(permissions)
       : edit && note("This policy has custom statements, so it is shown only as JSON."),

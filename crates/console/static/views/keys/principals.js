@@ -3,12 +3,13 @@
 import { rootArn } from "../../api/arn.js";
 import { cachePages, concatPages, mapPages } from "../../api/pages.js";
 import { button, iconButton } from "../../ui/buttons.js";
-import { emptyState, note } from "../../ui/content.js";
+import { emptyState, note, status } from "../../ui/content.js";
 import { fill, h } from "../../ui/dom.js";
 import { checkbox, field, input, showError } from "../../ui/fields.js";
 import { matches, noMatches, searchBox } from "../../ui/filters.js";
 import { pagedTable } from "../../ui/table.js";
 import { rolePages, userPages } from "../iam/directory.js";
+import { isDeletedPrincipal } from "./deleted-principals.js";
 
 /** @typedef {{ name: string, type: string, Arn: string, Path: string }} Principal */
 
@@ -91,7 +92,9 @@ function principalPicker(subject, directory, initial) {
       });
     fill(
       tokens,
-      [...selected].map((arn) => h("li", {}, arn, remove(arn))),
+      [...selected].map((arn) =>
+        h("li", {}, arn, isDeletedPrincipal(arn) && status("warning", "Deleted"), remove(arn)),
+      ),
     );
     for (const box of list.element.querySelectorAll("td input")) {
       if (box instanceof HTMLInputElement) box.checked = selected.has(box.value);

@@ -2,7 +2,8 @@
 
 import { call } from "../../api/client.js";
 import { collect, pages } from "../../api/pages.js";
-import { button } from "../../ui/buttons.js";
+import { href } from "../../app/router.js";
+import { button, linkButton } from "../../ui/buttons.js";
 import { columns, note, notice, panel, properties, stateBadge } from "../../ui/content.js";
 import { confirmChange } from "../../ui/dialog.js";
 import { h } from "../../ui/dom.js";
@@ -21,7 +22,13 @@ export function rotationTab(key) {
   const obstacle = rotationObstacle(key);
   if (obstacle) {
     return [
-      notice("info", "This key cannot be rotated", obstacle),
+      notice(
+        "info",
+        "This key cannot be rotated",
+        obstacle,
+        key.KeyManager === "CUSTOMER" &&
+          h("div", { class: "actions" }, linkButton("Move an alias", href(["keys", key.KeyId], { tab: "aliases" }))),
+      ),
       key.Origin === "EXTERNAL" && singleMaterialPanel(key),
     ];
   }

@@ -21,6 +21,7 @@ export function keySearch() {
   );
   /** The aliases of every key, once all have been read. @type {Map<string | undefined, Alias[]> | undefined} */
   let index;
+  const customerKeys = cachePages(rows(all(), "CUSTOMER"));
 
   /** @param {(alias: Alias) => boolean} isWanted */
   const aliasTargets = (isWanted) =>
@@ -76,6 +77,9 @@ export function keySearch() {
     byName: (text) => rows(text ? byName(text) : all(), "CUSTOMER"),
     /** @param {string} text */
     byTag: (text) => rows(text ? tagged(text) : all(), "CUSTOMER"),
+    /** Describes every key. A key that cannot be described might match, so it is listed. @param {string} text */
+    byDescription: (text) =>
+      mapPages(customerKeys(), (page) => page.filter(({ key }) => !key || matches(key.Description, text))),
     /** @param {string} text */
     managed: (text) =>
       rows(

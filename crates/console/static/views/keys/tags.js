@@ -14,13 +14,18 @@ import { isEditable } from "./key.js";
  * @param {Key} [key] Absent if the caller may not describe the key.
  */
 export async function tagsTab(KeyId, key) {
-  const found = await collect(pages("kms:ListResourceTags", { KeyId }, (page) => page.Tags));
-  const tags = new Map(found.map((tag) => [tag.TagKey, tag.TagValue]));
+  const tags = await listTags(KeyId);
   const edit = key && isEditable(key) && button("Edit tags", () => editTags(KeyId, tags));
   return tagsPanel(
     [...tags].map(([Key, Value]) => ({ Key, Value })),
     edit,
   );
+}
+
+/** @param {string} KeyId */
+export async function listTags(KeyId) {
+  const found = await collect(pages("kms:ListResourceTags", { KeyId }, (page) => page.Tags));
+  return new Map(found.map((tag) => [tag.TagKey, tag.TagValue]));
 }
 
 /** @param {[string, string][]} [initial] */

@@ -1,0 +1,65 @@
+// Points an alias to another key.
+
+import { mapPages } from "../../api/pages.js";
+import { href, navigate } from "../../app/router.js";
+import { note, notice } from "../../ui/content.js";
+import { confirmChange } from "../../ui/dialog.js";
+import { picker } from "../../ui/picker.js";
+import { InputError } from "../../ui/problem.js";
+import { isAsymmetric, isPendingDeletion, isSymmetric, listAliases } from "./key.js";
+import { keySearch } from "./search.js";
+
+/**
+ * @param {Key} key The key that has the alias now.
+ * @param {Alias} alias
+ */
+export function moveAlias(key, { AliasName }) {
+  const search = keySearch();
+  /** @param {import("./search.js").KeyRow} row */
+  async function suggestion({ id, aliases, key: other }) {
+    const names = await aliases.catch(() => []);
+    return { name: names.join(", ") || id, value: id, detail: [id, other?.KeySpec].filter(Boolean).join(" · ") };
+  }
+  const target = picker(
+    "Target key ID",
+    "Type part of an alias and select a key of the same type and usage, or enter its ID or ARN.",
+    (text) =>
+      mapPages(search.byName(text), (rows) =>
+        Promise.all(rows.filter((row) => row.id !== key.KeyId && canReplace(key, row.key)).map(suggestion)),
+      ),
+    { pattern: "(arn:.+:key/)?(mrk-)?[\\da-f\\-]{32,36}", "data-invalid": "Select a key, or enter its ID or ARN." },
+  );
+  confirmChange({
+    title: `Move ${AliasName}`,
+    content: [
+      notice(
+        "warning",
+        "Calls that use the alias go to the target key at once",
+        "They can no longer decrypt or verify what this key produced. For that, keep this key and use its ID.",
+      ),
+      target.element,
+      note("The target key has its own policy and grants. Check that they allow the same callers."),
+    ],
+    confirm: "Move alias",
+    async check() {
+      if (target.value().endsWith(key.KeyId)) throw new InputError("There are no changes", "This key has the alias.");
+      if (!(await listAliases(key.Arn)).some((alias) => alias.AliasName === AliasName)) {
+        throw new InputError("Someone else has moved or deleted this alias", "Open the alias again to see its key.");
+      }
+    },
+    changes: () => [{ operation: "kms:UpdateAlias", input: { AliasName, TargetKeyId: target.value() } }],
+    success: `Moved ${AliasName}.`,
+    then: () => navigate(href(["keys", target.value().replace(/.*\//, "")], { tab: "aliases" })),
+  });
+}
+
+/**
+ * KMS API, UpdateAlias: both keys must have the same type and usage.
+ * @param {Key} key
+ * @param {Key | undefined} other Absent if the caller may not describe it.
+ */
+function canReplace(key, other) {
+  if (!other) return true;
+  const isSameType = isSymmetric(key) === isSymmetric(other) && isAsymmetric(key) === isAsymmetric(other);
+  return isSameType && key.KeyUsage === other.KeyUsage && !isPendingDeletion(other);
+}

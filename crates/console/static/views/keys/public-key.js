@@ -1,0 +1,20 @@
+// The public key of an asymmetric key.
+
+import { call } from "../../api/client.js";
+import { button, download } from "../../ui/buttons.js";
+import { codeBlock, panel } from "../../ui/content.js";
+
+/** @param {Key} key */
+export async function publicKeyTab(key) {
+  const { PublicKey } = await call("kms:GetPublicKey", { KeyId: key.Arn });
+  // RFC 7468 §13, with the 64 characters per line of §2.
+  const pem = `-----BEGIN PUBLIC KEY-----\n${PublicKey.replace(/.{1,64}/g, "$&\n")}-----END PUBLIC KEY-----\n`;
+  return panel(
+    {
+      title: "Public key",
+      description: "Its use outside KMS is not audited, and continues if you disable the key.",
+      actions: button("Download public key", () => download(`publicKey-${key.KeyId}.pem`, pem)),
+    },
+    codeBlock("public key", pem),
+  );
+}
