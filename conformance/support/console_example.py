@@ -40,6 +40,8 @@ class Example(Account):
         self.iam.create_group(GroupName="auditors")
         self.iam.put_group_policy(GroupName="auditors", PolicyName="audit", PolicyDocument=policy(allow("iam:Get*")))
         self.iam.add_user_to_group(GroupName="auditors", UserName="alice")
+        document = policy(allow("kms:Encrypt"))
+        self.iam.create_policy(PolicyName="orders", Description=f"Order keys{self.markup}", PolicyDocument=document)
         self.iam.tag_user(UserName="alice", Tags=[{"Key": "team", "Value": TAG}])
 
     def create_keys(self) -> None:
@@ -60,7 +62,8 @@ class Example(Account):
         )
         self.signing = self.key("release-signing", KeySpec="ECC_NIST_P256", KeyUsage="SIGN_VERIFY")
         self.key("session-tokens", KeySpec="HMAC_256", KeyUsage="GENERATE_VERIFY_MAC")
-        self.kms.replicate_key(KeyId=self.key("backups", MultiRegion=True), ReplicaRegion="eu-west-1")
+        self.backups = self.key("backups", MultiRegion=True)
+        self.kms.replicate_key(KeyId=self.backups, ReplicaRegion="eu-west-1")
         self.kms.disable_key(KeyId=self.key("legacy-reports"))
         self.doomed = self.key("staging-2025")
         self.kms.schedule_key_deletion(KeyId=self.doomed)

@@ -32,6 +32,7 @@ def of_key(address: str, shown: str, reader_needs: str | None) -> View:
 
 
 EXPLAIN = "explain?principal={contractor[Arn]}&action=kms:Decrypt&resource=alias/orders"
+POLICY = "policies/arn:aws:iam::{id}:policy%2Forders"
 VIEWS = {
     "keys": View("keys", "release-signing", "kms:ListKeys", "kms:ListAliases"),
     "managed-keys": closed("managed-keys", "aws/secretsmanager", "kms:ListAliases"),
@@ -48,6 +49,8 @@ VIEWS = {
     "edit-policy-form": of_key("keys/{signing}/policy", "nightly-backup", "kms:GetKeyPolicy"),
     "edit-policy-json": of_key("keys/{orders}/policy", "Policy view", "kms:GetKeyPolicy"),
     "import": of_key("keys/{unfilled}/import", "Upload the wrapped key material", None),
+    "public-key": of_key("keys/{signing}?tab=public-key", "BEGIN PUBLIC KEY", "kms:GetPublicKey"),
+    "replicate": of_key("keys/{backups}/replicate", "Replica Region", "is not authorized to perform: kms:"),
     "deletion": of_key("keys/{orders}/delete", "orders/database", "kms:GetKeyLastUsage"),
     "key-stores": closed("key-stores", f"vault{MARKUP}", "kms:DescribeCustomKeyStores"),
     "clusters": closed("clusters", "2 of 2 active", "cloudhsm:DescribeClusters"),
@@ -58,6 +61,8 @@ VIEWS = {
     "secret": closed("secrets/orders%2Fdatabase", "AWSCURRENT", "secretsmanager:DescribeSecret"),
     "secret-rotation": closed("secrets/orders%2Fdatabase?tab=rotation", "Disabled", "secretsmanager:DescribeSecret"),
     "secret-policy": closed("secrets/orders%2Fdatabase?tab=policy", "No resource", "secretsmanager:DescribeSecret"),
+    "create-secret": View("secrets?create", "Edit as text", None, None),
+    "edit-secret": closed("secrets/orders%2Fdatabase/edit", "Load current value", "secretsmanager:DescribeSecret"),
     "buckets": closed("buckets", "SSE-KMS", "s3:ListAllMyBuckets"),
     "bucket": closed("buckets/invoices", "SSE-KMS", "s3:GetBucketPolicy"),
     "authorities": closed("authorities", "in 45 days", "acm-pca:ListCertificateAuthorities"),
@@ -67,6 +72,17 @@ VIEWS = {
     "user-credentials": closed("users/alice?tab=credentials", "AKIA", "iam:GetUser"),
     "roles": closed("roles", f"Order service{MARKUP}", "iam:ListRoles"),
     "role": closed("roles/orders-api?tab=trust", "sts:AssumeRole", "iam:GetRole"),
+    "user-policy": closed("users/dave/policy?name=inline", "Edit inline policy", "iam:GetUserPolicy"),
+    "groups": closed("groups", "auditors", "iam:ListGroups"),
+    "group": closed("groups/auditors?tab=users", "alice", "iam:GetGroup"),
+    "group-policy": View("groups/auditors/policy", "Policy name", None, None),
+    "create-role": View("roles?create", "Trust policy", None, None),
+    "role-policy": closed("roles/orders-api/policy?name=inline", "Policy document", "iam:GetRolePolicy"),
+    "role-trust": closed("roles/orders-api/trust", "Trust policy", "iam:GetRole"),
+    "policies": closed("policies", "orders", "iam:ListPolicies"),
+    "create-policy": View("policies?create", "Policy document", None, None),
+    "policy": closed(POLICY, f"Order keys{MARKUP}", "iam:GetPolicy"),
+    "edit-managed-policy": closed(f"{POLICY}/edit", "Policy document", "iam:GetPolicy"),
     "explain": closed(EXPLAIN, "OnlyOrders", "strongroom:ExplainAccess"),
     "denial": closed("explain/{denial}?time={denied_at}", f"billing{MARKUP}", "cloudtrail:LookupEvents"),
     "health": closed("health", "key_material_expiring", "strongroom:DescribeHealth"),

@@ -119,6 +119,7 @@ interface AuditRecord {
   errorCode?: string;
   errorMessage?: string;
   tlsDetails?: object;
+  serviceEventDetails?: { reason?: string };
   requestParameters?: { encryptionContext?: Record<string, string> } | null;
   resources?: { ARN?: string }[];
   userIdentity: {
@@ -224,7 +225,8 @@ interface Secret {
   KmsKeyId?: string;
   RotationEnabled?: boolean;
   RotationLambdaARN?: string;
-  RotationRules?: { AutomaticallyAfterDays?: number; ScheduleExpression?: string };
+  RotationRules?: { AutomaticallyAfterDays?: number; ScheduleExpression?: string; Duration?: string };
+  VersionIdsToStages?: Record<string, string[]>;
   CreatedDate?: number;
   LastAccessedDate?: number;
   LastChangedDate?: number;
@@ -232,6 +234,12 @@ interface Secret {
   NextRotationDate?: number;
   DeletedDate?: number;
   Tags?: Tag[];
+}
+
+interface SecretValue {
+  VersionId: string;
+  SecretString?: string;
+  SecretBinary?: string;
 }
 
 interface Bucket {
@@ -250,6 +258,25 @@ interface Identity {
 
 interface User extends Identity {
   UserName: string;
+}
+
+interface Group extends Identity {
+  GroupName: string;
+}
+
+interface ManagedPolicy {
+  Arn: string;
+  PolicyName: string;
+  Description?: string;
+  DefaultVersionId: string;
+  AttachmentCount: string;
+  UpdateDate: string;
+}
+
+interface PolicyVersion {
+  VersionId: string;
+  IsDefaultVersion: string;
+  CreateDate: string;
 }
 
 interface Role extends Identity {
@@ -329,9 +356,39 @@ interface Responses {
   "cloudwatch:ListMetrics": { Metrics: Metric[] };
   "cloudwatch:PutDashboard": { DashboardValidationMessages?: { DataPath?: string; Message: string }[] };
   "cloudwatch:PutMetricAlarm": object;
+  "iam:AddUserToGroup": object;
+  "iam:AttachGroupPolicy": object;
+  "iam:AttachRolePolicy": object;
+  "iam:AttachUserPolicy": object;
+  "iam:CreateAccessKey": { AccessKey: { AccessKeyId: string; SecretAccessKey: string } };
+  "iam:CreateGroup": object;
+  "iam:CreatePolicy": { Policy: ManagedPolicy };
+  "iam:CreatePolicyVersion": object;
+  "iam:CreateRole": object;
+  "iam:CreateUser": object;
+  "iam:CreateVirtualMFADevice": {
+    VirtualMFADevice: { SerialNumber: string; Base32StringSeed: string; QRCodePNG: string };
+  };
+  "iam:DeactivateMFADevice": object;
+  "iam:DeleteAccessKey": object;
+  "iam:DeleteGroup": object;
+  "iam:DeleteGroupPolicy": object;
+  "iam:DeletePolicy": object;
+  "iam:DeletePolicyVersion": object;
+  "iam:DeleteRole": object;
+  "iam:DeleteRolePolicy": object;
+  "iam:DeleteUser": object;
+  "iam:DeleteUserPolicy": object;
+  "iam:DeleteVirtualMFADevice": object;
+  "iam:DetachGroupPolicy": object;
+  "iam:DetachRolePolicy": object;
+  "iam:DetachUserPolicy": object;
+  "iam:EnableMFADevice": object;
+  "iam:GetAccessKeyLastUsed": { AccessKeyLastUsed?: { LastUsedDate?: string } };
+  "iam:GetGroup": { Group: Group; Users: User[] };
   "iam:GetGroupPolicy": { PolicyDocument: string };
   "iam:GetLoginProfile": object;
-  "iam:GetPolicy": { Policy: { DefaultVersionId: string } };
+  "iam:GetPolicy": { Policy: ManagedPolicy };
   "iam:GetPolicyVersion": { PolicyVersion: { Document: string } };
   "iam:GetRole": { Role: Role };
   "iam:GetRolePolicy": { PolicyDocument: string };
@@ -341,13 +398,27 @@ interface Responses {
   "iam:ListAttachedGroupPolicies": AttachedPolicies;
   "iam:ListAttachedRolePolicies": AttachedPolicies;
   "iam:ListAttachedUserPolicies": AttachedPolicies;
+  "iam:ListEntitiesForPolicy": {
+    PolicyUsers: { UserName: string }[];
+    PolicyGroups: { GroupName: string }[];
+    PolicyRoles: { RoleName: string }[];
+  };
   "iam:ListGroupPolicies": { PolicyNames: string[] };
+  "iam:ListGroups": { Groups: Group[] };
   "iam:ListGroupsForUser": { Groups: { GroupName: string }[] };
   "iam:ListMFADevices": { MFADevices: { SerialNumber: string; EnableDate: string }[] };
+  "iam:ListPolicies": { Policies: ManagedPolicy[] };
+  "iam:ListPolicyVersions": { Versions: PolicyVersion[] };
   "iam:ListRolePolicies": { PolicyNames: string[] };
   "iam:ListRoles": { Roles: Role[] };
   "iam:ListUserPolicies": { PolicyNames: string[] };
   "iam:ListUsers": { Users: User[] };
+  "iam:PutGroupPolicy": object;
+  "iam:PutRolePolicy": object;
+  "iam:PutUserPolicy": object;
+  "iam:RemoveUserFromGroup": object;
+  "iam:UpdateAccessKey": object;
+  "iam:UpdateAssumeRolePolicy": object;
   "kms:CancelKeyDeletion": object;
   "kms:CreateAlias": object;
   "kms:CreateGrant": { GrantId: string };
@@ -364,6 +435,7 @@ interface Responses {
   "kms:GetKeyPolicy": { Policy: string };
   "kms:GetKeyRotationStatus": RotationStatus;
   "kms:GetParametersForImport": { ImportToken: string; PublicKey: string; ParametersValidTo: number };
+  "kms:GetPublicKey": { PublicKey: string };
   "kms:ImportKeyMaterial": object;
   "kms:ListAliases": { Aliases: Alias[] };
   "kms:ListGrants": { Grants: Grant[] };
@@ -371,11 +443,13 @@ interface Responses {
   "kms:ListKeys": { Keys: { KeyId: string }[]; Truncated?: boolean };
   "kms:ListResourceTags": { Tags: { TagKey: string; TagValue: string }[] };
   "kms:PutKeyPolicy": object;
+  "kms:ReplicateKey": object;
   "kms:RevokeGrant": object;
   "kms:RotateKeyOnDemand": object;
   "kms:ScheduleKeyDeletion": { DeletionDate?: number };
   "kms:TagResource": object;
   "kms:UntagResource": object;
+  "kms:UpdateAlias": object;
   "kms:UpdateKeyDescription": object;
   "s3:GetBucketEncryption": {
     Rule?: {
@@ -388,9 +462,12 @@ interface Responses {
   "s3:GetBucketVersioning": { Status?: string };
   "s3:GetPublicAccessBlock": Record<string, string>;
   "s3:ListBuckets": { Buckets: Bucket[] };
+  "secretsmanager:CancelRotateSecret": object;
+  "secretsmanager:CreateSecret": Pick<Secret, "ARN" | "Name">;
+  "secretsmanager:DeleteSecret": object;
   "secretsmanager:DescribeSecret": Secret;
   "secretsmanager:GetResourcePolicy": { ResourcePolicy?: string };
-  "secretsmanager:GetSecretValue": { SecretString?: string; SecretBinary?: string };
+  "secretsmanager:GetSecretValue": SecretValue;
   "secretsmanager:ListSecretVersionIds": {
     Versions: {
       VersionId: string;
@@ -401,6 +478,11 @@ interface Responses {
     }[];
   };
   "secretsmanager:ListSecrets": { SecretList: Secret[] };
+  "secretsmanager:PutSecretValue": object;
+  "secretsmanager:RestoreSecret": object;
+  "secretsmanager:RotateSecret": object;
+  "secretsmanager:UpdateSecret": object;
+  "secretsmanager:UpdateSecretVersionStage": object;
   "strongroom:DescribeHealth": { Conditions: HealthCondition[] };
   "strongroom:ExplainAccess": Explanation;
   "strongroom:ExplainDenial": { EventName: string; Message?: string; Denial?: RecordedDenial };

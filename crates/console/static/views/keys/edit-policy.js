@@ -1,15 +1,15 @@
 // Edits a key policy as a form or as JSON, and shows the difference from the stored policy before it is saved.
 
-import { href, navigate } from "../../app/router.js";
-import { linkButton, submitButton } from "../../ui/buttons.js";
+import { href } from "../../app/router.js";
+import { button, linkButton, submitButton } from "../../ui/buttons.js";
 import { notice, page, panel } from "../../ui/content.js";
-import { confirmChange } from "../../ui/dialog.js";
-import { diff } from "../../ui/diff.js";
 import { fill, h } from "../../ui/dom.js";
 import { editor, field, showError, validate } from "../../ui/fields.js";
-import { form, parseJsonInput, protectInput } from "../../ui/form.js";
+import { form, protectInput } from "../../ui/form.js";
 import { indentJson } from "../../ui/format.js";
 import { InputError } from "../../ui/problem.js";
+import { reviewPolicy } from "../policy-review.js";
+import { deletedPrincipals, deletedPrincipalsNotice, withoutDeletedPrincipals } from "./deleted-principals.js";
 import { keyParents, loadKey, readPolicy } from "./key.js";
 import { buildPolicy, parsePolicy } from "./policy.js";
 import { permissionFields } from "./principals.js";
@@ -36,10 +36,36 @@ export async function editPolicyPage(reference) {
  * @param {Key} key
  * @param {string} initial
  */
-function policyEditor(key, initial) {
+export function policyEditor(key, initial) {
   const element = h("div", { class: "stack" });
   const toggle = h("button", { type: "button", class: "button" });
+  const deleted = h("div", { hidden: true });
+  const whole = h("div", { class: "stack", oninput: markDeleted, onclick: markDeleted }, deleted, element);
   let value = () => initial;
+  let marked = "";
+
+  function markDeleted() {
+    const ids = deletedPrincipals(value());
+    if (ids.join() === marked) return;
+    marked = ids.join();
+    const action = h("div", { class: "actions" }, button("Remove deleted principals", removeDeleted));
+    fill(deleted, deletedPrincipalsNotice(ids, action));
+    deleted.hidden = ids.length === 0;
+  }
+
+  function removeDeleted() {
+    const text = withoutDeletedPrincipals(value());
+    if (element.querySelector("textarea") || !showForm(text)) showJson(text);
+    element.dispatchEvent(new Event("input", { bubbles: true }));
+    /** @type {HTMLElement | null} */ (element.querySelector("textarea, input"))?.focus();
+  }
+
+  /** @throws {InputError} */
+  function checkedValue() {
+    const ids = deletedPrincipals(value());
+    if (ids.length === 0) return value();
+    throw new InputError("The policy names deleted users or roles", `Remove ${ids.join(", ")} before you save it.`);
+  }
 
   /** @param {string} text */
   function showJson(text) {
@@ -69,7 +95,8 @@ function policyEditor(key, initial) {
   }
 
   if (!showForm(initial)) showJson(initial);
-  return { element, toggle, value: () => value() };
+  markDeleted();
+  return { element: whole, toggle, value: checkedValue };
 }
 
 /**
@@ -89,27 +116,13 @@ function tryParse(key, text) {
  * @param {string} opened The policy when the editor was opened.
  * @param {string} Policy
  */
-async function review(key, opened, Policy) {
-  parseJsonInput("policy", Policy);
-  const stored = await readPolicy(key.Arn);
-  if (indentJson(stored) === indentJson(Policy)) {
-    throw new InputError("There are no changes", "The key already has this policy.");
-  }
-  confirmChange({
-    title: "Review changes to the key policy",
-    content: [
-      stored !== opened &&
-        notice("warning", "Someone else has changed this policy", "Saving replaces their changes, as shown below."),
-      diff(indentJson(stored), indentJson(Policy)),
-    ],
-    confirm: "Save changes",
-    async check() {
-      if ((await readPolicy(key.Arn)) !== stored) {
-        throw new InputError("The policy has just been changed", "Cancel, and review your changes again.");
-      }
-    },
-    changes: () => [{ operation: "kms:PutKeyPolicy", input: { KeyId: key.Arn, PolicyName: "default", Policy } }],
-    success: "Saved the key policy.",
-    then: () => navigate(href(["keys", key.KeyId])),
+function review({ Arn: KeyId, KeyId: id }, opened, Policy) {
+  return reviewPolicy({
+    subject: "key policy",
+    opened,
+    edited: Policy,
+    read: () => readPolicy(KeyId),
+    change: { operation: "kms:PutKeyPolicy", input: { KeyId, PolicyName: "default", Policy } },
+    back: href(["keys", id]),
   });
 }
