@@ -23,6 +23,7 @@ import javax.crypto.IllegalBlockSizeException;
 import javax.crypto.KeyGenerator;
 import javax.crypto.SecretKey;
 import javax.crypto.ShortBufferException;
+import javax.crypto.spec.IvParameterSpec;
 import javax.crypto.spec.SecretKeySpec;
 
 /** Bad input yields the exception that the JCA or AWS documents. */
@@ -128,7 +129,15 @@ final class BadInput {
         unusable(twin, InternalException.class, "destroyed");
 
         SecretKey stored = Fixtures.aes(hsm, Map.of(KeyAttribute.TOKEN, true));
+        String ctr = "AES/CTR/NoPadding";
+        IvParameterSpec iv = new IvParameterSpec(new byte[16]);
+        Cipher updating = Fixtures.cipher(hsm, ctr, Cipher.ENCRYPT_MODE, stored, iv);
+        Cipher finishing = Fixtures.cipher(hsm, ctr, Cipher.ENCRYPT_MODE, stored, iv);
         hsm.logout();
+        Check.fails(AuthenticationException.class, "", () -> updating.update(new byte[1 << 20]));
+        Check.fails(AuthenticationException.class, "", () -> finishing.doFinal(new byte[1]));
+        Check.fails(IllegalStateException.class, "init()", () -> updating.doFinal(new byte[1]));
+        Check.fails(IllegalStateException.class, "init()", () -> finishing.update(new byte[1]));
         unusable(stored, AuthenticationException.class, "login()");
         Check.fails(AuthenticationException.class, "HSM_USER", () -> Fixtures.aes(hsm, Map.of()));
         Check.fails(

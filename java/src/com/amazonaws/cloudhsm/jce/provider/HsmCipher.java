@@ -42,6 +42,8 @@ abstract class HsmCipher extends CipherSpi {
     private int mode;
     private CloudHsmKey key;
     private KeyAttributesMap unwrappedAttributes;
+    /** Whether a call lost part of a message. Continuing would repeat the IV's key stream. */
+    private boolean interrupted;
 
     HsmCipher(Token token, int keyType) {
         this.token = token;
@@ -184,12 +186,13 @@ abstract class HsmCipher extends CipherSpi {
             unwrappedAttributes = new KeyAttributesMap();
             configure(spec);
         }
+        interrupted = false;
         reset();
     }
 
     @Override
     protected final byte[] engineUpdate(byte[] input, int offset, int length) {
-        pending.append(input, offset, length);
+        append(input, offset, length);
         int ready = readyBytes(pending.size());
         if (ready == 0) {
             return new byte[0];
@@ -198,6 +201,7 @@ abstract class HsmCipher extends CipherSpi {
         try {
             return process(part);
         } catch (HsmException e) {
+            interrupted = true;
             reset();
             throw Failures.unchecked(e);
         } finally {
@@ -282,7 +286,7 @@ abstract class HsmCipher extends CipherSpi {
     /** Returns the end of the output. A failure resets the cipher. */
     private byte[] finalPart(byte[] input, int offset, int length)
             throws IllegalBlockSizeException, BadPaddingException {
-        pending.append(input, offset, length);
+        append(input, offset, length);
         byte[] rest = pending.toArray();
         byte[] output = null;
         try {
@@ -294,7 +298,10 @@ abstract class HsmCipher extends CipherSpi {
                     throw Failures.caused(new IllegalBlockSizeException(e.getMessage()), e);
                 case DATA_INVALID, CIPHERTEXT_INVALID ->
                     throw Failures.caused(new BadPaddingException(e.getMessage()), e);
-                default -> throw Failures.unchecked(e);
+                default -> {
+                    interrupted = true;
+                    throw Failures.unchecked(e);
+                }
             }
         } finally {
             SecretBuffer.wipe(rest);
@@ -302,6 +309,13 @@ abstract class HsmCipher extends CipherSpi {
                 reset();
             }
         }
+    }
+
+    private void append(byte[] input, int offset, int length) {
+        if (interrupted) {
+            throw new IllegalStateException("an earlier call failed; call init() and start again");
+        }
+        pending.append(input, offset, length);
     }
 
     private void reset() {
