@@ -92,6 +92,7 @@ def test_removing_deleted_principals_changes_nobody_s_access(console: Console, a
     statements = [
         allow("kms:Encrypt", Principal={"AWS": [gone["Arn"], stays]}),
         allow("kms:Decrypt", Principal={"AWS": gone["Arn"]}),
+        allow("kms:Sign", NotPrincipal={"AWS": gone["Arn"]}),
         deny("kms:DisableKey", NotPrincipal={"AWS": gone["Arn"]}),
     ]
     key = account.key("orders", Policy=policy(root, *statements))

@@ -54,6 +54,7 @@ function cleanStatement(statement) {
   const kept = [AWS].flat().filter((principal) => !isDeletedPrincipal(principal));
   const principals = kept.length > 0 ? { AWS: kept, ...others } : others;
   if (Object.keys(principals).length > 0) return [{ ...statement, [element]: principals }];
-  // A statement for nobody has no effect, and one for everyone except nobody applies to everyone.
-  return element === "Principal" ? [] : [{ ...statement, NotPrincipal: undefined, Principal: "*" }];
+  // A denial for everyone except nobody applies to everyone. Any other statement has no effect.
+  const deniesEveryone = element === "NotPrincipal" && statement.Effect === "Deny";
+  return deniesEveryone ? [{ ...statement, NotPrincipal: undefined, Principal: "*" }] : [];
 }
