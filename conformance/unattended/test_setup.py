@@ -194,6 +194,7 @@ def test_bad_input_is_refused_before_the_passphrase_with_a_remedy(server: NewSer
         (("--folder", "passphrase"), "move it away"),
         (("--backup-folder", "kms/data/backups"), "inside the data folder"),
         (("--backup-folder", "kms/../kms/data"), "inside the data folder"),
+        (("--backup-folder", "kms"), "would hold the server's secrets"),
         (("--backup-folder", "missing/backups"), "create the folder above it"),
         (("--shares", "2", "--threshold", "3"), "must not exceed"),
         (("--secret-file", "missing"), "the secret file"),

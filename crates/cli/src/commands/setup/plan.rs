@@ -108,6 +108,9 @@ impl Layout {
         if normal.starts_with(normalize(&self.data)?) {
             return Err("--backup-folder is inside the data folder; choose another".into());
         }
+        if normal == normalize(&self.folder)? {
+            return Err("--backup-folder would hold the server's secrets; choose another".into());
+        }
         let is_hidden = UNIT_HIDDEN.iter().any(|folder| normal.starts_with(folder));
         if self.is_packaged && is_hidden && backups != self.default_backups() {
             return Err(format!(
