@@ -47,6 +47,10 @@ const GOLDEN: &[(usize, &str)] = &[
         1059,
         "98465b656c9a9028cd17dd9484100e652e682b270a3a44e790cca8ca2e31a8a4",
     ),
+    (
+        1110,
+        "408658b777562e108b0dabd8f518a0c9b1eebde6ac75fb21c968786ccf9f5eed",
+    ),
 ];
 
 /// A record that was written says the same for ever.
