@@ -79,17 +79,22 @@ def test_a_wiped_leader_replaces_itself(folder: pathlib.Path) -> None:
         assert decrypts(leader, ciphertext) and leader.members().keys() == set("abc")
 
 
+def join_sealed(node: Joiner, name: str) -> None:
+    """Starts `node` under `name` without an auto-unseal source, and waits until it has its invitation."""
+    node.variables["STRONGROOM_NODE_NAME"] = name
+    node.settings["seal"] = {}
+    node.configure()
+    node.spawn()
+    until(node.status, lambda status: status.get("state") == "sealed")
+
+
 def test_without_the_unseal_secret_the_credential_replaces_no_node(folder: pathlib.Path) -> None:
     with prepared(folder, "abc") as nodes:
         a, b, sealed = nodes
         nodes.found(a, b)
         before = a.members()
         b.stop()
-        sealed.variables["STRONGROOM_NODE_NAME"] = "b"
-        sealed.settings["seal"] = {}
-        sealed.configure()
-        sealed.spawn()
-        until(sealed.status, lambda status: status.get("state") == "sealed")
+        join_sealed(sealed, name="b")
         assert a.members().keys() == {"a", "b", "joining:b"} and a.members()["b"] == before["b"]
 
         # Revoking the credential withdraws its invitation.
@@ -106,11 +111,7 @@ def test_a_node_that_returns_is_not_replaced_at_its_next_stop(folder: pathlib.Pa
         nodes.found(a, b)
         before = a.members()
         b.stop()
-        late.variables["STRONGROOM_NODE_NAME"] = "b"
-        late.settings["seal"] = {}
-        late.configure()
-        late.spawn()
-        until(late.status, lambda status: status.get("state") == "sealed")
+        join_sealed(late, name="b")
         b.start()
         b.stop()
         assert "withdrawn" in late.command("unseal", "--secret-file", "../secret", status=1)
