@@ -1,4 +1,4 @@
-// What users, groups, roles and managed policies share: their names, their creation and their deletion.
+// Naming, creation and deletion of users, groups, roles and managed policies.
 
 import { href, navigate } from "../../app/router.js";
 import { button } from "../../ui/buttons.js";

@@ -1,4 +1,4 @@
-// What the views of a secret share.
+// Functions and types shared by the views of a secret.
 
 import { parseArn } from "../../api/arn.js";
 import { call } from "../../api/client.js";
