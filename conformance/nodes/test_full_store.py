@@ -33,7 +33,10 @@ def fill(etcd: Etcd, percent: int) -> None:
     count = 0
     while used_bytes() < QUOTA_BYTES * percent / 100:
         count += 1
-        etcd.control("put", f"/filler/{count}", stdin=b"x" * 300_000)
+        # A write copies its neighbours, and the old copies count as used until later commits free
+        # them. With large values, the size would then fall by several percent.
+        puts = "".join(f"put /filler/{count}/{number} {'x' * 3000}\n" for number in range(40))
+        etcd.control("txn", stdin=f"\n{puts}\n\n".encode())
 
 
 def is_refused(change: Callable[[], object]) -> bool:
