@@ -12,19 +12,25 @@ from hsm import Hsm
 
 
 @pytest.fixture
-def local(tmp_path: pathlib.Path) -> Iterator[Cluster]:
-    """A cluster of two HSMs, which restart by themselves."""
-    owner = Owner(tmp_path)
+def owner(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Owner]:
+    # `tmp_path` is too long for the paths of sockets.
+    owner = Owner(tmp_path_factory.mktemp("o"))
     owner.start()
-    cluster = Cluster(owner)
-    cluster.begin(ZONES)
-    yield cluster
+    yield owner
     owner.stop()
 
 
 @pytest.fixture
-def operator(tmp_path: pathlib.Path) -> Iterator[Operator]:
-    operator = Operator(tmp_path)
+def local(owner: Owner) -> Cluster:
+    """A cluster of two HSMs, which restart by themselves."""
+    cluster = Cluster(owner)
+    cluster.begin(ZONES)
+    return cluster
+
+
+@pytest.fixture
+def operator(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Operator]:
+    operator = Operator(tmp_path_factory.mktemp("o"))
     operator.start()
     yield operator
     operator.stop()
