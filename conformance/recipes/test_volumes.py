@@ -272,6 +272,77 @@ def test_a_paused_reencryption_is_not_a_copy(machine: Machine) -> None:
     assert "incomplete copy" in machine.fails("check target")
 
 
+def format_foreign(machine: Machine, version: str, *options: str) -> bytes:
+    """Creates `volume` with cryptsetup alone, under the key files `first` and `second`. Returns its data area."""
+    (machine.folder / "first").write_bytes(b"first\n\xff" * 20_000)
+    (machine.folder / "second").write_text("second")
+    volume = machine.blank("volume")
+    fast = "--pbkdf pbkdf2 --pbkdf-force-iterations 1000"
+    machine.run(
+        f"cryptsetup luksFormat -q --type {version} {fast} {' '.join(options)} volume first",
+        f"cryptsetup luksAddKey {fast} --key-file first volume second",
+    )
+    with volume.open("r+b") as file:
+        offset = file.seek(2 * MIB if version == "luks1" else HEADER)
+        file.write(CONTENT)
+    return volume.read_bytes()[offset:]
+
+
+def check_passphrases(machine: Machine) -> None:
+    machine.run(*(f"cryptsetup open --test-passphrase --key-file {name} volume" for name in ("first", "second")))
+
+
+@pytest.mark.parametrize("version", ["luks1", "luks2"])
+def test_binding_keeps_the_data_and_the_passphrases(machine: Machine, version: str) -> None:
+    data, before = format_foreign(machine, version), machine.digest("volume")
+    dump = machine.run("cryptsetup luksDump -q --dump-volume-key --key-file first volume")
+    for arguments, message in [
+        ('bind volume --key "$KEY" <<< wrong', "No key available"),
+        ('bind volume --key "$KEY" < /dev/null', "must have 1 to"),
+        ("bind volume --key alias/missing <<< second", "NotFoundException"),
+        ('bind plain --key "$KEY" <<< second', "use `encrypt`"),
+    ]:
+        assert message in machine.fails(arguments)
+    assert machine.digest("volume") == before
+
+    machine.run('strongroom-volume bind volume --key "$KEY" --key-file first', "strongroom-volume check volume")
+    check_passphrases(machine)
+    assert machine.volume_key("volume") == bytes.fromhex(dump.split("MK dump:")[1])
+    assert (machine.folder / "volume").read_bytes()[-len(data) :] == data
+
+
+@pytest.mark.parametrize("version", ["luks1", "luks2"])
+def test_a_kill_while_binding_keeps_the_passphrases(machine: Machine, version: str) -> None:
+    format_foreign(machine, version)
+    for step in ("luksAddKey", "import"):
+        wrapper = machine.intercept("cryptsetup", f'$real "$@" || exit\n[[ " $* " != *" {step} "* ]] || kill -9 $PPID')
+        machine.fails('bind volume --key "$KEY" <<< second')
+        wrapper.unlink()
+        check_passphrases(machine)
+    machine.run('strongroom-volume bind volume --key "$KEY" <<< second', "strongroom-volume check volume")
+
+
+def test_a_volume_that_could_not_be_opened_is_not_bound(machine: Machine) -> None:
+    format_foreign(machine, "luks1", "--cipher aes-cbc-essiv:sha256")
+    before = machine.digest("volume")
+    assert "cipher other than" in machine.fails('bind volume --key "$KEY" <<< second')
+    assert machine.digest("volume") == before
+
+
+def test_the_recovery_key_binds_a_volume_again(machine: Machine) -> None:
+    machine.encrypted("volume")
+    machine.run("strongroom-volume add-recovery-key volume > recovery")
+    old, new = machine.passphrase("volume"), machine.kms.create_key()["KeyMetadata"]["Arn"]
+    machine.kms.disable_key(KeyId=machine.key)
+    bind = f"strongroom-volume bind volume --key {new} --key-file recovery"
+    machine.run(bind, '! echo "$OLD" | cryptsetup open --test-passphrase volume || exit 1', OLD=old)
+    assert machine.plaintext("volume") == CONTENT
+    # A token that names the recovery key's keyslot does not get it removed.
+    token = machine.metadata("volume")["tokens"]["0"] | {"keyslots": ["1"], "ciphertext": "?"}
+    machine.run('echo "$T" | cryptsetup token import --token-id 0 --token-replace volume', bind, T=json.dumps(token))
+    machine.run("cryptsetup open --test-passphrase --key-file recovery volume", "strongroom-volume check volume")
+
+
 def test_data_is_overwritten_only_on_request(machine: Machine) -> None:
     machine.encrypted("volume")
     for command, offset in [("create", 0), ("encrypt plain", 9 * MIB + 1), ("copy volume", HEADER + MIB - 1)]:

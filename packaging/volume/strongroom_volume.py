@@ -12,6 +12,7 @@ import ctypes
 import dataclasses
 import errno
 import fcntl
+import getpass
 import json
 import os
 import re
@@ -46,6 +47,14 @@ SECTOR_BYTES = 512
 HEADER_BYTES = 16 << 20
 CHUNK_BYTES = 4 << 20
 ZEROS = bytes(CHUNK_BYTES)
+LUKS_MAGIC = b"LUKS\xba\xbe"
+# LUKS1 specification, figure 1: the data offset in sectors follows the magic, the version and three names.
+LUKS1_DATA_OFFSET = struct.Struct(">104xI")
+KEYSLOTS_MAX = 32
+# The default limit of a pipe's buffer, through which a passphrase is passed on.
+KEY_FILE_BYTES_MAX = 1 << 20
+# This folder survives a restart.
+BACKUP_FOLDER = "/var/tmp"
 # The beginnings of qcow2, QED, VMDK, VHD, VHDX and VDI files.
 CONTAINER_MAGICS = (b"QFI\xfb", b"QED\0", b"KDMV", b"# Disk DescriptorFile", b"conectix", b"vhdxfile", b"<<< ")
 # struct flock: type, whence, start, length, process.
@@ -61,11 +70,17 @@ STOP_SIGNALS = (signal.SIGHUP, signal.SIGINT, signal.SIGTERM)
 FAST_PBKDF = ("--pbkdf", "pbkdf2", "--pbkdf-force-iterations", "1000")
 CIPHER_NAME = "aes-xts-plain64"
 CIPHER = ("--cipher", CIPHER_NAME, "--key-size", "512")
+# The exit status of cryptsetup.
+WRONG_PASSPHRASE = 2
 PACKAGES = {"cryptsetup": "cryptsetup-bin", "losetup": "mount", "qemu-img": "qemu-utils", "wipefs": "util-linux"}
 
 
 class VolumeError(Exception):
-    """A failure whose message tells the user its cause."""
+    """A failure whose message tells the user its cause. `status` is that of the program that failed, if any."""
+
+    def __init__(self, message: object, status: int | None = None) -> None:
+        super().__init__(message)
+        self.status = status
 
 
 class UnavailableError(VolumeError):
@@ -139,8 +154,8 @@ def create(device: Path, key: str, erase: bool) -> None:
 def encrypt(source: Path, device: Path, key: str, erase: bool) -> None:
     require_programs("qemu-img")
     with opened_source(source, device) as plain, header_file() as header:
-        if os.pread(plain.descriptor, 6, 0) == b"LUKS\xba\xbe":
-            raise VolumeError(f"{source} is already a LUKS volume; use `copy`")
+        if os.pread(plain.descriptor, 6, 0) == LUKS_MAGIC:
+            raise VolumeError(f"{source} is already a LUKS volume; use `bind`, or `copy` if it has a KMS key")
         if os.pread(plain.descriptor, 128, 0).startswith(CONTAINER_MAGICS):
             raise VolumeError(f"{source} is a disk image container; convert it with `qemu-img convert -O raw` first")
         with opened_target(device, HEADER_BYTES + plain.size, erase=erase) as target:
@@ -181,6 +196,21 @@ def copy(source: Path, device: Path, key: str, erase: bool) -> None:
             with claimed(target):
                 write_header(target, header)
     print(token.volume)
+
+
+def bind(device: Path, key: str, key_file: Path | None) -> None:
+    existing = read_existing_passphrase(device, key_file)
+    with locked(device, os.O_RDWR, fcntl.LOCK_EX) as target:
+        if os.pread(target.descriptor, 6, 0) != LUKS_MAGIC:
+            raise VolumeError(f"{device} is not a LUKS volume; use `encrypt`")
+        cryptsetup("open", "--test-passphrase", "--key-file", existing, *header_of(target))
+        volume = cryptsetup("luksUUID", *header_of(target)).strip()
+        if is_luks2(target):
+            bind_header(target, key, volume, existing)
+        else:
+            with claimed(target), converted_header(target) as header:
+                bind_header(header, key, volume, existing)
+    print(volume)
 
 
 def open_volume(device: Path, name: str, key: str | None, wait: bool) -> None:
@@ -255,9 +285,9 @@ def add_recovery_key(device: Path) -> None:
 # KMS
 
 
-def generate_data_key(key: str) -> tuple[Token, Secret]:
-    """Returns the token and passphrase of a new volume. Calling Decrypt proves that the caller can open it later."""
-    volume = str(uuid.uuid4())
+def generate_data_key(key: str, volume: str | None = None) -> tuple[Token, Secret]:
+    """Returns a token and passphrase, by default for a new volume. Decrypt proves that the caller can open it later."""
+    volume = volume or str(uuid.uuid4())
     reply = call_kms(
         region_of(key),
         "generate_data_key_without_plaintext",
@@ -354,11 +384,11 @@ def read_volume(path: Path | Device) -> Volume:
     if isinstance(path, Path) and not path.exists():
         raise UnavailableError(f"{path} does not exist")
     metadata = read_metadata(path) if is_luks2(path) else {"tokens": {}}
-    found = [(token_id, fields) for token_id, fields in metadata["tokens"].items() if fields["type"] == TOKEN_TYPE]
+    found = kms_tokens(metadata)
     if not found:
-        raise VolumeError(f"{path} is not a LUKS2 volume with a KMS token, or is an incomplete copy")
+        raise VolumeError(f"{path} is not a LUKS2 volume with a KMS token (see `bind`), or is an incomplete copy")
     try:
-        [(token_id, fields)] = found
+        [(token_id, fields)] = found.items()
         if fields["version"] != TOKEN_VERSION:
             raise VolumeError(f"the KMS token of {path} has an unknown version; upgrade Strongroom")
         keyslots, key, volume = fields["keyslots"], fields["key"], str(uuid.UUID(printable(fields["volume"])))
@@ -366,14 +396,22 @@ def read_volume(path: Path | Device) -> Volume:
             raise ValueError
         token = Token(key, volume, base64.b64decode(fields["ciphertext"], validate=True))
     except (KeyError, TypeError, ValueError):
-        raise VolumeError(f"the KMS token of {path} is invalid; use the recovery key, or import the token") from None
+        raise VolumeError(f"the KMS token of {path} is invalid; run `bind` with the recovery key") from None
     if cryptsetup("luksUUID", *header_of(path)).strip() != volume:
         raise VolumeError(f"the KMS token of {path} belongs to volume {volume}; restore that UUID with cryptsetup")
+    check_ciphers(path, metadata)
+    return Volume(path, token, token_id, keyslots)
+
+
+def kms_tokens(metadata: dict[str, Any]) -> dict[str, Any]:
+    return {token_id: fields for token_id, fields in metadata["tokens"].items() if fields["type"] == TOKEN_TYPE}
+
+
+def check_ciphers(name: object, metadata: dict[str, Any]) -> None:
     # A header is not authenticated. With `cipher_null`, it would accept the passphrase and store plaintext.
     areas = [keyslot["area"] for keyslot in metadata["keyslots"].values() if keyslot["type"] != "reencrypt"]
     if any(part.get("encryption") != CIPHER_NAME for part in [*areas, *metadata["segments"].values()]):
-        raise VolumeError(f"{path} uses a cipher other than {CIPHER_NAME}; inspect it with `cryptsetup luksDump`")
-    return Volume(path, token, token_id, keyslots)
+        raise VolumeError(f"{name} uses a cipher other than {CIPHER_NAME}; inspect it with `cryptsetup luksDump`")
 
 
 def printable(value: object) -> str:
@@ -469,6 +507,108 @@ def verify_passphrase(volume: Volume, passphrase: Secret) -> None:
 def unlock_options(volume: Volume, passphrase: Secret) -> tuple[Argument, ...]:
     keyslot = ("--key-slot", *volume.keyslots) if len(volume.keyslots) == 1 else ()
     return *keyslot, "--key-file", passphrase
+
+
+# Existing volumes
+
+
+def read_existing_passphrase(device: Path, key_file: Path | None) -> Secret:
+    """Reads a whole key file, or else one line, as cryptsetup does."""
+    if key_file:
+        with key_file.open("rb") as file:
+            value = file.read(KEY_FILE_BYTES_MAX + 1)
+    elif not sys.stdin:
+        value = b""
+    elif sys.stdin.isatty():
+        with contextlib.suppress(EOFError):
+            return Secret(os.fsencode(getpass.getpass(f"Passphrase or recovery key of {device}: ")))
+        value = b""
+    else:
+        value = sys.stdin.buffer.readline(KEY_FILE_BYTES_MAX + 1).removesuffix(b"\n")
+    if not 0 < len(value) <= KEY_FILE_BYTES_MAX:
+        raise VolumeError(f"the passphrase must have 1 to {KEY_FILE_BYTES_MAX} bytes; type it, or pass --key-file")
+    return Secret(value)
+
+
+def bind_header(path: Path | Device, key: str, volume: str, existing: Secret) -> None:
+    """Adds a keyslot and its token, which replace those of an earlier KMS key. Each step leaves a valid header."""
+    metadata = read_metadata(path)
+    check_ciphers("the volume", metadata)
+    if is_reencrypting(metadata):
+        raise VolumeError("the volume is being re-encrypted; complete that with `cryptsetup reencrypt`")
+    if volume != volume.lower():
+        raise VolumeError(f"the volume's UUID has capitals; run `cryptsetup luksUUID --uuid {volume.lower()}` on it")
+    keyslot = next((str(n) for n in range(KEYSLOTS_MAX) if str(n) not in metadata["keyslots"]), None)
+    if keyslot is None:
+        raise VolumeError("the volume has no free keyslot; remove one with `cryptsetup luksKillSlot`")
+    old_tokens = kms_tokens(metadata)
+    old_keyslots = {slot for fields in old_tokens.values() for slot in fields["keyslots"]}
+    # A damaged token may name any keyslot, so one that the user's passphrase opens is always kept.
+    old_keyslots = {slot for slot in old_keyslots if not opens_keyslot(path, slot, existing)}
+    token, passphrase = generate_data_key(key, volume)
+    with uninterrupted():
+        options = (*FAST_PBKDF, "--key-slot", keyslot, "--key-file", existing)
+        cryptsetup("luksAddKey", *options, *header_of(path), passphrase)
+        replacing = ("--token-id", old_tokens.popitem()[0], "--token-replace") if old_tokens else ()
+        write_token(path, token, [keyslot], *replacing)
+        for token_id in old_tokens:
+            cryptsetup("token", "remove", "--token-id", token_id, *header_of(path))
+        verify_passphrase(read_volume(path), passphrase)
+        for slot in old_keyslots:
+            cryptsetup("luksKillSlot", *header_of(path), slot)
+
+
+def opens_keyslot(path: Path | Device, keyslot: str, passphrase: Secret) -> bool:
+    try:
+        cryptsetup("open", "--test-passphrase", "--key-slot", keyslot, "--key-file", passphrase, *header_of(path))
+    except VolumeError as error:
+        if error.status != WRONG_PASSPHRASE:
+            raise
+        return False
+    return True
+
+
+@contextlib.contextmanager
+def converted_header(target: Device) -> Iterator[Path]:
+    """Yields a LUKS2 copy of a LUKS1 header, which has no room for tokens, and then writes it to the volume."""
+    [sectors] = LUKS1_DATA_OFFSET.unpack(os.pread(target.descriptor, LUKS1_DATA_OFFSET.size, 0))
+    offset = sectors * SECTOR_BYTES
+    if not 0 < offset < target.size:
+        raise VolumeError(f"{target} is only a LUKS1 header; convert it with `cryptsetup convert --type luks2` first")
+    # The keyslots end within the first chunk.
+    original = read_chunk(target, 0)[:offset]
+    with header_file() as header:
+        with header.open("xb") as file:
+            file.write(original)
+            file.truncate(offset)
+        cryptsetup("convert", "--type", "luks2", header)
+        yield header
+        with header.open("rb") as file:
+            converted = file.read(len(original))
+    # The conversion moves the keyslots, so a power failure during this write would destroy them.
+    with uninterrupted():
+        backup = save_durably(original)
+        try:
+            write_all(target, converted, 0)
+            os.fsync(target.descriptor)
+        except (VolumeError, OSError):
+            raise VolumeError(f"cannot write {target}; restore {backup} with `cryptsetup luksHeaderRestore`") from None
+        backup.unlink()
+    report(f"converted {target} from LUKS1 to LUKS2")
+
+
+def save_durably(header: bytes) -> Path:
+    descriptor, name = tempfile.mkstemp(prefix="strongroom-volume-", suffix=".header", dir=BACKUP_FOLDER)
+    with open(descriptor, "wb") as file:
+        file.write(header)
+        file.flush()
+        os.fsync(descriptor)
+    folder = os.open(BACKUP_FOLDER, os.O_RDONLY)
+    try:
+        os.fsync(folder)
+    finally:
+        os.close(folder)
+    return Path(name)
 
 
 # Devices
@@ -686,16 +826,18 @@ def run(program: str, *arguments: Argument, devices: tuple[Device, ...] = ()) ->
         )
     if result.returncode:
         message = result.stderr.decode(errors="replace").strip() or f"exit status {result.returncode}"
-        raise VolumeError(f"{program} failed: {message}")
+        raise VolumeError(f"{program} failed: {message}", result.returncode)
     return result.stdout.decode(errors="replace")
 
 
 @contextlib.contextmanager
 def pipe_with(value: bytes) -> Iterator[int]:
-    """Yields the read end of a pipe that contains `value`, which must fit into the pipe's buffer."""
+    """Yields the read end of a pipe that contains `value`."""
     reader, writer = os.pipe()
     try:
         with os.fdopen(writer, "wb") as file:
+            if len(value) > fcntl.fcntl(writer, fcntl.F_GETPIPE_SZ):
+                fcntl.fcntl(writer, fcntl.F_SETPIPE_SZ, len(value))
             file.write(value)
         yield reader
     finally:
@@ -794,6 +936,7 @@ def parser() -> argparse.ArgumentParser:
         "name": {"type": mapping_name, "help": "the name to create in /dev/mapper"},
         "--key": {"required": True, "help": "the ID, ARN or alias of a symmetric KMS key"},
         "--expect-key": {"dest": "key", "type": key_arn, "help": "refuse a volume that is not under this key ARN"},
+        "--key-file": {"type": device_path, "help": "a file whose whole content is the volume's passphrase"},
         "--erase": {"action": "store_true", "help": "overwrite the device even if it holds data"},
         "--wait": {"action": "store_true", "help": "retry until the device exists and KMS decrypts its key"},
     }
@@ -804,6 +947,7 @@ def parser() -> argparse.ArgumentParser:
         ("show", show, "device", "print a volume's UUID and KMS key as JSON"),
         ("encrypt", encrypt, "source device --key --erase", "copy an unencrypted disk to a new volume"),
         ("copy", copy, "source device --key --erase", "copy a volume under a new volume key and any KMS key"),
+        ("bind", bind, "device --key --key-file", "put a LUKS volume under a KMS key, given one of its passphrases"),
         ("change-key", change_key, "device --key", "re-encrypt a volume's data key under another KMS key"),
         ("add-recovery-key", add_recovery_key, "device", "add and print a passphrase that works without KMS"),
     ]:
