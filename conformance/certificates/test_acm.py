@@ -51,8 +51,8 @@ def test_a_requested_certificate(acm: Client, root: Authority, algorithm: str) -
 
 
 def test_a_wildcard_is_requested(acm: Client, root: Authority) -> None:
-    # pkilint's RFC 5280 profile rejects every wildcard, which only RFC 9525 defines.
     leaf = Managed.request(acm, root, "*.Example.com").certificate()
+    lint_certificate(leaf, root.certificate(), "*.example.com")
     names = leaf.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
     assert (leaf.subject.rfc4514_string(), list(names)) == ("CN=*.example.com", [x509.DNSName("*.example.com")])
 

@@ -74,7 +74,7 @@ def test_a_certificate_has_the_addresses_of_its_order(connect: Connect, pca: Cli
     lint_certificate(leaf, issuer.certificate())
 
 
-def test_single_labels_need_their_own_approval(endpoint: Endpoint) -> None:
+def test_single_labels_need_their_own_approval(endpoint: Endpoint, root: Authority) -> None:
     account = endpoint.account()
     endpoint.approve("nas", {})
     endpoint.approve("lan", ALL_NAMES)
@@ -83,6 +83,7 @@ def test_single_labels_need_their_own_approval(endpoint: Endpoint) -> None:
     done = account.finalize(account.order("nas"), csr(names=("nas",), subject="CN=nas", encoding=Encoding.DER))
     leaf = x509.load_pem_x509_certificate(account.post(done.json["certificate"]).body)
     assert list(leaf.extensions.get_extension_for_class(x509.SubjectAlternativeName).value) == [x509.DNSName("nas")]
+    lint_certificate(leaf, root.certificate(), "nas")
 
 
 def test_international_labels_must_be_punycode(endpoint: Endpoint) -> None:
