@@ -2,6 +2,11 @@ variable "revision" {
   type = number
 }
 
+# A self-signed certificate and its key for each revision.
+variable "key_pairs" {
+  type = list(object({ certificate = string, key = string }))
+}
+
 resource "aws_acmpca_certificate_authority" "root" {
   type = "ROOT"
 
@@ -48,6 +53,26 @@ resource "aws_acm_certificate" "web" {
   tags = { revision = var.revision, "only-${var.revision}" = "" }
 }
 
+# The change is a reimport, together with a change of tags.
+resource "aws_acm_certificate" "imported" {
+  certificate_body = var.key_pairs[var.revision - 1].certificate
+  private_key      = var.key_pairs[var.revision - 1].key
+  tags             = { revision = var.revision }
+}
+
+data "aws_acm_certificate" "imported" {
+  domain     = "revision${var.revision}"
+  key_types  = ["EC_prime256v1"]
+  depends_on = [aws_acm_certificate.imported]
+
+  lifecycle {
+    postcondition {
+      condition     = self.arn == aws_acm_certificate.imported.arn && self.certificate == aws_acm_certificate.imported.certificate_body
+      error_message = "Another certificate was found."
+    }
+  }
+}
+
 data "aws_acm_certificate" "web" {
   domain = aws_acm_certificate.web.domain_name
   types  = [aws_acm_certificate.web.type]
@@ -62,6 +87,7 @@ data "aws_acm_certificate" "web" {
 
 output "imports" {
   value = {
+    "aws_acm_certificate.imported"                      = aws_acm_certificate.imported.arn
     "aws_acm_certificate.web"                           = aws_acm_certificate.web.arn
     "aws_acmpca_certificate.root"                       = aws_acmpca_certificate.root.arn
     "aws_acmpca_certificate_authority.root"             = aws_acmpca_certificate_authority.root.arn
@@ -79,6 +105,7 @@ output "not_importable" {
 
 output "import_differences" {
   value = {
-    aws_acmpca_certificate = ["certificate_signing_request", "signing_algorithm", "template_arn", "validity"]
+    "aws_acm_certificate.imported" = ["certificate_body", "private_key"]
+    aws_acmpca_certificate         = ["certificate_signing_request", "signing_algorithm", "template_arn", "validity"]
   }
 }
