@@ -54,6 +54,10 @@ final class Encoder {
         }
     }
 
+    byte byteAt(int index) {
+        return buffer.byteAt(index);
+    }
+
     /** Returns the encoding, and wipes the encoder. */
     byte[] finish() {
         return buffer.take(buffer.size());

@@ -42,6 +42,12 @@ public final class Hsm {
         FIND_OBJECTS,
         DESTROY_OBJECT;
 
+        private static final Function[] ALL = values();
+
+        static Function of(Encoder request) {
+            return ALL[request.byteAt(Long.BYTES)];
+        }
+
         Encoder request(long client) {
             return new Encoder().u64(client).u8(ordinal());
         }
@@ -52,9 +58,13 @@ public final class Hsm {
     }
 
     private final long client;
+    private final String name;
+    private final Log log;
 
-    private Hsm(long client) {
+    private Hsm(long client, String name, Log log) {
         this.client = client;
+        this.name = name;
+        this.log = log;
         byte[] close = Function.CLOSE.request(client).finish();
         CLEANER.register(this, () -> NativeLibrary.call(close, NO_DATA));
     }
@@ -65,10 +75,10 @@ public final class Hsm {
      * @param toml the content of a configuration file, or empty for the library's own
      * @param cluster the name or ID of a cluster in it, or empty for the first
      */
-    public static Hsm open(String toml, String cluster) throws HsmException {
+    public static Hsm open(String toml, String cluster, Log log) throws HsmException {
         NativeLibrary.load();
         Encoder request = Function.OPEN.request(0).u8(VERSION).text(toml).text(cluster);
-        return new Hsm(exchange(request, NO_DATA, Decoder::u64));
+        return new Hsm(exchange(request, NO_DATA, Decoder::u64), cluster, log);
     }
 
     /** Logs a crypto user in with a PIN of the form {@code name:password}. */
@@ -208,11 +218,25 @@ public final class Hsm {
     }
 
     private <T> T call(Encoder request, byte[] data, Result<T> result) throws HsmException {
+        Function function = Function.of(request);
         try {
-            return exchange(request, data, result);
+            T value = exchange(request, data, result);
+            boolean isLogin = function == Function.LOG_IN || function == Function.LOG_OUT;
+            report(isLogin ? Log.Level.INFO : Log.Level.DEBUG, function, "succeeded");
+            return value;
+        } catch (HsmException e) {
+            boolean isFault = e.status() == Status.UNREACHABLE || e.status() == Status.OTHER;
+            report(isFault ? Log.Level.ERROR : Log.Level.WARN, function, e.getMessage());
+            throw e;
         } finally {
             // The cleaner must not close the client during its last call.
             Reference.reachabilityFence(this);
+        }
+    }
+
+    private void report(Log.Level severity, Function function, String outcome) {
+        if (log.includes(severity)) {
+            log.write(severity, "[" + name + "] " + function + ": " + outcome);
         }
     }
 

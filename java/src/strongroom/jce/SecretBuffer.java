@@ -65,6 +65,10 @@ public final class SecretBuffer {
         }
     }
 
+    byte byteAt(int index) {
+        return bytes[index];
+    }
+
     private void reserve(int more) {
         int needed = Math.addExact(size, more);
         if (needed > bytes.length) {

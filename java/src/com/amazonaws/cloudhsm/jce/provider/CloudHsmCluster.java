@@ -9,6 +9,7 @@ import java.util.Objects;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.stream.Collectors;
+import strongroom.jce.Log;
 
 /**
  * A cluster and how to reach it. Without servers or files, its identifier selects a cluster in the
@@ -34,8 +35,8 @@ public final class CloudHsmCluster {
         return identifier.isEmpty() ? CloudHsmProvider.PROVIDER_NAME : identifier;
     }
 
-    Token open() {
-        return Token.open(toml, identifier, validatesAtInit);
+    Token open(Log log) {
+        return Token.open(toml, identifier, validatesAtInit, log);
     }
 
     /** Builds a {@link CloudHsmCluster}. */

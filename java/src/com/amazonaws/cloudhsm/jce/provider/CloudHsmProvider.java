@@ -8,6 +8,7 @@ import javax.security.auth.Subject;
 import javax.security.auth.callback.CallbackHandler;
 import javax.security.auth.callback.PasswordCallback;
 import javax.security.auth.login.LoginException;
+import strongroom.jce.Log;
 
 /**
  * The provider for one cluster and one user. Each instance has its own login and session keys.
@@ -34,13 +35,13 @@ public class CloudHsmProvider extends AuthProvider {
      * @throws LoginException if implicit credentials are incomplete or refused
      */
     public CloudHsmProvider() throws IOException, ProviderInitializationException, LoginException {
-        this(PROVIDER_NAME, Token.open("", "", false));
+        this(PROVIDER_NAME, Token.open("", "", false, Log.NONE));
     }
 
     /** Creates a provider that is named after the cluster's unique identifier. */
     public CloudHsmProvider(CloudHsmProviderConfig config)
             throws IOException, ProviderInitializationException, LoginException {
-        this(config.cluster().providerName(), config.cluster().open());
+        this(config.cluster().providerName(), config.cluster().open(config.log()));
     }
 
     private CloudHsmProvider(String name, Token token) throws LoginException {
@@ -56,7 +57,7 @@ public class CloudHsmProvider extends AuthProvider {
         Login.withHandler(token.hsm(), handler == null ? defaultHandler : handler);
     }
 
-    /** Logs out and destroys the session keys. Without a login, it does nothing. */
+    /** Logs out and destroys the {@code PRIVATE} session keys. Without a login, it does nothing. */
     @Override
     public void logout() throws LoginException {
         Login.end(token.hsm());

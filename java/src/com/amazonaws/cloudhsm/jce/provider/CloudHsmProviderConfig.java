@@ -1,12 +1,15 @@
 package com.amazonaws.cloudhsm.jce.provider;
 
 import java.util.Objects;
+import strongroom.jce.Log;
 
 /** The configuration of a provider, for programs that use several clusters or users. */
 public final class CloudHsmProviderConfig {
     private final CloudHsmCluster cluster;
+    private final Log log;
 
-    private CloudHsmProviderConfig(CloudHsmCluster cluster) {
+    private CloudHsmProviderConfig(CloudHsmCluster cluster, Log log) {
+        this.log = log;
         this.cluster = cluster;
     }
 
@@ -19,9 +22,14 @@ public final class CloudHsmProviderConfig {
         return cluster;
     }
 
+    Log log() {
+        return log;
+    }
+
     /** Builds a {@link CloudHsmProviderConfig}. */
     public static final class Builder {
         private CloudHsmCluster cluster;
+        private Log log = Log.NONE;
 
         private Builder() {}
 
@@ -31,15 +39,16 @@ public final class CloudHsmProviderConfig {
             return this;
         }
 
-        /** Has no effect; see {@link CloudHsmLoggingConfig}. */
+        /** Sets the log. Without one, the provider logs nothing. */
         public Builder withCloudHsmLogging(CloudHsmLoggingConfig logging) {
+            log = logging == null ? Log.NONE : logging.log();
             return this;
         }
 
         /** Returns the configuration. */
         public CloudHsmProviderConfig build() {
             return new CloudHsmProviderConfig(
-                    Objects.requireNonNull(cluster, "call withCluster()"));
+                    Objects.requireNonNull(cluster, "call withCluster()"), log);
         }
     }
 }

@@ -9,6 +9,7 @@ import strongroom.jce.Attributes;
 import strongroom.jce.Hsm;
 import strongroom.jce.HsmException;
 import strongroom.jce.HsmObject;
+import strongroom.jce.Log;
 import strongroom.jce.Pkcs11;
 
 /**
@@ -18,9 +19,9 @@ import strongroom.jce.Pkcs11;
  * @param validatesAtInit whether initializing an engine asks the HSM if the key still exists
  */
 record Token(Hsm hsm, boolean validatesAtInit) {
-    static Token open(String toml, String cluster, boolean validatesAtInit) {
+    static Token open(String toml, String cluster, boolean validatesAtInit, Log log) {
         try {
-            return new Token(Hsm.open(toml, cluster), validatesAtInit);
+            return new Token(Hsm.open(toml, cluster, log), validatesAtInit);
         } catch (HsmException e) {
             throw new ProviderInitializationException(e);
         }
