@@ -10,6 +10,9 @@ final class Tutorial {
     private Tutorial() {}
 
     public static void main(String[] args) throws Exception {
+        // The guide exports these for its own example.
+        System.setProperty("HSM_USER", "user");
+        System.setProperty("HSM_PASSWORD", "1234");
         LoginManager manager = LoginManager.getInstance();
         Check.fails(
                 CFM2Exception.class, "incorrect",

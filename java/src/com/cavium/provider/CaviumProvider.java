@@ -17,6 +17,8 @@ public final class CaviumProvider extends AuthProvider {
     @Serial private static final long serialVersionUID = 1;
 
     private final CloudHsmProvider delegate;
+    /** Whether the constructor's login with {@code HSM_USER}, if any, still applies. */
+    private boolean isImplicit = true;
 
     /**
      * Creates the provider over a {@link CloudHsmProvider} of its own.
@@ -34,8 +36,13 @@ public final class CaviumProvider extends AuthProvider {
         adopt("Cipher", "AES/GCM/NoPadding");
     }
 
+    /** Logs in. The first call ends an implicit login, which tutorials do not expect. */
     @Override
-    public void login(Subject subject, CallbackHandler handler) throws LoginException {
+    public synchronized void login(Subject subject, CallbackHandler handler) throws LoginException {
+        if (isImplicit) {
+            isImplicit = false;
+            delegate.logout();
+        }
         delegate.login(subject, handler);
     }
 
