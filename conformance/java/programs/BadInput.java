@@ -5,26 +5,35 @@ import com.amazonaws.cloudhsm.jce.provider.CloudHsmProvider;
 import com.amazonaws.cloudhsm.jce.provider.attributes.KeyAttribute;
 import com.amazonaws.cloudhsm.jce.provider.attributes.KeyAttributesMap;
 import com.amazonaws.cloudhsm.jce.provider.attributes.KeyType;
+import java.math.BigInteger;
 import java.security.InvalidAlgorithmParameterException;
 import java.security.InvalidKeyException;
 import java.security.InvalidParameterException;
 import java.security.Key;
+import java.security.KeyFactory;
 import java.security.KeyPair;
 import java.security.KeyPairGenerator;
+import java.security.KeyStoreException;
 import java.security.NoSuchAlgorithmException;
 import java.security.Signature;
 import java.security.SignatureException;
+import java.security.interfaces.ECKey;
+import java.security.spec.ECPoint;
+import java.security.spec.ECPublicKeySpec;
 import java.util.Arrays;
 import java.util.Map;
 import javax.crypto.AEADBadTagException;
 import javax.crypto.BadPaddingException;
 import javax.crypto.Cipher;
 import javax.crypto.IllegalBlockSizeException;
+import javax.crypto.KeyAgreement;
 import javax.crypto.KeyGenerator;
+import javax.crypto.Mac;
 import javax.crypto.SecretKey;
 import javax.crypto.ShortBufferException;
 import javax.crypto.spec.IvParameterSpec;
 import javax.crypto.spec.SecretKeySpec;
+import javax.security.auth.Destroyable;
 
 /** Bad input yields the exception that the JCA or AWS documents. */
 final class BadInput {
@@ -38,6 +47,8 @@ final class BadInput {
         input.ciphertexts();
         input.signatures();
         input.parameters();
+        input.agreements();
+        input.lostMessages();
         input.keys();
     }
 
@@ -113,7 +124,50 @@ final class BadInput {
                 () -> KeyGenerator.getInstance("DESede", hsm));
     }
 
+    private void agreements() throws Exception {
+        KeyPair pair = KeyPairGenerator.getInstance("EC", hsm).generateKeyPair();
+        ECPublicKeySpec offCurve = new ECPublicKeySpec(
+                new ECPoint(BigInteger.ONE, BigInteger.TWO),
+                ((ECKey) pair.getPublic()).getParams());
+        Key peer = KeyFactory.getInstance("EC", "SunEC").generatePublic(offCurve);
+        KeyAgreement ecdh = KeyAgreement.getInstance("ECDH", hsm);
+        ecdh.init(pair.getPrivate());
+        Check.fails(InvalidKeyException.class, "not on the curve", () -> ecdh.doPhase(peer, true));
+        ecdh.doPhase(pair.getPublic(), true);
+        Check.fails(InvalidKeyException.class, "AES", () -> ecdh.init(key));
+        Check.fails(IllegalStateException.class, "doPhase", ecdh::generateSecret);
+    }
+
+    /** Repeating a failed call must not sign, verify or authenticate an empty message. */
+    private void lostMessages() throws Exception {
+        KeyPair pair = KeyPairGenerator.getInstance("EC", hsm).generateKeyPair();
+        Signature ecdsa = Signature.getInstance("SHA256withECDSA", hsm);
+        byte[] ofNothing = Fixtures.sign(ecdsa, pair.getPrivate(), new byte[0]);
+        ecdsa.update(new byte[1]);
+        Check.fails(SignatureException.class, "bytes", () -> ecdsa.sign(new byte[8], 0, 8));
+        Check.fails(SignatureException.class, "initSign()", ecdsa::sign);
+        ecdsa.initVerify(pair.getPublic());
+        ecdsa.update(new byte[1]);
+        ((Destroyable) pair.getPublic()).destroy();
+        Check.fails(SignatureException.class, "destroyed", () -> ecdsa.verify(ofNothing));
+        Check.fails(SignatureException.class, "initVerify()", () -> ecdsa.verify(ofNothing));
+        Fixtures.sign(ecdsa, pair.getPrivate(), new byte[1]);
+
+        SecretKey doomed = Fixtures.aes(hsm, Map.of());
+        Mac mac = Mac.getInstance("AESCMAC", hsm);
+        mac.init(doomed);
+        doomed.destroy();
+        Check.fails(InternalException.class, "destroyed", () -> mac.doFinal(new byte[1]));
+        Check.fails(IllegalStateException.class, "init()", mac::doFinal);
+        mac.init(key);
+        mac.doFinal();
+    }
+
     private void keys() throws Exception {
+        Key permanent = Fixtures.aes(hsm, Map.of(KeyAttribute.DESTROYABLE, false));
+        Check.fails(
+                KeyStoreException.class, "TOKEN",
+                () -> Fixtures.store(hsm).setKeyEntry("permanent", permanent, null, null));
         unusable(new SecretKeySpec(new byte[16], "AES"), InvalidKeyException.class, "translateKey");
         unusable(
                 Fixtures.aes(hsm, Map.of(KeyAttribute.ENCRYPT, false)), InvalidKeyException.class,

@@ -5,8 +5,10 @@ import java.math.BigInteger;
 import java.nio.ByteBuffer;
 import java.security.AlgorithmParameters;
 import java.security.spec.AlgorithmParameterSpec;
+import java.security.spec.ECFieldFp;
 import java.security.spec.ECParameterSpec;
 import java.security.spec.ECPoint;
+import java.security.spec.EllipticCurve;
 import java.security.spec.InvalidParameterSpecException;
 import strongroom.jce.HsmException;
 import strongroom.jce.HsmObject;
@@ -53,8 +55,7 @@ final class Curves {
     /** Returns an uncompressed point (SEC 1 §2.3.3) in a DER OCTET STRING. */
     static byte[] encodePoint(ECPoint point, ECParameterSpec curve) throws HsmException {
         int size = fieldBytes(curve);
-        if (point == ECPoint.POINT_INFINITY || !fits(point.getAffineX(), size)
-            || !fits(point.getAffineY(), size)) {
+        if (!contains(curve.getCurve(), point)) {
             throw new HsmException(Status.PUBLIC_KEY_INVALID, "the point is not on the curve");
         }
         ByteBuffer encoded = ByteBuffer.allocate(1 + 2 * size).put(UNCOMPRESSED);
@@ -73,11 +74,7 @@ final class Curves {
         return (curve.getCurve().getField().getFieldSize() + Byte.SIZE - 1) / Byte.SIZE;
     }
 
-    static boolean fits(BigInteger number, int size) {
-        return number.signum() >= 0 && number.bitLength() <= Byte.SIZE * size;
-    }
-
-    /** Returns a number that {@link #fits} in exactly {@code size} bytes. */
+    /** Returns the last {@code size} bytes of a number, padded with zeros. */
     static byte[] fixed(BigInteger number, int size) {
         byte[] minimal = number.toByteArray();
         byte[] fixed = new byte[size];
@@ -94,6 +91,21 @@ final class Curves {
             value.put((byte) 0x81);
         }
         return value.put((byte) content.length).put(content).array();
+    }
+
+    /** The HSM checks this too, but only after {@code doPhase} has accepted the peer's key. */
+    private static boolean contains(EllipticCurve curve, ECPoint point) {
+        if (point == ECPoint.POINT_INFINITY || !(curve.getField() instanceof ECFieldFp field)) {
+            return false;
+        }
+        BigInteger p = field.getP();
+        BigInteger x = point.getAffineX();
+        BigInteger y = point.getAffineY();
+        return x.mod(p).equals(x) && y.mod(p).equals(y)
+                && x.pow(3).add(curve.getA().multiply(x))
+                           .add(curve.getB())
+                           .mod(p)
+                           .equals(y.pow(2).mod(p));
     }
 
     private static AlgorithmParameters newParameters() {

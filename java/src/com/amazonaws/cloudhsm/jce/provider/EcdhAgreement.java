@@ -41,12 +41,14 @@ final class EcdhAgreement extends KeyAgreementSpi {
 
     @Override
     protected void engineInit(Key key, SecureRandom random) throws InvalidKeyException {
+        // A failure must not leave the previous agreement in place.
+        this.key = null;
+        mechanism = null;
         if (!(token.usable(key, Pkcs11.CKK_EC, KeyAttribute.DERIVE) instanceof EcPrivateKey own)) {
             throw new InvalidKeyException("pass the private key");
         }
         this.key = own;
         parameters = new EcdhWithX963KdfParamSpec(null, new KeyAttributesMap());
-        mechanism = null;
     }
 
     @Override

@@ -198,10 +198,12 @@ abstract class HsmCipher extends CipherSpi {
             return new byte[0];
         }
         byte[] part = pending.take(ready);
+        interrupted = true;
         try {
-            return process(part);
+            byte[] output = process(part);
+            interrupted = false;
+            return output;
         } catch (HsmException e) {
-            interrupted = true;
             reset();
             throw Failures.unchecked(e);
         } finally {
@@ -303,6 +305,9 @@ abstract class HsmCipher extends CipherSpi {
                     throw Failures.unchecked(e);
                 }
             }
+        } catch (RuntimeException | OutOfMemoryError e) {
+            interrupted = true;
+            throw e;
         } finally {
             SecretBuffer.wipe(rest);
             if (output == null) {
@@ -313,7 +318,7 @@ abstract class HsmCipher extends CipherSpi {
 
     private void append(byte[] input, int offset, int length) {
         if (interrupted) {
-            throw new IllegalStateException("an earlier call failed; call init() and start again");
+            throw Failures.interrupted();
         }
         pending.append(input, offset, length);
     }

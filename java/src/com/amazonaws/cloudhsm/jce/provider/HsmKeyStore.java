@@ -236,6 +236,11 @@ final class HsmKeyStore extends KeyStoreSpi {
     private CloudHsmKey label(CloudHsmKey key, String alias)
             throws HsmException, KeyStoreException {
         key.rebind(token.hsm().get(key.handle()));
+        Attributes current = key.attributes();
+        // Saving would leave the session key beside its copy, with the same label.
+        if (!current.flag(Pkcs11.CKA_TOKEN) && !current.flag(Pkcs11.CKA_DESTROYABLE)) {
+            throw new KeyStoreException("a key that is not DESTROYABLE must be created with TOKEN");
+        }
         if (key.label().isEmpty()) {
             key.rebind(
                     token.hsm().set(key.handle(), new Attributes().put(Pkcs11.CKA_LABEL, alias)));

@@ -19,6 +19,8 @@ final class HsmMac extends MacSpi {
     private final Hash hash;
     private final SecretBuffer message = new SecretBuffer();
     private CloudHsmKey key;
+    /** Whether a call lost the message. Repeating it would authenticate an empty one. */
+    private boolean interrupted;
 
     HsmMac(Token token, Hash hash) {
         this.token = token;
@@ -38,7 +40,7 @@ final class HsmMac extends MacSpi {
         }
         int type = hash == null ? Pkcs11.CKK_AES : Pkcs11.CKK_GENERIC_SECRET;
         this.key = token.usable(key, type, KeyAttribute.SIGN);
-        message.clear();
+        engineReset();
     }
 
     @Override
@@ -53,11 +55,17 @@ final class HsmMac extends MacSpi {
 
     @Override
     protected byte[] engineDoFinal() {
+        if (interrupted) {
+            throw Failures.interrupted();
+        }
+        interrupted = true;
         Mechanism mechanism =
                 hash == null ? Mechanism.of(Pkcs11.CKM_AES_CMAC) : Mechanism.hmac(hash);
         byte[] data = message.take(message.size());
         try {
-            return token.hsm().sign(mechanism, key.handle(), data);
+            byte[] mac = token.hsm().sign(mechanism, key.handle(), data);
+            interrupted = false;
+            return mac;
         } catch (HsmException e) {
             throw Failures.unchecked(e);
         } finally {
@@ -67,6 +75,7 @@ final class HsmMac extends MacSpi {
 
     @Override
     protected void engineReset() {
+        interrupted = false;
         message.clear();
     }
 }

@@ -29,6 +29,8 @@ abstract class HsmSignature extends SignatureSpi {
     private MessageDigest digest;
     private CloudHsmKey key;
     private boolean hasInput;
+    /** Whether a call lost the message. Repeating it would sign or verify an empty one. */
+    private boolean interrupted;
 
     /** With a null {@code hash}, the input is signed as it is. */
     HsmSignature(Token token, int keyType, Hash hash) {
@@ -85,7 +87,7 @@ abstract class HsmSignature extends SignatureSpi {
 
     @Override
     protected final byte[] engineSign() throws SignatureException {
-        byte[] input = takeInput();
+        byte[] input = takeMessage();
         try {
             return encode(token.hsm().sign(mechanism(), key.handle(), input));
         } catch (HsmException e) {
@@ -94,8 +96,19 @@ abstract class HsmSignature extends SignatureSpi {
     }
 
     @Override
+    protected final int engineSign(byte[] out, int offset, int length) throws SignatureException {
+        byte[] signature = engineSign();
+        if (signature.length > length) {
+            interrupted = true;
+            throw new SignatureException("the signature has " + signature.length + " bytes");
+        }
+        System.arraycopy(signature, 0, out, offset, signature.length);
+        return signature.length;
+    }
+
+    @Override
     protected final boolean engineVerify(byte[] signature) throws SignatureException {
-        byte[] input = takeInput();
+        byte[] input = takeMessage();
         if (signature.length > SIGNATURE_BYTES_MAX) {
             return false;
         }
@@ -136,9 +149,18 @@ abstract class HsmSignature extends SignatureSpi {
     }
 
     private void discardInput() {
+        interrupted = false;
         if (hasInput) {
             takeInput();
         }
+    }
+
+    private byte[] takeMessage() throws SignatureException {
+        if (interrupted) {
+            throw new SignatureException(
+                    "an earlier call failed; call initSign() or initVerify() and start again");
+        }
+        return takeInput();
     }
 
     private byte[] takeInput() {
@@ -146,7 +168,9 @@ abstract class HsmSignature extends SignatureSpi {
         return digest == null ? unhashed.take(unhashed.size()) : digest.digest();
     }
 
-    private static SignatureException failure(HsmException cause) {
+    private SignatureException failure(HsmException cause) {
+        // Nobody repeats a call whose message was at fault.
+        interrupted = cause.status() != Status.DATA_LENGTH && cause.status() != Status.DATA_INVALID;
         if (cause.status() == Status.NOT_LOGGED_IN) {
             throw Failures.unchecked(cause);
         }
