@@ -329,18 +329,56 @@ def test_a_volume_that_could_not_be_opened_is_not_bound(machine: Machine) -> Non
     assert machine.digest("volume") == before
 
 
+def test_a_detached_header_is_not_bound(machine: Machine) -> None:
+    machine.run("echo -n word | cryptsetup luksFormat -q --pbkdf pbkdf2 --pbkdf-force-iterations 1000 --header h plain")
+    assert "detached header" in machine.fails('bind h --key "$KEY" <<< word')
+
+
+def test_killing_the_process_group_does_not_tear_a_converted_header(machine: Machine) -> None:
+    format_foreign(machine, "luks1")
+    uuid = machine.run("cryptsetup luksUUID volume").strip()
+    machine.intercept("dd", 'kill -9 -- -$PPID\nexec $real "$@"')
+    machine.run('! setsid --wait strongroom-volume bind volume --key "$KEY" <<< second', "flock volume true")
+    [backup] = pathlib.Path("/var/tmp").glob(f"strongroom-volume-{uuid}-*.header")
+    backup.unlink()
+    check_passphrases(machine)
+    machine.run("strongroom-volume check volume")
+
+
+def test_the_saved_header_repairs_a_partial_conversion(machine: Machine) -> None:
+    format_foreign(machine, "luks1")
+    before = machine.digest("volume")
+    machine.intercept("dd", 'head -c 100K | $real "$@"\nexit 1')
+    [backup] = re.findall(r"restore (\S+) with", machine.fails('bind volume --key "$KEY" <<< second'))
+    assert machine.digest("volume") != before
+    machine.run(f"cryptsetup luksHeaderRestore -q --header-backup-file {backup} volume", f"rm {backup}")
+    assert machine.digest("volume") == before
+
+
 def test_the_recovery_key_binds_a_volume_again(machine: Machine) -> None:
     machine.encrypted("volume")
     machine.run("strongroom-volume add-recovery-key volume > recovery")
-    old, new = machine.passphrase("volume"), machine.kms.create_key()["KeyMetadata"]["Arn"]
+    new = machine.kms.create_key()["KeyMetadata"]["Arn"]
     machine.kms.disable_key(KeyId=machine.key)
     bind = f"strongroom-volume bind volume --key {new} --key-file recovery"
-    machine.run(bind, '! echo "$OLD" | cryptsetup open --test-passphrase volume || exit 1', OLD=old)
+    assert "kept keyslot 0" in machine.run(bind)
+    machine.run("cryptsetup luksKillSlot -q volume 0 < /dev/null")
+    # While KMS decrypts the old data key, its keyslot is removed.
+    assert "kept" not in machine.run(bind)
+    assert machine.metadata("volume")["keyslots"].keys() == {"0", "1"}
     assert machine.plaintext("volume") == CONTENT
-    # A token that names the recovery key's keyslot does not get it removed.
-    token = machine.metadata("volume")["tokens"]["0"] | {"keyslots": ["1"], "ciphertext": "?"}
+    machine.run("cryptsetup open --test-passphrase --key-file recovery volume")
+
+
+@pytest.mark.parametrize("damage", [{}, {"ciphertext": "?"}])
+def test_binding_again_keeps_passphrases_that_the_token_names(machine: Machine, damage: dict[str, str]) -> None:
+    format_foreign(machine, "luks2")
+    bind = 'strongroom-volume bind volume --key "$KEY" <<< second'
+    machine.run(bind)
+    token = machine.metadata("volume")["tokens"]["0"] | {"keyslots": ["0", "1"]} | damage
     machine.run('echo "$T" | cryptsetup token import --token-id 0 --token-replace volume', bind, T=json.dumps(token))
-    machine.run("cryptsetup open --test-passphrase --key-file recovery volume", "strongroom-volume check volume")
+    check_passphrases(machine)
+    machine.run("strongroom-volume check volume")
 
 
 def test_data_is_overwritten_only_on_request(machine: Machine) -> None:

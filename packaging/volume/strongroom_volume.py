@@ -205,10 +205,12 @@ def bind(device: Path, key: str, key_file: Path | None) -> None:
             raise VolumeError(f"{device} is not a LUKS volume; use `encrypt`")
         cryptsetup("open", "--test-passphrase", "--key-file", existing, *header_of(target))
         volume = cryptsetup("luksUUID", *header_of(target)).strip()
+        if volume != volume.lower():
+            raise VolumeError(f"the UUID has capitals; run `cryptsetup luksUUID --uuid {volume.lower()}` on it")
         if is_luks2(target):
             bind_header(target, key, volume, existing)
         else:
-            with claimed(target), converted_header(target) as header:
+            with claimed(target), converted_header(target, volume) as header:
                 bind_header(header, key, volume, existing)
     print(volume)
 
@@ -272,7 +274,7 @@ def add_recovery_key(device: Path) -> None:
         options = (*FAST_PBKDF, "--key-file", passphrase)
         secret = Secret(recovery_key.encode())
         with uninterrupted():
-            cryptsetup("luksAddKey", *options, *header_of(target), secret)
+            add_keyslot(target, secret, *options)
             try:
                 # Without a line break, the saved output works both as a key file and when typed.
                 with open(1, "wb", closefd=False) as output:
@@ -483,6 +485,13 @@ def only_keyslot(header: Path) -> str:
     return str(keyslot)
 
 
+def add_keyslot(path: Path | Device, passphrase: Secret, *options: Argument) -> None:
+    try:
+        cryptsetup("luksAddKey", *options, *header_of(path), passphrase)
+    except VolumeError as error:
+        raise VolumeError(f"{error} If the header is full, free a keyslot with `cryptsetup luksKillSlot`.") from None
+
+
 def add_token(header: Path, token: Token, passphrase: Secret) -> None:
     write_token(header, token, [only_keyslot(header)])
     verify_passphrase(read_volume(header), passphrase)
@@ -520,9 +529,12 @@ def read_existing_passphrase(device: Path, key_file: Path | None) -> Secret:
     elif not sys.stdin:
         value = b""
     elif sys.stdin.isatty():
-        with contextlib.suppress(EOFError):
-            return Secret(os.fsencode(getpass.getpass(f"Passphrase or recovery key of {device}: ")))
-        value = b""
+        try:
+            value = os.fsencode(getpass.getpass(f"Passphrase or recovery key of {device}: "))
+        except EOFError:
+            value = b""
+        except UnicodeError:
+            raise VolumeError("the passphrase is not in the locale's encoding; pass --key-file") from None
     else:
         value = sys.stdin.buffer.readline(KEY_FILE_BYTES_MAX + 1).removesuffix(b"\n")
     if not 0 < len(value) <= KEY_FILE_BYTES_MAX:
@@ -536,26 +548,36 @@ def bind_header(path: Path | Device, key: str, volume: str, existing: Secret) ->
     check_ciphers("the volume", metadata)
     if is_reencrypting(metadata):
         raise VolumeError("the volume is being re-encrypted; complete that with `cryptsetup reencrypt`")
-    if volume != volume.lower():
-        raise VolumeError(f"the volume's UUID has capitals; run `cryptsetup luksUUID --uuid {volume.lower()}` on it")
+    if any(segment["offset"] == "0" for segment in metadata["segments"].values()):
+        raise VolumeError("`open` cannot use a detached header; specify a volume that contains its header")
     keyslot = next((str(n) for n in range(KEYSLOTS_MAX) if str(n) not in metadata["keyslots"]), None)
     if keyslot is None:
         raise VolumeError("the volume has no free keyslot; remove one with `cryptsetup luksKillSlot`")
     old_tokens = kms_tokens(metadata)
     old_keyslots = {slot for fields in old_tokens.values() for slot in fields["keyslots"]}
-    # A damaged token may name any keyslot, so one that the user's passphrase opens is always kept.
-    old_keyslots = {slot for slot in old_keyslots if not opens_keyslot(path, slot, existing)}
+    obsolete = {slot for slot in data_key_keyslots(path) if not opens_keyslot(path, slot, existing)}
     token, passphrase = generate_data_key(key, volume)
     with uninterrupted():
         options = (*FAST_PBKDF, "--key-slot", keyslot, "--key-file", existing)
-        cryptsetup("luksAddKey", *options, *header_of(path), passphrase)
+        add_keyslot(path, passphrase, *options)
         replacing = ("--token-id", old_tokens.popitem()[0], "--token-replace") if old_tokens else ()
         write_token(path, token, [keyslot], *replacing)
         for token_id in old_tokens:
             cryptsetup("token", "remove", "--token-id", token_id, *header_of(path))
         verify_passphrase(read_volume(path), passphrase)
-        for slot in old_keyslots:
+        for slot in obsolete:
             cryptsetup("luksKillSlot", *header_of(path), slot)
+    for slot in sorted(old_keyslots - obsolete):
+        report(f"kept keyslot {slot} of the old token; if nobody uses it, remove it with `cryptsetup luksKillSlot`")
+
+
+def data_key_keyslots(path: Path | Device) -> list[str]:
+    """Returns the keyslots that the token's data key provably opens. A token may also name a person's keyslot."""
+    try:
+        volume, passphrase = read_passphrase(path)
+    except VolumeError:
+        return []
+    return [slot for slot in volume.keyslots if opens_keyslot(path, slot, passphrase)]
 
 
 def opens_keyslot(path: Path | Device, keyslot: str, passphrase: Secret) -> bool:
@@ -569,40 +591,47 @@ def opens_keyslot(path: Path | Device, keyslot: str, passphrase: Secret) -> bool
 
 
 @contextlib.contextmanager
-def converted_header(target: Device) -> Iterator[Path]:
+def converted_header(target: Device, volume: str) -> Iterator[Path]:
     """Yields a LUKS2 copy of a LUKS1 header, which has no room for tokens, and then writes it to the volume."""
     [sectors] = LUKS1_DATA_OFFSET.unpack(os.pread(target.descriptor, LUKS1_DATA_OFFSET.size, 0))
     offset = sectors * SECTOR_BYTES
     if not 0 < offset < target.size:
-        raise VolumeError(f"{target} is only a LUKS1 header; convert it with `cryptsetup convert --type luks2` first")
+        raise VolumeError(f"{target} is only a header, without data; specify the whole volume")
     # The keyslots end within the first chunk.
     original = read_chunk(target, 0)[:offset]
     with header_file() as header:
         with header.open("xb") as file:
             file.write(original)
             file.truncate(offset)
-        cryptsetup("convert", "--type", "luks2", header)
-        yield header
-        with header.open("rb") as file:
-            converted = file.read(len(original))
-    # The conversion moves the keyslots, so a power failure during this write would destroy them.
-    with uninterrupted():
-        backup = save_durably(original)
         try:
-            write_all(target, converted, 0)
-            os.fsync(target.descriptor)
-        except (VolumeError, OSError):
-            raise VolumeError(f"cannot write {target}; restore {backup} with `cryptsetup luksHeaderRestore`") from None
-        backup.unlink()
+            cryptsetup("convert", "--type", "luks2", header)
+        except VolumeError as error:
+            raise VolumeError(f"{error} If the header is too small, `encrypt` the opened volume instead.") from None
+        yield header
+        os.truncate(header, len(original))
+        # The conversion moves the keyslots, so a partial write destroys them. SIGKILL can cut a write short, so
+        # another session makes it. Only a backup helps after a power failure.
+        with uninterrupted(), header.open("rb") as converted:
+            backup = save_durably(original, volume)
+            operands = (f"of=/dev/fd/{target.descriptor}", f"bs={CHUNK_BYTES}", "conv=notrunc,fsync", "status=none")
+            descriptors = [target.descriptor]
+            if subprocess.call(["dd", *operands], stdin=converted, pass_fds=descriptors, start_new_session=True):
+                raise VolumeError(f"cannot write {target}; restore {backup} with `cryptsetup luksHeaderRestore`")
+            backup.unlink()
     report(f"converted {target} from LUKS1 to LUKS2")
 
 
-def save_durably(header: bytes) -> Path:
-    descriptor, name = tempfile.mkstemp(prefix="strongroom-volume-", suffix=".header", dir=BACKUP_FOLDER)
-    with open(descriptor, "wb") as file:
-        file.write(header)
-        file.flush()
-        os.fsync(descriptor)
+def save_durably(header: bytes, volume: str) -> Path:
+    """The name contains the UUID, because restoring another volume's header would destroy the keyslots."""
+    descriptor, name = tempfile.mkstemp(prefix=f"strongroom-volume-{volume}-", suffix=".header", dir=BACKUP_FOLDER)
+    try:
+        with open(descriptor, "wb") as file:
+            file.write(header)
+            file.flush()
+            os.fsync(descriptor)
+    except OSError as error:
+        Path(name).unlink()
+        raise VolumeError(f"cannot save the header in {BACKUP_FOLDER}: {error.strerror}; nothing has changed") from None
     folder = os.open(BACKUP_FOLDER, os.O_RDONLY)
     try:
         os.fsync(folder)
