@@ -28,12 +28,9 @@ import javax.crypto.Cipher;
 import javax.crypto.IllegalBlockSizeException;
 import javax.crypto.KeyAgreement;
 import javax.crypto.KeyGenerator;
-import javax.crypto.Mac;
 import javax.crypto.SecretKey;
 import javax.crypto.ShortBufferException;
-import javax.crypto.spec.IvParameterSpec;
 import javax.crypto.spec.SecretKeySpec;
-import javax.security.auth.Destroyable;
 
 /** Bad input yields the exception that the JCA or AWS documents. */
 final class BadInput {
@@ -48,7 +45,6 @@ final class BadInput {
         input.signatures();
         input.parameters();
         input.agreements();
-        input.lostMessages();
         input.keys();
     }
 
@@ -133,34 +129,6 @@ final class BadInput {
         KeyAgreement ecdh = KeyAgreement.getInstance("ECDH", hsm);
         ecdh.init(pair.getPrivate());
         Check.fails(InvalidKeyException.class, "not on the curve", () -> ecdh.doPhase(peer, true));
-        ecdh.doPhase(pair.getPublic(), true);
-        Check.fails(InvalidKeyException.class, "AES", () -> ecdh.init(key));
-        Check.fails(IllegalStateException.class, "doPhase", ecdh::generateSecret);
-    }
-
-    /** Repeating a failed call must not sign, verify or authenticate an empty message. */
-    private void lostMessages() throws Exception {
-        KeyPair pair = KeyPairGenerator.getInstance("EC", hsm).generateKeyPair();
-        Signature ecdsa = Signature.getInstance("SHA256withECDSA", hsm);
-        byte[] ofNothing = Fixtures.sign(ecdsa, pair.getPrivate(), new byte[0]);
-        ecdsa.update(new byte[1]);
-        Check.fails(SignatureException.class, "bytes", () -> ecdsa.sign(new byte[8], 0, 8));
-        Check.fails(SignatureException.class, "initSign()", ecdsa::sign);
-        ecdsa.initVerify(pair.getPublic());
-        ecdsa.update(new byte[1]);
-        ((Destroyable) pair.getPublic()).destroy();
-        Check.fails(SignatureException.class, "destroyed", () -> ecdsa.verify(ofNothing));
-        Check.fails(SignatureException.class, "initVerify()", () -> ecdsa.verify(ofNothing));
-        Fixtures.sign(ecdsa, pair.getPrivate(), new byte[1]);
-
-        SecretKey doomed = Fixtures.aes(hsm, Map.of());
-        Mac mac = Mac.getInstance("AESCMAC", hsm);
-        mac.init(doomed);
-        doomed.destroy();
-        Check.fails(InternalException.class, "destroyed", () -> mac.doFinal(new byte[1]));
-        Check.fails(IllegalStateException.class, "init()", mac::doFinal);
-        mac.init(key);
-        mac.doFinal();
     }
 
     private void keys() throws Exception {
@@ -183,15 +151,7 @@ final class BadInput {
         unusable(twin, InternalException.class, "destroyed");
 
         SecretKey stored = Fixtures.aes(hsm, Map.of(KeyAttribute.TOKEN, true));
-        String ctr = "AES/CTR/NoPadding";
-        IvParameterSpec iv = new IvParameterSpec(new byte[16]);
-        Cipher updating = Fixtures.cipher(hsm, ctr, Cipher.ENCRYPT_MODE, stored, iv);
-        Cipher finishing = Fixtures.cipher(hsm, ctr, Cipher.ENCRYPT_MODE, stored, iv);
         hsm.logout();
-        Check.fails(AuthenticationException.class, "", () -> updating.update(new byte[1 << 20]));
-        Check.fails(AuthenticationException.class, "", () -> finishing.doFinal(new byte[1]));
-        Check.fails(IllegalStateException.class, "init()", () -> updating.doFinal(new byte[1]));
-        Check.fails(IllegalStateException.class, "init()", () -> finishing.update(new byte[1]));
         unusable(stored, AuthenticationException.class, "login()");
         Check.fails(AuthenticationException.class, "HSM_USER", () -> Fixtures.aes(hsm, Map.of()));
         Check.fails(

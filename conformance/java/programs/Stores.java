@@ -46,6 +46,12 @@ final class Stores {
             for (String protocol : List.of("TLSv1.2", "TLSv1.3")) {
                 handshake(store, protocol);
             }
+            // The guide's remedy for a lost file.
+            String alias = "Web" + algorithm;
+            KeyStore rebuilt = Fixtures.store(hsm);
+            rebuilt.setKeyEntry(
+                    alias, rebuilt.getKey(alias, null), null, store.getCertificateChain(alias));
+            Check.that(rebuilt.entryInstanceOf(alias, KeyStore.PrivateKeyEntry.class), alias);
         }
         entries(hsm);
     }
@@ -104,15 +110,19 @@ final class Stores {
 
         Provider second = Fixtures.provider();
         Check.that(!Fixtures.store(second).containsAlias("Saved"), "a session key is private");
+        KeyStore rival = Fixtures.store(second);
+        rival.setKeyEntry("Saved", Fixtures.aes(second, Map.of()), null, null);
         ByteArrayOutputStream file = new ByteArrayOutputStream();
         store.store(file, PASSWORD);
-        Check.that(
-                Fixtures.store(second).getKey("Saved", null) != null, "store() makes token keys");
+        Check.fails(IOException.class, "another key", () -> rival.store(null, null));
+        KeyStore third = Fixtures.store(Fixtures.provider());
+        Check.that(third.getKey("Saved", null) != null, "store() makes token keys");
         Check.that(key.equals(store.getKey("Saved", null)), "the key follows its token key");
         Check.that(store.getKey("saved", null) == null, "labels are case-sensitive");
         Check.fails(
                 IOException.class, "",
                 () -> store.load(new ByteArrayInputStream(file.toByteArray()), new char[1]));
+        store.load(null, null);
 
         // More than one page of results.
         for (int count = 0; count < 300; count++) {

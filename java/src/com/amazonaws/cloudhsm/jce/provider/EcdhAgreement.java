@@ -29,6 +29,7 @@ final class EcdhAgreement extends KeyAgreementSpi {
     private final Token token;
     /** Null for the raw secret. */
     private final Hash kdf;
+    private final Readiness readiness = new Readiness("init()");
     private EcPrivateKey key;
     private EcdhWithX963KdfParamSpec parameters;
     /** Null until the peer's key is known. */
@@ -41,14 +42,14 @@ final class EcdhAgreement extends KeyAgreementSpi {
 
     @Override
     protected void engineInit(Key key, SecureRandom random) throws InvalidKeyException {
-        // A failure must not leave the previous agreement in place.
-        this.key = null;
+        readiness.revoke();
         mechanism = null;
         if (!(token.usable(key, Pkcs11.CKK_EC, KeyAttribute.DERIVE) instanceof EcPrivateKey own)) {
             throw new InvalidKeyException("pass the private key");
         }
         this.key = own;
         parameters = new EcdhWithX963KdfParamSpec(null, new KeyAttributesMap());
+        readiness.grant();
     }
 
     @Override
@@ -60,7 +61,7 @@ final class EcdhAgreement extends KeyAgreementSpi {
         } else if (spec instanceof EcdhWithX963KdfParamSpec given && kdf != null) {
             parameters = given;
         } else if (spec != null) {
-            this.key = null;
+            readiness.revoke();
             throw new InvalidAlgorithmParameterException(
                     "pass a KeyAttributesMap or, with a KDF, an EcdhWithX963KdfParamSpec");
         }
@@ -68,7 +69,9 @@ final class EcdhAgreement extends KeyAgreementSpi {
 
     @Override
     protected Key engineDoPhase(Key peer, boolean isLastPhase) throws InvalidKeyException {
-        if (key == null || !isLastPhase || mechanism != null) {
+        readiness.require();
+        if (!isLastPhase || mechanism != null) {
+            readiness.revoke();
             throw new IllegalStateException("call init(), then doPhase() once as the last phase");
         }
         if (!(peer instanceof ECPublicKey ec)
@@ -144,6 +147,7 @@ final class EcdhAgreement extends KeyAgreementSpi {
     }
 
     private void requirePeer() {
+        readiness.require();
         if (mechanism == null) {
             throw new IllegalStateException("call doPhase() first");
         }

@@ -23,11 +23,6 @@ final class Failures {
                                                       : new InternalException(cause);
     }
 
-    /** For an engine that lost part of its message in an earlier failure. */
-    static IllegalStateException interrupted() {
-        return new IllegalStateException("an earlier call failed; call init() and start again");
-    }
-
     static LoginException ofLogin(HsmException cause) {
         String message = cause.getMessage();
         LoginException exception = switch (cause.status()) {

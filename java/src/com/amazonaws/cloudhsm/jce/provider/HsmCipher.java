@@ -39,11 +39,10 @@ abstract class HsmCipher extends CipherSpi {
     private final Token token;
     private final int keyType;
     private final SecretBuffer pending = new SecretBuffer();
+    private final Readiness readiness = new Readiness("init()");
     private int mode;
     private CloudHsmKey key;
     private KeyAttributesMap unwrappedAttributes;
-    /** Whether a call lost part of a message. Continuing would repeat the IV's key stream. */
-    private boolean interrupted;
 
     HsmCipher(Token token, int keyType) {
         this.token = token;
@@ -168,6 +167,7 @@ abstract class HsmCipher extends CipherSpi {
     protected final void engineInit(
             int mode, Key key, AlgorithmParameterSpec spec, SecureRandom random)
             throws InvalidKeyException, InvalidAlgorithmParameterException {
+        readiness.revoke();
         KeyAttribute usage = switch (mode) {
             case Cipher.ENCRYPT_MODE -> KeyAttribute.ENCRYPT;
             case Cipher.DECRYPT_MODE -> KeyAttribute.DECRYPT;
@@ -186,22 +186,19 @@ abstract class HsmCipher extends CipherSpi {
             unwrappedAttributes = new KeyAttributesMap();
             configure(spec);
         }
-        interrupted = false;
         reset();
+        readiness.grant();
     }
 
     @Override
     protected final byte[] engineUpdate(byte[] input, int offset, int length) {
-        append(input, offset, length);
+        readiness.consume();
+        pending.append(input, offset, length);
         int ready = readyBytes(pending.size());
-        if (ready == 0) {
-            return new byte[0];
-        }
-        byte[] part = pending.take(ready);
-        interrupted = true;
+        byte[] part = ready == 0 ? null : pending.take(ready);
         try {
-            byte[] output = process(part);
-            interrupted = false;
+            byte[] output = part == null ? new byte[0] : process(part);
+            readiness.grant();
             return output;
         } catch (HsmException e) {
             reset();
@@ -249,6 +246,36 @@ abstract class HsmCipher extends CipherSpi {
     @Override
     protected final byte[] engineWrap(Key target)
             throws IllegalBlockSizeException, InvalidKeyException {
+        readiness.consume();
+        try {
+            byte[] wrapped = wrap(target);
+            readiness.grant();
+            return wrapped;
+        } catch (IllegalBlockSizeException | InvalidKeyException rejection) {
+            readiness.grant();
+            throw rejection;
+        } finally {
+            reset();
+        }
+    }
+
+    @Override
+    protected final Key engineUnwrap(byte[] wrapped, String algorithm, int kind)
+            throws InvalidKeyException, NoSuchAlgorithmException {
+        readiness.consume();
+        try {
+            Key unwrapped = unwrap(wrapped, algorithm, kind);
+            readiness.grant();
+            return unwrapped;
+        } catch (InvalidKeyException | NoSuchAlgorithmException rejection) {
+            readiness.grant();
+            throw rejection;
+        } finally {
+            reset();
+        }
+    }
+
+    private byte[] wrap(Key target) throws IllegalBlockSizeException, InvalidKeyException {
         try {
             long handle = token.own(target).handle();
             return finishWrapping(token.hsm().wrap(mechanism(), key.handle(), handle));
@@ -257,13 +284,10 @@ abstract class HsmCipher extends CipherSpi {
                 throw Failures.caused(new IllegalBlockSizeException(e.getMessage()), e);
             }
             throw Failures.ofKey(e);
-        } finally {
-            reset();
         }
     }
 
-    @Override
-    protected final Key engineUnwrap(byte[] wrapped, String algorithm, int kind)
+    private Key unwrap(byte[] wrapped, String algorithm, int kind)
             throws InvalidKeyException, NoSuchAlgorithmException {
         KeyType type = Templates.keyType(algorithm);
         boolean isSecret = type == KeyType.AES || type == KeyType.GENERIC_SECRET;
@@ -280,34 +304,23 @@ abstract class HsmCipher extends CipherSpi {
             return isSecret ? new HsmSecretKey(token, object, algorithm) : token.key(object);
         } catch (HsmException e) {
             throw Failures.ofKey(e);
-        } finally {
-            reset();
         }
     }
 
     /** Returns the end of the output. A failure resets the cipher. */
     private byte[] finalPart(byte[] input, int offset, int length)
             throws IllegalBlockSizeException, BadPaddingException {
-        append(input, offset, length);
+        readiness.consume();
+        pending.append(input, offset, length);
         byte[] rest = pending.toArray();
         byte[] output = null;
         try {
-            output = finish(rest);
+            output = finishOrReject(rest);
+            readiness.grant();
             return output;
-        } catch (HsmException e) {
-            switch (e.status()) {
-                case DATA_LENGTH ->
-                    throw Failures.caused(new IllegalBlockSizeException(e.getMessage()), e);
-                case DATA_INVALID, CIPHERTEXT_INVALID ->
-                    throw Failures.caused(new BadPaddingException(e.getMessage()), e);
-                default -> {
-                    interrupted = true;
-                    throw Failures.unchecked(e);
-                }
-            }
-        } catch (RuntimeException | OutOfMemoryError e) {
-            interrupted = true;
-            throw e;
+        } catch (IllegalBlockSizeException | BadPaddingException rejection) {
+            readiness.grant();
+            throw rejection;
         } finally {
             SecretBuffer.wipe(rest);
             if (output == null) {
@@ -316,11 +329,19 @@ abstract class HsmCipher extends CipherSpi {
         }
     }
 
-    private void append(byte[] input, int offset, int length) {
-        if (interrupted) {
-            throw Failures.interrupted();
+    private byte[] finishOrReject(byte[] input)
+            throws IllegalBlockSizeException, BadPaddingException {
+        try {
+            return finish(input);
+        } catch (HsmException e) {
+            switch (e.status()) {
+                case DATA_LENGTH ->
+                    throw Failures.caused(new IllegalBlockSizeException(e.getMessage()), e);
+                case DATA_INVALID, CIPHERTEXT_INVALID ->
+                    throw Failures.caused(new BadPaddingException(e.getMessage()), e);
+                default -> throw Failures.unchecked(e);
+            }
         }
-        pending.append(input, offset, length);
     }
 
     private void reset() {

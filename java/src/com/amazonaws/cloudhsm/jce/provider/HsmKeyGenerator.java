@@ -27,6 +27,7 @@ final class HsmKeyGenerator extends KeyGeneratorSpi {
     private final Token token;
     private final String algorithm;
     private final boolean isAes;
+    private final Readiness readiness = new Readiness("init()");
     private Attributes template;
 
     HsmKeyGenerator(Token token, String algorithm) {
@@ -53,6 +54,7 @@ final class HsmKeyGenerator extends KeyGeneratorSpi {
     @Override
     protected void engineInit(AlgorithmParameterSpec spec, SecureRandom random)
             throws InvalidAlgorithmParameterException {
+        readiness.revoke();
         if (!(spec instanceof KeyAttributesMap map)) {
             throw new InvalidAlgorithmParameterException("pass a KeyAttributesMap");
         }
@@ -72,10 +74,12 @@ final class HsmKeyGenerator extends KeyGeneratorSpi {
             throw new InvalidAlgorithmParameterException("the key must have " + sizes + " bits");
         }
         template = wanted;
+        readiness.grant();
     }
 
     @Override
     protected SecretKey engineGenerateKey() {
+        readiness.require();
         int number = isAes ? Pkcs11.CKM_AES_KEY_GEN : Pkcs11.CKM_GENERIC_SECRET_KEY_GEN;
         try {
             HsmObject generated = token.hsm().generate(Mechanism.of(number), template);

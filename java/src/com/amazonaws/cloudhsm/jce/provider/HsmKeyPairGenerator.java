@@ -32,6 +32,7 @@ final class HsmKeyPairGenerator extends KeyPairGeneratorSpi {
 
     private final Token token;
     private final KeyType type;
+    private final Readiness readiness = new Readiness("initialize()");
     private Attributes publicKey;
     private Attributes privateKey;
 
@@ -57,6 +58,7 @@ final class HsmKeyPairGenerator extends KeyPairGeneratorSpi {
     @Override
     public void initialize(AlgorithmParameterSpec spec, SecureRandom random)
             throws InvalidAlgorithmParameterException {
+        readiness.revoke();
         try {
             KeyPairAttributesMap pair = spec instanceof KeyPairAttributesMap map ? map : of(spec);
             Attributes wanted =
@@ -70,6 +72,7 @@ final class HsmKeyPairGenerator extends KeyPairGeneratorSpi {
             }
             privateKey = Templates.forNewKey(pair.getPrivate(), ObjectClassType.PRIVATE_KEY, type);
             publicKey = wanted;
+            readiness.grant();
         } catch (HsmException e) {
             throw Failures.ofParameter(e);
         }
@@ -77,6 +80,7 @@ final class HsmKeyPairGenerator extends KeyPairGeneratorSpi {
 
     @Override
     public KeyPair generateKeyPair() {
+        readiness.require();
         boolean isRsa = type == KeyType.RSA;
         int number = isRsa ? Pkcs11.CKM_RSA_PKCS_KEY_PAIR_GEN : Pkcs11.CKM_EC_KEY_PAIR_GEN;
         try {

@@ -36,7 +36,8 @@ final class HsmKeyStore extends KeyStoreSpi {
     private final Token token;
     /** Session keys that become token keys when the store is saved, by alias. */
     private final Map<String, CloudHsmKey> unsaved = new LinkedHashMap<>();
-    private CertificateFile file = new CertificateFile();
+    private final Readiness readiness = new Readiness("load()");
+    private CertificateFile file;
 
     HsmKeyStore(Token token) {
         this.token = token;
@@ -45,20 +46,23 @@ final class HsmKeyStore extends KeyStoreSpi {
     @Override
     public synchronized void engineLoad(InputStream in, char[] password)
             throws IOException, NoSuchAlgorithmException, CertificateException {
+        readiness.revoke();
         file = CertificateFile.read(in, password);
         unsaved.clear();
+        readiness.grant();
     }
 
     @Override
     public synchronized void engineStore(OutputStream out, char[] password)
             throws IOException, NoSuchAlgorithmException, CertificateException {
+        readiness.require();
         // The file is written first, because the caller has already truncated its old content.
         if (out != null) {
-            file.write(out, password);
+            file().write(out, password);
         }
         for (String alias : List.copyOf(unsaved.keySet())) {
             try {
-                persist(unsaved.get(alias));
+                persist(alias, unsaved.get(alias));
             } catch (HsmException e) {
                 throw new IOException("cannot store the key " + alias + ": " + e.getMessage(), e);
             }
@@ -88,13 +92,13 @@ final class HsmKeyStore extends KeyStoreSpi {
             String alias, KeyStore.ProtectionParameter protection)
             throws UnrecoverableEntryException {
         if (engineIsCertificateEntry(alias)) {
-            return new KeyStore.TrustedCertificateEntry(file.trusted.get(alias));
+            return new KeyStore.TrustedCertificateEntry(file().trusted.get(alias));
         }
         Key key = engineGetKey(alias, null);
         if (key instanceof SecretKey secret) {
             return new KeyStore.SecretKeyEntry(secret);
         }
-        if (key instanceof PrivateKey privateKey && file.chains.containsKey(alias)) {
+        if (key instanceof PrivateKey privateKey && file().chains.containsKey(alias)) {
             return new KeyStore.PrivateKeyEntry(privateKey, engineGetCertificateChain(alias));
         }
         if (key != null) {
@@ -107,11 +111,7 @@ final class HsmKeyStore extends KeyStoreSpi {
     public synchronized void engineSetKeyEntry(
             String alias, Key key, char[] password, Certificate[] chain) throws KeyStoreException {
         boolean isOwn = key instanceof CloudHsmKey own && own.token() == token;
-        boolean isTaken = labelled(alias)
-                                  .stream()
-                                  .filter(other -> !isPublic(other) || key instanceof PublicKey)
-                                  .anyMatch(other -> !token.key(other).equals(key));
-        if (alias.isEmpty() || isTaken || engineIsCertificateEntry(alias)) {
+        if (alias.isEmpty() || isTaken(alias, key) || engineIsCertificateEntry(alias)) {
             throw new KeyStoreException("the alias \"" + alias + "\" is empty or already in use");
         }
         try {
@@ -124,9 +124,9 @@ final class HsmKeyStore extends KeyStoreSpi {
             throw new KeyStoreException(e.getMessage(), e);
         }
         if (chain == null || chain.length == 0) {
-            file.chains.remove(alias);
+            file().chains.remove(alias);
         } else {
-            file.chains.put(alias, List.of(chain));
+            file().chains.put(alias, List.of(chain));
         }
     }
 
@@ -142,37 +142,37 @@ final class HsmKeyStore extends KeyStoreSpi {
         if (alias.isEmpty() || engineContainsAlias(alias)) {
             throw new KeyStoreException("the alias \"" + alias + "\" is empty or already in use");
         }
-        file.trusted.put(alias, Objects.requireNonNull(certificate));
+        file().trusted.put(alias, Objects.requireNonNull(certificate));
     }
 
     @Override
     public synchronized void engineDeleteEntry(String alias) throws KeyStoreException {
-        if (file.trusted.remove(alias) != null) {
+        if (file().trusted.remove(alias) != null) {
             return;
         }
         if (!labelled(alias).isEmpty()) {
             throw new KeyStoreException(
                     "a key store deletes no key; call destroy(), or use the CloudHSM CLI");
         }
-        file.chains.remove(alias);
+        file().chains.remove(alias);
         unsaved.remove(alias);
     }
 
     @Override
     public synchronized Certificate[] engineGetCertificateChain(String alias) {
-        List<Certificate> chain = file.chains.get(alias);
+        List<Certificate> chain = file().chains.get(alias);
         return chain == null ? null : chain.toArray(Certificate[] ::new);
     }
 
     @Override
     public synchronized Certificate engineGetCertificate(String alias) {
-        return file.certificate(alias);
+        return file().certificate(alias);
     }
 
     @Override
     public synchronized String engineGetCertificateAlias(Certificate certificate) {
-        Stream<String> aliases = file.aliases().stream();
-        return aliases.filter(alias -> file.certificate(alias).equals(certificate))
+        Stream<String> aliases = file().aliases().stream();
+        return aliases.filter(alias -> file().certificate(alias).equals(certificate))
                 .findFirst()
                 .orElse(null);
     }
@@ -202,16 +202,28 @@ final class HsmKeyStore extends KeyStoreSpi {
     @Override
     public synchronized boolean engineIsKeyEntry(String alias) {
         return !engineIsCertificateEntry(alias)
-                && (file.chains.containsKey(alias) || !labelled(alias).isEmpty());
+                && (file().chains.containsKey(alias) || !labelled(alias).isEmpty());
     }
 
     @Override
     public synchronized boolean engineIsCertificateEntry(String alias) {
-        return file.trusted.containsKey(alias);
+        return file().trusted.containsKey(alias);
+    }
+
+    private CertificateFile file() {
+        readiness.require();
+        return file;
+    }
+
+    private boolean isTaken(String alias, Key key) {
+        return labelled(alias)
+                .stream()
+                .filter(other -> !isPublic(other) || key instanceof PublicKey)
+                .anyMatch(other -> !token.key(other).equals(key));
     }
 
     private synchronized Set<String> aliases() {
-        Set<String> aliases = file.aliases();
+        Set<String> aliases = file().aliases();
         find(new Attributes()).forEach(key -> aliases.add(key.attributes().text(Pkcs11.CKA_LABEL)));
         aliases.remove("");
         return aliases;
@@ -225,6 +237,7 @@ final class HsmKeyStore extends KeyStoreSpi {
     }
 
     private List<HsmObject> find(Attributes template) {
+        readiness.require();
         try {
             return token.findKeys(template);
         } catch (HsmException e) {
@@ -251,9 +264,14 @@ final class HsmKeyStore extends KeyStoreSpi {
     }
 
     /** Replaces a session key with a token key. */
-    private void persist(CloudHsmKey key) throws HsmException {
+    private void persist(String alias, CloudHsmKey key) throws HsmException, IOException {
         if (key.isDestroyed() || key.attributes().flag(Pkcs11.CKA_TOKEN)) {
             return;
+        }
+        // A second key with the label would make getKey() fail in every program.
+        if (isTaken(alias, key)) {
+            throw new IOException(
+                    "another key has taken the label " + alias + "; destroy() this one");
         }
         long session = key.handle();
         key.rebind(token.hsm().copy(session, new Attributes().put(Pkcs11.CKA_TOKEN, true)));

@@ -18,9 +18,9 @@ final class HsmMac extends MacSpi {
     /** Null for AES-CMAC. */
     private final Hash hash;
     private final SecretBuffer message = new SecretBuffer();
+    private final Readiness readiness = new Readiness("init()");
+    /** Null after a failed initialization. */
     private CloudHsmKey key;
-    /** Whether a call lost the message. Repeating it would authenticate an empty one. */
-    private boolean interrupted;
 
     HsmMac(Token token, Hash hash) {
         this.token = token;
@@ -35,6 +35,8 @@ final class HsmMac extends MacSpi {
     @Override
     protected void engineInit(Key key, AlgorithmParameterSpec spec)
             throws InvalidKeyException, InvalidAlgorithmParameterException {
+        readiness.revoke();
+        this.key = null;
         if (spec != null) {
             throw new InvalidAlgorithmParameterException("a MAC takes no parameters");
         }
@@ -55,16 +57,13 @@ final class HsmMac extends MacSpi {
 
     @Override
     protected byte[] engineDoFinal() {
-        if (interrupted) {
-            throw Failures.interrupted();
-        }
-        interrupted = true;
+        readiness.consume();
         Mechanism mechanism =
                 hash == null ? Mechanism.of(Pkcs11.CKM_AES_CMAC) : Mechanism.hmac(hash);
         byte[] data = message.take(message.size());
         try {
             byte[] mac = token.hsm().sign(mechanism, key.handle(), data);
-            interrupted = false;
+            readiness.grant();
             return mac;
         } catch (HsmException e) {
             throw Failures.unchecked(e);
@@ -75,7 +74,9 @@ final class HsmMac extends MacSpi {
 
     @Override
     protected void engineReset() {
-        interrupted = false;
         message.clear();
+        if (key != null) {
+            readiness.grant();
+        }
     }
 }

@@ -5,6 +5,7 @@ import java.security.AlgorithmParameters;
 import java.security.InvalidAlgorithmParameterException;
 import java.security.InvalidKeyException;
 import java.security.InvalidParameterException;
+import java.security.Key;
 import java.security.MessageDigest;
 import java.security.PrivateKey;
 import java.security.PublicKey;
@@ -26,11 +27,10 @@ abstract class HsmSignature extends SignatureSpi {
     private final int keyType;
     /** The input of an algorithm without a hash function. */
     private final SecretBuffer unhashed = new SecretBuffer();
+    private final Readiness readiness = new Readiness("initSign() or initVerify()");
     private MessageDigest digest;
     private CloudHsmKey key;
     private boolean hasInput;
-    /** Whether a call lost the message. Repeating it would sign or verify an empty one. */
-    private boolean interrupted;
 
     /** With a null {@code hash}, the input is signed as it is. */
     HsmSignature(Token token, int keyType, Hash hash) {
@@ -51,6 +51,13 @@ abstract class HsmSignature extends SignatureSpi {
         return signature;
     }
 
+    /** Validates and stores the parameters. */
+    void configure(AlgorithmParameterSpec spec) throws InvalidAlgorithmParameterException {
+        if (spec != null) {
+            throw new InvalidAlgorithmParameterException("this algorithm takes no parameters");
+        }
+    }
+
     final void setHash(Hash hash) throws InvalidAlgorithmParameterException {
         if (hasInput) {
             throw new InvalidAlgorithmParameterException("set the parameters before update()");
@@ -60,14 +67,12 @@ abstract class HsmSignature extends SignatureSpi {
 
     @Override
     protected final void engineInitSign(PrivateKey privateKey) throws InvalidKeyException {
-        key = token.usable(privateKey, keyType, KeyAttribute.SIGN);
-        discardInput();
+        init(privateKey, KeyAttribute.SIGN);
     }
 
     @Override
     protected final void engineInitVerify(PublicKey publicKey) throws InvalidKeyException {
-        key = token.usable(publicKey, keyType, KeyAttribute.VERIFY);
-        discardInput();
+        init(publicKey, KeyAttribute.VERIFY);
     }
 
     @Override
@@ -76,20 +81,30 @@ abstract class HsmSignature extends SignatureSpi {
     }
 
     @Override
-    protected void engineUpdate(byte[] input, int offset, int length) throws SignatureException {
+    protected final void engineUpdate(byte[] input, int offset, int length)
+            throws SignatureException {
+        begin();
+        if (!hasInput) {
+            // Fails if the parameters, which choose the hash, are missing.
+            mechanism();
+        }
         hasInput = true;
         if (digest == null) {
             unhashed.append(input, offset, length);
         } else {
             digest.update(input, offset, length);
         }
+        readiness.grant();
     }
 
     @Override
     protected final byte[] engineSign() throws SignatureException {
-        byte[] input = takeMessage();
+        begin();
+        byte[] input = takeInput();
         try {
-            return encode(token.hsm().sign(mechanism(), key.handle(), input));
+            byte[] signature = encode(token.hsm().sign(mechanism(), key.handle(), input));
+            readiness.grant();
+            return signature;
         } catch (HsmException e) {
             throw failure(e);
         }
@@ -99,7 +114,7 @@ abstract class HsmSignature extends SignatureSpi {
     protected final int engineSign(byte[] out, int offset, int length) throws SignatureException {
         byte[] signature = engineSign();
         if (signature.length > length) {
-            interrupted = true;
+            readiness.revoke();
             throw new SignatureException("the signature has " + signature.length + " bytes");
         }
         System.arraycopy(signature, 0, out, offset, signature.length);
@@ -108,26 +123,36 @@ abstract class HsmSignature extends SignatureSpi {
 
     @Override
     protected final boolean engineVerify(byte[] signature) throws SignatureException {
-        byte[] input = takeMessage();
+        begin();
+        byte[] input = takeInput();
+        // A malformed signature only ends its message.
+        readiness.grant();
         if (signature.length > SIGNATURE_BYTES_MAX) {
             return false;
         }
+        byte[] decoded = decode(signature, key);
+        begin();
         try {
-            token.hsm().verify(mechanism(), key.handle(), input, decode(signature, key));
+            token.hsm().verify(mechanism(), key.handle(), input, decoded);
+            readiness.grant();
             return true;
         } catch (HsmException e) {
-            if (e.status() == Status.SIGNATURE_INVALID) {
-                return false;
+            if (e.status() != Status.SIGNATURE_INVALID) {
+                throw failure(e);
             }
-            throw failure(e);
+            readiness.grant();
+            return false;
         }
     }
 
     @Override
-    protected void engineSetParameter(AlgorithmParameterSpec spec)
+    protected final void engineSetParameter(AlgorithmParameterSpec spec)
             throws InvalidAlgorithmParameterException {
-        if (spec != null) {
-            throw new InvalidAlgorithmParameterException("this algorithm takes no parameters");
+        try {
+            configure(spec);
+        } catch (InvalidAlgorithmParameterException | RuntimeException e) {
+            abandon();
+            throw e;
         }
     }
 
@@ -148,19 +173,25 @@ abstract class HsmSignature extends SignatureSpi {
         throw new InvalidParameterException("call getParameters()");
     }
 
-    private void discardInput() {
-        interrupted = false;
+    private void init(Key newKey, KeyAttribute usage) throws InvalidKeyException {
+        abandon();
+        key = token.usable(newKey, keyType, usage);
+        readiness.grant();
+    }
+
+    private void abandon() {
+        readiness.revoke();
         if (hasInput) {
             takeInput();
         }
     }
 
-    private byte[] takeMessage() throws SignatureException {
-        if (interrupted) {
-            throw new SignatureException(
-                    "an earlier call failed; call initSign() or initVerify() and start again");
+    private void begin() throws SignatureException {
+        try {
+            readiness.consume();
+        } catch (IllegalStateException e) {
+            throw new SignatureException(e.getMessage(), e);
         }
-        return takeInput();
     }
 
     private byte[] takeInput() {
@@ -169,8 +200,9 @@ abstract class HsmSignature extends SignatureSpi {
     }
 
     private SignatureException failure(HsmException cause) {
-        // Nobody repeats a call whose message was at fault.
-        interrupted = cause.status() != Status.DATA_LENGTH && cause.status() != Status.DATA_INVALID;
+        if (cause.status() == Status.DATA_LENGTH || cause.status() == Status.DATA_INVALID) {
+            readiness.grant();
+        }
         if (cause.status() == Status.NOT_LOGGED_IN) {
             throw Failures.unchecked(cause);
         }

@@ -39,14 +39,7 @@ final class PssSignature extends HsmSignature {
     }
 
     @Override
-    protected void engineUpdate(byte[] input, int offset, int length) throws SignatureException {
-        mechanism();
-        super.engineUpdate(input, offset, length);
-    }
-
-    @Override
-    protected void engineSetParameter(AlgorithmParameterSpec spec)
-            throws InvalidAlgorithmParameterException {
+    void configure(AlgorithmParameterSpec spec) throws InvalidAlgorithmParameterException {
         if (!(spec instanceof PSSParameterSpec pss)
             || pss.getTrailerField() != PSSParameterSpec.TRAILER_FIELD_BC
             || pss.getSaltLength() > SALT_BYTES_MAX) {
