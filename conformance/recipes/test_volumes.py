@@ -355,6 +355,15 @@ def test_the_saved_header_repairs_a_partial_conversion(machine: Machine) -> None
     assert machine.digest("volume") == before
 
 
+def test_a_passphrase_added_during_a_conversion_is_kept(machine: Machine) -> None:
+    format_foreign(machine, "luks1")
+    # On a block device, cryptsetup ignores the lock of strongroom-volume.
+    add = "$real luksAddKey --disable-locks --pbkdf-force-iterations 1000 --key-file second volume plain"
+    machine.intercept("cryptsetup", f'[[ $2 != convert ]] || {add}\nexec $real "$@"')
+    assert "another program changed" in machine.fails('bind volume --key "$KEY" <<< second')
+    machine.run("cryptsetup open --test-passphrase --key-file plain volume")
+
+
 def test_the_recovery_key_binds_a_volume_again(machine: Machine) -> None:
     machine.encrypted("volume")
     machine.run("strongroom-volume add-recovery-key volume > recovery")

@@ -609,6 +609,9 @@ def converted_header(target: Device, volume: str) -> Iterator[Path]:
             raise VolumeError(f"{error} If the header is too small, `encrypt` the opened volume instead.") from None
         yield header
         os.truncate(header, len(original))
+        # cryptsetup does not lock a LUKS1 block device, so someone may have added a passphrase meanwhile.
+        if not read_chunk(target, 0).startswith(original):
+            raise VolumeError(f"another program changed the header of {target}; repeat the command")
         # The conversion moves the keyslots, so a partial write destroys them. SIGKILL can cut a write short, so
         # another session makes it. Only a backup helps after a power failure.
         with uninterrupted(), header.open("rb") as converted:
