@@ -194,7 +194,9 @@ impl RawCluster {
             input::path::configured(folder, path)
                 .map_err(|reason| ConfigurationError::Path(self.name.clone(), reason))
         };
-        let sockets = sockets.map(|socket| resolve(&socket).map(Endpoint::Socket));
+        // A socket's path is limited to 107 bytes, of which `.` components must not take any.
+        let socket = |path: PathBuf| Endpoint::Socket(path.components().collect());
+        let sockets = sockets.map(|path| resolve(&path).map(socket));
         let id = self.id.as_deref().map(|id| input::trim(id).to_owned());
         let addresses = addresses.iter().map(|address| {
             let address = Endpoint::parse_address(address)

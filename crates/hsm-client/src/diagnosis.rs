@@ -32,6 +32,9 @@ pub(crate) fn connect_error(endpoint: &Endpoint, error: &io::Error) -> String {
         ErrorKind::NotFound => {
             "no such socket or folder; check the path, and that the server is running"
         }
+        ErrorKind::InvalidFilename => {
+            "the path is too long for a socket; reach the folder through a shorter symbolic link"
+        }
         ErrorKind::ConnectionRefused => {
             "connection refused; check that the server is running and listens there"
         }
