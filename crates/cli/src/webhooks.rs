@@ -8,7 +8,7 @@ use http::Uri;
 use serde::Deserialize;
 use strongroom_base::Secret;
 use strongroom_client::{Endpoint, roots};
-use strongroom_core::kms::{WebhookOptions, Webhooks};
+use strongroom_core::kms::{WebhookFormat, WebhookOptions, Webhooks};
 
 use crate::Failed;
 use crate::config_paths::place_file;
@@ -26,6 +26,8 @@ pub(crate) struct Webhook {
     #[serde(deserialize_with = "fields::trimmed")]
     pub(crate) topic: String,
     url: String,
+    #[serde(default)]
+    format: WebhookFormat,
     /// A file with the bearer token that the server presents.
     token_file: Option<PathBuf>,
     /// PEM certificates to trust instead of the system's.
@@ -77,6 +79,7 @@ impl Webhook {
             endpoint: Endpoint::new(origin.map_err(|_| INVALID_URL)?, trusted)?,
             target: target.map_err(|_| INVALID_URL)?,
             token: (token.transpose()?).map(|it| Secret::new(it.expose().as_bytes().to_vec())),
+            format: self.format,
         })
     }
 }

@@ -45,7 +45,7 @@ use deletion_grace::DeletionGrace;
 pub use hooks::{FaultSubject, Hooks, SeenAlias};
 pub use rotation_functions::{FunctionOptions, RotationFunctions};
 pub use webhooks::DeliveryError;
-pub use webhooks::{WebhookOptions, Webhooks};
+pub use webhooks::{WebhookFormat, WebhookOptions, Webhooks};
 pub use xks_endpoints::XksEndpoint;
 pub use xks_endpoints::XksEndpoints;
 

@@ -10,6 +10,7 @@ use http::header::{AUTHORIZATION, CONTENT_TYPE, HOST, USER_AGENT};
 use http::uri::PathAndQuery;
 use http::{HeaderValue, Request, StatusCode};
 use http_body_util::Full;
+use serde::Deserialize;
 use strongroom_base::Secret;
 use strongroom_base::id::{AccountId, Region};
 use strongroom_client::Endpoint;
@@ -32,6 +33,21 @@ pub struct WebhookOptions {
     pub target: PathAndQuery,
     /// The bearer token that authenticates the server to the webhook.
     pub token: Option<Secret<Vec<u8>>>,
+    /// The form of the request body.
+    pub format: WebhookFormat,
+}
+
+/// The form in which a webhook receives notifications.
+#[derive(Clone, Copy, Default, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum WebhookFormat {
+    /// CloudWatch's message alone, as SNS sends it with raw message delivery.
+    #[default]
+    Raw,
+    /// CloudWatch's message in the envelope of SNS, without a signature.
+    Sns,
+    /// A summary for an incoming webhook of Slack.
+    Slack,
 }
 
 /// The configured webhooks, by topic ARN.
@@ -44,6 +60,7 @@ struct Webhook {
     endpoint: Endpoint,
     target: PathAndQuery,
     authorization: Option<HeaderValue>,
+    format: WebhookFormat,
 }
 
 /// Why a notification was not delivered. Accounts see this, so it reveals nothing of the address.
@@ -98,6 +115,7 @@ impl Webhooks {
             endpoint: options.endpoint,
             target: options.target,
             authorization: options.token.as_ref().map(bearer).transpose()?,
+            format: options.format,
         };
         self.0.insert(options.topic, webhook);
         Ok(())
@@ -114,10 +132,16 @@ impl Webhooks {
         webhook.is_some_and(|webhook| webhook.account == account && webhook.region == *region)
     }
 
-    /// Posts a message once. Any 2xx status is a success.
-    pub async fn post(&self, topic: &str, id: &str, body: &str) -> Result<(), DeliveryError> {
+    /// Posts once what `render` returns for the webhook's format. Any 2xx status is a success.
+    pub async fn post(
+        &self,
+        topic: &str,
+        id: &str,
+        render: impl FnOnce(WebhookFormat) -> String,
+    ) -> Result<(), DeliveryError> {
         let webhook = self.0.get(topic).ok_or(DeliveryError::NotConfigured)?;
-        let exchange = tokio::time::timeout(TIMEOUT, webhook.exchange(topic, id, body)).await;
+        let body = render(webhook.format);
+        let exchange = tokio::time::timeout(TIMEOUT, webhook.exchange(topic, id, &body)).await;
         let (error, cause) = match exchange {
             Ok(Ok(status)) if status.is_success() => return Ok(()),
             Ok(Ok(status)) => (
@@ -147,16 +171,21 @@ impl Webhook {
         status.map_err(|it| it.to_string())
     }
 
-    /// The headers are those of SNS with raw message delivery.
+    /// The headers are those of SNS in every format.
     fn request(&self, topic: &str, id: &str, body: &str) -> http::Result<Request<Full<Bytes>>> {
         let mut request = Request::post(self.target.as_str())
             .header(HOST, self.endpoint.authority())
             .header(USER_AGENT, "Strongroom")
-            .header(CONTENT_TYPE, "application/json")
             .header("x-amz-sns-message-type", "Notification")
             .header("x-amz-sns-message-id", id)
-            .header("x-amz-sns-topic-arn", topic)
-            .header("x-amz-sns-rawdelivery", "true");
+            .header("x-amz-sns-topic-arn", topic);
+        request = match self.format {
+            WebhookFormat::Raw => request
+                .header(CONTENT_TYPE, "application/json")
+                .header("x-amz-sns-rawdelivery", "true"),
+            WebhookFormat::Sns => request.header(CONTENT_TYPE, "text/plain; charset=UTF-8"),
+            WebhookFormat::Slack => request.header(CONTENT_TYPE, "application/json"),
+        };
         if let Some(authorization) = &self.authorization {
             request = request.header(AUTHORIZATION, authorization);
         }

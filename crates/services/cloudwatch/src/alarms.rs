@@ -7,6 +7,7 @@ pub(super) mod delivery;
 pub(super) mod descriptions;
 pub(super) mod evaluation;
 pub(super) mod failed_topics;
+mod formats;
 pub(super) mod history;
 mod journal;
 mod messages;

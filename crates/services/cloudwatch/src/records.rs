@@ -108,7 +108,7 @@ pub(super) struct NotificationRecord {
     /// Orders the account's notifications.
     #[n(4)]
     pub sequence: u64,
-    /// The request body.
+    /// CloudWatch's message, from which each format is rendered.
     #[n(5)]
     pub message: String,
     /// Whether the history already reports a failed attempt.

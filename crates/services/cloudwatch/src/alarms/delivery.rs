@@ -15,8 +15,8 @@ use strongroom_core::storage::scan;
 use strongroom_core::threads::sharded::locked;
 use strongroom_store::{Cursor, Name, StoreError, Table};
 
-use super::failed_topics;
 use super::journal::Journal;
+use super::{failed_topics, formats};
 use crate::leadership::leading;
 use crate::records::NotificationRecord;
 use crate::resources::RESOURCES_LOCK;
@@ -142,9 +142,8 @@ async fn attempt(service: &Weak<Kms>, name: &Name) -> Result<Next, Failure> {
     }
     let webhooks = Arc::clone(&kms.settings.webhooks);
     drop(kms);
-    let result = webhooks
-        .post(&record.topic, &record.id, &record.message)
-        .await;
+    let render = |format| formats::render(&record, format);
+    let result = webhooks.post(&record.topic, &record.id, render).await;
     record_attempt(&*leading(service)?, name, &record, result).await
 }
 
