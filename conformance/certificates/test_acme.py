@@ -3,15 +3,17 @@
 import ipaddress
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
 import pytest
 from acme_client import Account, Key, Response, encode, fetch, jwk, sign
 from authorities import Authority, Endpoint, Json, csr, events, history, key_usage, new_key, obtain, policy, refused
 from cryptography import x509
 from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
-from cryptography.hazmat.primitives.serialization import Encoding
+from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 from dev_server import Client
 from linting import lint_certificate
+from pages import Shell
 
 Connect = Callable[..., Client]
 WEB = "web.example.com"
@@ -168,6 +170,23 @@ def test_the_csr_must_match_the_order(endpoint: Endpoint) -> None:
     only_rsa = {"PublicCertificateAuthority": {"AllowedKeyAlgorithms": ["RSA_2048"]}}
     endpoint.acm.update_acme_endpoint(AcmeEndpointArn=endpoint.arn, CertificateAuthority=only_rsa)
     assert account.finalize(account.order(WEB), request()).problem == "badCSR"
+
+
+@pytest.mark.parametrize("form", ["compressed", "hybrid"])
+def test_a_key_is_recognized_in_any_point_form(endpoint: Endpoint, tmp_path: Path, form: str) -> None:
+    def finalize(key: Key) -> Response:
+        (tmp_path / "key").write_bytes(key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption()))
+        Shell(tmp_path).run(
+            f"openssl ec -in key -conv_form {form} -out converted",
+            f"openssl req -new -key converted -subj /CN={WEB} -outform DER -out csr",
+        )
+        return account.finalize(account.order(WEB), (tmp_path / "csr").read_bytes())
+
+    account, key = endpoint.account(), new_key()
+    leaf = x509.load_pem_x509_certificate(account.post(finalize(key).json["certificate"]).body)
+    assert revoke(Account(endpoint.url), leaf).problem == "unauthorized"
+    assert revoke(Account(endpoint.url, key), leaf).status == 200
+    assert finalize(account.key).problem == "badCSR"
 
 
 def test_only_approved_names_are_ordered(endpoint: Endpoint) -> None:

@@ -133,6 +133,8 @@ def test_an_endpoint_leaves_a_deleted_ca(endpoint: Endpoint, root: Authority, pc
 def test_a_move_that_would_break_renewal_is_refused(endpoint: Endpoint, root: Authority, pca: Client) -> None:
     constrained, short_lived = subordinate(pca), Authority.root(pca, UsageMode="SHORT_LIVED_CERTIFICATE")
     External.root().certify(constrained, x509.NameConstraints([x509.DNSName("example.org")], None))
+    with refused("Validation", "7 days instead of 90"):
+        configure(endpoint, authority=short_lived.arn)
     configure(endpoint, lifetime="8d")
     for arn, text in [
         (constrained.arn, endpoint.domain),

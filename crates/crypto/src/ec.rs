@@ -59,6 +59,17 @@ pub fn check_point(curve: Curve, point: &[u8]) -> Result<(), InvalidPublicKey> {
     Ok(())
 }
 
+/// Converts a point in any form of SEC 1 §2.3.3 to the uncompressed one.
+///
+/// # Errors
+/// [`InvalidPublicKey`] if it is not on the curve.
+pub fn uncompressed_point(curve: Curve, point: &[u8]) -> Result<Vec<u8>, InvalidPublicKey> {
+    let spki = PKey::from_spki(&spki_of_point(curve, point)).and_then(|key| key.to_spki());
+    let spki = spki.map_err(|_| InvalidPublicKey)?;
+    let start = spki.len().saturating_sub(1 + 2 * curve.bytes());
+    Ok(spki.into_iter().skip(start).collect())
+}
+
 /// The key pair with this private number, big endian.
 ///
 /// # Errors

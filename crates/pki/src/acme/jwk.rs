@@ -1,13 +1,14 @@
 //! Account keys as JSON Web Keys (RFC 7517, RFC 7518 §6, RFC 8037).
 
+use der::Decode;
 use strongroom_aws::json::Json;
 use strongroom_crypto::digest::sha256;
 use strongroom_crypto::signature::{self, Curve, Hash, Input, RsaPadding, Scheme, ed25519_spki};
 use strongroom_crypto::{Unauthentic, ec, rsa};
+use x509_cert::SubjectPublicKeyInfo;
 
 use super::problem::{Problem, ProblemType};
 use super::{base64url, object};
-use crate::csr::Csr;
 use crate::jwk::{self, JwkError, PublicKey};
 use crate::public_key::{ACCEPTED_KEYS, KeyType};
 use crate::signature::digest;
@@ -40,17 +41,19 @@ impl Jwk {
         Self::new(jwk::parse(json)?)
     }
 
-    /// Returns the key of `csr`, if an account can have it.
-    pub fn of_request(csr: &Csr) -> Option<Self> {
-        let public = csr.key.subject_public_key.raw_bytes();
-        let key = match csr.key_type() {
+    /// Returns the key in a DER SubjectPublicKeyInfo, if an account can have it. All encodings of a
+    /// key give the same value.
+    pub fn of_spki(spki: &[u8]) -> Option<Self> {
+        let info = SubjectPublicKeyInfo::from_der(spki).ok()?;
+        let public = info.subject_public_key.raw_bytes();
+        let key = match KeyType::of(&info)? {
             KeyType::Rsa(_) => {
-                let spki = csr.key().ok()?;
-                let (modulus, exponent) = rsa::public_numbers(&spki).ok()?;
+                let (modulus, exponent) = rsa::public_numbers(spki).ok()?;
                 PublicKey::Rsa(modulus.to_vec(), exponent.to_vec())
             }
             KeyType::Ec(curve) => {
-                let (x, y) = public.get(1..)?.split_at_checked(curve.bytes())?;
+                let point = ec::uncompressed_point(curve, public).ok()?;
+                let (x, y) = point.get(1..)?.split_at_checked(curve.bytes())?;
                 PublicKey::Ec(curve, x.to_vec(), y.to_vec())
             }
             KeyType::Ed25519 => PublicKey::Ed25519(public.try_into().ok()?),
@@ -79,11 +82,6 @@ impl Jwk {
     /// Returns the key in canonical JSON.
     pub fn as_json(&self) -> &str {
         &self.canonical
-    }
-
-    /// Returns the key as a DER SubjectPublicKeyInfo.
-    pub fn spki(&self) -> &[u8] {
-        &self.spki
     }
 
     /// Returns the SHA-256 thumbprint (RFC 7638) in base64url.

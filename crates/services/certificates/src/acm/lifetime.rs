@@ -39,6 +39,22 @@ pub(super) fn seconds(tags: &[TagRecord], authority: &AuthorityRecord) -> Result
     }
 }
 
+/// Checks that a move between these CAs does not shorten the lifetime by default, because clients
+/// with a fixed schedule would then renew too late. Errors: ValidationException.
+pub(super) fn check_move(
+    tags: &[TagRecord],
+    from: &AuthorityRecord,
+    to: &AuthorityRecord,
+) -> Result<(), Refusal> {
+    if to.is_short_lived && !from.is_short_lived && tags.iter().all(|tag| tag.key != TAG) {
+        return Err(invalid(format!(
+            "The new CA issues for at most 7 days instead of {DAYS_DEFAULT}. If all clients renew \
+             that often, use TagResource to set the tag {TAG} to 7d together with the CA."
+        )));
+    }
+    Ok(())
+}
+
 fn parse(text: &str) -> Option<i64> {
     let (count, unit) = match text.strip_suffix('h') {
         Some(hours) => (hours, HOUR_SECONDS),

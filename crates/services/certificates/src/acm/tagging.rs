@@ -88,6 +88,9 @@ async fn apply_settings(
     if record.name == endpoint.authority {
         return Ok(());
     }
+    if let Some(old) = authority::read(call.kms, &endpoint.authority)? {
+        lifetime::check_move(&endpoint.tags, &old.record, &record)?;
+    }
     keys::usable(call.kms, &record).map_err(endpoints::as_invalid)?;
     let issuer = record.active_issuer(call.kms).await;
     let issuer = issuer.map_err(endpoints::as_invalid)?;

@@ -111,7 +111,7 @@ pub(super) async fn revoke(
     let issued = Issued::find(request, serial)?.filter(|it| it.certificate.der == der);
     let is_entitled = match (&issued, account) {
         (None, _) => false,
-        (Some(_), None) => key.spki() == certified_key,
+        (Some(_), None) => Jwk::of_spki(&certified_key).as_ref() == Some(key),
         (Some(issued), Some(account)) if issued.is_owned_by(account) => true,
         (Some(issued), Some(account)) => {
             let (is_local, names) = (issued.owner(request)?.is_some(), issued.names()?);

@@ -179,7 +179,7 @@ async fn issue(
         .restricted_to(&order.record.names)
         .map_err(Problem::from)?;
     // §11.1.
-    if let Some(key) = Jwk::of_request(&csr)
+    if let Some(key) = Jwk::of_spki(&csr.key().map_err(Problem::from)?)
         && accounts::key_index(request, &key)?.is_some()
     {
         let detail = "The CSR has an account's key. Generate another key for the certificate.";
