@@ -44,6 +44,35 @@ def test_a_revocation_includes_the_predecessors(acm: Client, root: Authority, cr
     assert data["serialNumbers"] == [f"{it.serial_number:x}" for it in (series[2], series[0])]
 
 
+def test_renewals_hide_no_predecessor_from_a_revocation(acm: Client, root: Authority, crls: str) -> None:
+    managed = Managed.request(acm, root)
+    permit_renewal(root)
+    managed.export()
+    for _ in range(100):
+        replaced = managed.certificate()
+        managed.call("renew_certificate")
+    with refused("Validation", "100 predecessors"):
+        managed.call("renew_certificate")
+    root.revoke(replaced)
+    managed.call("renew_certificate")
+    managed.call("revoke_certificate", RevocationReason="KEY_COMPROMISE")
+    assert len(root.revoked(crls)) == 102
+
+
+def test_a_requester_cannot_bypass_its_names_at_the_ca(root: Authority, connect_user: Connect) -> None:
+    condition = {
+        "ForAllValues:StringLike": {"acm:DomainNames": "*.team.example"},
+        "Null": {"acm:DomainNames": "false"},
+    }
+    statement = {"Action": ["acm:*", "acm-pca:IssueCertificate"], "Resource": "*", "Condition": condition}
+    user = connect_user("acm", statement)
+    Managed.request(user, root, "a.team.example").export()
+    with refused("AccessDenied", "acm:RequestCertificate"):
+        Managed.request(user, root)
+    with refused("AccessDenied", "acm-pca:IssueCertificate"):
+        Authority(connect_user("acm-pca", statement), root.arn).issue()
+
+
 def test_a_forgotten_revocation_revives_no_certificate(tmp_path: Path, account: str) -> None:
     with running(tmp_path) as api:
         acm, pca = client(api, "acm", account), client(api, "acm-pca", account)

@@ -180,6 +180,17 @@ def test_revoking_without_a_crl_says_so(pca: Client, shell: Shell) -> None:
     assert "clients still accept" in shell.run(f"strongroom ca revoke {serial(root.issue())}")
 
 
+def test_revoking_with_a_disabled_key_says_so(root: Authority, pca: Client, connect: Connect, shell: Shell) -> None:
+    kms = connect("kms")
+    key = kms.create_key(KeyUsage="SIGN_VERIFY", KeySpec="ECC_NIST_P256")["KeyMetadata"]["KeyId"]
+    adopter = Authority.root(pca, Tags=[{"Key": "strongroom:key", "Value": key}])
+    for authority, key_id in [(root, root.id), (adopter, key)]:
+        first, second = (serial(authority.issue()) for _ in range(2))
+        assert "clients still accept" not in shell.run(f"strongroom ca revoke {first}")
+        kms.disable_key(KeyId=key_id)
+        assert f"{key_id} is Disabled, so clients still accept" in shell.run(f"strongroom ca revoke {second}")
+
+
 def test_a_new_authority_has_a_path_length_and_fits_its_parent(pca: Client, shell: Shell) -> None:
     def create(options: str) -> Authority:
         return Authority(pca, shell.run(f"strongroom ca create {options} 2> notes").strip())

@@ -26,7 +26,7 @@ def test_renewal_is_announced_until_it_succeeds(server: DevServer) -> None:
     authority, kms = Authority.pending(server.connect("acm-pca"), "Root"), server.connect("kms")
     managed = Managed.due_soon(server.connect("acm"), authority)
     first = managed.certificate()
-    assert "create-permission" in server.watch.wait_for(FAILED, managed.arn)["cause"]
+    assert managed.arn in server.watch.wait_for(FAILED, "create-permission")["cause"]
     managed.wait_for_renewal("FAILED", "PCA_ACCESS_DENIED")
     kms.disable_key(KeyId=authority.id)
     permit_renewal(authority)
@@ -67,6 +67,10 @@ def test_renewal_begins_60_days_ahead_and_needs_a_ca_that_lasts(
         stuck.wait_for_renewal("FAILED", "PCA_INVALID_DURATION")
         due.wait_for_renewal("SUCCESS")
         assert "RenewalSummary" not in early.describe() | unexported.describe()
+        # A restore from before the first export leaves the same state.
+        assert "no export is recorded" in server.watch.wait_for(FAILED, unexported.arn)["cause"]
+        unexported.export()
+        unexported.wait_for_renewal("SUCCESS")
         stuck.call("delete_certificate")
         server.watch.wait_for_absence(FAILED)
 

@@ -154,7 +154,7 @@ const DIFFERENCES: &[(&str, &str)] = &[
     ),
     (
         "RenewCertificate",
-        "The certificate is renewed when the call returns, or the call fails with the cause. It stays eligible from its first export until 30 days after it expires.",
+        "The certificate is renewed when the call returns, or the call fails with the cause. It stays eligible from its first export until 30 days after it expires. It can have 100 unrevoked predecessors.",
     ),
     (
         "RequestCertificate",
@@ -162,7 +162,7 @@ const DIFFERENCES: &[(&str, &str)] = &[
     ),
     (
         "RevokeCertificate",
-        "Revokes the certificate and its last 100 predecessors at its private CA. CERTIFICATE_HOLD and REMOVE_FROM_CRL are refused.",
+        "Revokes the certificate and its predecessors at its private CA. CERTIFICATE_HOLD and REMOVE_FROM_CRL are refused.",
     ),
     (
         "SearchCertificates",

@@ -26,6 +26,8 @@ const PAGE_SIZE: usize = 100;
 const NAMES_SHOWN: usize = 2;
 /// Separates the ARN of a CA from the serial number in the ARN of a certificate.
 const ARN_SEPARATOR: &str = "/certificate/";
+/// The tag that names a CA's adopted key. Any other key has the id of its CA.
+const KEY_TAG: &str = "strongroom:key";
 
 #[derive(clap::Args)]
 pub(super) struct Search {
@@ -144,8 +146,37 @@ pub(super) fn revoke(arguments: &Revocation) -> Result<(), Failed> {
     let crl = "/CertificateAuthority/RevocationConfiguration/CrlConfiguration/Enabled";
     if described.is_ok_and(|it| it.pointer(crl) == Some(&Value::Bool(false))) {
         output::note("  the CA publishes no CRL, so clients still accept the certificate");
+    } else if let Some((key, state)) = unusable_key(&mut customer, authority) {
+        let (key, state) = (printable(&key), printable(&state));
+        output::note(&format!(
+            "  the CA's key {key} is {state}, so clients still accept the certificate; enable the \
+             key to publish a new CRL"
+        ));
     }
     Ok(())
+}
+
+/// Returns the ARN and the state of the CA's key, if the caller may see that it is not enabled.
+fn unusable_key(customer: &mut Customer, authority: &str) -> Option<(String, String)> {
+    let input = json!({ "CertificateAuthorityArn": authority });
+    let listed = customer.try_call("ListTags", &input).unwrap_or_default();
+    let mut tags = listed
+        .get("Tags")
+        .and_then(Value::as_array)
+        .into_iter()
+        .flatten();
+    let adopted = tags.find(|tag| tag.get("Key").and_then(Value::as_str) == Some(KEY_TAG));
+    let key = match adopted {
+        Some(tag) => tag.get("Value")?.as_str()?,
+        None => authority.rsplit_once('/')?.1,
+    };
+    customer.switch_to(Service::KMS).ok()?;
+    let described = customer
+        .try_call("DescribeKey", &json!({ "KeyId": key }))
+        .ok()?;
+    let arn = text(&described, "/KeyMetadata/Arn").ok()?;
+    let state = text(&described, "/KeyMetadata/KeyState").ok()?;
+    (state != "Enabled").then_some((arn, state))
 }
 
 fn arn_of_serial(customer: &mut Customer, serial: &str) -> Result<String, Failed> {

@@ -22,7 +22,7 @@ use crate::acm_pca::queries::CertificateWrites;
 use crate::acm_pca::records::PermissionRecord;
 use crate::acm_pca::storage_quota::Charge;
 
-/// The number of replaced certificates that a revocation includes. One commit revokes them all.
+/// The maximum number of replaced certificates that are not revoked. One commit revokes them all.
 const PREDECESSORS_MAX: usize = 100;
 
 /// A renewal that has passed every check that needs no key.
@@ -65,7 +65,8 @@ impl Plan {
         let internal = |failure: Failure| Obstacle(FailureReason::Other, failure);
         let requested = record.requested.as_ref();
         let requested = requested.ok_or(Cause::Invariant("an imported certificate is eligible"));
-        let name = &requested.map_err(|cause| internal(cause.into()))?.authority;
+        let requested = requested.map_err(|cause| internal(cause.into()))?;
+        let name = &requested.authority;
         let arn = authority::arn(name);
         let authority = authority::read(kms, name)
             .map_err(internal)?
@@ -86,6 +87,14 @@ impl Plan {
                 let failure = refuse_with(KmsException::AccessDenied, message);
                 Obstacle(FailureReason::PcaAccessDenied, failure)
             })?;
+        if requested.unrevoked(kms).map_err(internal)?.len() > PREDECESSORS_MAX {
+            let message = format!(
+                "The certificate has {PREDECESSORS_MAX} predecessors that are not revoked. Revoke \
+                 one with `strongroom ca revoke`, or request a new certificate."
+            );
+            let failure = invalid(message).into();
+            return Err(Obstacle(FailureReason::PcaLimitExceeded, failure));
+        }
         let details = record.details().map_err(internal)?;
         let hosts: Vec<String> = details.hosts().map(str::to_owned).collect();
         issuing::check(kms, &authority.record, &hosts).await?;
@@ -111,8 +120,7 @@ impl Plan {
         let issued = issuing::issue(call, &self.authority, &arn, &self.hosts, &pair).await?;
         if let Some(requested) = &mut stored.record.requested {
             let replaced = requested.unrevoked(call.kms)?.into_iter();
-            let replaced = replaced.take(PREDECESSORS_MAX).map(|it| it.serial.into());
-            requested.predecessors = replaced.collect();
+            requested.predecessors = replaced.map(|it| it.serial.into()).collect();
             requested.serial = issued.serial;
             requested.renewal = Some(RenewalRecord {
                 time: issued.content.obtained,

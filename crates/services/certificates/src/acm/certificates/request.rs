@@ -95,9 +95,11 @@ impl Operation for RequestCertificate {
 
     // ACM User Guide, "Use condition keys with ACM".
     fn condition_keys<'i>(input: &'i Self::Input, index: usize, keys: &mut Keys<'i>) {
-        if index == AUTHORITY_TARGET {
-            resources::issuer_keys(authority_arn(input), keys);
-            return;
+        // The CA gets ACM's keys too, so that a policy can allow acm-pca:IssueCertificate for this
+        // operation without allowing a direct call, which may have any name.
+        match index {
+            AUTHORITY_TARGET => resources::issuer_keys(authority_arn(input), keys),
+            _ => tags::condition_keys(input.tags.as_ref(), keys),
         }
         let options = options(input);
         let export = options.export.unwrap_or(CertificateExport::Enabled);
@@ -117,7 +119,6 @@ impl Operation for RequestCertificate {
             "acm:certificatetransparencylogging",
             logging.map(|it| it.as_str()),
         );
-        tags::condition_keys(input.tags.as_ref(), keys);
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<Self::Output, Failure> {

@@ -192,6 +192,16 @@ impl ManagedRecord {
         })
     }
 
+    /// Returns whether only the lack of an export makes it ineligible for renewal.
+    pub(super) fn awaits_export(&self, kms: &Kms) -> Result<bool, Failure> {
+        let requested = self.requested.as_ref();
+        let is_pending = requested.is_some_and(|it| it.is_exportable && !it.is_exported);
+        Ok(is_pending
+            && !self.is_obsolete(kms)
+            && !self.is_orphan(kms)?
+            && self.revocation(kms)?.is_none())
+    }
+
     /// Returns the time and the cause of its last renewal, if that failed.
     pub(super) fn renewal_failure(&self) -> Option<(UnixMillis, &RenewalFailureRecord)> {
         let renewal = self.requested.as_ref()?.renewal.as_ref()?;

@@ -120,18 +120,20 @@ async fn round(kms: &Kms, visit: &mut (dyn FnMut(&ManagedRecord) + Send)) -> Res
     }
 }
 
-fn is_due(kms: &Kms, record: &ManagedRecord) -> Result<bool, Failure> {
-    let (now, end) = (
-        kms.env.clock.now(),
-        UnixMillis::from(record.content.expires),
-    );
+fn is_in_renewal_period(record: &ManagedRecord, now: UnixMillis) -> bool {
+    let end = UnixMillis::from(record.content.expires);
     let lead = RENEWAL_LEAD.min(end.since(record.content.obtained.into()) / 3);
+    end <= now.plus(lead)
+}
+
+fn is_due(kms: &Kms, record: &ManagedRecord) -> Result<bool, Failure> {
+    let now = kms.env.clock.now();
     let is_waiting = record.renewal_failure().is_some_and(|(time, failure)| {
         let is_costly = failure.reason == FailureReason::PcaRequestFailed.as_str();
         is_costly && (time..time.plus(RETRY_DELAY)).contains(&now)
     });
     // A clock that has jumped ahead would produce certificates that are not yet valid.
-    let is_time = end <= now.plus(lead) && !is_waiting && !kms.is_time_held();
+    let is_time = is_in_renewal_period(record, now) && !is_waiting && !kms.is_time_held();
     Ok(is_time && record.ineligibility(kms)?.is_none())
 }
 
@@ -247,6 +249,11 @@ fn finding(kms: &Kms, record: &ManagedRecord) -> Result<Option<Finding>, Failure
         None if is_expiring && record.requested.is_none() => Condition::ImportedCertificateExpiring.found(
             format!("the imported certificate {}", expiry()),
             "import its successor with `aws acm import-certificate --certificate-arn`, or delete it",
+        ),
+        // A restore can forget the export of a certificate that a host serves.
+        None if is_in_renewal_period(record, now) && record.awaits_export(kms)? => Condition::CertificateRenewalFailed.found(
+            format!("{} and is not renewed, because no export is recorded", expiry()),
+            "export it with `aws acm export-certificate` if a host uses it, or delete it",
         ),
         Some(_) | None => return Ok(None),
     };
