@@ -4,6 +4,7 @@
 
 use std::fmt;
 use std::io::{self, ErrorKind};
+use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
@@ -45,6 +46,8 @@ const SLOW_LOCKED_RETRIES_MAX: u32 = 7;
 const SLOW_RETRY_DELAY: Duration = Duration::from_millis(250);
 /// The timeout of the handshake that tells a slow command from a server that hangs.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
+/// How often a client in use renews its ticket, which restores a login for only 12 hours.
+const TICKET_RENEWAL_MILLIS: u64 = 60 * 60 * 1000;
 
 /// A client for the HSMs of one cluster.
 pub struct Hsm {
@@ -58,6 +61,8 @@ pub struct Hsm {
     certified_key: OnceLock<Vec<u8>>,
     /// The ticket with which new connections join the application. It is empty before the first.
     ticket: Mutex<Arc<Secret<Vec<u8>>>>,
+    /// When the ticket was last due for renewal, by the system clock, as is its expiry.
+    renewed_millis: AtomicI64,
     /// The time of the last successful availability check.
     last_available: Mutex<Option<Instant>>,
     /// Held while connecting, because two concurrent first connections would start two
@@ -138,6 +143,7 @@ impl Hsm {
             current: Mutex::default(),
             certified_key: OnceLock::new(),
             ticket: Mutex::new(Arc::new(Secret::new(Vec::new()))),
+            renewed_millis: AtomicI64::new(SystemClock.now().0),
             last_available: Mutex::default(),
             connecting: Mutex::default(),
             connect_error: Mutex::default(),
@@ -162,7 +168,9 @@ impl Hsm {
             let mut connection = self.connection()?;
             match connection.round_trip(request.expose(), |at| self.is_responsive(at)) {
                 Ok(reply) => {
-                    self.release(connection);
+                    if self.renew_ticket(&mut connection).is_ok() {
+                        self.release(connection);
+                    }
                     return decode_reply(reply.expose());
                 }
                 // The idle connection was dead: the HSM closed it or has restarted.
@@ -179,6 +187,40 @@ impl Hsm {
             }
         }
         Err(ClientError::Unreachable)
+    }
+
+    /// Renews the ticket if that is due. Otherwise a client that opens no new connection would lose
+    /// its login at the next failover.
+    fn renew_ticket(&self, connection: &mut Connection) -> Result<(), Disconnect> {
+        let now = SystemClock.now().0;
+        if now.abs_diff(self.renewed_millis.load(Ordering::Relaxed)) < TICKET_RENEWAL_MILLIS {
+            return Ok(());
+        }
+        self.renewed_millis.store(now, Ordering::Relaxed);
+        let ticket = Arc::clone(&lock(&self.ticket));
+        // A discarded login must stay discarded.
+        if ticket.expose().is_empty() {
+            return Ok(());
+        }
+        // A repeated greeting describes the application that the connection already has.
+        let request = encode_request(&api::Greet {
+            version: api::VERSION,
+            ticket: &[],
+        });
+        let reply = connection.round_trip(request.expose(), |at| self.is_responsive(at))?;
+        if let Ok(mut greeting) = decode_reply::<api::Greeting>(reply.expose()) {
+            self.adopt_ticket(&ticket, &mut greeting);
+        }
+        Ok(())
+    }
+
+    /// Replaces the ticket `old` with the greeting's, unless a login or logout has replaced it.
+    fn adopt_ticket(&self, old: &Arc<Secret<Vec<u8>>>, greeting: &mut api::Greeting) {
+        let fresh = std::mem::replace(&mut greeting.state.ticket, Secret::new(Vec::new()));
+        let mut current = lock(&self.ticket);
+        if Arc::ptr_eq(&current, old) {
+            *current = Arc::new(fresh);
+        }
     }
 
     /// Whether the client can fail over to another server.
@@ -447,13 +489,7 @@ impl Hsm {
             let enabled = connection.detect_failures();
             enabled.map_err(|_| ClientError::Unreachable)?;
         }
-        let fresh = std::mem::replace(&mut greeting.state.ticket, Secret::new(Vec::new()));
-        // Keep the ticket of a login or logout that happened in the meantime.
-        let mut current = lock(&self.ticket);
-        if Arc::ptr_eq(&current, &ticket) {
-            *current = Arc::new(fresh);
-        }
-        drop(current);
+        self.adopt_ticket(&ticket, &mut greeting);
         Ok((connection, greeting))
     }
 
