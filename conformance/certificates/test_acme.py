@@ -176,13 +176,13 @@ def test_the_csr_must_match_the_order(endpoint: Endpoint) -> None:
 def test_a_key_is_recognized_in_any_point_form(endpoint: Endpoint, tmp_path: Path, form: str) -> None:
     def finalize(key: Key) -> Response:
         (tmp_path / "key").write_bytes(key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption()))
-        Shell(tmp_path).run(
+        shell.run(
             f"openssl ec -in key -conv_form {form} -out converted",
             f"openssl req -new -key converted -subj /CN={WEB} -outform DER -out csr",
         )
         return account.finalize(account.order(WEB), (tmp_path / "csr").read_bytes())
 
-    account, key = endpoint.account(), new_key()
+    account, key, shell = endpoint.account(), new_key(), Shell(tmp_path)
     leaf = x509.load_pem_x509_certificate(account.post(finalize(key).json["certificate"]).body)
     assert revoke(Account(endpoint.url), leaf).problem == "unauthorized"
     assert revoke(Account(endpoint.url, key), leaf).status == 200
