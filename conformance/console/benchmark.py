@@ -48,6 +48,7 @@ def search(console: Console, text: str, alias: str, *waits: Callable[[], object]
 
 def measure(console: Console, account: Account, keys: int) -> dict[str, float]:
     """The search for a substring is timed until it has read every alias."""
+    console.page.evaluate("location.hash = '#/us-east-1/keys'")
     console.field("Access key ID").fill(account.id)
     console.field("Secret access key").fill("test")
     first_page = seconds(lambda: console.page.keyboard.press("Enter"), console.settle)

@@ -11,6 +11,9 @@ def test_sign_in_create_a_key_and_schedule_its_deletion(console: Console, accoun
     keyboard.type(account.id)
     keyboard.press("Tab")
     keyboard.type("test\n")
+    expect(console.heading).to_have_text("Home")
+    console.settle()
+    tab_to(console, console.page.get_by_role("link", name="Customer managed keys"), "Enter")
     expect(console.main).to_contain_text("No keys")
     expect(console.heading).to_be_focused()
 

@@ -207,7 +207,13 @@ def test_rotation_and_its_last_failure(browser: Browser, tmp_path: Path) -> None
         eventually(lambda: is_recorded("TestRotationFailed", "1s"))
         console.click("Rotate now", "Rotate secret")
         eventually(lambda: is_recorded("RotationFailed", "10m"))
-        console.open("secrets/database?tab=rotation")
+
+        def count_overdue() -> int:
+            console.open("home")
+            return int(console.rows("Overdue rotations").count())
+
+        eventually(count_overdue)
+        console.rows("Overdue rotations").get_by_role("link").click()
         expect(console.rows("Events")).to_contain_text(["createSecret: ", "testSecret: "])
         expect(console.rows("Events").first).to_contain_text("Refused")
         expect(console.value("Rotation schedule")).to_have_text("rate(10 days)")

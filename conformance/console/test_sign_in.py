@@ -25,7 +25,8 @@ CALL = """async ([operation, input]) => {
 def test_one_click_signs_in_to_a_development_server(console: Console) -> None:
     assert console.accessibility_findings() == []
     console.button("Continue as development root").click()
-    expect(console.heading).to_have_text("Customer managed keys")
+    expect(console.heading).to_have_text("Home")
+    console.settle()
     console.page.get_by_role("button", name="Account: Root user").click()
     expect(console.value("Account ID")).to_have_text("000000000000")
     assert console.accessibility_findings() == []
@@ -47,9 +48,9 @@ def test_wrong_credentials_are_named_and_kept(console: Console, account: Account
 def test_tabs_share_a_session_that_is_never_stored(console: Console, account: Account) -> None:
     console.sign_in(account.root)
     second = console.new_tab()
-    expect(second.heading).to_have_text("Customer managed keys")
+    expect(second.heading).to_have_text("Home")
     second.page.reload()
-    expect(second.heading).to_have_text("Customer managed keys")
+    expect(second.heading).to_have_text("Home")
     assert console.page.evaluate(STORED) == ["", 0, 0, []]
     assert console.page.context.cookies() == []
     second.choose_from_account_menu("Sign out")
@@ -109,7 +110,7 @@ def test_an_openid_connect_token_signs_in(console: Console, account: Account) ->
     console.field("ID token").fill(identity_provider.token())
     console.button("Sign in").click()
     expect(console.page.get_by_role("button", name="Account: staff")).to_be_visible()
-    expect(console.alert).to_contain_text("assumed-role/staff/user-1 is not authorized")
+    expect(console.alert.first).to_contain_text("assumed-role/staff/user-1 is not authorized")
 
 
 def test_a_skewed_clock_is_named(console: Console, account: Account) -> None:
@@ -208,7 +209,7 @@ def test_a_sealed_server_is_named(browser: Browser, tmp_path: Path) -> None:
             assert console.button("Continue as development root").count() == 0
             server.unseal()
             console.button("Sign in").click()
-            expect(console.main).to_contain_text("No keys")
+            expect(console.main).to_contain_text("No keys pending deletion")
     finally:
         server.stop()
 

@@ -34,6 +34,7 @@ def of_key(address: str, shown: str, reader_needs: str | None) -> View:
 EXPLAIN = "explain?principal={contractor[Arn]}&action=kms:Decrypt&resource=alias/orders"
 POLICY = "policies/arn:aws:iam::{id}:policy%2Forders"
 VIEWS = {
+    "home": closed("home", "staging-2025", "strongroom:DescribeHealth"),
     "keys": View("keys", "release-signing", "kms:ListKeys", "kms:ListAliases"),
     "managed-keys": closed("managed-keys", "aws/secretsmanager", "kms:ListAliases"),
     "create-key": View("keys?create", "CloudHSM key store", None, None),

@@ -487,7 +487,7 @@ interface Responses {
   "strongroom:ExplainAccess": Explanation;
   "strongroom:ExplainDenial": { EventName: string; Message?: string; Denial?: RecordedDenial };
   "strongroom:ListAccess": { Principals: PrincipalAccess[] };
-  "strongroom:ListIssuedCertificates": { Certificates: IssuedCertificate[] };
+  "strongroom:ListIssuedCertificates": { Certificates: IssuedCertificate[]; NextMarker?: string };
   "sts:DecodeAuthorizationMessage": { DecodedMessage: string };
   "tag:GetResources": { ResourceTagMappingList: { ResourceARN: string }[] };
 }

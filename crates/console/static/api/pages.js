@@ -82,6 +82,17 @@ export function cachePages(source) {
 }
 
 /**
+ * A list whose items are already known.
+ * @template T
+ * @param {T[]} items
+ * @returns {AsyncGenerator<T[], T[]>}
+ */
+// eslint-disable-next-line require-yield -- The last page is the return value.
+export async function* onePage(items) {
+  return items;
+}
+
+/**
  * Yields the pages of `first`, then those of `second`.
  * @template T
  * @param {AsyncGenerator<T[], T[]>} first

@@ -25,17 +25,18 @@ const PAGES = [
 /**
  * Returns the address of a resource's page, if it has one. Of other accounts, only keys and secrets have pages.
  * @param {string} text An ARN.
+ * @param {import("./router.js").Query} [query]
  */
-export function resourceHref(text) {
+export function resourceHref(text, query = {}) {
   const arn = parseArn(text);
   if (!arn) return undefined;
   const region = arn.region || route().region;
   const isForeign = arn.account !== "" && arn.account !== session().account;
-  if (arn.service === "secretsmanager") return href(["secrets", text], {}, region);
-  if (isForeign) return arn.service === "kms" ? href(["keys", text], {}, region) : undefined;
+  if (arn.service === "secretsmanager") return href(["secrets", text], query, region);
+  if (isForeign) return arn.service === "kms" ? href(["keys", text], query, region) : undefined;
   for (const [section, pattern] of PAGES) {
     const id = pattern.exec(`${arn.service}:${arn.resource}`)?.[1];
-    if (id) return href([section, id], {}, region);
+    if (id) return href([section, id], query, region);
   }
   return undefined;
 }

@@ -9,6 +9,7 @@
 
 /** @type {[group: string, sections: Section[]][]} */
 export const NAVIGATION = [
+  ["Overview", [{ name: "home", label: "Home", icon: "home" }]],
   [
     "Key management",
     [
@@ -54,6 +55,7 @@ export const NAVIGATION = [
  * @type {Record<string, (id: string) => Promise<Child>>}
  */
 const VIEWS = {
+  home: async () => (await import("../views/home.js")).homePage(),
   keys: async () => (await import("../views/keys/list.js")).customerKeys(),
   "keys?create": async () => (await import("../views/keys/wizard.js")).createKeyWizard(),
   "keys/*": async (id) => (await import("../views/keys/detail.js")).keyPage(id),
@@ -106,7 +108,9 @@ const VIEWS = {
  * Returns the section and the view of an address. Either is undefined if the address is unknown.
  * @param {{ path: string[], query: URLSearchParams }} route
  */
-export function resolve({ path: [name = "keys", id, ...rest], query }) {
+export function resolve({ path, query }) {
+  // Bookmarks of key searches can have a query but no path.
+  const [name = query.size > 0 ? "keys" : "home", id, ...rest] = path;
   const pattern = id ? [name, "*", ...rest].join("/") : name + (query.has("create") ? "?create" : "");
   const section = NAVIGATION.flatMap(([, sections]) => sections).find((candidate) => candidate.name === name);
   return { section, id, view: Object.hasOwn(VIEWS, pattern) ? () => VIEWS[pattern](id) : undefined };

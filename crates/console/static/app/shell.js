@@ -38,7 +38,7 @@ export function createShell(config) {
     const mine = ++generation;
     const target = resolve(route());
     toggle.ariaExpanded = "false";
-    home.href = href(["keys"]);
+    home.href = href(["home"]);
     fill(region, regionMenu());
     fill(sidebar, navigation(target.section), h("p", { class: "version" }, `Version ${config.version}`));
     fill(flashArea);

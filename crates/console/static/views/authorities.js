@@ -34,10 +34,7 @@ export function authorityList() {
     label: "Certificate authorities",
     searchLabel: "Search certificate authorities",
     columns: [
-      [
-        "Subject",
-        (ca) => [link(authorityName(ca), href(["authorities", idOf(ca)])), h("small", { class: "mono" }, idOf(ca))],
-      ],
+      ["Subject", (ca) => [link(authorityName(ca), authorityHref(ca)), h("small", { class: "mono" }, idOf(ca))]],
       ["Type", (ca) => humanize(ca.Type), "nowrap"],
       ["Status", (ca) => stateBadge(ca.Status)],
       ["Key algorithm", (ca) => ca.CertificateAuthorityConfiguration.KeyAlgorithm, "nowrap"],
@@ -118,6 +115,12 @@ export async function authorityPage(id) {
 
 /** @param {CertificateAuthority} ca */
 const idOf = (ca) => ca.Arn.split("/")[1];
+
+/**
+ * @param {CertificateAuthority} ca
+ * @param {import("../app/router.js").Query} [query]
+ */
+export const authorityHref = (ca, query) => href(["authorities", idOf(ca)], query);
 
 /** @param {CertificateAuthority} ca */
 export function authorityName(ca) {

@@ -1,32 +1,72 @@
 // The health conditions of the server and of this account's resources.
 
 import { call } from "../../api/client.js";
-import { card, emptyState, muted, page, status } from "../../ui/content.js";
+import { resourceHref } from "../../app/links.js";
+import { href } from "../../app/router.js";
+import { link } from "../../ui/buttons.js";
+import { card, emptyState, muted, notice, page, status } from "../../ui/content.js";
 import { h } from "../../ui/dom.js";
 import { loaded } from "../../ui/loading.js";
 import { table } from "../../ui/table.js";
 
+/** DescribeHealth returns at most this many resources for each condition. */
+const RESOURCES_MAX = 100;
+
 /** @type {import("../../ui/table.js").Column<HealthCondition>[]} */
-const COLUMNS = [
+export const CONDITION_COLUMNS = [
   [
     "Severity",
     ({ Severity }) => (Severity === "critical" ? status("danger", "Critical") : status("warning", "Warning")),
   ],
   ["Condition", ({ Name, Summary }) => [h("strong", {}, Summary), h("small", { class: "mono" }, Name)]],
-  ["Cause", ({ Cause }) => Cause ?? muted("Shown only to the server's operator")],
+  ["Cause", causeCell],
   ["Next step", ({ NextStep }) => withCode(NextStep)],
 ];
 
 export function healthPage() {
   return page(
     { title: "Health", description: "What needs attention on this server, and in all Regions of this account." },
-    card(loaded(conditions)),
+    card(loaded(conditionTable)),
   );
 }
 
-async function conditions() {
+async function conditionTable() {
   const { Conditions } = await call("strongroom:DescribeHealth");
-  return table("Health conditions", COLUMNS, Conditions, emptyState("Nothing needs attention"));
+  return [
+    omissionNotice(Conditions),
+    table("Health conditions", CONDITION_COLUMNS, Conditions, emptyState("Nothing needs attention")),
+  ];
+}
+
+/** Names the conditions whose resources the server may have cut off. @param {HealthCondition[]} conditions */
+export function omissionNotice(conditions) {
+  const names = [...Map.groupBy(conditions, ({ Name }) => Name)].flatMap(([name, group]) =>
+    group.length >= RESOURCES_MAX ? [name] : [],
+  );
+  const text = `The server lists only the first ${RESOURCES_MAX} resources of ${names.join(", ")}.`;
+  return names.length > 0 && notice("info", "This list may be incomplete", text);
+}
+
+/** @param {HealthCondition} condition */
+function causeCell({ Name, Cause }) {
+  if (!Cause) return muted("Shown only to the server's operator");
+  const address = remedyHref(Name, Cause);
+  return address ? link(Cause, address) : Cause;
+}
+
+/**
+ * Returns the address of the affected resource, if it has a page. Only the text of the cause names it.
+ * @param {string} name
+ * @param {string} cause
+ */
+function remedyHref(name, cause) {
+  const query = { tab: /_rotation_|^key_material_/.test(name) ? "rotation" : undefined };
+  const [, kind, id, region] = /the (secret|custom key store) (\S+) of account \d+ in (\S+)/.exec(cause) ?? [];
+  if (kind) return href(kind === "secret" ? ["secrets", id] : ["key-stores"], query, region);
+  // The cause does not name the Region of a cluster.
+  const cluster = name.startsWith("hsm_") && /\bcluster-\w+/.exec(cause)?.[0];
+  if (cluster) return href(["clusters", cluster]);
+  return resourceHref(/arn:[^\s,]*[^\s,:]/.exec(cause)?.[0] ?? "", query);
 }
 
 /** Formats the commands between backticks. @param {string} text */

@@ -1,0 +1,233 @@
+// What needs attention. Each section makes a bounded number of calls, and is empty only after a complete search.
+
+import { call } from "../api/client.js";
+import { isNotFound } from "../api/error.js";
+import { mapPages, onePage, splitPages } from "../api/pages.js";
+import { href, reload } from "../app/router.js";
+import { link } from "../ui/buttons.js";
+import { mono, note, notice, page, panel, stateBadge, status } from "../ui/content.js";
+import { h } from "../ui/dom.js";
+import { refreshButton } from "../ui/filters.js";
+import { DAY_SECONDS, dateTime, nowSeconds, number, relativeTime } from "../ui/format.js";
+import { lazy, loaded, shared } from "../ui/loading.js";
+import { unknown } from "../ui/problem.js";
+import { pagedTable } from "../ui/table.js";
+import { resourcesOf } from "./audit/events.js";
+import { eventPages } from "./audit/lookup.js";
+import { authorityHref, authorityName, authorityPages } from "./authorities.js";
+import { isPendingDeletion, listAliases, shortAlias } from "./keys/key.js";
+import { alarmBadge, alarmPages, describeCondition } from "./monitoring/alarms.js";
+import { CONDITION_COLUMNS, omissionNotice } from "./monitoring/health.js";
+
+/** @typedef {{ id: string, key?: Key, error?: unknown }} KeyRow */
+/** @typedef {{ ca: CertificateAuthority, found?: Responses["strongroom:ListIssuedCertificates"], error?: unknown }} AuthorityRow */
+
+const ROWS_PER_PAGE = 5;
+/** A section pauses after this many steps of its search, until the user continues it. */
+const STEPS_MAX = 4;
+/** KMS cannot list keys by state, so each key costs a call. */
+const KEYS_MAX = 100;
+const PENDING_WINDOW_DAYS_MAX = 30;
+const AUTHORITIES_PER_STEP = 10;
+const EXPIRY_DAYS = 30;
+
+export function homePage() {
+  const health = shared(async () => (await call("strongroom:DescribeHealth")).Conditions);
+  return page(
+    { title: "Home", description: "What needs attention.", actions: refreshButton(reload) },
+    panel(
+      {
+        title: "Health conditions",
+        description: "Of the server, and of this account in all Regions. Rotations are listed below.",
+      },
+      loaded(() => health().then(otherConditions)),
+    ),
+    panel({ title: "Alarms", description: "In this Region." }, alarms()),
+    panel({ title: "Keys pending deletion", description: "In this Region." }, loaded(pendingKeys)),
+    panel(
+      { title: "Overdue rotations", description: "Of keys and secrets in all Regions." },
+      loaded(() => health().then(overdueRotations)),
+    ),
+    panel(
+      {
+        title: "Expiring certificates",
+        description: "Issued by this Region's general-purpose CAs, even if already replaced.",
+      },
+      expiringCertificates(),
+    ),
+  );
+}
+
+/**
+ * @template T
+ * @param {string} label
+ * @param {import("../ui/table.js").Column<T>[]} columns
+ * @param {() => AsyncGenerator<T[], T[]>} source
+ * @param {Child} empty
+ */
+function shortList(label, columns, source, empty) {
+  return pagedTable({ label, columns, source, empty: () => empty, pageSize: ROWS_PER_PAGE, requestsMax: STEPS_MAX })
+    .element;
+}
+
+/** @param {string} text */
+const allClear = (text) => status("success", text);
+
+/** @param {HealthCondition} condition */
+const isRotation = ({ Name }) => Name.endsWith("_rotation_overdue");
+
+/** @param {HealthCondition[]} conditions */
+function otherConditions(conditions) {
+  return conditionList(
+    "Health conditions",
+    conditions.filter((condition) => !isRotation(condition)),
+    allClear("No health conditions"),
+  );
+}
+
+/** @param {HealthCondition[]} conditions */
+function overdueRotations(conditions) {
+  // The server reports these conditions if it cannot check a service, or cannot read the timers of keys.
+  const obstacle = conditions.find(({ Name, Cause }) => !Cause && ["job_failing", "deletion_held"].includes(Name));
+  return [
+    obstacle && notice("warning", "This list may be incomplete", `The server reports ${obstacle.Name}.`),
+    conditionList("Overdue rotations", conditions.filter(isRotation), !obstacle && allClear("No overdue rotations")),
+  ];
+}
+
+/**
+ * @param {string} label
+ * @param {HealthCondition[]} conditions
+ * @param {Child} empty
+ */
+function conditionList(label, conditions, empty) {
+  return [omissionNotice(conditions), shortList(label, CONDITION_COLUMNS, () => onePage(conditions), empty)];
+}
+
+function alarms() {
+  return shortList(
+    "Alarms",
+    [
+      ["Name", (alarm) => link(alarm.AlarmName, href(["alarms", alarm.AlarmName]))],
+      ["State", alarmBadge, "nowrap"],
+      ["Condition", describeCondition],
+      ["Since", (alarm) => dateTime(alarm.StateUpdatedTimestamp)],
+    ],
+    () => alarmPages({ StateValue: "ALARM" }),
+    allClear("No alarm is firing"),
+  );
+}
+
+async function pendingKeys() {
+  const { Keys, Truncated } = await call("kms:ListKeys", { Limit: KEYS_MAX });
+  /** @type {(ids: () => AsyncGenerator<string[], string[]>, empty: Child) => Child} */
+  const list = (ids, empty) =>
+    shortList(
+      "Keys pending deletion",
+      [
+        ["Key", keyCell],
+        ["Status", ({ key, error }) => (key ? stateBadge(key.KeyState) : unknown(error))],
+        ["Deletion date", ({ key }) => key?.DeletionDate && expiry(key.DeletionDate)],
+      ],
+      () => mapPages(ids(), describePending),
+      empty,
+    );
+  if (!Truncated) return list(() => onePage(Keys.map((key) => key.KeyId)), allClear("No keys pending deletion"));
+  const scope = `This Region has more than ${KEYS_MAX} keys, so only those with a ScheduleKeyDeletion event in the last ${PENDING_WINDOW_DAYS_MAX} days are checked. That misses the keys of deleted CAs, and primary keys that waited longer for their replicas.`;
+  return [
+    notice("info", "This list may be incomplete", scope),
+    list(scheduledKeys, note("None found in the event history.")),
+  ];
+}
+
+/** Yields the ID of each key whose deletion was recently scheduled, once. */
+function scheduledKeys() {
+  const start = Math.floor(nowSeconds()) - PENDING_WINDOW_DAYS_MAX * DAY_SECONDS;
+  const events = eventPages(
+    { attribute: "EventName", value: "ScheduleKeyDeletion", start },
+    ({ record }) => !record.errorCode,
+  );
+  const seen = new Set();
+  return mapPages(events, (found) =>
+    found
+      .flatMap(resourcesOf)
+      .flatMap((name) => /:key\/(.+)/.exec(name)?.[1] ?? [])
+      .filter((id) => !seen.has(id) && seen.add(id)),
+  );
+}
+
+/**
+ * Returns the keys that are pending deletion, earliest first, and then those that cannot be described.
+ * @param {string[]} ids
+ */
+async function describePending(ids) {
+  /** @type {KeyRow[]} */
+  const rows = await Promise.all(
+    ids.map((id) =>
+      call("kms:DescribeKey", { KeyId: id }).then(
+        ({ KeyMetadata }) => ({ id, key: KeyMetadata }),
+        (error) => ({ id, error }),
+      ),
+    ),
+  );
+  /** @param {KeyRow} row */
+  const order = ({ key }) => key?.DeletionDate ?? Number.MAX_SAFE_INTEGER - (key ? 1 : 0);
+  return rows
+    .filter(({ key, error }) => (key ? isPendingDeletion(key) : !isNotFound(error)))
+    .sort((a, b) => order(a) - order(b));
+}
+
+/** Without permission to list aliases, the key is shown by its ID. @param {KeyRow} row */
+function keyCell({ id, key }) {
+  const aliases = key ? listAliases(id).catch(() => []) : Promise.resolve([]);
+  const name = aliases.then(([alias]) => link(alias ? shortAlias(alias.AliasName) : mono(id), href(["keys", id])));
+  return [lazy(name), key?.Description && h("small", { class: "clamped", title: key.Description }, key.Description)];
+}
+
+function expiringCertificates() {
+  const filter = { state: "ISSUED", days: String(EXPIRY_DAYS) };
+  return shortList(
+    "Expiring certificates",
+    [
+      ["Certificate authority", ({ ca }) => link(authorityName(ca), authorityHref(ca, filter))],
+      [
+        `Expiring in ${EXPIRY_DAYS} days`,
+        ({ found, error }) =>
+          found ? `${number(found.Certificates.length)}${found.NextMarker ? "+" : ""}` : unknown(error),
+      ],
+      [
+        "First to expire",
+        ({ found }) =>
+          found?.Certificates.slice(0, 1).map((first) => first.Subject || first.SubjectAlternativeNames[0]),
+      ],
+      ["Expiration date", ({ found }) => found?.Certificates.slice(0, 1).map((first) => expiry(first.NotAfter))],
+    ],
+    () => mapPages(splitPages(authorityPages(), AUTHORITIES_PER_STEP), findExpiring),
+    allClear(`No certificate expires within ${EXPIRY_DAYS} days`),
+  );
+}
+
+/**
+ * Returns the CAs that have expiring certificates, or that cannot be searched.
+ * @param {CertificateAuthority[]} authorities
+ */
+async function findExpiring(authorities) {
+  const now = Math.floor(nowSeconds());
+  const filter = { State: "ISSUED", ExpiresAfter: now, ExpiresBefore: now + EXPIRY_DAYS * DAY_SECONDS + 1 };
+  /** @type {AuthorityRow[]} */
+  const rows = await Promise.all(
+    authorities
+      // Every certificate of a short-lived CA expires within a week.
+      .filter((ca) => ca.Status !== "DELETED" && ca.UsageMode !== "SHORT_LIVED_CERTIFICATE")
+      .map((ca) =>
+        call("strongroom:ListIssuedCertificates", { CertificateAuthorityArn: ca.Arn, ...filter }).then(
+          (found) => ({ ca, found }),
+          (error) => ({ ca, error }),
+        ),
+      ),
+  );
+  return rows.filter(({ found }) => !found || found.Certificates.length > 0 || found.NextMarker);
+}
+
+/** @param {number} time */
+const expiry = (time) => [dateTime(time), h("small", {}, relativeTime(time))];
