@@ -164,11 +164,13 @@ impl Hsm {
         if request.expose().len() > PREFIX_BYTES + FRAME_LENGTH_MAX {
             return Err(ErrorCode::DeviceMemory.into());
         }
+        // Taken before the connection, so that renewing it cannot undo a concurrent logout.
+        let due = self.due_ticket();
         for _ in 0..ATTEMPTS_MAX {
             let mut connection = self.connection()?;
             match connection.round_trip(request.expose(), |at| self.is_responsive(at)) {
                 Ok(reply) => {
-                    if self.renew_ticket(&mut connection).is_ok() {
+                    if due.is_none_or(|old| self.renew_ticket(&mut connection, &old).is_ok()) {
                         self.release(connection);
                     }
                     return decode_reply(reply.expose());
@@ -189,19 +191,24 @@ impl Hsm {
         Err(ClientError::Unreachable)
     }
 
-    /// Renews the ticket if that is due. Otherwise a client that opens no new connection would lose
-    /// its login at the next failover.
-    fn renew_ticket(&self, connection: &mut Connection) -> Result<(), Disconnect> {
+    /// Returns the ticket if its renewal is due. Without renewals, a client that opens no new
+    /// connection would lose its login at the next failover.
+    fn due_ticket(&self) -> Option<Arc<Secret<Vec<u8>>>> {
         let now = SystemClock.now().0;
         if now.abs_diff(self.renewed_millis.load(Ordering::Relaxed)) < TICKET_RENEWAL_MILLIS {
-            return Ok(());
+            return None;
         }
         self.renewed_millis.store(now, Ordering::Relaxed);
         let ticket = Arc::clone(&lock(&self.ticket));
         // A discarded login must stay discarded.
-        if ticket.expose().is_empty() {
-            return Ok(());
-        }
+        (!ticket.expose().is_empty()).then_some(ticket)
+    }
+
+    fn renew_ticket(
+        &self,
+        connection: &mut Connection,
+        old: &Arc<Secret<Vec<u8>>>,
+    ) -> Result<(), Disconnect> {
         // A repeated greeting describes the application that the connection already has.
         let request = encode_request(&api::Greet {
             version: api::VERSION,
@@ -209,7 +216,7 @@ impl Hsm {
         });
         let reply = connection.round_trip(request.expose(), |at| self.is_responsive(at))?;
         if let Ok(mut greeting) = decode_reply::<api::Greeting>(reply.expose()) {
-            self.adopt_ticket(&ticket, &mut greeting);
+            self.adopt_ticket(old, &mut greeting);
         }
         Ok(())
     }
