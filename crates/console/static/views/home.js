@@ -1,4 +1,5 @@
-// What needs attention. Each section makes a bounded number of calls, and is empty only after a complete search.
+// The home page: health conditions, alarms, pending deletions, overdue rotations and expiring certificates.
+// Each section makes a bounded number of calls, and is empty only after a complete search.
 
 import { call } from "../api/client.js";
 import { isNotFound } from "../api/error.js";
