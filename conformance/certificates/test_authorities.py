@@ -1,6 +1,5 @@
 """The life cycle of a CA, and the protection of its key."""
 
-import time
 from collections.abc import Callable
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
@@ -194,17 +193,17 @@ def test_states(pca: Client, crls: str) -> None:
     root.issue()
 
 
-def test_an_expired_root_is_renewed(pca: Client) -> None:
-    root = Authority.pending(pca, "Root")
-    root.install(
-        root.issue(root.csr(), "RootCACertificate", Validity={"Type": "ABSOLUTE", "Value": int(time.time()) + 4})
-    )
-    expired = root.certificate()
-    until(root.describe, lambda found: found["Status"] == "EXPIRED")
-    with refused("InvalidState", "EXPIRED"):
-        root.issue()
-    root.install(root.issue(root.csr(), "RootCACertificate", Validity=days(9)))
-    root.issue().verify_directly_issued_by(expired)
+def test_an_expired_root_is_renewed(tmp_path: Path, account: str) -> None:
+    with running(tmp_path) as api:
+        root = Authority.pending(client(api, "acm-pca", account), "Root")
+        root.install(root.issue(root.csr(), "RootCACertificate", Validity=days(1)))
+        expired = root.certificate()
+        advance(api, 2)
+        assert root.describe()["Status"] == "EXPIRED"
+        with refused("InvalidState", "EXPIRED"):
+            root.issue()
+        root.install(root.issue(root.csr(), "RootCACertificate", Validity=days(9)))
+        root.issue().verify_directly_issued_by(expired)
 
 
 def test_bad_imports_are_refused(root: Authority, pca: Client) -> None:

@@ -173,6 +173,8 @@ def test_any_node_confirms_the_leader_s_clock_for_all(nodes: Nodes) -> None:
     clocks[follower.name].set_ahead(2 * DAY)
     assert "correct the wrong one first" in follower.command("domain", "confirm-clock", status=1)
     clocks[leader.name].set_ahead(2 * DAY)
+    for node in nodes:
+        node.ends("node_clocks_differ")
     assert all("clock" in node.status() for node in nodes)
     follower.command("domain", "confirm-clock")
     eventually(lambda: all("clock" not in node.status() for node in nodes))

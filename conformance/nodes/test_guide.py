@@ -178,6 +178,9 @@ def disarm_the_space_alarm(site: Site) -> None:
     fill = "for _ in {1..99}; do head -c 1000000 /dev/zero | etcdctl put /filler; done"
     assert "space exceeded" in a.attempt(site.etcdctl() + fill).stderr
     assert "NOSPACE" in site.follow(a, "alarm disarm")
+    # Nodes read etcd's usage every two seconds.
+    for machine in site:
+        wait(machine, f"! (strongroom status --config {CONFIG} || true) | grep etcd_full")
 
 
 def revoke_the_credential(site: Site) -> None:

@@ -43,7 +43,7 @@ def test_a_leader_with_a_wrong_clock_neither_leads_nor_serves(nodes: Nodes) -> N
     key = kms.create_key()["KeyMetadata"]["Arn"]
     clocks[leader].set_ahead(2 * HOUR)
     leader.reports("node_clock_wrong")
-    assert leader.name in followers[0].reports("node_clocks_differ")["cause"]
+    followers[0].reports("node_clocks_differ", f"from that of {leader.name}")
     until(nodes.leader, lambda node: node is not leader)
     until(leader.is_ready, lambda is_ready: not is_ready)
     kms.disable_key(KeyId=key)
@@ -79,7 +79,7 @@ def test_nodes_find_each_other_at_new_addresses(folder: pathlib.Path) -> None:
             node.spawn()
         nodes.wait_until_ready()
         second.connect("kms").disable_key(KeyId=key)
-        assert [node["state"] for node in first.status("--all")["nodes"]] == ["serving"] * 3
+        until(lambda: [node["state"] for node in first.status("--all")["nodes"]], lambda seen: seen == ["serving"] * 3)
 
         # Without etcd, a node that has moved tells the others itself.
         nodes.etcd.kill()
@@ -97,11 +97,11 @@ def test_different_settings_and_an_emptied_etcd_are_announced(nodes: Nodes) -> N
     other.configure()
     nodes.admit(other)
     first, _ = nodes
-    assert "[audit] strict" in first.reports("node_settings_differ")["cause"]
+    first.reports("node_settings_differ", "[audit] strict")
 
     first.stop()
     other.stop()
     nodes.etcd.replace(None)
     first.spawn()
-    assert "--abandon-etcd" in first.reports("etcd_history_lost")["next_step"]
+    first.reports("etcd_history_lost", next_step="--abandon-etcd")
     first.reports("node_not_serving")

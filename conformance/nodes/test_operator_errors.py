@@ -130,10 +130,13 @@ def test_seal_all_succeeds_only_if_every_node_is_sealed(nodes: Nodes) -> None:
 
 
 def test_a_silent_node_is_not_reported_as_throttling(nodes: Nodes) -> None:
-    nodes.grow("ab")
+    # A silent node counts as present for two fifths of the lease.
+    for node in map(nodes.add, "ab"):
+        node.settings["cluster"]["lease_seconds"] = 120
+        node.configure()
+        nodes.admit(node)
     leader, [follower] = nodes.leader(), nodes.followers()
     trail = leader.connect("cloudtrail")
-    # It counts as present until its lease ends.
     follower.kill()
     with pytest.raises(ClientError, match=r"InternalFailure.*Another node"):
         trail.lookup_events()
@@ -172,8 +175,8 @@ def test_a_node_reports_a_lost_etcd_and_refuses_a_foreign_one(folder: pathlib.Pa
         [node], etcd = nodes, nodes.etcd
         blob = encrypt(node)
         etcd.kill()
-        assert "is unreachable" in node.reports("etcd_unavailable")["next_step"]
-        assert "check that etcd runs" in node.reports("etcd_member_unreachable", "is unreachable")["next_step"]
+        node.reports("etcd_unavailable", next_step="is unreachable")
+        node.reports("etcd_member_unreachable", "is unreachable", "check that etcd runs")
         assert decrypts(node, blob)
         etcd.start()
         node.ends("etcd_unavailable")

@@ -19,10 +19,10 @@ def nodes(folder: pathlib.Path) -> Iterator[Nodes]:
 
 
 def grow(nodes: Nodes, names: str, **settings: object) -> tuple[str, bytes]:
-    """Starts nodes with a short lease. Returns a key, and a ciphertext under it."""
+    """Starts nodes. Returns a key, and a ciphertext under it."""
     for name in names:
         node = nodes.add(name)
-        node.settings["cluster"] |= {"lease_seconds": 3} | settings
+        node.settings["cluster"] |= settings
         node.configure()
         nodes.admit(node)
     kms = nodes.all[0].connect("kms")
@@ -41,7 +41,7 @@ def test_nodes_serve_until_one_is_lost_and_then_by_an_operator_s_command(nodes: 
     nodes.stop_etcd()
     logged = len(first.log())
     for node in nodes:
-        assert "etcd" in node.reports("etcd_unavailable")["cause"]
+        node.reports("etcd_unavailable", "etcd")
         assert node.is_ready() and decrypts(node, blob)
         refused(node.connect("kms").disable_key, UNAVAILABLE, KeyId=key)
 
@@ -53,8 +53,8 @@ def test_nodes_serve_until_one_is_lost_and_then_by_an_operator_s_command(nodes: 
 
     third.kill()
     for node in (first, second):
-        assert "node c" in node.reports("node_unreachable")["cause"]
-        assert "serve-read-only" in node.reports("node_not_serving")["next_step"]
+        node.reports("node_unreachable", "node c")
+        node.reports("node_not_serving", "these do not: c", "serve-read-only")
         refused(node.connect("kms").decrypt, UNAVAILABLE, CiphertextBlob=blob)
     assert "revoked credentials keep working" in first.command("node", "serve-read-only", status=1)
     assert not first.is_ready()
@@ -62,14 +62,16 @@ def test_nodes_serve_until_one_is_lost_and_then_by_an_operator_s_command(nodes: 
     assert "until etcd answers: a, b" in printed and "Missing: c" in printed
     for node in (first, second):
         node.reports("node_read_only")
+        node.wait_until_ready()
         assert decrypts(node, blob)
-        assert "ServeReadOnly" in node.command("audit", "list")
+    eventually(lambda: all("ServeReadOnly" in node.command("audit", "list") for node in (first, second)))
     assert 'has ended condition="etcd_unavailable"' not in first.log()[logged:]
 
     nodes.etcd.start()
     for node in (first, second):
         node.ends("node_read_only")
         node.ends("etcd_unavailable")
+        node.wait_until_ready()
     second.connect("kms").disable_key(KeyId=key)
     refused(first.connect("kms").decrypt, "DisabledException", CiphertextBlob=blob)
 
@@ -82,7 +84,7 @@ def test_a_revocation_holds_on_nodes_that_have_lost_etcd(nodes: Nodes) -> None:
         leader.connect("kms").disable_key(KeyId=key)
         for node in followers:
             refused(node.connect("kms").decrypt, UNAVAILABLE, CiphertextBlob=blob)
-            assert "has changes that this node lacks" in node.reports("node_not_serving")["cause"]
+            node.reports("node_not_serving", "has changes that this node lacks")
         # Not even an operator can make a node serve that is known to be behind.
         assert "has changes" in followers[0].command("node", "serve-read-only", "--accept-risk", status=1)
         followers[0].ends("node_read_only")
@@ -94,6 +96,6 @@ def test_a_setting_turns_it_off(nodes: Nodes) -> None:
     _, blob = grow(nodes, "a", serve_without_etcd=False)
     [node] = nodes
     nodes.etcd.kill()
-    assert "serve_without_etcd is off" in node.reports("node_not_serving")["cause"]
+    node.reports("node_not_serving", "serve_without_etcd is off")
     refused(node.connect("kms").decrypt, UNAVAILABLE, CiphertextBlob=blob)
     eventually(lambda: any("ERROR" in line and "etcd_unavailable" in line for line in node.log().splitlines()))

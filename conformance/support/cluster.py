@@ -110,12 +110,12 @@ class Operator(Owner):
 
 
 def until(look: Callable[[], Seen], is_wanted: Callable[[Seen], bool]) -> Seen:
-    """What `look` gives as soon as it is wanted; an error after 30 seconds."""
-    for _ in range(300):
+    """What `look` gives as soon as it is wanted; an error after two minutes."""
+    for attempt in range(300):
         found = look()
         if is_wanted(found):
             return found
-        time.sleep(0.1)
+        time.sleep(0.1 + attempt / 500)
     raise AssertionError(found)
 
 

@@ -19,19 +19,28 @@ def gauges(metrics: str) -> dict[str, tuple[str, int]]:
     return {name: (severity, int(count)) for name, severity, count in _SAMPLE.findall(metrics)}
 
 
-def wait_for(status: Status, metrics: Metrics, name: str, cause: str = "") -> Finding:
-    """Waits until both report the condition, with `cause` in its cause, and returns the first such finding."""
-    [finding, *_] = _wait(status, metrics, name, cause, is_present=True)
+def wait_for(status: Status, metrics: Metrics, name: str, cause: str = "", next_step: str = "") -> Finding:
+    """Waits until both report the condition with these texts, and returns the first such finding.
+
+    Pass the expected texts instead of asserting on the result: a condition may begin with another cause.
+    """
+
+    def matches(finding: Finding) -> bool:
+        return cause in finding["cause"] and next_step in finding["next_step"]
+
+    [finding, *_] = _wait(status, metrics, name, matches, is_present=True)
     assert finding["cause"] and finding["next_step"], finding
     return finding
 
 
 def wait_for_absence(status: Status, metrics: Metrics, name: str) -> None:
     """Waits until both answer, and neither reports the condition."""
-    _wait(status, metrics, name, "", is_present=False)
+    _wait(status, metrics, name, lambda _: True, is_present=False)
 
 
-def _wait(status: Status, metrics: Metrics, name: str, cause: str, *, is_present: bool) -> list[Finding]:
+def _wait(
+    status: Status, metrics: Metrics, name: str, matches: Callable[[Finding], bool], *, is_present: bool
+) -> list[Finding]:
     start = time.monotonic()
     seen: object = "no answer"
     while (waited := time.monotonic() - start) < SECONDS_MAX:
@@ -44,7 +53,7 @@ def _wait(status: Status, metrics: Metrics, name: str, cause: str, *, is_present
             # A scrape costs less than a command.
             if bool(count) == is_present and (conditions := status().get("conditions")) is not None:
                 seen = conditions
-                findings = [one for one in conditions if one["name"] == name and cause in one["cause"]]
+                findings = [one for one in conditions if one["name"] == name and matches(one)]
                 if bool(findings) == is_present:
                     assert all(finding["severity"] == severity for finding in findings)
                     return findings

@@ -27,7 +27,7 @@ class Joiner(Node):
             "STRONGROOM_NODE_ZONE": f"zone-{name}",
             "STRONGROOM_NODE_ADDRESS": "localhost",
         }
-        self.settings["cluster"] = {"listen": f"127.0.0.1:{self.link_port}", "lease_seconds": 2}
+        self.settings["cluster"] = {"listen": f"127.0.0.1:{self.link_port}"}
         self.settings["cluster.join"] = {
             "listen": nodes.addresses[name],
             "nodes": list(nodes.addresses.values()),

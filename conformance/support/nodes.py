@@ -162,9 +162,9 @@ class Node(Operator):
         done = subprocess.run(command, cwd=self.folder, capture_output=True, timeout=60, check=False)
         return dict(json.loads(done.stdout or "{}"))
 
-    def reports(self, condition: str, cause: str = "") -> dict[str, Any]:
-        """Waits until `status` and the metrics show a health condition, and returns it."""
-        return dict(health.wait_for(self.status, lambda: self.monitor("/metrics"), condition, cause))
+    def reports(self, condition: str, cause: str = "", next_step: str = "") -> dict[str, Any]:
+        """Waits until `status` and the metrics show a health condition with these texts, and returns it."""
+        return dict(health.wait_for(self.status, lambda: self.monitor("/metrics"), condition, cause, next_step))
 
     def ends(self, condition: str) -> None:
         health.wait_for_absence(self.status, lambda: self.monitor("/metrics"), condition)
@@ -273,11 +273,16 @@ class Nodes(contextlib.ExitStack):
             node.wait_until_ready()
 
     def stop_etcd(self) -> None:
-        """Stops etcd between two changes, so that all nodes have the last one."""
+        """Stops etcd between two changes, so that all nodes have the last one, and none is marked absent."""
+
+        def is_settled() -> bool:
+            shown = [node.status()["node"] for node in self]
+            return all(one["present"] and one["index"] == shown[0]["index"] for one in shown)
+
         while True:
-            until(lambda: {node.status()["node"]["index"] for node in self}, lambda indexes: len(indexes) == 1)
+            until(is_settled, bool)
             self.etcd.kill()
-            if len({node.status()["node"]["index"] for node in self}) == 1:
+            if is_settled():
                 return
             self.etcd.start()
 

@@ -17,15 +17,17 @@ from nodes import Node
 from pages import free_ports
 
 ACCOUNT = "111122223333"
+# The machine may be short of secret memory or disk space, which all tests share.
+MACHINE_CONDITIONS = {"secret_memory_exhausted", "disk_filling"}
 _DIRECT = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
 
 def assert_healthy(server: "Node | DevServer", *options: str) -> None:
-    """Runs `status --check`. The machine may be short of secret memory or disk space, which all tests share."""
+    """Runs `status --check`."""
     command = [server.program, "status", "--check", "--json", "--data", str(server.data), *options]
     done = subprocess.run(command, capture_output=True, text=True, check=False)
     names = {finding["name"] for finding in json.loads(done.stdout)["conditions"]}
-    assert names <= {"secret_memory_exhausted", "disk_filling"}, done.stdout
+    assert names <= MACHINE_CONDITIONS, done.stdout
     assert done.returncode == (1 if names else 0), done.stderr
 
 

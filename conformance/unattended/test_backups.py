@@ -12,7 +12,6 @@ from collections.abc import Iterator
 from typing import Any
 
 import dev_server
-import health
 import pytest
 from aws_cli import AWS
 from cluster import until
@@ -92,14 +91,6 @@ def stored(path: pathlib.Path) -> list[int]:
 
 def wait_for_files(path: pathlib.Path, *wanted: int) -> None:
     until(lambda: stored(path), lambda numbers: numbers == list(wanted))
-
-
-def wait_for(node: Node, condition: str) -> dict[str, Any]:
-    return dict(health.wait_for(node.status, lambda: node.monitor("/metrics"), condition))
-
-
-def wait_for_absence(node: Node, condition: str) -> None:
-    health.wait_for_absence(node.status, lambda: node.monitor("/metrics"), condition)
 
 
 def events(node: Node, name: str) -> list[dict[str, Any]]:
@@ -195,13 +186,17 @@ def test_a_missing_folder_is_announced_and_retried(server: Node, clock: MovedClo
     wait_for_backup(server, 1)
     backups.rename(away)
     clock.set_ahead(2 * DAY)
-    assert "backups: No such file or directory" in wait_for(server, "backup_failed")["cause"]
-    assert "the last scheduled backup was made at" in wait_for(server, "backup_overdue")["cause"]
+    server.reports("backup_failed", "backups: No such file or directory")
+    server.reports("backup_overdue", "the last scheduled backup was made at")
     away.rename(backups)
     wait_for_files(backups, 1, 2)
-    wait_for_absence(server, "backup_failed")
-    wait_for_absence(server, "backup_overdue")
-    assert [event.get("errorCode") for event in events(server, "CreateServerBackup")].count("BackupFailed") == 1
+    server.ends("backup_failed")
+    server.ends("backup_overdue")
+    codes = until(
+        lambda: [event.get("errorCode") for event in events(server, "CreateServerBackup")],
+        lambda codes: codes.count(None) == 2,
+    )
+    assert codes.count("BackupFailed") == 1
 
 
 def test_a_full_disk_keeps_the_previous_backup(server: Node, clock: MovedClock) -> None:
@@ -213,7 +208,7 @@ def test_a_full_disk_keeps_the_previous_backup(server: Node, clock: MovedClock) 
         with pytest.raises(OSError, match="No space"):
             (backups / "filler").write_bytes(bytes(1 << 20))
         clock.set_ahead(DAY + 60)
-        assert "No space left on device" in wait_for(server, "backup_failed")["cause"]
+        server.reports("backup_failed", "No space left on device")
         until(lambda: {file.name for file in backups.iterdir()}, lambda names: names == {first, "filler"})
         assert server.run(server.program, "backup", "verify", f"backups/{first}").endswith("intact\n")
         (backups / "filler").unlink()
@@ -258,7 +253,7 @@ def test_a_bucket_is_pruned_and_restores_as_the_guide_says(server: Node, clock: 
         server.settings["backup.s3"] = {"endpoint": endpoint, "region": "us-east-1", **files}
         schedule(server, bucket="backups", prefix="kms", keep=1)
         server.start()
-        assert "NoSuchBucket" in wait_for(server, "backup_failed")["cause"]
+        server.reports("backup_failed", "NoSuchBucket")
         s3 = s3_client(endpoint)
         s3.create_bucket(Bucket="backups")
         first = wait_for_backup(server, 1)["name"]
@@ -286,13 +281,12 @@ def test_a_bucket_is_pruned_and_restores_as_the_guide_says(server: Node, clock: 
         assert server.connect("kms").describe_key(KeyId=key)["KeyMetadata"]["Enabled"]
 
     clock.set_ahead(9 * DAY)
-    until(lambda: wait_for(server, "backup_failed")["cause"], lambda cause: "Connection refused" in cause)
+    server.reports("backup_failed", "Connection refused")
 
 
 def test_only_the_leader_makes_backups(nodes: Nodes) -> None:
     for name in "ab":
         node = nodes.add(name)
-        node.settings["cluster"]["lease_seconds"] = 2
         schedule(node, folder="backups")
         nodes.admit(node)
     first = wait_for_backup(nodes.leader(), 1)

@@ -68,7 +68,7 @@ def test_renewal_begins_60_days_ahead_and_needs_a_ca_that_lasts(
         due.wait_for_renewal("SUCCESS")
         assert "RenewalSummary" not in early.describe() | unexported.describe()
         # A restore from before the first export leaves the same state.
-        assert "no export is recorded" in server.watch.wait_for(FAILED, unexported.arn)["cause"]
+        assert unexported.arn in server.watch.wait_for(FAILED, "no export is recorded")["cause"]
         unexported.export()
         unexported.wait_for_renewal("SUCCESS")
         stuck.call("delete_certificate")

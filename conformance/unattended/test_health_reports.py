@@ -35,8 +35,9 @@ def server(folder: pathlib.Path) -> Iterator[Server]:
         yield server
 
 
-def logged(log: str, level: str, condition: str) -> int:
-    return len(re.findall(rf'^\S+ +{level} .* condition="{condition}"', log, re.MULTILINE))
+def seals_logged(log: str, level: str) -> int:
+    """Counts only an operator's, because a slow start is logged as `sealed` too."""
+    return len(re.findall(rf'^\S+ +{level} .* condition="sealed" cause=".*an operator sealed it', log, re.MULTILINE))
 
 
 def test_a_new_server_is_healthy_and_check_fails_on_any_condition(server: Server) -> None:
@@ -44,7 +45,7 @@ def test_a_new_server_is_healthy_and_check_fails_on_any_condition(server: Server
     assert_healthy(node)
 
     server.add("second", *SHARES)
-    assert "slot test second" in watch.wait_for("slot_untested")["next_step"]
+    watch.wait_for("slot_untested", next_step="slot test second")
     assert "WARNING      slot_untested: " in node.command("status")
     assert re.search("needs attention: .*slot_untested", node.command("status", "--check", "--json", status=1))
     server.test("second")
@@ -57,13 +58,12 @@ def test_a_new_server_is_healthy_and_check_fails_on_any_condition(server: Server
 
 def test_the_log_reports_a_condition_once_although_nobody_asks(server: Server) -> None:
     node = server.node
-    before = logged(node.log(), "ERROR", "sealed")
     node.command("seal")
-    eventually(lambda: logged(node.log(), "ERROR", "sealed") > before)
+    eventually(lambda: seals_logged(node.log(), "ERROR"))
     assert Watch.of(node).wait_for("sealed", "an operator sealed it")["severity"] == "critical"
     server.unseal("initial")
-    eventually(lambda: logged(node.log(), "INFO", "sealed") > before)
-    assert logged(node.log(), "ERROR", "sealed") == before + 1
+    eventually(lambda: seals_logged(node.log(), "INFO"))
+    assert seals_logged(node.log(), "ERROR") == 1
 
 
 def test_an_account_sees_only_its_own_resources_and_no_paths(folder: pathlib.Path) -> None:
@@ -106,6 +106,7 @@ def test_check_with_all_covers_every_node_and_refusals_name_the_lease(folder: pa
         second.configure()
         assert "node_unreachable on node b: " in first.command("status", "--all", "--check", status=1)
         second.start()
+        eventually(lambda: "tls_certificate_expiring" in str(first.status("--all")))
         assert "tls_certificate_expiring on node b: " in first.command("status", "--all", "--check", status=1)
         assert "tls_certificate_expiring" not in first.command("status")
 

@@ -85,7 +85,7 @@ def test_the_material_of_a_key_that_is_pending_deletion_may_expire(server: DevSe
     key = importing.external_key(kms, "SYMMETRIC_DEFAULT", "ENCRYPT_DECRYPT")
     end = datetime.datetime.now(datetime.UTC) + datetime.timedelta(days=3)
     importing.fill(kms, key, os.urandom(32), "RSAES_OAEP_SHA_256", valid_to=end)
-    assert "schedule the key's deletion" in server.watch.wait_for("key_material_expiring", key)["next_step"]
+    server.watch.wait_for("key_material_expiring", key, "schedule the key's deletion")
     kms.schedule_key_deletion(KeyId=key)
     assert_healthy(server)
     kms.cancel_key_deletion(KeyId=key)
@@ -119,7 +119,7 @@ def test_a_certificate_authority_and_its_crl(server: DevServer) -> None:
     server.watch.wait_for_absence("crl_expiring")
 
     kms.disable_key(KeyId=authority.id)
-    assert authority.id in server.watch.wait_for("crl_expiring", authority.arn)["next_step"]
+    server.watch.wait_for("crl_expiring", authority.arn, authority.id)
     server.restart()
     server.watch.wait_for("crl_unavailable", authority.arn)
     kms.enable_key(KeyId=authority.id)

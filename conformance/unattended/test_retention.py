@@ -90,8 +90,8 @@ def statements(server: AuditedServer) -> list[dict[str, str]]:
     return [event["serviceEventDetails"] for event in server.events() if event["eventName"] == "PruneAuditLog"]
 
 
-def stall(server: AuditedServer) -> str:
-    return str(health.wait_for(server.status, server.metrics, STALLED)["cause"])
+def wait_for_stall(server: AuditedServer, cause: str) -> None:
+    health.wait_for(server.status, server.metrics, STALLED, cause)
 
 
 def test_pruning_is_recorded_and_every_reader_works_afterwards(server: AuditedServer) -> None:
@@ -123,7 +123,7 @@ def test_segments_that_were_deleted_by_hand_stay_a_fault(server: AuditedServer) 
     server.stop()
     server.start("--audit-max-age", "30d")
     dev_server.advance(server.endpoint, 31)
-    assert "earlier segments are missing" in stall(server)
+    wait_for_stall(server, "earlier segments are missing")
     server.verify(status=1)
 
     server.prune(last, "--accept-fault")
@@ -230,7 +230,7 @@ def test_backdated_records_do_not_expire(server: AuditedServer, checkpoints: int
     backdated = record[:35] + re.sub(rb"\xc7[\x80-\xff]{5}[\x00-\x7f]", b"\xc7\x02", record[35:], count=1)
     write_chain(segment, bytes(32), [*before, backdated, *[checkpoint] * checkpoints])
     server.start("--audit-max-age", "30d")
-    assert cause in stall(server)
+    wait_for_stall(server, cause)
     # The server now signs the altered chain.
     server.call()
     assert cause in server.prune("2020-01-01", status=1)
@@ -249,7 +249,7 @@ def test_the_size_limit_keeps_a_rewritten_segment(server: AuditedServer) -> None
     contents.remove(next(payload for payload in contents if payload[0] < 0x80))
     write_chain(segment, bytes(32), contents)
     server.start("--audit-max-bytes", str(BYTES_MIN))
-    assert "would hide a fault in segment 1" in stall(server)
+    wait_for_stall(server, "would hide a fault in segment 1")
     server.verify(status=1)
 
 
@@ -322,18 +322,14 @@ def test_a_quiet_server_honours_the_age_but_not_a_wrong_clock(production: Node) 
     production.configure()
     production.start()
     production.connect("kms").list_keys()
-
-    def metrics() -> str:
-        return production.monitor("/metrics")
-
     eventually(lambda: "unsigned     0 " in production.command("audit", "verify"))
     clock.set_ahead(400 * DAY)
-    assert "system clock is ahead" in health.wait_for(production.status, metrics, STALLED)["cause"]
+    production.reports(STALLED, "system clock is ahead")
     assert "ListKeys" in production.command("audit", "list")
     later = datetime.date.today() + datetime.timedelta(days=300)
     assert "confirm-clock" in production.command("audit", "prune", "--before", str(later), status=1)
     production.command("domain", "confirm-clock")
-    health.wait_for_absence(production.status, metrics, STALLED)
+    production.ends(STALLED)
     eventually(lambda: "ListKeys" not in production.command("audit", "list"))
     assert "by max_age" in production.command("audit", "verify")
 
@@ -388,7 +384,7 @@ def test_records_stay_until_a_trail_has_delivered_them(server: AuditedServer) ->
     cloudtrail.start_logging(Name="all")
     call = server.call()
     dev_server.advance(server.endpoint, 40)
-    assert arn in stall(server)
+    wait_for_stall(server, arn)
     assert arn in server.prune(now(), status=1)
     assert call in server.request_ids()
 
@@ -405,7 +401,7 @@ def test_records_stay_until_syslog_has_received_them(server: AuditedServer) -> N
     server.start("--delivery-config", settings, "--audit-max-age", "30d")
     call = server.call()
     dev_server.advance(server.endpoint, 40)
-    assert "syslog" in stall(server)
+    wait_for_stall(server, "syslog")
     assert call in server.request_ids()
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as receiver:
         receiver.bind(str(server.folder / "syslog"))
@@ -421,7 +417,7 @@ def test_damage_before_the_next_event_is_reported_for_syslog(server: AuditedServ
     settings = server.folder / "delivery.toml"
     settings.write_text(f"[delivery.syslog]\nsocket = {json.dumps(str(server.folder / 'syslog'))}\n")
     server.start("--delivery-config", settings)
-    assert "is damaged" in health.wait_for(server.status, server.metrics, "syslog_delivery_failing")["cause"]
+    health.wait_for(server.status, server.metrics, "syslog_delivery_failing", "is damaged")
 
 
 def exhaust(server: AuditedServer, key: str, fill: Callable[[], None]) -> None:
@@ -443,7 +439,7 @@ def test_a_filling_disk_is_announced_and_a_full_one_can_be_pruned(folder: pathli
         write_large_records(server, key, 50)
         health.wait_for_absence(server.status, server.metrics, "disk_filling")
         disk.fill(left=24 * MIB)
-        assert "audit prune" in health.wait_for(server.status, server.metrics, "disk_filling")["next_step"]
+        health.wait_for(server.status, server.metrics, "disk_filling", next_step="audit prune")
         create_key(server)
 
         for is_restarted in [False, True]:

@@ -119,7 +119,7 @@ def test_the_certificates_of_other_listeners_and_peers_are_announced(server: Ser
         site.gateway(*options, data="a/data")
         watch.wait_for(EXPIRING, "in the S3 gateway, a certificate in gateway.pem")
         watch.wait_for_absence("gateway_down")
-    assert "strongroom s3" in watch.wait_for("gateway_down")["next_step"]
+    watch.wait_for("gateway_down", next_step="strongroom s3")
 
 
 def test_an_unseal_file_that_would_fail_is_reported_while_the_server_is_open(server: Server) -> None:

@@ -130,7 +130,7 @@ def test_a_locked_user_stops_the_proxy_until_an_admin_unlocks_it(server: ProxySe
     assert not any(log_in(server, "locked", "wrong password") for _ in range(5))
     with pytest.raises(ProxyError, match=r"400 InvalidStateException.*locked out"):
         client.decrypt(key, encrypted)
-    assert "locked out" in watch(server).wait_for("key_store_failing", "/locked")["next_step"]
+    watch(server).wait_for("key_store_failing", "/locked", "locked out")
     server.set_password("locked", PASSWORD)
     wait_for(client)
     watch(server).wait_for_absence("key_store_failing")

@@ -21,6 +21,7 @@ import java.security.interfaces.ECKey;
 import java.security.spec.ECPoint;
 import java.security.spec.ECPublicKeySpec;
 import java.util.Arrays;
+import java.util.List;
 import java.util.Map;
 import javax.crypto.AEADBadTagException;
 import javax.crypto.BadPaddingException;
@@ -42,6 +43,7 @@ final class BadInput {
     public static void main(String[] args) throws Exception {
         BadInput input = new BadInput();
         input.ciphertexts();
+        input.longRsaInput();
         input.signatures();
         input.parameters();
         input.agreements();
@@ -83,6 +85,27 @@ final class BadInput {
         Check.fails(IllegalBlockSizeException.class, "length", () -> oaep.doFinal(new byte[256]));
         oaep.init(Cipher.DECRYPT_MODE, rsa.getPrivate());
         Check.fails(BadPaddingException.class, "altered", () -> oaep.doFinal(new byte[256]));
+    }
+
+    /** The library treats input that exceeds one command, 60,000 bytes, differently. */
+    private void longRsaInput() throws Exception {
+        KeyPair pair = KeyPairGenerator.getInstance("RSA", hsm).generateKeyPair();
+        Signature raw = Signature.getInstance("NONEwithRSA", hsm);
+        for (int length : new int[] {257, 60_001, 3 << 20}) {
+            byte[] input = new byte[length];
+            for (String padding : List.of("NoPadding", "PKCS1Padding", "OAEPPadding")) {
+                Cipher rsa = Cipher.getInstance("RSA/ECB/" + padding, hsm);
+                rsa.init(Cipher.ENCRYPT_MODE, pair.getPublic());
+                Check.fails(IllegalBlockSizeException.class, "length", () -> rsa.doFinal(input));
+                byte[] good = rsa.doFinal(new byte[1]);
+                rsa.init(Cipher.DECRYPT_MODE, pair.getPrivate());
+                Check.fails(IllegalBlockSizeException.class, "length", () -> rsa.doFinal(input));
+                Check.that(rsa.doFinal(good)[0] == 0, "a cipher is usable after a long input");
+            }
+            Check.fails(
+                    SignatureException.class, "length",
+                    () -> Fixtures.sign(raw, pair.getPrivate(), input));
+        }
     }
 
     private void signatures() throws Exception {

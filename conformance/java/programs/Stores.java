@@ -11,10 +11,13 @@ import java.net.InetAddress;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.security.KeyPairGenerator;
 import java.security.KeyStore;
 import java.security.KeyStoreException;
+import java.security.PrivateKey;
 import java.security.Provider;
 import java.security.UnrecoverableKeyException;
+import java.security.cert.Certificate;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -41,8 +44,7 @@ final class Stores {
             keytool(file,
                     "-genkeypair -alias Web" + algorithm + " -dname CN=localhost -keyalg "
                             + algorithm);
-            KeyStore store = KeyStore.getInstance("CloudHSM");
-            store.load(new ByteArrayInputStream(Files.readAllBytes(file)), PASSWORD);
+            KeyStore store = load(hsm, Files.readAllBytes(file));
             for (String protocol : List.of("TLSv1.2", "TLSv1.3")) {
                 handshake(store, protocol);
             }
@@ -54,6 +56,7 @@ final class Stores {
             Check.that(rebuilt.entryInstanceOf(alias, KeyStore.PrivateKeyEntry.class), alias);
         }
         entries(hsm);
+        conflict(hsm);
     }
 
     /** Without -providerName, keytool generates the key itself and the key store imports it. */
@@ -93,6 +96,39 @@ final class Stores {
         } finally {
             executor.shutdown();
         }
+    }
+
+    private static KeyStore load(Provider provider, byte[] file) throws Exception {
+        KeyStore store = KeyStore.getInstance("CloudHSM", provider);
+        store.load(new ByteArrayInputStream(file), PASSWORD);
+        return store;
+    }
+
+    /** Another program takes a label between setKeyEntry() and store(). */
+    private static void conflict(Provider hsm) throws Exception {
+        KeyStore store = load(hsm, Files.readAllBytes(Path.of("EC.p12")));
+        Certificate[] chain = store.getCertificateChain("WebEC");
+        KeyPairGenerator generator = KeyPairGenerator.getInstance("EC", hsm);
+        store.setKeyEntry("free", generator.generateKeyPair().getPrivate(), null, chain);
+        PrivateKey loser = generator.generateKeyPair().getPrivate();
+        store.setKeyEntry("taken", loser, null, chain);
+        Provider rival = Fixtures.provider();
+        Fixtures.aes(rival, Map.of(KeyAttribute.LABEL, "taken", KeyAttribute.TOKEN, true));
+
+        ByteArrayOutputStream file = new ByteArrayOutputStream();
+        Check.fails(IOException.class, "label taken", () -> store.store(file, PASSWORD));
+        KeyStore saved = load(rival, file.toByteArray());
+        Check.that(!saved.containsAlias("free"), "a conflict stores no new entry");
+        Check.that(saved.getCertificate("taken") == null, "the rival's key gets no certificate");
+        Check.that(saved.getCertificate("WebEC") != null, "a conflict loses no earlier entry");
+
+        loser.destroy();
+        file.reset();
+        store.store(file, PASSWORD);
+        saved = load(rival, file.toByteArray());
+        Check.that(saved.entryInstanceOf("free", KeyStore.PrivateKeyEntry.class), "the remedy");
+        Check.that(saved.getKey("free", null) != null, "the remedy stores the other key");
+        Check.that(saved.getCertificate("taken") == null, "a destroyed key leaves no certificate");
     }
 
     private static void entries(Provider hsm) throws Exception {

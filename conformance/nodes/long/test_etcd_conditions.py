@@ -31,8 +31,7 @@ def test_a_denied_compaction_is_announced(folder: pathlib.Path) -> None:
         # A nearly full etcd is compacted after one minute instead of six.
         for number in range(17):
             etcd.control("put", f"/filler/{number}", stdin=b"x" * 1_000_000)
-        finding = node.reports("etcd_compaction_failing")
-        assert "`root`" in finding["cause"] and "--auto-compaction-retention" in finding["next_step"]
+        node.reports("etcd_compaction_failing", "`root`", "--auto-compaction-retention")
 
 
 def test_a_lone_survivor_names_the_remedy_for_each_stage(folder: pathlib.Path) -> None:
@@ -43,6 +42,6 @@ def test_a_lone_survivor_names_the_remedy_for_each_stage(folder: pathlib.Path) -
         survivor.reports("etcd_unavailable")
         survivor.reports("node_not_serving", "without etcd all nodes must answer")
         nodes.etcd.start()
-        assert "node resume" in survivor.reports("node_not_serving", "only other nodes can confirm")["next_step"]
+        survivor.reports("node_not_serving", "only other nodes can confirm", "node resume")
         survivor.command("node", "resume")
         assert survivor.connect("kms").create_key()["KeyMetadata"]["Enabled"]
