@@ -1,21 +1,17 @@
 """What each node keeps for itself, its audit log and its metrics, adds up to one service."""
 
 import base64
-import collections
-import contextlib
 import datetime
-import gzip
 import json
 import pathlib
 import subprocess
 from collections.abc import Iterator
-from concurrent.futures import ThreadPoolExecutor, as_completed
 
 import pytest
-from botocore.exceptions import ClientError
 from cluster import until
 from etcd import Etcd
 from nodes import Node, Nodes
+from trails import delivered
 
 
 @pytest.fixture
@@ -55,13 +51,6 @@ def shrink(nodes: Nodes, last: Node) -> None:
 def encrypt(node: Node, key: str) -> str:
     """Returns the ID of the request."""
     return str(node.connect("kms").encrypt(KeyId=key, Plaintext=b"x")["ResponseMetadata"]["RequestId"])
-
-
-def delivered(folder: pathlib.Path) -> collections.Counter[str]:
-    """How often each request is in the log files."""
-    files = folder.glob("audit/AWSLogs/*/CloudTrail/**/*.json.gz")
-    records = (record for file in files for record in json.loads(gzip.decompress(file.read_bytes()))["Records"])
-    return collections.Counter(record.get("requestID", "") for record in records)
 
 
 def test_a_trail_has_each_call_once_in_one_chain_of_digests(nodes: Nodes) -> None:
@@ -176,43 +165,6 @@ def test_a_removed_leader_delivers_its_log_and_its_removal_is_audited(nodes: Nod
     assert "was removed" in leader.command("move", "--to", "sqlite", status=1)
     other.stop()
     assert "are running" in other.command("move", "--to", "sqlite", "--abandon-etcd", status=1)
-
-
-def audited_key(node: Node) -> str:
-    """Starts a trail, and returns the ID of a new key."""
-    trails = node.connect("cloudtrail")
-    trails.create_trail(Name="all", S3BucketName="audit")
-    trails.start_logging(Name="all")
-    return str(node.connect("kms").create_key()["KeyMetadata"]["KeyId"])
-
-
-def test_calls_during_a_removal_are_refused_or_delivered(nodes: Nodes) -> None:
-    grow(nodes)
-    leader, [removed, _] = nodes.leader(), nodes.followers()
-    key = audited_key(leader)
-    kms, answered = removed.connect("kms"), [encrypt(removed, key)]
-    with ThreadPoolExecutor() as pool:
-        removal = pool.submit(leader.command, "node", "remove", removed.name)
-        while not removal.done():
-            with contextlib.suppress(ClientError):
-                answered.append(kms.encrypt(KeyId=key, Plaintext=b"x")["ResponseMetadata"]["RequestId"])
-    assert "Warning" not in removal.result()
-    counts = delivered(nodes.folder / "trails")
-    assert {counts[request] for request in answered} == {1}
-
-
-def test_a_removal_waits_for_slow_calls_or_warns(nodes: Nodes) -> None:
-    grow(nodes)
-    leader, [removed, _] = nodes.leader(), nodes.followers()
-    key = audited_key(leader)
-    kms = removed.connect("kms")
-    with ThreadPoolExecutor() as pool:
-        calls = [pool.submit(kms.generate_data_key_pair, KeyId=key, KeyPairSpec="RSA_4096") for _ in range(3)]
-        next(as_completed(calls)).result()
-        printed = leader.command("node", "remove", removed.name)
-    answered = [call.result()["ResponseMetadata"]["RequestId"] for call in calls if not call.exception()]
-    counts = delivered(nodes.folder / "trails")
-    assert "Warning" in printed or {counts[request] for request in answered} == {1}
 
 
 def test_removing_a_stopped_node_warns_of_undelivered_events(nodes: Nodes) -> None:

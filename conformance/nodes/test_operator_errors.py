@@ -10,6 +10,7 @@ import pytest
 from botocore.exceptions import ClientError
 from clients import refused, status
 from cluster import until
+from deployment import eventually
 from etcd import Etcd
 from nodes import Node, Nodes, running
 from pages import free_ports
@@ -154,6 +155,16 @@ def test_a_removed_node_stops_serving_for_good(nodes: Nodes) -> None:
     assert [node["name"] for node in first.status("--all")["nodes"]] == ["a"]
 
 
+def test_altered_records_are_still_announced_after_their_repair(nodes: Nodes) -> None:
+    nodes.grow("a")
+    [node], stray = nodes, f"/{nodes.prefix}/r/stray"
+    assert "something other than a node" not in node.log()
+    nodes.etcd.control("put", stray, "value")
+    eventually(lambda: not nodes.etcd.control("get", stray))
+    assert decrypts(node, encrypt(node))
+    node.reports("etcd_records_altered", "something other than a node")
+
+
 def test_a_full_etcd_refuses_changes_and_new_stores(folder: pathlib.Path) -> None:
     with Etcd(folder / "etcd", flags=["--quota-backend-bytes=4000000"]) as etcd, Nodes(folder, etcd) as nodes:
         nodes.grow("a")
@@ -165,7 +176,9 @@ def test_a_full_etcd_refuses_changes_and_new_stores(folder: pathlib.Path) -> Non
         assert decrypts(node, blob)
         until(node.status, lambda shown: bool(re.search("etcd.*full.*; ", str(shown))))
         node.reports("no_leader")
+        node.reports("etcd_alarm", "NOSPACE")
         etcd.free()
+        node.ends("etcd_alarm")
         until(lambda: can_create_key(node), bool)
         assert decrypts(node, blob)
 

@@ -1,5 +1,6 @@
-"""Trails on a server that delivers to its own S3."""
+"""Trails on a server that delivers to its own S3, or to a folder."""
 
+import collections
 import contextlib
 import gzip
 import json
@@ -31,6 +32,13 @@ def server(folder: Path, store: str | None = None) -> Iterator[str]:
     )
     with dev_server.running(folder, "--delivery-config", folder / "delivery.toml", port=port) as endpoint:
         yield endpoint
+
+
+def delivered(folder: Path) -> collections.Counter[str]:
+    """How often each request is in the log files of the bucket `audit`."""
+    files = folder.glob("audit/AWSLogs/*/CloudTrail/**/*.json.gz")
+    records = (record for file in files for record in json.loads(gzip.decompress(file.read_bytes()))["Records"])
+    return collections.Counter(record.get("requestID", "") for record in records)
 
 
 class Trail:

@@ -5,20 +5,11 @@ import pathlib
 from collections.abc import Callable
 from functools import partial
 
-import health
 from cluster import until
 from deployment import eventually
 from etcd import DAY, Etcd
 from nodes import Node, Nodes
 from slow_relay import SlowRelay
-
-
-def wait_for(node: Node, name: str, cause: str) -> dict[str, str]:
-    return dict(health.wait_for(node.status, partial(node.monitor, "/metrics"), name, cause))
-
-
-def wait_for_absence(node: Node, name: str) -> None:
-    health.wait_for_absence(node.status, partial(node.monitor, "/metrics"), name)
 
 
 def check_works(node: Node) -> None:
@@ -37,9 +28,9 @@ def test_certificates_are_announced_and_renewed_without_a_restart(folder: pathli
     with etcd, Nodes(folder, etcd) as nodes:
         nodes.grow("a")
         [node] = nodes
-        wait_for(node, "etcd_certificate_expiring", "the peer certificate of etcd")
+        node.reports("etcd_certificate_expiring", "the peer certificate of etcd")
         authority.issue("peer", 31 * DAY)
-        wait_for_absence(node, "etcd_certificate_expiring")
+        node.ends("etcd_certificate_expiring")
         issuers: list[tuple[Callable[[datetime.timedelta], None], str]] = [
             (partial(authority.issue, "a"), "the client certificate"),
             (partial(authority.issue, "member"), f"the certificate of etcd at 127.0.0.1:{etcd.ports[0]}"),
@@ -47,11 +38,11 @@ def test_certificates_are_announced_and_renewed_without_a_restart(folder: pathli
         ]
         for issue, cause in issuers:
             issue(soon)
-            wait_for(node, "etcd_certificate_expiring", cause)
+            node.reports("etcd_certificate_expiring", cause)
             issue(-DAY)
-            wait_for(node, "etcd_certificate_expired", cause)
+            node.reports("etcd_certificate_expired", cause)
             issue(31 * DAY)
-            wait_for_absence(node, "etcd_certificate_expired")
+            node.ends("etcd_certificate_expired")
 
         authority.issue("a", -DAY)
         etcd.kill()
@@ -70,17 +61,17 @@ def test_nodes_follow_members_that_are_replaced_one_by_one(folder: pathlib.Path)
         nodes.admit(node)
 
         def advice() -> str:
-            return wait_for(node, "etcd_endpoint_outdated", "no longer leads to a member")["next_step"]
+            return str(node.reports("etcd_endpoint_outdated", "no longer leads to a member")["next_step"])
 
         def replace(member: int) -> None:
             etcd.kill(member)
-            wait_for(node, "etcd_member_unreachable", f":{etcd.ports[member]}")
+            node.reports("etcd_member_unreachable", f":{etcd.ports[member]}")
             etcd.move(member)
             until(advice, lambda text: f":{etcd.ports[member]}" in text)
 
         for member in range(3):
             replace(member)
-        wait_for_absence(node, "etcd_member_unreachable")
+        node.ends("etcd_member_unreachable")
         node.wait_until_ready()
         check_works(node)
 
@@ -97,27 +88,6 @@ def test_nodes_follow_members_that_are_replaced_one_by_one(folder: pathlib.Path)
         node.configure()
         node.start()
         assert not [one for one in node.status()["conditions"] if one["name"].startswith("etcd_")]
-
-
-def test_an_alarm_is_announced(folder: pathlib.Path) -> None:
-    with Etcd(folder / "etcd", flags=["--quota-backend-bytes=4000000"]) as etcd, Nodes(folder, etcd) as nodes:
-        nodes.grow("a")
-        [node] = nodes
-        etcd.fill()
-        wait_for(node, "etcd_alarm", "NOSPACE")
-        etcd.free()
-        wait_for_absence(node, "etcd_alarm")
-
-
-def test_altered_records_are_still_announced_after_their_repair(folder: pathlib.Path) -> None:
-    with Etcd(folder / "etcd") as etcd, Nodes(folder, etcd) as nodes:
-        nodes.grow("a")
-        [node] = nodes
-        assert "something other than a node" not in node.log()
-        etcd.control("put", "/strongroom/r/stray", "value")
-        eventually(lambda: not etcd.control("get", "/strongroom/r/stray"))
-        check_works(node)
-        wait_for(node, "etcd_records_altered", "something other than a node")
 
 
 def test_a_long_lease_tolerates_a_slow_etcd(folder: pathlib.Path) -> None:
