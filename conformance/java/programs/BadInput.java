@@ -97,10 +97,10 @@ final class BadInput {
                 Cipher rsa = Cipher.getInstance("RSA/ECB/" + padding, hsm);
                 rsa.init(Cipher.ENCRYPT_MODE, pair.getPublic());
                 Check.fails(IllegalBlockSizeException.class, "length", () -> rsa.doFinal(input));
-                byte[] good = rsa.doFinal(new byte[1]);
+                byte[] good = rsa.doFinal(new byte[] {42});
                 rsa.init(Cipher.DECRYPT_MODE, pair.getPrivate());
                 Check.fails(IllegalBlockSizeException.class, "length", () -> rsa.doFinal(input));
-                Check.that(rsa.doFinal(good)[0] == 0, "a cipher is usable after a long input");
+                Check.that(new BigInteger(1, rsa.doFinal(good)).intValue() == 42, "still usable");
             }
             Check.fails(
                     SignatureException.class, "length",

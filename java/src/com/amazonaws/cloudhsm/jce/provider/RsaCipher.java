@@ -6,6 +6,7 @@ import java.security.interfaces.RSAKey;
 import java.security.spec.AlgorithmParameterSpec;
 import java.security.spec.MGF1ParameterSpec;
 import javax.crypto.Cipher;
+import javax.crypto.IllegalBlockSizeException;
 import javax.crypto.spec.OAEPParameterSpec;
 import javax.crypto.spec.PSource;
 import strongroom.jce.Hash;
@@ -73,13 +74,26 @@ final class RsaCipher extends HsmCipher {
 
     @Override
     int outputBytes(int inputBytes) {
-        int modulusBytes = (((RSAKey) key()).getModulus().bitLength() + Byte.SIZE - 1) / Byte.SIZE;
-        return modulusBytes + (scheme == Scheme.AES_WRAP ? inputBytes + AES_BLOCK_BYTES : 0);
+        return modulusBytes() + (scheme == Scheme.AES_WRAP ? inputBytes + AES_BLOCK_BYTES : 0);
+    }
+
+    @Override
+    byte[] finish(byte[] input) throws HsmException, IllegalBlockSizeException {
+        // The library would stream a long input, and the HSM would then blame the key.
+        if (input.length > modulusBytes()) {
+            throw new IllegalBlockSizeException(
+                    "the input's length exceeds the key's " + modulusBytes() + " bytes");
+        }
+        return transform(input);
     }
 
     @Override
     protected AlgorithmParameters engineGetParameters() {
         return Jdk.parameters("OAEP", parameters);
+    }
+
+    private int modulusBytes() {
+        return (((RSAKey) key()).getModulus().bitLength() + Byte.SIZE - 1) / Byte.SIZE;
     }
 
     private void configureOaep(OAEPParameterSpec oaep, byte[] label)
