@@ -48,7 +48,8 @@ final class CertificateFile {
         return file;
     }
 
-    void write(OutputStream out, char[] password)
+    /** Writes all certificates but the chains of the aliases in {@code omitted}. */
+    void write(OutputStream out, char[] password, Set<String> omitted)
             throws IOException, NoSuchAlgorithmException, CertificateException {
         try {
             KeyStore store = KeyStore.getInstance("PKCS12");
@@ -57,6 +58,9 @@ final class CertificateFile {
                 store.setCertificateEntry(encode(entry.getKey()), entry.getValue());
             }
             for (Map.Entry<String, List<Certificate>> chain : chains.entrySet()) {
+                if (omitted.contains(chain.getKey())) {
+                    continue;
+                }
                 int index = 0;
                 for (Certificate certificate : chain.getValue()) {
                     store.setCertificateEntry(encode(chain.getKey()) + "." + index++, certificate);

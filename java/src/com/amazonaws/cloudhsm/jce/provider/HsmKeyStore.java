@@ -56,17 +56,14 @@ final class HsmKeyStore extends KeyStoreSpi {
     public synchronized void engineStore(OutputStream out, char[] password)
             throws IOException, NoSuchAlgorithmException, CertificateException {
         readiness.require();
-        // The file is written first, because the caller has already truncated its old content.
-        if (out != null) {
-            file().write(out, password);
-        }
-        for (String alias : List.copyOf(unsaved.keySet())) {
-            try {
-                persist(alias, unsaved.get(alias));
-            } catch (HsmException e) {
-                throw new IOException("cannot store the key " + alias + ": " + e.getMessage(), e);
+        forgetDestroyedKeys();
+        try {
+            persistKeys();
+        } finally {
+            // The caller has already truncated the file, so a failure must not leave it empty.
+            if (out != null) {
+                file().write(out, password, unsaved.keySet());
             }
-            unsaved.remove(alias);
         }
     }
 
@@ -110,6 +107,7 @@ final class HsmKeyStore extends KeyStoreSpi {
     @Override
     public synchronized void engineSetKeyEntry(
             String alias, Key key, char[] password, Certificate[] chain) throws KeyStoreException {
+        forgetDestroyedKeys();
         boolean isOwn = key instanceof CloudHsmKey own && own.token() == token;
         if (alias.isEmpty() || isTaken(alias, key) || engineIsCertificateEntry(alias)) {
             throw new KeyStoreException("the alias \"" + alias + "\" is empty or already in use");
@@ -263,18 +261,42 @@ final class HsmKeyStore extends KeyStoreSpi {
         return key;
     }
 
+    /** Drops the entries of unsaved keys that were destroyed, whose labels others may now have. */
+    private void forgetDestroyedKeys() {
+        for (String alias : List.copyOf(unsaved.keySet())) {
+            if (unsaved.get(alias).isDestroyed()) {
+                unsaved.remove(alias);
+                file().chains.remove(alias);
+            }
+        }
+    }
+
+    /** Persists the unsaved keys, or none of them if a label is taken. */
+    private void persistKeys() throws IOException {
+        // Another key store may have saved the same key.
+        unsaved.values().removeIf(key -> key.attributes().flag(Pkcs11.CKA_TOKEN));
+        List<String> aliases = List.copyOf(unsaved.keySet());
+        for (String alias : aliases) {
+            // A second key with the label would make getKey() fail in every program.
+            if (isTaken(alias, unsaved.get(alias))) {
+                throw new IOException(
+                        "another key has taken the label " + alias + "; destroy() this one");
+            }
+        }
+        for (String alias : aliases) {
+            try {
+                persist(alias, unsaved.get(alias));
+            } catch (HsmException e) {
+                throw new IOException("cannot store the key " + alias + ": " + e.getMessage(), e);
+            }
+        }
+    }
+
     /** Replaces a session key with a token key. */
-    private void persist(String alias, CloudHsmKey key) throws HsmException, IOException {
-        if (key.isDestroyed() || key.attributes().flag(Pkcs11.CKA_TOKEN)) {
-            return;
-        }
-        // A second key with the label would make getKey() fail in every program.
-        if (isTaken(alias, key)) {
-            throw new IOException(
-                    "another key has taken the label " + alias + "; destroy() this one");
-        }
+    private void persist(String alias, CloudHsmKey key) throws HsmException {
         long session = key.handle();
         key.rebind(token.hsm().copy(session, new Attributes().put(Pkcs11.CKA_TOKEN, true)));
+        unsaved.remove(alias);
         token.hsm().destroy(session);
     }
 
