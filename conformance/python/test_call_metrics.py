@@ -51,6 +51,16 @@ def test_denied_calls_are_counted_and_have_no_latency(owner: Account) -> None:
     assert not total(owner, "Latency", Service="kms", Operation="ListKeys")
 
 
+def test_calls_are_counted_over_all_keys(owner: Account) -> None:
+    kms, denied = owner.client("kms"), owner.user("kms")
+    for _ in range(2):
+        kms.encrypt(KeyId=kms.create_key()["KeyMetadata"]["Arn"], Plaintext=b"a")
+    refused(denied.list_keys, "AccessDeniedException")
+    # Creating the user and its access key took two more.
+    assert total(owner, "Calls") == 7
+    assert total(owner, "Calls", Service="kms") == 5
+
+
 def test_only_uses_of_a_key_that_is_pending_deletion_are_counted(owner: Account) -> None:
     kms = owner.client("kms")
     doomed, other = (kms.create_key()["KeyMetadata"]["Arn"] for _ in range(2))

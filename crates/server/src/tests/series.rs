@@ -316,7 +316,7 @@ async fn failed_and_other_calls_are_not_counted() {
     ] {
         let _ = bench.call(operation, &input).await;
         let mut series = unstored(&bench.kms.measurements);
-        series.retain(|series| series.metric != MetricKind::Latency);
+        series.retain(|series| !matches!(series.metric, MetricKind::Latency | MetricKind::Calls));
         assert_eq!(series, [], "{operation}");
     }
 }

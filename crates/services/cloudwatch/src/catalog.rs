@@ -124,6 +124,7 @@ fn unit(metric: MetricKind) -> StandardUnit {
         MetricKind::Custom => StandardUnit::None,
         MetricKind::Latency => StandardUnit::Milliseconds,
         MetricKind::SuccessfulRequest
+        | MetricKind::Calls
         | MetricKind::DeniedCalls
         | MetricKind::PendingDeletionKeyUse
         | MetricKind::OverdueSecretRotations

@@ -28,6 +28,11 @@ const COUNTER = {
 /** @type {Record<string, [label: string, description: string, settings: Partial<Alarm>]>} */
 const TEMPLATES = {
   denied: ["Many denied calls", "More than 10 in 5 minutes.", { ...COUNTER, MetricName: "DeniedCalls", Threshold: 10 }],
+  calls: [
+    "Many calls",
+    "More than 10,000 in 5 minutes, over all keys and services.",
+    { ...COUNTER, MetricName: "Calls", Threshold: 10_000 },
+  ],
   deletion: [
     "Use of a key pending deletion",
     "Any attempt, while you can still cancel.",

@@ -12,11 +12,12 @@ const PERIOD_SECONDS = [60, 300, 900, 3600, 6 * 3600, 86_400];
 const SUGGESTIONS_MAX = 500;
 /** Counters exist only after their first sample, so they are suggested regardless. @type {Metric[]} */
 const BUILT_IN = [
-  ...["DeniedCalls", "PendingDeletionKeyUse", "SecondsUntilKeyMaterialExpiration", "Latency"].map((MetricName) => ({
-    Namespace: "Strongroom",
-    MetricName,
-  })),
-  { Namespace: "AWS/KMS", MetricName: "SuccessfulRequest" },
+  ...["Calls", "DeniedCalls", "PendingDeletionKeyUse", "SecondsUntilKeyMaterialExpiration", "Latency"].map(
+    (MetricName) => ({
+      Namespace: "Strongroom",
+      MetricName,
+    }),
+  ),
   { Namespace: "AWS/CloudHSM", MetricName: "HsmUnhealthy" },
 ];
 

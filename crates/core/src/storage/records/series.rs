@@ -59,6 +59,9 @@ pub enum MetricKind {
     /// The days until a certificate of Certificate Manager expires.
     #[n(36)]
     DaysToExpiry,
+    /// All calls, whatever their outcome.
+    #[n(37)]
+    Calls,
 }
 
 /// The name of a custom metric.

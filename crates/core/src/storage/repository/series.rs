@@ -27,6 +27,7 @@ impl MetricKind {
     /// Every metric that the server publishes.
     pub const ALL: &[Self] = &[
         Self::Latency,
+        Self::Calls,
         Self::DeniedCalls,
         Self::PendingDeletionKeyUse,
         Self::OverdueSecretRotations,
@@ -48,6 +49,7 @@ impl MetricKind {
         match self {
             Self::Custom => "",
             Self::Latency
+            | Self::Calls
             | Self::DeniedCalls
             | Self::PendingDeletionKeyUse
             | Self::OverdueSecretRotations
@@ -69,6 +71,7 @@ impl MetricKind {
         match self {
             Self::Custom => "",
             Self::Latency => "Latency",
+            Self::Calls => "Calls",
             Self::DeniedCalls => "DeniedCalls",
             Self::PendingDeletionKeyUse => "PendingDeletionKeyUse",
             Self::OverdueSecretRotations => "OverdueSecretRotations",

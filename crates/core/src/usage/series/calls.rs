@@ -1,4 +1,4 @@
-//! The metrics of API calls: latency, denials, and uses of keys that are pending deletion.
+//! The metrics of API calls: their number, latency, denials, and uses of keys that are pending deletion.
 
 use std::collections::{BTreeSet, HashMap};
 use std::hash::{Hash, Hasher};
@@ -71,8 +71,35 @@ impl Measurements {
     pub(super) fn settle_latencies(&self) {
         for mut shard in self.calls.latencies.shards() {
             for (subject, (minute, sample)) in shard.drain() {
-                self.note(subject.latency(), minute, sample);
+                self.settle_calls(&subject, minute, sample);
             }
+        }
+    }
+
+    /// Derives the number of calls from their latencies, so that a call pays nothing for it.
+    fn settle_calls(&self, subject: &Subject, minute: Minute, latencies: Sample) {
+        self.count_calls(
+            subject.account,
+            &subject.region,
+            subject.op,
+            minute,
+            latencies.count,
+        );
+        self.note(subject.latency(), minute, latencies);
+    }
+
+    fn count_calls(
+        &self,
+        account: AccountId,
+        region: &Region,
+        op: &Op,
+        minute: Minute,
+        count: u64,
+    ) {
+        let of_service = vec![dimension(MetricDimension::Service, op.service.name)];
+        for dimensions in [Vec::new(), of_service] {
+            let series = Series::in_region(account, region, MetricKind::Calls, dimensions);
+            self.note(series, minute, Sample::equal(count, 1.0));
         }
     }
 
@@ -115,10 +142,10 @@ pub(crate) fn note_latency(
         Some((current, sample)) if *current == minute => sample.record(millis),
         Some(entry) => {
             let (ended, sample) = std::mem::replace(entry, (minute, Sample::one(millis)));
-            measurements.note(subject.latency(), ended, sample);
+            measurements.settle_calls(&subject, ended, sample);
         }
         None if !measurements.admit(origin) => {}
-        None if is_full => note_sample(measurements, subject.latency(), time, millis),
+        None if is_full => measurements.settle_calls(&subject, minute, Sample::one(millis)),
         None => {
             shard.insert(subject, (minute, Sample::one(millis)));
         }
@@ -138,6 +165,7 @@ pub(crate) fn note_denial(
     let Origin {
         account, region, ..
     } = origin;
+    measurements.count_calls(account, region, op, Minute::of(time), 1);
     for dimensions in [Vec::new(), dimensions(op)] {
         let series = Series::in_region(account, region, MetricKind::DeniedCalls, dimensions);
         note_sample(measurements, series, time, 1.0);
