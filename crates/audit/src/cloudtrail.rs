@@ -11,11 +11,13 @@ mod body;
 mod data;
 mod defaults;
 mod escape;
+mod filter;
 mod identity;
 mod lookup;
 
 pub use data::{DataDetails, S3_OBJECT, foreign_bucket_details, trail_id};
 pub use escape::without_controls;
+pub use filter::{Filter, InvalidFilter, OutcomeFilter};
 pub use lookup::Named;
 
 /// The errorCode of every refusal for want of permission, whatever the service calls it (CloudTrail User Guide,

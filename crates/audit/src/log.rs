@@ -14,6 +14,7 @@ mod interner;
 mod reader;
 mod rollover;
 mod statement;
+mod summary;
 mod tail;
 mod verify;
 
@@ -28,6 +29,8 @@ pub use interner::{
 pub use reader::{Frame, LogError, LogReader, Mark};
 pub use rollover::{Rollover, SegmentLimits};
 pub use statement::{Statement, holds_statement};
+pub(crate) use summary::without_secret_suffix;
+pub use summary::{SUMMARY_BYTES_MAX, Summary};
 pub use verify::{Begins, Item, LAG_RECORDS_MAX, NOTES_MAX, Note, Report, Stop, Verifier};
 
 use strongroom_crypto::digest::sha256;

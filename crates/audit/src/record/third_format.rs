@@ -308,6 +308,12 @@ pub(crate) fn split(payload: &[u8]) -> Option<(&[u8], &[u8])> {
     payload.split_at_checked(payload.len().checked_sub(items.len())?)
 }
 
+/// Returns whether a record of this format ends with an exception.
+pub(crate) fn is_failure(payload: &[u8]) -> Option<bool> {
+    let (flags, ..) = take_ids(&mut payload.strip_prefix(&[FORMAT])?)?;
+    Some(flags & flag::EXCEPTION != 0)
+}
+
 /// The event id in a record of this format.
 pub(super) fn event_id_in(payload: &[u8]) -> Option<String> {
     let mut body = payload.strip_prefix(&[FORMAT])?;

@@ -38,7 +38,7 @@ pub fn number_of(text: &str) -> Option<u16> {
 }
 
 /// The word of a number.
-pub(super) fn word(number: u16) -> Option<&'static str> {
+pub(crate) fn word(number: u16) -> Option<&'static str> {
     WORDS.word(number)
 }
 

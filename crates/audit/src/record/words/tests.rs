@@ -51,6 +51,10 @@ const GOLDEN: &[(usize, &str)] = &[
         1110,
         "408658b777562e108b0dabd8f518a0c9b1eebde6ac75fb21c968786ccf9f5eed",
     ),
+    (
+        1116,
+        "69e8bdb3dc52c9b7252e5e53c83a0dcf6767f6569111a1e93b345b5569f9b103",
+    ),
 ];
 
 /// A record that was written says the same for ever.

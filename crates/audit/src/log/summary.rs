@@ -1,0 +1,284 @@
+//! A summary of records, which lets a search skip them: their time range, their outcomes, and
+//! hashes of the names in them. It may claim too much, but never too little.
+
+use std::collections::BTreeSet;
+use std::iter::once;
+
+use strongroom_base::UnixMillis;
+use strongroom_base::hex;
+use strongroom_base::id::uuid_text;
+use strongroom_crypto::digest::sha256;
+
+use super::dictionary::Dictionary;
+use super::{CHECK_BYTES, LENGTH_BYTES, PayloadKind, payload_length};
+use crate::Record;
+use crate::record::items::{self, Item};
+use crate::record::{is_failure, split, word};
+
+/// The first byte of a stored summary. Another layout or hash takes another byte.
+const FORMAT: u8 = 1;
+/// A summary with more names claims to have all.
+const NAMES_MAX: usize = 1 << 16;
+/// The size of the largest stored summary.
+pub const SUMMARY_BYTES_MAX: usize = 2 + 8 + 8 + 4 * NAMES_MAX + 32;
+
+const SUCCESS: u8 = 1;
+const FAILURE: u8 = 1 << 1;
+const ALL_NAMES: u8 = 1 << 2;
+
+/// What some records contain.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Summary {
+    flags: u8,
+    oldest: i64,
+    newest: i64,
+    names: BTreeSet<u32>,
+}
+
+impl Default for Summary {
+    fn default() -> Self {
+        Self {
+            flags: 0,
+            oldest: i64::MAX,
+            newest: i64::MIN,
+            names: BTreeSet::new(),
+        }
+    }
+}
+
+impl Summary {
+    /// Summarizes the bytes of a segment. It does not check the chain, which would cost several
+    /// times as much: a reader stops at damage, so it returns no record that this omits.
+    pub fn of_segment(segment: &[u8]) -> Self {
+        let (mut summary, mut dictionary) = (Self::default(), Dictionary::default());
+        let numbers = usize::from(items::NUMBERS);
+        let (mut words, mut entries) = (vec![false; numbers], vec![false; numbers]);
+        let is_repeated = |seen: &mut [bool], number: u16| {
+            let seen = seen.get_mut(usize::from(number));
+            seen.is_some_and(|seen| std::mem::replace(seen, true))
+        };
+        let mut rest = segment;
+        while let Some(payload) = take_frame(&mut rest) {
+            match PayloadKind::of(payload) {
+                Some(PayloadKind::Dictionary) => dictionary.take(payload).unwrap_or_default(),
+                Some(PayloadKind::Record) => {
+                    summary.add_with(payload, |summary, item| match item {
+                        Item::Word(number) if is_repeated(&mut words, number) => {}
+                        Item::Entry(number) if is_repeated(&mut entries, number) => {}
+                        Item::Entry(number) => {
+                            let mut entry = dictionary.get(number).unwrap_or_default();
+                            summary.add_item(items::take(&mut entry).unwrap_or(item));
+                        }
+                        _ => summary.add_item(item),
+                    })
+                }
+                _ => {}
+            }
+        }
+        summary
+    }
+
+    /// Adds a record, as a [`LogReader`](super::LogReader) returns it.
+    pub fn add(&mut self, payload: &[u8]) {
+        self.add_with(payload, Self::add_item);
+    }
+
+    /// Returns whether a record may be from this time range, which includes both ends.
+    pub fn may_overlap(&self, start: UnixMillis, end: UnixMillis) -> bool {
+        self.oldest <= end.0 && start.0 <= self.newest
+    }
+
+    pub(crate) fn may_have_success(&self) -> bool {
+        self.flags & SUCCESS != 0
+    }
+
+    pub(crate) fn may_have_failure(&self) -> bool {
+        self.flags & FAILURE != 0
+    }
+
+    /// Returns whether a record may contain `name`, or a longer or shorter form of it.
+    pub(crate) fn may_name(&self, name: &str) -> bool {
+        self.flags & ALL_NAMES != 0 || hashes(name).any(|hash| self.names.contains(&hash))
+    }
+
+    /// Returns `format ‖ flags ‖ oldest i64 ‖ newest i64 ‖ hashes u32 ‖ SHA-256(version ‖ all that)`,
+    /// big endian. `version` identifies the state of the segment's file.
+    pub fn to_bytes(&self, version: &[u8]) -> Vec<u8> {
+        let mut bytes = vec![FORMAT, self.flags];
+        bytes.extend(self.oldest.to_be_bytes());
+        bytes.extend(self.newest.to_be_bytes());
+        bytes.extend(self.names.iter().flat_map(|hash| hash.to_be_bytes()));
+        let check = sha256(&[version, &bytes]);
+        bytes.extend(check);
+        bytes
+    }
+
+    /// Reverses [`Summary::to_bytes`], unless the bytes are damaged or of another `version`.
+    pub fn from_bytes(bytes: &[u8], version: &[u8]) -> Option<Self> {
+        let (body, check) = bytes.split_last_chunk::<32>()?;
+        if sha256(&[version, body]) != *check {
+            return None;
+        }
+        let (flags, rest) = body.strip_prefix(&[FORMAT])?.split_first()?;
+        let (oldest, rest) = rest.split_first_chunk()?;
+        let (newest, rest) = rest.split_first_chunk()?;
+        let (names, _) = rest.as_chunks::<4>();
+        Some(Self {
+            flags: *flags,
+            oldest: i64::from_be_bytes(*oldest),
+            newest: i64::from_be_bytes(*newest),
+            names: names.iter().copied().map(u32::from_be_bytes).collect(),
+        })
+    }
+
+    fn add_with<'p>(&mut self, payload: &'p [u8], note: impl FnMut(&mut Self, Item<'p>)) {
+        if self.walk(payload, note).is_none() {
+            // A record of an earlier format.
+            self.flags = SUCCESS | FAILURE | ALL_NAMES;
+            if let Some(UnixMillis(time)) = Record::time_in(payload) {
+                self.add_time(time);
+            }
+        }
+    }
+
+    /// Passes on the fixed fields of a record, and the parameters that are not nested.
+    fn walk<'p>(
+        &mut self,
+        payload: &'p [u8],
+        mut note: impl FnMut(&mut Self, Item<'p>),
+    ) -> Option<()> {
+        let (ids, mut rest) = split(payload)?;
+        self.flags |= if is_failure(ids)? { FAILURE } else { SUCCESS };
+        note(self, items::take(&mut rest)?);
+        let _region = items::take(&mut rest)?;
+        let Item::Integer(time) = items::take(&mut rest)? else {
+            return None;
+        };
+        self.add_time(time);
+        let members = loop {
+            if rest.is_empty() {
+                return Some(());
+            }
+            match items::take(&mut rest)? {
+                Item::Object(members) => break members,
+                item => note(self, item),
+            }
+        };
+        let mut nested = 0_u64;
+        for _ in 0..members {
+            while nested > 0 {
+                nested = (nested - 1).checked_add(children(items::take(&mut rest)?))?;
+            }
+            let _name = items::take(&mut rest)?;
+            let value = items::take(&mut rest)?;
+            nested = children(value);
+            note(self, value);
+        }
+        Some(())
+    }
+
+    fn add_time(&mut self, time: i64) {
+        self.oldest = self.oldest.min(time);
+        self.newest = self.newest.max(time);
+    }
+
+    fn add_item(&mut self, item: Item<'_>) {
+        match item {
+            Item::Text(text) => self.add_name(std::str::from_utf8(text).unwrap_or_default()),
+            Item::Word(number) => self.add_name(word(number).unwrap_or_default()),
+            Item::Uuid(id) | Item::KeyArn(id) => self.add_name(&uuid_text(id)),
+            Item::MultiRegionId(id) | Item::MultiRegionKeyArn(id) => {
+                self.add_name(&format!("mrk-{}", hex::encode(id)));
+            }
+            Item::Account(number) => self.add_name(&format!("{number:012}")),
+            Item::Entry(_) => self.flags |= ALL_NAMES,
+            Item::Digest(_)
+            | Item::Integer(_)
+            | Item::Absent
+            | Item::Bool(_)
+            | Item::List(_)
+            | Item::Object(_) => {}
+        }
+    }
+
+    fn add_name(&mut self, name: &str) {
+        if self.flags & ALL_NAMES == 0 {
+            self.names.extend(hashes(name));
+        }
+        if self.names.len() > NAMES_MAX {
+            self.flags |= ALL_NAMES;
+            self.names.clear();
+        }
+    }
+}
+
+/// Returns the number of items that directly belong to `item`.
+fn children(item: Item<'_>) -> u64 {
+    match item {
+        Item::List(members) => members,
+        Item::Object(members) => members.saturating_mul(2),
+        _ => 0,
+    }
+}
+
+fn take_frame<'s>(rest: &mut &'s [u8]) -> Option<&'s [u8]> {
+    let (head, body) = rest.split_at_checked(LENGTH_BYTES)?;
+    let (payload, after) = body.split_at_checked(payload_length(head)?)?;
+    *rest = after.get(CHECK_BYTES..)?;
+    Some(payload)
+}
+
+/// Hashes the last part of a name, which an ARN shares with its short forms, ignoring letter case.
+fn hashes(name: &str) -> impl Iterator<Item = u32> {
+    once(name).chain(without_secret_suffix(name)).map(|name| {
+        let last = name.bytes().rev();
+        let last = last.take_while(|byte| !matches!(byte, b'/' | b':'));
+        // FNV-1a. A collision only costs a search time.
+        last.fold(0x811c_9dc5_u32, |hash, byte| {
+            (hash ^ u32::from(byte.to_ascii_lowercase())).wrapping_mul(0x0100_0193)
+        })
+    })
+}
+
+/// Returns the ARN of a secret without the hyphen and six random characters at its end.
+pub(crate) fn without_secret_suffix(arn: &str) -> Option<&str> {
+    let (partial, suffix) = arn.split_at_checked(arn.len().checked_sub(7)?)?;
+    (suffix.starts_with('-') && partial.contains(":secret:")).then_some(partial)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn stored_summaries_have_fixed_bytes_and_belong_to_one_version() {
+        let mut summary = Summary::default();
+        summary.add_time(1);
+        summary.add_time(2);
+        summary.add_name("alias/A");
+        let bytes = summary.to_bytes(b"one");
+        assert_eq!(
+            hex::encode(&bytes[..bytes.len() - 32]),
+            "010000000000000000010000000000000002e40c292c"
+        );
+        assert_eq!(Summary::from_bytes(&bytes, b"one"), Some(summary));
+        assert_eq!(Summary::from_bytes(&bytes, b"two"), None);
+        for index in 0..bytes.len() {
+            let mut damaged = bytes.clone();
+            damaged[index] ^= 1;
+            assert_eq!(Summary::from_bytes(&damaged, b"one"), None, "{index}");
+        }
+    }
+
+    #[test]
+    fn too_many_names_and_unknown_records_match_everything() {
+        let (mut crowded, mut unknown) = (Summary::default(), Summary::default());
+        assert!(!crowded.may_name("absent"));
+        (0..2 * NAMES_MAX).for_each(|number| crowded.add_name(&number.to_string()));
+        unknown.add(&[2]);
+        for summary in [crowded, unknown] {
+            assert!(summary.may_name("absent"));
+            assert!(summary.to_bytes(b"").len() <= SUMMARY_BYTES_MAX);
+        }
+    }
+}
