@@ -34,6 +34,9 @@ class AccessApi:
     def list_issued_certificates(self, **request: object) -> dict[str, Any]:
         return self._call("ListIssuedCertificates", request)
 
+    def search_events(self, **request: object) -> dict[str, Any]:
+        return self._call("SearchEvents", request)
+
     def describe_health(self) -> list[dict[str, str]]:
         return list(self._call("DescribeHealth", {})["Conditions"])
 

@@ -1,19 +1,23 @@
 //! The shapes of Strongroom's own API, which explains access decisions, reports health and lists
 //! issued certificates. AWS has no equivalent, but the protocol is AWS JSON 1.1.
 
+use crate::cloudtrail::{EventsList, LookupAttribute};
 use crate::shape::OperationModel;
 use crate::{boolean, enumeration, integer, list, structure, text, timestamp};
 
 boolean!(Allowed);
 boolean!(IsAuthority);
 boolean!(IsSelfSigned);
+integer!(EventPageSize, 1..=50);
 integer!(PageSize, 1..=100);
 integer!(StatementNumber);
 text!(ActionName, 3..=128);
 text!(ContextKey, 3..=2048);
 text!(ContextValue, 0..=8192);
 text!(EventId, 36..=36);
+text!(EventMarker, 1..=8192);
 text!(Marker, 1..=1024);
+text!(OperationName, 1..=128);
 text!(PrincipalName, 1..=2048);
 text!(ResourceName, 1..=2048);
 text!(SearchText, 1..=256);
@@ -21,6 +25,7 @@ text!(Text);
 timestamp!(CertificateTime);
 timestamp!(EventTime);
 enumeration!(CertificateState { Issued = "ISSUED", Expired = "EXPIRED", Revoked = "REVOKED" });
+enumeration!(EventOutcome { Success = "success", Denied = "denied", Failed = "failed" });
 enumeration!(PrincipalType { Root = "Root", User = "User", Role = "Role" });
 list!(ActionList of ActionName, 1..=20);
 list!(ActionResultList of ActionResult);
@@ -28,6 +33,7 @@ list!(ContextEntryList of ContextEntry, 0..=256);
 list!(ContextValueList of ContextValue, 1..=256);
 list!(HealthConditionList of HealthCondition);
 list!(IssuedCertificateList of IssuedCertificate);
+list!(OperationList of OperationName, 1..=20);
 list!(PolicyList of EvaluatedPolicy);
 list!(PrincipalAccessList of PrincipalAccess);
 list!(StatementList of DecidingStatement);
@@ -240,6 +246,29 @@ structure! {
     }
 }
 
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    SearchEventsRequest {
+        outcome: EventOutcome = "Outcome";
+        principal: PrincipalName = "Principal";
+        resource: ResourceName = "Resource";
+        operations: OperationList = "Operations";
+        lookup_attribute: LookupAttribute = "LookupAttribute";
+        start_time: EventTime = "StartTime";
+        end_time: EventTime = "EndTime";
+        limit: EventPageSize = "Limit";
+        marker: EventMarker = "Marker";
+    }
+}
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    SearchEventsResponse {
+        events: EventsList = "Events", required;
+        next_marker: EventMarker = "NextMarker";
+    }
+}
+
 /// The prefix of X-Amz-Target.
 pub const TARGET_PREFIX: &str = "Strongroom";
 
@@ -252,4 +281,5 @@ pub const OPERATIONS: &[OperationModel] = &[
     OperationModel::new::<ListIssuedCertificatesRequest, ListIssuedCertificatesResponse>(
         "ListIssuedCertificates",
     ),
+    OperationModel::new::<SearchEventsRequest, SearchEventsResponse>("SearchEvents"),
 ];

@@ -28,12 +28,16 @@ pub(crate) struct Arguments {
 #[derive(clap::Subcommand)]
 enum Action {
     /// Print the audit records, one per line
+    ///
+    /// A record must match all filters. The whole log is read, so damage is reported with any filter.
     List {
         #[command(flatten)]
         server: Server,
         /// Print CloudTrail events as JSON, one per line; a cross-account call can have two events
         #[arg(long)]
         json: bool,
+        #[command(flatten)]
+        filters: list::Filters,
     },
     /// Verify the hash chain and signatures of the log
     ///
@@ -59,7 +63,11 @@ enum Action {
 
 pub(crate) fn run(arguments: &Arguments) -> ExitCode {
     let result = match &arguments.action {
-        Action::List { server, json } => list::run(server, (*json).into()),
+        Action::List {
+            server,
+            json,
+            filters,
+        } => list::run(server, (*json).into(), filters),
         Action::Checkpoint { server } => checkpoint::run(server),
         Action::Key { server } => keys::run(server),
         Action::Prune(arguments) => prune::run(arguments),

@@ -9,6 +9,8 @@ use strongroom_core::operation::{ErrorForm, JsonForm, Limit, Most, Place, Servic
 use strongroom_core::request::json;
 use strongroom_core::table;
 use strongroom_service_certificates::acm_pca::inventory;
+use strongroom_service_cloudtrail::history::CALLS_OF_ACCOUNT_PER_SECOND_MAX;
+use strongroom_service_cloudtrail::search;
 
 mod describe_health;
 mod explain_access;
@@ -50,6 +52,7 @@ table! {
     "ExplainDenial" json::<explain_denial::ExplainDenial>, Named("the event history; the resource; the principal") ["cloudtrail:LookupEvents", "strongroom:ExplainAccess", "iam:SimulatePrincipalPolicy"], Read;
     "ListAccess" json::<list_access::ListAccess>, Named("the resource; all users and roles") ["strongroom:ListAccess", "iam:ListUsers", "iam:ListRoles", "iam:SimulatePrincipalPolicy"], Read;
     "ListIssuedCertificates" json::<inventory::ListIssuedCertificates>, Named("the certificate authority") ["strongroom:ListIssuedCertificates"], Read;
+    "SearchEvents" json::<search::SearchEvents>, Account ["cloudtrail:LookupEvents"], Read;
 }
 
 const NOT_IN_AWS: &str =
@@ -66,10 +69,21 @@ const DIFFERENCES: &[(&str, &str)] = &[
         "ListIssuedCertificates",
         "AWS has no such operation. See [Find certificates](../../operations/certificates.md#find-certificates).",
     ),
+    (
+        "SearchEvents",
+        "AWS has no such operation. See [Search the log](../../operations/audit.md#search-the-log).",
+    ),
 ];
 
-const LIMITS: &[Limit] = &[Limit(
-    "values of condition keys in a request",
-    Most::Count(&super::explain::CONTEXT_VALUES_MAX),
-    "ValidationException",
-)];
+const LIMITS: &[Limit] = &[
+    Limit(
+        "values of condition keys in a request",
+        Most::Count(&super::explain::CONTEXT_VALUES_MAX),
+        "ValidationException",
+    ),
+    Limit(
+        "SearchEvents and LookupEvents calls per second",
+        Most::Count(&CALLS_OF_ACCOUNT_PER_SECOND_MAX),
+        "ThrottlingException",
+    ),
+];

@@ -46,6 +46,8 @@ fn every_row_needs_the_action_of_its_name() {
         match (op.resource, op.actions) {
             (ResourceKind::Account, ["s3:ListAllMyBuckets"]) => {}
             (ResourceKind::Nothing, []) => {}
+            // SearchEvents returns the same events.
+            (ResourceKind::Account, ["cloudtrail:LookupEvents"]) => {}
             (ResourceKind::TwoKeys, ["kms:ReEncryptFrom", "kms:ReEncryptTo"]) => {}
             // A session with a source identity needs an action of its own.
             (ResourceKind::Role, ["sts:AssumeRole", "sts:TagSession", "sts:SetSourceIdentity"])

@@ -142,7 +142,7 @@ fn attribute(input: &LookupEventsRequest) -> Option<&LookupAttribute> {
 }
 
 /// Errors: InvalidLookupAttributesException.
-fn check_attribute(attribute: Option<&LookupAttribute>) -> Result<(), Refusal> {
+pub(crate) fn check_attribute(attribute: Option<&LookupAttribute>) -> Result<(), Refusal> {
     let Some(attribute) = attribute else {
         return Ok(());
     };
@@ -178,15 +178,27 @@ pub fn oldest_event_time(call: &Call<'_>) -> UnixMillis {
 }
 
 fn query(call: &Call<'_>, input: &LookupEventsRequest) -> Query {
+    let start = input.start_time.map(|Date(start)| start);
+    let end = input.end_time.map(|Date(end)| end);
+    query_between(call, attribute(input), start, end)
+}
+
+/// Returns a query that is confined to the caller's account, Region and event history.
+pub(crate) fn query_between(
+    call: &Call<'_>,
+    attribute: Option<&LookupAttribute>,
+    start: Option<UnixMillis>,
+    end: Option<UnixMillis>,
+) -> Query {
     let oldest = oldest_event_time(call);
     // Events show whole seconds, so the range includes the whole second at each end.
-    let start = input.start_time.map(|Date(start)| start_of_second(start));
-    let end = input.end_time.map(|Date(end)| end_of_second(end));
+    let (start, end) = (start.map(start_of_second), end.map(end_of_second));
     Query {
         account: call.caller.account,
         region: call.region.clone(),
-        attribute: attribute(input)
+        attribute: attribute
             .map(|one| (one.attribute_key, one.attribute_value.as_str().to_owned())),
+        filter: None,
         start: start.map_or(oldest, |start| start.max(oldest)),
         end: end.unwrap_or(UnixMillis(i64::MAX)),
     }
@@ -243,7 +255,7 @@ fn answer(call: &Call<'_>, input: &LookupEventsRequest, page: Page) -> LookupEve
     }
 }
 
-fn shown(found: Found) -> Event {
+pub(crate) fn shown(found: Found) -> Event {
     let resources = found.resources.into_iter().map(|(kind, name)| Resource {
         resource_type: kind.map(Text::from),
         resource_name: Some(name.into()),

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use minicbor::{Decode, Encode};
+use strongroom_audit::cloudtrail::Filter;
 use strongroom_aws::cloudtrail::LookupAttributeKey;
 use strongroom_base::id::{AccountId, Region};
 use strongroom_core::failure::Cause;
@@ -15,6 +16,7 @@ use strongroom_core::nodes::{Message, NodeId, Nodes};
 use strongroom_core::storage::records::{Millis, text};
 
 use crate::history::{Cursor, Found, Lookups, NotRead, Page, Query, decode_token, encode_token};
+use crate::search::log_recent_changes;
 
 /// Tells this token from that of a single server.
 const FORMAT: u8 = 2;
@@ -53,6 +55,20 @@ impl Message for Read {
     type Reply = Option<Page>;
 }
 
+/// A [`Read`] with filters. It is a message of its own, because an older node would ignore them.
+#[derive(Clone, Encode, Decode)]
+struct Search {
+    #[n(0)]
+    read: Read,
+    #[n(1)]
+    filter: Filter,
+}
+
+impl Message for Search {
+    const KIND: &'static str = "search";
+    type Reply = Option<Page>;
+}
+
 impl Cursors {
     /// Returns the ends of the logs of all present nodes.
     pub(crate) fn start(nodes: &Nodes) -> Self {
@@ -71,29 +87,38 @@ impl Cursors {
 }
 
 pub(crate) fn register(kms: &Arc<Kms>) {
-    kms.handle(|kms, read: Read| async move {
-        let attribute = match read.attribute {
-            Some((key, value)) => Some((LookupAttributeKey::named(&key)?, value)),
-            None => None,
-        };
-        let query = Query {
-            account: read.account,
-            region: read.region,
-            attribute,
-            start: read.start.into(),
-            end: read.end.into(),
-        };
-        let folder = kms.audit.folder().to_owned();
-        let page = kms
-            .extensions
-            .get::<Lookups>()
-            .read(folder, query, read.cursor, read.limit)
-            .await;
-        if let Err(NotRead::Failed(cause)) = &page {
-            tracing::error!(%cause, "this node's part of LookupEvents failed");
+    kms.handle(|kms, read: Read| async move { read_own_log(&kms, read, None).await });
+    kms.handle(|kms, search: Search| async move {
+        if search.read.cursor.is_none() {
+            log_recent_changes(&kms).await;
         }
-        page.ok()
+        read_own_log(&kms, search.read, Some(search.filter)).await
     });
+}
+
+async fn read_own_log(kms: &Kms, read: Read, filter: Option<Filter>) -> Option<Page> {
+    let attribute = match read.attribute {
+        Some((key, value)) => Some((LookupAttributeKey::named(&key)?, value)),
+        None => None,
+    };
+    let query = Query {
+        account: read.account,
+        region: read.region,
+        attribute,
+        filter,
+        start: read.start.into(),
+        end: read.end.into(),
+    };
+    let folder = kms.audit.folder().to_owned();
+    let page = kms
+        .extensions
+        .get::<Lookups>()
+        .read(folder, query, read.cursor, read.limit)
+        .await;
+    if let Err(NotRead::Failed(cause)) = &page {
+        tracing::error!(%cause, "this node's part of LookupEvents failed");
+    }
+    page.ok()
 }
 
 /// Returns at most `limit` events from `cursors` on, newest first, and where the rest is. Fails if a
@@ -124,9 +149,25 @@ pub(crate) async fn events(
         .into_iter()
         .map(|(id, at)| (id, read_from(at)))
         .collect();
-    let reads = reads.iter().map(|(id, read)| (*id, read)).collect();
+    let replies = match query.filter {
+        None => {
+            let reads = reads.iter().map(|(id, read)| (*id, read)).collect();
+            nodes.fan_out::<Read>(reads, READ_TIMEOUT).await
+        }
+        Some(filter) => {
+            let searches: Vec<_> = reads
+                .into_iter()
+                .map(|(id, read)| {
+                    let filter = filter.clone();
+                    (id, Search { read, filter })
+                })
+                .collect();
+            let searches = searches.iter().map(|(id, search)| (*id, search)).collect();
+            nodes.fan_out::<Search>(searches, READ_TIMEOUT).await
+        }
+    };
     let mut pages = BTreeMap::new();
-    for (id, reply) in nodes.fan_out::<Read>(reads, READ_TIMEOUT).await {
+    for (id, reply) in replies {
         let page = reply.map_err(|_| NotRead::Failed(Cause::SilentNode))?;
         pages.insert(id, page.ok_or(NotRead::TooMany)?);
     }

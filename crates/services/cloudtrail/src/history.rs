@@ -4,6 +4,7 @@
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use strongroom_audit::cloudtrail::Filter;
 use strongroom_aws::cloudtrail::LookupAttributeKey;
 use strongroom_base::id::{AccountId, Region};
 use strongroom_base::{Instant, UnixMillis};
@@ -11,6 +12,7 @@ use strongroom_core::failure::Cause;
 use tokio::sync::Semaphore;
 
 mod cursor;
+mod index;
 mod known;
 mod matching;
 mod rate;
@@ -21,6 +23,8 @@ pub use cursor::Cursor;
 #[cfg(test)]
 pub(crate) use cursor::Place;
 pub(crate) use cursor::{decode_token, encode_token};
+pub(crate) use index::maintain as maintain_index;
+pub use index::summary_path;
 use known::Known;
 use rate::Rates;
 pub use rate::{CALLS_OF_ACCOUNT_PER_SECOND_MAX, CALLS_PER_SECOND_MAX};
@@ -40,6 +44,8 @@ pub struct Query {
     pub region: Region,
     /// What an event must have.
     pub attribute: Option<(LookupAttributeKey, String)>,
+    /// The filters of SearchEvents; `None` for other operations.
+    pub filter: Option<Filter>,
     /// The earliest time.
     pub start: UnixMillis,
     /// The latest time.
@@ -93,6 +99,14 @@ impl Lookups {
     /// Counts a call of `account` in `region`. Errors: [`NotRead::TooMany`].
     pub fn admit(&self, account: &AccountId, region: &Region, now: Instant) -> Result<(), NotRead> {
         match self.rates.admit(account, region, now) {
+            true => Ok(()),
+            false => Err(NotRead::TooMany),
+        }
+    }
+
+    /// Counts a search of `account`, which has no quota per Region. Errors: [`NotRead::TooMany`].
+    pub(crate) fn admit_search(&self, account: &AccountId, now: Instant) -> Result<(), NotRead> {
+        match self.rates.admit_account(account, now) {
             true => Ok(()),
             false => Err(NotRead::TooMany),
         }

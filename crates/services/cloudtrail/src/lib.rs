@@ -37,6 +37,7 @@ pub(crate) mod logging;
 pub(crate) mod public_keys;
 mod queries;
 pub mod records;
+pub mod search;
 pub(crate) mod selectors;
 pub(crate) mod tags;
 pub(crate) mod trails;
@@ -44,6 +45,7 @@ pub(crate) mod trails;
 /// The operations of CloudTrail.
 pub static DEFINITION: Definition = Definition {
     serve_nodes: gathering::register,
+    start: search::start,
     ..Definition::new(&SERVICE, &[OPERATIONS])
 };
 

@@ -9,6 +9,7 @@ use strongroom_audit::log::Link;
 use strongroom_audit::retention::Summary;
 use strongroom_audit::{Header, LogError, LogReader};
 use strongroom_core::audit::log::segments;
+use strongroom_service_cloudtrail::history::summary_path;
 
 /// A segment, as it was when it was listed.
 #[derive(Clone)]
@@ -60,6 +61,8 @@ impl SegmentFile {
     /// Removes it durably. Otherwise a power failure could undo the removal but keep a later one,
     /// and leave a gap in the chain.
     pub(super) fn remove(&self, folder: &File) -> io::Result<()> {
+        // There may be no summary, and the indexer removes one that stays.
+        let _ = fs::remove_file(summary_path(&self.path));
         fs::remove_file(&self.path).map_err(|error| at(&self.path, &error))?;
         // INVARIANT: a failed sync is never retried.
         if folder.sync_all().is_err() {

@@ -67,6 +67,7 @@ async fn find(call: &Call<'_>, input: &ExplainDenialRequest) -> Result<Found, Fa
             LookupAttributeKey::EventId,
             input.event_id.as_str().to_owned(),
         )),
+        filter: None,
         start: UnixMillis(time.0.saturating_sub(MARGIN_MILLIS))
             .max(cloudtrail::oldest_event_time(call)),
         end: UnixMillis(time.0.saturating_add(MARGIN_MILLIS)),

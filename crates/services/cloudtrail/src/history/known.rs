@@ -6,9 +6,11 @@ use std::hash::{BuildHasher, RandomState};
 use std::io::{self, BufReader, Empty, Seek, SeekFrom};
 use std::path::Path;
 
-use strongroom_audit::log::{Header, Mark};
+use strongroom_audit::log::{Header, Mark, Summary};
 use strongroom_audit::{Frame, LogError, LogReader, Record};
 use strongroom_base::UnixMillis;
+
+use super::index::version;
 
 /// The most segments that are remembered, of up to 2 MB each.
 const SEGMENTS_MAX: usize = 4;
@@ -27,12 +29,16 @@ pub(super) struct Known {
 pub(super) struct Segment {
     /// As it stands at the end of what is known.
     reader: LogReader<Empty>,
-    /// Whether nothing can follow that.
-    is_over: bool,
+    /// The version of the file in which nothing can follow that.
+    over_in: Option<Vec<u8>>,
     /// Where it looked damaged the last time.
     damaged: Option<u64>,
     /// Where each part begins, and the value of `newest` there.
     parts: Vec<(Mark, UnixMillis)>,
+    /// The summary of each part.
+    summaries: Vec<Summary>,
+    /// The number of records that were known before the last growth.
+    remembered: usize,
     /// The latest time of any record so far. The header's time stands for earlier segments.
     newest: UnixMillis,
     /// The hashes of all records, in their order.
@@ -81,9 +87,11 @@ impl Segment {
     fn new() -> Self {
         Self {
             reader: LogReader::new(io::empty()),
-            is_over: false,
+            over_in: None,
             damaged: None,
             parts: Vec::new(),
+            summaries: Vec::new(),
+            remembered: 0,
             newest: UnixMillis(0),
             hashes: Vec::new(),
         }
@@ -91,7 +99,9 @@ impl Segment {
 
     /// Reads what was appended since, up to what is torn or damaged.
     fn grow(&mut self, path: &Path, hasher: &RandomState) -> io::Result<()> {
-        if self.is_over {
+        self.remembered = self.hashes.len();
+        let current = Some(version(&path.metadata()?));
+        if self.over_in == current {
             return Ok(());
         }
         let mut reader = self.open(path, self.reader.mark())?;
@@ -101,6 +111,10 @@ impl Segment {
                 Some(Ok(frame)) if frame.is_record() => {
                     if self.hashes.len().is_multiple_of(PART_RECORDS) {
                         self.parts.push((mark, self.newest));
+                        self.summaries.push(Summary::default());
+                    }
+                    if let Some(summary) = self.summaries.last_mut() {
+                        summary.add(&frame.payload);
                     }
                     self.newest = newer(self.newest, &frame.payload);
                     self.hashes.push(hasher.hash_one(&frame.payload));
@@ -114,7 +128,8 @@ impl Segment {
                 None | Some(Err(LogError::Torn { .. })) => break,
                 // What is being written may look so, too: it is damage when it is seen there again.
                 Some(Err(LogError::Damaged { offset, .. })) => {
-                    self.is_over = self.damaged.replace(offset) == Some(offset);
+                    let is_over = self.damaged.replace(offset) == Some(offset);
+                    self.over_in = current.filter(|_| is_over);
                     break;
                 }
                 Some(Err(LogError::Read(error))) => return Err(error),
@@ -134,6 +149,19 @@ impl Segment {
     pub(super) fn parts_before(&self, offset: u64) -> usize {
         self.parts
             .partition_point(|(mark, _)| mark.offset() < offset)
+    }
+
+    /// Returns the offset and the summary of a part.
+    pub(super) fn outline(&self, index: usize) -> Option<(u64, &Summary)> {
+        let (mark, _) = self.parts.get(index)?;
+        Some((mark.offset(), self.summaries.get(index)?))
+    }
+
+    /// Returns how many records of a part the last growth had to read.
+    pub(super) fn newly_read(&self, index: usize) -> usize {
+        let first = index.saturating_mul(PART_RECORDS);
+        let end = first.saturating_add(PART_RECORDS).min(self.hashes.len());
+        end.saturating_sub(first.max(self.remembered))
     }
 
     /// The records of a part, oldest first.

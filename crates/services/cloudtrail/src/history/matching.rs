@@ -1,6 +1,7 @@
 //! Which events a query asks for.
 
 use strongroom_audit::cloudtrail::Event;
+use strongroom_audit::log::Summary;
 use strongroom_aws::cloudtrail::LookupAttributeKey as Key;
 use strongroom_base::id::Region;
 
@@ -23,6 +24,16 @@ impl Query {
                 .attribute
                 .as_ref()
                 .is_none_or(|(key, value)| has(event, *key, value))
+            && self.filter.as_ref().is_none_or(|filter| filter.matches(event))
+    }
+
+    /// Returns false only if it asks for no event of the summarized records.
+    pub(super) fn may_match(&self, summary: &Summary) -> bool {
+        summary.may_overlap(self.start, self.end)
+            && self
+                .filter
+                .as_ref()
+                .is_none_or(|filter| filter.may_match(summary))
     }
 }
 

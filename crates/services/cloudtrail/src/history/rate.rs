@@ -37,6 +37,12 @@ impl Window {
 }
 
 impl Rates {
+    /// Counts a call against the limit of all Regions only, and returns whether it may go on.
+    pub(super) fn admit_account(&self, account: &AccountId, now: Instant) -> bool {
+        let mut windows = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        windows.admit((*account, None), CALLS_OF_ACCOUNT_PER_SECOND_MAX, now)
+    }
+
     /// Counts a call; whether it may go on.
     pub(super) fn admit(&self, account: &AccountId, region: &Region, now: Instant) -> bool {
         let mut windows = self.0.lock().unwrap_or_else(PoisonError::into_inner);

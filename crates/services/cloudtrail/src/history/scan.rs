@@ -13,6 +13,7 @@ use strongroom_core::audit::log::segments;
 
 use super::Query;
 use super::cursor::{Cursor, Place, Rank};
+use super::index::load;
 use super::known::{Known, Segment, StoredRecord};
 use super::selection::Selection;
 
@@ -20,6 +21,8 @@ use super::selection::Selection;
 const RECORDS_MAX: usize = 262_144;
 /// What a segment that is passed over counts as, in records: opening it and reading its first record.
 const PASSED_OVER: usize = 64;
+/// The bytes of a summary that count as one record.
+const SUMMARY_BYTES_PER_RECORD: usize = 64;
 /// How much later than a later one a record may have been appended: changes wait in the outbox.
 const DISORDER_MAX: Duration = Duration::from_secs(15 * 60);
 
@@ -98,12 +101,24 @@ pub(super) fn page(
     cursor: Option<Cursor>,
     limit: usize,
 ) -> io::Result<Page> {
+    page_within(RECORDS_MAX, known, folder, query, cursor, limit)
+}
+
+/// As [`page`], reading about `budget` records at most.
+pub(super) fn page_within(
+    budget: usize,
+    known: &mut Known,
+    folder: &Path,
+    query: &Query,
+    cursor: Option<Cursor>,
+    limit: usize,
+) -> io::Result<Page> {
     let before = cursor.map(|cursor| cursor.before);
     let mut scan = Scan {
         known,
         query,
         before,
-        budget: RECORDS_MAX,
+        budget,
         newer: None,
         selection: Selection::new(limit, cursor.and_then(|cursor| cursor.returned)),
     };
@@ -125,7 +140,16 @@ pub(super) fn page(
             }
         }
     }
-    let (found, next) = scan.selection.finish(unread);
+    let (found, mut next) = scan.selection.finish(unread);
+    // An earlier page may have skipped more than this one could. Its exceptions then still apply.
+    if scan.budget == 0
+        && let Some(next) = next
+            .as_mut()
+            .filter(|next| Some(**next) == unread.map(Cursor::at))
+    {
+        let (returned, before) = (cursor.and_then(|cursor| cursor.returned), next.before);
+        next.returned = returned.filter(|returned| returned.from < before);
+    }
     Ok(Page { found, next })
 }
 
@@ -171,11 +195,20 @@ impl Scan<'_> {
             self.spend(PASSED_OVER);
             return Ok(Ahead::More);
         }
-        let segment = self.known.take(number, path)?;
-        let ahead = self.read(number, path, &segment);
-        self.known.put(number, segment);
-        self.newer = Some(number);
-        let ahead = ahead?;
+        let (summary, bytes) = load(path);
+        let ahead = if summary.is_some_and(|summary| !self.query.may_match(&summary)) {
+            self.spend(PASSED_OVER);
+            self.newer = None;
+            Ahead::More
+        } else {
+            let segment = self.known.take(number, path)?;
+            let ahead = self.read(number, path, &segment);
+            self.known.put(number, segment);
+            self.newer = Some(number);
+            ahead?
+        };
+        // Only now, so that every page gets further than the one before it.
+        self.spend(bytes / SUMMARY_BYTES_PER_RECORD);
         let is_last = began.plus(DISORDER_MAX) < self.query.start;
         Ok(if is_last && matches!(ahead, Ahead::More) {
             Ahead::Nothing
@@ -191,6 +224,13 @@ impl Scan<'_> {
         for index in (0..segment.parts_before(end.offset)).rev() {
             if self.budget == 0 {
                 return Ok(Ahead::Unread(end));
+            }
+            if let Some((offset, summary)) = segment.outline(index)
+                && !self.query.may_match(summary)
+            {
+                self.spend(segment.newly_read(index).max(1));
+                end.offset = offset;
+                continue;
             }
             let mut part = segment.part(path, index)?;
             part.retain(|stored| stored.offset < end.offset);

@@ -16,6 +16,8 @@ use super::rate::Rates;
 use super::selection::SORTED_MAX;
 use super::*;
 
+mod search;
+
 const ACCOUNT: &str = "111122223333";
 const REGION: &str = "eu-west-1";
 const MINUTE: i64 = 60_000;
@@ -127,6 +129,7 @@ fn everything() -> Query {
         account: ACCOUNT.parse().unwrap(),
         region: REGION.parse().unwrap(),
         attribute: None,
+        filter: None,
         start: UnixMillis(0),
         end: UnixMillis(i64::MAX),
     }

@@ -1,0 +1,231 @@
+use strongroom_audit::Resource;
+use strongroom_audit::cloudtrail::{OutcomeFilter, events};
+use strongroom_audit::log::Interner;
+use strongroom_base::fold::fold;
+
+use super::*;
+
+const KEY: &str = "1234abcd-12ab-34cd-56ef-1234567890ab";
+const RECORDS_PER_SEGMENT: u64 = 1500;
+const OPERATIONS: [&str; 4] = ["Encrypt", "Decrypt", "Sign", "ListObjectsV2"];
+
+fn arn(service: &str, resource: &str) -> String {
+    format!("arn:aws:{service}:{REGION}:{ACCOUNT}:{resource}")
+}
+
+fn call(number: u64) -> Record {
+    let mut record = record(0);
+    record.event_id = uuid_of_hash(u128::from(number).to_le_bytes());
+    record.time = UnixMillis(i64::try_from(number).unwrap());
+    record.operation = "Encrypt".to_owned();
+    record
+}
+
+fn failure(code: &str) -> Outcome {
+    let (code, message) = (code.to_owned(), String::new());
+    Outcome::Exception { code, message }
+}
+
+/// Mostly the same call, so that searches can skip parts and segments.
+fn random_call(seed: u64, number: u64) -> Record {
+    let draw = |label: &[u8], count: u64| fold(seed << 32 | number, label) % count;
+    let mut record = call(number);
+    if draw(b"rare", 400) != 0 {
+        return record;
+    }
+    let operation = usize::try_from(draw(b"operation", 4)).unwrap();
+    record.operation = OPERATIONS[operation].to_owned();
+    if operation == 3 {
+        record.service = "s3".to_owned();
+    }
+    record.identity.kind = IdentityKind::IamUser;
+    record.identity.arn = format!("arn:aws:iam::{ACCOUNT}:user/u{}", draw(b"user", 3));
+    record.resources = match draw(b"resource", 3) {
+        0 => vec![Resource::new(arn("kms", &format!("key/{KEY}")))],
+        1 => vec![Resource::new(arn("secretsmanager", "secret:a/b-AbCdEf"))],
+        _ => Vec::new(),
+    };
+    let context = Value::texts([("a", "b")]);
+    let alias = format!("alias/a{}", draw(b"alias", 2));
+    record.parameters = Some(Value::Object(vec![
+        ("encryptionContext".to_owned(), context),
+        ("keyId".to_owned(), Value::Text(alias)),
+    ]));
+    record.outcome = match draw(b"outcome", 3) {
+        0 => failure("AccessDeniedException"),
+        1 => failure("DisabledException"),
+        _ => Outcome::Success,
+    };
+    record
+}
+
+/// Writes closed segments with dictionaries, and an empty open one.
+fn log_of(records: &[Record]) -> Log {
+    let mut log = Log::new();
+    let size = usize::try_from(RECORDS_PER_SEGMENT).unwrap();
+    for (number, records) in (1..).zip(records.chunks(size).chain([&records[..0]])) {
+        let mut bytes = log.chain.header(number, 0);
+        let mut interner = Interner::new(&log.chain);
+        for record in records {
+            let payload = record.encode().unwrap();
+            interner
+                .append(&mut log.chain, &payload, &mut bytes)
+                .unwrap();
+        }
+        log.write(number, &bytes);
+    }
+    log
+}
+
+/// A segment is summarized only after the file system's clock has advanced.
+fn summarize(log: &Log, segment: u64) {
+    let is_current = |_| {
+        index::update(log.path()).unwrap();
+        index::load(&log.segment(segment)).0.is_some()
+    };
+    assert!((0..1_000_000).any(is_current));
+}
+
+fn search(known: &mut Known, log: &Log, query: &Query) -> Vec<String> {
+    let (mut ids, mut cursor) = (Vec::new(), None);
+    loop {
+        let page = scan::page(known, log.path(), query, cursor, 3).unwrap();
+        ids.extend(page.found.into_iter().map(|(found, _)| found.id));
+        cursor = page.next;
+        if cursor.is_none() {
+            return ids;
+        }
+    }
+}
+
+fn denied() -> Query {
+    let filter = Some(Filter {
+        outcome: Some(OutcomeFilter::Denied),
+        ..Filter::default()
+    });
+    Query {
+        filter,
+        ..everything()
+    }
+}
+
+#[test]
+fn an_indexed_search_equals_a_plain_scan() {
+    let mut matches = 0;
+    for seed in 0..2 {
+        let numbers = 0..3 * RECORDS_PER_SEGMENT;
+        let records: Vec<_> = numbers.map(|number| random_call(seed, number)).collect();
+        let log = log_of(&records);
+        (1..=3).for_each(|segment| summarize(&log, segment));
+        let mut known = Known::default();
+        for round in 0..40 {
+            let draw = |label: &[u8], count: u64| fold(seed << 32 | round, label) % count;
+            let pick = |label: &[u8], names: &[&str]| {
+                let name = names.get(usize::try_from(draw(label, 8)).unwrap());
+                name.map(|name| (*name).to_owned())
+            };
+            let operation = pick(b"operation", &["decrypt", "Sign", "ListObjects"]);
+            let filter = Filter {
+                outcome: match draw(b"outcome", 3) {
+                    0 => Some(OutcomeFilter::Denied),
+                    _ => Some(OutcomeFilter::Failed),
+                },
+                principal: pick(b"principal", &["u0", "u1", ACCOUNT]),
+                resource: pick(b"resource", &[KEY, "a/b", &arn("kms", "alias/a0")]),
+                operations: operation.into_iter().collect(),
+            };
+            let query = Query {
+                filter: Some(filter),
+                start: UnixMillis(i64::try_from(draw(b"start", 2000)).unwrap()),
+                ..everything()
+            };
+            let all = records.iter().rev().flat_map(events);
+            let wanted = all.filter(|event| query.asks_for(event));
+            let expected: Vec<_> = wanted.map(|event| event.id).collect();
+            assert_eq!(
+                search(&mut known, &log, &query),
+                expected,
+                "{seed} {query:?}"
+            );
+            matches += expected.len();
+        }
+    }
+    assert!(matches > 0);
+}
+
+#[test]
+fn every_form_of_a_name_matches_or_is_rejected() {
+    let (key, alias) = (arn("kms", &format!("key/{KEY}")), arn("kms", "alias/a"));
+    let secret = arn("secretsmanager", "secret:db/main-AbCdEf");
+    let mut record = call(1);
+    record.resources = vec![Resource::new(&key), Resource::new(&secret)];
+    record.parameters = Some(Value::texts([("keyId", "alias/a")]));
+    let mut summary = strongroom_audit::log::Summary::default();
+    summary.add(&record.encode().unwrap());
+    let filter = |name: &str| Filter {
+        resource: Some(name.to_owned()),
+        ..Filter::default()
+    };
+    let event = events(&record).remove(0);
+    let partial = arn("secretsmanager", "secret:db/main");
+    for name in [KEY, &key, "alias/a", &alias, "db/main", &secret, &partial] {
+        assert!(filter(name).matches(&event), "{name}");
+        assert!(filter(name).may_match(&summary), "{name}");
+    }
+    let foreign = alias.replace(ACCOUNT, "444455556666");
+    for name in ["alias/b", "main", &foreign] {
+        assert!(!filter(name).matches(&event), "{name}");
+    }
+    assert!(!filter("alias/b").may_match(&summary));
+    for name in ["", "alias/*", " alias/a", "arn:aws:kms"] {
+        assert!(filter(name).check().is_err(), "{name}");
+    }
+}
+
+#[test]
+fn a_stale_or_damaged_summary_hides_nothing() {
+    let mut records: Vec<_> = (0..RECORDS_PER_SEGMENT).map(call).collect();
+    records[1400].outcome = failure("AccessDenied");
+    let expected = [records[1400].event_id.clone()];
+    let (log, mut known) = (log_of(&records), Known::default());
+    let segment = log.segment(1);
+    let intact = fs::read(&segment).unwrap();
+    let mut damaged = intact.clone();
+    damaged[intact.len() / 2..][..200].fill(0xff);
+    fs::write(&segment, damaged).unwrap();
+    summarize(&log, 1);
+    assert!(search(&mut Known::default(), &log, &denied()).is_empty());
+    fs::write(&segment, intact).unwrap();
+    assert_eq!(search(&mut known, &log, &denied()), expected);
+
+    summarize(&log, 1);
+    let summary = index::summary_path(&segment);
+    fs::write(&summary, b"damaged").unwrap();
+    assert_eq!(search(&mut known, &log, &denied()), expected);
+    summarize(&log, 1);
+    assert_eq!(search(&mut known, &log, &denied()), expected);
+    fs::remove_file(&segment).unwrap();
+    index::update(log.path()).unwrap();
+    assert!(!summary.exists());
+}
+
+#[test]
+fn skipped_work_counts_against_the_budget() {
+    let records: Vec<_> = (0..3 * RECORDS_PER_SEGMENT).map(call).collect();
+    let log = log_of(&records);
+    let is_finished = |budget| {
+        let page = scan::page_within(
+            budget,
+            &mut Known::default(),
+            log.path(),
+            &denied(),
+            None,
+            1,
+        );
+        page.unwrap().next.is_none()
+    };
+    assert!(!is_finished(2 * PART_RECORDS));
+    (1..=3).for_each(|segment| summarize(&log, segment));
+    assert!(is_finished(2 * PART_RECORDS));
+    assert!(!is_finished(100));
+}
