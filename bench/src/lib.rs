@@ -4,6 +4,7 @@
     reason = "a developers' tool that measures time itself, outside the Env door"
 )]
 
+pub mod audit;
 pub mod drive;
 pub mod histogram;
 pub mod lists;

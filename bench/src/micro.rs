@@ -6,6 +6,8 @@ mod decision;
 mod latency;
 mod signature;
 
+pub(crate) use codec::record as encrypt_record;
+
 use crate::Outcome;
 
 /// A part of the hot path.
@@ -53,6 +55,10 @@ pub const CASES: &[Case] = &[
     Case {
         name: "audit-chain-append",
         repeat: codec::append_record,
+    },
+    Case {
+        name: "audit-summarize",
+        repeat: codec::summarize_record,
     },
     Case {
         name: "latency-record",

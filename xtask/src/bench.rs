@@ -2,6 +2,7 @@
 //! very run. Says medians and ratios, never a single run, and never hides a goal that is not met.
 
 mod audit;
+mod audit_search;
 mod certificates;
 mod clusters;
 mod console;
@@ -89,6 +90,7 @@ const ROWS: &[Row] = &[
     Row::always("pkcs11", pkcs11::measure),
     Row::always("clusters", clusters::measure),
     Row::always("console", console::measure),
+    Row::asked("audit-search", audit_search::measure),
     Row::asked("java", java::measure),
     Row::asked("nodes", nodes::measure),
     Row::asked("key-stores", key_stores::measure),

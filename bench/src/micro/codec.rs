@@ -2,7 +2,7 @@
 
 use std::hint::black_box;
 
-use strongroom_audit::log::Interner;
+use strongroom_audit::log::{Interner, Summary};
 use strongroom_audit::{Chain, Identity, IdentityKind, Outcome as Ended, Record, Resource, Value};
 use strongroom_aws::kms::{
     CiphertextType, EncryptRequest, EncryptResponse, EncryptionAlgorithmSpec,
@@ -89,8 +89,26 @@ pub(super) fn append_record(times: u64) -> Outcome<()> {
     })
 }
 
+/// Summarizes a segment of `times` records, which repeat one frame: copying it costs little.
+pub(super) fn summarize_record(times: u64) -> Outcome<()> {
+    let payload = record()?.encode().map_err(|error| format!("{error:?}"))?;
+    let mut chain = Chain::new([5; 16]);
+    let mut segment = chain.header(1, 0);
+    let mut interner = Interner::new(&chain);
+    let mut frame = Vec::new();
+    // The first records fill the dictionary.
+    for _ in 0..4 {
+        segment.append(&mut frame);
+        let appended = interner.append(&mut chain, &payload, &mut frame);
+        appended.map_err(|_| "no record")?;
+    }
+    segment.extend(frame.repeat(usize::try_from(times).map_err(|_| "too many")?));
+    black_box(Summary::of_segment(black_box(&segment)));
+    Ok(())
+}
+
 /// What an Encrypt by a root leaves.
-fn record() -> Outcome<Record> {
+pub(crate) fn record() -> Outcome<Record> {
     let region: Region = "us-east-1".parse().map_err(|_| "no Region")?;
     let account: AccountId = "000000000000".parse().map_err(|_| "no account")?;
     let context = Value::texts([("tenant", "a"), ("purpose", "load")]);

@@ -318,6 +318,7 @@ fn in_turn(count: usize, round: u64) -> impl Iterator<Item = usize> {
 /// Builds the programs that measure whole servers.
 pub(crate) fn build_measuring() -> Outcome<()> {
     build_tools(&[
+        "strongroom-audit-search",
         "strongroom-hello",
         "strongroom-lists",
         "strongroom-load",
