@@ -36,8 +36,7 @@ def test_who_can_use_a_key_and_why(console: Console, example: Example) -> None:
 
 def test_a_denied_call_links_to_its_explanation(console: Console, example: Example) -> None:
     console.sign_in(example.root, "audit")
-    console.field("Lookup attribute").select_option("Username")
-    console.field("Value").fill("dave")
+    console.field("Principal").fill("dave")
     console.field("Result").select_option("denied")
     console.link("Explain why Decrypt was denied").click()
     expect(console.main).to_contain_text("Explicitly denied")
@@ -51,7 +50,7 @@ def test_a_denied_call_links_to_its_explanation(console: Console, example: Examp
     console.page.go_back()
     expect(console.main).to_contain_text("Still denied")
     console.page.go_back()
-    expect(console.field("Value")).to_have_value("dave")
+    expect(console.field("Principal")).to_have_value("dave")
 
 
 def test_an_explanation_says_first_if_it_is_outdated_or_not_recorded(console: Console, account: Account) -> None:
@@ -86,6 +85,32 @@ def test_the_history_hides_only_the_console_s_own_reads(console: Console, accoun
     console.field("To").fill(f"{datetime.datetime.now(datetime.UTC) - datetime.timedelta(hours=1):%Y-%m-%dT%H:%M}")
     console.click("Search")
     expect(console.main).to_contain_text("No events")
+
+
+def test_the_history_combines_its_filters_on_the_server(console: Console, account: Account) -> None:
+    orders, other = account.key("orders"), account.key("other")
+    bob = account.client("kms", account.user("bob"))
+    for kms, key in [(bob, orders), (bob, other), (account.client("kms", account.user("eve")), orders)]:
+        refused(kms.encrypt, "AccessDeniedException", KeyId=key, Plaintext=b"x")
+    refused(bob.describe_key, "AccessDeniedException", KeyId=orders)
+    account.kms.encrypt(KeyId=orders, Plaintext=b"x")
+    console.sign_in(account.root, "audit?result=denied")
+    rows = console.rows("Events")
+    expect(rows).to_have_count(4)
+    for label, value, count in [
+        ("Principal", "bob", 3),
+        ("Key or resource", "alias/orders", 2),
+        ("Operation", "Encrypt", 1),
+    ]:
+        console.field(label).fill(value)
+        console.field(label).press("Enter")
+        expect(rows).to_have_count(count)
+    expect(rows).to_contain_text(["user/bob"])
+    console.field("Result").select_option("success")
+    expect(console.main).to_contain_text("No events")
+    console.field("Principal").fill("b*")
+    console.click("Search")
+    expect(console.main).to_contain_text("without wildcards")
 
 
 def test_a_denial_shows_its_reason_to_those_who_may_decode_it(console: Console, account: Account) -> None:

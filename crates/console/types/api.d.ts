@@ -339,7 +339,6 @@ interface Responses {
   };
   "cloudhsm:DescribeClusters": { Clusters: Cluster[] };
   "cloudtrail:DescribeTrails": { trailList?: { Name: string; KmsKeyId?: string }[] };
-  "cloudtrail:LookupEvents": { Events: AuditEvent[] };
   "cloudwatch:DeleteAlarms": object;
   "cloudwatch:DeleteDashboards": object;
   "cloudwatch:DescribeAlarmHistory": {
@@ -488,6 +487,7 @@ interface Responses {
   "strongroom:ExplainDenial": { EventName: string; Message?: string; Denial?: RecordedDenial };
   "strongroom:ListAccess": { Principals: PrincipalAccess[] };
   "strongroom:ListIssuedCertificates": { Certificates: IssuedCertificate[]; NextMarker?: string };
+  "strongroom:SearchEvents": { Events: AuditEvent[]; NextMarker?: string };
   "sts:DecodeAuthorizationMessage": { DecodedMessage: string };
   "tag:GetResources": { ResourceTagMappingList: { ResourceARN: string }[] };
 }

@@ -9,7 +9,6 @@ export const OPERATIONS = {
   "cloudhsm:DescribeBackups": "read",
   "cloudhsm:DescribeClusters": "read",
   "cloudtrail:DescribeTrails": "read",
-  "cloudtrail:LookupEvents": "read",
   "cloudwatch:DeleteAlarms": "change",
   "cloudwatch:DeleteDashboards": "change",
   "cloudwatch:DescribeAlarmHistory": "read",
@@ -135,6 +134,7 @@ export const OPERATIONS = {
   "strongroom:ExplainDenial": "read",
   "strongroom:ListAccess": "read",
   "strongroom:ListIssuedCertificates": "read",
+  "strongroom:SearchEvents": "read",
   "sts:DecodeAuthorizationMessage": "read",
   "tag:GetResources": "read",
 };

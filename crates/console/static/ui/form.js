@@ -78,7 +78,7 @@ export function parseJsonInput(subject, text) {
  * @param {() => void} unlock
  */
 function recoveryActions(error, unlock) {
-  const audit = href(["audit"], { attribute: "EventName", value: error.details.operation?.split(":")[1] });
+  const audit = href(["audit"], { operation: error.details.operation?.split(":")[1] });
   return [
     h("a", { class: "button", href: audit, target: "_blank" }, "Check event history"),
     button("Reload page", reload),

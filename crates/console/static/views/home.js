@@ -144,10 +144,7 @@ async function pendingKeys() {
 /** Yields the ID of each key whose deletion was recently scheduled, once. */
 function scheduledKeys() {
   const start = Math.floor(nowSeconds()) - PENDING_WINDOW_DAYS_MAX * DAY_SECONDS;
-  const events = eventPages(
-    { attribute: "EventName", value: "ScheduleKeyDeletion", start },
-    ({ record }) => !record.errorCode,
-  );
+  const events = eventPages({ operations: ["ScheduleKeyDeletion"], outcome: "success", start });
   const seen = new Set();
   return mapPages(events, (found) =>
     found

@@ -1,23 +1,17 @@
 // Searches the event history.
 
 import { call } from "../../api/client.js";
-import { KEY_ID } from "../../app/links.js";
 import { parameter, setParameters } from "../../app/router.js";
 import { submitButton } from "../../ui/buttons.js";
 import { card, emptyState, page } from "../../ui/content.js";
 import { h } from "../../ui/dom.js";
 import { checkbox, field, input, select, showError, validate } from "../../ui/fields.js";
 import { DAY_SECONDS, nowSeconds } from "../../ui/format.js";
-import { keyEventPages } from "../keys/events.js";
-import { listAliases } from "../keys/key.js";
-import { EVENT_COLUMNS, eventTable, isConsoleRead, isDeniedEvent } from "./events.js";
+import { EVENT_COLUMNS, eventTable, isConsoleRead } from "./events.js";
 import { eventPages } from "./lookup.js";
 
 /** @type {[string, string][]} */
 const ATTRIBUTES = [
-  ["EventName", "Event name"],
-  ["Username", "User name"],
-  ["ResourceName", "Resource name"],
   ["ResourceType", "Resource type"],
   ["EventSource", "Event source"],
   ["AccessKeyId", "Access key ID"],
@@ -26,12 +20,12 @@ const ATTRIBUTES = [
 ];
 /** @type {Record<string, string>} */
 const EXAMPLES = {
-  EventName: "Decrypt",
-  ResourceName: "alias/name, key ID or ARN",
   ResourceType: "AWS::KMS::Key",
   EventSource: "kms.amazonaws.com",
   ReadOnly: "false",
 };
+/** Addresses from earlier versions name these filters as attributes. @type {Record<string, string>} */
+const FORMER_ATTRIBUTES = { EventName: "operation", Username: "principal", ResourceName: "resource" };
 /** @type {[string, string][]} */
 const PERIODS = [
   ["", "Last 90 days"],
@@ -42,6 +36,10 @@ const PERIODS = [
 ];
 
 export function historyPage() {
+  const former = parameter("attribute", "EventName");
+  if (parameter("value") && Object.hasOwn(FORMER_ATTRIBUTES, former)) {
+    setParameters({ [FORMER_ATTRIBUTES[former]]: parameter("value"), attribute: undefined, value: undefined });
+  }
   const list = eventTable({
     columns: EVENT_COLUMNS,
     source: search,
@@ -58,38 +56,61 @@ export function historyPage() {
 
 /** @returns {ReturnType<typeof eventPages>} */
 async function* search() {
-  const [attribute, period, result] = [parameter("attribute", "EventName"), parameter("period"), parameter("result")];
+  const [attribute, period, operation] = [parameter("attribute"), parameter("period"), parameter("operation")];
   const showsReads = parameter("reads") === "shown" || attribute === "EventId";
   const time =
     period === "custom"
       ? { start: Number(parameter("start")) || undefined, end: Number(parameter("end")) || undefined }
       : { start: Number(period) ? Math.floor(nowSeconds() - Number(period)) : undefined };
-  /** @param {import("./lookup.js").ParsedEvent} event */
-  function isWanted(event) {
-    const hasResult =
-      result === "denied" ? isDeniedEvent(event) : result !== "failed" || Boolean(event.record.errorCode);
-    return hasResult && (showsReads || !isConsoleRead(event));
-  }
-  const value = parameter("value");
-  const key = attribute === "ResourceName" && (await keyNamed(value));
-  if (!key) return yield* eventPages({ attribute, value, ...time }, isWanted);
-  // Without permission to list aliases, the lookups by ID and ARN remain.
-  return yield* keyEventPages(key, await listAliases(key.Arn).catch(() => []), isWanted, time);
+  const wanted = {
+    outcome: parameter("result"),
+    principal: parameter("principal"),
+    resource: await resolveAlias(parameter("resource")),
+    operations: operation ? [operation] : [],
+    attribute,
+    value: parameter("value"),
+  };
+  return yield* eventPages({ ...wanted, ...time }, (event) => showsReads || !isConsoleRead(event));
 }
 
-/** Returns undefined unless `text` names a key that the caller may describe. @param {string} text */
-async function keyNamed(text) {
-  if (!KEY_ID.test(text) && !/^alias\/|^arn:[^:]+:kms:/.test(text)) return undefined;
-  return (await call("kms:DescribeKey", { KeyId: text }).catch(() => undefined))?.KeyMetadata;
+/**
+ * Returns the ARN of an alias's key if the caller may describe it. The alias itself finds only the calls that named it.
+ * @param {string} name
+ */
+async function resolveAlias(name) {
+  if (!/^(arn:[^:]+:kms:.*:)?alias\//.test(name)) return name;
+  return (await call("kms:DescribeKey", { KeyId: name }).catch(() => undefined))?.KeyMetadata.Arn ?? name;
+}
+
+function nameFilters() {
+  const principal = input({ value: parameter("principal"), placeholder: "User, role or ARN" });
+  const resource = input({ value: parameter("resource"), placeholder: "alias/name, ID or ARN" });
+  const operation = input({ value: parameter("operation"), placeholder: "Decrypt" });
+  return {
+    element: h(
+      "div",
+      { class: "lookup" },
+      field("Principal", principal),
+      field("Key or resource", resource),
+      field("Operation", operation),
+    ),
+    values: () => ({
+      principal: principal.value.trim(),
+      resource: resource.value.trim(),
+      operation: operation.value.trim(),
+    }),
+  };
 }
 
 /** @param {() => void} refresh */
 function filters(refresh) {
+  const names = nameFilters();
   const attribute = select(ATTRIBUTES, parameter("attribute"));
   const value = input({ value: parameter("value") });
   const result = select(
     [
       ["", "Any result"],
+      ["success", "Success"],
       ["denied", "Denied"],
       ["failed", "Denied or failed"],
     ],
@@ -118,6 +139,7 @@ function filters(refresh) {
     if (Number(times.start) > Number(times.end)) return showError(end, "The end is before the start.");
     const text = value.value.trim();
     setParameters({
+      ...names.values(),
       attribute: text && attribute.value,
       value: text,
       result: result.value,
@@ -140,6 +162,7 @@ function filters(refresh) {
   const element = h(
     "form",
     { class: "stack", novalidate: true, onsubmit: apply, onchange: update },
+    names.element,
     row,
     custom,
     reads.element,

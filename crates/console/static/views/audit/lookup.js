@@ -1,40 +1,42 @@
-// Reads audit events with LookupEvents, within its quota.
+// Searches audit events on the server.
 
-import { sleep } from "../../api/client.js";
-import { collect, pages } from "../../api/pages.js";
+import { collect, mapPages, pages } from "../../api/pages.js";
 
 /** @typedef {AuditEvent & { record: AuditRecord }} ParsedEvent */
-/** @typedef {{ attribute?: string, value?: string, start?: number, end?: number }} Lookup */
+/**
+ * @typedef {object} Search An event must match all members that are not empty.
+ * @property {string} [outcome]
+ * @property {string} [principal]
+ * @property {string} [resource]
+ * @property {string[]} [operations]
+ * @property {string} [attribute] A lookup attribute of CloudTrail, which must have `value`.
+ * @property {string} [value]
+ * @property {number} [start]
+ * @property {number} [end]
+ */
 
-/** LookupEvents allows two calls per second. */
-const LOOKUP_WINDOW_MILLISECONDS = 1100;
 const EVENT_MARGIN_SECONDS = 60;
 
-/** When the last two lookups started, or will start. */
-const lookupTimes = [-Infinity, -Infinity];
-
 /**
- * Yields the events that match a lookup and `isWanted`, newest first.
- * @param {Lookup} lookup
- * @param {(event: ParsedEvent) => boolean} isWanted
+ * Yields the events that match a search and `isWanted`, newest first.
+ * @param {Search} search
+ * @param {(event: ParsedEvent) => boolean} [isWanted]
  * @returns {AsyncGenerator<ParsedEvent[], ParsedEvent[]>}
  */
-export async function* eventPages({ attribute, value, start, end }, isWanted) {
-  const LookupAttributes = value ? [{ AttributeKey: attribute, AttributeValue: value }] : undefined;
-  const source = pages(
-    "cloudtrail:LookupEvents",
-    { LookupAttributes, StartTime: start, EndTime: end },
-    (page) => page.Events,
+export function eventPages(search, isWanted = () => true) {
+  const input = {
+    Outcome: search.outcome || undefined,
+    Principal: search.principal || undefined,
+    Resource: search.resource || undefined,
+    Operations: search.operations?.length ? search.operations : undefined,
+    LookupAttribute: search.value ? { AttributeKey: search.attribute, AttributeValue: search.value } : undefined,
+    StartTime: search.start,
+    EndTime: search.end,
+  };
+  return mapPages(
+    pages("strongroom:SearchEvents", input, (page) => page.Events),
+    (events) => events.map((event) => ({ ...event, record: JSON.parse(event.CloudTrailEvent) })).filter(isWanted),
   );
-  for (;;) {
-    await waitForQuota();
-    const page = await source.next();
-    const events = page.value
-      .map((event) => ({ ...event, record: JSON.parse(event.CloudTrailEvent) }))
-      .filter(isWanted);
-    if (page.done) return events;
-    yield events;
-  }
 }
 
 /**
@@ -43,17 +45,5 @@ export async function* eventPages({ attribute, value, start, end }, isWanted) {
  */
 export async function findEvent(id, time) {
   const around = time ? { start: time - EVENT_MARGIN_SECONDS, end: time + EVENT_MARGIN_SECONDS } : {};
-  return (
-    await collect(
-      eventPages({ attribute: "EventId", value: id, ...around }, () => true),
-      1,
-    )
-  ).at(0);
-}
-
-function waitForQuota() {
-  const now = performance.now();
-  const start = Math.max(now, (lookupTimes.shift() ?? 0) + LOOKUP_WINDOW_MILLISECONDS);
-  lookupTimes.push(start);
-  return sleep(start - now);
+  return (await collect(eventPages({ attribute: "EventId", value: id, ...around }), 1)).at(0);
 }

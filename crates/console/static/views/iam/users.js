@@ -55,7 +55,7 @@ export async function userPage(UserName) {
       await Promise.all([policiesOf("User", UserName), ...(await groups()).map((group) => policiesOf("Group", group))])
     ).flat();
   const actions = [
-    linkButton("View events", href(["audit"], { attribute: "Username", value: user.UserName })),
+    linkButton("View events", href(["audit"], { principal: user.UserName })),
     linkButton("Explain access", href(["explain"], { principal: user.Arn })),
     deleteButton("User", user.UserName, "First remove its access keys, MFA devices, policies and groups."),
   ];

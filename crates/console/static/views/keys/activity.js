@@ -6,9 +6,9 @@ import { chart } from "../../ui/chart.js";
 import { emptyState, panel } from "../../ui/content.js";
 import { slot } from "../../ui/loading.js";
 import { EVENT_COLUMNS, eventTable, isConsoleRead } from "../audit/events.js";
+import { eventPages } from "../audit/lookup.js";
 import { fetchSeries, listMetrics, metric, metricQuery, rangeFilter, sumByLabel } from "../monitoring/metrics.js";
-import { LOOKUP_CAVEAT, keyEventPages } from "./events.js";
-import { cryptographicOperations, isAsymmetric, listAliases } from "./key.js";
+import { cryptographicOperations, isAsymmetric } from "./key.js";
 
 /** @param {Key} key */
 export function activityTab(key) {
@@ -18,17 +18,14 @@ export function activityTab(key) {
   draw();
   const events = eventTable({
     columns: EVENT_COLUMNS.filter(([header]) => header !== "Resource"),
-    async *source() {
-      // Without permission to list aliases, the lookups by ID and ARN remain.
-      return yield* keyEventPages(key, await listAliases(key.Arn).catch(() => []), (event) => !isConsoleRead(event));
-    },
+    source: () => eventPages({ resource: key.Arn }, (event) => !isConsoleRead(event)),
     empty: () => emptyState("No events", "The event history covers the last 90 days."),
     pageSize: 10,
   });
-  const history = linkButton("View in event history", href(["audit"], { attribute: "ResourceName", value: key.Arn }));
+  const history = linkButton("View in event history", href(["audit"], { resource: key.Arn }));
   return [
     panel({ title: "Successful cryptographic operations", actions: range.element }, calls.element),
-    panel({ title: "Recent events", description: LOOKUP_CAVEAT, actions: history }, events.element),
+    panel({ title: "Recent events", actions: history }, events.element),
   ];
 }
 

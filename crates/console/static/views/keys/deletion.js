@@ -31,13 +31,7 @@ export async function deletionPage(reference) {
       description:
         "After a key is deleted, data encrypted under it is unrecoverable. Check that nothing still needs it.",
     },
-    h(
-      "div",
-      { class: "stack narrow" },
-      recentUsePanels(key, aliases),
-      dependentsPanel(key, aliases),
-      deletionForm(named),
-    ),
+    h("div", { class: "stack narrow" }, recentUsePanels(key), dependentsPanel(key, aliases), deletionForm(named)),
   );
 }
 

@@ -7,10 +7,9 @@ import { DAY_SECONDS, count, date, dateTime, nowSeconds, relativeTime } from "..
 import { lazy, loaded, shared } from "../../ui/loading.js";
 import { table } from "../../ui/table.js";
 import { callerOf, isDeniedEvent } from "../audit/events.js";
-import { findEvent } from "../audit/lookup.js";
+import { eventPages, findEvent } from "../audit/lookup.js";
 import { grandTotal, timeRange } from "../monitoring/metrics.js";
 import { callsChart, keyCalls } from "./activity.js";
-import { LOOKUP_CAVEAT, keyEventPages } from "./events.js";
 import { cryptographicOperations } from "./key.js";
 
 /** @typedef {import("../audit/lookup.js").ParsedEvent} ParsedEvent */
@@ -18,11 +17,8 @@ import { cryptographicOperations } from "./key.js";
 const USE_SECONDS = 30 * DAY_SECONDS;
 const EVENT_PAGES_MAX = 3;
 
-/**
- * @param {Key} key
- * @param {() => Promise<Alias[]>} aliases
- */
-export function recentUsePanels(key, aliases) {
+/** @param {Key} key */
+export function recentUsePanels(key) {
   const usage = shared(() => call("kms:GetKeyLastUsage", { KeyId: key.Arn }));
   const lastEvent = shared(async () => {
     const { KeyLastUsage: last } = await usage();
@@ -33,7 +29,7 @@ export function recentUsePanels(key, aliases) {
     return event ? callerOf(event) : KeyLastUsage?.Timestamp && "Unknown (not in this account's event history)";
   }
   async function callers() {
-    const [found, last] = await Promise.all([recentCalls(key, await aliases()), lastEvent().catch(() => undefined)]);
+    const [found, last] = await Promise.all([recentCalls(key), lastEvent().catch(() => undefined)]);
     const isUnused = await usage().then(
       ({ KeyLastUsage }) => !KeyLastUsage?.Timestamp,
       () => false,
@@ -64,7 +60,7 @@ export function recentUsePanels(key, aliases) {
       ),
       note("A key without recent use can still be needed: old backups and holders of a public key make no calls."),
     ),
-    panel({ title: "Recent callers", description: LOOKUP_CAVEAT }, loaded(callers)),
+    panel({ title: "Recent callers" }, loaded(callers)),
   ];
 }
 
@@ -90,13 +86,10 @@ function lastUse({ KeyLastUsage: last, TrackingStartDate }) {
   return ["None recorded", TrackingStartDate && [" since ", date(TrackingStartDate)]];
 }
 
-/**
- * @param {Key} key
- * @param {Alias[]} aliases
- */
-async function recentCalls(key, aliases) {
+/** @param {Key} key */
+async function recentCalls(key) {
   const operations = cryptographicOperations(key).map((name) => name.replace(/^ReEncrypt.*/, "ReEncrypt"));
-  const source = keyEventPages(key, aliases, (event) => operations.includes(event.EventName));
+  const source = eventPages({ resource: key.Arn, operations });
   const events = [];
   for (let requests = 0; requests < EVENT_PAGES_MAX; requests++) {
     const { done, value } = await source.next();

@@ -77,8 +77,10 @@ function failurePanel(secret) {
  * @returns {AsyncGenerator<ParsedEvent[], ParsedEvent[]>}
  */
 async function* latestEvent({ ARN, CreatedDate }, name) {
-  const lookup = { attribute: "EventName", value: name, start: CreatedDate && Math.floor(CreatedDate) };
-  const source = eventPages(lookup, (event) => resourcesOf(event).includes(ARN));
+  const source = eventPages(
+    { operations: [name], resource: ARN, start: CreatedDate && Math.floor(CreatedDate) },
+    (event) => resourcesOf(event).includes(ARN),
+  );
   for (;;) {
     const { done, value } = await source.next();
     if (done || value.length > 0) return value.slice(0, 1);
