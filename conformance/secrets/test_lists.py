@@ -71,6 +71,15 @@ def test_order(filled: Client) -> None:
     assert names(filled, SortBy="last-changed-date", SortOrder="asc") == ["prod/web", "test/db", "Prod/mail", "prod/db"]
 
 
+def test_the_order_of_last_access_includes_the_latest_read(secrets: Client) -> None:
+    for name in ("a", "b", "c"):
+        secrets.create_secret(Name=name, SecretString=name)
+    secrets.get_secret_value(SecretId="a")
+    assert names(secrets, SortBy="last-accessed-date", SortOrder="asc") == ["b", "c", "a"]
+    secrets.get_secret_value(SecretId="b")
+    assert names(secrets, SortBy="last-accessed-date", SortOrder="desc")[-1] == "c"
+
+
 def test_pages_survive_deletions(secrets: Client) -> None:
     for number in range(103):
         secrets.create_secret(Name=f"secret-{number}")

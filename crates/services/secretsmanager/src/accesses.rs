@@ -9,6 +9,7 @@ use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::secrets::{SecretRecord, VersionRecord};
 use strongroom_core::storage::records::{Millis, Record};
 use strongroom_core::storage::repository::Changes;
+use strongroom_core::storage::secrets::Place;
 use strongroom_core::threads::sharded::{SHARDS, Sharded};
 
 use super::queries::SecretQueries;
@@ -19,6 +20,8 @@ const SECRETS_MAX: usize = 65_536;
 const COMMIT_SECRETS_MAX: usize = 64;
 /// No further secret is added to a commit of this size.
 const COMMIT_BYTES_MAX: usize = 128 * 1024;
+/// A commit of notes loses against any other change to one of its secrets.
+const SETTLE_ATTEMPTS_MAX: usize = 3;
 const DAY_MILLIS: i64 = 24 * 60 * 60 * 1000;
 
 /// The days of reads, by version id.
@@ -75,6 +78,30 @@ pub(super) async fn flush(kms: &Kms, limit: usize) -> Result<(), Failure> {
         let some = shard.iter().take(limit.div_ceil(SHARDS));
         notes.extend(some.map(|(arn, days)| (arn.clone(), days.clone())));
     }
+    store_all(kms, notes).await
+}
+
+/// Stores the notes of the secrets in `place`, so that earlier reads do not move a secret while a
+/// list in the order of last access is paged. If the store refuses, the timer retries and reports it.
+pub(super) async fn settle(kms: &Kms, (account, region): &Place) {
+    let accesses = kms.extensions.get::<Accesses>();
+    let partition = region.partition();
+    let prefix = format!("arn:{partition}:secretsmanager:{region}:{account}:");
+    for _ in 0..SETTLE_ATTEMPTS_MAX {
+        let mut notes = Vec::new();
+        for shard in accesses.0.shards() {
+            let own = shard.iter().filter(|(arn, _)| arn.starts_with(&prefix));
+            notes.extend(own.map(|(arn, days)| (arn.clone(), days.clone())));
+        }
+        if notes.is_empty() || !kms.is_current() || store_all(kms, notes).await.is_err() {
+            return;
+        }
+    }
+}
+
+/// Stores `notes`, and forgets those that were stored.
+async fn store_all(kms: &Kms, mut notes: Vec<(String, Days)>) -> Result<(), Failure> {
+    let accesses = kms.extensions.get::<Accesses>();
     notes.sort();
     let mut rest = notes.as_slice();
     while !rest.is_empty() {

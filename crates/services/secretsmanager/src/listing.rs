@@ -17,10 +17,10 @@ use strongroom_core::storage::repository::Repository;
 use strongroom_core::storage::secrets::{Place, Secret, SecretName};
 use strongroom_core::threads::aside::aside;
 
-use super::description;
 use super::filters::Filter;
 use super::rules::invalid_next_token;
 use super::views::catalog::{Catalog, Entry, Position};
+use super::{accesses, description};
 
 const PAGE_SIZE: i32 = 100;
 /// A filter with more matches than this is applied while walking the order.
@@ -91,6 +91,9 @@ impl Query<'_> {
         let list = format!("{} {} {self:?}", place.0, place.1);
         let after = token.map(|token| position(&list, token).ok_or_else(invalid_next_token));
         let (after, limit) = (after.transpose()?, usize::try_from(limit).unwrap_or(1));
+        if after.is_none() && self.order.0 == SortByType::LastAccessedDate {
+            accesses::settle(call.kms, &place).await;
+        }
         let mut found = self
             .find(records, &place, &filters, after, limit + 1)
             .await?;
