@@ -19,6 +19,7 @@ pub(crate) mod init;
 pub(crate) mod join;
 pub(crate) mod key;
 pub(crate) mod kubernetes;
+pub(crate) mod login;
 pub(crate) mod man;
 pub(crate) mod move_store;
 pub(crate) mod node;

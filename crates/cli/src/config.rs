@@ -214,6 +214,8 @@ pub(crate) struct IdentityProvider {
     /// Those whom tokens may be issued to: their aud.
     #[serde(deserialize_with = "fields::trimmed_list")]
     pub(crate) audiences: Vec<String>,
+    /// Single sign-on with this provider.
+    pub(crate) sign_in: Option<crate::sign_in::Configured>,
 }
 
 /// The file of `strongroom dev --oidc`: the `[[oidc]]` tables of a configuration.

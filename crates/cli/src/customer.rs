@@ -18,9 +18,12 @@ use strongroom_client::{Endpoint, KmsClient, NotDone, Service, roots};
 use tokio::runtime::{Builder, Handle, Runtime};
 
 use crate::Failed;
+use crate::login::Login;
 pub(crate) use advice::Asked;
+pub(crate) use settings::{
+    Destination, credentials_of_environment, endpoint_of_environment, region_of_environment,
+};
 use settings::{Settings, without_login};
-pub(crate) use settings::{credentials_of_environment, region_of_environment};
 
 /// The pages that one list is read in, at most.
 const PAGES_MAX: usize = 10_000;
@@ -35,7 +38,7 @@ const RESULTS: [(&str, &str); 4] = [
     ("ListKeys", "Keys"),
 ];
 
-/// Where the KMS API is, and whose certificates are trusted. Credentials come from the environment alone.
+/// Where the KMS API is, and whose certificates are trusted. Credentials are never arguments.
 #[derive(clap::Args)]
 pub(crate) struct Api {
     /// The API endpoint; defaults to AWS_ENDPOINT_URL_KMS, then AWS_ENDPOINT_URL, then AWS
@@ -52,7 +55,7 @@ pub(crate) struct Api {
 impl Api {
     /// Gets ready to call; nothing is sent yet.
     pub(crate) fn open(&self) -> Result<Customer, Failed> {
-        let settings = Settings::find(self)?;
+        let settings = Settings::find(self, Login::load)?;
         let client = connect(&settings, &settings.region)?;
         // One worker goes on while this thread encrypts: it waits for signals.
         let runtime = Builder::new_multi_thread()
@@ -77,7 +80,8 @@ impl Api {
             endpoint_url: self.endpoint_url.clone(),
             ca: self.ca.clone(),
         };
-        let settings = Settings::find(&api)?;
+        // A service must not depend on a person's session, which expires.
+        let settings = Settings::find(&api, || Ok(None))?;
         if settings.region != *region {
             return Err(format!("the key is in {region}; remove --region").into());
         }

@@ -12,7 +12,9 @@ use clap::builder::Styles;
 const GROUPS: [(&str, &[&str]); 5] = [
     (
         "Use keys",
-        &["key", "alias", "encrypt", "decrypt", "ca", "cloudhsm"],
+        &[
+            "login", "logout", "key", "alias", "encrypt", "decrypt", "ca", "cloudhsm",
+        ],
     ),
     (
         "Run a server",
@@ -37,7 +39,14 @@ const GROUPS: [(&str, &[&str]); 5] = [
     ("Clusters", &["node", "join", "move"]),
     (
         "Integrations",
-        &["s3", "kubernetes", "vault-token", "completions", "man"],
+        &[
+            "s3",
+            "kubernetes",
+            "vault-token",
+            "credentials",
+            "completions",
+            "man",
+        ],
     ),
 ];
 

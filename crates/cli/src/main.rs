@@ -18,6 +18,7 @@ mod help;
 mod joining;
 mod key_sets;
 mod log_filter;
+mod login;
 mod name_lookups;
 mod object_backup;
 mod operator;
@@ -33,6 +34,7 @@ mod s3_process;
 mod secret_source;
 mod seed;
 mod server;
+mod sign_in;
 mod table;
 mod tokens;
 mod webhooks;
@@ -71,6 +73,16 @@ struct Arguments {
 
 #[derive(Subcommand)]
 enum Command {
+    /// Sign in through the server's identity provider
+    ///
+    /// The commands key, alias, encrypt, decrypt and ca then use the session, unless the environment
+    /// has an access key. The endpoint defaults to that of the saved login.
+    #[command(after_help = help::examples(&[
+        "strongroom login --endpoint-url https://kms.example.com:4599 --role admin",
+    ]))]
+    Login(commands::login::Arguments),
+    /// Delete the session that `strongroom login` saved
+    Logout,
     /// List, create and describe KMS keys
     #[command(after_help = help::examples(&[
         "strongroom key create --alias files",
@@ -243,6 +255,8 @@ enum Command {
     /// Print a token for reading secrets through the Vault listener
     #[command(after_help = help::examples(&["strongroom vault-token --region us-east-1"]))]
     VaultToken(commands::vault_token::Arguments),
+    /// Print your login for the credential_process of the AWS CLI
+    Credentials(commands::login::ProcessArguments),
     /// Print a shell completion script
     #[command(after_help = help::examples(&["strongroom completions bash > strongroom.bash"]))]
     Completions(commands::completions::Arguments),
@@ -286,6 +300,9 @@ fn main() -> ExitCode {
         Command::Seal(arguments) => commands::seal::run(&arguments),
         Command::Slot(arguments) => commands::slot::run(&arguments),
         Command::EncryptSecret(arguments) => commands::encrypt_secret::run(&arguments),
+        Command::Login(arguments) => commands::login::run(&arguments),
+        Command::Logout => commands::login::logout(),
+        Command::Credentials(arguments) => commands::login::print_credentials(&arguments),
         Command::Key(arguments) => commands::key::run(&arguments),
         Command::Alias(arguments) => commands::alias::run(&arguments),
         Command::Encrypt(arguments) => commands::encrypt::run(&arguments),

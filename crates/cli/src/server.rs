@@ -24,6 +24,7 @@ use tracing_subscriber::filter::filter_fn;
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
 
+use crate::sign_in::{SignIn, secure_origin};
 use crate::xks_proxy::XksProxy;
 use crate::{Failed, console, log_filter, name_lookups, pki_listeners, ports};
 
@@ -45,6 +46,8 @@ pub(crate) struct Listen {
     pub(crate) pki: pki_listeners::Listen,
     /// For browsers.
     pub(crate) console: Option<console::Listen>,
+    /// The settings for single sign-on.
+    pub(crate) sign_in: Option<SignIn>,
     /// For AWS KMS.
     pub(crate) xks_proxy: Option<XksProxy>,
     /// How many connections everybody may have at one time.
@@ -152,9 +155,23 @@ pub(crate) async fn run(
     let (pki, pki_addresses) = listen.pki.bind(&mut options.settings).await?;
     // Bound last, so that a port chosen by the kernel is none that another listener needs.
     let console = match listen.console {
-        Some(listen) => (bind_console(listen.address).await?).map(|bound| (bound, listen.console)),
+        Some(console::Listen {
+            address,
+            mut console,
+        }) => {
+            if let Some(settings) = &listen.sign_in {
+                let origin = secure_origin(&settings.discovery_url)?;
+                console = console.with_sign_in(serde_json::to_value(settings)?, &origin)?;
+            }
+            bind_console(address).await?.map(|bound| (bound, console))
+        }
         None => None,
     };
+    let sign_in = listen
+        .sign_in
+        .as_ref()
+        .map(serde_json::to_vec)
+        .transpose()?;
     let xks_proxy = match listen.xks_proxy {
         Some(XksProxy {
             address,
@@ -202,6 +219,7 @@ pub(crate) async fn run(
         vault,
         pki,
         console,
+        sign_in: sign_in.map(Into::into),
         xks_proxy,
         tls: listen.tls,
         services,

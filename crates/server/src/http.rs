@@ -11,6 +11,7 @@ mod metrics;
 pub mod operators;
 pub mod places;
 pub mod service_sockets;
+pub mod sign_in;
 pub mod tls;
 mod unsupported;
 pub mod xks;
@@ -85,6 +86,7 @@ struct Shared {
     api: Api,
     /// The console, if the connections are those of its listener.
     console: Option<Console>,
+    sign_in: Option<Bytes>,
 }
 
 /// The protocol of a listener.
@@ -114,6 +116,8 @@ pub struct Listeners {
     pub pki: PkiListeners,
     /// Browsers that use the console. They share TLS and the connection limit with `public`.
     pub console: Option<(TcpListener, Console)>,
+    /// The settings for single sign-on as JSON, which `public` serves at [`sign_in::PATH`].
+    pub sign_in: Option<Bytes>,
     /// The XKS proxy, which has its own TLS configuration and connection limit.
     pub xks_proxy: Option<xks::XksListener>,
     /// TLS for everybody; in clear without it.
@@ -148,6 +152,7 @@ async fn accept_until(server: Arc<Server>, listeners: Listeners, mut stop: BoxFu
         xks_proxy,
         pki,
         console,
+        sign_in,
         tls,
         services,
         connections_max,
@@ -176,6 +181,7 @@ async fn accept_until(server: Arc<Server>, listeners: Listeners, mut stop: BoxFu
             gateway: None,
             api,
             console: None,
+            sign_in: None,
         })
     };
     let [for_vault, for_crls, for_acme] = [Api::Vault, Api::Crl, Api::Acme].map(only);
@@ -187,6 +193,7 @@ async fn accept_until(server: Arc<Server>, listeners: Listeners, mut stop: BoxFu
         gateway: None,
         api: Api::Aws,
         console,
+        sign_in: None,
     });
     let shared = Arc::new(Shared {
         server,
@@ -195,6 +202,7 @@ async fn accept_until(server: Arc<Server>, listeners: Listeners, mut stop: BoxFu
         gateway,
         api: Api::Aws,
         console: None,
+        sign_in,
     });
     // Every connection holds a receiver: none is left when all have ended.
     let (stopping, _) = watch::channel(());
@@ -379,6 +387,11 @@ async fn serve_connection<S>(
                 let response = Box::pin(respond_to_console(shared, route, request, peer)).await;
                 drop(under_way);
                 return response.map(|response| response.map(Either::Left));
+            }
+            if let Some(document) = &shared.sign_in
+                && sign_in::is_requested(&request)
+            {
+                return Ok(sign_in::response(document).map(Either::Left));
             }
             let origin = shared.origins.check(&request);
             if cors::is_preflight(&request) {

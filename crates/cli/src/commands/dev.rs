@@ -32,6 +32,7 @@ use crate::output::Standard;
 use crate::retention::RetentionArguments;
 use crate::s3_process::{S3Process, Sockets};
 use crate::server::Addresses;
+use crate::sign_in::SignIn;
 use crate::{
     Failed, config, console, data_folder, input, ownership, pkcs11, rotation_functions, seed,
     server, tokens, webhooks, xks_endpoints,
@@ -158,6 +159,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
 async fn start(arguments: &Arguments, env: Env, data: &Path) -> Result<(), Failed> {
     let attestation_roots = server::attestation_roots(arguments.attestation_roots.as_deref())?;
     let providers = config::read_identity_providers(arguments.oidc.as_deref())?;
+    let sign_in = SignIn::configured(&providers)?;
     let identity_providers = KeySets::read(providers)?.providers()?;
     let faults = arguments.faults.as_deref().map(config::read_faults);
     let (faults, now) = (faults.transpose()?, arguments.now.as_deref());
@@ -221,6 +223,7 @@ async fn start(arguments: &Arguments, env: Env, data: &Path) -> Result<(), Faile
         vault: arguments.vault,
         pki: arguments.pki.clone(),
         console,
+        sign_in,
         xks_proxy,
         connections_max: CONNECTIONS_MAX,
         origins: AllowedOrigins::Localhost,

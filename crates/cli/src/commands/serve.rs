@@ -33,6 +33,7 @@ use crate::key_sets::KeySets;
 use crate::secret_source::Sources;
 use crate::secret_source::errand::{ByErrand, Reload};
 use crate::server::Addresses;
+use crate::sign_in::SignIn;
 use crate::{
     Failed, config, console, data_folder, operator, output, ownership, ports, retention,
     rotation_functions, server, tokens, webhooks, xks_endpoints, xks_proxy,
@@ -74,6 +75,7 @@ async fn start(path: &Path, mut config: Config) -> Result<(), Failed> {
     let mut renewals = certificates::reports(&config);
     renewals.extend(node::credential_report(&config));
     renewals.extend(certificate.clone().map(|it| it.renewal(notice)));
+    let sign_in = SignIn::configured(&config.oidc)?;
     let key_sets = KeySets::read(std::mem::take(&mut config.oidc))?;
     let sources = config.unseal_sources()?;
     let next = next(path, &sources);
@@ -91,6 +93,7 @@ async fn start(path: &Path, mut config: Config) -> Result<(), Failed> {
         vault: config.vault.as_ref().map(|vault| vault.listen),
         pki: crate::pki_listeners::Listen::configured(config.crl.as_ref(), config.acme.as_ref()),
         console: (config.console.as_ref()).map(|it| console::Listen::new(it.listen)),
+        sign_in,
         xks_proxy,
         connections_max: config.connections_max,
         origins: AllowedOrigins::Listed(config.cors.allowed_origins.clone()),

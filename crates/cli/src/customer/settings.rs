@@ -12,6 +12,7 @@ use strongroom_base::{FileFault, Secret, input, saved};
 use strongroom_client::Credentials;
 
 use super::Api;
+use crate::login::Login;
 use crate::{Failed, output};
 
 /// What `strongroom dev` leaves for shells.
@@ -44,10 +45,40 @@ pub(super) struct Settings {
     pub(super) ca: Option<PathBuf>,
 }
 
+/// Where `strongroom login` signs in.
+pub(crate) struct Destination {
+    /// Without a trailing slash.
+    pub(crate) endpoint: String,
+    pub(crate) region: Region,
+    pub(crate) ca: Option<PathBuf>,
+}
+
+impl Destination {
+    /// Consults the arguments, then the environment, then the previous login to the same endpoint.
+    pub(crate) fn find(api: &Api, previous: Option<&Login>) -> Result<Self, Failed> {
+        let endpoint = api.endpoint_url.clone().or_else(endpoint_of_environment);
+        let endpoint = endpoint
+            .or_else(|| Some(previous?.endpoint.clone()))
+            .ok_or("no endpoint is set; pass --endpoint-url or set AWS_ENDPOINT_URL")?;
+        let previous = previous.filter(|login| login.is_for(&endpoint));
+        let variable = |name: &str| variable(name).or_else(|| default_of_login(previous?, name));
+        let region = api.region.clone().or_else(|| first(&REGION, &variable));
+        Ok(Self {
+            endpoint: input::trim(&endpoint).trim_end_matches('/').to_owned(),
+            region: input::region(region.as_deref().unwrap_or("us-east-1"))
+                .map_err(|reason| format!("--region or AWS_REGION: {reason}"))?,
+            ca: trusted(api, &variable)?,
+        })
+    }
+}
+
 impl Settings {
     /// What the arguments say, then the environment. When that has nothing of AWS, what a `strongroom dev` of this folder
-    /// left counts, and this is told.
-    pub(super) fn find(api: &Api) -> Result<Self, Failed> {
+    /// left counts, and this is told. Without an access key, the session that `load_login` returns is used.
+    pub(super) fn find(
+        api: &Api,
+        load_login: fn() -> Result<Option<Login>, Failed>,
+    ) -> Result<Self, Failed> {
         let is_bare = api.endpoint_url.is_none()
             && (ENDPOINT
                 .iter()
@@ -62,37 +93,86 @@ impl Settings {
                 "strongroom: no credentials are set; using those in {DEVELOPMENT}"
             ));
         }
-        Self::of(api, &|name| {
-            variable(name).or_else(|| left.get(name).cloned())
+        let variable = |name: &str| variable(name).or_else(|| left.get(name).cloned());
+        let endpoint = api
+            .endpoint_url
+            .clone()
+            .or_else(|| configured_endpoint(&variable));
+        if first(&[ACCESS_KEY_ID, SECRET_ACCESS_KEY], &variable).is_some() {
+            let is_overridden = |login: &Login| {
+                endpoint.as_ref().is_none_or(|url| login.is_for(url))
+                    && login.check_expiration().is_ok()
+            };
+            if load_login()
+                .ok()
+                .flatten()
+                .as_ref()
+                .is_some_and(is_overridden)
+            {
+                output::note(&format!(
+                    "strongroom: your login is not used; unset {ACCESS_KEY_ID} and {SECRET_ACCESS_KEY} to use it"
+                ));
+            }
+            return Self::of(api, &variable);
+        }
+        match load_login()? {
+            None => Self::of(api, &variable),
+            Some(login) if endpoint.as_ref().is_none_or(|url| login.is_for(url)) => {
+                Self::of_login(api, &login, &variable)
+            }
+            Some(login) => Err(format!(
+                "no credentials found for this endpoint: your login is for {}\n  \
+                 check --endpoint-url and AWS_ENDPOINT_URL, or run `strongroom login` again",
+                login.endpoint
+            )
+            .into()),
+        }
+    }
+
+    fn of_login(
+        api: &Api,
+        login: &Login,
+        variable: &dyn Fn(&str) -> Option<String>,
+    ) -> Result<Self, Failed> {
+        login.check_expiration()?;
+        if variable(PROFILE).is_some() {
+            let arn = crate::table::printable(&login.arn);
+            output::note(&format!(
+                "strongroom: {PROFILE} is not read; using your login as {arn}"
+            ));
+        }
+        let api = Api {
+            endpoint_url: Some(login.endpoint.clone()),
+            region: api.region.clone(),
+            ca: api.ca.clone(),
+        };
+        Self::of(&api, &|name| match name {
+            ACCESS_KEY_ID => Some(login.access_key_id.clone()),
+            SECRET_ACCESS_KEY => Some(login.secret_access_key.expose().clone()),
+            "AWS_SESSION_TOKEN" => Some(login.session_token.expose().clone()),
+            _ => variable(name).or_else(|| default_of_login(login, name)),
         })
     }
 
     fn of(api: &Api, variable: &dyn Fn(&str) -> Option<String>) -> Result<Self, Failed> {
-        let first = |names: &[&str]| names.iter().find_map(|name| variable(name));
-        let ignored = variable("AWS_IGNORE_CONFIGURED_ENDPOINT_URLS");
-        let configured = match ignored.is_some_and(|text| text.eq_ignore_ascii_case("true")) {
-            true => None,
-            false => first(&ENDPOINT),
-        };
-        let endpoint = api.endpoint_url.clone().or(configured);
+        let endpoint = api
+            .endpoint_url
+            .clone()
+            .or_else(|| configured_endpoint(variable));
         let missing = || no_credentials(endpoint.as_deref(), variable);
         let credentials = credentials(variable).ok_or_else(missing)?;
-        let region = api.region.clone().or_else(|| first(&REGION));
+        let region = api.region.clone().or_else(|| first(&REGION, variable));
         let region = region.ok_or("no Region is set; pass --region or set AWS_REGION")?;
         // Not quoted: where a file of variables lost its line breaks, the next one is in it, and may be a secret.
         let no_region =
             "--region or AWS_REGION is not a valid Region; expected a name such as us-east-1";
-        let bundle = variable("AWS_CA_BUNDLE").filter(|_| api.ca.is_none());
-        let bundle = bundle.map(|path| input::path::expand(Path::new(""), Path::new(&path)));
-        let bundle = bundle
-            .transpose()
-            .map_err(|reason| format!("AWS_CA_BUNDLE: {reason}"))?;
+        let ca = trusted(api, variable)?;
         Ok(Self {
             endpoint,
             region: input::region(&region).map_err(|_| no_region)?,
             is_region_asked_for: api.region.is_some(),
             credentials: Arc::new(credentials),
-            ca: api.ca.clone().or(bundle),
+            ca,
         })
     }
 
@@ -135,6 +215,44 @@ pub(crate) fn credentials_of_environment() -> Option<Credentials> {
 /// Returns the Region that is set in the environment, if it is valid.
 pub(crate) fn region_of_environment() -> Option<Region> {
     input::region(&REGION.iter().find_map(|name| variable(name))?).ok()
+}
+
+/// Returns the endpoint that is set in the environment.
+pub(crate) fn endpoint_of_environment() -> Option<String> {
+    configured_endpoint(&variable)
+}
+
+fn configured_endpoint(variable: &dyn Fn(&str) -> Option<String>) -> Option<String> {
+    let ignored = variable("AWS_IGNORE_CONFIGURED_ENDPOINT_URLS");
+    match ignored.is_some_and(|text| text.eq_ignore_ascii_case("true")) {
+        true => None,
+        false => first(&ENDPOINT, variable),
+    }
+}
+
+fn trusted(
+    api: &Api,
+    variable: &dyn Fn(&str) -> Option<String>,
+) -> Result<Option<PathBuf>, Failed> {
+    let bundle = variable("AWS_CA_BUNDLE").filter(|_| api.ca.is_none());
+    let bundle = bundle.map(|path| input::path::expand(Path::new(""), Path::new(&path)));
+    let bundle = bundle
+        .transpose()
+        .map_err(|reason| format!("AWS_CA_BUNDLE: {reason}"))?;
+    Ok(api.ca.clone().or(bundle))
+}
+
+/// Returns the value that a login supplies for an unset variable.
+fn default_of_login(login: &Login, name: &str) -> Option<String> {
+    match name {
+        "AWS_DEFAULT_REGION" => Some(login.region.clone()),
+        "AWS_CA_BUNDLE" => login.ca.clone(),
+        _ => None,
+    }
+}
+
+fn first(names: &[&str], variable: &dyn Fn(&str) -> Option<String>) -> Option<String> {
+    names.iter().find_map(|name| variable(name))
 }
 
 fn credentials(variable: &dyn Fn(&str) -> Option<String>) -> Option<Credentials> {

@@ -8,7 +8,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use http::header::{
-    ALLOW, AUTHORIZATION, CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, HOST, ORIGIN,
+    ALLOW, AUTHORIZATION, CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, HOST,
+    InvalidHeaderValue, ORIGIN,
 };
 use http::uri::Authority;
 use http::{HeaderValue, Method, Request, Response, StatusCode};
@@ -56,7 +57,9 @@ pub type Files = Arc<dyn Fn(&str) -> Option<File> + Send + Sync>;
 #[derive(Clone)]
 pub struct Console {
     files: Files,
-    config: Bytes,
+    config: Value,
+    /// The Content Security Policy of the files.
+    policy: HeaderValue,
     /// Whether `config` holds credentials, which pages of other sites must not be able to read.
     has_credentials: bool,
 }
@@ -83,6 +86,24 @@ impl Console {
         Self::with(files, key)
     }
 
+    /// Offers single sign-on with `settings`, and lets the pages connect to the provider's `origin`.
+    ///
+    /// # Errors
+    /// If `origin` cannot be part of a header.
+    pub fn with_sign_in(
+        mut self,
+        settings: Value,
+        origin: &str,
+    ) -> Result<Self, InvalidHeaderValue> {
+        let sources = format!("connect-src 'self' {origin}");
+        let policy = POLICY_OF_FILES.replace("connect-src 'self'", &sources);
+        self.policy = HeaderValue::from_str(&policy)?;
+        if let Some(config) = self.config.as_object_mut() {
+            config.insert("signIn".to_owned(), settings);
+        }
+        Ok(self)
+    }
+
     fn with(files: Files, development: Value) -> Self {
         let has_credentials = !development.is_null();
         let config = json!({
@@ -92,7 +113,8 @@ impl Console {
         });
         Self {
             files,
-            config: config.to_string().into(),
+            config,
+            policy: HeaderValue::from_static(POLICY_OF_FILES),
             has_credentials,
         }
     }
@@ -125,7 +147,7 @@ impl Console {
             "/" => (self.files)(INDEX_PATH),
             CONFIG_PATH => Some(File {
                 content_type: "application/json",
-                content: self.config.clone(),
+                content: self.config.to_string().into(),
             }),
             _ => (self.files)(path),
         };
@@ -135,10 +157,7 @@ impl Console {
         let mut response = Response::new(Full::new(file.content));
         let headers = response.headers_mut();
         headers.insert(CONTENT_TYPE, HeaderValue::from_static(file.content_type));
-        headers.insert(
-            CONTENT_SECURITY_POLICY,
-            HeaderValue::from_static(POLICY_OF_FILES),
-        );
+        headers.insert(CONTENT_SECURITY_POLICY, self.policy.clone());
         Route::Static(response)
     }
 }

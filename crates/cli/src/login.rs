@@ -1,0 +1,152 @@
+//! A person's session from single sign-on. It is bound to the endpoint that issued it, and saved in
+//! a file that only its owner can read.
+
+mod callback;
+pub(crate) mod exchange;
+pub(crate) mod provider;
+
+use std::fs::{self, DirBuilder, File};
+use std::io::{ErrorKind, Write};
+use std::os::unix::fs::{DirBuilderExt, MetadataExt};
+use std::path::PathBuf;
+
+use jiff::Timestamp;
+use serde_json::{Value, json};
+use strongroom_base::{Env, FileFault, Secret, input, saved};
+use tempfile::NamedTempFile;
+
+use crate::Failed;
+
+const FILE_BYTES_MAX: u64 = 64 * 1024;
+const FILE_NAME: &str = "login.json";
+const VERSION: u64 = 1;
+
+/// The session of a role.
+pub(crate) struct Login {
+    pub(crate) endpoint: String,
+    pub(crate) region: String,
+    /// The absolute path of the certificates that were trusted for the endpoint.
+    pub(crate) ca: Option<String>,
+    pub(crate) arn: String,
+    pub(crate) access_key_id: String,
+    pub(crate) secret_access_key: Secret<String>,
+    pub(crate) session_token: Secret<String>,
+    pub(crate) expiration: Timestamp,
+}
+
+impl Login {
+    /// Reads the saved session, which may have expired.
+    pub(crate) fn load() -> Result<Option<Self>, Failed> {
+        let Ok(path) = folder().map(|folder| folder.join(FILE_NAME)) else {
+            return Ok(None);
+        };
+        let file = match File::open(&path) {
+            Ok(file) => file,
+            Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
+            Err(error) => return Err(FileFault::unreadable(&path, &error).into()),
+        };
+        let unusable = |reason: &str| -> Failed {
+            format!("{} {reason}; run `strongroom login` again", path.display()).into()
+        };
+        let metadata = file.metadata()?;
+        if metadata.uid() != rustix::process::geteuid().as_raw() || metadata.mode() & 0o077 != 0 {
+            return Err(unusable("is accessible to other users"));
+        }
+        let content = saved::read(file, FILE_BYTES_MAX);
+        let content = content.map_err(|error| FileFault::unreadable(&path, &error))?;
+        let login = Self::parse(content.expose()).ok_or_else(|| unusable("is damaged"))?;
+        Ok(Some(login))
+    }
+
+    /// Replaces the saved session atomically.
+    pub(crate) fn save(&self) -> Result<(), Failed> {
+        let folder = folder()?;
+        let content = json!({
+            "Version": VERSION,
+            "Endpoint": self.endpoint,
+            "Region": self.region,
+            "Ca": self.ca,
+            "Arn": self.arn,
+            "Credentials": self.process_credentials(),
+        });
+        let write = || -> std::io::Result<()> {
+            DirBuilder::new()
+                .recursive(true)
+                .mode(0o700)
+                .create(&folder)?;
+            // A temporary file has the mode 0600.
+            let mut file = NamedTempFile::new_in(&folder)?;
+            file.write_all(content.to_string().as_bytes())?;
+            file.persist(folder.join(FILE_NAME))?;
+            Ok(())
+        };
+        write().map_err(|error| {
+            format!("cannot save the login in {}: {error}", folder.display()).into()
+        })
+    }
+
+    /// Deletes the saved session, and returns whether there was one.
+    pub(crate) fn delete() -> Result<bool, Failed> {
+        let path = folder()?.join(FILE_NAME);
+        match fs::remove_file(&path) {
+            Ok(()) => Ok(true),
+            Err(error) if error.kind() == ErrorKind::NotFound => Ok(false),
+            Err(error) => Err(format!("cannot delete {}: {error}", path.display()).into()),
+        }
+    }
+
+    /// Returns whether `endpoint` is the one that issued the session.
+    pub(crate) fn is_for(&self, endpoint: &str) -> bool {
+        input::trim(endpoint).trim_end_matches('/') == self.endpoint
+    }
+
+    /// Fails if the session has expired.
+    pub(crate) fn check_expiration(&self) -> Result<(), Failed> {
+        if Env::system().clock.now().seconds() < self.expiration.as_second() {
+            return Ok(());
+        }
+        let (endpoint, time) = (&self.endpoint, self.expiration);
+        Err(format!("your login to {endpoint} expired at {time}; run `strongroom login`").into())
+    }
+
+    /// Returns the output of a `credential_process` (AWS SDKs and Tools Reference Guide, "Process
+    /// credential provider").
+    pub(crate) fn process_credentials(&self) -> Value {
+        json!({
+            "Version": 1,
+            "AccessKeyId": self.access_key_id,
+            "SecretAccessKey": self.secret_access_key.expose(),
+            "SessionToken": self.session_token.expose(),
+            "Expiration": self.expiration.to_string(),
+        })
+    }
+
+    fn parse(content: &[u8]) -> Option<Self> {
+        let saved: Value = serde_json::from_slice(content).ok()?;
+        if saved.get("Version")?.as_u64()? != VERSION {
+            return None;
+        }
+        let text = |pointer: &str| saved.pointer(pointer)?.as_str().map(str::to_owned);
+        Some(Self {
+            endpoint: text("/Endpoint")?,
+            region: text("/Region")?,
+            ca: text("/Ca"),
+            arn: text("/Arn")?,
+            access_key_id: text("/Credentials/AccessKeyId")?,
+            secret_access_key: Secret::new(text("/Credentials/SecretAccessKey")?),
+            session_token: Secret::new(text("/Credentials/SessionToken")?),
+            expiration: text("/Credentials/Expiration")?.parse().ok()?,
+        })
+    }
+}
+
+/// The XDG Base Directory Specification ignores relative paths.
+fn folder() -> Result<PathBuf, Failed> {
+    let absolute = |name: &str| {
+        let path = std::env::var_os(name).map(PathBuf::from);
+        path.filter(|path| path.is_absolute())
+    };
+    let cache = absolute("XDG_CACHE_HOME").or_else(|| Some(absolute("HOME")?.join(".cache")));
+    let cache = cache.ok_or("set HOME or XDG_CACHE_HOME to an absolute path")?;
+    Ok(cache.join("strongroom"))
+}
