@@ -30,4 +30,6 @@ export default [
     ignores: ["static/worker/request.js", "static/main.js"],
     rules: { "no-restricted-globals": ["error", ...STORAGE, "fetch", "XMLHttpRequest"] },
   },
+  { files: ["static/worker/sso.js"], rules: { "no-restricted-globals": ["error", ...STORAGE] } },
+  { files: ["static/worker/storage.js"], rules: { "no-restricted-globals": ["error", "fetch", "XMLHttpRequest"] } },
 ];

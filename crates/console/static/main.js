@@ -6,7 +6,7 @@ import { createShell } from "./app/shell.js";
 import { resumeRolePage, signInPage, unavailablePage } from "./app/sign-in.js";
 import { confirmUnload, mayLeave } from "./app/unsaved.js";
 
-/** @type {(ReturnType<typeof createShell> & { arn: string }) | undefined} */
+/** @type {(ReturnType<typeof createShell> & { arn: string, owner: string }) | undefined} */
 let shell;
 
 async function start() {
@@ -30,11 +30,12 @@ async function start() {
  * @param {SessionState} state
  */
 function show(config, { session, ended, interruptedRole }) {
+  if (session && session.owner !== shell?.owner) shell = undefined;
   if (!session) {
     if (ended) shell?.suspend();
     else shell = undefined;
     document.body.replaceChildren(signInPage(config, ended));
-    document.querySelector("input")?.focus();
+    /** @type {HTMLElement | null} */ (document.querySelector(config.signIn ? "a.button" : "input"))?.focus();
   } else if (interruptedRole) {
     document.body.replaceChildren(resumeRolePage(interruptedRole, session));
     document.querySelector("input")?.focus();
@@ -43,7 +44,7 @@ function show(config, { session, ended, interruptedRole }) {
     document.body.replaceChildren(shell.element);
     shell.resume();
   } else {
-    shell = { ...createShell(config), arn: session.arn };
+    shell = { ...createShell(config), arn: session.arn, owner: session.owner };
     document.body.replaceChildren(shell.element);
     shell.render();
   }

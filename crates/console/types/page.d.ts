@@ -10,6 +10,7 @@ interface Config {
   version: string;
   region: string;
   development: { accessKeyId: string; secretAccessKey: string } | null;
+  signIn?: SignInSettings;
 }
 
 /** An API call that changes something. */

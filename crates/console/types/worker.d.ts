@@ -3,6 +3,8 @@
 interface Session {
   account: string;
   arn: string;
+  /** Identifies the person who signed in. */
+  owner: string;
   partition: string;
   /** The user name, the role name, or "Root user". */
   name: string;
@@ -25,8 +27,28 @@ interface Mfa {
   mfaDevice: string;
 }
 
+/** The server's `[oidc.sign_in]` table. */
+interface SignInSettings {
+  issuer: string;
+  clientId: string;
+  label: string;
+  discoveryUrl: string;
+  scope: string;
+  groupsClaim: string;
+  roles: { arn: string; groups: string[] | null }[];
+}
+
+/** The roles that a person can choose from after the provider has authenticated them. */
+interface RoleOffer {
+  id: string;
+  person: string;
+  roles: string[];
+}
+
 type WorkerRequest =
-  | { type: "state" | "signOut" | "leaveRole" }
+  | { type: "state" | "signOut" | "leaveRole" | "beginSso" }
+  | { type: "redeemSso"; query: string }
+  | { type: "finishSso"; id: string; roleArn: string; region: string }
   | { type: "call"; operation: Operation; input: object; region: string }
   | ({ type: "signIn"; accessKeyId: string; secretAccessKey: string; sessionToken: string; region: string } & Mfa)
   | { type: "signInWithToken"; roleArn: string; token: string; region: string }

@@ -16,7 +16,7 @@ const ENDINGS = { expired: "Your session has expired", revoked: "Your credential
  * @param {Config} config
  * @param {SessionState["ended"]} ended
  */
-export function signInPage({ development }, ended) {
+export function signInPage({ development, signIn }, ended) {
   document.title = "Sign in · Strongroom";
   const methods = [accessKeyForm(), tokenForm()];
   const labels = ["Use an OpenID Connect token", "Use an access key"];
@@ -34,8 +34,9 @@ export function signInPage({ development }, ended) {
       h(
         "div",
         { role: "alert" },
-        notice("warning", ENDINGS[ended], "Sign in again to continue. Your unsaved input is kept."),
+        notice("warning", ENDINGS[ended], "Sign in again as the same person to continue with your unsaved input."),
       ),
+    signIn && ssoLink(signIn),
     development && developmentForm(development),
     method,
     toggle,
@@ -62,15 +63,21 @@ export function unavailablePage(error) {
 }
 
 /** @param {Child[]} content */
-function frame(...content) {
+export function frame(...content) {
   const brand = h("p", { class: "brand" }, h("img", { src: "/icon.svg", alt: "" }), "Strongroom");
   return h(
     "main",
     { class: "sign-in" },
     brand,
     h("div", { class: "sign-in-card" }, content),
-    h("p", {}, "Your browser signs each request. Your secret is never sent or stored."),
+    h("p", {}, "Your browser signs each request. Your secret access key is never sent or stored."),
   );
+}
+
+/** @param {SignInSettings} settings */
+function ssoLink({ label }) {
+  const attributes = { class: "button primary sso", href: "/sso.html", target: "_blank" };
+  return [h("a", attributes, `Sign in with ${label}`), h("p", { class: "divider" }, "or")];
 }
 
 /** @param {NonNullable<Config["development"]>} credentials */

@@ -31,6 +31,12 @@ const CAUSES = [
   ],
   [/^ExpiredToken/, "The session or token has expired", "Try again with valid credentials."],
   [/^NetworkError/, "The server is unreachable", "Check your connection and that the server is running."],
+  [
+    /^ProviderUnreachable/,
+    "The identity provider is unreachable",
+    "Check that it is running, and that it allows requests from the console's origin.",
+  ],
+  [/^SignInFailed/, "You were not signed in"],
   [/^Throttling/, "Too many requests", "Wait a moment and try again."],
   [/^MalformedPolicy/, "The policy is not valid"],
   [/^MfaDeviceRequired/, "An MFA device is required"],

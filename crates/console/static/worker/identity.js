@@ -2,12 +2,16 @@
 
 import { ApiError, isDenied } from "../api/error.js";
 import { send } from "./request.js";
-import { importCredentials } from "./sigv4.js";
+import { SESSION_SECONDS, importCredentials } from "./sigv4.js";
+import { claimsOf, sessionName } from "./token.js";
 
-/** @typedef {{ credentials: import("./sigv4.js").Credentials, arn: string, roleArn?: string }} SignedIn */
-
-export const SESSION_SECONDS = 3600;
-const SESSION_NAME_LENGTH_MAX = 64;
+/**
+ * @typedef {object} SignedIn
+ * @property {import("./sigv4.js").Credentials} credentials
+ * @property {string} arn
+ * @property {string} owner Identifies the person. An ARN does not, because two people can have the same session name.
+ * @property {string} [roleArn]
+ */
 
 /**
  * Verifies an access key. With an MFA code, it exchanges the key for temporary credentials and discards the secret.
@@ -16,20 +20,25 @@ const SESSION_NAME_LENGTH_MAX = 64;
  */
 export async function withAccessKey(request) {
   const credentials = await importCredentials(request.accessKeyId, request.secretAccessKey, request.sessionToken);
-  const { Arn: arn } = await send(credentials, request.region, "sts:GetCallerIdentity", {});
-  if (!request.mfaCode) return { credentials, arn };
+  const { Arn: arn, UserId: owner } = await send(credentials, request.region, "sts:GetCallerIdentity", {});
+  if (!request.mfaCode) return { credentials, arn, owner };
   const input = { DurationSeconds: SESSION_SECONDS, ...(await mfaParameters(credentials, request)) };
-  return { credentials: await temporary(await send(credentials, request.region, "sts:GetSessionToken", input)), arn };
+  return {
+    credentials: await temporary(await send(credentials, request.region, "sts:GetSessionToken", input)),
+    arn,
+    owner,
+  };
 }
 
 /**
- * @param {Extract<WorkerRequest, { type: "signInWithToken" }>} request
+ * @param {{ roleArn: string, token: string, region: string }} request
  * @returns {Promise<SignedIn>}
  */
 export async function withToken({ roleArn, token, region }) {
-  const input = { RoleArn: roleArn, RoleSessionName: sessionName(token), WebIdentityToken: token };
+  const input = { RoleArn: roleArn, RoleSessionName: sessionName(claimsOf(token)), WebIdentityToken: token };
   const response = await send(undefined, region, "sts:AssumeRoleWithWebIdentity", input);
-  return { credentials: await temporary(response), arn: response.AssumedRoleUser.Arn };
+  const owner = `${response.Provider} ${response.SubjectFromWebIdentityToken}`;
+  return { credentials: await temporary(response), arn: response.AssumedRoleUser.Arn, owner };
 }
 
 /**
@@ -38,7 +47,7 @@ export async function withToken({ roleArn, token, region }) {
  * @param {{ roleArn: string, region: string } & Mfa} request
  * @returns {Promise<SignedIn>}
  */
-export async function withRole({ credentials, arn }, request) {
+export async function withRole({ credentials, arn, owner }, request) {
   const name = (arn.split(/[:/]/).at(-1) ?? "").padEnd(2, "-");
   const mfa = request.mfaCode ? await mfaParameters(credentials, request) : {};
   const response = await send(credentials, request.region, "sts:AssumeRole", {
@@ -46,23 +55,7 @@ export async function withRole({ credentials, arn }, request) {
     RoleSessionName: name,
     ...mfa,
   });
-  return { credentials: await temporary(response), arn: response.AssumedRoleUser.Arn, roleArn: request.roleArn };
-}
-
-/**
- * Names a session after the token's subject, so that the audit log shows who acted. The server verifies the token.
- * @param {string} token
- */
-function sessionName(token) {
-  try {
-    const { sub } = JSON.parse(atob(token.split(".")[1].replaceAll("-", "+").replaceAll("_", "/")));
-    return sub
-      .replace(/[^\w+=,.@-]/g, "-")
-      .slice(-SESSION_NAME_LENGTH_MAX)
-      .padEnd(2, "-");
-  } catch {
-    return "console";
-  }
+  return { credentials: await temporary(response), arn: response.AssumedRoleUser.Arn, owner, roleArn: request.roleArn };
 }
 
 /** @param {{ Credentials: { AccessKeyId: string, SecretAccessKey: string, SessionToken: string } }} response */

@@ -1,10 +1,12 @@
-// The shared worker, which holds the credentials and signs all requests. Tabs never receive those credentials.
+// The shared worker, which holds the credentials and signs all requests. It never sends credentials to a tab.
 
 import { ApiError } from "../api/error.js";
 import { withAccessKey, withToken } from "./identity.js";
 import * as session from "./session.js";
+import * as sso from "./sso.js";
 
 const scope = /** @type {SharedWorkerGlobalScope} */ (/** @type {unknown} */ (self));
+const restored = session.restore();
 
 scope.onconnect = ({ ports: [port] }) => {
   port.onmessage = async ({ data: { id, request } }) => {
@@ -21,20 +23,27 @@ scope.onconnect = ({ ports: [port] }) => {
 
 /** @param {WorkerRequest} request */
 async function handle(request) {
+  await restored;
   switch (request.type) {
     case "state":
       return session.state();
     case "call":
       return session.call(request);
     case "signIn":
-      return session.begin(await withAccessKey(request), request.region);
+      return session.begin(withAccessKey(request), request.region);
     case "signInWithToken":
-      return session.begin(await withToken(request), request.region);
+      return session.begin(withToken(request), request.region);
+    case "beginSso":
+      return session.beginSso();
+    case "redeemSso":
+      return sso.redeem(request.query);
+    case "finishSso":
+      return session.begin(withToken({ ...request, token: sso.tokenOf(request.id) }), request.region);
     case "switchRole":
       return session.switchRole(request);
     case "leaveRole":
       return session.leaveRole();
     case "signOut":
-      return session.end();
+      return session.signOut();
   }
 }

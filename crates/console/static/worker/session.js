@@ -1,9 +1,12 @@
-// The session that all tabs share. It exists only in this worker's memory, for at most an hour.
+// The session that all tabs share. It lasts at most an hour, and is saved so that it outlives this worker.
 
 import { ApiError, hasCode } from "../api/error.js";
 import { kindOf } from "../api/operations.js";
-import { SESSION_SECONDS, withRole } from "./identity.js";
+import { withRole } from "./identity.js";
 import { send } from "./request.js";
+import { SESSION_SECONDS } from "./sigv4.js";
+import * as sso from "./sso.js";
+import { load, save } from "./storage.js";
 
 /** @typedef {import("./identity.js").SignedIn} SignedIn */
 
@@ -11,9 +14,25 @@ const tabs = new BroadcastChannel("session");
 
 /** @type {{ source: SignedIn, role?: SignedIn, interruptedRole?: string, expires: number } | undefined} */
 let active;
-/** @type {{ reason: SessionState["ended"], sourceArn: string, roleArn?: string } | undefined} */
+/** @type {{ reason: SessionState["ended"], owner: string, sourceArn: string, roleArn?: string } | undefined} */
 let previous;
 let timer = 0;
+/** Counts sign-ins and sign-outs, each of which cancels the sign-ins that are under way. */
+let generation = 0;
+let hasSignedOut = false;
+
+/** Continues the session of an earlier worker. */
+export async function restore() {
+  const saved = await load().catch(() => undefined);
+  active = saved?.active;
+  hasSignedOut = saved?.hasSignedOut ?? false;
+  scheduleExpiry();
+}
+
+/** After a sign-out, the provider's own session must not sign the next person in as the last one. */
+export function beginSso() {
+  return sso.begin(hasSignedOut ? { prompt: "login" } : {});
+}
 
 /** @returns {SessionState} */
 export function state() {
@@ -25,33 +44,43 @@ export function state() {
   const [, partition, , , account] = arn.split(":");
   return {
     interruptedRole,
-    session: { arn, account, partition, expires, name: nameOf(arn), sourceName: role && nameOf(source.arn) },
+    session: {
+      arn,
+      owner: source.owner,
+      account,
+      partition,
+      expires,
+      name: nameOf(arn),
+      sourceName: role && nameOf(source.arn),
+    },
   };
 }
 
 /**
  * Starts a session. If the same identity's last session expired in a role, it assumes that role again.
- * @param {SignedIn} source
+ * @param {Promise<SignedIn>} signingIn
  * @param {string} region
  */
-export async function begin(source, region) {
-  const roleArn = previous?.sourceArn === source.arn ? previous.roleArn : undefined;
+export async function begin(signingIn, region) {
+  const started = generation;
+  const source = await signingIn;
+  const roleArn = previous?.owner === source.owner && previous.sourceArn === source.arn ? previous.roleArn : undefined;
   const request = roleArn && { roleArn, region, mfaCode: "", mfaDevice: "" };
   const role = request ? await withRole(source, request).catch(() => undefined) : undefined;
+  if (started !== generation) throw new ApiError({ code: "SignInFailed", message: "Another tab signed in or out." });
+  cancelSignIns();
   active = { source, role, interruptedRole: role ? undefined : roleArn, expires: Date.now() + SESSION_SECONDS * 1000 };
   previous = undefined;
-  clearTimeout(timer);
-  timer = setTimeout(() => end("expired"), SESSION_SECONDS * 1000);
-  publish();
+  hasSignedOut = false;
+  scheduleExpiry();
+  await publish();
 }
 
-/** @param {SessionState["ended"]} [reason] Absent if the user signs out. */
-export function end(reason) {
-  previous = reason &&
-    active && { reason, sourceArn: active.source.arn, roleArn: active.role?.roleArn ?? active.interruptedRole };
-  active = undefined;
-  clearTimeout(timer);
-  publish();
+export function signOut() {
+  cancelSignIns();
+  active = previous = undefined;
+  hasSignedOut = true;
+  return publish();
 }
 
 /** @param {Extract<WorkerRequest, { type: "switchRole" }>} request */
@@ -59,12 +88,12 @@ export async function switchRole(request) {
   const session = requireSession();
   session.role = await withRole(session.source, request);
   session.interruptedRole = undefined;
-  publish();
+  await publish();
 }
 
 export function leaveRole() {
   Object.assign(requireSession(), { role: undefined, interruptedRole: undefined });
-  publish();
+  return publish();
 }
 
 /** @param {Extract<WorkerRequest, { type: "call" }>} request */
@@ -91,8 +120,32 @@ function requireSession() {
   return active;
 }
 
-function publish() {
-  tabs.postMessage(state());
+/** @param {SessionState["ended"]} reason */
+function end(reason) {
+  if (!active) return;
+  const { source, role, interruptedRole } = active;
+  previous = { reason, owner: source.owner, sourceArn: source.arn, roleArn: role?.roleArn ?? interruptedRole };
+  active = undefined;
+  publish();
+}
+
+function scheduleExpiry() {
+  clearTimeout(timer);
+  if (active) timer = setTimeout(() => end("expired"), active.expires - Date.now());
+}
+
+function cancelSignIns() {
+  generation++;
+  sso.cancelAll();
+}
+
+/** Saves the state before the tabs show it, so that a reload cannot bring back an earlier one. */
+async function publish() {
+  try {
+    await save({ active, hasSignedOut });
+  } finally {
+    tabs.postMessage(state());
+  }
 }
 
 /** @param {string} arn */

@@ -1,11 +1,12 @@
-// Signature Version 4 with WebCrypto. Secrets are held only as keys that cannot be exported.
+// Signature Version 4 with WebCrypto. Secrets are held only as keys that cannot be exported, each valid for one date.
+
+import { ApiError } from "../api/error.js";
 
 /**
  * @typedef {object} Credentials
  * @property {string} accessKeyId
  * @property {string} sessionToken Empty for a long-term access key.
- * @property {CryptoKey} secret
- * @property {Map<string, Promise<CryptoKey>>} signingKeys By credential scope.
+ * @property {Map<string, CryptoKey>} dateKeys The first step of the key derivation, by date.
  */
 
 /**
@@ -17,10 +18,13 @@
  * @property {string} body
  */
 
-const SIGNING_KEYS_MAX = 256;
+export const SESSION_SECONDS = 3600;
+/** Allows for a clock that is corrected during the session. */
+const MARGIN_SECONDS = 900;
 const encoder = new TextEncoder();
 
 /**
+ * Derives keys for the dates of one session, and discards the secret.
  * @param {string} accessKeyId
  * @param {string} secretAccessKey
  * @param {string} sessionToken
@@ -28,7 +32,12 @@ const encoder = new TextEncoder();
  */
 export async function importCredentials(accessKeyId, secretAccessKey, sessionToken) {
   const secret = await importKey(encoder.encode(`AWS4${secretAccessKey}`));
-  return { accessKeyId, sessionToken, secret, signingKeys: new Map() };
+  const dateKeys = new Map();
+  for (const seconds of [-MARGIN_SECONDS, SESSION_SECONDS + MARGIN_SECONDS]) {
+    const date = timestampOf(Date.now() + seconds * 1000).slice(0, 8);
+    dateKeys.set(date, await importKey(await hmac(secret, date)));
+  }
+  return { accessKeyId, sessionToken, dateKeys };
 }
 
 /**
@@ -39,7 +48,7 @@ export async function importCredentials(accessKeyId, secretAccessKey, sessionTok
  * @param {HttpRequest} request
  */
 export async function sign(credentials, region, service, request) {
-  const timestamp = new Date(Date.now()).toISOString().replace(/[-:]|\.\d+/g, "");
+  const timestamp = timestampOf(Date.now());
   const scope = `${timestamp.slice(0, 8)}/${region}/${service}/aws4_request`;
   const bodyHash = await sha256(request.body);
   /** @type {Record<string, string>} */
@@ -69,21 +78,17 @@ export function uriEncode(text) {
  * @param {Credentials} credentials
  * @param {string} scope
  */
-function signingKey({ secret, signingKeys }, scope) {
-  if (signingKeys.size >= SIGNING_KEYS_MAX) signingKeys.clear();
-  const key = signingKeys.get(scope) ?? deriveKey(secret, scope);
-  signingKeys.set(scope, key);
+async function signingKey({ dateKeys }, scope) {
+  const [date, ...parts] = scope.split("/");
+  let key = dateKeys.get(date);
+  if (!key) throw new ApiError({ code: "ExpiredToken", message: "The request was not sent." });
+  for (const part of parts) key = await importKey(await hmac(key, part));
   return key;
 }
 
-/**
- * @param {CryptoKey} secret
- * @param {string} scope
- */
-async function deriveKey(secret, scope) {
-  let key = secret;
-  for (const part of scope.split("/")) key = await importKey(await hmac(key, part));
-  return key;
+/** @param {number} milliseconds */
+function timestampOf(milliseconds) {
+  return new Date(milliseconds).toISOString().replace(/[-:]|\.\d+/g, "");
 }
 
 /**
