@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use minicbor::{Decode, Encode};
 use strongroom_audit::cloudtrail::{Event, events};
+use strongroom_audit::log::SegmentLimits;
 use strongroom_audit::{LogError, LogReader, Record};
 use strongroom_base::UnixMillis;
 use strongroom_core::audit::log::segments;
@@ -25,6 +26,8 @@ const PASSED_OVER: usize = 64;
 const SUMMARY_BYTES_PER_RECORD: usize = 64;
 /// How much later than a later one a record may have been appended: changes wait in the outbox.
 const DISORDER_MAX: Duration = Duration::from_secs(15 * 60);
+/// How far a record can be from the first of its segment, in either direction, if the clock was set.
+const SPREAD_MAX: Duration = SegmentLimits::DEFAULT.span.saturating_add(DISORDER_MAX);
 
 /// An event that was found, in the words of LookupEvents.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -120,6 +123,7 @@ pub(super) fn page_within(
         before,
         budget,
         newer: None,
+        is_past_start: false,
         selection: Selection::new(limit, cursor.and_then(|cursor| cursor.returned)),
     };
     let mut segments = segments(folder)?;
@@ -178,6 +182,8 @@ struct Scan<'q> {
     budget: usize,
     /// The segment that was read before this one.
     newer: Option<u64>,
+    /// Whether the next newer segment began before the time that is asked for.
+    is_past_start: bool,
     selection: Selection<Found>,
 }
 
@@ -190,8 +196,14 @@ impl Scan<'_> {
             self.spend(PASSED_OVER);
             return Ok(Ahead::More);
         };
-        let is_later = began > self.query.end.plus(DISORDER_MAX);
-        if is_later {
+        // LookupEvents assumes that the clock was never set back, because its quota allows few pages.
+        let is_lookup = self.query.filter.is_none();
+        let margin = if is_lookup { DISORDER_MAX } else { SPREAD_MAX };
+        let is_later = began > self.query.end.plus(margin);
+        // A segment of an earlier version can span more, but ends before the next one begins.
+        let is_earlier = self.is_past_start && began.plus(margin) < self.query.start;
+        self.is_past_start = began.plus(DISORDER_MAX) < self.query.start;
+        if is_later || is_earlier {
             self.spend(PASSED_OVER);
             return Ok(Ahead::More);
         }
@@ -209,7 +221,7 @@ impl Scan<'_> {
         };
         // Only now, so that every page gets further than the one before it.
         self.spend(bytes / SUMMARY_BYTES_PER_RECORD);
-        let is_last = began.plus(DISORDER_MAX) < self.query.start;
+        let is_last = is_lookup && self.is_past_start;
         Ok(if is_last && matches!(ahead, Ahead::More) {
             Ahead::Nothing
         } else {

@@ -210,6 +210,24 @@ fn a_stale_or_damaged_summary_hides_nothing() {
 }
 
 #[test]
+fn a_wrong_clock_hides_nothing_from_a_search() {
+    // The clock goes back within the first segment, and is weeks behind in the second and third.
+    let times = [1010, 1000, 2, 3, 995, 1015].map(|hours: i64| hours * 60 * MINUTE);
+    let segments = [&times[..2], &times[2..3], &times[3..4], &times[4..]];
+    let log = log_at(&segments, |_| 0);
+    for (start, end, expected) in [(times[1], times[1], 1), (times[1], times[5], 3)] {
+        let query = Query {
+            filter: Some(Filter::default()),
+            start: UnixMillis(start),
+            end: UnixMillis(end),
+            ..everything()
+        };
+        let found = search(&mut Known::default(), &log, &query);
+        assert_eq!(found.len(), expected, "{query:?}");
+    }
+}
+
+#[test]
 fn skipped_work_counts_against_the_budget() {
     let records: Vec<_> = (0..3 * RECORDS_PER_SEGMENT).map(call).collect();
     let log = log_of(&records);
