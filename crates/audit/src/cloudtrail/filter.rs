@@ -4,6 +4,7 @@ use std::fmt;
 
 use minicbor::{Decode, Encode};
 
+use super::body::resource_type;
 use super::{ACCESS_DENIED, EVENTS_OF_S3, Event, account_of, last_part};
 use crate::log::{Summary, without_secret_suffix};
 use crate::record::Outcome;
@@ -144,8 +145,10 @@ impl Event<'_> {
         let region = wanted.split(':').nth(3).unwrap_or_default();
         let is_local = (region.is_empty() || region == self.record.region.as_str())
             && account_of(wanted).is_none_or(|account| account == self.record.account);
-        let is_wanted =
-            |typed: &str| is_name_of(wanted, typed) || is_local && is_name_of(typed, wanted);
+        let is_wanted = |(kind, typed): (&str, &str)| {
+            let is_of_kind = || resource_type(wanted).is_none_or(|it| it == kind);
+            is_name_of(wanted, typed) || is_local && is_name_of(typed, wanted) && is_of_kind()
+        };
         self.requested_names().any(is_wanted) && self.told_parameters().is_some()
     }
 }

@@ -73,11 +73,13 @@ impl Event<'_> {
         named
     }
 
-    /// Returns the parameters that name a resource, even if the event omits them.
-    pub(super) fn requested_names(&self) -> impl Iterator<Item = &str> {
+    /// Returns the type and the name of each resource in the parameters, even if the event omits them.
+    pub(super) fn requested_names(&self) -> impl Iterator<Item = (&'static str, &str)> {
         let record = self.record;
         let of_service = NAMING.iter().filter(move |(of, ..)| *of == record.service);
-        of_service.filter_map(move |(_, name, _)| record.parameters.as_ref()?.get(name)?.as_text())
+        of_service.filter_map(move |(_, name, kind)| {
+            Some((*kind, record.parameters.as_ref()?.get(name)?.as_text()?))
+        })
     }
 
     fn typed(&self) -> impl Iterator<Item = Named> {

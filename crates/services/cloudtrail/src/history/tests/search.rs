@@ -183,6 +183,26 @@ fn every_form_of_a_name_matches_or_is_rejected() {
 }
 
 #[test]
+fn an_arn_does_not_match_a_namesake_of_another_type() {
+    let mut record = call(1);
+    record.service = "iam".to_owned();
+    record.parameters = Some(Value::texts([("userName", "app")]));
+    let event = events(&record).remove(0);
+    for (name, expected) in [
+        (format!("arn:aws:iam::{ACCOUNT}:user/app"), true),
+        (format!("arn:aws:iam::{ACCOUNT}:role/app"), false),
+        (arn("kms", "alias/app"), false),
+        (arn("secretsmanager", "secret:app-AbCdEf"), false),
+    ] {
+        let filter = Filter {
+            resource: Some(name),
+            ..Filter::default()
+        };
+        assert_eq!(filter.matches(&event), expected, "{filter:?}");
+    }
+}
+
+#[test]
 fn a_stale_or_damaged_summary_hides_nothing() {
     let mut records: Vec<_> = (0..RECORDS_PER_SEGMENT).map(call).collect();
     records[1400].outcome = failure("AccessDenied");
