@@ -57,6 +57,7 @@ final class Stores {
         }
         entries(hsm);
         conflict(hsm);
+        lostKeys();
     }
 
     /** Without -providerName, keytool generates the key itself and the key store imports it. */
@@ -129,6 +130,23 @@ final class Stores {
         Check.that(saved.entryInstanceOf("free", KeyStore.PrivateKeyEntry.class), "the remedy");
         Check.that(saved.getKey("free", null) != null, "the remedy stores the other key");
         Check.that(saved.getCertificate("taken") == null, "a destroyed key leaves no certificate");
+    }
+
+    /** A logout, like the loss of an HSM, takes the unsaved keys with it. */
+    private static void lostKeys() throws Exception {
+        CloudHsmProvider hsm = Fixtures.provider();
+        KeyStore store = Fixtures.store(hsm);
+        SecretKey lost = Fixtures.aes(hsm, Map.of());
+        store.setKeyEntry("lost", lost, null, null);
+        store.setKeyEntry("replaced", Fixtures.aes(hsm, Map.of()), null, null);
+        hsm.logout();
+        hsm.login(null, Fixtures.pin("user:1234"));
+        SecretKey replacement = Fixtures.aes(hsm, Map.of(KeyAttribute.TOKEN, true));
+        store.setKeyEntry("replaced", replacement, null, null);
+        Check.fails(IOException.class, "key lost", () -> store.store(null, null));
+        lost.destroy();
+        store.store(null, null);
+        Check.that(replacement.equals(store.getKey("replaced", null)), "the replacement stays");
     }
 
     private static void entries(Provider hsm) throws Exception {

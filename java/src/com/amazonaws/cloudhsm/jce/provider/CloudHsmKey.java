@@ -17,6 +17,7 @@ import strongroom.jce.HsmException;
 import strongroom.jce.HsmObject;
 import strongroom.jce.Pkcs11;
 import strongroom.jce.SecretBuffer;
+import strongroom.jce.Status;
 
 /**
  * A key in the HSM. It cannot be serialized.
@@ -62,7 +63,10 @@ public abstract class CloudHsmKey implements Key, Destroyable {
                 token.hsm().destroy(handle());
             }
         } catch (HsmException e) {
-            throw Failures.caused(new DestroyFailedException(e.getMessage()), e);
+            // A lost session key is gone, whereas a missing token key may only be unshared.
+            if (e.status() != Status.KEY_MISSING || attributes().flag(Pkcs11.CKA_TOKEN)) {
+                throw Failures.caused(new DestroyFailedException(e.getMessage()), e);
+            }
         }
         isDestroyed = true;
     }

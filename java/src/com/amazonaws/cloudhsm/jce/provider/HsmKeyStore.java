@@ -115,7 +115,9 @@ final class HsmKeyStore extends KeyStoreSpi {
         try {
             CloudHsmKey own =
                     isOwn ? label(token.own(key), alias) : Imports.copy(token, key, alias);
-            if (!own.attributes().flag(Pkcs11.CKA_TOKEN)) {
+            if (own.attributes().flag(Pkcs11.CKA_TOKEN)) {
+                unsaved.remove(alias);
+            } else {
                 unsaved.put(alias, own);
             }
         } catch (InvalidKeyException | HsmException e) {
