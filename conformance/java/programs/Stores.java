@@ -22,6 +22,8 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.concurrent.Callable;
+import java.util.concurrent.CyclicBarrier;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
@@ -57,6 +59,7 @@ final class Stores {
         }
         entries(hsm);
         conflict(hsm);
+        simultaneousStores(hsm);
         lostKeys();
     }
 
@@ -130,6 +133,30 @@ final class Stores {
         Check.that(saved.entryInstanceOf("free", KeyStore.PrivateKeyEntry.class), "the remedy");
         Check.that(saved.getKey("free", null) != null, "the remedy stores the other key");
         Check.that(saved.getCertificate("taken") == null, "a destroyed key leaves no certificate");
+    }
+
+    /** In any order of events, at most one of two programs succeeds with a label. */
+    private static void simultaneousStores(Provider hsm) throws Exception {
+        CyclicBarrier start = new CyclicBarrier(2);
+        List<Callable<Boolean>> programs = new ArrayList<>();
+        for (Provider provider : List.of(hsm, Fixtures.provider())) {
+            KeyStore store = Fixtures.store(provider);
+            store.setKeyEntry("contested", Fixtures.aes(provider, Map.of()), null, null);
+            programs.add(() -> {
+                start.await();
+                try {
+                    store.store(null, null);
+                    return true;
+                } catch (IOException e) {
+                    Check.that(e.getMessage().contains("label contested"), e.getMessage());
+                    return false;
+                }
+            });
+        }
+        ExecutorService executor = Executors.newFixedThreadPool(programs.size());
+        List<Future<Boolean>> stored = executor.invokeAll(programs);
+        executor.shutdown();
+        Check.that(!(stored.get(0).get() & stored.get(1).get()), "a duplicate label is reported");
     }
 
     /** A logout, like the loss of an HSM, takes the unsaved keys with it. */

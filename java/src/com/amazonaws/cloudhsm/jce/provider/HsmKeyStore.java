@@ -275,23 +275,32 @@ final class HsmKeyStore extends KeyStoreSpi {
 
     /** Persists the unsaved keys, or none of them if a label is taken. */
     private void persistKeys() throws IOException {
-        // Another key store may have saved the same key.
-        unsaved.values().removeIf(key -> key.attributes().flag(Pkcs11.CKA_TOKEN));
-        List<String> aliases = List.copyOf(unsaved.keySet());
-        for (String alias : aliases) {
+        for (String alias : unsaved.keySet()) {
             // A second key with the label would make getKey() fail in every program.
             if (isTaken(alias, unsaved.get(alias))) {
-                throw new IOException(
-                        "another key has taken the label " + alias + "; destroy() this one");
+                throw labelTaken(alias);
             }
         }
-        for (String alias : aliases) {
+        // Another key store may have saved the same key.
+        unsaved.values().removeIf(key -> key.attributes().flag(Pkcs11.CKA_TOKEN));
+        for (String alias : List.copyOf(unsaved.keySet())) {
+            CloudHsmKey key = unsaved.get(alias);
             try {
-                persist(alias, unsaved.get(alias));
+                persist(alias, key);
             } catch (HsmException e) {
                 throw new IOException("cannot store the key " + alias + ": " + e.getMessage(), e);
             }
+            // Two programs can pass the first check together. The token key is left to the caller,
+            // because a third may already have encrypted with it.
+            if (isTaken(alias, key)) {
+                unsaved.put(alias, key);
+                throw labelTaken(alias);
+            }
         }
+    }
+
+    private static IOException labelTaken(String alias) {
+        return new IOException("another key has taken the label " + alias + "; destroy() this one");
     }
 
     /** Replaces a session key with a token key. */
