@@ -53,9 +53,10 @@ final class Stores {
             // The guide's remedy for a lost file.
             String alias = "Web" + algorithm;
             KeyStore rebuilt = Fixtures.store(hsm);
+            Check.that(rebuilt.entryInstanceOf(alias, KeyStore.PrivateKeyEntry.class), alias);
             rebuilt.setKeyEntry(
                     alias, rebuilt.getKey(alias, null), null, store.getCertificateChain(alias));
-            Check.that(rebuilt.entryInstanceOf(alias, KeyStore.PrivateKeyEntry.class), alias);
+            Check.that(rebuilt.getEntry(alias, null) instanceof KeyStore.PrivateKeyEntry, alias);
         }
         entries(hsm);
         conflict(hsm);
@@ -130,7 +131,7 @@ final class Stores {
         file.reset();
         store.store(file, PASSWORD);
         saved = load(rival, file.toByteArray());
-        Check.that(saved.entryInstanceOf("free", KeyStore.PrivateKeyEntry.class), "the remedy");
+        Check.that(saved.getEntry("free", null) instanceof KeyStore.PrivateKeyEntry, "the remedy");
         Check.that(saved.getKey("free", null) != null, "the remedy stores the other key");
         Check.that(saved.getCertificate("taken") == null, "a destroyed key leaves no certificate");
     }

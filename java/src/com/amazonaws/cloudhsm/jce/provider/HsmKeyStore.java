@@ -104,6 +104,20 @@ final class HsmKeyStore extends KeyStoreSpi {
         return null;
     }
 
+    /**
+     * Counts a private key without a certificate as private. By default it is a secret key, for
+     * which {@code keytool -importcert} does nothing and reports success.
+     */
+    @Override
+    public synchronized boolean engineEntryInstanceOf(
+            String alias, Class<? extends KeyStore.Entry> kind) {
+        if (engineGetCertificate(alias) == null
+            && labelled(alias).stream().map(token::key).anyMatch(PrivateKey.class::isInstance)) {
+            return kind == KeyStore.PrivateKeyEntry.class;
+        }
+        return super.engineEntryInstanceOf(alias, kind);
+    }
+
     @Override
     public synchronized void engineSetKeyEntry(
             String alias, Key key, char[] password, Certificate[] chain) throws KeyStoreException {
