@@ -89,8 +89,9 @@ def test_search_by_description_reads_beyond_the_first_page(console: Console, acc
 def test_removing_deleted_principals_changes_nobody_s_access(console: Console, account: Account) -> None:
     gone, stays = account.user("gone"), account.user("stays")["Arn"]
     root = allow("kms:*", Principal={"AWS": f"arn:aws:iam::{account.id}:root"})
+    condition = {"StringNotEquals": {"kms:EncryptionContext:tenant": 12345678901234567891}}
     statements = [
-        allow("kms:Encrypt", Principal={"AWS": [gone["Arn"], stays]}),
+        allow("kms:Encrypt", Principal={"AWS": [gone["Arn"], stays]}, Condition=condition),
         allow("kms:Decrypt", Principal={"AWS": gone["Arn"]}),
         allow("kms:Sign", NotPrincipal={"AWS": gone["Arn"]}),
         deny("kms:DisableKey", NotPrincipal={"AWS": gone["Arn"]}),
@@ -107,6 +108,7 @@ def test_removing_deleted_principals_changes_nobody_s_access(console: Console, a
     console.click("Review changes", "Save changes")
     _, encrypt, disable = json.loads(account.kms.get_key_policy(KeyId=key)["Policy"])["Statement"]
     assert encrypt["Principal"]["AWS"] in (stays, [stays])
+    assert encrypt["Condition"] == condition
     assert (disable["Effect"], disable["Principal"]) == ("Deny", "*")
 
 

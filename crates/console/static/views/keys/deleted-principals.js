@@ -42,8 +42,12 @@ export function deletedPrincipalsNotice(ids, action) {
 
 /** Returns a policy that gives every existing principal the same access. @param {string} text */
 export function withoutDeletedPrincipals(text) {
-  const policy = JSON.parse(text);
-  return JSON.stringify({ ...policy, Statement: statementsOf(policy).flatMap(cleanStatement) }, null, 2);
+  // JavaScript would round a long number in a condition, so numbers pass through as wrapped text.
+  const policy = JSON.parse(
+    text.replace(/"(?:[^"\\]|\\.)*"|(-?\d[\d.eE+-]*)/g, (token, number) => (number ? `{"#":"${number}"}` : token)),
+  );
+  const cleaned = JSON.stringify({ ...policy, Statement: statementsOf(policy).flatMap(cleanStatement) }, null, 2);
+  return cleaned.replace(/\{\n *"#": "([^"]+)"\n *\}/g, "$1");
 }
 
 /** @param {any} statement */
