@@ -43,6 +43,11 @@ def test_download_a_public_key_and_move_its_alias_with_the_keyboard(console: Con
     assert account.describe("alias/release")["KeyId"] == new
     expect(console.rows("Aliases")).to_contain_text(["next", "release"])
 
+    account.kms.update_alias(AliasName="alias/release", TargetKeyId=old)
+    console.click("Delete alias/release", "Delete alias")
+    assert account.describe("alias/release")["KeyId"] == old
+    expect(console.alert).to_contain_text("Someone else has moved or deleted this alias")
+
 
 def test_a_replica_starts_with_the_primary_s_policy_and_tags(console: Console, account: Account) -> None:
     tags = [{"TagKey": "team", "TagValue": "shop"}]

@@ -7,7 +7,7 @@ import { field, input } from "../../ui/fields.js";
 import { date } from "../../ui/format.js";
 import { rowActions, table } from "../../ui/table.js";
 import { isEditable, listAliases, shortAlias } from "./key.js";
-import { moveAlias } from "./move-alias.js";
+import { checkHasAlias, moveAlias } from "./move-alias.js";
 
 /** A field for the name of a new alias. The prefix "alias/" is optional. */
 export function aliasField(initial = "") {
@@ -39,7 +39,7 @@ export async function aliasesTab(key) {
       (alias) =>
         rowActions(
           rowButton("Move", alias.AliasName, () => moveAlias(key, alias)),
-          rowButton("Delete", alias.AliasName, () => deleteAlias(alias)),
+          rowButton("Delete", alias.AliasName, () => deleteAlias(key, alias)),
         ),
       "shrink",
     ]);
@@ -67,8 +67,11 @@ function createAlias(key) {
   });
 }
 
-/** @param {Alias} alias */
-function deleteAlias({ AliasName }) {
+/**
+ * @param {Key} key
+ * @param {Alias} alias
+ */
+function deleteAlias(key, { AliasName }) {
   confirmChange({
     title: "Delete alias",
     content: note(
@@ -76,6 +79,7 @@ function deleteAlias({ AliasName }) {
     ),
     confirm: "Delete alias",
     variant: "danger",
+    check: () => checkHasAlias(key, AliasName),
     changes: () => [{ operation: "kms:DeleteAlias", input: { AliasName } }],
     success: `Deleted ${AliasName}.`,
   });

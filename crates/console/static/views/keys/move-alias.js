@@ -43,14 +43,23 @@ export function moveAlias(key, { AliasName }) {
     confirm: "Move alias",
     async check() {
       if (target.value().endsWith(key.KeyId)) throw new InputError("There are no changes", "This key has the alias.");
-      if (!(await listAliases(key.Arn)).some((alias) => alias.AliasName === AliasName)) {
-        throw new InputError("Someone else has moved or deleted this alias", "Open the alias again to see its key.");
-      }
+      await checkHasAlias(key, AliasName);
     },
     changes: () => [{ operation: "kms:UpdateAlias", input: { AliasName, TargetKeyId: target.value() } }],
     success: `Moved ${AliasName}.`,
     then: () => navigate(href(["keys", target.value().replace(/.*\//, "")], { tab: "aliases" })),
   });
+}
+
+/**
+ * UpdateAlias and DeleteAlias take only a name, whichever key it points to by now.
+ * @param {Key} key
+ * @param {string} name
+ */
+export async function checkHasAlias(key, name) {
+  if (!(await listAliases(key.Arn)).some((alias) => alias.AliasName === name)) {
+    throw new InputError("Someone else has moved or deleted this alias", "Open the alias again to see its key.");
+  }
 }
 
 /**
