@@ -51,11 +51,16 @@ def test_download_a_public_key_and_move_its_alias_with_the_keyboard(console: Con
 
 def test_a_replica_starts_with_the_primary_s_policy_and_tags(console: Console, account: Account) -> None:
     tags = [{"TagKey": "team", "TagValue": "shop"}]
-    custom = policy(allow("kms:*", Sid="Custom", Principal={"AWS": f"arn:aws:iam::{account.id}:root"}))
-    key = account.key("backups", MultiRegion=True, Tags=tags, Policy=custom, Description=MARKUP)
+    custom = policy(
+        allow("kms:*", Sid="Custom", Principal={"AWS": f"arn:aws:iam::{account.id}:root"}),
+        deny("kms:Decrypt", Principal="*", Resource=f"arn:aws:kms:us-east-1:{account.id}:key/*"),
+    )
+    description = f"{MARKUP}\nsecond line"
+    key = account.key("backups", MultiRegion=True, Tags=tags, Policy=custom, Description=description)
     console.sign_in(account.root, f"keys/{key}")
     console.click("Key actions")
     console.link("Replicate key").click()
+    expect(console.main).to_contain_text("The primary's policy names us-east-1")
     console.field("Replica Region").fill("us-east-1")
     console.click("Create replica")
     expect(console.alert).to_be_visible()
@@ -63,7 +68,7 @@ def test_a_replica_starts_with_the_primary_s_policy_and_tags(console: Console, a
     tab_to(console, console.button("Create replica"), "Enter")
     expect(console.value("Regionality")).to_contain_text("Multi-Region replica")
     kms = account.client("kms", region="eu-west-1")
-    assert kms.describe_key(KeyId=key)["KeyMetadata"]["Description"] == MARKUP
+    assert kms.describe_key(KeyId=key)["KeyMetadata"]["Description"] == description
     assert kms.list_resource_tags(KeyId=key)["Tags"] == tags
     assert json.loads(kms.get_key_policy(KeyId=key)["Policy"])["Statement"][0]["Sid"] == "Custom"
 

@@ -1,5 +1,6 @@
 // Replicates a multi-Region key. The form starts with the primary's description, tags and policy.
 
+import { parseArn } from "../../api/arn.js";
 import { call } from "../../api/client.js";
 import { REGION_PATTERN, href, navigate } from "../../app/router.js";
 import { linkButton, submitButton } from "../../ui/buttons.js";
@@ -28,11 +29,14 @@ export async function replicationPage(reference) {
     "data-invalid": "Enter a Region such as eu-west-1.",
   });
   const description = input({ value: key.Description });
+  // A text field drops line breaks.
+  const shownDescription = description.value;
+  const primaryRegion = parseArn(key.Arn)?.region ?? "";
   const [tags, policy] = [tagEditor([...storedTags]), policyEditor(key, indentJson(stored))];
   const request = () => ({
     KeyId: key.Arn,
     ReplicaRegion: region.value,
-    Description: description.value,
+    Description: description.value === shownDescription ? key.Description : description.value,
     Policy: policy.value(),
     Tags: tags.value().length > 0 ? tags.value() : undefined,
   });
@@ -40,6 +44,12 @@ export async function replicationPage(reference) {
     content: [
       panel({ title: "Replica" }, field("Replica Region", region), field(optionalLabel("Description"), description)),
       panel({ title: "Tags" }, tags.element),
+      stored.includes(primaryRegion) &&
+        notice(
+          "warning",
+          `The primary's policy names ${primaryRegion}`,
+          "Statements limited to that Region do not apply to the replica, even if they deny access. Adapt them below.",
+        ),
       policy.element,
       commandPreview(() => [{ operation: "kms:ReplicateKey", input: request() }]),
     ],
