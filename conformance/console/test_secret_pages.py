@@ -171,11 +171,15 @@ def test_with_too_few_permissions_the_missing_one_is_named(console: Console, acc
     load(console)
     expect(console.alert).to_contain_text("secretsmanager:GetSecretValue")
     console.click("Replace without reading", "Edit as text")
-    console.field("Text").fill("unread")
+    console.field("Text").fill('{"password": "new",}')
+    console.click("Save")
+    assert value(secrets, "database") == "second"
+    expect(console.alert.filter(has_text="The value is not valid JSON")).to_be_visible()
+    console.field("Text").fill("{SSHA}unread")
     secrets.put_secret_value(SecretId="database", SecretString="third")
     console.click("Save", "Replace it anyway", "Save")
     expect(console.flash).to_contain_text("Saved")
-    assert value(secrets, "database") == "unread"
+    assert value(secrets, "database") == "{SSHA}unread"
 
 
 def test_rotation_and_its_last_failure(browser: Browser, tmp_path: Path) -> None:

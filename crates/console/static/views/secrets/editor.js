@@ -15,6 +15,7 @@ const NOT_FIELDS = "Only a JSON object without repeated names can be edited as f
 export function valueEditor(initial) {
   const content = h("div", { class: "stack" });
   const toggle = h("button", { type: "button", class: "button" });
+  const wasObject = isJson(initial) && initial.trimStart().startsWith("{");
   let value = () => initial;
 
   /** @param {string} text */
@@ -23,7 +24,8 @@ export function valueEditor(initial) {
     const shown = control.value;
     const current = () => (control.value === shown ? text : control.value);
     // Broken JSON is valid text, but no application that read this secret's fields could read it.
-    const mustBeJson = () => parseFields(initial) && current().trimStart().startsWith("{");
+    // A new value can be a password that starts with a brace, so it counts as JSON only if a name follows.
+    const mustBeJson = () => (initial ? wasObject && /^\s*\{/.test(current()) : /^\s*\{\s*"/.test(current()));
     fill(content, carriageReturnNotice([text]), field("Text", control));
     fill(toggle, "Edit as fields");
     value = () => {
