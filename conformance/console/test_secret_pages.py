@@ -132,6 +132,13 @@ def test_roll_back_delete_and_restore(console: Console, account: Account) -> Non
 
     console.click("Secret actions", "Edit description")
     console.field("Description").fill("Orders")
+    secrets.update_secret(SecretId="database", Description="Theirs")
+    console.click("Save")
+    assert secrets.describe_secret(SecretId="database")["Description"] == "Theirs"
+    expect(console.alert).to_contain_text("Someone else has changed this secret")
+    console.open("secrets/database")
+    console.click("Secret actions", "Edit description")
+    console.field("Description").fill("Orders")
     console.click("Save", "Secret actions", "Delete secret", "Delete secret")
     expect(console.dialog).to_contain_text("Type database to confirm.")
     check_accessible(console)
@@ -229,3 +236,9 @@ def test_rotation_and_its_last_failure(browser: Browser, tmp_path: Path) -> None
         eventually(lambda: value(secrets, arn) != "first")
         console.click("Turn off rotation", "Turn off rotation")
         assert not secrets.describe_secret(SecretId=arn)["RotationEnabled"]
+
+        console.click("Turn on rotation")
+        secrets.rotate_secret(SecretId=arn, RotationRules={"AutomaticallyAfterDays": 5}, RotateImmediately=False)
+        console.click("Save")
+        assert secrets.describe_secret(SecretId=arn)["RotationRules"]["AutomaticallyAfterDays"] == 5
+        expect(console.alert).to_contain_text("Someone else has changed this secret")

@@ -5,7 +5,7 @@ import { muted, note, properties } from "../../ui/content.js";
 import { confirmChange } from "../../ui/dialog.js";
 import { confirmationField, field, input, integerInput, optionalLabel } from "../../ui/fields.js";
 import { utcDate } from "../../ui/format.js";
-import { secretHref } from "./secret.js";
+import { checkUnchanged, secretHref } from "./secret.js";
 
 const RECOVERY_DAYS = { min: 7, max: 30 };
 
@@ -23,12 +23,14 @@ export function secretActions(secret) {
 }
 
 /** @param {Secret} secret */
-function editDescription({ ARN, Description }) {
+function editDescription(secret) {
+  const { ARN, Description } = secret;
   const description = input({ value: Description });
   confirmChange({
     title: "Edit description",
     content: field(optionalLabel("Description"), description, "Anyone who can list secrets sees the description."),
     confirm: "Save",
+    check: () => checkUnchanged(secret, (each) => each.Description),
     changes: () => [
       { operation: "secretsmanager:UpdateSecret", input: { SecretId: ARN, Description: description.value } },
     ],

@@ -11,6 +11,7 @@ import { count, dateTime, timestamp } from "../../ui/format.js";
 import { eventTable, resourcesOf } from "../audit/events.js";
 import { eventPages } from "../audit/lookup.js";
 import { rotationBadge } from "./list.js";
+import { checkUnchanged } from "./secret.js";
 
 /** @typedef {import("../audit/lookup.js").ParsedEvent} ParsedEvent */
 
@@ -41,6 +42,9 @@ export function rotationTab(secret) {
     secret.RotationLambdaARN && failurePanel(secret),
   ];
 }
+
+/** @param {Secret} secret */
+const rotationSettings = (secret) => [secret.RotationEnabled, secret.RotationLambdaARN, secret.RotationRules];
 
 /** RotateSecret resumes a rotation if its token is this version, and otherwise fails. @param {Secret} secret */
 function unfinishedVersion({ VersionIdsToStages = {} }) {
@@ -116,6 +120,7 @@ function configure(secret) {
       pending ? note("Saving also resumes the unfinished rotation.") : immediately.element,
     ],
     confirm: "Save",
+    check: () => checkUnchanged(secret, rotationSettings),
     changes: () => [{ operation: "secretsmanager:RotateSecret", input: request() }],
     success: "Saved the rotation settings. Open the secret again to see the function's result.",
   });
@@ -128,6 +133,8 @@ function rotate(secret) {
     title: "Rotate secret now",
     content: note(`The rotation function replaces the value of ${secret.Name}. Applications must then read it again.`),
     confirm: "Rotate secret",
+    // RotateSecret also turns rotation on.
+    check: () => checkUnchanged(secret, rotationSettings),
     changes: () => [{ operation: "secretsmanager:RotateSecret", input: request }],
     success: "Started a rotation. Open the secret again to see its result.",
   });

@@ -4,6 +4,7 @@ import { parseArn } from "../../api/arn.js";
 import { call } from "../../api/client.js";
 import { session } from "../../api/worker.js";
 import { href } from "../../app/router.js";
+import { InputError } from "../../ui/problem.js";
 
 /** @param {string} SecretId A name or an ARN. */
 export const describeSecret = (SecretId) => call("secretsmanager:DescribeSecret", { SecretId });
@@ -20,4 +21,15 @@ export function secretHref({ ARN, Name }, ...more) {
 /** Returns the ID of the version that has AWSCURRENT, if the secret has a value. @param {Secret} secret */
 export function currentVersion({ VersionIdsToStages = {} }) {
   return Object.keys(VersionIdsToStages).find((id) => VersionIdsToStages[id].includes("AWSCURRENT"));
+}
+
+/**
+ * Throws unless a part of the secret is still as the page shows it.
+ * @param {Secret} shown
+ * @param {(secret: Secret) => unknown} part
+ */
+export async function checkUnchanged(shown, part) {
+  if (JSON.stringify(part(await describeSecret(shown.ARN))) !== JSON.stringify(part(shown))) {
+    throw new InputError("Someone else has changed this secret", "Nothing was saved. Open the secret again to see it.");
+  }
 }

@@ -5,9 +5,8 @@ import { rowButton } from "../../ui/buttons.js";
 import { chips, emptyState, mono, note, notice, panel, properties } from "../../ui/content.js";
 import { confirmChange, openDialog } from "../../ui/dialog.js";
 import { dateTime, utcDate } from "../../ui/format.js";
-import { InputError } from "../../ui/problem.js";
 import { pagedTable, rowActions } from "../../ui/table.js";
-import { currentVersion, describeSecret } from "./secret.js";
+import { checkUnchanged, currentVersion } from "./secret.js";
 import { valuePanel } from "./value.js";
 
 /** @typedef {Responses["secretsmanager:ListSecretVersionIds"]["Versions"][number]} Version */
@@ -55,11 +54,7 @@ function makeCurrent(secret, { VersionId, CreatedDate }) {
         notice("warning", "This secret has a rotation function", "The password of an earlier version might not work."),
     ],
     confirm: "Make current",
-    async check() {
-      if (currentVersion(await describeSecret(secret.ARN)) !== current) {
-        throw new InputError("Someone else has changed this secret", "Open the secret again to see its new version.");
-      }
-    },
+    check: () => checkUnchanged(secret, currentVersion),
     changes: () => [{ operation: "secretsmanager:UpdateSecretVersionStage", input: { SecretId: secret.ARN, ...move } }],
     success: `Version ${VersionId} is now current.`,
   });
