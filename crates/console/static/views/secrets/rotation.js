@@ -133,8 +133,10 @@ function rotate(secret) {
     title: "Rotate secret now",
     content: note(`The rotation function replaces the value of ${secret.Name}. Applications must then read it again.`),
     confirm: "Rotate secret",
-    // RotateSecret also turns rotation on.
-    check: () => checkUnchanged(secret, rotationSettings),
+    // RotateSecret also turns rotation on, and the rotation that the page shows as unfinished might have ended.
+    async check() {
+      request.ClientRequestToken = unfinishedVersion(await checkUnchanged(secret, rotationSettings));
+    },
     changes: () => [{ operation: "secretsmanager:RotateSecret", input: request }],
     success: "Started a rotation. Open the secret again to see its result.",
   });

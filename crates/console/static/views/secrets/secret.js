@@ -24,12 +24,12 @@ export function currentVersion({ VersionIdsToStages = {} }) {
 }
 
 /**
- * Throws unless a part of the secret is still as the page shows it.
+ * Describes the secret again, and throws unless a part of it is still as the page shows it.
  * @param {Secret} shown
  * @param {(secret: Secret) => unknown} part
  */
 export async function checkUnchanged(shown, part) {
-  if (JSON.stringify(part(await describeSecret(shown.ARN))) !== JSON.stringify(part(shown))) {
-    throw new InputError("Someone else has changed this secret", "Nothing was saved. Open the secret again to see it.");
-  }
+  const stored = await describeSecret(shown.ARN);
+  if (JSON.stringify(part(stored)) === JSON.stringify(part(shown))) return stored;
+  throw new InputError("Someone else has changed this secret", "Nothing was saved. Open the secret again to see it.");
 }
