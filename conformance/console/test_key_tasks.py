@@ -43,14 +43,24 @@ def test_download_a_public_key_and_move_its_alias_with_the_keyboard(console: Con
     assert account.describe("alias/release")["KeyId"] == new
     expect(console.rows("Aliases")).to_contain_text(["next", "release"])
 
+    account.kms.update_alias(AliasName="alias/release", TargetKeyId=old)
+    console.click("Delete alias/release", "Delete alias")
+    assert account.describe("alias/release")["KeyId"] == old
+    expect(console.alert).to_contain_text("Someone else has moved or deleted this alias")
+
 
 def test_a_replica_starts_with_the_primary_s_policy_and_tags(console: Console, account: Account) -> None:
     tags = [{"TagKey": "team", "TagValue": "shop"}]
-    custom = policy(allow("kms:*", Sid="Custom", Principal={"AWS": f"arn:aws:iam::{account.id}:root"}))
-    key = account.key("backups", MultiRegion=True, Tags=tags, Policy=custom, Description=MARKUP)
+    custom = policy(
+        allow("kms:*", Sid="Custom", Principal={"AWS": f"arn:aws:iam::{account.id}:root"}),
+        deny("kms:Decrypt", Principal="*", Resource=f"arn:aws:kms:us-east-1:{account.id}:key/*"),
+    )
+    description = f"{MARKUP}\nsecond line"
+    key = account.key("backups", MultiRegion=True, Tags=tags, Policy=custom, Description=description)
     console.sign_in(account.root, f"keys/{key}")
     console.click("Key actions")
     console.link("Replicate key").click()
+    expect(console.main).to_contain_text("The primary's policy names us-east-1")
     console.field("Replica Region").fill("us-east-1")
     console.click("Create replica")
     expect(console.alert).to_be_visible()
@@ -58,7 +68,7 @@ def test_a_replica_starts_with_the_primary_s_policy_and_tags(console: Console, a
     tab_to(console, console.button("Create replica"), "Enter")
     expect(console.value("Regionality")).to_contain_text("Multi-Region replica")
     kms = account.client("kms", region="eu-west-1")
-    assert kms.describe_key(KeyId=key)["KeyMetadata"]["Description"] == MARKUP
+    assert kms.describe_key(KeyId=key)["KeyMetadata"]["Description"] == description
     assert kms.list_resource_tags(KeyId=key)["Tags"] == tags
     assert json.loads(kms.get_key_policy(KeyId=key)["Policy"])["Statement"][0]["Sid"] == "Custom"
 
@@ -89,8 +99,9 @@ def test_search_by_description_reads_beyond_the_first_page(console: Console, acc
 def test_removing_deleted_principals_changes_nobody_s_access(console: Console, account: Account) -> None:
     gone, stays = account.user("gone"), account.user("stays")["Arn"]
     root = allow("kms:*", Principal={"AWS": f"arn:aws:iam::{account.id}:root"})
+    condition = {"StringNotEquals": {"kms:EncryptionContext:tenant": 12345678901234567891}}
     statements = [
-        allow("kms:Encrypt", Principal={"AWS": [gone["Arn"], stays]}),
+        allow("kms:Encrypt", Principal={"AWS": [gone["Arn"], stays]}, Condition=condition),
         allow("kms:Decrypt", Principal={"AWS": gone["Arn"]}),
         allow("kms:Sign", NotPrincipal={"AWS": gone["Arn"]}),
         deny("kms:DisableKey", NotPrincipal={"AWS": gone["Arn"]}),
@@ -107,6 +118,7 @@ def test_removing_deleted_principals_changes_nobody_s_access(console: Console, a
     console.click("Review changes", "Save changes")
     _, encrypt, disable = json.loads(account.kms.get_key_policy(KeyId=key)["Policy"])["Statement"]
     assert encrypt["Principal"]["AWS"] in (stays, [stays])
+    assert encrypt["Condition"] == condition
     assert (disable["Effect"], disable["Principal"]) == ("Deny", "*")
 
 

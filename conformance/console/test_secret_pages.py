@@ -132,6 +132,13 @@ def test_roll_back_delete_and_restore(console: Console, account: Account) -> Non
 
     console.click("Secret actions", "Edit description")
     console.field("Description").fill("Orders")
+    secrets.update_secret(SecretId="database", Description="Theirs")
+    console.click("Save")
+    assert secrets.describe_secret(SecretId="database")["Description"] == "Theirs"
+    expect(console.alert).to_contain_text("Someone else has changed this secret")
+    console.open("secrets/database")
+    console.click("Secret actions", "Edit description")
+    console.field("Description").fill("Orders")
     console.click("Save", "Secret actions", "Delete secret", "Delete secret")
     expect(console.dialog).to_contain_text("Type database to confirm.")
     check_accessible(console)
@@ -171,11 +178,15 @@ def test_with_too_few_permissions_the_missing_one_is_named(console: Console, acc
     load(console)
     expect(console.alert).to_contain_text("secretsmanager:GetSecretValue")
     console.click("Replace without reading", "Edit as text")
-    console.field("Text").fill("unread")
+    console.field("Text").fill('{"password": "new",}')
+    console.click("Save")
+    assert value(secrets, "database") == "second"
+    expect(console.alert.filter(has_text="The value is not valid JSON")).to_be_visible()
+    console.field("Text").fill("{SSHA}unread")
     secrets.put_secret_value(SecretId="database", SecretString="third")
     console.click("Save", "Replace it anyway", "Save")
     expect(console.flash).to_contain_text("Saved")
-    assert value(secrets, "database") == "unread"
+    assert value(secrets, "database") == "{SSHA}unread"
 
 
 def test_rotation_and_its_last_failure(browser: Browser, tmp_path: Path) -> None:
@@ -225,3 +236,9 @@ def test_rotation_and_its_last_failure(browser: Browser, tmp_path: Path) -> None
         eventually(lambda: value(secrets, arn) != "first")
         console.click("Turn off rotation", "Turn off rotation")
         assert not secrets.describe_secret(SecretId=arn)["RotationEnabled"]
+
+        console.click("Turn on rotation")
+        secrets.rotate_secret(SecretId=arn, RotationRules={"AutomaticallyAfterDays": 5}, RotateImmediately=False)
+        console.click("Save")
+        assert secrets.describe_secret(SecretId=arn)["RotationRules"]["AutomaticallyAfterDays"] == 5
+        expect(console.alert).to_contain_text("Someone else has changed this secret")

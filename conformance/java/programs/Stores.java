@@ -22,6 +22,8 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.concurrent.Callable;
+import java.util.concurrent.CyclicBarrier;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
@@ -51,12 +53,15 @@ final class Stores {
             // The guide's remedy for a lost file.
             String alias = "Web" + algorithm;
             KeyStore rebuilt = Fixtures.store(hsm);
+            Check.that(rebuilt.entryInstanceOf(alias, KeyStore.PrivateKeyEntry.class), alias);
             rebuilt.setKeyEntry(
                     alias, rebuilt.getKey(alias, null), null, store.getCertificateChain(alias));
-            Check.that(rebuilt.entryInstanceOf(alias, KeyStore.PrivateKeyEntry.class), alias);
+            Check.that(rebuilt.getEntry(alias, null) instanceof KeyStore.PrivateKeyEntry, alias);
         }
         entries(hsm);
         conflict(hsm);
+        simultaneousStores(hsm);
+        lostKeys();
     }
 
     /** Without -providerName, keytool generates the key itself and the key store imports it. */
@@ -126,9 +131,50 @@ final class Stores {
         file.reset();
         store.store(file, PASSWORD);
         saved = load(rival, file.toByteArray());
-        Check.that(saved.entryInstanceOf("free", KeyStore.PrivateKeyEntry.class), "the remedy");
+        Check.that(saved.getEntry("free", null) instanceof KeyStore.PrivateKeyEntry, "the remedy");
         Check.that(saved.getKey("free", null) != null, "the remedy stores the other key");
         Check.that(saved.getCertificate("taken") == null, "a destroyed key leaves no certificate");
+    }
+
+    /** In any order of events, at most one of two programs succeeds with a label. */
+    private static void simultaneousStores(Provider hsm) throws Exception {
+        CyclicBarrier start = new CyclicBarrier(2);
+        List<Callable<Boolean>> programs = new ArrayList<>();
+        for (Provider provider : List.of(hsm, Fixtures.provider())) {
+            KeyStore store = Fixtures.store(provider);
+            store.setKeyEntry("contested", Fixtures.aes(provider, Map.of()), null, null);
+            programs.add(() -> {
+                start.await();
+                try {
+                    store.store(null, null);
+                    return true;
+                } catch (IOException e) {
+                    Check.that(e.getMessage().contains("label contested"), e.getMessage());
+                    return false;
+                }
+            });
+        }
+        ExecutorService executor = Executors.newFixedThreadPool(programs.size());
+        List<Future<Boolean>> stored = executor.invokeAll(programs);
+        executor.shutdown();
+        Check.that(!(stored.get(0).get() & stored.get(1).get()), "a duplicate label is reported");
+    }
+
+    /** A logout, like the loss of an HSM, takes the unsaved keys with it. */
+    private static void lostKeys() throws Exception {
+        CloudHsmProvider hsm = Fixtures.provider();
+        KeyStore store = Fixtures.store(hsm);
+        SecretKey lost = Fixtures.aes(hsm, Map.of());
+        store.setKeyEntry("lost", lost, null, null);
+        store.setKeyEntry("replaced", Fixtures.aes(hsm, Map.of()), null, null);
+        hsm.logout();
+        hsm.login(null, Fixtures.pin("user:1234"));
+        SecretKey replacement = Fixtures.aes(hsm, Map.of(KeyAttribute.TOKEN, true));
+        store.setKeyEntry("replaced", replacement, null, null);
+        Check.fails(IOException.class, "key lost", () -> store.store(null, null));
+        lost.destroy();
+        store.store(null, null);
+        Check.that(replacement.equals(store.getKey("replaced", null)), "the replacement stays");
     }
 
     private static void entries(Provider hsm) throws Exception {

@@ -183,6 +183,26 @@ fn every_form_of_a_name_matches_or_is_rejected() {
 }
 
 #[test]
+fn an_arn_does_not_match_a_namesake_of_another_type() {
+    let mut record = call(1);
+    record.service = "iam".to_owned();
+    record.parameters = Some(Value::texts([("userName", "app")]));
+    let event = events(&record).remove(0);
+    for (name, expected) in [
+        (format!("arn:aws:iam::{ACCOUNT}:user/app"), true),
+        (format!("arn:aws:iam::{ACCOUNT}:role/app"), false),
+        (arn("kms", "alias/app"), false),
+        (arn("secretsmanager", "secret:app-AbCdEf"), false),
+    ] {
+        let filter = Filter {
+            resource: Some(name),
+            ..Filter::default()
+        };
+        assert_eq!(filter.matches(&event), expected, "{filter:?}");
+    }
+}
+
+#[test]
 fn a_stale_or_damaged_summary_hides_nothing() {
     let mut records: Vec<_> = (0..RECORDS_PER_SEGMENT).map(call).collect();
     records[1400].outcome = failure("AccessDenied");
@@ -207,6 +227,24 @@ fn a_stale_or_damaged_summary_hides_nothing() {
     fs::remove_file(&segment).unwrap();
     index::update(log.path()).unwrap();
     assert!(!summary.exists());
+}
+
+#[test]
+fn a_wrong_clock_hides_nothing_from_a_search() {
+    // The clock goes back within the first segment, and is weeks behind in the second and third.
+    let times = [1010, 1000, 2, 3, 995, 1015].map(|hours: i64| hours * 60 * MINUTE);
+    let segments = [&times[..2], &times[2..3], &times[3..4], &times[4..]];
+    let log = log_at(&segments, |_| 0);
+    for (start, end, expected) in [(times[1], times[1], 1), (times[1], times[5], 3)] {
+        let query = Query {
+            filter: Some(Filter::default()),
+            start: UnixMillis(start),
+            end: UnixMillis(end),
+            ..everything()
+        };
+        let found = search(&mut Known::default(), &log, &query);
+        assert_eq!(found.len(), expected, "{query:?}");
+    }
 }
 
 #[test]
