@@ -138,7 +138,11 @@ pub fn verify_fixed(
     Ok(key.verify_digest(Mode::Plain, digest, &signature)?)
 }
 
-fn fixed_of_der(curve: Curve, signature: &[u8]) -> Result<Vec<u8>, NotDer> {
+/// Converts a DER `ECDSA-Sig-Value` to r and s, each as long as a coordinate.
+///
+/// # Errors
+/// [`NotDer`] if it is no signature on `curve`.
+pub fn fixed_of_der(curve: Curve, signature: &[u8]) -> Result<Vec<u8>, NotDer> {
     let mut numbers = Reader::new(der::read_one(der::SEQUENCE, signature)?);
     let mut out = Vec::with_capacity(2 * curve.bytes());
     for _ in 0..2 {

@@ -363,6 +363,13 @@ commands! {
         /// Its signature, 20 bytes.
         signature: &'a [u8],
     } -> ();
+    /// As [`DeriveSharedSecret`], but returns the whole point, uncompressed, for the protocol of Tang.
+    60 MultiplyPoint<'a> {
+        /// The key, which must be on a NIST curve.
+        token: &'a [u8],
+        /// The point, a DER SubjectPublicKeyInfo on the same curve.
+        public: &'a [u8],
+    } -> Plaintext;
 
     /// Issues a challenge for one proof.
     64 NewChallenge {} -> Challenge;

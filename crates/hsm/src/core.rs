@@ -251,6 +251,7 @@ impl Core {
             api::VerifyCode::NUMBER => call.run(Self::verify_code),
             api::SynchronizeCodes::NUMBER => call.run(Self::synchronize_codes),
             api::VerifyLink::NUMBER => call.run(Self::verify_link),
+            api::MultiplyPoint::NUMBER => call.run(Self::multiply_point),
             _ => Err(Code::UnknownCommand),
         }
     }

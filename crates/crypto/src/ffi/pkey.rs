@@ -24,6 +24,7 @@ use strongroom_base::Secret;
 use crate::signature::{Curve, MlDsaLevel};
 
 mod agree;
+mod multiply;
 mod padding;
 mod rsa;
 mod sign;

@@ -123,4 +123,16 @@ impl EcKeyPair {
         }
         self.key.agree(&peer).map_err(|_| InvalidPublicKey)
     }
+
+    /// As [`EcKeyPair::agree`], but returns the whole point, uncompressed (SEC 1 §2.3.3).
+    ///
+    /// # Errors
+    /// As [`EcKeyPair::agree`].
+    pub fn multiply(&self, peer: &[u8]) -> Result<Secret<Vec<u8>>, InvalidPublicKey> {
+        let peer = PKey::from_spki(peer).map_err(|_| InvalidPublicKey)?;
+        if peer.algorithm() != Some(Algorithm::Ec(self.curve)) {
+            return Err(InvalidPublicKey);
+        }
+        self.key.multiply(&peer).map_err(|_| InvalidPublicKey)
+    }
 }

@@ -1,4 +1,4 @@
-//! DeriveSharedSecret.
+//! DeriveSharedSecret and MultiplyPoint.
 
 use strongroom_hsm_api::Code;
 use strongroom_hsm_api::command as api;
@@ -23,6 +23,20 @@ impl Core {
         .map_err(|_| Code::PublicKeyRefused)?;
         Ok(api::Plaintext {
             plaintext: recipient.address(secret)?,
+        })
+    }
+
+    pub(in crate::core) fn multiply_point(
+        &self,
+        command: api::MultiplyPoint<'_>,
+    ) -> Outcome<api::Plaintext> {
+        let key = self.usable_key(command.token, Usage::KeyAgreement)?;
+        let Form::Ec(pair) = &key.form else {
+            return Err(Code::UsageRefused);
+        };
+        let product = pair.multiply(command.public);
+        Ok(api::Plaintext {
+            plaintext: product.map_err(|_| Code::PublicKeyRefused)?,
         })
     }
 }
