@@ -50,6 +50,18 @@ structure! {
 
 structure! {
     #[derive(Clone, Debug, PartialEq, Eq)]
+    DescribeDiskListenerRequest {}
+}
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    DescribeDiskListenerResponse {
+        url: Text = "Url";
+    }
+}
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
     DescribeHealthRequest {}
 }
 
@@ -274,6 +286,9 @@ pub const TARGET_PREFIX: &str = "Strongroom";
 
 /// The operations that are served.
 pub const OPERATIONS: &[OperationModel] = &[
+    OperationModel::new::<DescribeDiskListenerRequest, DescribeDiskListenerResponse>(
+        "DescribeDiskListener",
+    ),
     OperationModel::new::<DescribeHealthRequest, DescribeHealthResponse>("DescribeHealth"),
     OperationModel::new::<ExplainAccessRequest, ExplainAccessResponse>("ExplainAccess"),
     OperationModel::new::<ExplainDenialRequest, ExplainDenialResponse>("ExplainDenial"),

@@ -10,6 +10,7 @@ pub(crate) mod cloudhsm;
 pub(crate) mod completions;
 pub(crate) mod decrypt;
 pub(crate) mod dev;
+pub(crate) mod disk;
 pub(crate) mod domain;
 pub(crate) mod encrypt;
 pub(crate) mod encrypt_secret;

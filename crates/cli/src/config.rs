@@ -91,6 +91,8 @@ pub(crate) struct Config {
     pub(crate) crl: Option<crate::pki_listeners::Crl>,
     /// The listener for ACME clients.
     pub(crate) acme: Option<crate::pki_listeners::Acme>,
+    /// The listener that unlocks the disks of machines.
+    pub(crate) disks: Option<crate::disk_listener::Disks>,
     /// The listener of the web console.
     pub(crate) console: Option<Console>,
     /// The proxy through which AWS KMS uses keys in a CloudHSM cluster.

@@ -12,7 +12,9 @@ use clap::builder::Styles;
 const GROUPS: [(&str, &[&str]); 5] = [
     (
         "Use keys",
-        &["key", "alias", "encrypt", "decrypt", "ca", "cloudhsm"],
+        &[
+            "key", "alias", "encrypt", "decrypt", "ca", "disk", "cloudhsm",
+        ],
     ),
     (
         "Run a server",

@@ -1,6 +1,7 @@
 //! The `strongroom` binary: one file per command in `commands/`. The key process is the same file,
 //! executed again as `strongroom hsm`.
 mod backup_schedule;
+mod base_url;
 mod certificate_files;
 mod cluster;
 mod commands;
@@ -10,6 +11,7 @@ mod console;
 mod customer;
 mod data_folder;
 mod delivery;
+mod disk_listener;
 mod documents;
 mod envelope;
 mod ephemeral;
@@ -112,6 +114,13 @@ enum Command {
         "strongroom ca certificates --state issued --expires-within 30",
     ]))]
     Ca(commands::ca::Arguments),
+    /// Manage the machines whose disks unlock at boot with clevis
+    #[command(after_help = help::examples(&[
+        "strongroom disk add web-1 --allow 192.0.2.0/24",
+        "strongroom disk list",
+        "strongroom disk disable web-1",
+    ]))]
+    Disk(commands::disk::Arguments),
     /// Manage HSM users and keys with the commands of cloudhsm-cli
     ///
     /// STRONGROOM_PKCS11 names the client configuration. Single commands log in with CLOUDHSM_ROLE
@@ -291,6 +300,7 @@ fn main() -> ExitCode {
         Command::Encrypt(arguments) => commands::encrypt::run(&arguments),
         Command::Decrypt(arguments) => commands::decrypt::run(&arguments),
         Command::Ca(arguments) => commands::ca::run(&arguments),
+        Command::Disk(arguments) => commands::disk::run(&arguments),
         Command::VaultToken(arguments) => commands::vault_token::run(&arguments),
         Command::Status(arguments) => commands::status::run(&arguments),
         Command::Account(arguments) => commands::account::run(&arguments),

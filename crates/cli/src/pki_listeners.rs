@@ -2,15 +2,14 @@
 
 use std::net::SocketAddr;
 
-use serde::de::Error as _;
-use serde::{Deserialize, Deserializer};
+use serde::Deserialize;
 use serde_json::{Map, Value};
 use strongroom_core::kms::Settings;
 use strongroom_server::http::PkiListeners;
 use tokio::net::TcpListener;
 
 use crate::input::{self, fields};
-use crate::{Failed, server};
+use crate::{Failed, base_url, server};
 
 /// The `[crl]` table.
 #[derive(Deserialize)]
@@ -29,7 +28,7 @@ pub(crate) struct Acme {
     #[serde(deserialize_with = "fields::listen")]
     pub(crate) listen: SocketAddr,
     /// The scheme, host and port at which clients reach it. Requests are signed for this URL.
-    #[serde(deserialize_with = "base_url_field")]
+    #[serde(deserialize_with = "base_url::field")]
     url: String,
 }
 
@@ -44,7 +43,7 @@ pub(crate) struct Listen {
     #[arg(long, value_name = "ADDR", value_parser = input::listen)]
     acme: Option<SocketAddr>,
     /// The URL at which ACME clients reach that address; defaults to http://ADDR
-    #[arg(long, value_name = "URL", requires = "acme", value_parser = base_url)]
+    #[arg(long, value_name = "URL", requires = "acme", value_parser = base_url::parse)]
     acme_url: Option<String>,
 }
 
@@ -106,22 +105,4 @@ async fn bind(address: Option<SocketAddr>) -> Result<Option<TcpListener>, Failed
         Some(address) => Ok(Some(server::bind(address).await?)),
         None => Ok(None),
     }
-}
-
-/// Parses a URL that has only a scheme, a host and a port.
-fn base_url(text: &str) -> Result<String, &'static str> {
-    let url = input::url(text)?;
-    let is_bare = url.path() == "/" && url.query().is_none();
-    match (url.scheme_str(), url.authority()) {
-        (Some(scheme @ ("http" | "https")), Some(host))
-            if is_bare && !host.as_str().contains('@') =>
-        {
-            Ok(format!("{scheme}://{}", host.as_str().to_ascii_lowercase()))
-        }
-        _ => Err("expected a URL without a path, such as https://acme.example.com:4604"),
-    }
-}
-
-fn base_url_field<'de, D: Deserializer<'de>>(field: D) -> Result<String, D::Error> {
-    base_url(&String::deserialize(field)?).map_err(D::Error::custom)
 }

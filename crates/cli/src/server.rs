@@ -43,6 +43,8 @@ pub(crate) struct Listen {
     pub(crate) vault: Option<SocketAddr>,
     /// For clients of certificate authorities.
     pub(crate) pki: pki_listeners::Listen,
+    /// The listener that unlocks disks.
+    pub(crate) disks: crate::disk_listener::Listen,
     /// For browsers.
     pub(crate) console: Option<console::Listen>,
     /// For AWS KMS.
@@ -150,6 +152,14 @@ pub(crate) async fn run(
         None => None,
     };
     let (pki, pki_addresses) = listen.pki.bind(&mut options.settings).await?;
+    let disks = match listen.disks.disks {
+        Some(address) => {
+            let listener = bind(address).await?;
+            options.settings.disks_url = Some(listen.disks.url(listener.local_addr()?).into());
+            Some(listener)
+        }
+        None => None,
+    };
     // Bound last, so that a port chosen by the kernel is none that another listener needs.
     let console = match listen.console {
         Some(listen) => (bind_console(listen.address).await?).map(|bound| (bound, listen.console)),
@@ -201,6 +211,7 @@ pub(crate) async fn run(
         public: listener,
         vault,
         pki,
+        disks,
         console,
         xks_proxy,
         tls: listen.tls,

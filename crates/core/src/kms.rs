@@ -70,6 +70,8 @@ pub struct Settings {
     pub webhooks: Arc<Webhooks>,
     /// The scheme, host and port at which clients reach the ACME listener, if there is one.
     pub acme_url: Option<Arc<str>>,
+    /// The same for the listener that unlocks disks.
+    pub disks_url: Option<Arc<str>>,
     /// The proxies that external key stores may use.
     pub xks_endpoints: Arc<XksEndpoints>,
     /// The PKCS#11 tokens that custom key stores may use.
@@ -99,6 +101,7 @@ impl Settings {
             rotation_functions: Arc::default(),
             webhooks: Arc::default(),
             acme_url: None,
+            disks_url: None,
             xks_endpoints: Arc::default(),
             tokens: Arc::default(),
             development: None,

@@ -3,6 +3,7 @@
 pub(crate) mod bodies;
 pub mod console;
 pub mod cors;
+mod disks;
 mod faults;
 mod for_clients;
 mod gateway;
@@ -112,6 +113,8 @@ pub struct Listeners {
     pub vault: Option<TcpListener>,
     /// Clients of certificate authorities.
     pub pki: PkiListeners,
+    /// Machines that unlock their disks. It never uses TLS, and has its own connection limit.
+    pub disks: Option<TcpListener>,
     /// Browsers that use the console. They share TLS and the connection limit with `public`.
     pub console: Option<(TcpListener, Console)>,
     /// The XKS proxy, which has its own TLS configuration and connection limit.
@@ -147,6 +150,7 @@ async fn accept_until(server: Arc<Server>, listeners: Listeners, mut stop: BoxFu
         vault,
         xks_proxy,
         pki,
+        disks,
         console,
         tls,
         services,
@@ -162,7 +166,8 @@ async fn accept_until(server: Arc<Server>, listeners: Listeners, mut stop: BoxFu
     let of_services = services.len().saturating_mul(SERVICE_CONNECTIONS_MAX);
     let of_xks_proxy = xks_proxy.as_ref().map_or(0, |_| xks::CONNECTIONS_MAX);
     let of_pki = [&pki.crl, &pki.acme].into_iter().flatten().count() * PKI_CONNECTIONS_MAX;
-    let reserved = of_services.saturating_add(of_xks_proxy + of_pki);
+    let of_disks = disks.as_ref().map_or(0, |_| disks::CONNECTIONS_MAX);
+    let reserved = of_services.saturating_add(of_xks_proxy + of_pki + of_disks);
     let all = with_descriptors(connections_max.saturating_add(reserved));
     let metrics = server.metrics();
     let places = Places::new(connections_max, &all, &metrics);
@@ -202,6 +207,11 @@ async fn accept_until(server: Arc<Server>, listeners: Listeners, mut stop: BoxFu
         let places = Places::new(xks::CONNECTIONS_MAX, &all, &metrics);
         let server = Arc::clone(&shared.server);
         tokio::spawn(xks::serve(server, listener, places, stopping.subscribe()));
+    }
+    if let Some(listener) = disks {
+        let places = Places::new(disks::CONNECTIONS_MAX, &all, &metrics);
+        let server = Arc::clone(&shared.server);
+        tokio::spawn(disks::serve(server, listener, places, stopping.subscribe()));
     }
     for socket in services {
         let places = Places::new(SERVICE_CONNECTIONS_MAX, &all, &metrics);

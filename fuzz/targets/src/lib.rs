@@ -46,6 +46,7 @@ mod sealed_value;
 mod secrets;
 mod sigv4;
 mod slots;
+mod tang;
 mod token;
 mod xks;
 mod xml;
@@ -106,6 +107,7 @@ targets!(
     secrets,
     sigv4,
     slots,
+    tang,
     token,
     xks,
     xml,

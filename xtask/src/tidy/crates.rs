@@ -99,6 +99,7 @@ const SERVICE_USES: &[(&str, &[&str])] = &[
     ("kms", &["cloudhsm"]),
     ("certificates", &["kms"]),
     ("cloudtrail", &["kms"]),
+    ("disks", &["kms"]),
     ("secretsmanager", &["kms"]),
     ("s3", &["cloudtrail", "kms"]),
 ];

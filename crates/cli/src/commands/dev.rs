@@ -94,6 +94,8 @@ pub(crate) struct Arguments {
     #[command(flatten)]
     pki: crate::pki_listeners::Listen,
     #[command(flatten)]
+    disks: crate::disk_listener::Listen,
+    #[command(flatten)]
     console: console::ConsoleArguments,
     /// Serve as an XKS proxy for AWS KMS, as set by the [xks_proxy] table of this TOML file
     #[arg(long, value_name = "FILE")]
@@ -197,6 +199,7 @@ async fn start(arguments: &Arguments, env: Env, data: &Path) -> Result<(), Faile
             rotation_functions,
             webhooks,
             acme_url: None,
+            disks_url: None,
             xks_endpoints,
             tokens,
             development: Some(Arc::new(development)),
@@ -220,6 +223,7 @@ async fn start(arguments: &Arguments, env: Env, data: &Path) -> Result<(), Faile
         metrics: arguments.metrics,
         vault: arguments.vault,
         pki: arguments.pki.clone(),
+        disks: arguments.disks.clone(),
         console,
         xks_proxy,
         connections_max: CONNECTIONS_MAX,

@@ -12,6 +12,7 @@ use strongroom_service_certificates::acm_pca::inventory;
 use strongroom_service_cloudtrail::history::CALLS_OF_ACCOUNT_PER_SECOND_MAX;
 use strongroom_service_cloudtrail::search;
 
+mod describe_disk_listener;
 mod describe_health;
 mod explain_access;
 mod explain_denial;
@@ -47,6 +48,7 @@ pub(super) static SERVICE: Service = Service {
 };
 
 table! {
+    "DescribeDiskListener" json::<describe_disk_listener::DescribeDiskListener>, Account ["strongroom:DescribeDiskListener"], Read;
     "DescribeHealth" json::<describe_health::DescribeHealth>, Account ["strongroom:DescribeHealth"], Read;
     "ExplainAccess" json::<explain_access::ExplainAccess>, Named("the resource; the principal") ["strongroom:ExplainAccess", "iam:SimulatePrincipalPolicy"], Read;
     "ExplainDenial" json::<explain_denial::ExplainDenial>, Named("the event history; the resource; the principal") ["cloudtrail:LookupEvents", "strongroom:ExplainAccess", "iam:SimulatePrincipalPolicy"], Read;
@@ -58,6 +60,10 @@ table! {
 const NOT_IN_AWS: &str =
     "AWS has no such operation. See [Explain access decisions](../explain.md#api).";
 const DIFFERENCES: &[(&str, &str)] = &[
+    (
+        "DescribeDiskListener",
+        "AWS has no such operation. See [Root disks](../../operations/disks.md).",
+    ),
     (
         "DescribeHealth",
         "AWS has no such operation. See [Monitoring](../../operations/monitoring.md#conditions).",

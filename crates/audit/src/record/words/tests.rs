@@ -55,6 +55,10 @@ const GOLDEN: &[(usize, &str)] = &[
         1116,
         "69e8bdb3dc52c9b7252e5e53c83a0dcf6767f6569111a1e93b345b5569f9b103",
     ),
+    (
+        1119,
+        "3763221f30e576c66ad977406f1999572c852e5f8276f577a3597c5139216a07",
+    ),
 ];
 
 /// A record that was written says the same for ever.

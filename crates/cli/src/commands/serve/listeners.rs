@@ -23,6 +23,7 @@ pub(super) fn check_distinct(config: &Config) -> Result<(), Failed> {
         ("[vault] listen", config.vault.as_ref().map(|it| it.listen)),
         ("[crl] listen", config.crl.as_ref().map(|it| it.listen)),
         ("[acme] listen", config.acme.as_ref().map(|it| it.listen)),
+        ("[disks] listen", config.disks.as_ref().map(|it| it.listen)),
         (
             "[xks_proxy] listen",
             config.xks_proxy.as_ref().map(|it| it.listen),

@@ -1,0 +1,25 @@
+//! The URL at which clients reach a listener.
+
+use serde::de::Error as _;
+use serde::{Deserialize, Deserializer};
+
+use crate::input;
+
+/// Parses a URL that has only a scheme, a host and a port.
+pub(crate) fn parse(text: &str) -> Result<String, &'static str> {
+    let url = input::url(text)?;
+    let is_bare = url.path() == "/" && url.query().is_none();
+    match (url.scheme_str(), url.authority()) {
+        (Some(scheme @ ("http" | "https")), Some(host))
+            if is_bare && !host.as_str().contains('@') =>
+        {
+            Ok(format!("{scheme}://{}", host.as_str().to_ascii_lowercase()))
+        }
+        _ => Err("expected a URL without a path, such as https://acme.example.com:4604"),
+    }
+}
+
+/// Deserializes such a URL.
+pub(crate) fn field<'de, D: Deserializer<'de>>(field: D) -> Result<String, D::Error> {
+    parse(&String::deserialize(field)?).map_err(D::Error::custom)
+}

@@ -1,0 +1,175 @@
+//! The listener that unlocks disks. Its clients are anonymous and have no TLS at boot, so each
+//! connection carries one small request, and one address gets only a share of the connections.
+
+use std::collections::HashMap;
+use std::convert::Infallible;
+use std::net::IpAddr;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use bytes::Bytes;
+use http::header::{CACHE_CONTROL, CONTENT_TYPE};
+use http::{HeaderValue, Request, Response, StatusCode};
+use http_body_util::{BodyExt, Full};
+use hyper::body::{Body, Incoming};
+use hyper::server::conn::http1::Builder;
+use hyper::service::service_fn;
+use hyper_util::rt::{TokioIo, TokioTimer};
+use strongroom_base::id::uuid;
+use strongroom_core::call::Source;
+use strongroom_core::threads::sharded::locked;
+use strongroom_core::threads::unbroken::Unbroken;
+use strongroom_service_disks::{BODY_BYTES_MAX, Document, Route};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::watch;
+
+use super::places::{Place, Places};
+use crate::operators::listening::ACCEPT_PAUSE;
+use crate::server::Server;
+
+/// The connections of the listener.
+pub(super) const CONNECTIONS_MAX: usize = 1024;
+/// The connections of one address.
+const ADDRESS_CONNECTIONS_MAX: usize = 32;
+/// The time from accepting a connection to the end of its response.
+const CONNECTION_TIME_MAX: Duration = Duration::from_secs(10);
+/// The longest request head, which is the least that hyper accepts as a limit.
+const HEAD_BYTES_MAX: usize = 8 << 10;
+
+/// The number of connections of each address that has any.
+type Counts = Arc<Mutex<HashMap<IpAddr, usize>>>;
+
+/// A connection. It counts towards the limits until its request has been answered.
+struct Client {
+    server: Arc<Server>,
+    address: IpAddr,
+    counts: Counts,
+    _place: Place,
+}
+
+impl Client {
+    fn admit(
+        server: &Arc<Server>,
+        places: &Places,
+        counts: &Counts,
+        address: IpAddr,
+    ) -> Option<Self> {
+        let mut all = locked(counts);
+        let count = all.get(&address).copied().unwrap_or(0);
+        if count >= ADDRESS_CONNECTIONS_MAX {
+            server.metrics().note_refused_connection();
+            return None;
+        }
+        let place = places.take()?;
+        all.insert(address, count + 1);
+        Some(Self {
+            server: Arc::clone(server),
+            address,
+            counts: Arc::clone(counts),
+            _place: place,
+        })
+    }
+}
+
+impl Drop for Client {
+    fn drop(&mut self) {
+        let mut all = locked(&self.counts);
+        if let Some(count) = all.remove(&self.address).filter(|count| *count > 1) {
+            all.insert(self.address, count - 1);
+        }
+    }
+}
+
+/// Accepts connections until `stopped` changes.
+pub(super) async fn serve(
+    server: Arc<Server>,
+    listener: TcpListener,
+    places: Places,
+    mut stopped: watch::Receiver<()>,
+) {
+    let counts = Counts::default();
+    loop {
+        let accepted = tokio::select! {
+            accepted = listener.accept() => accepted,
+            _ = stopped.changed() => return,
+        };
+        match accepted.and_then(|(stream, from)| Ok((stream.into_std()?, from))) {
+            Ok((stream, from)) => {
+                let address = from.ip().to_canonical();
+                if let Some(client) = Client::admit(&server, &places, &counts, address) {
+                    let serving = serve_connection(Arc::new(client), stream, stopped.clone());
+                    server.workers.spawn(serving);
+                }
+            }
+            Err(error) => {
+                tracing::warn!(%error, "cannot accept a connection for disks");
+                tokio::time::sleep(ACCEPT_PAUSE).await;
+            }
+        }
+    }
+}
+
+/// A server that stops waits until `_stopped` is dropped.
+async fn serve_connection(
+    client: Arc<Client>,
+    stream: std::net::TcpStream,
+    _stopped: watch::Receiver<()>,
+) {
+    let _connected = client.server.metrics().connection();
+    let Ok(stream) = TcpStream::from_std(stream) else {
+        return;
+    };
+    let service = service_fn(move |request: Request<Incoming>| {
+        let answering = Unbroken::new(answer(Arc::clone(&client), request));
+        async move {
+            let result = answering.await;
+            let result = result.unwrap_or(Err(StatusCode::INTERNAL_SERVER_ERROR));
+            Ok::<_, Infallible>(response(result))
+        }
+    });
+    let connection = Builder::new()
+        .timer(TokioTimer::new())
+        .keep_alive(false)
+        .max_buf_size(HEAD_BYTES_MAX)
+        .serve_connection(TokioIo::new(stream), service);
+    // A client that is slow or goes away gets no response.
+    let _ = tokio::time::timeout(CONNECTION_TIME_MAX, connection).await;
+}
+
+async fn answer(client: Arc<Client>, request: Request<Incoming>) -> Result<Document, StatusCode> {
+    let (head, body) = request.into_parts();
+    let length = body.size_hint().exact();
+    if length.ok_or(StatusCode::LENGTH_REQUIRED)? > BODY_BYTES_MAX as u64 {
+        return Err(StatusCode::PAYLOAD_TOO_LARGE);
+    }
+    let body = body.collect().await.map_err(|_| StatusCode::BAD_REQUEST)?;
+    let route = Route::parse(&head.method, head.uri.path(), &body.to_bytes())?;
+    let kms = client.server.kms().filter(|kms| kms.accepts_calls());
+    let kms = kms.ok_or(StatusCode::SERVICE_UNAVAILABLE)?;
+    let source = Source {
+        address: client.address,
+        // Anonymous clients write no text to the audit log.
+        user_agent: String::new(),
+        is_secure: false,
+        tls: None,
+        via: None,
+        condition_keys: Vec::new(),
+    };
+    let request_id = uuid(&*kms.env.random);
+    strongroom_service_disks::answer(&kms, &route, source, &request_id).await
+}
+
+fn response(result: Result<Document, StatusCode>) -> Response<Full<Bytes>> {
+    let mut response = Response::new(Full::default());
+    match result {
+        Ok(Document { content_type, body }) => {
+            *response.body_mut() = Full::new(Bytes::from(body));
+            let content_type = HeaderValue::from_static(content_type);
+            response.headers_mut().insert(CONTENT_TYPE, content_type);
+        }
+        Err(status) => *response.status_mut() = status,
+    }
+    let never = HeaderValue::from_static("no-store");
+    response.headers_mut().insert(CACHE_CONTROL, never);
+    response
+}
