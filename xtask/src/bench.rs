@@ -6,6 +6,7 @@ mod audit_search;
 mod certificates;
 mod clusters;
 mod console;
+mod disks;
 mod finding;
 mod java;
 mod key_stores;
@@ -87,6 +88,7 @@ const ROWS: &[Row] = &[
     Row::always("s3", s3::measure),
     Row::always("secrets", secrets::measure),
     Row::always("certificates", certificates::measure),
+    Row::always("disks", disks::measure),
     Row::always("pkcs11", pkcs11::measure),
     Row::always("clusters", clusters::measure),
     Row::always("console", console::measure),

@@ -50,6 +50,7 @@ const SUITES: &[(&str, Client)] = &[
     ("xks", Client::Python("xks")),
     ("encryption-sdk", Client::Python("encryption_sdk")),
     ("helm", Client::Python("helm")),
+    ("disks", Client::Python("disks")),
     ("policy", Client::Twin),
     ("javascript", Client::Node),
 ];
@@ -63,6 +64,7 @@ const LONG: &[(&str, &str)] = &[
     ("unattended-long", "unattended/long"),
     ("helm-long", "helm/long"),
     ("java-long", "java/long"),
+    ("disks-long", "disks/long"),
     ("table", "python/table"),
     ("vectors", "python/vectors"),
     ("programs", "programs"),
@@ -309,6 +311,18 @@ fn command(client: Client) -> Outcome<Command> {
         Client::Python("certificates") => {
             tools::install_certificate_clients()?;
             pytest("certificates")
+        }
+        Client::Python("disks") => {
+            tools::install_for_disks()?;
+            pytest("disks")
+        }
+        Client::Python("disks/long") => {
+            tools::install_for_booting()?;
+            let image = target()?.join("boot-image");
+            run_buffered(Command::new(folder_of("disks/long/build-image")).arg(&image))?;
+            let mut command = pytest("disks/long")?;
+            command.env("STRONGROOM_BOOT_IMAGE", image);
+            Ok(command)
         }
         Client::Python("console") => {
             tools::install_browser()?;

@@ -120,6 +120,29 @@ const CERTIFICATE_CLIENTS: &[Tool] = &[
         "dehydrated",
     ),
 ];
+/// The client of the `disks` suite, and the server that it compares answers with.
+const FOR_DISKS: &[Tool] = &[
+    CRYPTSETUP,
+    CURL,
+    tool(&["jose", "alg"], "jose", "jose"),
+    tool(
+        &["sh", "-c", "command -v clevis-luks-bind"],
+        "clevis-luks",
+        "clevis with its LUKS commands",
+    ),
+    tool(
+        &["ls", "/usr/libexec/tangd"],
+        "tang-common",
+        "tangd of Tang",
+    ),
+    tool(&["socat", "-V"], "socat", "socat"),
+];
+/// What `disks-long` needs to build a machine.
+const FOR_BOOTING: &[Tool] = &[
+    tool(&["mmdebstrap", "--version"], "mmdebstrap", "mmdebstrap"),
+    tool(&["/sbin/mke2fs", "-V"], "e2fsprogs", "mke2fs"),
+    tool(&["qemu-img", "--version"], "qemu-utils", "qemu-img"),
+];
 /// What the `terraform` suites need to set up their network namespace.
 const FOR_OPENTOFU: &[Tool] = &[
     OPENSSL,
@@ -203,6 +226,7 @@ pub(crate) fn install_for_tests() -> Outcome<()> {
     install(FOR_TESTS)?;
     install_for_isolation()?;
     install_certificate_clients()?;
+    install_for_disks()?;
     install_databases()
 }
 
@@ -218,6 +242,17 @@ pub(crate) fn install_certificate_clients() -> Outcome<()> {
     install(CERTIFICATE_CLIENTS)
 }
 
+/// Installs what the suite and the benchmark `disks` run.
+pub(crate) fn install_for_disks() -> Outcome<()> {
+    install(FOR_DISKS)
+}
+
+/// Installs what the `disks-long` suite runs.
+pub(crate) fn install_for_booting() -> Outcome<()> {
+    install(FOR_BOOTING)?;
+    install_for_disks()
+}
+
 /// Installs what the `secrets` suite runs.
 pub(crate) fn install_databases() -> Outcome<()> {
     install(DATABASES)
@@ -231,6 +266,7 @@ pub(crate) fn install_for_proof() -> Outcome<()> {
     install_kube_apiserver()?;
     install_helm()?;
     install_for_pods()?;
+    install_for_booting()?;
     install_opentofu()?;
     install_seaweedfs().map(drop)
 }
