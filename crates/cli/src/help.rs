@@ -13,7 +13,7 @@ const GROUPS: [(&str, &[&str]); 5] = [
     (
         "Use keys",
         &[
-            "login", "logout", "key", "alias", "encrypt", "decrypt", "ca", "cloudhsm",
+            "login", "logout", "key", "alias", "encrypt", "decrypt", "ca", "disk", "cloudhsm",
         ],
     ),
     (

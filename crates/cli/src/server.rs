@@ -44,6 +44,8 @@ pub(crate) struct Listen {
     pub(crate) vault: Option<SocketAddr>,
     /// For clients of certificate authorities.
     pub(crate) pki: pki_listeners::Listen,
+    /// The listener that unlocks disks.
+    pub(crate) disks: crate::disk_listener::Listen,
     /// For browsers.
     pub(crate) console: Option<console::Listen>,
     /// The settings for single sign-on.
@@ -153,6 +155,14 @@ pub(crate) async fn run(
         None => None,
     };
     let (pki, pki_addresses) = listen.pki.bind(&mut options.settings).await?;
+    let disks = match listen.disks.disks {
+        Some(address) => {
+            let listener = bind(address).await?;
+            options.settings.disks_url = Some(listen.disks.url(listener.local_addr()?).into());
+            Some(listener)
+        }
+        None => None,
+    };
     // Bound last, so that a port chosen by the kernel is none that another listener needs.
     let console = match listen.console {
         Some(console::Listen {
@@ -218,6 +228,7 @@ pub(crate) async fn run(
         public: listener,
         vault,
         pki,
+        disks,
         console,
         sign_in: sign_in.map(Into::into),
         xks_proxy,

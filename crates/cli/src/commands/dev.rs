@@ -95,6 +95,8 @@ pub(crate) struct Arguments {
     #[command(flatten)]
     pki: crate::pki_listeners::Listen,
     #[command(flatten)]
+    disks: crate::disk_listener::Listen,
+    #[command(flatten)]
     console: console::ConsoleArguments,
     /// Serve as an XKS proxy for AWS KMS, as set by the [xks_proxy] table of this TOML file
     #[arg(long, value_name = "FILE")]
@@ -199,6 +201,7 @@ async fn start(arguments: &Arguments, env: Env, data: &Path) -> Result<(), Faile
             rotation_functions,
             webhooks,
             acme_url: None,
+            disks_url: None,
             xks_endpoints,
             tokens,
             development: Some(Arc::new(development)),
@@ -222,6 +225,7 @@ async fn start(arguments: &Arguments, env: Env, data: &Path) -> Result<(), Faile
         metrics: arguments.metrics,
         vault: arguments.vault,
         pki: arguments.pki.clone(),
+        disks: arguments.disks.clone(),
         console,
         sign_in,
         xks_proxy,
