@@ -1,6 +1,7 @@
 """Signing in, the shared session, and the limits of the signing worker."""
 
 import base64
+import hmac
 import re
 import time
 from pathlib import Path
@@ -15,7 +16,19 @@ from pages import ROOT, free_ports
 from playwright.sync_api import Browser, expect
 from production import Production
 
-STORED = """async () => [document.cookie, localStorage.length, sessionStorage.length, await indexedDB.databases()]"""
+# Returns all that is stored, with whether each key can be exported, and the signature of `text` under each key.
+STORED = """async (text) => {
+  const done = (request) => new Promise((resolve) => { request.onsuccess = () => resolve(request.result) });
+  const database = await done(indexedDB.open("strongroom"));
+  const records = await done(database.transaction("session").objectStore("session").getAll());
+  const keys = [];
+  const json = JSON.stringify([document.cookie, localStorage, sessionStorage, records], (_, value) => {
+    if (value instanceof CryptoKey) keys.push(value);
+    return value instanceof Map ? [...value] : value;
+  });
+  const sign = async (key) => [...new Uint8Array(await crypto.subtle.sign("HMAC", key, new TextEncoder().encode(text)))];
+  return { json, keys: await Promise.all(keys.map(async (key) => [key.extractable, await sign(key)])) };
+}"""
 CALL = """async ([operation, input]) => {
   const { request } = await import("/api/worker.js");
   return request({ type: "call", operation, input, region: "us-east-1" }).catch((error) => error.details.code);
@@ -45,17 +58,29 @@ def test_wrong_credentials_are_named_and_kept(console: Console, account: Account
     console.sign_in(user)
 
 
-def test_tabs_share_a_session_that_is_never_stored(console: Console, account: Account) -> None:
-    console.sign_in(account.root)
+def test_tabs_share_a_session_whose_secret_is_never_stored(console: Console, account: Account) -> None:
+    user = account.user("alice")
+    console.sign_in(user)
+    # Leaving the origin ends the worker.
+    console.page.goto("about:blank")
+    console.page.goto(console.url)
+    expect(console.heading).to_have_text("Home")
     second = console.new_tab()
     expect(second.heading).to_have_text("Home")
     second.page.reload()
     expect(second.heading).to_have_text("Home")
-    assert console.page.evaluate(STORED) == ["", 0, 0, []]
+    stored = console.page.evaluate(STORED, "20990101")
+    assert user["SecretAccessKey"] not in stored["json"]
+    future_date_key = hmac.digest(f"AWS4{user['SecretAccessKey']}".encode(), b"20990101", "sha256")
+    assert stored["keys"]
+    for is_extractable, signature in stored["keys"]:
+        assert not is_extractable
+        assert bytes(signature) != future_date_key
     assert console.page.context.cookies() == []
     second.choose_from_account_menu("Sign out")
     expect(console.heading).to_have_text("Sign in")
     assert console.page.evaluate(CALL, ["kms:ListKeys", {}]) == "ExpiredToken"
+    assert console.page.evaluate(STORED, "")["keys"] == []
 
 
 def test_an_mfa_code_satisfies_policies_that_require_it(console: Console, account: Account) -> None:

@@ -69,13 +69,15 @@ def opened(browser: Browser, url: str) -> Iterator["Console"]:
 
 class Console:
     def __init__(self, page: Page, url: str) -> None:
+        """Opens `url`, unless it is empty."""
         self.page, self.url = page, url
         self.main, self.dialog = page.get_by_role("main"), page.get_by_role("dialog")
         self.heading = page.get_by_role("heading", level=1)
         self.alert = page.get_by_role("alert").filter(visible=True)
         self.flash = page.locator(".flash")
-        page.goto(url)
-        self.heading.wait_for()
+        if url:
+            page.goto(url)
+            self.heading.wait_for()
 
     def new_tab(self) -> "Console":
         return Console(self.page.context.new_page(), self.url)

@@ -1,0 +1,237 @@
+"""Single sign-on against a real provider, in the console and with `strongroom login`."""
+
+import json
+import os
+import subprocess
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+
+import console_server
+import pytest
+import sso_provider
+from console_page import Console, check_accessible_in_light_and_dark_and_narrow, tab_to
+from console_server import DEVELOPMENT_ACCOUNT, Account, ConsoleServer
+from playwright.sync_api import Browser, Page, expect
+from sso_provider import LABEL, MARKUP, Provider
+
+ALICE = f"arn:aws:sts::{DEVELOPMENT_ACCOUNT}:assumed-role/admin/alice@example.com"
+MISTAKES = [
+    ("query state", "state"),
+    ("query iss", "wrong issuer"),
+    ("claim iss", "wrong issuer"),
+    ("claim nonce", "wrong nonce"),
+]
+WORKER = """async (message) => (await import("/api/worker.js")).request(message)"""
+
+
+@pytest.fixture(scope="module")
+def provider(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Provider]:
+    with sso_provider.running(tmp_path_factory.mktemp("provider")) as started:
+        yield started
+
+
+@pytest.fixture(scope="module")
+def server(tmp_path_factory: pytest.TempPathFactory, provider: Provider) -> Iterator[ConsoleServer]:
+    with console_server.running(tmp_path_factory.mktemp("server"), "--oidc", str(provider.config)) as started:
+        sso_provider.create_roles(Account(started, DEVELOPMENT_ACCOUNT))
+        yield started
+
+
+def start(console: Console) -> Page:
+    """Returns the tab that visits the provider."""
+    with console.page.context.expect_page() as tab:
+        console.link(f"Sign in with {LABEL}").click()
+    return tab.value
+
+
+def log_in(tab: Page, person: str) -> Page:
+    tab.get_by_label("Name").fill(person)
+    tab.get_by_role("button", name="Log in").click(no_wait_after=True)
+    return tab
+
+
+def choose(tab: Page, role: str) -> None:
+    tab.get_by_label("Role").select_option(label=f"{role} ({DEVELOPMENT_ACCOUNT})")
+    tab.get_by_role("button", name="Continue").click(no_wait_after=True)
+
+
+def expect_role(console: Console, role: str) -> None:
+    expect(console.page.get_by_role("button", name=f"Account: {role}")).to_be_visible()
+
+
+def expect_failure(tab: Page, cause: str) -> None:
+    expect(tab.get_by_role("alert")).to_contain_text(cause)
+    assert not tab.evaluate(WORKER, {"type": "state"}).get("session")
+    tab.close()
+
+
+def test_the_pages_may_connect_only_to_the_provider(console: Console, provider: Provider) -> None:
+    response = console.page.reload()
+    assert response
+    assert f"; connect-src 'self' {provider.url};" in response.headers["content-security-policy"]
+
+
+def test_a_session_survives_a_reload_and_ends_in_all_tabs(console: Console, server: ConsoleServer) -> None:
+    check_accessible_in_light_and_dark_and_narrow(console)
+    with console.page.context.expect_page() as opening:
+        tab_to(console, console.link(f"Sign in with {LABEL}"))
+        console.page.keyboard.press("Enter")
+    tab = Console(opening.value, "")
+    tab.page.get_by_label("Name").press_sequentially("alice\n")
+    expect(tab.field("Role")).to_be_focused()
+    assert "code" not in tab.page.url
+    check_accessible_in_light_and_dark_and_narrow(tab)
+    tab_to(tab, tab.button("Continue"))
+    with tab.page.expect_event("close"):
+        tab.page.keyboard.down("Enter")
+    expect_role(console, "admin")
+    console.page.goto("about:blank")
+    console.page.goto(console.url)
+    expect_role(console, "admin")
+    second = console.new_tab()
+    expect_role(second, "admin")
+
+    second.page.evaluate(WORKER, {"type": "call", "operation": "kms:CreateKey", "input": {}, "region": "us-east-1"})
+    trail = Account(server, DEVELOPMENT_ACCOUNT).client("cloudtrail")
+    attributes = [{"AttributeKey": "EventName", "AttributeValue": "CreateKey"}]
+    while not (events := trail.lookup_events(LookupAttributes=attributes)["Events"]):
+        second.page.wait_for_timeout(500)
+    assert ALICE in {json.loads(event["CloudTrailEvent"])["userIdentity"]["arn"] for event in events}
+
+    second.choose_from_account_menu("Sign out")
+    expect(console.heading).to_have_text("Sign in")
+    # The provider still has a session, but must ask again.
+    expect(start(console).get_by_label("Name")).to_be_visible()
+
+
+def test_only_the_same_person_gets_the_input_of_an_expired_session(console: Console, server: ConsoleServer) -> None:
+    key = Account(server, DEVELOPMENT_ACCOUNT).key("orders")
+    choose(log_in(start(console), "alice"), "admin")
+    expect_role(console, "admin")
+    console.open(f"keys/{key}")
+    console.click("Key actions", "Edit description")
+    console.field("Description").fill("typed before the end")
+
+    def expire() -> None:
+        console.shift_worker_clock(61)
+        console.button("Save").click()
+        expect(console.alert).to_contain_text("Your session has expired")
+        console.shift_worker_clock(0)
+
+    expire()
+    choose(start(console), "admin")
+    expect(console.field("Description")).to_have_value("typed before the end")
+    expire()
+    console.page.context.clear_cookies()
+    choose(log_in(start(console), "namesake"), "admin")
+    expect(console.heading).to_have_text("orders")
+    assert console.dialog.count() == 0
+
+
+def test_groups_decide_the_roles_and_a_sign_out_cancels_pending_sign_ins(console: Console) -> None:
+    expect_failure(log_in(start(console), "guest"), f"No role is offered to the groups of {MARKUP}")
+    console.page.context.clear_cookies()
+    log_in(start(console), "bob")
+    expect_role(console, "viewer")
+    console.page.context.clear_cookies()
+    pending = console.page.context.new_page()
+    pending.goto(f"{console.url}/sso.html", wait_until="commit")
+    expect(log_in(pending, "alice").get_by_label("Role")).to_be_visible()
+    console.choose_from_account_menu("Sign out")
+    expect(console.heading).to_have_text("Sign in")
+    choose(pending, "admin")
+    expect_failure(pending, "was cancelled")
+
+
+def test_wrong_responses_and_a_provider_that_is_down_are_named(console: Console, provider: Provider) -> None:
+    with provider.fault(isDown=True):
+        expect_failure(start(console), "The identity provider is unreachable")
+    for mistake, cause in MISTAKES:
+        console.page.context.clear_cookies()
+        with provider.fault(mistake=mistake):
+            expect_failure(log_in(start(console), "bob"), cause)
+
+
+class Terminal:
+    """A user's shell, with an empty home folder and no AWS variables."""
+
+    def __init__(self, home: Path, server: ConsoleServer, browser: Browser) -> None:
+        self.server, self.browser = server, browser
+        path = [str(Path(server.program).parent), str(Path(sys.executable).parent), os.environ["PATH"]]
+        self.variables = {"HOME": str(home), "PATH": os.pathsep.join(path), "AWS_EC2_METADATA_DISABLED": "true"}
+
+    def run(self, command: str, status: int = 0, **variables: str) -> str:
+        result = subprocess.run(
+            command.split(), env=self.variables | variables, cwd=self.variables["HOME"], capture_output=True, text=True
+        )
+        assert result.returncode == status, result.stderr
+        return result.stdout + result.stderr
+
+    def login(self, person: str, *options: str, status: int = 0) -> str:
+        command = ["strongroom", "login", "--no-browser", "--endpoint-url", self.server.endpoint, *options]
+        with (
+            subprocess.Popen(
+                command,
+                env=self.variables,
+                stdin=subprocess.DEVNULL,
+                stdout=subprocess.PIPE,
+                stderr=subprocess.STDOUT,
+                text=True,
+            ) as process,
+            self.browser.new_context() as context,
+        ):
+            try:
+                assert process.stdout
+                tab = context.new_page()
+                tab.goto(next(line for line in process.stdout if line.startswith("http")))
+                log_in(tab, person)
+                output = process.stdout.read()
+                assert process.wait() == status, output
+                return str(output)
+            finally:
+                process.kill()
+
+
+def test_login_gives_both_command_lines_one_identity(browser: Browser, server: ConsoleServer, tmp_path: Path) -> None:
+    terminal, saved = Terminal(tmp_path, server, browser), tmp_path / ".cache/strongroom/login.json"
+    output = terminal.login("alice", "--role", "admin")
+    assert ALICE in output
+    assert saved.stat().st_mode & 0o777 == 0o600
+    (tmp_path / ".aws").mkdir()
+    (tmp_path / ".aws/config").write_text(output[output.index("[profile strongroom]") :])
+    assert ALICE in terminal.run("aws --profile strongroom sts get-caller-identity")
+    assert ALICE in terminal.run("strongroom key list", AWS_PROFILE="other", AWS_SESSION_TOKEN="stale")
+    keys = {"AWS_ACCESS_KEY_ID": "test", "AWS_SECRET_ACCESS_KEY": "test", "AWS_REGION": "us-east-1"}
+    assert "your login is not used" in terminal.run("strongroom key list", 0, AWS_ENDPOINT_URL=server.endpoint, **keys)
+
+    credentials, other = f"strongroom credentials --endpoint-url {server.endpoint}", server.console
+    assert "your login is for" in terminal.run(f"strongroom credentials --endpoint-url {other}", 1)
+    assert "your login is for" in terminal.run(credentials, 1, AWS_ENDPOINT_URL=other)
+    assert "your login is for" in terminal.run("strongroom key list", 1, AWS_ENDPOINT_URL=other)
+    key = f"arn:aws:kms:us-east-1:{DEVELOPMENT_ACCOUNT}:key/11111111-1111-4111-8111-111111111111"
+    plugin = f"strongroom kubernetes --socket {tmp_path}/kms.sock --key {key} --endpoint-url {server.endpoint}"
+    assert "no credentials found" in terminal.run(plugin, 1)
+
+    login = json.loads(saved.read_text())
+    login["Credentials"]["Expiration"] = "2020-01-01T00:00:00Z"
+    saved.write_text(json.dumps(login))
+    assert "expired" in terminal.run("strongroom key list", 1)
+    assert "expired" in terminal.run(credentials, 1)
+    terminal.run("strongroom logout")
+    assert "not signed in" in terminal.run(credentials, 1)
+
+
+def test_login_saves_nothing_after_a_refusal(
+    browser: Browser, server: ConsoleServer, provider: Provider, tmp_path: Path
+) -> None:
+    terminal = Terminal(tmp_path, server, browser)
+    # The client asks for the role, so it is the trust policy that refuses.
+    assert "Not authorized" in terminal.login("bob", "--role", "admin", status=1)
+    for mistake, cause in MISTAKES:
+        with provider.fault(mistake=mistake):
+            assert cause in terminal.login("bob", status=1)
+    with provider.fault(isDown=True):
+        output = terminal.run(f"strongroom login --no-browser --endpoint-url {server.endpoint}", 1)
+    assert "cannot reach the identity provider" in output
+    assert not (tmp_path / ".cache").exists()
