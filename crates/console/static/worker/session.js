@@ -30,8 +30,11 @@ export async function restore() {
 }
 
 /** After a sign-out, the provider's own session must not sign the next person in as the last one. */
-export function beginSso() {
-  return sso.begin(hasSignedOut ? { prompt: "login" } : {});
+export async function beginSso() {
+  const started = generation;
+  const url = await sso.begin(hasSignedOut ? { prompt: "login" } : {});
+  requireGeneration(started);
+  return url;
 }
 
 /** @returns {SessionState} */
@@ -67,7 +70,7 @@ export async function begin(signingIn, region) {
   const roleArn = previous?.owner === source.owner && previous.sourceArn === source.arn ? previous.roleArn : undefined;
   const request = roleArn && { roleArn, region, mfaCode: "", mfaDevice: "" };
   const role = request ? await withRole(source, request).catch(() => undefined) : undefined;
-  if (started !== generation) throw new ApiError({ code: "SignInFailed", message: "Another tab signed in or out." });
+  requireGeneration(started);
   cancelSignIns();
   active = { source, role, interruptedRole: role ? undefined : roleArn, expires: Date.now() + SESSION_SECONDS * 1000 };
   previous = undefined;
@@ -132,6 +135,11 @@ function end(reason) {
 function scheduleExpiry() {
   clearTimeout(timer);
   if (active) timer = setTimeout(() => end("expired"), active.expires - Date.now());
+}
+
+/** @param {number} started */
+function requireGeneration(started) {
+  if (started !== generation) throw new ApiError({ code: "SignInFailed", message: "Another tab signed in or out." });
 }
 
 function cancelSignIns() {
