@@ -7,6 +7,7 @@ use crate::{boolean, enumeration, integer, list, structure, text, timestamp};
 
 boolean!(Allowed);
 boolean!(IsAuthority);
+boolean!(IsIncomplete);
 boolean!(IsSelfSigned);
 integer!(EventPageSize, 1..=50);
 integer!(PageSize, 1..=100);
@@ -278,6 +279,7 @@ structure! {
     SearchEventsResponse {
         events: EventsList = "Events", required;
         next_marker: EventMarker = "NextMarker";
+        is_incomplete: IsIncomplete = "Incomplete";
     }
 }
 

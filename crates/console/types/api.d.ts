@@ -487,7 +487,7 @@ interface Responses {
   "strongroom:ExplainDenial": { EventName: string; Message?: string; Denial?: RecordedDenial };
   "strongroom:ListAccess": { Principals: PrincipalAccess[] };
   "strongroom:ListIssuedCertificates": { Certificates: IssuedCertificate[]; NextMarker?: string };
-  "strongroom:SearchEvents": { Events: AuditEvent[]; NextMarker?: string };
+  "strongroom:SearchEvents": { Events: AuditEvent[]; NextMarker?: string; Incomplete?: boolean };
   "sts:DecodeAuthorizationMessage": { DecodedMessage: string };
   "tag:GetResources": { ResourceTagMappingList: { ResourceARN: string }[] };
 }

@@ -6,9 +6,12 @@ import { fill, h } from "./dom.js";
 
 export const flashArea = h("div", { class: "flash", role: "status" });
 
-/** @param {Child} message */
-export function flash(message) {
-  const element = notice("success", undefined, message);
+/**
+ * @param {Child} message
+ * @param {"success" | "warning"} [tone]
+ */
+export function flash(message, tone = "success") {
+  const element = notice(tone, undefined, message);
   element.append(iconButton("close", "Dismiss", () => fill(flashArea)));
   fill(flashArea, element);
 }

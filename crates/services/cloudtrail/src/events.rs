@@ -21,7 +21,7 @@ use strongroom_core::operation::Input;
 use strongroom_core::request::{self, Running, json};
 use strongroom_core::threads::aside::aside;
 
-use crate::gathering::{self, Cursors};
+use crate::gathering::{self, Cursors, Merged};
 use crate::history::{Cursor, Found, Lookups, NotRead, Page, Query};
 
 /// How far back events are shown (CloudTrail User Guide, "Working with CloudTrail event history").
@@ -125,7 +125,7 @@ async fn of_all_nodes(
     }
     aside().await;
     let page = gathering::events(nodes, query(call, input), cursors, limit(input)).await;
-    let (found, next) = page.map_err(not_read)?;
+    let Merged { found, next, .. } = page.map_err(not_read)?;
     Ok(LookupEventsResponse {
         events: Some(EventsList(found.into_iter().map(shown).collect())),
         next_token: next.token(&asked).map(NextToken::from),

@@ -31,6 +31,15 @@ const PAGES_MAX: usize = 64;
 #[cbor(transparent)]
 pub(crate) struct Cursors(#[n(0)] BTreeMap<NodeId, Option<Cursor>>);
 
+/// A page of the merged logs.
+pub(crate) struct Merged {
+    /// Newest first.
+    pub(crate) found: Vec<Found>,
+    pub(crate) next: Cursors,
+    /// Whether damage or an absent node may hide events.
+    pub(crate) is_incomplete: bool,
+}
+
 /// Asks a node for a page of its own log.
 #[derive(Clone, Encode, Decode)]
 struct Read {
@@ -128,7 +137,7 @@ pub(crate) async fn events(
     query: Query,
     cursors: Cursors,
     limit: usize,
-) -> Result<(Vec<Found>, Cursors), NotRead> {
+) -> Result<Merged, NotRead> {
     let read = Read {
         account: query.account,
         region: query.region,
@@ -171,12 +180,18 @@ pub(crate) async fn events(
         let page = reply.map_err(|_| NotRead::Failed(Cause::SilentNode))?;
         pages.insert(id, page.ok_or(NotRead::TooMany)?);
     }
+    let is_damaged = pages.values().any(|page| page.damaged.is_some());
+    let is_incomplete = is_damaged || !absent.is_empty() || !nodes.missing_members().is_empty();
     let (found, mut next) = merge(pages, limit);
     if !next.0.is_empty() {
         // A node that is restarting may be back for a later page.
         next.0.extend(absent);
     }
-    Ok((found, next))
+    Ok(Merged {
+        found,
+        next,
+        is_incomplete,
+    })
 }
 
 /// Returns the newest event that `query` asks for, on a single server or in a cluster.
@@ -185,9 +200,9 @@ pub async fn event(kms: &Kms, query: Query) -> Result<Option<Found>, NotRead> {
     for _ in 0..PAGES_MAX {
         let (found, has_more) = match kms.nodes().zip(cursors.as_mut()) {
             Some((nodes, cursors)) => {
-                let (mut found, next) = events(nodes, query.clone(), take(cursors), 1).await?;
-                *cursors = next;
-                (found.pop(), !cursors.0.is_empty())
+                let mut page = events(nodes, query.clone(), take(cursors), 1).await?;
+                *cursors = page.next;
+                (page.found.pop(), !cursors.0.is_empty())
             }
             None => {
                 let folder = kms.audit.folder().to_owned();
@@ -259,7 +274,11 @@ mod tests {
         found.reverse();
         let next = found.get(limit).map(|(_, cursor)| *cursor);
         found.truncate(limit);
-        Page { found, next }
+        Page {
+            found,
+            next,
+            damaged: None,
+        }
     }
 
     #[test]

@@ -7,7 +7,7 @@ use strongroom_audit::cloudtrail::{Filter, OutcomeFilter};
 use strongroom_aws::cloudtrail::EventsList;
 use strongroom_aws::error::{KmsException, Refusal};
 use strongroom_aws::strongroom::{
-    EventOutcome, EventPageSize, EventTime, SearchEventsRequest, SearchEventsResponse,
+    EventOutcome, EventPageSize, EventTime, IsIncomplete, SearchEventsRequest, SearchEventsResponse,
 };
 use strongroom_aws::text::cloudtrail as text;
 use strongroom_core::access::authorize::{Authorized, Operation, Target};
@@ -81,15 +81,15 @@ impl Operation for SearchEvents {
             .limit
             .and_then(|EventPageSize(count)| usize::try_from(count).ok());
         let limit = limit.unwrap_or(RESULTS_MAX);
-        let (found, next) = if let Some(nodes) = call.kms.nodes() {
+        let (found, next, is_incomplete) = if let Some(nodes) = call.kms.nodes() {
             let cursors = match marker {
                 Some(marker) => Cursors::of_token(marker, &asked).ok_or_else(invalid_marker)?,
                 None => Cursors::start(nodes),
             };
             aside().await;
             let page = gathering::events(nodes, query, cursors, limit).await;
-            let (found, next) = page.map_err(not_read)?;
-            (found, next.token(&asked))
+            let page = page.map_err(not_read)?;
+            (page.found, page.next.token(&asked), page.is_incomplete)
         } else {
             let cursor = match marker {
                 Some(marker) => Some(Cursor::of_token(marker, &asked).ok_or_else(invalid_marker)?),
@@ -103,11 +103,13 @@ impl Operation for SearchEvents {
             let page = lookups.read(folder, query, cursor, limit).await;
             let page = page.map_err(not_read)?;
             let found = page.found.into_iter().map(|(found, _)| found).collect();
-            (found, page.next.and_then(|next| next.token(&asked)))
+            let next = page.next.and_then(|next| next.token(&asked));
+            (found, next, page.damaged.is_some())
         };
         Ok(SearchEventsResponse {
             events: EventsList(found.into_iter().map(shown).collect()),
             next_marker: next.map(Into::into),
+            is_incomplete: is_incomplete.then_some(IsIncomplete(true)),
         })
     }
 }

@@ -1,6 +1,7 @@
 // Searches audit events on the server.
 
 import { collect, mapPages, pages } from "../../api/pages.js";
+import { flash } from "../../ui/flash.js";
 
 /** @typedef {AuditEvent & { record: AuditRecord }} ParsedEvent */
 /**
@@ -16,6 +17,7 @@ import { collect, mapPages, pages } from "../../api/pages.js";
  */
 
 const EVENT_MARGIN_SECONDS = 60;
+const INCOMPLETE = "Events may be missing, because a node is absent or the audit log is damaged. Tell an operator.";
 
 /**
  * Yields the events that match a search and `isWanted`, newest first.
@@ -34,7 +36,10 @@ export function eventPages(search, isWanted = () => true) {
     EndTime: search.end,
   };
   return mapPages(
-    pages("strongroom:SearchEvents", input, (page) => page.Events),
+    pages("strongroom:SearchEvents", input, (page) => {
+      if (page.Incomplete) flash(INCOMPLETE, "warning");
+      return page.Events;
+    }),
     (events) => events.map((event) => ({ ...event, record: JSON.parse(event.CloudTrailEvent) })).filter(isWanted),
   );
 }

@@ -105,6 +105,7 @@ impl Segment {
             return Ok(());
         }
         let mut reader = self.open(path, self.reader.mark())?;
+        let earlier_damage = self.damaged.take();
         loop {
             let mark = reader.mark();
             match reader.next() {
@@ -128,8 +129,8 @@ impl Segment {
                 None | Some(Err(LogError::Torn { .. })) => break,
                 // What is being written may look so, too: it is damage when it is seen there again.
                 Some(Err(LogError::Damaged { offset, .. })) => {
-                    let is_over = self.damaged.replace(offset) == Some(offset);
-                    self.over_in = current.filter(|_| is_over);
+                    self.damaged = Some(offset);
+                    self.over_in = current.filter(|_| earlier_damage == self.damaged);
                     break;
                 }
                 Some(Err(LogError::Read(error))) => return Err(error),
@@ -143,6 +144,12 @@ impl Segment {
         let mut file = File::open(path)?;
         file.seek(SeekFrom::Start(mark.offset()))?;
         Ok(self.reader.at(mark, BufReader::new(file)))
+    }
+
+    /// Returns whether damage hides its remaining records. In the open segment, the first sign of
+    /// damage may be a write in progress.
+    pub(super) fn is_damaged(&self, is_closed: bool) -> bool {
+        self.damaged.is_some() && (is_closed || self.over_in.is_some())
     }
 
     /// How many parts have records before `offset`.

@@ -93,6 +93,9 @@ pub struct Page {
     /// Where it goes on, if it does.
     #[n(1)]
     pub next: Option<Cursor>,
+    /// The number of a damaged segment that may hide events of this page.
+    #[n(2)]
+    pub damaged: Option<u64>,
 }
 
 /// At most `limit` events of `cursor` that `query` asks for, newest first. Errors: a folder or segment that cannot
@@ -117,6 +120,7 @@ pub(super) fn page_within(
     limit: usize,
 ) -> io::Result<Page> {
     let before = cursor.map(|cursor| cursor.before);
+    let mut segments = segments(folder)?;
     let mut scan = Scan {
         known,
         query,
@@ -124,9 +128,10 @@ pub(super) fn page_within(
         budget,
         newer: None,
         is_past_start: false,
+        open: segments.last().map(|(number, _)| *number),
+        damaged: None,
         selection: Selection::new(limit, cursor.and_then(|cursor| cursor.returned)),
     };
-    let mut segments = segments(folder)?;
     segments.retain(|(number, _)| before.is_none_or(|before| *number <= before.segment));
     let mut unread = None;
     while let Some((number, path)) = segments.pop() {
@@ -154,7 +159,11 @@ pub(super) fn page_within(
         let (returned, before) = (cursor.and_then(|cursor| cursor.returned), next.before);
         next.returned = returned.filter(|returned| returned.from < before);
     }
-    Ok(Page { found, next })
+    Ok(Page {
+        found,
+        next,
+        damaged: scan.damaged,
+    })
 }
 
 /// What follows a segment: all of it is still to be read.
@@ -184,6 +193,10 @@ struct Scan<'q> {
     newer: Option<u64>,
     /// Whether the next newer segment began before the time that is asked for.
     is_past_start: bool,
+    /// The segment that is being written.
+    open: Option<u64>,
+    /// A damaged segment that was needed.
+    damaged: Option<u64>,
     selection: Selection<Found>,
 }
 
@@ -193,6 +206,9 @@ impl Scan<'_> {
             return Ok(Ahead::Unread(after(number)));
         }
         let Some(began) = beginning(path)? else {
+            // It has no records, or damage hides them all.
+            let segment = self.known.take(number, path)?;
+            self.note_damage(number, &segment);
             self.spend(PASSED_OVER);
             return Ok(Ahead::More);
         };
@@ -214,6 +230,7 @@ impl Scan<'_> {
             Ahead::More
         } else {
             let segment = self.known.take(number, path)?;
+            self.note_damage(number, &segment);
             let ahead = self.read(number, path, &segment);
             self.known.put(number, segment);
             self.newer = Some(number);
@@ -287,6 +304,12 @@ impl Scan<'_> {
                 || newer.is_some_and(|newer| known.has(newer, segment, stored.number));
             (!is_duplicate).then(|| Found::of(&event))
         })
+    }
+
+    fn note_damage(&mut self, number: u64, segment: &Segment) {
+        if segment.is_damaged(self.open != Some(number)) {
+            self.damaged = Some(number);
+        }
     }
 
     fn spend(&mut self, records: usize) {

@@ -214,8 +214,14 @@ fn a_stale_or_damaged_summary_hides_nothing() {
     damaged[intact.len() / 2..][..200].fill(0xff);
     fs::write(&segment, damaged).unwrap();
     summarize(&log, 1);
+    let first_page = |known: &mut Known| {
+        let page = scan::page(known, log.path(), &everything(), None, 1).unwrap();
+        page.damaged
+    };
     assert!(search(&mut Known::default(), &log, &denied()).is_empty());
+    assert_eq!(first_page(&mut known), Some(1));
     fs::write(&segment, intact).unwrap();
+    assert_eq!(first_page(&mut known), None);
     assert_eq!(search(&mut known, &log, &denied()), expected);
 
     summarize(&log, 1);
