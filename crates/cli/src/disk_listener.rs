@@ -1,6 +1,6 @@
 //! The listener that unlocks disks: its settings.
 
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, SocketAddr};
 
 use serde::Deserialize;
 
@@ -23,11 +23,11 @@ pub(crate) struct Disks {
 #[derive(Clone, clap::Args)]
 #[group(skip)]
 pub(crate) struct Listen {
-    /// Unlock the disks of machines with clevis at this address
+    /// Unlock the disks of machines with clevis at this address; defaults to that of the API
     #[arg(long, value_name = "ADDR", value_parser = input::listen)]
     pub(crate) disks: Option<SocketAddr>,
     /// The URL at which machines reach that address; defaults to http://ADDR
-    #[arg(long, value_name = "URL", requires = "disks", value_parser = base_url::parse)]
+    #[arg(long, value_name = "URL", value_parser = base_url::parse)]
     disks_url: Option<String>,
 }
 
@@ -41,7 +41,10 @@ impl Listen {
     }
 
     /// Returns the URL of the listener, once it is bound to `address`.
-    pub(crate) fn url(&self, address: SocketAddr) -> String {
+    pub(crate) fn url(&self, mut address: SocketAddr) -> String {
+        if address.ip().is_unspecified() {
+            address.set_ip(Ipv4Addr::LOCALHOST.into());
+        }
         let url = self.disks_url.clone();
         url.unwrap_or_else(|| format!("http://{address}"))
     }

@@ -161,6 +161,10 @@ pub(crate) async fn run(
             options.settings.disks_url = Some(listen.disks.url(listener.local_addr()?).into());
             Some(listener)
         }
+        None if options.settings.development.is_some() => {
+            options.settings.disks_url = Some(listen.disks.url(listener.local_addr()?).into());
+            None
+        }
         None => None,
     };
     // Bound last, so that a port chosen by the kernel is none that another listener needs.

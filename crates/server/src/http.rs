@@ -88,6 +88,8 @@ struct Shared {
     /// The console, if the connections are those of its listener.
     console: Option<Console>,
     sign_in: Option<Bytes>,
+    /// Whether it also unlocks disks, as in a development server without a listener for that.
+    unlocks_disks: bool,
 }
 
 /// The protocol of a listener.
@@ -187,6 +189,7 @@ async fn accept_until(server: Arc<Server>, listeners: Listeners, mut stop: BoxFu
             api,
             console: None,
             sign_in: None,
+            unlocks_disks: false,
         })
     };
     let [for_vault, for_crls, for_acme] = [Api::Vault, Api::Crl, Api::Acme].map(only);
@@ -199,8 +202,10 @@ async fn accept_until(server: Arc<Server>, listeners: Listeners, mut stop: BoxFu
         api: Api::Aws,
         console,
         sign_in: None,
+        unlocks_disks: false,
     });
     let shared = Arc::new(Shared {
+        unlocks_disks: disks.is_none() && server.hooks().is_some(),
         server,
         bodies: Bodies::default(),
         origins,
@@ -402,6 +407,11 @@ async fn serve_connection<S>(
                 && sign_in::is_requested(&request)
             {
                 return Ok(sign_in::response(document).map(Either::Left));
+            }
+            if shared.unlocks_disks && disks::is_requested(&request) {
+                let (server, address) = (Arc::clone(&shared.server), peer.address.to_canonical());
+                let responding = disks::respond(server, address, request, under_way);
+                return Ok(Box::pin(responding).await.map(Either::Left));
             }
             let origin = shared.origins.check(&request);
             if cors::is_preflight(&request) {

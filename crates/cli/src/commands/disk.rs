@@ -31,7 +31,9 @@ enum Action {
         #[command(flatten)]
         target: Target,
         /// A network that may unlock, such as 192.0.2.0/24; may be repeated
-        #[arg(long, value_name = "CIDR", required = true, value_parser = network)]
+        ///
+        /// It is required unless the server's URL for disks is on 127.0.0.1.
+        #[arg(long, value_name = "CIDR", value_parser = network)]
         allow: Vec<Network>,
         /// Use this ECC_NIST_P521 key for KEY_AGREEMENT, such as one imported from Tang
         #[arg(long, value_parser = crate::input::identifier)]
@@ -87,9 +89,13 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
             key,
             json,
         } => {
-            let networks = tag_value(allow)?;
             let mut customer = target.api.open()?;
             let url = machine::listener_url(&mut customer)?;
+            let networks = match allow.as_slice() {
+                [] if url.starts_with("http://127.0.0.1:") => "127.0.0.1/32".to_owned(),
+                [] => return Err("name the machine's network, as in --allow 192.0.2.0/24".into()),
+                networks => tag_value(networks)?,
+            };
             add::add(&mut customer, &target.name, &networks, key.as_deref())?;
             show(&mut customer, &target.name, &url, *json)
         }

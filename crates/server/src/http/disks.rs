@@ -8,14 +8,14 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
-use http::header::{CACHE_CONTROL, CONTENT_TYPE};
+use http::header::{AUTHORIZATION, CACHE_CONTROL, CONTENT_TYPE};
 use http::{HeaderValue, Request, Response, StatusCode};
 use http_body_util::{BodyExt, Full};
 use hyper::body::{Body, Incoming};
 use hyper::server::conn::http1::Builder;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
-use strongroom_base::id::uuid;
+use strongroom_base::id::{AccountId, uuid};
 use strongroom_core::call::Source;
 use strongroom_core::threads::sharded::locked;
 use strongroom_core::threads::unbroken::Unbroken;
@@ -120,12 +120,9 @@ async fn serve_connection(
         return;
     };
     let service = service_fn(move |request: Request<Incoming>| {
-        let answering = Unbroken::new(answer(Arc::clone(&client), request));
-        async move {
-            let result = answering.await;
-            let result = result.unwrap_or(Err(StatusCode::INTERNAL_SERVER_ERROR));
-            Ok::<_, Infallible>(response(result))
-        }
+        let (server, held) = (Arc::clone(&client.server), Arc::clone(&client));
+        let responding = respond(server, client.address, request, held);
+        async move { Ok::<_, Infallible>(responding.await) }
     });
     let connection = Builder::new()
         .timer(TokioTimer::new())
@@ -136,18 +133,50 @@ async fn serve_connection(
     let _ = tokio::time::timeout(CONNECTION_TIME_MAX, connection).await;
 }
 
-async fn answer(client: Arc<Client>, request: Request<Incoming>) -> Result<Document, StatusCode> {
+/// Returns whether a request to the API listener of a development server is from clevis.
+pub(super) fn is_requested(request: &Request<Incoming>) -> bool {
+    let mut parts = request.uri().path().split('/').skip(1);
+    let is_account = |text: &str| text.parse::<AccountId>().is_ok();
+    parts.next() == Some("disks")
+        && parts.next().is_some_and(is_account)
+        && parts.nth(2).is_some_and(|it| matches!(it, "adv" | "rec"))
+        && request.uri().query().is_none()
+        && !request.headers().contains_key(AUTHORIZATION)
+}
+
+/// Answers a request, even if its client goes away. `held` is dropped after that.
+pub(super) async fn respond(
+    server: Arc<Server>,
+    address: IpAddr,
+    request: Request<Incoming>,
+    held: impl Send + 'static,
+) -> Response<Full<Bytes>> {
+    let answering = Unbroken::new(async move {
+        let _held = held;
+        answer(&server, address, request).await
+    });
+    let result = answering.await;
+    response(result.unwrap_or(Err(StatusCode::INTERNAL_SERVER_ERROR)))
+}
+
+async fn answer(
+    server: &Server,
+    address: IpAddr,
+    request: Request<Incoming>,
+) -> Result<Document, StatusCode> {
     let (head, body) = request.into_parts();
     let length = body.size_hint().exact();
     if length.ok_or(StatusCode::LENGTH_REQUIRED)? > BODY_BYTES_MAX as u64 {
         return Err(StatusCode::PAYLOAD_TOO_LARGE);
     }
-    let body = body.collect().await.map_err(|_| StatusCode::BAD_REQUEST)?;
+    let body = tokio::time::timeout(CONNECTION_TIME_MAX, body.collect()).await;
+    let body = body.map_err(|_| StatusCode::REQUEST_TIMEOUT)?;
+    let body = body.map_err(|_| StatusCode::BAD_REQUEST)?;
     let route = Route::parse(&head.method, head.uri.path(), &body.to_bytes())?;
-    let kms = client.server.kms().filter(|kms| kms.accepts_calls());
+    let kms = server.kms().filter(|kms| kms.accepts_calls());
     let kms = kms.ok_or(StatusCode::SERVICE_UNAVAILABLE)?;
     let source = Source {
-        address: client.address,
+        address,
         // Anonymous clients write no text to the audit log.
         user_agent: String::new(),
         is_secure: false,

@@ -75,11 +75,7 @@ pub(super) fn listener_url(customer: &mut Customer) -> Result<String, Failed> {
     let listener = customer.call(&Asked::of("DescribeDiskListener"), &json!({}))?;
     customer.switch_to(Service::KMS)?;
     match text(&listener, "Url") {
-        "" => Err(
-            "the server does not unlock disks; add a [disks] table to its configuration, \
-                   or pass --disks to `strongroom dev`"
-                .into(),
-        ),
+        "" => Err("the server does not unlock disks; add [disks] to its configuration".into()),
         url => Ok(url.to_owned()),
     }
 }
