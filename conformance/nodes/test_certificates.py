@@ -1,4 +1,4 @@
-"""CAs and ACME work through every node, and after the leader is lost."""
+"""CAs, ACME and disks work through every node, and after the leader is lost."""
 
 from collections.abc import Iterator
 
@@ -10,6 +10,7 @@ from etcd import Etcd
 from managed import Managed, permit_renewal
 from nodes import Node, Nodes
 from pages import free_ports
+from tang import new_point, recovery_url, send
 
 
 @pytest.fixture(scope="module")
@@ -17,8 +18,9 @@ def nodes(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Nodes]:
     folder = tmp_path_factory.mktemp("n")
     with Etcd(folder / "etcd") as etcd, Nodes(folder, etcd) as nodes:
         for name in "abc":
-            node, (crl, acme) = nodes.add(name), (f"127.0.0.1:{port}" for port in free_ports(2))
+            node, (crl, acme, disks) = nodes.add(name), (f"127.0.0.1:{port}" for port in free_ports(3))
             node.settings |= {"crl": {"listen": crl}, "acme": {"listen": acme, "url": f"http://{acme}"}}
+            node.settings["disks"] = {"listen": disks, "url": f"http://{disks}"}
             node.configure()
             nodes.admit(node)
         yield nodes
@@ -26,6 +28,20 @@ def nodes(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Nodes]:
 
 def crls(node: Node) -> str:
     return f"http://{node.settings['crl']['listen']}"
+
+
+def test_every_node_unlocks_a_disk_until_its_key_is_disabled(nodes: Nodes) -> None:
+    node, point = nodes.followers()[0], new_point()
+    keys = {"AWS_ACCESS_KEY_ID": nodes.root["AccessKeyId"], "AWS_SECRET_ACCESS_KEY": nodes.root["SecretAccessKey"]}
+    node.run(node.program, "disk", "add", "web", "--allow", "127.0.0.1", "--endpoint-url", node.endpoint, **keys)
+    kms = node.connect("kms")
+    key = kms.describe_key(KeyId="alias/disks/web")["KeyMetadata"]
+    path = f"/disks/{key['AWSAccountId']}/us-east-1/web"
+    urls = [recovery_url(f"{each.settings['disks']['url']}{path}") for each in nodes]
+    [(status, _)] = {send(url, point) for url in urls}
+    assert status == 200
+    kms.disable_key(KeyId=key["Arn"])
+    assert [send(url, point)[0] for url in urls] == [404] * 3
 
 
 def test_a_revocation_is_in_every_crl_when_the_call_returns(nodes: Nodes) -> None:

@@ -1,0 +1,163 @@
+"""Debian's clevis and Tang beside a production server that is configured as the guide says."""
+
+import contextlib
+import json
+import re
+import resource
+import socket
+import subprocess
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from typing import Any
+
+import pytest
+from importing import imported, pkcs8
+from pages import block, free_ports
+from secret_server import SecretServer
+from tang import DebianTang, new_point, recovery_url, send, thumbprint
+
+GUIDE = "docs/operations/disks.md"
+REFUSED = (404, b"")
+STRANGER = "127.0.0.2"
+
+
+class Server(SecretServer):
+    def __init__(self, folder: Path) -> None:
+        super().__init__(folder)
+        [self.disk_port] = free_ports(1)
+        self.configure(re.sub(r"[\w.]+:4606", f"127.0.0.1:{self.disk_port}", block(GUIDE, "[disks]", "toml")))
+        # Unlocks would exceed this quota if they spent it.
+        self.configure("[quotas]\nrequests = { ecc = 1 }\n")
+
+    def disk(self, *words: str, status: int = 0) -> str:
+        keys = {"AWS_ACCESS_KEY_ID": self.root["AccessKeyId"], "AWS_SECRET_ACCESS_KEY": self.root["SecretAccessKey"]}
+        return self.run(self.program, "disk", *words, "--endpoint-url", self.endpoint, status=status, **keys)
+
+    def add(self, name: str, *options: str) -> dict[str, Any]:
+        return dict(json.loads(self.disk("add", name, "--allow", "127.0.0.1", "--json", *options)))
+
+    def unlocks(self, name: str) -> list[tuple[str, str | None]]:
+        """Returns the source address and error code of each audited attempt."""
+        events = [event for event in self.events() if event["eventName"] == "DeriveSharedSecret"]
+        events = [event for event in events if event["requestParameters"]["disk"] == name]
+        return [(event["sourceIPAddress"], event.get("errorCode")) for event in events]
+
+
+@pytest.fixture(scope="module")
+def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Server]:
+    server = Server(tmp_path_factory.mktemp("d"))
+    server.open()
+    yield server
+    server.stop()
+
+
+def shell(folder: Path, script: str) -> int:
+    return subprocess.run(["bash", "-ec", f"PATH=$PATH:/sbin\n{script}"], cwd=folder, check=False).returncode
+
+
+def test_clevis_opens_a_disk_only_while_its_key_and_network_are_allowed(server: Server, tmp_path: Path) -> None:
+    added = server.disk("add", "web-1", "--allow", "127.0.0.1")
+    printed = dict(re.findall(r"^(address|thumbprint) +(\S+)$", added, re.MULTILINE))
+    pin = json.dumps({"url": printed["address"], "thp": printed["thumbprint"]})
+    assert re.search(r"^web-1 +Enabled +127.0.0.1 +never", server.disk("list"), re.MULTILINE)
+    # Without -y, clevis verifies the thumbprint.
+    binding = f"""
+        truncate --size 20M disk; printf recovery > passphrase
+        cryptsetup luksFormat --batch-mode --pbkdf pbkdf2 --pbkdf-force-iterations 1000 disk passphrase
+        clevis luks bind -d disk -k passphrase tang '{pin}'"""
+    assert shell(tmp_path, binding) == 0
+
+    def opens() -> bool:
+        test = "cryptsetup open --test-passphrase --key-slot 1 --key-file key disk"
+        return shell(tmp_path, f"clevis luks pass -d disk -s 1 > key\n{test}") == 0
+
+    # The signing key is needed only to bind.
+    kms = server.client_of("kms")
+    signing = kms.describe_key(KeyId="alias/disk-signing")["KeyMetadata"]["Arn"]
+    kms.disable_key(KeyId=signing)
+    try:
+        assert send(f"{printed['address']}/adv") == REFUSED
+        assert opens()
+    finally:
+        kms.enable_key(KeyId=signing)
+    server.disk("disable", "web-1")
+    assert not opens()
+    server.disk("enable", "web-1")
+    server.disk("allow", "web-1", "192.0.2.0/24", "2001:db8::/32")
+    assert not opens()
+    server.disk("allow", "web-1", "192.0.2.0/24", "127.0.0.0/8")
+    assert opens()
+
+    assert re.search(r"^web-1 .* \d{4}-\d\d-\d\dT", server.disk("list"), re.MULTILINE)
+    codes = [None, "DisabledException", "AccessDenied", None]
+    attempts = [
+        (address, code and code.replace("DeniedException", "Denied")) for address, code in server.unlocks("web-1")
+    ]
+    assert attempts[-4:] == [("127.0.0.1", code) for code in codes]
+
+
+def test_a_key_imported_from_tang_gives_the_answers_of_that_tang(server: Server, tmp_path: Path) -> None:
+    tang = DebianTang(tmp_path)
+    key = imported(server.client_of("kms"), "ECC_NIST_P521", "KEY_AGREEMENT", pkcs8(tang.private_key()))
+    address = server.add("imported", "--key", key)["Clevis"]["url"]
+    # Half of all coordinates begin with a zero byte.
+    for algorithm in ["sha256", "sha1"] * 4:
+        key_id, point = thumbprint(tang.key, algorithm), new_point()
+        status, answer = send(f"{address}/rec/{key_id}", point)
+        assert (status, json.loads(answer)) == (200, tang.recover(key_id, point))
+
+
+def test_bad_requests_reveal_nothing(server: Server) -> None:
+    address, other = (server.add(name)["Clevis"]["url"] for name in ("asked", "other"))
+    url, point = recovery_url(address), new_point()
+    absent = url.replace("/asked/", "/absent/")
+    for body in [point | {"y": point["x"]}, point | {"crv": "P-384"}, point | {"x": "AA"}, b"{", b"[" * 2000, b""]:
+        assert send(url, body) == send(absent, body) == (400, b""), body
+    assert send(absent, point) == REFUSED
+    assert send(url.replace(server.account, "999999999999"), point) == REFUSED
+    assert send(recovery_url(other).replace("/other/", "/asked/"), point) == REFUSED
+    assert send(url, point, STRANGER) == send(f"{address}/adv", source=STRANGER) == REFUSED
+    assert send(f"{address}/adv/{thumbprint(point)}") == send(url) == REFUSED
+    for header, status in [("Content-Length: 100000000", b"413"), ("Transfer-Encoding: chunked", b"411")]:
+        with socket.create_connection(("127.0.0.1", server.disk_port)) as connection:
+            connection.sendall(f"POST /{url.split('/', 3)[3]} HTTP/1.1\r\nHost: a\r\n{header}\r\n\r\n".encode())
+            assert connection.makefile("rb").readline().split()[1] == status
+    assert send(url, point)[0] == 200
+
+
+def test_a_machine_keeps_its_key_and_a_tag_exposes_no_other(server: Server) -> None:
+    kms, machine = server.client_of("kms"), server.add("kept")
+    address = machine["Clevis"]["url"]
+    url = recovery_url(address)
+    assert "already exists" in server.disk("add", "kept", "--allow", "127.0.0.1", status=1)
+    assert "another machine" in server.disk("add", "twin", "--allow", "::1", "--key", machine["KeyArn"], status=1)
+
+    kms.update_alias(AliasName="alias/disks/kept", TargetKeyId=server.add("second")["KeyArn"])
+    assert send(f"{address}/adv") == REFUSED
+    assert "move the alias back" in server.disk("disable", "kept", status=1)
+
+    tags = kms.list_resource_tags(KeyId=machine["KeyArn"])["Tags"]
+    unrelated = kms.create_key(KeySpec="ECC_NIST_P521", KeyUsage="KEY_AGREEMENT", Tags=tags)["KeyMetadata"]["Arn"]
+    kms.update_alias(AliasName="alias/disks/kept", TargetKeyId=unrelated)
+    assert send(recovery_url(address), new_point()) == REFUSED
+
+    kms.update_alias(AliasName="alias/disks/kept", TargetKeyId=machine["KeyArn"])
+    assert send(url, new_point())[0] == 200
+
+
+def test_a_flood_fills_neither_the_audit_log_nor_a_quota_nor_the_listener(server: Server) -> None:
+    url, point = recovery_url(server.add("flooded")["Clevis"]["url"]), new_point()
+    sources = [STRANGER, "127.0.0.1"] * 50
+    with ThreadPoolExecutor(8) as pool:
+        assert list(pool.map(lambda source: send(url, point, source)[0], sources)) == [404, 200] * 50
+    addresses = [address for address, _ in server.unlocks("flooded")]
+    assert (addresses.count(STRANGER), addresses.count("127.0.0.1")) == (10, 50)
+
+    _, files_max = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (files_max, files_max))
+    with contextlib.ExitStack() as idle:
+        # More than the listener accepts from all addresses together.
+        for _ in range(1100):
+            idle.enter_context(socket.create_connection(("127.0.0.1", server.disk_port), None, ("127.0.0.3", 0)))
+        assert send(url, point)[0] == 200
