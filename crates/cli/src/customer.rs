@@ -21,7 +21,7 @@ use crate::Failed;
 use crate::login::Login;
 pub(crate) use advice::Asked;
 pub(crate) use settings::{
-    Destination, credentials_of_environment, endpoint_of_environment, region_of_environment,
+    Destination, credentials_of_environment, redirecting_variable, region_of_environment,
 };
 use settings::{Settings, without_login};
 

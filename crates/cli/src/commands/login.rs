@@ -7,7 +7,7 @@ use std::process::Stdio;
 use strongroom_base::Secret;
 use strongroom_server::http::sign_in::PATH;
 
-use crate::customer::{Api, Destination, credentials_of_environment, endpoint_of_environment};
+use crate::customer::{Api, Destination, credentials_of_environment, redirecting_variable};
 use crate::login::Login;
 use crate::login::exchange::Peer;
 use crate::login::provider::{self, IdToken};
@@ -81,10 +81,9 @@ pub(crate) fn print_credentials(arguments: &ProcessArguments) -> Result<(), Fail
         )
         .into());
     }
-    // In the AWS CLI, these variables override the profile's endpoint.
-    if endpoint_of_environment().is_some_and(|other| !login.is_for(&other)) {
+    if let Some(name) = redirecting_variable(&login) {
         return Err(format!(
-            "your login is for {endpoint}; unset AWS_ENDPOINT_URL and AWS_ENDPOINT_URL_KMS"
+            "your login is for {endpoint}, but {name} selects another endpoint; unset it"
         )
         .into());
     }

@@ -20,6 +20,7 @@ const DEVELOPMENT: &str = "strongroom-data/aws.env";
 const DEVELOPMENT_BYTES_MAX: u64 = 4096;
 
 const ENDPOINT: [&str; 2] = ["AWS_ENDPOINT_URL_KMS", "AWS_ENDPOINT_URL"];
+const IGNORE_ENDPOINTS: &str = "AWS_IGNORE_CONFIGURED_ENDPOINT_URLS";
 const REGION: [&str; 2] = ["AWS_REGION", "AWS_DEFAULT_REGION"];
 const ACCESS_KEY_ID: &str = "AWS_ACCESS_KEY_ID";
 const SECRET_ACCESS_KEY: &str = "AWS_SECRET_ACCESS_KEY";
@@ -56,7 +57,10 @@ pub(crate) struct Destination {
 impl Destination {
     /// Consults the arguments, then the environment, then the previous login to the same endpoint.
     pub(crate) fn find(api: &Api, previous: Option<&Login>) -> Result<Self, Failed> {
-        let endpoint = api.endpoint_url.clone().or_else(endpoint_of_environment);
+        let endpoint = api
+            .endpoint_url
+            .clone()
+            .or_else(|| configured_endpoint(&variable));
         let endpoint = endpoint
             .or_else(|| Some(previous?.endpoint.clone()))
             .ok_or("no endpoint is set; pass --endpoint-url or set AWS_ENDPOINT_URL")?;
@@ -217,14 +221,22 @@ pub(crate) fn region_of_environment() -> Option<Region> {
     input::region(&REGION.iter().find_map(|name| variable(name))?).ok()
 }
 
-/// Returns the endpoint that is set in the environment.
-pub(crate) fn endpoint_of_environment() -> Option<String> {
-    configured_endpoint(&variable)
+/// Returns a variable that would make the AWS CLI call another endpoint than that of `login`.
+pub(crate) fn redirecting_variable(login: &Login) -> Option<&'static str> {
+    if ignores_endpoints(&variable) {
+        return Some(IGNORE_ENDPOINTS);
+    }
+    ENDPOINT
+        .into_iter()
+        .find(|name| variable(name).is_some_and(|url| !login.is_for(&url)))
+}
+
+fn ignores_endpoints(variable: &dyn Fn(&str) -> Option<String>) -> bool {
+    variable(IGNORE_ENDPOINTS).is_some_and(|text| text.eq_ignore_ascii_case("true"))
 }
 
 fn configured_endpoint(variable: &dyn Fn(&str) -> Option<String>) -> Option<String> {
-    let ignored = variable("AWS_IGNORE_CONFIGURED_ENDPOINT_URLS");
-    match ignored.is_some_and(|text| text.eq_ignore_ascii_case("true")) {
+    match ignores_endpoints(variable) {
         true => None,
         false => first(&ENDPOINT, variable),
     }
