@@ -26,7 +26,8 @@ STORED = """async (text) => {
     if (value instanceof CryptoKey) keys.push(value);
     return value instanceof Map ? [...value] : value;
   });
-  const sign = async (key) => [...new Uint8Array(await crypto.subtle.sign("HMAC", key, new TextEncoder().encode(text)))];
+  const bytes = new TextEncoder().encode(text);
+  const sign = async (key) => [...new Uint8Array(await crypto.subtle.sign("HMAC", key, bytes))];
   return { json, keys: await Promise.all(keys.map(async (key) => [key.extractable, await sign(key)])) };
 }"""
 CALL = """async ([operation, input]) => {
