@@ -2,6 +2,7 @@
 
 import contextlib
 import json
+import os
 import re
 import resource
 import socket
@@ -15,7 +16,7 @@ import pytest
 from importing import imported, pkcs8
 from pages import block, free_ports
 from secret_server import SecretServer
-from tang import DebianTang, new_point, recovery_url, send, thumbprint
+from tang import DebianTang, Jwk, new_point, recovery_url, send, thumbprint
 
 GUIDE = "docs/operations/disks.md"
 REFUSED = (404, b"")
@@ -32,7 +33,10 @@ class Server(SecretServer):
 
     def disk(self, *words: str, status: int = 0) -> str:
         keys = {"AWS_ACCESS_KEY_ID": self.root["AccessKeyId"], "AWS_SECRET_ACCESS_KEY": self.root["SecretAccessKey"]}
-        return self.run(self.program, "disk", *words, "--endpoint-url", self.endpoint, status=status, **keys)
+        command = [self.program, "disk", *words, "--endpoint-url", self.endpoint]
+        done = subprocess.run(command, env=os.environ | keys, capture_output=True, text=True, check=False)
+        assert done.returncode == status, done.stderr
+        return done.stderr if status else done.stdout
 
     def add(self, name: str, *options: str) -> dict[str, Any]:
         return dict(json.loads(self.disk("add", name, "--allow", "127.0.0.1", "--json", *options)))
@@ -91,10 +95,7 @@ def test_clevis_opens_a_disk_only_while_its_key_and_network_are_allowed(server: 
 
     assert re.search(r"^web-1 .* \d{4}-\d\d-\d\dT", server.disk("list"), re.MULTILINE)
     codes = [None, "DisabledException", "AccessDenied", None]
-    attempts = [
-        (address, code and code.replace("DeniedException", "Denied")) for address, code in server.unlocks("web-1")
-    ]
-    assert attempts[-4:] == [("127.0.0.1", code) for code in codes]
+    assert server.unlocks("web-1")[-4:] == [("127.0.0.1", code) for code in codes]
 
 
 def test_a_key_imported_from_tang_gives_the_answers_of_that_tang(server: Server, tmp_path: Path) -> None:
@@ -112,7 +113,8 @@ def test_bad_requests_reveal_nothing(server: Server) -> None:
     address, other = (server.add(name)["Clevis"]["url"] for name in ("asked", "other"))
     url, point = recovery_url(address), new_point()
     absent = url.replace("/asked/", "/absent/")
-    for body in [point | {"y": point["x"]}, point | {"crv": "P-384"}, point | {"x": "AA"}, b"{", b"[" * 2000, b""]:
+    bodies: list[Jwk | bytes] = [point | {"y": point["x"]}, point | {"crv": "P-384"}, point | {"x": "AA"}]
+    for body in [*bodies, b"{", b"[" * 2000, b""]:
         assert send(url, body) == send(absent, body) == (400, b""), body
     assert send(absent, point) == REFUSED
     assert send(url.replace(server.account, "999999999999"), point) == REFUSED

@@ -33,7 +33,7 @@ def crls(node: Node) -> str:
 def test_every_node_unlocks_a_disk_until_its_key_is_disabled(nodes: Nodes) -> None:
     node, point = nodes.followers()[0], new_point()
     keys = {"AWS_ACCESS_KEY_ID": nodes.root["AccessKeyId"], "AWS_SECRET_ACCESS_KEY": nodes.root["SecretAccessKey"]}
-    node.run(node.program, "disk", "add", "web", "--allow", "127.0.0.1", "--endpoint-url", node.endpoint, **keys)
+    node.run(node.program, "disk", "add", "web", "--allow", "127.0.0.1", status=0, **keys)
     kms = node.connect("kms")
     key = kms.describe_key(KeyId="alias/disks/web")["KeyMetadata"]
     path = f"/disks/{key['AWSAccountId']}/us-east-1/web"
