@@ -3,6 +3,7 @@
 import contextlib
 import json
 import os
+import os
 import re
 import resource
 import socket
@@ -107,6 +108,17 @@ def test_a_key_imported_from_tang_gives_the_answers_of_that_tang(server: Server,
         key_id, point = thumbprint(tang.key, algorithm), new_point()
         status, answer = send(f"{address}/rec/{key_id}", point)
         assert (status, json.loads(answer)) == (200, tang.recover(key_id, point))
+
+
+def test_only_a_development_server_unlocks_at_the_address_of_its_api(server: Server) -> None:
+    added = subprocess.check_output([server.program, "disk", "add", "tried", "--json"])
+    address = json.loads(added)["Clevis"]["url"]
+    assert address.startswith(os.environ["AWS_ENDPOINT_URL"])
+    assert send(recovery_url(address), new_point())[0] == 200
+    assert send(recovery_url(address), new_point(), STRANGER) == REFUSED
+
+    path = server.add("tried")["Clevis"]["url"].split("/", 3)[3]
+    assert send(f"{server.endpoint}/{path}/adv")[0] != 200
 
 
 def test_bad_requests_reveal_nothing(server: Server) -> None:

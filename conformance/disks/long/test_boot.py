@@ -18,7 +18,6 @@ from pathlib import Path
 
 import boto3
 import pytest
-from dev_server import running
 from pages import ROOT, process_group
 
 GUIDE = ROOT / "docs/operations/volumes.md"
@@ -27,8 +26,7 @@ UNIT = ROOT / "packaging/volume/strongroom-volume@.service"
 NAME = "booted"
 CONTENT = "written on the host"
 STEP_SECONDS_MAX = 600
-# What clevis prints after each request that fails.
-REFUSED = "Error communicating with"
+PROMPT = "Please unlock disk root"
 ROOT_MOUNTED = "Running /scripts/init-bottom"
 FAILURES = ("Kernel panic", "Failed to start", "Dependency failed", "report: failed")
 
@@ -81,22 +79,19 @@ class Console:
         self.descriptor = descriptor
         self.text = ""
 
-    def wait_for(self, wanted: str, count: int = 1) -> None:
-        deadline = time.monotonic() + STEP_SECONDS_MAX
-        while self.text.count(wanted) < count:
-            assert not any(failure in self.text for failure in FAILURES), self.text
-            ready, _, _ = select.select([self.descriptor], [], [], max(0, deadline - time.monotonic()))
-            assert ready and time.monotonic() < deadline, f"no {wanted!r} in time:\n{self.text}"
+    def read(self, seconds: float) -> None:
+        """Adds what the machine prints next, if it does so within `seconds`."""
+        if select.select([self.descriptor], [], [], seconds)[0]:
             printed = os.read(self.descriptor, 1 << 16)
-            assert printed, f"the machine stopped before {wanted!r}:\n{self.text}"
+            assert printed, f"the machine stopped:\n{self.text}"
             self.text += printed.decode(errors="replace")
+        assert not any(failure in self.text for failure in FAILURES), self.text
 
-
-@pytest.fixture(autouse=True)
-def server(tmp_path_factory: pytest.TempPathFactory, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
-    with running(tmp_path_factory.mktemp("b"), "--disks", "127.0.0.1:0") as endpoint:
-        monkeypatch.setenv("AWS_ENDPOINT_URL", endpoint)
-        yield
+    def wait_for(self, wanted: str) -> None:
+        deadline = time.monotonic() + STEP_SECONDS_MAX
+        while wanted not in self.text:
+            assert time.monotonic() < deadline, f"no {wanted!r} in time:\n{self.text}"
+            self.read(seconds=2)
 
 
 @pytest.mark.timeout(4 * STEP_SECONDS_MAX)
@@ -110,7 +105,13 @@ def test_a_machine_waits_for_its_key_then_boots_and_opens_a_volume(tmp_path: Pat
     disk("disable", NAME)
 
     with booted(image, [root, data, files]) as console:
-        console.wait_for(REFUSED, count=2)
+        console.wait_for(PROMPT)
+        deadline = time.monotonic() + STEP_SECONDS_MAX
+        while refusals() < 2:
+            assert time.monotonic() < deadline, f"the machine did not ask twice:\n{console.text}"
+            console.read(seconds=2)
+            # LookupEvents allows two calls a second.
+            time.sleep(1)
         assert ROOT_MOUNTED not in console.text
         disk("enable", NAME)
         console.wait_for(ROOT_MOUNTED)
@@ -126,12 +127,19 @@ def test_a_machine_waits_for_its_key_then_boots_and_opens_a_volume(tmp_path: Pat
         path.unlink()
 
 
+def refusals() -> int:
+    """Counts the unlocks that the disabled key refused. In the initramfs, clevis prints nothing about them."""
+    unlocks = [{"AttributeKey": "EventName", "AttributeValue": "DeriveSharedSecret"}]
+    events = boto3.client("cloudtrail").lookup_events(LookupAttributes=unlocks)["Events"]
+    return sum(json.loads(event["CloudTrailEvent"]).get("errorCode") == "DisabledException" for event in events)
+
+
 def bound_root(image: Path, folder: Path) -> Path:
     """Returns a copy of the root disk that clevis has bound to a new key."""
     root, advertisement = folder / "root.img", folder / "advertisement"
     shutil.copyfile(image / "root.img", root)
     # The machine's connections reach the server from loopback.
-    address = re.findall(r"http://[^\s\"']+", disk("add", NAME, "--allow", "127.0.0.0/8"))[0]
+    address = re.findall(r"http://[^\s\"']+", disk("add", NAME))[0]
     with urllib.request.urlopen(f"{address}/adv") as response:
         advertisement.write_bytes(response.read())
     pin = json.dumps({"url": from_machine(address), "adv": str(advertisement)})
