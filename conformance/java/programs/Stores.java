@@ -32,6 +32,7 @@ import javax.net.ssl.KeyManagerFactory;
 import javax.net.ssl.SSLContext;
 import javax.net.ssl.SSLSocket;
 import javax.net.ssl.TrustManagerFactory;
+import javax.security.auth.DestroyFailedException;
 
 /** The key store, with keys that keytool makes and a TLS server uses. */
 final class Stores {
@@ -140,9 +141,12 @@ final class Stores {
     private static void simultaneousStores(Provider hsm) throws Exception {
         CyclicBarrier start = new CyclicBarrier(2);
         List<Callable<Boolean>> programs = new ArrayList<>();
+        List<SecretKey> keys = new ArrayList<>();
         for (Provider provider : List.of(hsm, Fixtures.provider())) {
             KeyStore store = Fixtures.store(provider);
-            store.setKeyEntry("contested", Fixtures.aes(provider, Map.of()), null, null);
+            SecretKey key = Fixtures.aes(provider, Map.of());
+            keys.add(key);
+            store.setKeyEntry("contested", key, null, null);
             programs.add(() -> {
                 start.await();
                 try {
@@ -158,6 +162,10 @@ final class Stores {
         List<Future<Boolean>> stored = executor.invokeAll(programs);
         executor.shutdown();
         Check.that(!(stored.get(0).get() & stored.get(1).get()), "a duplicate label is reported");
+        // The HSM is shared, and a duplicate label would fail a later KeyManagerFactory.
+        for (SecretKey key : keys) {
+            key.destroy();
+        }
     }
 
     /** A logout, like the loss of an HSM, takes the unsaved keys with it. */
@@ -195,7 +203,9 @@ final class Stores {
         KeyStore rival = Fixtures.store(second);
         rival.setKeyEntry("Saved", Fixtures.aes(second, Map.of()), null, null);
         ByteArrayOutputStream file = new ByteArrayOutputStream();
+        SecretKey stale = (SecretKey) Fixtures.store(hsm).getKey("Saved", null);
         store.store(file, PASSWORD);
+        Check.fails(DestroyFailedException.class, "session key", stale::destroy);
         Check.fails(IOException.class, "another key", () -> rival.store(null, null));
         KeyStore third = Fixtures.store(Fixtures.provider());
         Check.that(third.getKey("Saved", null) != null, "store() makes token keys");

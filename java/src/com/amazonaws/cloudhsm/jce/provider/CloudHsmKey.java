@@ -63,8 +63,7 @@ public abstract class CloudHsmKey implements Key, Destroyable {
                 token.hsm().destroy(handle());
             }
         } catch (HsmException e) {
-            // A lost session key is gone, whereas a missing token key may only be unshared.
-            if (e.status() != Status.KEY_MISSING || attributes().flag(Pkcs11.CKA_TOKEN)) {
+            if (e.status() != Status.KEY_MISSING || mayStillExist()) {
                 throw Failures.caused(new DestroyFailedException(e.getMessage()), e);
             }
         }
@@ -129,6 +128,24 @@ public abstract class CloudHsmKey implements Key, Destroyable {
                     .map(spec -> Jdk.require(() -> Jdk.keyFactory(type).generatePrivate(spec)));
         } finally {
             SecretBuffer.wipe(encoded);
+        }
+    }
+
+    /**
+     * Tells whether a key whose handle is invalid may live on: a token key may only be unshared,
+     * and a key store may have saved a session key through another instance.
+     */
+    private boolean mayStillExist() throws DestroyFailedException {
+        if (attributes().flag(Pkcs11.CKA_TOKEN)) {
+            return true;
+        }
+        Attributes saved =
+                new Attributes().put(Pkcs11.CKA_TOKEN, true).put(Pkcs11.CKA_LABEL, label());
+        try {
+            return token.findKeys(saved).stream().map(token::key).anyMatch(
+                    key -> key.getClass() == getClass() && key.hashCode() == hashCode());
+        } catch (HsmException e) {
+            throw Failures.caused(new DestroyFailedException(e.getMessage()), e);
         }
     }
 

@@ -314,7 +314,9 @@ final class HsmKeyStore extends KeyStoreSpi {
     }
 
     private static IOException labelTaken(String alias) {
-        return new IOException("another key has taken the label " + alias + "; destroy() this one");
+        return new IOException(
+                "another key has taken the label " + alias
+                + "; destroy() this one, unless data depends on it");
     }
 
     /** Replaces a session key with a token key. */
