@@ -179,8 +179,9 @@ final class Stores {
         hsm.login(null, Fixtures.pin("user:1234"));
         SecretKey replacement = Fixtures.aes(hsm, Map.of(KeyAttribute.TOKEN, true));
         store.setKeyEntry("replaced", replacement, null, null);
-        Check.fails(IOException.class, "key lost", () -> store.store(null, null));
-        lost.destroy();
+        Check.fails(IOException.class, "deleteEntry", () -> store.store(null, null));
+        Check.fails(DestroyFailedException.class, "session key", lost::destroy);
+        store.deleteEntry("lost");
         store.store(null, null);
         Check.that(replacement.equals(store.getKey("replaced", null)), "the replacement stays");
     }

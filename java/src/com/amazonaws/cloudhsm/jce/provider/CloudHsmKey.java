@@ -17,7 +17,6 @@ import strongroom.jce.HsmException;
 import strongroom.jce.HsmObject;
 import strongroom.jce.Pkcs11;
 import strongroom.jce.SecretBuffer;
-import strongroom.jce.Status;
 
 /**
  * A key in the HSM. It cannot be serialized.
@@ -63,9 +62,7 @@ public abstract class CloudHsmKey implements Key, Destroyable {
                 token.hsm().destroy(handle());
             }
         } catch (HsmException e) {
-            if (e.status() != Status.KEY_MISSING || mayStillExist()) {
-                throw Failures.caused(new DestroyFailedException(e.getMessage()), e);
-            }
+            throw Failures.caused(new DestroyFailedException(e.getMessage()), e);
         }
         isDestroyed = true;
     }
@@ -128,24 +125,6 @@ public abstract class CloudHsmKey implements Key, Destroyable {
                     .map(spec -> Jdk.require(() -> Jdk.keyFactory(type).generatePrivate(spec)));
         } finally {
             SecretBuffer.wipe(encoded);
-        }
-    }
-
-    /**
-     * Tells whether a key whose handle is invalid may live on: a token key may only be unshared,
-     * and a key store may have saved a session key through another instance.
-     */
-    private boolean mayStillExist() throws DestroyFailedException {
-        if (attributes().flag(Pkcs11.CKA_TOKEN)) {
-            return true;
-        }
-        Attributes saved =
-                new Attributes().put(Pkcs11.CKA_TOKEN, true).put(Pkcs11.CKA_LABEL, label());
-        try {
-            return token.findKeys(saved).stream().map(token::key).anyMatch(
-                    key -> key.getClass() == getClass() && key.hashCode() == hashCode());
-        } catch (HsmException e) {
-            throw Failures.caused(new DestroyFailedException(e.getMessage()), e);
         }
     }
 

@@ -30,6 +30,7 @@ import strongroom.jce.Attributes;
 import strongroom.jce.HsmException;
 import strongroom.jce.HsmObject;
 import strongroom.jce.Pkcs11;
+import strongroom.jce.Status;
 
 /** The key store: the user's keys by label, and certificates from a file. Keys need no password. */
 final class HsmKeyStore extends KeyStoreSpi {
@@ -302,7 +303,9 @@ final class HsmKeyStore extends KeyStoreSpi {
             try {
                 persist(alias, key);
             } catch (HsmException e) {
-                throw new IOException("cannot store the key " + alias + ": " + e.getMessage(), e);
+                String remedy = e.status() == Status.KEY_MISSING ? "; call deleteEntry()" : "";
+                throw new IOException(
+                        "cannot store the key " + alias + ": " + e.getMessage() + remedy, e);
             }
             // Two programs can pass the first check together. The token key is left to the caller,
             // because a third may already have encrypted with it.
