@@ -120,6 +120,12 @@ def test_only_a_development_server_unlocks_at_the_address_of_its_api(server: Ser
     assert send(f"{server.endpoint}/{path}/adv")[0] != 200
 
 
+def test_the_first_machines_of_a_region_can_be_added_at_once(server: Server) -> None:
+    with ThreadPoolExecutor(3) as pool:
+        pins = list(pool.map(lambda name: server.add(name, "--region", "eu-west-1")["Clevis"], "abc"))
+    assert [send(f"{pin['url']}/adv/{pin['thp']}")[0] for pin in pins] == [200] * 3
+
+
 def test_bad_requests_reveal_nothing(server: Server) -> None:
     address, other = (server.add(name)["Clevis"]["url"] for name in ("asked", "other"))
     url, point = recovery_url(address), new_point()

@@ -4,9 +4,9 @@ use serde_json::{Value, json};
 use strongroom_service_disks::{ALIAS_PREFIX, NAME_TAG, NETWORKS_TAG, PRINCIPAL, SIGNING_ALIAS};
 
 use super::machine::{describe, tag, tags, text};
-use crate::Failed;
 use crate::commands::alias;
 use crate::customer::{Asked, Customer};
+use crate::{Failed, output};
 
 const SPEC: &str = "ECC_NIST_P521";
 const USAGE: &str = "KEY_AGREEMENT";
@@ -27,12 +27,7 @@ pub(super) fn add(
     }
     let existing = existing.map(|key| adopt(customer, name, key)).transpose()?;
     if !exists(SIGNING_ALIAS) {
-        let key = create(customer, "SIGN_VERIFY", "Signs advertisements for disks")?;
-        allow(customer, &key, "kms:Sign")
-            .and_then(|()| alias::create(customer, SIGNING_ALIAS, &key))
-            .map_err(|error| {
-                format!("the signing key {key} was created, but is unused: {error}")
-            })?;
+        create_signing_key(customer)?;
     }
     let key = match existing {
         Some(key) => key,
@@ -46,6 +41,22 @@ pub(super) fn add(
         .and_then(|()| customer.call(&Asked::about("TagResource", &key), &input))
         .and_then(|_| alias::create(customer, &alias, &key))
         .map_err(|error| format!("{name} was not added (repeat with --key {key}): {error}").into())
+}
+
+/// Of several commands that run at once, all use the key that gets the alias first.
+fn create_signing_key(customer: &mut Customer) -> Result<(), Failed> {
+    let key = create(customer, "SIGN_VERIFY", "Signs advertisements for disks")?;
+    let allowed = allow(customer, &key, "kms:Sign");
+    let Err(error) = allowed.and_then(|()| alias::create(customer, SIGNING_ALIAS, &key)) else {
+        return Ok(());
+    };
+    let unused = format!("the signing key {key} was created, but is unused: {error}");
+    match describe(customer, SIGNING_ALIAS) {
+        Ok(first) if text(&first, "Arn") == key => {}
+        Ok(_) => output::note(&format!("strongroom: warning: {unused}")),
+        Err(_) => return Err(unused.into()),
+    }
+    Ok(())
 }
 
 /// Returns the ARN of `key`, if it can become the key of the machine `name`.
