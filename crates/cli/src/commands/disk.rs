@@ -96,8 +96,10 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
                 [] => return Err("name the machine's network, as in --allow 192.0.2.0/24".into()),
                 networks => tag_value(networks)?,
             };
-            add::add(&mut customer, &target.name, &networks, key.as_deref())?;
-            show(&mut customer, &target.name, &url, *json)
+            let name = &target.name;
+            add::add(&mut customer, name, &networks, key.as_deref())?;
+            let added = format!("strongroom: {name} was added; run `strongroom disk show {name}`");
+            show(&mut customer, name, &url, *json).inspect_err(|_| output::note(&added))
         }
         Action::List { api, json } => list(&mut api.open()?, *json),
         Action::Show { target, json } => {
