@@ -10,6 +10,7 @@ from pathlib import Path
 import console_server
 import pytest
 import sso_provider
+from cluster import until
 from console_page import Console, check_accessible_in_light_and_dark_and_narrow, tab_to
 from console_server import DEVELOPMENT_ACCOUNT, Account, ConsoleServer
 from playwright.sync_api import Browser, Page, expect
@@ -82,6 +83,7 @@ def test_a_session_survives_a_reload_and_ends_in_all_tabs(console: Console, serv
     expect(tab.field("Role")).to_be_focused()
     assert "code" not in tab.page.url
     check_accessible_in_light_and_dark_and_narrow(tab)
+    tab.page.keyboard.press("ArrowDown")
     tab_to(tab, tab.button("Continue"))
     with tab.page.expect_event("close"):
         tab.page.keyboard.down("Enter")
@@ -95,13 +97,18 @@ def test_a_session_survives_a_reload_and_ends_in_all_tabs(console: Console, serv
     second.page.evaluate(WORKER, {"type": "call", "operation": "kms:CreateKey", "input": {}, "region": "us-east-1"})
     trail = Account(server, DEVELOPMENT_ACCOUNT).client("cloudtrail")
     attributes = [{"AttributeKey": "EventName", "AttributeValue": "CreateKey"}]
-    while not (events := trail.lookup_events(LookupAttributes=attributes)["Events"]):
-        second.page.wait_for_timeout(500)
-    assert ALICE in {json.loads(event["CloudTrailEvent"])["userIdentity"]["arn"] for event in events}
+    until(
+        lambda: trail.lookup_events(LookupAttributes=attributes)["Events"],
+        lambda events: ALICE in {json.loads(event["CloudTrailEvent"])["userIdentity"]["arn"] for event in events},
+    )
 
     second.choose_from_account_menu("Sign out")
     expect(console.heading).to_have_text("Sign in")
-    # The provider still has a session, but must ask again.
+    # The provider still has a session, but must ask again, even after someone else's session.
+    console.button("Continue as development root").click()
+    expect_role(console, "Root user")
+    console.shift_worker_clock(61)
+    console.page.evaluate(WORKER, {"type": "state"})
     expect(start(console).get_by_label("Name")).to_be_visible()
 
 
@@ -120,7 +127,9 @@ def test_only_the_same_person_gets_the_input_of_an_expired_session(console: Cons
         console.shift_worker_clock(0)
 
     expire()
-    choose(start(console), "admin")
+    tab = start(console)
+    expect(tab.get_by_label("Role")).to_have_value(f"arn:aws:iam::{DEVELOPMENT_ACCOUNT}:role/admin")
+    choose(tab, "admin")
     expect(console.field("Description")).to_have_value("typed before the end")
     expire()
     console.page.context.clear_cookies()
@@ -130,9 +139,10 @@ def test_only_the_same_person_gets_the_input_of_an_expired_session(console: Cons
 
 
 def test_groups_decide_the_roles_and_a_sign_out_cancels_pending_sign_ins(console: Console) -> None:
-    expect_failure(log_in(start(console), "guest"), f"No role is offered to the groups of {MARKUP}")
-    console.page.context.clear_cookies()
-    log_in(start(console), "bob")
+    tab = log_in(start(console), "guest")
+    expect(tab.get_by_role("alert")).to_contain_text(f"No role is offered to the groups of {MARKUP}")
+    tab.get_by_role("button", name="Try again").click()
+    log_in(tab, "bob")
     expect_role(console, "viewer")
     console.page.context.clear_cookies()
     pending = console.page.context.new_page()

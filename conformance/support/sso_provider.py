@@ -21,7 +21,7 @@ PEOPLE = {
     "guest": {"email": MARKUP, "groups": []},
 }
 # The group and the permissions of each role.
-ROLES = {"admin": ("admins", "*"), "viewer": ("staff", "kms:List*")}
+ROLES = {"viewer": ("staff", "kms:List*"), "admin": ("admins", "*")}
 
 
 class Provider:

@@ -4,12 +4,14 @@
 import { connect, request } from "./api/worker.js";
 import { route } from "./app/router.js";
 import { frame } from "./app/sign-in.js";
-import { button, submitButton } from "./ui/buttons.js";
+import { button, linkButton, submitButton } from "./ui/buttons.js";
 import { note } from "./ui/content.js";
 import { h } from "./ui/dom.js";
 import { field, select } from "./ui/fields.js";
 import { form } from "./ui/form.js";
 import { problem } from "./ui/problem.js";
+
+const RETRY = "?retry";
 
 async function start() {
   const query = location.search;
@@ -17,7 +19,8 @@ async function start() {
   history.replaceState(null, "", location.pathname);
   show("Signing in", note("Waiting for the identity provider."));
   await connect(() => {});
-  if (!query) return location.replace(await request({ type: "beginSso" }));
+  const isRetry = query === RETRY;
+  if (!query || isRetry) return location.replace(await request({ type: "beginSso", isRetry }));
   /** @type {RoleOffer} */
   const offer = await request({ type: "redeemSso", query });
   return offer.roles.length === 1 ? assume(offer, offer.roles[0]) : showRoles(offer);
@@ -25,7 +28,10 @@ async function start() {
 
 /** @param {RoleOffer} offer */
 function showRoles(offer) {
-  const role = select(offer.roles.map((arn) => [arn, `${arn.split("/").at(-1)} (${arn.split(":")[4]})`]));
+  const role = select(
+    offer.roles.map((arn) => [arn, `${arn.split("/").at(-1)} (${arn.split(":")[4]})`]),
+    offer.previousRole,
+  );
   const content = [note(`You are signing in as ${offer.person}.`), field("Role", role)];
   show("Choose a role", form({ content, actions: submitButton("Continue"), submit: () => assume(offer, role.value) }));
   role.focus();
@@ -51,7 +57,7 @@ function show(title, content) {
 }
 
 start().catch((error) => {
-  const retry = button("Try again", () => location.reload());
-  show("Sign-in failed", problem(error, retry));
+  const retry = button("Try again", () => location.replace(RETRY));
+  show("Sign-in failed", problem(error, [retry, linkButton("Open the console", "/")]));
   retry.focus();
 });

@@ -43,10 +43,13 @@ interface RoleOffer {
   id: string;
   person: string;
   roles: string[];
+  /** The role of the session that expired. */
+  previousRole?: string;
 }
 
 type WorkerRequest =
-  | { type: "state" | "signOut" | "leaveRole" | "beginSso" }
+  | { type: "state" | "signOut" | "leaveRole" }
+  | { type: "beginSso"; isRetry: boolean }
   | { type: "redeemSso"; query: string }
   | { type: "finishSso"; id: string; roleArn: string; region: string }
   | { type: "call"; operation: Operation; input: object; region: string }

@@ -34,7 +34,7 @@ export function signInPage({ development, signIn }, ended) {
       h(
         "div",
         { role: "alert" },
-        notice("warning", ENDINGS[ended], "Sign in again as the same person to continue with your unsaved input."),
+        notice("warning", ENDINGS[ended], "Sign in again with the same identity to keep your unsaved input."),
       ),
     signIn && ssoLink(signIn),
     development && developmentForm(development),

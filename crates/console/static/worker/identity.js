@@ -38,7 +38,7 @@ export async function withToken({ roleArn, token, region }) {
   const input = { RoleArn: roleArn, RoleSessionName: sessionName(claimsOf(token)), WebIdentityToken: token };
   const response = await send(undefined, region, "sts:AssumeRoleWithWebIdentity", input);
   const owner = `${response.Provider} ${response.SubjectFromWebIdentityToken}`;
-  return { credentials: await temporary(response), arn: response.AssumedRoleUser.Arn, owner };
+  return { credentials: await temporary(response), arn: response.AssumedRoleUser.Arn, owner, roleArn };
 }
 
 /**

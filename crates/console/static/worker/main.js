@@ -3,7 +3,6 @@
 import { ApiError } from "../api/error.js";
 import { withAccessKey, withToken } from "./identity.js";
 import * as session from "./session.js";
-import * as sso from "./sso.js";
 
 const scope = /** @type {SharedWorkerGlobalScope} */ (/** @type {unknown} */ (self));
 const restored = session.restore();
@@ -34,11 +33,11 @@ async function handle(request) {
     case "signInWithToken":
       return session.begin(withToken(request), request.region);
     case "beginSso":
-      return session.beginSso();
+      return session.beginSso(request.isRetry);
     case "redeemSso":
-      return sso.redeem(request.query);
+      return session.redeemSso(request.query);
     case "finishSso":
-      return session.begin(withToken({ ...request, token: sso.tokenOf(request.id) }), request.region);
+      return session.finishSso(request);
     case "switchRole":
       return session.switchRole(request);
     case "leaveRole":

@@ -2,7 +2,7 @@
 
 import { ApiError, hasCode } from "../api/error.js";
 import { kindOf } from "../api/operations.js";
-import { withRole } from "./identity.js";
+import { withRole, withToken } from "./identity.js";
 import { send } from "./request.js";
 import { SESSION_SECONDS } from "./sigv4.js";
 import * as sso from "./sso.js";
@@ -14,11 +14,15 @@ const tabs = new BroadcastChannel("session");
 
 /** @type {{ source: SignedIn, role?: SignedIn, interruptedRole?: string, expires: number } | undefined} */
 let active;
-/** @type {{ reason: SessionState["ended"], owner: string, sourceArn: string, roleArn?: string } | undefined} */
+/**
+ * @type {{ reason: SessionState["ended"], owner: string, sourceArn: string, sourceRoleArn?: string, roleArn?: string }
+ *   | undefined}
+ */
 let previous;
 let timer = 0;
 /** Counts sign-ins and sign-outs, each of which cancels the sign-ins that are under way. */
 let generation = 0;
+/** Lasts until the next single sign-on, because no other sign-in replaces the provider's own session. */
 let hasSignedOut = false;
 
 /** Continues the session of an earlier worker. */
@@ -29,12 +33,28 @@ export async function restore() {
   scheduleExpiry();
 }
 
-/** After a sign-out, the provider's own session must not sign the next person in as the last one. */
-export async function beginSso() {
+/**
+ * After a sign-out, the provider's own session must not sign the next person in as the last one.
+ * @param {boolean} isRetry Lets a person who was refused use another account.
+ */
+export async function beginSso(isRetry) {
   const started = generation;
-  const url = await sso.begin(hasSignedOut ? { prompt: "login" } : {});
+  const url = await sso.begin(hasSignedOut || isRetry ? { prompt: "login" } : {});
   requireGeneration(started);
   return url;
+}
+
+/**
+ * @param {string} query
+ * @returns {Promise<RoleOffer>}
+ */
+export async function redeemSso(query) {
+  return { ...(await sso.redeem(query)), previousRole: previous?.sourceRoleArn };
+}
+
+/** @param {Extract<WorkerRequest, { type: "finishSso" }>} request */
+export function finishSso({ id, roleArn, region }) {
+  return begin(withToken({ roleArn, region, token: sso.tokenOf(id) }), region, { isSso: true });
 }
 
 /** @returns {SessionState} */
@@ -64,7 +84,7 @@ export function state() {
  * @param {Promise<SignedIn>} signingIn
  * @param {string} region
  */
-export async function begin(signingIn, region) {
+export async function begin(signingIn, region, { isSso = false } = {}) {
   const started = generation;
   const source = await signingIn;
   const roleArn = previous?.owner === source.owner && previous.sourceArn === source.arn ? previous.roleArn : undefined;
@@ -74,7 +94,7 @@ export async function begin(signingIn, region) {
   cancelSignIns();
   active = { source, role, interruptedRole: role ? undefined : roleArn, expires: Date.now() + SESSION_SECONDS * 1000 };
   previous = undefined;
-  hasSignedOut = false;
+  if (isSso) hasSignedOut = false;
   scheduleExpiry();
   await publish();
 }
@@ -127,7 +147,8 @@ function requireSession() {
 function end(reason) {
   if (!active) return;
   const { source, role, interruptedRole } = active;
-  previous = { reason, owner: source.owner, sourceArn: source.arn, roleArn: role?.roleArn ?? interruptedRole };
+  const roleArn = role?.roleArn ?? interruptedRole;
+  previous = { reason, owner: source.owner, sourceArn: source.arn, sourceRoleArn: source.roleArn, roleArn };
   active = undefined;
   publish();
 }

@@ -110,7 +110,10 @@ export function cancelAll() {
 function find(state) {
   const attempt = attempts.get(state);
   if (attempt && Date.now() < attempt.expires) return attempt;
-  throw failure("This sign-in has an unknown state: it expired, was cancelled, or did not start in this browser.");
+  throw failure(
+    "This sign-in has an unknown state: it expired, was cancelled, or did not start in this browser. " +
+      "The console must stay open in another tab while you sign in.",
+  );
 }
 
 /**
