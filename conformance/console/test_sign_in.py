@@ -84,6 +84,23 @@ def test_tabs_share_a_session_whose_secret_is_never_stored(console: Console, acc
     assert console.page.evaluate(STORED, "")["keys"] == []
 
 
+def test_a_response_that_arrives_after_the_sign_out_is_not_shown(console: Console, account: Account) -> None:
+    account.iam.create_user(UserName="alice")
+    console.sign_in(account.root)
+    console.run_in_worker("""
+        const [gate, send] = [Promise.withResolvers(), fetch];
+        self.release = gate.resolve;
+        self.fetch = (...input) => gate.promise.then(() => send(...input));
+    """)
+    call = ["iam:CreateAccessKey", {"UserName": "alice"}]
+    console.page.evaluate(f"(call) => {{ window.outcome = ({CALL})(call) }}", call)
+    console.choose_from_account_menu("Sign out")
+    expect(console.heading).to_have_text("Sign in")
+    console.run_in_worker("release()")
+    assert console.page.evaluate("window.outcome") == "ExpiredToken"
+    assert account.iam.list_access_keys(UserName="alice")["AccessKeyMetadata"]
+
+
 def test_an_mfa_code_satisfies_policies_that_require_it(console: Console, account: Account) -> None:
     user = account.user(
         "alice", allow("iam:*"), allow("kms:*", Condition={"Bool": {"aws:MultiFactorAuthPresent": "true"}})

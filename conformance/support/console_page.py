@@ -139,6 +139,9 @@ class Console:
 
     def shift_worker_clock(self, minutes: int) -> None:
         """Shifts the clock by which the shared worker signs and expires. Playwright's clock covers only pages."""
+        self.run_in_worker(f"self.realNow ??= Date.now; Date.now = () => realNow() + {minutes * 60_000}")
+
+    def run_in_worker(self, expression: str) -> None:
         context = self.page.context
         assert context.browser
         own = context.new_cdp_session(self.page).send("Target.getTargetInfo")["targetInfo"]["browserContextId"]
@@ -146,7 +149,6 @@ class Console:
         targets = devtools.send("Target.getTargets")["targetInfos"]
         [worker] = (each for each in targets if (each["type"], each["browserContextId"]) == ("shared_worker", own))
         session = devtools.send("Target.attachToTarget", {"targetId": worker["targetId"]})["sessionId"]
-        expression = f"self.realNow ??= Date.now; Date.now = () => realNow() + {minutes * 60_000}"
         message = {"id": 1, "method": "Runtime.evaluate", "params": {"expression": expression}}
         replies: list[object] = []
         devtools.on("Target.receivedMessageFromTarget", lambda reply: replies.append(reply))

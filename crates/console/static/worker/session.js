@@ -126,7 +126,10 @@ export async function call({ operation, input, region }) {
   }
   const session = requireSession();
   try {
-    return await send((session.role ?? session.source).credentials, region, operation, input);
+    const response = await send((session.role ?? session.source).credentials, region, operation, input);
+    // The tab would show it, even a new access key, to whoever uses the browser now.
+    if ((active?.source ?? previous)?.owner === session.source.owner) return response;
+    throw new ApiError({ code: "ExpiredToken", message: "The session ended before the response arrived." });
   } catch (error) {
     if (session === active && hasCode(error, /^ExpiredToken/)) end("expired");
     // IAM and the access explanations reject valid temporary credentials that lack MFA. IAM does so with another code,
