@@ -64,7 +64,7 @@ set -e
 trap 'echo "report: failed"' EXIT
 echo "report: root on $(findmnt --noheadings --output SOURCE /), $(cryptsetup status root | grep -o LUKS2)"
 echo "report: data on $(findmnt --noheadings --output SOURCE /srv/data), $(cat /srv/data/content)"
-systemd-run --quiet --no-block --property DefaultDependencies=no /bin/sh -c '
+systemd-run --quiet --no-block --description stop --property DefaultDependencies=no /bin/sh -c '
     systemctl stop strongroom-volume@data.service
     echo "report: mapped after the stop:" $(dmsetup info --columns --noheadings --options name)
     echo "report: end"'
