@@ -15,8 +15,10 @@ import javax.crypto.spec.GCMParameterSpec;
 
 /** A million operations, including failed and abandoned ones, leave nothing behind. */
 final class Leaks {
-    private static final int OPERATIONS_PER_ROUND = 10;
-    private static final int ROUNDS = 1_000_000 / OPERATIONS_PER_ROUND;
+    /** Generating, wrapping and destroying a key each wait for the audit log's disk. */
+    private static final int KEYS = 2_000;
+    private static final int OPERATIONS_PER_ROUND = 4;
+    private static final int ROUNDS_PER_KEY = 1_000_000 / KEYS / OPERATIONS_PER_ROUND;
     /** Less than nine bytes for each operation. */
     private static final long GROWTH_KIB_MAX = 8 * 1024;
 
@@ -25,10 +27,10 @@ final class Leaks {
     public static void main(String[] args) throws Exception {
         Provider hsm = Fixtures.provider();
         KeyPair pair = KeyPairGenerator.getInstance("EC", hsm).generateKeyPair();
-        run(hsm, pair, ROUNDS / 5);
+        run(hsm, pair, KEYS / 10);
         long resident = residentKib();
         long descriptors = descriptors();
-        run(hsm, pair, ROUNDS);
+        run(hsm, pair, KEYS);
         long growth = residentKib() - resident;
         System.out.println("resident memory grew by " + growth + " KiB");
         Check.that(growth < GROWTH_KIB_MAX, "native memory");
@@ -36,24 +38,30 @@ final class Leaks {
         Check.that(Fixtures.store(hsm).getKeys(new KeyAttributesMap()).size() == 2, "keys");
     }
 
-    private static void run(Provider hsm, KeyPair pair, int rounds) throws Exception {
+    private static void run(Provider hsm, KeyPair pair, int keys) throws Exception {
         byte[] message = new byte[256];
         Signature ecdsa = Signature.getInstance("SHA256withECDSA", hsm);
-        for (int round = 0; round < rounds; round++) {
+        for (int count = 0; count < keys; count++) {
             SecretKey key = Fixtures.aes(hsm, Map.of());
-            Fixtures.roundTrip(hsm, key, message);
-            Fixtures.cipher(hsm, "AES/CBC/NoPadding", Cipher.ENCRYPT_MODE, key, null)
-                    .update(message);
-            Cipher gcm = Fixtures.cipher(
-                    hsm, Fixtures.GCM, Cipher.DECRYPT_MODE, key,
-                    new GCMParameterSpec(128, message, 0, 12));
-            Check.fails(AEADBadTagException.class, "", () -> gcm.doFinal(message));
+            for (int round = 0; round < ROUNDS_PER_KEY; round++) {
+                useCiphers(hsm, key, message);
+            }
             Fixtures.cipher(hsm, "AESWrap/ECB/NoPadding", Cipher.WRAP_MODE, key, null).wrap(key);
             Fixtures.verifies(
                     ecdsa, pair.getPublic(), message,
                     Fixtures.sign(ecdsa, pair.getPrivate(), message));
             key.destroy();
         }
+    }
+
+    /** Two operations succeed, one is abandoned, and one fails. */
+    private static void useCiphers(Provider hsm, SecretKey key, byte[] message) throws Exception {
+        Fixtures.roundTrip(hsm, key, message);
+        Fixtures.cipher(hsm, "AES/CBC/NoPadding", Cipher.ENCRYPT_MODE, key, null).update(message);
+        Cipher gcm = Fixtures.cipher(
+                hsm, Fixtures.GCM, Cipher.DECRYPT_MODE, key,
+                new GCMParameterSpec(128, message, 0, 12));
+        Check.fails(AEADBadTagException.class, "", () -> gcm.doFinal(message));
     }
 
     private static long residentKib() throws IOException {
