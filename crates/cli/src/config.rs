@@ -17,6 +17,7 @@ use crate::config_paths::{place_file, place_folder};
 use crate::delivery::Configured;
 use crate::input::fields;
 use crate::server::LogFormat;
+use crate::sign_in::{self, SignIn};
 use crate::{
     Failed, cluster, documents, rotation_functions, secret_source, tokens, webhooks, xks_endpoints,
     xks_proxy,
@@ -217,7 +218,23 @@ pub(crate) struct IdentityProvider {
     #[serde(deserialize_with = "fields::trimmed_list")]
     pub(crate) audiences: Vec<String>,
     /// Single sign-on with this provider.
-    pub(crate) sign_in: Option<crate::sign_in::Configured>,
+    pub(crate) sign_in: Option<sign_in::Configured>,
+}
+
+/// Returns the settings of the provider that has an `[oidc.sign_in]` table, if any.
+pub(crate) fn sign_in_of(providers: &[IdentityProvider]) -> Result<Option<SignIn>, Failed> {
+    let mut tables = providers
+        .iter()
+        .filter_map(|provider| Some((provider, provider.sign_in.as_ref()?)));
+    match (tables.next(), tables.next()) {
+        (None, _) => Ok(None),
+        (Some((provider, table)), None) => {
+            SignIn::new(&provider.issuer, &provider.audiences, table)
+                .map(Some)
+                .map_err(|reason| format!("[oidc.sign_in]: {reason}").into())
+        }
+        (Some(_), Some(_)) => Err("only one [[oidc]] provider may have [oidc.sign_in]".into()),
+    }
 }
 
 /// The file of `strongroom dev --oidc`: the `[[oidc]]` tables of a configuration.

@@ -8,7 +8,6 @@ use serde::{Deserialize, Serialize};
 use strongroom_base::id::AccountId;
 
 use crate::Failed;
-use crate::config::IdentityProvider;
 use crate::input::fields;
 
 const ROLES_MAX: usize = 100;
@@ -51,22 +50,13 @@ pub(crate) struct SignIn {
 }
 
 impl SignIn {
-    /// Returns the settings of the provider that has the table, if any.
-    pub(crate) fn configured(providers: &[IdentityProvider]) -> Result<Option<Self>, Failed> {
-        let mut tables = providers
-            .iter()
-            .filter_map(|provider| Some((provider, provider.sign_in.as_ref()?)));
-        match (tables.next(), tables.next()) {
-            (None, _) => Ok(None),
-            (Some((provider, table)), None) => Self::new(provider, table)
-                .map(Some)
-                .map_err(|reason| format!("[oidc.sign_in]: {reason}").into()),
-            (Some(_), Some(_)) => Err("only one [[oidc]] provider may have [oidc.sign_in]".into()),
-        }
-    }
-
-    fn new(provider: &IdentityProvider, table: &Configured) -> Result<Self, Failed> {
-        if !provider.audiences.contains(&table.client_id) {
+    /// Checks the table of the provider with this `issuer` and these `audiences`.
+    pub(crate) fn new(
+        issuer: &str,
+        audiences: &[String],
+        table: &Configured,
+    ) -> Result<Self, Failed> {
+        if !audiences.contains(&table.client_id) {
             return Err("add client_id to the audiences of its [[oidc]] table".into());
         }
         if table.roles.is_empty() || table.roles.len() > ROLES_MAX {
@@ -83,14 +73,14 @@ impl SignIn {
             return Err("scopes must include openid".into());
         }
         // OpenID Connect Discovery §4.1.
-        let base = provider.issuer.trim_end_matches('/');
+        let base = issuer.trim_end_matches('/');
         let standard = format!("{base}/.well-known/openid-configuration");
         let discovery_url = table.discovery_url.clone().unwrap_or(standard);
         secure_origin(&discovery_url).map_err(|reason| format!("discovery_url {reason}"))?;
         let label = table.label.as_deref().unwrap_or("single sign-on");
         let groups_claim = table.groups_claim.as_deref().unwrap_or("groups");
         Ok(Self {
-            issuer: provider.issuer.clone(),
+            issuer: issuer.to_owned(),
             client_id: table.client_id.clone(),
             label: label.to_owned(),
             discovery_url,

@@ -32,7 +32,6 @@ use crate::output::Standard;
 use crate::retention::RetentionArguments;
 use crate::s3_process::{S3Process, Sockets};
 use crate::server::Addresses;
-use crate::sign_in::SignIn;
 use crate::{
     Failed, config, console, data_folder, input, ownership, pkcs11, rotation_functions, seed,
     server, tokens, webhooks, xks_endpoints,
@@ -161,7 +160,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
 async fn start(arguments: &Arguments, env: Env, data: &Path) -> Result<(), Failed> {
     let attestation_roots = server::attestation_roots(arguments.attestation_roots.as_deref())?;
     let providers = config::read_identity_providers(arguments.oidc.as_deref())?;
-    let sign_in = SignIn::configured(&providers)?;
+    let sign_in = config::sign_in_of(&providers)?;
     let identity_providers = KeySets::read(providers)?.providers()?;
     let faults = arguments.faults.as_deref().map(config::read_faults);
     let (faults, now) = (faults.transpose()?, arguments.now.as_deref());

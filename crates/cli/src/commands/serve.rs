@@ -33,7 +33,6 @@ use crate::key_sets::KeySets;
 use crate::secret_source::Sources;
 use crate::secret_source::errand::{ByErrand, Reload};
 use crate::server::Addresses;
-use crate::sign_in::SignIn;
 use crate::{
     Failed, config, console, data_folder, operator, output, ownership, ports, retention,
     rotation_functions, server, tokens, webhooks, xks_endpoints, xks_proxy,
@@ -75,7 +74,7 @@ async fn start(path: &Path, mut config: Config) -> Result<(), Failed> {
     let mut renewals = certificates::reports(&config);
     renewals.extend(node::credential_report(&config));
     renewals.extend(certificate.clone().map(|it| it.renewal(notice)));
-    let sign_in = SignIn::configured(&config.oidc)?;
+    let sign_in = config::sign_in_of(&config.oidc)?;
     let key_sets = KeySets::read(std::mem::take(&mut config.oidc))?;
     let sources = config.unseal_sources()?;
     let next = next(path, &sources);

@@ -1,5 +1,5 @@
 use super::SignIn;
-use crate::config::IdentityProvider;
+use crate::config::{IdentityProvider, sign_in_of};
 
 const PROVIDER: &str = r#"
 issuer = "https://idp.example.com/realms/staff/"
@@ -15,7 +15,7 @@ fn configured(tables: &[&str]) -> Result<Option<SignIn>, String> {
         .iter()
         .map(|table| toml::from_str(table).unwrap())
         .collect();
-    SignIn::configured(&providers).map_err(|error| error.to_string())
+    sign_in_of(&providers).map_err(|error| error.to_string())
 }
 
 #[test]

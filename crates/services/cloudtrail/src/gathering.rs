@@ -16,7 +16,7 @@ use strongroom_core::nodes::{Message, NodeId, Nodes};
 use strongroom_core::storage::records::{Millis, text};
 
 use crate::history::{Cursor, Found, Lookups, NotRead, Page, Query, decode_token, encode_token};
-use crate::search::log_recent_changes;
+use crate::recent_changes::log_recent_changes;
 
 /// Tells this token from that of a single server.
 const FORMAT: u8 = 2;

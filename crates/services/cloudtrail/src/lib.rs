@@ -36,6 +36,7 @@ pub(crate) mod lists;
 pub(crate) mod logging;
 pub(crate) mod public_keys;
 mod queries;
+mod recent_changes;
 pub mod records;
 pub mod search;
 pub(crate) mod selectors;
@@ -45,7 +46,10 @@ pub(crate) mod trails;
 /// The operations of CloudTrail.
 pub static DEFINITION: Definition = Definition {
     serve_nodes: gathering::register,
-    start: search::start,
+    start: |kms| {
+        recent_changes::register(kms);
+        tokio::spawn(history::maintain_index(std::sync::Arc::downgrade(kms)));
+    },
     ..Definition::new(&SERVICE, &[OPERATIONS])
 };
 

@@ -1,8 +1,5 @@
 //! SearchEvents, of Strongroom's own API: the events of LookupEvents, by several filters at once.
 
-use std::sync::{Arc, OnceLock, Weak};
-use std::time::Duration;
-
 use strongroom_audit::cloudtrail::{Filter, OutcomeFilter};
 use strongroom_aws::cloudtrail::EventsList;
 use strongroom_aws::error::{KmsException, Refusal};
@@ -11,36 +8,17 @@ use strongroom_aws::strongroom::{
 };
 use strongroom_aws::text::cloudtrail as text;
 use strongroom_core::access::authorize::{Authorized, Operation, Target};
-use strongroom_core::audit::outbox;
 use strongroom_core::call::Call;
 use strongroom_core::failure::Failure;
-use strongroom_core::kms::Kms;
 use strongroom_core::threads::aside::aside;
-use tokio::sync::Mutex;
 
 use crate::events::{RESULTS_MAX, check_attribute, not_read, query_between, shown};
 use crate::gathering::{self, Cursors};
-use crate::history::{Cursor, Lookups, Query, maintain_index};
-
-/// How long a search waits for the records of recent changes.
-const OUTBOX_WAIT_MAX: Duration = Duration::from_secs(1);
+use crate::history::{Cursor, Lookups, Query};
+use crate::recent_changes::log_recent_changes;
 
 /// The operation. A page may be empty and still have a marker.
 pub struct SearchEvents;
-
-/// Lets searches empty the outbox in a task that can outlast their call, one at a time.
-#[derive(Default)]
-struct OutboxMover {
-    kms: OnceLock<Weak<Kms>>,
-    turn: Arc<Mutex<()>>,
-}
-
-/// Prepares searches, and starts the indexer.
-pub(crate) fn start(kms: &Arc<Kms>) {
-    let mover = kms.extensions.get::<OutboxMover>();
-    mover.kms.get_or_init(|| Arc::downgrade(kms));
-    tokio::spawn(maintain_index(Arc::downgrade(kms)));
-}
 
 impl Operation for SearchEvents {
     type Input = SearchEventsRequest;
@@ -112,27 +90,6 @@ impl Operation for SearchEvents {
             is_incomplete: is_incomplete.then_some(IsIncomplete(true)),
         })
     }
-}
-
-/// Moves the records of changes to the log, unless the store or the disk stalls or fails. The timers
-/// then retry and report it.
-pub(crate) async fn log_recent_changes(kms: &Kms) {
-    let mover = kms.extensions.get::<OutboxMover>();
-    let kms = mover.kms.get().and_then(Weak::upgrade);
-    let Some(kms) = kms.filter(|kms| kms.is_current()) else {
-        return;
-    };
-    let turn = Arc::clone(&mover.turn);
-    let moving = async move {
-        let turn = turn.lock_owned().await;
-        // In a task of its own, because a move that is cancelled halfway would repeat records.
-        let task = tokio::spawn(async move {
-            let _turn = turn;
-            outbox::empty(&kms, &kms.audit, &kms.outbox).await.is_ok()
-        });
-        task.await
-    };
-    let _ = tokio::time::timeout(OUTBOX_WAIT_MAX, moving).await;
 }
 
 fn filter(input: &SearchEventsRequest) -> Filter {
