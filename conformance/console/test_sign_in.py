@@ -8,6 +8,7 @@ from pathlib import Path
 
 import console_server
 import identity_provider
+from cluster import until
 from console_page import Console, opened
 from console_server import Account, Json, allow, deny, policy
 from cryptography.hazmat.primitives import hashes
@@ -99,6 +100,29 @@ def test_a_response_that_arrives_after_the_sign_out_is_not_shown(console: Consol
     console.run_in_worker("release()")
     assert console.page.evaluate("window.outcome") == "ExpiredToken"
     assert account.iam.list_access_keys(UserName="alice")["AccessKeyMetadata"]
+
+
+def test_a_new_access_key_does_not_appear_on_the_sign_in_page(console: Console, account: Account) -> None:
+    account.iam.create_user(UserName="alice")
+    console.sign_in(account.root, "users/alice?tab=credentials")
+    console.click("Create access key")
+    form = console.dialog.locator("form").element_handle()
+    console.run_in_worker("""
+        const [gate, send] = [Promise.withResolvers(), fetch];
+        self.release = gate.resolve;
+        self.fetch = (...input) => send(...input).then((response) => gate.promise.then(() => response));
+    """)
+    console.button("Create access key").click()
+    [key] = until(lambda: account.iam.list_access_keys(UserName="alice")["AccessKeyMetadata"], bool)
+    console.shift_worker_clock(61)
+    assert console.page.evaluate(CALL, ["kms:ListKeys", {}]) == "ExpiredToken"
+    expect(console.heading).to_have_text("Sign in")
+    console.run_in_worker("release()")
+    until(lambda: form.get_attribute("aria-busy"), lambda busy: busy is None)
+    assert key["AccessKeyId"] not in console.page.content()
+    console.shift_worker_clock(0)
+    console.submit_credentials(account.root)
+    expect(console.dialog).to_contain_text(key["AccessKeyId"])
 
 
 def test_an_mfa_code_satisfies_policies_that_require_it(console: Console, account: Account) -> None:

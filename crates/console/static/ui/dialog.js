@@ -6,7 +6,7 @@ import { reload, route } from "../app/router.js";
 import { button, iconButton, submitButton } from "./buttons.js";
 import { codeBlock, disclosure } from "./content.js";
 import { fill, h, uniqueId } from "./dom.js";
-import { flash } from "./flash.js";
+import { flash, flashArea } from "./flash.js";
 import { form } from "./form.js";
 
 /**
@@ -35,8 +35,9 @@ export function openDialog(title, content) {
     iconButton("close", "Close", close),
   );
   document.querySelectorAll("dialog").forEach((other) => other.close());
-  document.querySelector("main")?.append(dialog);
-  dialog.showModal();
+  // After the session has expired, a late result, such as a new access key, waits in the suspended view.
+  flashArea.closest("main")?.append(dialog);
+  if (dialog.isConnected) dialog.showModal();
   return dialog;
 }
 
