@@ -1,5 +1,6 @@
 """Single sign-on against a real provider, in the console and with `strongroom login`."""
 
+import contextlib
 import json
 import os
 import subprocess
@@ -10,6 +11,7 @@ from pathlib import Path
 import console_server
 import pytest
 import sso_provider
+from botocore.exceptions import ClientError
 from cluster import until
 from console_page import Console, check_accessible_in_light_and_dark_and_narrow, tab_to
 from console_server import DEVELOPMENT_ACCOUNT, Account, ConsoleServer
@@ -97,10 +99,15 @@ def test_a_session_survives_a_reload_and_ends_in_all_tabs(console: Console, serv
     second.page.evaluate(WORKER, {"type": "call", "operation": "kms:CreateKey", "input": {}, "region": "us-east-1"})
     trail = Account(server, DEVELOPMENT_ACCOUNT).client("cloudtrail")
     attributes = [{"AttributeKey": "EventName", "AttributeValue": "CreateKey"}]
-    until(
-        lambda: trail.lookup_events(LookupAttributes=attributes)["Events"],
-        lambda events: ALICE in {json.loads(event["CloudTrailEvent"])["userIdentity"]["arn"] for event in events},
-    )
+
+    def callers() -> set[str]:
+        # LookupEvents allows two calls per second.
+        with contextlib.suppress(ClientError):
+            events = trail.lookup_events(LookupAttributes=attributes)["Events"]
+            return {json.loads(event["CloudTrailEvent"])["userIdentity"]["arn"] for event in events}
+        return set()
+
+    until(callers, lambda arns: ALICE in arns)
 
     second.choose_from_account_menu("Sign out")
     expect(console.heading).to_have_text("Sign in")
