@@ -75,6 +75,11 @@ def test_the_command_shown_makes_the_same_change(console: Console, account: Acco
         assert f"--endpoint-url {account.server.console}" in command
         subprocess.run(["sh", "-c", command], env=environment, check=True)
         assert account.describe(key)["Description"] == text
+    # To the open dialog, the commands are another person's changes.
+    console.field("Description").fill("stale")
+    console.click("Save")
+    assert account.describe(key)["Description"] == "--help"
+    expect(console.alert).to_contain_text("Someone else has changed this key")
 
 
 def test_disable_shows_the_last_use_and_enable_undoes_it(console: Console, account: Account) -> None:

@@ -1,11 +1,13 @@
 // Changes to a key's state and description.
 
+import { call } from "../../api/client.js";
 import { href, navigate } from "../../app/router.js";
 import { button, link, linkButton, menu, menuItem } from "../../ui/buttons.js";
 import { note, properties } from "../../ui/content.js";
 import { confirmChange } from "../../ui/dialog.js";
 import { field, input, optionalLabel } from "../../ui/fields.js";
 import { lazy } from "../../ui/loading.js";
+import { InputError } from "../../ui/problem.js";
 import { isPendingDeletion, isPrimary, lastUsed } from "./key.js";
 
 /** @typedef {import("./key.js").NamedKey} NamedKey */
@@ -79,6 +81,11 @@ function editDescription(key) {
       "Descriptions appear in the audit log. Do not include secrets.",
     ),
     confirm: "Save",
+    async check() {
+      const { KeyMetadata: stored } = await call("kms:DescribeKey", { KeyId: key.Arn });
+      if (stored.Description === key.Description) return;
+      throw new InputError("Someone else has changed this key", "Nothing was saved. Open the key again to see it.");
+    },
     changes: () => [
       { operation: "kms:UpdateKeyDescription", input: { KeyId: key.Arn, Description: description.value } },
     ],
