@@ -82,7 +82,7 @@ def test_a_group_s_inline_policy_is_validated_and_not_overwritten_unseen(console
         account.iam.put_group_policy(GroupName="readers", PolicyName="read", PolicyDocument=policy(allow(action)))
 
     store("kms:Sign")
-    console.field("Policy document").fill(policy(allow("*")))
+    console.field("Policy document").fill(policy(allow("*:*")))
     console.click("Review changes")
     expect(console.dialog.locator(".notice")).to_contain_text(["with this name exists", "allows every action"])
     check_accessible(console)

@@ -36,7 +36,7 @@ export function documentField(type, initial = "") {
 /** Warns of a statement that allows everything, or trusts everyone. @param {string} text A valid policy. */
 export function breadthWarning(text) {
   /** @param {unknown} value */
-  const isAny = (value) => [value].flat().includes("*");
+  const isAny = (value) => [value].flat().some((each) => ["*", "*:*", "arn:*"].includes(String(each)));
   const allows = statementsOf(JSON.parse(text)).filter(({ Effect, Condition }) => Effect === "Allow" && !Condition);
   if (allows.some(({ Principal }) => isAny(Principal?.AWS))) {
     return notice("warning", "This policy trusts every account", "Principals of any account can assume the role.");
