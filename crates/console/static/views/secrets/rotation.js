@@ -120,7 +120,8 @@ function configure(secret) {
       pending ? note("Saving also resumes the unfinished rotation.") : immediately.element,
     ],
     confirm: "Save",
-    check: () => checkUnchanged(secret, rotationSettings),
+    // A request that resumes a rotation would otherwise start a new one, if that rotation has ended.
+    check: () => checkUnchanged(secret, (each) => [rotationSettings(each), pending && unfinishedVersion(each)]),
     changes: () => [{ operation: "secretsmanager:RotateSecret", input: request() }],
     success: "Saved the rotation settings. Open the secret again to see the function's result.",
   });
