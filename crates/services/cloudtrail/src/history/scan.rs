@@ -209,6 +209,7 @@ impl Scan<'_> {
             // It has no records, or damage hides them all.
             let segment = self.known.take(number, path)?;
             self.note_damage(number, &segment);
+            self.known.put(number, segment);
             self.spend(PASSED_OVER);
             return Ok(Ahead::More);
         };
