@@ -85,21 +85,12 @@ def test_tabs_share_a_session_whose_secret_is_never_stored(console: Console, acc
     assert console.page.evaluate(STORED, "")["keys"] == []
 
 
-def test_a_response_that_arrives_after_the_sign_out_is_not_shown(console: Console, account: Account) -> None:
-    account.iam.create_user(UserName="alice")
+def test_a_sign_out_discards_the_document(console: Console, account: Account) -> None:
     console.sign_in(account.root)
-    console.run_in_worker("""
-        const [gate, send] = [Promise.withResolvers(), fetch];
-        self.release = gate.resolve;
-        self.fetch = (...input) => gate.promise.then(() => send(...input));
-    """)
-    call = ["iam:CreateAccessKey", {"UserName": "alice"}]
-    console.page.evaluate(f"(call) => {{ window.outcome = ({CALL})(call) }}", call)
+    console.page.evaluate("window.pendingWork = true")
     console.choose_from_account_menu("Sign out")
     expect(console.heading).to_have_text("Sign in")
-    console.run_in_worker("release()")
-    assert console.page.evaluate("window.outcome") == "ExpiredToken"
-    assert account.iam.list_access_keys(UserName="alice")["AccessKeyMetadata"]
+    assert not console.page.evaluate("'pendingWork' in window")
 
 
 def test_a_new_access_key_does_not_appear_on_the_sign_in_page(console: Console, account: Account) -> None:
@@ -247,8 +238,10 @@ def test_another_identity_does_not_inherit_the_input(console: Console, account: 
     account.iam.delete_access_key(UserName="alice", AccessKeyId=user["AccessKeyId"])
     console.button("Save").click()
     expect(console.alert).to_contain_text("Your credentials are no longer valid")
+    console.page.evaluate("window.pendingWork = true")
     console.submit_credentials(account.root)
     expect(console.heading).to_have_text("orders")
+    assert not console.page.evaluate("'pendingWork' in window")
     assert console.dialog.count() == 0
 
 

@@ -1,6 +1,6 @@
 // Starts the console, and switches between the sign-in page and the views as the session changes.
 
-import { connect } from "./api/worker.js";
+import { connect, disconnect } from "./api/worker.js";
 import { setDefaultRegion } from "./app/router.js";
 import { createShell } from "./app/shell.js";
 import { resumeRolePage, signInPage, unavailablePage } from "./app/sign-in.js";
@@ -25,15 +25,19 @@ async function start() {
 }
 
 /**
- * An expired session only suspends the view, so that the same identity finds its input again after signing in.
+ * A document serves one person. An expired session only suspends the view, so that the same person finds their input
+ * again. A sign-out or another person's sign-in discards the document, with its pending calls, timers and caches.
  * @param {Config} config
  * @param {SessionState} state
  */
 function show(config, { session, ended, interruptedRole }) {
-  if (session && session.owner !== shell?.owner) shell = undefined;
-  if (!session) {
-    if (ended) shell?.suspend();
-    else shell = undefined;
+  if (shell && (session ? session.owner !== shell.owner : !ended)) {
+    disconnect();
+    // Without its forms, the page does not ask before it unloads.
+    document.body.replaceChildren();
+    location.reload();
+  } else if (!session) {
+    shell?.suspend();
     document.body.replaceChildren(signInPage(config, ended));
     /** @type {HTMLElement | null} */ (document.querySelector(config.signIn ? "a.button" : "input"))?.focus();
   } else if (interruptedRole) {

@@ -6,6 +6,7 @@ const WORKER_URL = "/worker/main.js";
 
 /** @type {Map<number, PromiseWithResolvers<any>>} */
 const pending = new Map();
+const states = new BroadcastChannel("session");
 let nextId = 0;
 /** @type {MessagePort} */
 let port;
@@ -27,8 +28,15 @@ export async function connect(onChange) {
     latest = state.session ?? latest;
     onChange(state);
   };
-  new BroadcastChannel("session").onmessage = ({ data }) => update(data);
+  states.onmessage = ({ data }) => update(data);
   update(await request({ type: "state" }));
+}
+
+/** Afterwards, no request is sent or answered, and the session state no longer changes. */
+export function disconnect() {
+  states.close();
+  port.close();
+  pending.clear();
 }
 
 /**
@@ -39,7 +47,7 @@ export async function connect(onChange) {
 export function request(message) {
   const reply = Promise.withResolvers();
   pending.set(nextId, reply);
-  port.postMessage({ id: nextId++, request: message });
+  port.postMessage({ id: nextId++, request: message, owner: latest?.owner });
   return reply.promise;
 }
 

@@ -53,6 +53,7 @@ export function createShell(config) {
   }
 
   function announce() {
+    if (!element.isConnected) return;
     const heading = main.querySelector("h1");
     document.title = `${heading?.textContent} · Strongroom`;
     if (!header.querySelector("input:focus")) heading?.focus({ preventScroll: true });

@@ -8,9 +8,9 @@ const scope = /** @type {SharedWorkerGlobalScope} */ (/** @type {unknown} */ (se
 const restored = session.restore();
 
 scope.onconnect = ({ ports: [port] }) => {
-  port.onmessage = async ({ data: { id, request } }) => {
+  port.onmessage = async ({ data: { id, request, owner } }) => {
     try {
-      port.postMessage({ id, result: await handle(request) });
+      port.postMessage({ id, result: await handle(request, owner) });
     } catch (error) {
       port.postMessage({
         id,
@@ -20,14 +20,17 @@ scope.onconnect = ({ ports: [port] }) => {
   };
 };
 
-/** @param {WorkerRequest} request */
-async function handle(request) {
+/**
+ * @param {WorkerRequest} request
+ * @param {string | undefined} owner The person whom the tab serves.
+ */
+async function handle(request, owner) {
   await restored;
   switch (request.type) {
     case "state":
       return session.state();
     case "call":
-      return session.call(request);
+      return session.call(request, owner);
     case "signIn":
       return session.begin(withAccessKey(request), request.region);
     case "signInWithToken":

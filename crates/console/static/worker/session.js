@@ -119,17 +119,18 @@ export function leaveRole() {
   return publish();
 }
 
-/** @param {Extract<WorkerRequest, { type: "call" }>} request */
-export async function call({ operation, input, region }) {
+/**
+ * @param {Extract<WorkerRequest, { type: "call" }>} request
+ * @param {string | undefined} owner A tab may not have heard yet that another person has signed in.
+ */
+export async function call({ operation, input, region }, owner) {
   if (typeof operation !== "string" || !kindOf(operation)) {
     throw new ApiError({ code: "OperationNotAllowed", message: `The console does not call ${operation}.` });
   }
   const session = requireSession();
+  if (owner !== session.source.owner) throw notSent();
   try {
-    const response = await send((session.role ?? session.source).credentials, region, operation, input);
-    // The tab would show it, even a new access key, to whoever uses the browser now.
-    if ((active?.source ?? previous)?.owner === session.source.owner) return response;
-    throw new ApiError({ code: "ExpiredToken", message: "The session ended before the response arrived." });
+    return await send((session.role ?? session.source).credentials, region, operation, input);
   } catch (error) {
     if (session === active && hasCode(error, /^ExpiredToken/)) end("expired");
     // IAM and the access explanations reject valid temporary credentials that lack MFA. IAM does so with another code,
@@ -142,8 +143,12 @@ export async function call({ operation, input, region }) {
 }
 
 function requireSession() {
-  if (!state().session || !active) throw new ApiError({ code: "ExpiredToken", message: "The request was not sent." });
+  if (!state().session || !active) throw notSent();
   return active;
+}
+
+function notSent() {
+  return new ApiError({ code: "ExpiredToken", message: "The request was not sent." });
 }
 
 /** @param {SessionState["ended"]} reason */
