@@ -99,7 +99,7 @@ def test_accounts_audit_and_usage(reader: Reader) -> None:
         reader.production(delivery),
         ENCRYPT,
         *(reader.step("accounts", text) for text in ("account create", "guardrail set", "--strict")),
-        *(reader.step("audit", text) for text in ("audit list", "create-trail", "audit checkpoint")),
+        *(reader.step("audit", text) for text in ("lookup-events", "--outcome", "create-trail", "audit checkpoint")),
         reader.step("usage", "--prices").replace("DIR", "var/lib/strongroom/data"),
         READ_BACK,
     )
