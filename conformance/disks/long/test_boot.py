@@ -185,6 +185,8 @@ def files_disk(folder: Path, configuration: str) -> Path:
 def booted(image: Path, disks: list[Path]) -> Iterator[Console]:
     command: list[str | Path] = [image / "qemu", "-nodefaults", "-no-user-config", "-no-reboot", "-display", "none"]
     command += ["-accel", "tcg", "-m", "512", "-serial", "stdio", "-device", "virtio-rng-pci"]
+    # The machine's clock counts instructions, so that a busy host cannot expire systemd's time limit for generators.
+    command += ["-icount", "shift=0"]
     command += ["-kernel", image / "vmlinuz", "-initrd", image / "initrd.img", "-append", " ".join(KERNEL_ARGUMENTS)]
     command += ["-netdev", "user,id=host,ipv6=off", "-device", "virtio-net-pci,netdev=host,romfile="]
     for path in disks:
