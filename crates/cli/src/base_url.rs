@@ -1,5 +1,7 @@
 //! The URL at which clients reach a listener.
 
+use std::net::SocketAddr;
+
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
 
@@ -19,7 +21,16 @@ pub(crate) fn parse(text: &str) -> Result<String, &'static str> {
     }
 }
 
-/// Deserializes such a URL.
+/// Returns the URL at which this machine reaches a listener without TLS.
+pub(crate) fn endpoint(address: SocketAddr) -> String {
+    if address.ip().is_unspecified() {
+        format!("http://127.0.0.1:{}", address.port())
+    } else {
+        format!("http://{address}")
+    }
+}
+
+/// Deserializes a URL as [`parse`] does.
 pub(crate) fn field<'de, D: Deserializer<'de>>(field: D) -> Result<String, D::Error> {
     parse(&String::deserialize(field)?).map_err(D::Error::custom)
 }

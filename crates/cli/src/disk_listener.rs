@@ -1,6 +1,6 @@
 //! The listener that unlocks disks: its settings.
 
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::SocketAddr;
 
 use serde::Deserialize;
 
@@ -41,11 +41,8 @@ impl Listen {
     }
 
     /// Returns the URL of the listener, once it is bound to `address`.
-    pub(crate) fn url(&self, mut address: SocketAddr) -> String {
-        if address.ip().is_unspecified() {
-            address.set_ip(Ipv4Addr::LOCALHOST.into());
-        }
+    pub(crate) fn url(&self, address: SocketAddr) -> String {
         let url = self.disks_url.clone();
-        url.unwrap_or_else(|| format!("http://{address}"))
+        url.unwrap_or_else(|| base_url::endpoint(address))
     }
 }

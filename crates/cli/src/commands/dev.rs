@@ -24,6 +24,7 @@ use strongroom_service_cloudtrail::delivery::{Delivery, INTERVAL_IN_DEVELOPMENT}
 use strongroom_store::{Folder, Kind};
 use tracing::Level;
 
+use crate::base_url::endpoint;
 use crate::delivery::Configured;
 use crate::ephemeral::EphemeralData;
 use crate::key_sets::KeySets;
@@ -318,14 +319,6 @@ fn variables(address: SocketAddr) -> String {
          export AWS_REGION=us-east-1\n\
          export AWS_DEFAULT_REGION=us-east-1\n"
     )
-}
-
-fn endpoint(address: SocketAddr) -> String {
-    if address.ip().is_unspecified() {
-        format!("http://127.0.0.1:{}", address.port())
-    } else {
-        format!("http://{address}")
-    }
 }
 
 fn announce(

@@ -77,8 +77,9 @@ impl Destination {
 }
 
 impl Settings {
-    /// What the arguments say, then the environment. When that has nothing of AWS, what a `strongroom dev` of this folder
-    /// left counts, and this is told. Without an access key, the session that `load_login` returns is used.
+    /// Reads the arguments, then the environment. If neither names an endpoint or credentials, it
+    /// uses those of this folder's development server, with a notice. Without an access key, it
+    /// uses the session that `load_login` returns.
     pub(super) fn find(
         api: &Api,
         load_login: fn() -> Result<Option<Login>, Failed>,

@@ -73,3 +73,8 @@ export function optional(response, absent) {
 function hasMessage(error, code, message) {
   return error instanceof ApiError && code.test(error.details.code) && message.test(error.message);
 }
+
+/** The error of a call that has no valid session to sign it. */
+export function notSent() {
+  return new ApiError({ code: "ExpiredToken", message: "The request was not sent." });
+}

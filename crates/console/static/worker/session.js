@@ -1,6 +1,6 @@
 // The session that all tabs share. It lasts at most an hour, and is saved so that it outlives this worker.
 
-import { ApiError, hasCode } from "../api/error.js";
+import { ApiError, hasCode, notSent } from "../api/error.js";
 import { kindOf } from "../api/operations.js";
 import { withRole, withToken } from "./identity.js";
 import { send } from "./request.js";
@@ -145,10 +145,6 @@ export async function call({ operation, input, region }, owner) {
 function requireSession() {
   if (!state().session || !active) throw notSent();
   return active;
-}
-
-function notSent() {
-  return new ApiError({ code: "ExpiredToken", message: "The request was not sent." });
 }
 
 /** @param {SessionState["ended"]} reason */

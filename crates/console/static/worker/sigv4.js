@@ -1,6 +1,6 @@
 // Signature Version 4 with WebCrypto. Secrets are held only as keys that cannot be exported, each valid for one date.
 
-import { ApiError } from "../api/error.js";
+import { notSent } from "../api/error.js";
 
 /**
  * @typedef {object} Credentials
@@ -81,7 +81,7 @@ export function uriEncode(text) {
 async function signingKey({ dateKeys }, scope) {
   const [date, ...parts] = scope.split("/");
   let key = dateKeys.get(date);
-  if (!key) throw new ApiError({ code: "ExpiredToken", message: "The request was not sent." });
+  if (!key) throw notSent();
   for (const part of parts) key = await importKey(await hmac(key, part));
   return key;
 }
