@@ -165,7 +165,7 @@ def test_an_openid_connect_token_signs_in(console: Console, account: Account) ->
     role = account.iam.create_role(RoleName="staff", AssumeRolePolicyDocument=policy(trust))["Role"]["Arn"]
     console.button("Use an OpenID Connect token").click()
     console.field("Role ARN").fill(role)
-    console.field("ID token").fill(identity_provider.token())
+    console.field("ID token").fill(identity_provider.token(email="alice@example.com"))
     console.button("Sign in").click()
     expect(console.page.get_by_role("button", name="Account: staff")).to_be_visible()
     expect(console.alert.first).to_contain_text("assumed-role/staff/user-1 is not authorized")

@@ -3,7 +3,7 @@
 import { ApiError, isDenied } from "../api/error.js";
 import { send } from "./request.js";
 import { SESSION_SECONDS, importCredentials } from "./sigv4.js";
-import { claimsOf, sessionName } from "./token.js";
+import { claimsOf, subjectName } from "./token.js";
 
 /**
  * @typedef {object} SignedIn
@@ -34,8 +34,8 @@ export async function withAccessKey(request) {
  * @param {{ roleArn: string, token: string, region: string }} request
  * @returns {Promise<SignedIn>}
  */
-export async function withToken({ roleArn, token, region }) {
-  const input = { RoleArn: roleArn, RoleSessionName: sessionName(claimsOf(token)), WebIdentityToken: token };
+export async function withToken({ roleArn, token, region }, nameOf = subjectName) {
+  const input = { RoleArn: roleArn, RoleSessionName: nameOf(claimsOf(token)), WebIdentityToken: token };
   const response = await send(undefined, region, "sts:AssumeRoleWithWebIdentity", input);
   const owner = `${response.Provider} ${response.SubjectFromWebIdentityToken}`;
   return { credentials: await temporary(response), arn: response.AssumedRoleUser.Arn, owner, roleArn };

@@ -7,6 +7,7 @@ import { send } from "./request.js";
 import { SESSION_SECONDS } from "./sigv4.js";
 import * as sso from "./sso.js";
 import { load, save } from "./storage.js";
+import { sessionName } from "./token.js";
 
 /** @typedef {import("./identity.js").SignedIn} SignedIn */
 
@@ -54,7 +55,7 @@ export async function redeemSso(query) {
 
 /** @param {Extract<WorkerRequest, { type: "finishSso" }>} request */
 export function finishSso({ id, roleArn, region }) {
-  return begin(withToken({ roleArn, region, token: sso.tokenOf(id) }), region, { isSso: true });
+  return begin(withToken({ roleArn, region, token: sso.tokenOf(id) }, sessionName), region, { isSso: true });
 }
 
 /** @returns {SessionState} */

@@ -33,3 +33,15 @@ export function sessionName(claims) {
     .slice(0, SESSION_NAME_LENGTH_MAX)
     .padEnd(2, "-");
 }
+
+/**
+ * Returns the RoleSessionName for a pasted token. Policies may name sessions in this form.
+ * @param {Record<string, unknown>} claims
+ */
+export function subjectName({ sub }) {
+  if (typeof sub !== "string") return "console";
+  return sub
+    .replace(/[^\w+=,.@-]/g, "-")
+    .slice(-SESSION_NAME_LENGTH_MAX)
+    .padEnd(2, "-");
+}
