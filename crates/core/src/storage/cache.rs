@@ -5,6 +5,7 @@ use std::borrow::Borrow;
 use std::hash::Hash;
 use std::sync::Arc;
 
+use quick_cache::Weighter;
 use quick_cache::unsync::Cache as Entries;
 
 use crate::metrics::{CacheName, Metrics};
@@ -18,11 +19,29 @@ pub(crate) struct Cache<K, V> {
 }
 
 struct Shard<K, V> {
-    entries: Entries<K, Arc<V>>,
+    entries: Entries<K, Entry<V>, ByEntry>,
     generation: u64,
 }
 
+struct Entry<V> {
+    record: Arc<V>,
+    weight: usize,
+}
+
+/// The size of the content that makes an entry count as one more.
+const ENTRY_BYTES: usize = 512;
+
+#[derive(Clone)]
+struct ByEntry;
+
+impl<K, V> Weighter<K, Entry<V>> for ByEntry {
+    fn weight(&self, _: &K, entry: &Entry<V>) -> u64 {
+        entry.weight as u64
+    }
+}
+
 /// That a reader began to fill a missing entry, and when.
+#[derive(Debug)]
 pub(crate) struct Fill {
     generation: u64,
 }
@@ -30,8 +49,9 @@ pub(crate) struct Fill {
 impl<K: Hash + Eq, V> Cache<K, V> {
     /// A cache of at most about `entries_max` records, whose look-ups `metrics` counts under `name`.
     pub(crate) fn new(name: CacheName, entries_max: usize, metrics: &Arc<Metrics>) -> Self {
+        let capacity = entries_max.div_ceil(SHARDS);
         let shard = || Shard {
-            entries: Entries::new(entries_max.div_ceil(SHARDS)),
+            entries: Entries::with_weighter(capacity, capacity as u64, ByEntry),
             generation: 0,
         };
         Self {
@@ -48,7 +68,7 @@ impl<K: Hash + Eq, V> Cache<K, V> {
         Q: Hash + Eq + ?Sized,
     {
         let shard = self.shards.of(&name);
-        let found = shard.entries.get(name).cloned();
+        let found = shard.entries.get(name).map(|it| Arc::clone(&it.record));
         let generation = shard.generation;
         drop(shard);
         match &found {
@@ -61,9 +81,15 @@ impl<K: Hash + Eq, V> Cache<K, V> {
     /// Keeps `record`, which was read after `fill` was given; does nothing if anything in its shard
     /// was invalidated since.
     pub(crate) fn fill(&self, fill: &Fill, name: K, record: &Arc<V>) {
+        self.fill_sized(fill, name, record, 0);
+    }
+
+    /// As [`Cache::fill`], for a record whose `bytes` of content make it count as several entries.
+    pub(crate) fn fill_sized(&self, fill: &Fill, name: K, record: &Arc<V>, bytes: usize) {
         let mut shard = self.shards.of(&name);
         if shard.generation == fill.generation {
-            shard.entries.insert(name, Arc::clone(record));
+            let (record, weight) = (Arc::clone(record), 1 + bytes / ENTRY_BYTES);
+            shard.entries.insert(name, Entry { record, weight });
         }
     }
 
@@ -87,7 +113,7 @@ impl<K: Hash + Eq, V> Cache<K, V> {
 mod tests {
     use std::sync::Arc;
 
-    use super::Cache;
+    use super::{Cache, ENTRY_BYTES};
     use crate::metrics::CacheName;
 
     #[test]
@@ -106,6 +132,20 @@ mod tests {
         assert_eq!(cache.get(&1).ok().as_deref(), Some(&"fresh"));
         cache.invalidate(&1);
         assert!(cache.get(&1).is_err());
+    }
+
+    #[test]
+    fn it_holds_fewer_large_records_than_small_ones() {
+        let kept = |bytes: usize| {
+            let cache: Cache<u32, u32> = Cache::new(CacheName::Keys, 16_000, &Arc::default());
+            for name in 0..10_000 {
+                let fill = cache.get(&name).unwrap_err();
+                cache.fill_sized(&fill, name, &Arc::new(name), bytes);
+            }
+            (0..10_000).filter(|name| cache.get(name).is_ok()).count()
+        };
+        assert_eq!(kept(ENTRY_BYTES - 1), 10_000);
+        assert!((1_400..=1_600).contains(&kept(9 * ENTRY_BYTES)));
     }
 
     #[test]

@@ -64,14 +64,16 @@ pub use trails::{TRAILS_PER_ACCOUNT_MAX, TrailName};
 use views::{AllViews, Changed};
 
 /// The most key records kept in memory.
-const CACHED_KEYS_MAX: usize = 65_536;
+const CACHED_KEYS_MAX: usize = 131_072;
 /// The most aliases, material owners and access keys kept in memory, each.
-const CACHED_NAMES_MAX: usize = 65_536;
+const CACHED_NAMES_MAX: usize = 131_072;
 
-/// The most compiled key policies kept in memory.
-const CACHED_POLICIES_MAX: usize = 8_192;
-/// The most grantees whose grants on a key are kept in memory, each at most 16 KiB of them.
-const CACHED_GRANTEES_MAX: usize = 4_096;
+/// The capacity for compiled key policies. They count by size, and their documents total 256 MiB.
+const CACHED_POLICIES_MAX: usize = 524_288;
+/// The most compiled default key policies kept in memory, one for each account.
+const CACHED_DEFAULT_POLICIES_MAX: usize = 8_192;
+/// The capacity for the grants of a grantee on a key. They count by size, and total 128 MiB.
+const CACHED_GRANTEES_MAX: usize = 262_144;
 /// The most buckets kept in memory, each with a policy of at most 20 KiB.
 const CACHED_BUCKETS_MAX: usize = 4_096;
 /// The most custom key stores kept in memory, each with its connections.
@@ -185,7 +187,11 @@ impl Repository {
             changing: Changing::default(),
             keys: Cache::new(CacheName::Keys, CACHED_KEYS_MAX, metrics),
             policies: Cache::new(CacheName::KeyPolicies, CACHED_POLICIES_MAX, metrics),
-            default_policies: Cache::new(CacheName::DefaultPolicies, CACHED_POLICIES_MAX, metrics),
+            default_policies: Cache::new(
+                CacheName::DefaultPolicies,
+                CACHED_DEFAULT_POLICIES_MAX,
+                metrics,
+            ),
             aliases: Cache::new(CacheName::Aliases, CACHED_NAMES_MAX, metrics),
             materials: Cache::new(CacheName::Materials, CACHED_NAMES_MAX, metrics),
             access_keys: Cache::new(CacheName::AccessKeys, CACHED_NAMES_MAX, metrics),
@@ -274,21 +280,22 @@ impl Repository {
                     Ok(Some(compile(&document, Grammar::Key)?))
                 })
             }
-            PolicyKind::AwsManaged => cached(&self.policies, &key.name, || {
+            PolicyKind::AwsManaged => cached_sized(&self.policies, &key.name, || {
                 let service = key
                     .record
                     .managed_for
                     .as_ref()
                     .ok_or(Cause::Inconsistent("an AWS managed key names no service"))?;
                 let document = managed_keys::policy(service, &key.name);
-                Ok(Some(compile(&document, Grammar::Key)?))
+                Ok(Some((compile(&document, Grammar::Key)?, document.len())))
             }),
             PolicyKind::EquivalentToDefault | PolicyKind::Custom => {
-                cached(&self.policies, &key.name, || {
+                cached_sized(&self.policies, &key.name, || {
                     let Some(stored) = self.policy(&key.name)? else {
                         return Ok(None);
                     };
-                    Ok(Some(compile(&stored.record.document, Grammar::Key)?))
+                    let document = stored.record.document;
+                    Ok(Some((compile(&document, Grammar::Key)?, document.len())))
                 })
             }
         };
@@ -705,14 +712,24 @@ fn cached<Q: Hash + Eq + ToOwned<Owned: Hash + Eq> + ?Sized, V>(
     name: &Q,
     read: impl FnOnce() -> Result<Option<V>, Failure>,
 ) -> Result<Option<Arc<V>>, Failure> {
+    cached_sized(cache, name, || Ok(read()?.map(|found| (found, 0))))
+}
+
+/// As [`cached`], for records that differ much in size: `read` also returns that in bytes.
+fn cached_sized<Q: Hash + Eq + ToOwned<Owned: Hash + Eq> + ?Sized, V>(
+    cache: &Cache<Q::Owned, V>,
+    name: &Q,
+    read: impl FnOnce() -> Result<Option<(V, usize)>, Failure>,
+) -> Result<Option<Arc<V>>, Failure> {
     let fill = match cache.get(name) {
         Ok(found) => return Ok(Some(found)),
         Err(fill) => fill,
     };
-    let Some(found) = read()?.map(Arc::new) else {
+    let Some((found, bytes)) = read()? else {
         return Ok(None);
     };
-    cache.fill(&fill, name.to_owned(), &found);
+    let found = Arc::new(found);
+    cache.fill_sized(&fill, name.to_owned(), &found, bytes);
     Ok(Some(found))
 }
 
