@@ -2,6 +2,7 @@
 
 use std::marker::PhantomData;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use quick_cache::sync::{Cache, DefaultLifecycle};
 use quick_cache::{DefaultHashBuilder, OptionsBuilder, Weighter};
@@ -17,9 +18,17 @@ pub trait Weigh {
 /// More than there are lanes, so that they seldom meet.
 const SHARDS: usize = 32;
 
+/// A full cache admits one in this many small keys. Replacing an entry costs about as much as
+/// unwrapping such a key again, and a key that is used often still gets in soon.
+const SMALL_KEYS_PER_ADMISSION: usize = 8;
+
 /// Unwrapped keys by the salt of their token.
 pub struct KeyCache<K> {
     entries: Cache<[u8; SALT_LENGTH], Arc<Entry<K>>, Bytes<K>>,
+    /// The small keys that were offered since the cache was last empty.
+    small_offered: AtomicUsize,
+    /// The number of small keys that fill the cache.
+    small_capacity: usize,
 }
 
 struct Entry<K> {
@@ -65,7 +74,11 @@ impl<K: Weigh> KeyCache<K> {
             // Every option that is required is given above.
             Err(_) => std::process::abort(),
         };
-        Self { entries }
+        Self {
+            entries,
+            small_offered: AtomicUsize::new(0),
+            small_capacity: bytes_max / PLACE_BYTES,
+        }
     }
 
     /// The key, if this very token was opened before: a token that differs in any byte is another one.
@@ -79,10 +92,17 @@ impl<K: Weigh> KeyCache<K> {
     /// Removes all keys.
     pub fn clear(&self) {
         self.entries.clear();
+        self.small_offered.store(0, Ordering::Relaxed);
     }
 
-    /// Keeps `key`, which came in `token`; others may have to go.
+    /// Offers `key`, which came in `token`. If it is kept, others may have to go.
     pub fn insert(&self, salt: [u8; SALT_LENGTH], token: &[u8], key: &Arc<K>) {
+        if key.bytes() <= PLACE_BYTES {
+            let offered = self.small_offered.fetch_add(1, Ordering::Relaxed);
+            if offered > self.small_capacity && !offered.is_multiple_of(SMALL_KEYS_PER_ADMISSION) {
+                return;
+            }
+        }
         self.entries.insert(
             salt,
             Arc::new(Entry {
@@ -90,5 +110,43 @@ impl<K: Weigh> KeyCache<K> {
                 key: Arc::clone(key),
             }),
         );
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use super::{KeyCache, PLACE_BYTES, SALT_LENGTH, SMALL_KEYS_PER_ADMISSION, Weigh};
+
+    const CAPACITY: usize = 1_024;
+
+    impl Weigh for usize {
+        fn bytes(&self) -> usize {
+            *self
+        }
+    }
+
+    /// Offers a key of this size, and returns whether it was kept.
+    fn offer(cache: &KeyCache<usize>, number: usize, bytes: usize) -> bool {
+        let mut salt = [0; SALT_LENGTH];
+        salt[..size_of::<usize>()].copy_from_slice(&number.to_be_bytes());
+        cache.insert(salt, b"", &Arc::new(bytes));
+        cache.get(&salt, b"").is_some()
+    }
+
+    #[test]
+    fn a_full_cache_admits_every_large_key_and_some_small_ones() {
+        let cache = KeyCache::new(CAPACITY * PLACE_BYTES);
+        let kept = |first: usize, bytes| {
+            let numbers = first..first + CAPACITY;
+            numbers.filter(|it| offer(&cache, *it, bytes)).count()
+        };
+        assert_eq!(kept(0, PLACE_BYTES), CAPACITY);
+        let admitted = CAPACITY / SMALL_KEYS_PER_ADMISSION;
+        assert_eq!(kept(CAPACITY, PLACE_BYTES), admitted);
+        assert_eq!(kept(2 * CAPACITY, PLACE_BYTES + 1), CAPACITY);
+        cache.clear();
+        assert_eq!(kept(0, PLACE_BYTES), CAPACITY);
     }
 }
