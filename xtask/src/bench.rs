@@ -26,6 +26,7 @@ mod signing;
 mod soak;
 mod start;
 mod symmetric;
+mod tenants;
 mod tls;
 mod token_keys;
 mod xks_proxy;
@@ -92,6 +93,7 @@ const ROWS: &[Row] = &[
     Row::always("pkcs11", pkcs11::measure),
     Row::always("clusters", clusters::measure),
     Row::always("console", console::measure),
+    Row::asked("tenants", tenants::measure),
     Row::asked("audit-search", audit_search::measure),
     Row::asked("java", java::measure),
     Row::asked("nodes", nodes::measure),

@@ -8,6 +8,7 @@ use super::finding::{Finding, Goal, quoted};
 use super::lab::{Lab, Subject, Variant};
 use super::load::{CPU, Load, RATE};
 use super::symmetric::of_base;
+use super::tenants;
 use crate::Outcome;
 use crate::server::empty;
 
@@ -15,10 +16,8 @@ const CONNECTIONS: u64 = 16;
 const GRANTS: u64 = 10_000;
 /// Policies are kept with spaces and lines between, which takes half as much again: that form is to be just below AWS's 32 KiB.
 const POLICY_BYTES: usize = 20_000;
-/// Requests that are ready, so that a load can touch so many keys.
-const PREPARED: u64 = 65_536;
 /// Of `strongroom dev`, the account of the key `test`.
-const ROOT: &str = "arn:aws:iam::000000000000:root";
+pub(super) const ROOT: &str = "arn:aws:iam::000000000000:root";
 
 /// How commits of several connections go together.
 pub(crate) fn create(lab: &mut Lab) -> Outcome<Vec<Finding>> {
@@ -37,7 +36,7 @@ pub(crate) fn create(lab: &mut Lab) -> Outcome<Vec<Finding>> {
 
 /// How Encrypt's CPU grows.
 pub(crate) fn growth(lab: &mut Lab) -> Outcome<Vec<Finding>> {
-    let mut findings = with_keys(lab)?;
+    let mut findings = tenants::measure(lab)?;
     let server = Rc::new(lab.start("growth", &[])?);
     let plain = one_key(lab, &server, "plain")?;
     let granted = one_key(lab, &server, "granted")?;
@@ -65,38 +64,6 @@ pub(crate) fn growth(lab: &mut Lab) -> Outcome<Vec<Finding>> {
     let what = "Encrypt's CPU with a policy of 32 KiB, of the default one".to_owned();
     findings.push(of_base(what, ruled, plain, CPU, Goal::AtMost(1.2))?);
     Ok(findings)
-}
-
-/// One of many keys, and many in turn, each beside the only key of another server: a server with many in use goes on with them while
-/// it is asked for one, since it notes when each was used.
-fn with_keys(lab: &mut Lab) -> Outcome<Vec<Finding>> {
-    let (name, keys_file) = many(lab)?;
-    let server = Rc::new(lab.resume(&name, "127.0.0.1:0")?);
-    lab.wait_for_survey(&name)?;
-    let keys = lab.plan().keys;
-    let one = Load::new("Encrypt", CONNECTIONS).with("--keys-file", keys_file.display());
-    let all = one
-        .clone()
-        .with("--keys", keys)
-        .with("--prepared", PREPARED);
-    let used = keys.min(PREPARED);
-    let among = format!("Encrypt's CPU with one of {keys} keys, of the only one");
-    let in_turn = format!("Encrypt's CPU with {used} of {keys} keys in turn, of the only one");
-    let among = beside_the_only_key(lab, among, Variant::new("one key", &server, one))?;
-    // How many keys there are is measured, not their first use.
-    let each_once = all.clone().with("--calls", used);
-    each_once.prepare(&lab.program("strongroom-load"), &server)?;
-    let in_turn = beside_the_only_key(lab, in_turn, Variant::new("all keys", &server, all))?;
-    Ok(vec![among, in_turn])
-}
-
-fn beside_the_only_key(lab: &mut Lab, what: String, many: Variant) -> Outcome<Finding> {
-    let only = Load::new("Encrypt", CONNECTIONS);
-    let only = Variant::new("only key", &lab.server()?, only);
-    match lab.in_turns(&[only, many])?.as_slice() {
-        [only, many] => of_base(what, many, only, CPU, Goal::AtMost(1.05)),
-        _ => Err("nothing was run".to_owned()),
-    }
 }
 
 /// The name of a folder with the data of a server that has as many keys as the plan says, and the file of their ids. It is kept

@@ -6,11 +6,11 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use super::finding::{Finding, Goal, shown};
-use super::lab::Lab;
+use super::lab::{Lab, start_program};
 use super::load::{Run, middle, ratio};
 use crate::Outcome;
 use crate::run::output;
-use crate::server::{build_tools, empty};
+use crate::server::{LIBRARY, build_tools, empty};
 use crate::tools::install_softhsm;
 
 pub(super) const TIMES: &str = "strongroom-pkcs11-times";
@@ -25,14 +25,18 @@ const SECONDS: &str = "0.4";
 /// Where Debian has it.
 const SOFTHSM: &str = "/usr/lib/softhsm/libsofthsm2.so";
 
-/// Figures that are times, and what they are of.
-const OPERATIONS: &[(&str, &str)] = &[
-    ("gcm_us", "AES-256-GCM of 1 KiB"),
-    ("hmac_us", "HMAC-SHA-256 of 1 KiB"),
-    ("p256_us", "P-256 signature"),
-    ("rsa2048_us", "RSA-2048 signature"),
-    ("find_us", "find one of 1,000 keys by its label"),
-    ("generate_us", "generate and destroy an AES key that lasts"),
+/// Figures that are times, what they are of, and the goal for their ratio to SoftHSM's.
+const OPERATIONS: &[(&str, &str, f64)] = &[
+    ("gcm_us", "AES-256-GCM of 1 KiB", 0.5),
+    ("hmac_us", "HMAC-SHA-256 of 1 KiB", 1.0),
+    ("p256_us", "P-256 signature", 1.0),
+    ("rsa2048_us", "RSA-2048 signature", 0.5),
+    ("find_us", "find one of 1,000 keys by its label", 1.0),
+    (
+        "generate_us",
+        "generate and destroy an AES key that lasts",
+        1.0,
+    ),
 ];
 /// What operations take more than a process that does only them behind a bare socket, how long that takes, what they are, and what
 /// ours may take more, in microseconds.
@@ -61,18 +65,18 @@ pub(super) struct Module {
 
 /// Times of ours, of SoftHSM's and of the least possible.
 pub(crate) fn measure(lab: &mut Lab) -> Outcome<Vec<Finding>> {
-    install_softhsm()?;
     build_library()?;
+    let (server, library) = (lab.program("strongroom"), lab.program(LIBRARY));
+    compare(lab, &server, library)
+}
+
+/// The same for any build of the server and the library.
+pub(super) fn compare(lab: &mut Lab, server: &Path, library: PathBuf) -> Outcome<Vec<Finding>> {
+    install_softhsm()?;
+    let folder = lab.folder().join("pkcs11");
     // Its HSM starts with the first application, and ends with it.
-    let _server = lab.start("pkcs11", &[])?;
-    let ours = Module {
-        name: "ours",
-        library: lab.program("libstrongroom_pkcs11.so"),
-        variable: (
-            "STRONGROOM_PKCS11",
-            lab.folder().join("pkcs11/data/pkcs11.toml"),
-        ),
-    };
+    let _server = start_program(server, &folder)?;
+    let ours = Module::of_server(&folder, library);
     let theirs = softhsm(&lab.folder().join("softhsm"))?;
     for module in [&ours, &theirs] {
         let mut preparing = module.command(lab, "prepare");
@@ -98,7 +102,7 @@ pub(crate) fn measure(lab: &mut Lab) -> Outcome<Vec<Finding>> {
             shown(full.number("gcm_us")?)
         ),
     )];
-    for (name, what) in OPERATIONS {
+    for (name, what, most) in OPERATIONS {
         let basis = format!(
             "{} of {} us",
             shown(middle(&own, name)?),
@@ -107,7 +111,7 @@ pub(crate) fn measure(lab: &mut Lab) -> Outcome<Vec<Finding>> {
         findings.push(Finding::new(
             format!("{what}: time of SoftHSM's"),
             ratio(&own, &others, name)?,
-            Goal::AtMost(1.0),
+            Goal::AtMost(*most),
             basis,
         ));
     }
@@ -127,6 +131,14 @@ pub(crate) fn measure(lab: &mut Lab) -> Outcome<Vec<Finding>> {
         format!("SoftHSM: {}", shown(middle(&others, rate)?)),
     ));
     Ok(findings)
+}
+
+/// Runs every operation once on the HSM of the development server in `folder`, without measuring.
+pub(super) fn exercise(programs: &Path, folder: &Path) -> Outcome<()> {
+    let module = Module::of_server(folder, programs.join(LIBRARY));
+    let command = |what| module.command_of(&programs.join(TIMES), what);
+    output(command("prepare").args(["--objects", OBJECTS]))?;
+    output(command("module").args(["--seconds", "2"])).map(drop)
 }
 
 /// Builds the PKCS#11 library where the other programs are.
@@ -159,8 +171,21 @@ pub(super) fn softhsm(folder: &Path) -> Outcome<Module> {
 }
 
 impl Module {
+    /// Returns `library`, configured for the development server in `folder`.
+    fn of_server(folder: &Path, library: PathBuf) -> Self {
+        Self {
+            name: "ours",
+            library,
+            variable: ("STRONGROOM_PKCS11", folder.join("data/pkcs11.toml")),
+        }
+    }
+
     pub(super) fn command(&self, lab: &Lab, what: &str) -> Command {
-        let mut command = Command::new(lab.program(TIMES));
+        self.command_of(&lab.program(TIMES), what)
+    }
+
+    fn command_of(&self, program: &Path, what: &str) -> Command {
+        let mut command = Command::new(program);
         let (variable, value) = &self.variable;
         command.env(variable, value).arg(what).arg(&self.library);
         command.args(["--pin", PIN]);

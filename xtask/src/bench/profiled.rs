@@ -9,11 +9,11 @@ use std::rc::Rc;
 use super::finding::{Finding, Goal};
 use super::lab::{Lab, build_measuring, start_program};
 use super::load::{CPU, Load, RATE};
-use super::openbao;
 use super::symmetric::{self, of_base, side_by_side};
+use super::{openbao, pkcs11, tls};
 use crate::Outcome;
 use crate::run::{build_with_flags, cargo, output, run, target};
-use crate::server::{SERVER, building, empty};
+use crate::server::{SERVER, building, empty, library_of};
 
 const CONNECTIONS: [u64; 2] = [16, 64];
 /// What the build that counts is asked: an operation, by how many, for how many seconds. What is called most weighs most.
@@ -30,6 +30,8 @@ const WORK: &[(&str, u64, u64)] = &[
     ("DescribeKey", 16, 2),
     ("CreateKey", 16, 2),
 ];
+/// More keys than the key process caches with the default limit on locked memory.
+const MANY_KEYS: u64 = 10_000;
 /// Values are not counted: the files that processes map have no room for them.
 const WITHOUT_VALUES: &str = "-Cllvm-args=-disable-vp";
 
@@ -52,7 +54,10 @@ pub(crate) fn measure(lab: &mut Lab) -> Outcome<Vec<Finding>> {
         }
     }
     findings.extend(symmetric::compare(lab, &profiled)?);
+    findings.extend(symmetric::compare_latencies(lab, &profiled)?);
     findings.extend(openbao::compare(lab, &profiled)?);
+    let library = library_of(&program).ok_or("the build produced no PKCS#11 library")?;
+    findings.extend(pkcs11::compare(lab, &program, library)?);
     Ok(findings)
 }
 
@@ -99,12 +104,23 @@ fn build_in(folder: &Path, flags: &[&str], building: &mut Command) -> Outcome<Pa
     Ok(built.join("dist").join("strongroom"))
 }
 
+/// Runs what is to be fast. The compiler optimizes all other code for size.
 fn work(server: &Path, folder: &Path) -> Outcome<()> {
-    let subject = start_program(server, &folder.join("work"))?;
-    let program = target()?.join("dist").join("strongroom-load");
+    let (programs, work) = (target()?.join("dist"), folder.join("work"));
+    let program = programs.join("strongroom-load");
+    tls::certify(folder)?;
+    let production = tls::serve_program(server, folder, "tls")?;
+    Load::new("Encrypt", 16).run(&program, &production, 4)?;
+    drop(production);
+    let subject = start_program(server, &work)?;
     for (operation, connections, seconds) in WORK {
         Load::new(operation, *connections).run(&program, &subject, *seconds)?;
     }
+    Load::new("Decrypt", 16)
+        .with("--keys", MANY_KEYS)
+        .with("--prepared", MANY_KEYS)
+        .run(&program, &subject, 2)?;
+    pkcs11::exercise(&programs, &work)?;
     subject.stop()
 }
 

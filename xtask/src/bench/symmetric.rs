@@ -9,7 +9,6 @@ use crate::Outcome;
 
 const OPERATIONS: [&str; 3] = ["Encrypt", "Decrypt", "GenerateDataKey"];
 const CONNECTIONS: [u64; 2] = [16, 64];
-const OPEN_LOOP_RATE: u64 = 10_000;
 const OPEN_LOOP_CONNECTIONS: u64 = 64;
 
 /// Rate and CPU of symmetric operations, of the bound's.
@@ -85,12 +84,20 @@ pub(crate) fn of_base(
     Ok(Finding::new(what, ratio(runs, base, name)?, goal, basis))
 }
 
-/// Latencies at a rate that nobody waits for, of the bound's.
+/// Latencies at half of the server's highest rate, of the bound's at the same rate.
 pub(crate) fn open_loop(lab: &mut Lab) -> Outcome<Vec<Finding>> {
-    let load = Load::new("Encrypt", OPEN_LOOP_CONNECTIONS).with("--rate", OPEN_LOOP_RATE);
-    let (hello, server) = (lab.hello()?, lab.server()?);
-    let [bound, ours] = side_by_side(lab, &load, [("hello", &hello), ("Encrypt", &server)])?;
-    let what = |latency| format!("{OPEN_LOOP_RATE} requests a second: {latency} of hello's");
+    let server = lab.server()?;
+    compare_latencies(lab, &server)
+}
+
+/// The same for any build of the server.
+pub(super) fn compare_latencies(lab: &mut Lab, server: &Rc<Subject>) -> Outcome<Vec<Finding>> {
+    let load = Load::new("Encrypt", OPEN_LOOP_CONNECTIONS);
+    let highest = lab.in_turns(&[Variant::new("highest rate", server, load.clone())])?;
+    let rate = (middle(&highest.concat(), RATE)? / 2.0).round();
+    let (load, hello) = (load.with("--rate", rate), lab.hello()?);
+    let [bound, ours] = side_by_side(lab, &load, [("hello", &hello), ("Encrypt", server)])?;
+    let what = |latency| format!("{rate} requests a second: {latency} of hello's");
     let unsent = |runs: &[Run]| {
         runs.iter()
             .map(|run| run.number("unsent"))

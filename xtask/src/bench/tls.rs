@@ -65,6 +65,11 @@ pub(super) fn certify(folder: &Path) -> Outcome<()> {
 
 /// A server as operators run it, initialised, started and unsealed; with TLS if it is called so.
 pub(super) fn serve(lab: &Lab, folder: &Path, name: &str) -> Outcome<Subject> {
+    serve_program(&lab.program("strongroom"), folder, name)
+}
+
+/// The same with any build of the server.
+pub(super) fn serve_program(program: &Path, folder: &Path, name: &str) -> Outcome<Subject> {
     let address = free_address()?;
     let own = folder.join(name);
     empty(&own)?;
@@ -75,19 +80,18 @@ pub(super) fn serve(lab: &Lab, folder: &Path, name: &str) -> Outcome<Subject> {
     }
     write(&config, &text)?;
     write(&secret, PASSPHRASE)?;
-    let program = lab.program("strongroom");
     let told = output(
-        Command::new(&program)
+        Command::new(program)
             .arg("init")
             .arg("--config")
             .arg(&config)
             .arg("--passphrase-file")
             .arg(&secret),
     )?;
-    let mut command = Command::new(&program);
+    let mut command = Command::new(program);
     command.arg("serve").arg("--config").arg(&config);
     let server = Other::start(&mut command, &own.join("log"))?;
-    unseal(&program, &config, &secret)?;
+    unseal(program, &config, &secret)?;
     let (key, secret_key) = (
         variable(&told, "AWS_ACCESS_KEY_ID")?,
         variable(&told, "AWS_SECRET_ACCESS_KEY")?,
