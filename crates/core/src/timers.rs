@@ -327,7 +327,6 @@ fn begin_window_after_last_replica(kms: &Kms, record: &mut KeyRecord) {
 /// Does what a tick would do, whether its time has come or not, but for deletion.
 pub async fn settle(kms: &Arc<Kms>) -> Result<(), Failure> {
     let recorded = flush(kms, Schedule::LocalFlush).await;
-    let measured = series::flush(kms, &kms.measurements).await;
     let flushed = match kms.nodes() {
         None => flush_shared(kms).await,
         Some(_) if !kms.is_current() => Err(StoreError::NotLeader.into()),
@@ -335,6 +334,8 @@ pub async fn settle(kms: &Arc<Kms>) -> Result<(), Failure> {
             .await
             .unwrap_or(Err(StoreError::NotLeader.into())),
     };
+    // Last, because it can take longest and matters least.
+    let measured = series::flush(kms, &kms.measurements).await;
     flushed.and(measured).and(recorded)
 }
 

@@ -4,3 +4,4 @@ pub mod last_use;
 pub mod latency_cost;
 pub mod quotas;
 pub mod series;
+pub mod turns;

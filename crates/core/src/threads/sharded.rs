@@ -35,6 +35,11 @@ impl<S> Shards<S> {
         }
     }
 
+    /// Locks the shard with this index, if there is one.
+    pub(crate) fn at(&self, index: usize) -> Option<MutexGuard<'_, S>> {
+        self.0.get(index).map(locked)
+    }
+
     /// Every one, one after another.
     pub(crate) fn all(&self) -> impl Iterator<Item = MutexGuard<'_, S>> {
         self.0.iter().map(locked)
@@ -79,7 +84,13 @@ impl<K: Hash + Eq, V> Sharded<K, V> {
 impl<K: Clone + Ord, V: Clone> Sharded<K, V> {
     /// A copy of every entry, in the order of their keys: what is done with them must not be in one of chance.
     pub(crate) fn all(&self) -> Vec<(K, V)> {
-        let mut all: Vec<_> = self.0.all().flat_map(|shard| shard.clone()).collect();
+        self.selected([true; SHARDS])
+    }
+
+    /// As [`Sharded::all`], for the shards that `shards` selects.
+    pub(crate) fn selected(&self, shards: [bool; SHARDS]) -> Vec<(K, V)> {
+        let selected = self.0.all().zip(shards).filter(|(_, is_in)| *is_in);
+        let mut all: Vec<_> = selected.flat_map(|(shard, _)| shard.clone()).collect();
         all.sort_by(|(one, _), (other, _)| one.cmp(other));
         all
     }

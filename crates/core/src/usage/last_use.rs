@@ -1,8 +1,8 @@
 //! When keys were last used: noted in memory by every use, and brought to the store now and then. A use
 //! must never wait for this; so a crash loses what was noted since.
 
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, OnceLock};
 use std::time::Duration;
 
 use strongroom_audit::cloudtrail::owner_event_id;
@@ -16,15 +16,16 @@ use crate::state::State;
 use crate::storage::key::KeyName;
 use crate::storage::records::{KeyUsageRecord, Millis};
 use crate::storage::repository::Changes;
-use crate::threads::sharded::{SHARDS, Sharded, locked};
+use crate::threads::sharded::{Sharded, locked};
+use crate::usage::turns::{SHARD_ENTRIES_DEFERRED_MAX, Turns};
 
-/// How long a use may be in memory only.
+/// The time between two flushes.
 pub const FLUSH_SECONDS_MAX: Duration = Duration::from_secs(30);
-/// The most keys whose last use is in memory only, about. A use of one more is not noted.
-const KEYS_MAX: usize = 65_536;
-/// From so many keys on, they are brought to the store at once.
-const KEYS_HIGH: usize = KEYS_MAX / 2;
-/// On a node, a use is stored at once if the stored one is older than this.
+/// The most keys of a shard whose last use is in memory only. A use of one more is not noted.
+const SHARD_KEYS_MAX: usize = SHARD_ENTRIES_DEFERRED_MAX + 4_096;
+/// A shard of this size starts a flush at the next tick.
+const SHARD_KEYS_HIGH: usize = SHARD_ENTRIES_DEFERRED_MAX + 2_048;
+/// A use does not wait for the turn of its shard if the stored one is older than this.
 const STORED_AGE_MAX: Duration = Duration::from_secs(60 * 60);
 /// A commit relies on every key it writes for, and may rely on 64.
 pub const KEYS_PER_COMMIT: usize = 64;
@@ -34,10 +35,11 @@ pub const KEYS_PER_COMMIT: usize = 64;
 pub struct LastUses {
     keys: Sharded<KeyName, KeyUsageRecord>,
     flushed: Mutex<Option<Instant>>,
-    /// Uses that exceeded `KEYS_MAX` since the last flush.
+    turns: Mutex<Turns>,
+    /// Uses that exceeded `SHARD_KEYS_MAX` since the last flush.
     dropped: AtomicU64,
-    /// On a node, the keys that were added to `keys` since the last tick.
-    added: OnceLock<Mutex<Vec<KeyName>>>,
+    /// The keys that were added to `keys` and not yet compared with their stored use.
+    added: Mutex<Vec<KeyName>>,
 }
 
 /// A call that used keys.
@@ -92,11 +94,9 @@ impl LastUses {
             if known.time <= used.time {
                 used.replace(known);
             }
-        } else if shard.len() < KEYS_MAX / SHARDS {
+        } else if shard.len() < SHARD_KEYS_MAX {
             shard.insert(key.clone(), used.to_record());
-            if let Some(added) = self.added.get() {
-                locked(added).push(key.clone());
-            }
+            locked(&self.added).push(key.clone());
         } else {
             self.dropped.fetch_add(1, Ordering::Relaxed);
         }
@@ -115,14 +115,19 @@ impl LastUses {
     }
 
     pub fn count(&self) -> usize {
-        self.keys.shards().map(|shard| shard.len()).sum()
+        self.shard_sizes().sum()
+    }
+
+    fn shard_sizes(&self) -> impl Iterator<Item = usize> {
+        self.keys.shards().map(|shard| shard.len())
     }
 
     /// Whether it is time to bring them to the store; then the next time is reckoned from `now`.
     fn is_due(&self, now: Instant) -> bool {
         let mut flushed = locked(&self.flushed);
         let last = *flushed.get_or_insert(now);
-        let is_due = now.since(last) >= FLUSH_SECONDS_MAX || self.count() >= KEYS_HIGH;
+        let is_due = now.since(last) >= FLUSH_SECONDS_MAX
+            || self.shard_sizes().any(|size| size >= SHARD_KEYS_HIGH);
         if is_due {
             *flushed = Some(now);
         }
@@ -142,24 +147,33 @@ pub(crate) fn of(
     Ok(noted.into_iter().chain(stored).max_by_key(|used| used.time))
 }
 
-/// Brings last uses to the store when it is time.
+/// Stores the first uses of idle keys, and the shards whose turn it is, when they are due.
 pub async fn flush_if_due(state: &State, uses: &LastUses) -> Result<(), Failure> {
-    if state.nodes().is_some() {
-        store_first_uses(state, uses).await?;
+    let is_due = uses.is_due(state.env.clock.monotonic());
+    // A node does not wait, because policies on other nodes can depend on a first use.
+    let first = match is_due || state.nodes().is_some() {
+        true => store_first_uses(state, uses).await,
+        false => Ok(()),
+    };
+    if !is_due {
+        return first;
     }
-    if !uses.is_due(state.env.clock.monotonic()) {
-        return Ok(());
-    }
-    flush(state, uses).await
+    warn_of_dropped(uses);
+    let shards = locked(&uses.turns).advance(uses.shard_sizes());
+    first.and(store_all(state, uses, &uses.keys.selected(shards)).await)
 }
 
 /// Brings all last uses to the store. Those of keys that are gone are dropped.
 pub async fn flush(state: &State, uses: &LastUses) -> Result<(), Failure> {
+    warn_of_dropped(uses);
+    store_all(state, uses, &uses.keys.all()).await
+}
+
+fn warn_of_dropped(uses: &LastUses) {
     let count = uses.dropped.swap(0, Ordering::Relaxed);
     if count > 0 {
         tracing::warn!(count, "too many keys are in use to record each last use");
     }
-    store_all(state, uses, &uses.keys.all()).await
 }
 
 async fn store_all(
@@ -177,22 +191,34 @@ async fn store_all(
     Ok(())
 }
 
-/// Stores the first use of keys that were idle, because policies on other nodes can depend on it.
+/// Stores the first use of keys that were idle, so that a crash cannot make them look unused.
 async fn store_first_uses(state: &State, uses: &LastUses) -> Result<(), Failure> {
-    let all = || Mutex::new(uses.keys.all().into_iter().map(|(key, _)| key).collect());
-    let added = std::mem::take(&mut *locked(uses.added.get_or_init(all)));
-    let mut first = Vec::new();
-    for (key, used) in added
+    let mut added = std::mem::take(&mut *locked(&uses.added));
+    added.sort();
+    added.dedup();
+    let noted = added
         .into_iter()
-        .filter_map(|key| uses.noted(&key).map(|it| (key, it)))
-    {
-        let stored = state.records.key_usage(&key)?.map(|it| it.record.time);
-        let age = stored.map(|time| UnixMillis::from(used.time).since(time.into()));
-        if age.is_none_or(|age| age >= STORED_AGE_MAX) {
-            first.push((key, used));
-        }
+        .filter_map(|key| uses.noted(&key).map(|it| (key, it)));
+    let first: Vec<_> = noted
+        .filter(|(key, used)| was_idle(state, key, used))
+        .collect();
+    let stored = store_all(state, uses, &first).await;
+    if stored.is_err() {
+        locked(&uses.added).extend(first.into_iter().map(|(key, _)| key));
     }
-    store_all(state, uses, &first).await
+    stored
+}
+
+/// Returns whether the store has no use of `key` shortly before `used`.
+fn was_idle(state: &State, key: &KeyName, used: &KeyUsageRecord) -> bool {
+    match state.records.key_usage(key) {
+        Ok(None) => true,
+        Ok(Some(stored)) => {
+            UnixMillis::from(used.time).since(stored.record.time.into()) >= STORED_AGE_MAX
+        }
+        // The turn of its shard reports the failure.
+        Err(_) => false,
+    }
 }
 
 async fn store_each(

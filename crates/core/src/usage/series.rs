@@ -20,6 +20,7 @@ use crate::storage::key::KeyName;
 use crate::storage::records::{DimensionRecord, MetricDimension, MetricKind, Sample};
 use crate::storage::repository::Series;
 use crate::threads::sharded::{SHARDS, Sharded, locked};
+use crate::usage::turns::{SHARD_ENTRIES_DEFERRED_MAX, Turns};
 
 mod calls;
 pub mod flushing;
@@ -37,7 +38,7 @@ pub use sample::Detail;
 pub use time::{Minute, Minutes};
 
 /// The most series that are in memory only; what more measure is dropped.
-pub const SERIES_MAX: usize = 65_536;
+pub const SERIES_MAX: usize = SHARDS * SHARD_ENTRIES_DEFERRED_MAX + 65_536;
 /// The most kinds of requests whose present minute is counted apart.
 const REQUESTS_MAX: usize = SERIES_MAX;
 /// The most minutes of one series that are in memory only, as when the store cannot be written.
@@ -102,6 +103,7 @@ pub struct Measurements {
 struct Schedule {
     sampled: Option<Minute>,
     flushed: Option<Instant>,
+    turns: Turns,
     /// How many dropped measurements the log was told of.
     told: u64,
     /// Where the search for what is too old goes on.

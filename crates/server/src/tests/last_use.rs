@@ -3,10 +3,12 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use strongroom_core::storage::key::KeyName;
 use strongroom_core::storage::records::Millis;
+use strongroom_core::threads::sharded::SHARDS;
 use strongroom_core::usage::last_use::{
     FLUSH_SECONDS_MAX, KEYS_PER_COMMIT, LastUses, Use, flush_if_due,
 };
-use strongroom_workbench::DAY;
+use strongroom_core::usage::turns::FLUSH_ENTRIES_MIN;
+use strongroom_workbench::{DAY, all_at_once};
 
 use crate::workbench::Bench;
 
@@ -118,6 +120,51 @@ async fn uses_of_more_keys_than_a_commit_holds_are_all_stored() {
     for key in &keys {
         assert_eq!(last(&bench, key).await["Operation"], "Encrypt");
     }
+}
+
+#[tokio::test]
+async fn many_busy_keys_are_stored_in_turns_and_idle_ones_at_once() {
+    const COUNT: usize = FLUSH_ENTRIES_MIN * 5 / 4;
+    let bench = Bench::new().await;
+    let (kms, mut keys) = (&bench.kms, Vec::new());
+    while keys.len() < COUNT {
+        keys.extend(all_at_once((0..32).map(|_| new_key(&bench))).await);
+    }
+    let use_all = |request_id: &str| {
+        let used = Use {
+            operation: "Encrypt",
+            time: kms.env.clock.now().into(),
+            event_id: "1",
+            request_id,
+        };
+        for key in &keys {
+            kms.last_uses.note_one(&name(key), &used);
+        }
+    };
+    let flush_and_count = async |request_id: &str| {
+        bench.clock.run(FLUSH_SECONDS_MAX);
+        flush_if_due(kms, &kms.last_uses).await.unwrap();
+        let stored = keys.iter().map(|key| kms.records.key_usage(&name(key)));
+        let stored = stored.filter_map(Result::unwrap);
+        stored
+            .filter(|it| it.record.request_id == request_id)
+            .count()
+    };
+    assert_eq!(flush_and_count("none").await, 0);
+    use_all("first");
+    assert_eq!(flush_and_count("first").await, COUNT);
+
+    use_all("busy");
+    let stored = flush_and_count("busy").await;
+    assert!(stored > FLUSH_ENTRIES_MIN && stored < COUNT, "{stored}");
+    for key in keys.iter().step_by(SHARDS) {
+        assert_eq!(last(&bench, key).await["KmsRequestId"], "busy");
+    }
+    assert_eq!(flush_and_count("busy").await, COUNT);
+
+    bench.clock.run(DAY);
+    use_all("after a day");
+    assert_eq!(flush_and_count("after a day").await, COUNT);
 }
 
 #[tokio::test]

@@ -13,8 +13,10 @@ use strongroom_core::usage::series::flushing::{FLUSH_SECONDS_MAX, SERIES_PER_COM
 use strongroom_core::usage::series::noted::{Place, Samples};
 use strongroom_core::usage::series::time::{HOUR_MINUTES, Minute, Minutes};
 use strongroom_core::usage::series::{
-    MINUTES_MAX, Measurements, SERIES_MAX, flush, measured, note_request, retention, tick,
+    MINUTES_MAX, Measurements, SERIES_MAX, flush, measured, note_request, note_sample, retention,
+    tick,
 };
+use strongroom_core::usage::turns::FLUSH_ENTRIES_MIN;
 use strongroom_workbench::DAY;
 
 use crate::workbench::Bench;
@@ -139,6 +141,37 @@ async fn they_are_stored_each_minute() {
     bench.clock.run(Duration::from_millis(1));
     tick(&bench.kms, &bench.kms.measurements).await.unwrap();
     assert!(bench.kms.records.series(&series).unwrap().is_some());
+}
+
+#[tokio::test]
+async fn the_series_of_many_keys_are_stored_in_turns_and_others_each_minute() {
+    const COUNT: usize = FLUSH_ENTRIES_MIN * 5 / 4;
+    let bench = Bench::new().await;
+    let measurements = &bench.kms.measurements;
+    tick(&bench.kms, measurements).await.unwrap();
+    for number in 0..COUNT {
+        note(&bench, &own(number), 0, 2);
+    }
+    // Enough accounts to have some in every shard.
+    for account in 0..10 * SHARDS {
+        let key = key(&format!("{account:012}"), 0);
+        let total = Series::new(&key, MetricKind::DeniedCalls, Vec::new());
+        note_sample(measurements, total, at(0), 1.0);
+    }
+    bench.clock.run(FLUSH_SECONDS_MAX);
+    tick(&bench.kms, measurements).await.unwrap();
+    let waiting = unstored(measurements);
+    assert!(!waiting.is_empty());
+    for series in &waiting {
+        assert_eq!(series.metric, MetricKind::SuccessfulRequest);
+        assert_eq!(counts(&bench, series, false), [(0, 2)]);
+    }
+    bench.clock.run(FLUSH_SECONDS_MAX);
+    tick(&bench.kms, measurements).await.unwrap();
+    assert_eq!(unstored(measurements), []);
+    for series in &waiting {
+        assert_eq!(counts(&bench, series, false), [(0, 2)]);
+    }
 }
 
 #[tokio::test]

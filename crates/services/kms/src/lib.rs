@@ -170,7 +170,7 @@ const DIFFERENCES: &[(&str, &str)] = &[
     ),
     (
         "GetKeyLastUsage",
-        "After a crash, uses from the last 30 seconds may be missing. Uses may also be missing while more than 65,536 keys await recording.",
+        "After a crash, uses from the last 30 seconds may be missing, or from the last eight minutes if more than 2,048 keys were in use.",
     ),
     (
         "ListKeys",

@@ -30,7 +30,7 @@ spec:
       automountServiceAccountToken: false
       # A Service called strongroom would otherwise set variables that begin with STRONGROOM_.
       enableServiceLinks: false
-      terminationGracePeriodSeconds: 60
+      terminationGracePeriodSeconds: 90
       securityContext:
         {{- toYaml .Values.podSecurityContext | nindent 8 }}
       {{- with .Values.image.pullSecrets }}

@@ -6,16 +6,17 @@ use std::time::Duration;
 use strongroom_base::Instant;
 use strongroom_store::{COMMIT_WRITES_MAX, Expect};
 
-use super::noted::{Place, Samples};
+use super::noted::Samples;
 use super::time::{Minute, day_of_hour};
 use super::{Measurements, retention, stored};
 use crate::failure::Failure;
 use crate::state::State;
-use crate::storage::records::{SeriesRecord, Stored};
+use crate::storage::records::{MetricKind, SeriesRecord, Stored};
 use crate::storage::repository::{Changes, Series, Span};
 use crate::threads::aside::aside;
+use crate::threads::sharded::SHARDS;
 
-/// How long a measurement may be in memory only.
+/// The time between two flushes.
 pub const FLUSH_SECONDS_MAX: Duration = Duration::from_secs(60);
 /// The most hours of a series that one flush stores; more wait for the next one.
 const HOURS_PER_FLUSH: usize = 4;
@@ -48,7 +49,10 @@ pub(super) async fn flush_if_due(
             false => Ok(()),
         };
     }
-    let flushed = flush(state, measurements).await;
+    measurements.settle_all();
+    let sizes = measurements.noted.shard_sizes();
+    let shards = measurements.schedule().turns.advance(sizes);
+    let flushed = flush_shards(state, measurements, shards).await;
     tell_dropped(measurements);
     let swept = retention::sweep(state, measurements).await;
     flushed.and(swept)
@@ -68,13 +72,26 @@ fn tell_dropped(measurements: &Measurements) {
 
 /// Brings to the store what was noted. What cannot be stored stays noted until the next time.
 pub async fn flush(state: &State, measurements: &Measurements) -> Result<(), Failure> {
-    let (mut result, mut from) = (Ok(()), Some(Place::default()));
     measurements.settle_all();
-    while let Some(place) = from {
+    flush_shards(state, measurements, [true; SHARDS]).await
+}
+
+/// Stores the series of the selected `shards`. Of the others, it leaves those of single keys.
+async fn flush_shards(
+    state: &State,
+    measurements: &Measurements,
+    shards: [bool; SHARDS],
+) -> Result<(), Failure> {
+    let (mut result, mut due) = (Ok(()), Vec::new());
+    for (index, has_turn) in shards.into_iter().enumerate() {
         aside().await;
-        let copy = |series: &Series, samples: &Samples| (series.clone(), samples.clone());
-        let (page, next) = (measurements.noted).page(&place, SERIES_PER_COMMIT, None, copy);
-        from = next;
+        let is_due = |series: &Series| has_turn || !is_per_key(series.metric);
+        due.extend(measurements.noted.in_shard(index, is_due));
+    }
+    for page in due.chunks(SERIES_PER_COMMIT) {
+        aside().await;
+        let copies = page.iter().filter_map(|it| measurements.noted.copy(it));
+        let page: Vec<_> = copies.collect();
         if store(state, measurements, &page).await.is_ok() {
             continue;
         }
@@ -84,6 +101,13 @@ pub async fn flush(state: &State, measurements: &Measurements) -> Result<(), Fai
         }
     }
     result
+}
+
+fn is_per_key(metric: MetricKind) -> bool {
+    matches!(
+        metric,
+        MetricKind::SuccessfulRequest | MetricKind::SecondsUntilKeyMaterialExpiration
+    )
 }
 
 /// Stores `samples` before it returns, bypassing the buffer and its limits. Many series take

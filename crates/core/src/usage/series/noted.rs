@@ -51,6 +51,28 @@ impl Noted {
         self.0.of(series)
     }
 
+    /// Returns the number of series in each shard.
+    pub(super) fn shard_sizes(&self) -> impl Iterator<Item = usize> {
+        self.0.all().map(|shard| shard.len())
+    }
+
+    /// Returns the series of a shard that `is_wanted` selects.
+    pub(super) fn in_shard(
+        &self,
+        index: usize,
+        is_wanted: impl Fn(&Series) -> bool,
+    ) -> Vec<Series> {
+        let shard = self.0.at(index);
+        let all = shard.iter().flat_map(|shard| shard.keys());
+        all.filter(|series| is_wanted(series)).cloned().collect()
+    }
+
+    /// Returns `series` with a copy of its samples, if it has any.
+    pub(super) fn copy(&self, series: &Series) -> Option<(Series, Samples)> {
+        let samples = self.shard(series).get(series)?.clone();
+        Some((series.clone(), samples))
+    }
+
     /// What `show` shows of the series from a place on, `limit` at most, and where they go on, if they do; with `home` only those of
     /// an account in a Region.
     pub fn page<T>(
