@@ -77,8 +77,8 @@ struct Arguments {
 enum Command {
     /// Sign in through the server's identity provider
     ///
-    /// The commands key, alias, encrypt, decrypt and ca then use the session, unless the environment
-    /// has an access key. The endpoint defaults to that of the saved login.
+    /// The commands key, alias, encrypt, decrypt, ca and disk then use the session, unless the
+    /// environment has an access key. The endpoint defaults to that of the saved login.
     #[command(after_help = help::examples(&[
         "strongroom login --endpoint-url https://kms.example.com:4599 --role admin",
     ]))]
