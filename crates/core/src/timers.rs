@@ -30,6 +30,7 @@ use crate::storage::repository::{AliasName, Changes};
 use crate::threads::sharded::locked;
 use crate::usage::last_use;
 use crate::usage::series;
+use crate::usage::turns::Deadline;
 
 /// How often due timers are looked for.
 const TICK: Duration = Duration::from_millis(500);
@@ -326,6 +327,11 @@ fn begin_window_after_last_replica(kms: &Kms, record: &mut KeyRecord) {
 
 /// Does what a tick would do, whether its time has come or not, but for deletion.
 pub async fn settle(kms: &Arc<Kms>) -> Result<(), Failure> {
+    settle_until(kms, Deadline::default()).await
+}
+
+/// As [`settle`], but leaves the usage of keys that it has not stored by `deadline`.
+pub async fn settle_until(kms: &Arc<Kms>, deadline: Deadline) -> Result<(), Failure> {
     let recorded = flush(kms, Schedule::LocalFlush).await;
     let flushed = match kms.nodes() {
         None => flush_shared(kms).await,
@@ -334,16 +340,22 @@ pub async fn settle(kms: &Arc<Kms>) -> Result<(), Failure> {
             .await
             .unwrap_or(Err(StoreError::NotLeader.into())),
     };
-    // Last, because it can take longest and matters least.
-    let measured = series::flush(kms, &kms.measurements).await;
-    flushed.and(measured).and(recorded)
+    // Usage comes last, because with many keys it takes longest.
+    let used = match &flushed {
+        Err(failure) if failure.is_not_leader() => Ok(()),
+        _ => last_use::flush(kms, &kms.last_uses, deadline).await,
+    };
+    let measured = series::flushing::flush_until(kms, &kms.measurements, deadline).await;
+    if deadline.has_passed() {
+        tracing::warn!("no time is left to store further last uses and metrics");
+    }
+    flushed.and(used).and(measured).and(recorded)
 }
 
 /// Stores what a node can only store through the leader.
 async fn flush_shared(kms: &Arc<Kms>) -> Result<(), Failure> {
     let emptied = outbox::empty(kms, &kms.audit, &kms.outbox).await;
-    let flushed = last_use::flush(kms, &kms.last_uses).await;
     let accessed = flush(kms, Schedule::StoreFlush).await;
     kms.record_domain_time().await?;
-    emptied.and(flushed).and(accessed)
+    emptied.and(accessed)
 }

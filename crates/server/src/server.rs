@@ -491,7 +491,7 @@ impl Server {
         {
             tracing::warn!(
                 %failure,
-                "cannot flush the audit outbox; it will be flushed at the next start"
+                "cannot store all pending records; audit records follow at the next start, but recent usage may be lost"
             );
         }
         self.leave_cluster().await;

@@ -9,7 +9,7 @@ use strongroom_audit::cloudtrail::owner_event_id;
 use strongroom_aws::kms::KeyLastUsageTrackingOperation as Operation;
 use strongroom_base::id::AccountId;
 use strongroom_base::{Instant, UnixMillis};
-use strongroom_store::Expect;
+use strongroom_store::{Expect, StoreError};
 
 use crate::failure::{Failure, Unreadable};
 use crate::state::State;
@@ -17,7 +17,7 @@ use crate::storage::key::KeyName;
 use crate::storage::records::{KeyUsageRecord, Millis};
 use crate::storage::repository::Changes;
 use crate::threads::sharded::{Sharded, locked};
-use crate::usage::turns::{SHARD_ENTRIES_DEFERRED_MAX, Turns};
+use crate::usage::turns::{Deadline, SHARD_ENTRIES_DEFERRED_MAX, Turns};
 
 /// The time between two flushes.
 pub const FLUSH_SECONDS_MAX: Duration = Duration::from_secs(30);
@@ -27,6 +27,8 @@ const SHARD_KEYS_MAX: usize = SHARD_ENTRIES_DEFERRED_MAX + 4_096;
 const SHARD_KEYS_HIGH: usize = SHARD_ENTRIES_DEFERRED_MAX + 2_048;
 /// A use does not wait for the turn of its shard if the stored one is older than this.
 const STORED_AGE_MAX: Duration = Duration::from_secs(60 * 60);
+/// How long a node waits for the leader to store one commit.
+const NODE_COMMIT_TIME_MAX: Duration = Duration::from_secs(3);
 /// A commit relies on every key it writes for, and may rely on 64.
 pub const KEYS_PER_COMMIT: usize = 64;
 
@@ -160,13 +162,14 @@ pub async fn flush_if_due(state: &State, uses: &LastUses) -> Result<(), Failure>
     }
     warn_of_dropped(uses);
     let shards = locked(&uses.turns).advance(uses.shard_sizes());
-    first.and(store_all(state, uses, &uses.keys.selected(shards)).await)
+    let due = uses.keys.selected(shards);
+    first.and(store_all(state, uses, &due, Deadline::default()).await)
 }
 
 /// Brings all last uses to the store. Those of keys that are gone are dropped.
-pub async fn flush(state: &State, uses: &LastUses) -> Result<(), Failure> {
+pub async fn flush(state: &State, uses: &LastUses, deadline: Deadline) -> Result<(), Failure> {
     warn_of_dropped(uses);
-    store_all(state, uses, &uses.keys.all()).await
+    store_all(state, uses, &uses.keys.all(), deadline).await
 }
 
 fn warn_of_dropped(uses: &LastUses) {
@@ -180,8 +183,10 @@ async fn store_all(
     state: &State,
     uses: &LastUses,
     all: &[(KeyName, KeyUsageRecord)],
+    deadline: Deadline,
 ) -> Result<(), Failure> {
-    for page in all.chunks(KEYS_PER_COMMIT) {
+    let pages = all.chunks(KEYS_PER_COMMIT);
+    for page in pages.take_while(|_| !deadline.has_passed()) {
         match store(state, uses, page).await {
             // A key was changed meanwhile: it must not keep the others back.
             Err(Failure::Conflict) => store_each(state, uses, page).await?,
@@ -202,10 +207,9 @@ async fn store_first_uses(state: &State, uses: &LastUses) -> Result<(), Failure>
     let first: Vec<_> = noted
         .filter(|(key, used)| was_idle(state, key, used))
         .collect();
-    let stored = store_all(state, uses, &first).await;
-    if stored.is_err() {
-        locked(&uses.added).extend(first.into_iter().map(|(key, _)| key));
-    }
+    let stored = store_all(state, uses, &first, Deadline::default()).await;
+    // The next pass drops those that were stored, and tries the others again.
+    locked(&uses.added).extend(first.into_iter().map(|(key, _)| key));
     stored
 }
 
@@ -262,7 +266,13 @@ async fn store(
         is_empty = false;
     }
     if !is_empty {
-        state.records.commit_from_any_node(changes).await?;
+        let commit = state.records.commit_from_any_node(changes);
+        match state.nodes() {
+            None => commit.await?,
+            Some(_) => tokio::time::timeout(NODE_COMMIT_TIME_MAX, commit)
+                .await
+                .map_err(|_| StoreError::NotLeader)??,
+        }
     }
     for (name, used) in page {
         uses.forget(name, used);

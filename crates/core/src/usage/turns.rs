@@ -3,12 +3,24 @@
 //! Storing an entry costs several times as much as the request that changed it. When many keys are
 //! in use, the shards of a buffer therefore take turns, and one write covers many requests.
 
+use tokio::time::Instant;
+
 use crate::threads::sharded::SHARDS;
 
 /// A flush stores at least this many entries, so a buffer of this size is always stored whole.
 pub const FLUSH_ENTRIES_MIN: usize = 2_048;
 /// A shard with more entries is stored out of turn, which leaves room for new ones.
 pub const SHARD_ENTRIES_DEFERRED_MAX: usize = 8_192;
+
+/// The time after which a flush starts no further commit. By default there is none.
+#[derive(Clone, Copy, Default)]
+pub struct Deadline(pub Option<Instant>);
+
+impl Deadline {
+    pub(crate) fn has_passed(self) -> bool {
+        self.0.is_some_and(|deadline| Instant::now() >= deadline)
+    }
+}
 
 /// The order in which shards are stored. Each is stored at least once in [`SHARDS`] flushes.
 #[derive(Default)]

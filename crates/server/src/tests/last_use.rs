@@ -4,10 +4,11 @@ use serde_json::{Value, json};
 use strongroom_core::storage::key::KeyName;
 use strongroom_core::storage::records::Millis;
 use strongroom_core::threads::sharded::SHARDS;
+use strongroom_core::timers;
 use strongroom_core::usage::last_use::{
     FLUSH_SECONDS_MAX, KEYS_PER_COMMIT, LastUses, Use, flush_if_due,
 };
-use strongroom_core::usage::turns::FLUSH_ENTRIES_MIN;
+use strongroom_core::usage::turns::{Deadline, FLUSH_ENTRIES_MIN};
 use strongroom_workbench::{DAY, all_at_once};
 
 use crate::workbench::Bench;
@@ -168,11 +169,32 @@ async fn many_busy_keys_are_stored_in_turns_and_idle_ones_at_once() {
 }
 
 #[tokio::test]
+async fn usage_is_not_stored_after_the_deadline() {
+    let bench = Bench::new().await;
+    let key = new_key(&bench).await;
+    encrypt(&bench, &key).await;
+    let (kms, name) = (&bench.kms, name(&key));
+    let stored = || {
+        let series = kms
+            .records
+            .list_series(&name.account, &name.region, None, 1);
+        let last_use = kms.records.key_usage(&name).unwrap();
+        (last_use.is_some(), !series.unwrap().records.is_empty())
+    };
+    let now = tokio::time::Instant::now();
+    for (deadline, expected) in [(now, false), (now + DAY, true)] {
+        let deadline = Deadline(Some(deadline));
+        timers::settle_until(kms, deadline).await.unwrap();
+        assert_eq!(stored(), (expected, expected));
+    }
+}
+
+#[tokio::test]
 async fn the_last_use_goes_with_the_key() {
     let bench = Bench::new().await;
     let (stored, noted) = (new_key(&bench).await, new_key(&bench).await);
     encrypt(&bench, &stored).await;
-    strongroom_core::usage::last_use::flush(&bench.kms, &bench.kms.last_uses)
+    strongroom_core::usage::last_use::flush(&bench.kms, &bench.kms.last_uses, Deadline::default())
         .await
         .unwrap();
     encrypt(&bench, &noted).await;
@@ -181,7 +203,7 @@ async fn the_last_use_goes_with_the_key() {
         bench.call("ScheduleKeyDeletion", &input).await.unwrap();
     }
     bench.run(7 * DAY).await;
-    strongroom_core::usage::last_use::flush(&bench.kms, &bench.kms.last_uses)
+    strongroom_core::usage::last_use::flush(&bench.kms, &bench.kms.last_uses, Deadline::default())
         .await
         .unwrap();
     for key in [&stored, &noted] {

@@ -128,6 +128,15 @@ async fn what_is_noted_while_it_is_stored_is_not_lost() {
 }
 
 #[tokio::test]
+async fn two_flushes_at_once_store_a_sample_once() {
+    let bench = Bench::with_late_commits().await;
+    note(&bench, &own(1), 0, 2);
+    let flush = || flush(&bench.kms, &bench.kms.measurements);
+    tokio::try_join!(flush(), flush()).unwrap();
+    assert_eq!(counts(&bench, &encrypts(&own(1)), false), [(0, 2)]);
+}
+
+#[tokio::test]
 async fn they_are_stored_each_minute() {
     let bench = Bench::new().await;
     let (key, series) = (own(1), encrypts(&own(1)));

@@ -170,7 +170,7 @@ const DIFFERENCES: &[(&str, &str)] = &[
     ),
     (
         "GetKeyLastUsage",
-        "After a crash, uses from the last 30 seconds may be missing, or from the last eight minutes if more than 2,048 keys were in use.",
+        "After a crash, uses from the last 30 seconds may be missing, or from eight minutes with more than 2,048 busy keys. Uses are also dropped while about 196,000 keys await recording.",
     ),
     (
         "ListKeys",

@@ -15,6 +15,7 @@ use crate::storage::records::{MetricKind, SeriesRecord, Stored};
 use crate::storage::repository::{Changes, Series, Span};
 use crate::threads::aside::aside;
 use crate::threads::sharded::SHARDS;
+use crate::usage::turns::Deadline;
 
 /// The time between two flushes.
 pub const FLUSH_SECONDS_MAX: Duration = Duration::from_secs(60);
@@ -52,7 +53,7 @@ pub(super) async fn flush_if_due(
     measurements.settle_all();
     let sizes = measurements.noted.shard_sizes();
     let shards = measurements.schedule().turns.advance(sizes);
-    let flushed = flush_shards(state, measurements, shards).await;
+    let flushed = flush_shards(state, measurements, shards, Deadline::default()).await;
     tell_dropped(measurements);
     let swept = retention::sweep(state, measurements).await;
     flushed.and(swept)
@@ -72,8 +73,17 @@ fn tell_dropped(measurements: &Measurements) {
 
 /// Brings to the store what was noted. What cannot be stored stays noted until the next time.
 pub async fn flush(state: &State, measurements: &Measurements) -> Result<(), Failure> {
+    flush_until(state, measurements, Deadline::default()).await
+}
+
+/// As [`flush`], but leaves what it has not reached by `deadline`.
+pub(crate) async fn flush_until(
+    state: &State,
+    measurements: &Measurements,
+    deadline: Deadline,
+) -> Result<(), Failure> {
     measurements.settle_all();
-    flush_shards(state, measurements, [true; SHARDS]).await
+    flush_shards(state, measurements, [true; SHARDS], deadline).await
 }
 
 /// Stores the series of the selected `shards`. Of the others, it leaves those of single keys.
@@ -81,6 +91,7 @@ async fn flush_shards(
     state: &State,
     measurements: &Measurements,
     shards: [bool; SHARDS],
+    deadline: Deadline,
 ) -> Result<(), Failure> {
     let (mut result, mut due) = (Ok(()), Vec::new());
     for (index, has_turn) in shards.into_iter().enumerate() {
@@ -88,15 +99,15 @@ async fn flush_shards(
         let is_due = |series: &Series| has_turn || !is_per_key(series.metric);
         due.extend(measurements.noted.in_shard(index, is_due));
     }
-    for page in due.chunks(SERIES_PER_COMMIT) {
+    due.sort_by_key(|series| is_per_key(series.metric));
+    let pages = due.chunks(SERIES_PER_COMMIT);
+    for page in pages.take_while(|_| !deadline.has_passed()) {
         aside().await;
-        let copies = page.iter().filter_map(|it| measurements.noted.copy(it));
-        let page: Vec<_> = copies.collect();
-        if store(state, measurements, &page).await.is_ok() {
+        if store(state, measurements, page).await.is_ok() {
             continue;
         }
         // One of them may be damaged: it must not keep the others back.
-        for one in &page {
+        for one in page {
             result = result.and(store(state, measurements, std::slice::from_ref(one)).await);
         }
     }
@@ -149,18 +160,23 @@ pub async fn store_directly(
     Ok(())
 }
 
-async fn store(
-    state: &State,
-    measurements: &Measurements,
-    page: &[(Series, Samples)],
-) -> Result<(), Failure> {
+async fn store(state: &State, measurements: &Measurements, page: &[Series]) -> Result<(), Failure> {
+    // The samples are read under this lock, or two flushes would both add them.
     let _moving = measurements.moving().await;
     let mut changes = Changes::default();
     let mut taken = Vec::new();
-    for (series, noted) in page {
-        let hours = first_hours(noted);
+    for series in page {
+        let hours = measurements
+            .noted
+            .shard(series)
+            .get(series)
+            .map(first_hours);
+        let Some(hours) = hours else { continue };
         changes = put(state, changes, series, &hours)?;
         taken.push((series, hours.into_values().flatten().collect()));
+    }
+    if taken.is_empty() {
+        return Ok(());
     }
     state.local_records().commit(changes).await?;
     for (series, samples) in &taken {

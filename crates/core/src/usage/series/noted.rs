@@ -67,12 +67,6 @@ impl Noted {
         all.filter(|series| is_wanted(series)).cloned().collect()
     }
 
-    /// Returns `series` with a copy of its samples, if it has any.
-    pub(super) fn copy(&self, series: &Series) -> Option<(Series, Samples)> {
-        let samples = self.shard(series).get(series)?.clone();
-        Some((series.clone(), samples))
-    }
-
     /// What `show` shows of the series from a place on, `limit` at most, and where they go on, if they do; with `home` only those of
     /// an account in a Region.
     pub fn page<T>(
