@@ -39,6 +39,7 @@ use strongroom_core::kms::{Hooks, Kms, Settings};
 use strongroom_core::metrics::Metrics;
 use strongroom_core::nodes::{NodeOptions, Nodes};
 use strongroom_core::threads::workers::Workers;
+use strongroom_core::usage::turns::Deadline;
 use strongroom_core::{domain, timers};
 use strongroom_crypto::random::BackendRandom;
 use strongroom_health::Board;
@@ -73,6 +74,10 @@ const RAN_WELL: Duration = Duration::from_secs(1);
 /// How long requests of before a sealing may take to end, and how often that is looked at.
 const PREVIOUS_WAIT_MAX: Duration = Duration::from_secs(10);
 const PREVIOUS_WAIT: Duration = Duration::from_millis(5);
+/// How long a stop stores the usage of keys. The unit and the Helm chart allow 90 seconds in all.
+const STOP_FLUSH_TIME_MAX: Duration = Duration::from_secs(60);
+/// The same for sealing and for the removal of a node, which an operator waits for.
+const URGENT_FLUSH_TIME_MAX: Duration = Duration::from_secs(8);
 
 /// How the service is started.
 pub struct Options {
@@ -224,6 +229,11 @@ pub struct Server {
     changing: Mutex<()>,
     /// Whether all is written: no key process is missed from then on.
     closed: AtomicBool,
+}
+
+/// Stores what waits in memory, and gives up on the usage of keys after `time`.
+async fn settle_within(kms: &Arc<Kms>, time: Duration) -> Result<(), Failure> {
+    timers::settle_until(kms, Deadline(Some(tokio::time::Instant::now() + time))).await
 }
 
 impl Server {
@@ -487,7 +497,7 @@ impl Server {
     /// Writes what still waits: called once, when no request is under way.
     pub async fn close(&self) {
         if let Some(kms) = self.kms()
-            && let Err(failure) = timers::settle(&kms).await
+            && let Err(failure) = settle_within(&kms, STOP_FLUSH_TIME_MAX).await
         {
             tracing::warn!(
                 %failure,

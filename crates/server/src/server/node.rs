@@ -9,13 +9,13 @@ use minicbor::{Decode, Encode};
 use strongroom_core::access::managed_keys;
 use strongroom_core::audit;
 use strongroom_core::audit::audit_folder;
+use strongroom_core::domain;
 use strongroom_core::domain::distribution;
 use strongroom_core::gathering;
 use strongroom_core::key_process::Client;
 use strongroom_core::key_process::anchor::AnchorError;
 use strongroom_core::kms::Kms;
 use strongroom_core::nodes::{Lease, Message, NodeId, NodeOptions, NodeParts, Nodes, files};
-use strongroom_core::{domain, timers};
 use strongroom_hsm_api::command::{Fit, GetStoreKeys};
 use strongroom_service_cloudtrail::delivery;
 use strongroom_store::{
@@ -23,7 +23,7 @@ use strongroom_store::{
 };
 use tokio::sync::watch;
 
-use super::{Parts, Server, StartError, key_process_failed};
+use super::{Parts, Server, StartError, URGENT_FLUSH_TIME_MAX, key_process_failed, settle_within};
 use crate::services::CATALOG;
 
 /// How long the removal of a node waits for it to deliver its audit log.
@@ -205,7 +205,7 @@ impl Server {
         };
         let draining = nodes.refuse_calls();
         let is_idle = nodes.wait_for_running_calls().await;
-        let settled = timers::settle(&kms).await;
+        let settled = settle_within(&kms, URGENT_FLUSH_TIME_MAX).await;
         let delivered = match &self.delivery {
             Some(it) => delivery::drain(&kms, it, &audit_folder(self.folder.path())).await,
             None => Ok(true),

@@ -7,22 +7,18 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use strongroom_base::Secret;
+use strongroom_core::domain;
 use strongroom_core::domain::DomainError;
 use strongroom_core::key_process::CallError;
 use strongroom_core::key_process::anchor::AnchorError;
-use strongroom_core::usage::turns::Deadline;
-use strongroom_core::{domain, timers};
 use strongroom_hsm_api::Code;
 use strongroom_hsm_api::command::{Unseal, UnsealOutcome, UnsealProgress};
 use strongroom_hsm_api::status::{Phase, Status};
 use tokio::sync::Notify;
-use tokio::time::Instant;
 
 use super::health::auto_unseal;
-use super::{Server, StartError, key_process_failed};
+use super::{Server, StartError, URGENT_FLUSH_TIME_MAX, key_process_failed, settle_within};
 
-/// How long sealing keeps the keys in memory in order to store their usage.
-const SEALING_FLUSH_TIME_MAX: Duration = Duration::from_secs(8);
 /// The pause before secrets are asked for again that did not come: at first, and at most.
 const FETCH_PAUSE_MIN: Duration = Duration::from_secs(1);
 const FETCH_PAUSE_MAX: Duration = Duration::from_secs(60);
@@ -134,8 +130,7 @@ impl Server {
             if let Err(error) = domain::write_audit_record(&kms, "SealDomain").await {
                 tracing::warn!(%error, "cannot record the sealing in the audit log");
             }
-            let deadline = Deadline(Some(Instant::now() + SEALING_FLUSH_TIME_MAX));
-            if let Err(failure) = timers::settle_until(&kms, deadline).await {
+            if let Err(failure) = settle_within(&kms, URGENT_FLUSH_TIME_MAX).await {
                 tracing::warn!(
                     %failure,
                     "cannot store all pending records before sealing; audit records follow after the next unseal, but recent usage may be lost"
