@@ -1,5 +1,6 @@
 //! Runs of whole pages, first fit over one bit per page.
 
+use std::ops::Range;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 
 use super::lock::Lock;
@@ -34,14 +35,14 @@ impl Runs {
         let _held = self.lock.hold();
         let mut at = 0;
         loop {
-            let start = self.aligned(self.find(at, Bit::Free)?, align)?;
+            let start = self.aligned(self.find(at..self.pages, Bit::Free)?, align)?;
             let end = start.checked_add(count)?;
             if end > self.pages {
                 return None;
             }
-            match self.find(start, Bit::Used) {
-                Some(busy) if busy < end => at = busy,
-                _ => {
+            match self.find(start..end, Bit::Used) {
+                Some(busy) => at = busy,
+                None => {
                     self.mark(start, end, Bit::Used);
                     return Some(start);
                 }
@@ -71,10 +72,11 @@ impl Runs {
             .checked_sub(self.first)
     }
 
-    /// The first page from `at` on that is in state `bit`.
-    fn find(&self, at: usize, bit: Bit) -> Option<usize> {
-        let mut mask = u64::MAX << (at % 64);
-        for (index, word) in self.used.iter().enumerate().skip(at / 64) {
+    /// The first of `pages` that is in state `bit`.
+    fn find(&self, pages: Range<usize>, bit: Bit) -> Option<usize> {
+        let mut mask = u64::MAX << (pages.start % 64);
+        let words = self.used.get(..pages.end.div_ceil(64))?;
+        for (index, word) in words.iter().enumerate().skip(pages.start / 64) {
             let bits = match bit {
                 Bit::Used => word.load(Ordering::Relaxed),
                 Bit::Free => !word.load(Ordering::Relaxed),
@@ -82,7 +84,7 @@ impl Runs {
             let found = bits & mask;
             if found != 0 {
                 let page = index * 64 + usize::try_from(found.trailing_zeros()).ok()?;
-                return (page < self.pages).then_some(page);
+                return (page < pages.end).then_some(page);
             }
             mask = u64::MAX;
         }
