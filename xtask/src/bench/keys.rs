@@ -36,7 +36,8 @@ pub(crate) fn create(lab: &mut Lab) -> Outcome<Vec<Finding>> {
 
 /// How Encrypt's CPU grows.
 pub(crate) fn growth(lab: &mut Lab) -> Outcome<Vec<Finding>> {
-    let mut findings = tenants::measure(lab)?;
+    let mut findings = vec![one_among_many(lab)?];
+    findings.extend(tenants::measure(lab)?);
     let server = Rc::new(lab.start("growth", &[])?);
     let plain = one_key(lab, &server, "plain")?;
     let granted = one_key(lab, &server, "granted")?;
@@ -64,6 +65,25 @@ pub(crate) fn growth(lab: &mut Lab) -> Outcome<Vec<Finding>> {
     let what = "Encrypt's CPU with a policy of 32 KiB, of the default one".to_owned();
     findings.push(of_base(what, ruled, plain, CPU, Goal::AtMost(1.2))?);
     Ok(findings)
+}
+
+/// Compares Encrypt with one key of a large store to Encrypt with the only key of another server.
+fn one_among_many(lab: &mut Lab) -> Outcome<Finding> {
+    let (name, keys_file) = many(lab)?;
+    let server = Rc::new(lab.resume(&name, "127.0.0.1:0")?);
+    lab.wait_for_survey(&name)?;
+    let only = Load::new("Encrypt", CONNECTIONS);
+    let one = only.clone().with("--keys-file", keys_file.display());
+    let variants = [
+        Variant::new("only key", &lab.server()?, only),
+        Variant::new("one key", &server, one),
+    ];
+    let keys = lab.plan().keys;
+    let what = format!("Encrypt's CPU with one of {keys} keys, of the only one");
+    match lab.in_turns(&variants)?.as_slice() {
+        [only, one] => of_base(what, one, only, CPU, Goal::AtMost(1.05)),
+        _ => Err("nothing was run".to_owned()),
+    }
 }
 
 /// The name of a folder with the data of a server that has as many keys as the plan says, and the file of their ids. It is kept
