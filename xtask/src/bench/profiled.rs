@@ -104,7 +104,7 @@ fn build_in(folder: &Path, flags: &[&str], building: &mut Command) -> Outcome<Pa
     Ok(built.join("dist").join("strongroom"))
 }
 
-/// Runs what is to be fast. The compiler optimizes all other code for size.
+/// Runs the training load: KMS with and without TLS, and PKCS#11. Other code is optimized for size.
 fn work(server: &Path, folder: &Path) -> Outcome<()> {
     let (programs, work) = (target()?.join("dist"), folder.join("work"));
     let program = programs.join("strongroom-load");
