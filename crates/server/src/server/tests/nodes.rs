@@ -161,7 +161,8 @@ async fn a_leader_that_nobody_reaches_steps_down() {
     cluster.nodes[0].relay.abort();
     until(|| cluster.nodes[1].nodes().leader() != Some(1)).await;
     cluster.kms(1, "DisableKey", key).await.unwrap();
-    until(|| !cluster.nodes[0].nodes().check_lease()).await;
+    let former = cluster.nodes[0].server.kms().unwrap();
+    until(|| !former.is_current()).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
