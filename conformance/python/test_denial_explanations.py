@@ -1,5 +1,6 @@
 """ExplainDenial names the statement that denied a real call, whatever has changed since."""
 
+import functools
 import itertools
 import json
 import random
@@ -40,10 +41,15 @@ class Account:
         self.kms.create_alias(AliasName="alias/orders", TargetKeyId=self.key)
         secrets = self.client("secretsmanager")
         self.secret = secrets.create_secret(Name="db", SecretString="value", KmsKeyId=self.key)["ARN"]
-        self.bucket = f"bucket-{self.id}"
-        self.client("s3").create_bucket(Bucket=self.bucket)
         self.role, self.target = (self.create_role(name) for name in ("caller", "target"))
         self.user, self.starter = self.create_user("dave"), self.create_user("starter")
+
+    @functools.cached_property
+    def bucket(self) -> str:
+        """Created on first use, so that the other tests also run without an S3 gateway."""
+        name = f"bucket-{self.id}"
+        self.client("s3").create_bucket(Bucket=name)
+        return name
 
     def client(self, service: str, keys: Keys | None = None) -> Client:
         name = (service, keys["AccessKeyId"] if keys else "")

@@ -16,12 +16,14 @@ SUPPORT = ROOT / "conformance/support"
 
 OWN_SERVER = "needs a development server"
 NO_SERVER = "calls no server"
+NO_GATEWAY = "needs a development server's S3 gateway"
 UNREAD_BODY = "expects a response before the body is read, but the proxy reads it first"
 NO_CREATION = "expects no CreateAccount event, which only a development server's accounts lack"
 # Tests that cannot apply, and why.
 OMITTED = {
     "python/table": "is a slow suite of its own",
     "python/vectors": "is a slow suite of its own",
+    "python/test_access_agreement.py": OWN_SERVER,
     "python/test_alarm_actions.py": OWN_SERVER,
     "python/test_api_cors.py": OWN_SERVER,
     "python/test_faults.py": OWN_SERVER,
@@ -34,7 +36,10 @@ OMITTED = {
     "python/test_metrics.py": "reads the Prometheus counters of a single server",
     "python/test_drop_in.py": "uses the credentials that only a development server accepts",
     "python/test_cloudtrail_events.py::test_encryption": "expects a development server's access key ID",
-    "python/test_condition_keys.py::test_global_keys_are_present[s3]": "needs a development server's S3 gateway",
+    "python/test_condition_keys.py::test_global_keys_are_present[s3]": NO_GATEWAY,
+    "python/test_denial_explanations.py::test_a_thousand_denied_calls": NO_GATEWAY,
+    "python/test_denial_explanations.py::test_a_repetition_has_every_condition_key": NO_GATEWAY,
+    "python/test_denial_explanations.py::test_nothing_is_recorded_of_another_account": NO_GATEWAY,
     "cli/test_cloudtrail.py::test_attributes_select[ReadOnly-false-expected3]": NO_CREATION,
     "cli/test_cloudtrail.py::test_another_account_sees_nothing": NO_CREATION,
     "cli/test_eks_token.py::test_a_cluster_learns_who_made_a_token": "presigns with development credentials",
