@@ -31,6 +31,13 @@ def eventually(condition: Callable[[], object]) -> None:
     raise AssertionError("the condition was never met")
 
 
+def grow_volumes(master_port: int) -> bool:
+    """Returns whether a SeaweedFS master has created two more volumes."""
+    with contextlib.closing(http.client.HTTPConnection("127.0.0.1", master_port, timeout=60)) as master:
+        master.request("GET", "/vol/grow?count=2")
+        return master.getresponse().status == 200
+
+
 def client(endpoint: str, keys: tuple[str, str] = ("test", "test"), ca: pathlib.Path | None = None) -> Client:
     return boto3.client(
         "s3",
@@ -125,4 +132,6 @@ class Deployment(contextlib.ExitStack):
             -s3.config=identities.json"""
         process = self.start(*command.split())
         eventually(lambda: not is_free(s3))
+        # A new master pauses for 15 seconds after its first volume, and can fail writes meanwhile.
+        eventually(lambda: grow_volumes(master))
         return process, f"http://127.0.0.1:{s3}"
