@@ -5,6 +5,7 @@ import hashlib
 import io
 import os
 import zlib
+from typing import Any
 
 import buckets
 import pytest
@@ -148,7 +149,7 @@ def test_a_repeated_completion_must_list_the_same_parts(s3: Client, bucket: str)
     part = {"PartNumber": 1, "ETag": etag} | checksum("CRC32", b"part")
     for _ in range(2):
         s3.complete_multipart_upload(**upload, MultipartUpload={"Parts": [part]})
-    others = [{"PartNumber": 2}, checksum("CRC32", b"else")]
+    others: list[dict[str, Any]] = [{"PartNumber": 2}, checksum("CRC32", b"else")]
     # The ETag that a remote store gives the object does not identify the parts.
     others += [] if buckets.IS_REMOTE else [{"ETag": hashlib.md5(b"else").hexdigest()}]
     for other in others:
