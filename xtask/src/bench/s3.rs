@@ -86,15 +86,34 @@ impl Place {
 
 /// Waits until somebody listens.
 fn await_listener(address: &str) -> Outcome<()> {
+    wait_until(|| TcpStream::connect(address).is_ok())
+        .ok_or_else(|| format!("nobody listens on {address}"))
+}
+
+/// Polls `condition`, and returns `None` if it stays false for a minute.
+fn wait_until(condition: impl Fn() -> bool) -> Option<()> {
     const LOOKS_MAX: u32 = 600;
     const PAUSE: std::time::Duration = std::time::Duration::from_millis(100);
     for _ in 0..LOOKS_MAX {
-        if TcpStream::connect(address).is_ok() {
-            return Ok(());
+        if condition() {
+            return Some(());
         }
         std::thread::sleep(PAUSE);
     }
-    Err(format!("nobody listens on {address}"))
+    None
+}
+
+/// Returns the whole response to a GET request, including its head.
+fn get(address: &str, path: &str) -> Outcome<String> {
+    let request = format!("GET {path} HTTP/1.1\r\nhost: {address}\r\nconnection: close\r\n\r\n");
+    let mut response = String::new();
+    TcpStream::connect(address)
+        .and_then(|mut stream| {
+            stream.write_all(request.as_bytes())?;
+            stream.read_to_string(&mut response)
+        })
+        .map_err(|error| format!("{address}: {error}"))?;
+    Ok(response)
 }
 
 /// Writes one object, or makes a bucket or its rule.
@@ -285,14 +304,7 @@ fn kms_calls(server: &Subject) -> Outcome<f64> {
     let address = server.metrics().ok_or("a server without metrics")?;
     let address = address.trim_start_matches("http://").trim_end_matches('/');
     let (address, _) = address.split_once('/').unwrap_or((address, ""));
-    let request = format!("GET /metrics HTTP/1.1\r\nhost: {address}\r\nconnection: close\r\n\r\n");
-    let mut told = String::new();
-    TcpStream::connect(address)
-        .and_then(|mut stream| {
-            stream.write_all(request.as_bytes())?;
-            stream.read_to_string(&mut told)
-        })
-        .map_err(|error| format!("{address}: {error}"))?;
+    let told = get(address, "/metrics")?;
     let is_wanted = |line: &&str| {
         line.starts_with("strongroom_requests_total{")
             && ["\"GenerateDataKey\"", "\"Decrypt\""]
@@ -373,15 +385,23 @@ fn seaweedfs(folder: &Path) -> Outcome<Subject> {
     command.args(["-s3.config=identities.json", "-master.telemetry=false"]);
     command.arg("-s3.port.iceberg=0");
     command.args(["-volume.max=100", "-master.volumeSizeLimitMB=64"]);
-    let mut address = String::new();
-    for option in ["-master.port", "-volume.port", "-filer.port", "-s3.port"] {
-        address = weed_address()?;
+    let (master, address) = (weed_address()?, weed_address()?);
+    for (option, address) in [
+        ("-master.port", &master),
+        ("-volume.port", &weed_address()?),
+        ("-filer.port", &weed_address()?),
+        ("-s3.port", &address),
+    ] {
         let (_, port) = address.rsplit_once(':').ok_or("no port")?;
         command.arg(format!("{option}={port}"));
     }
     let log = folder.join("weed.log");
     let server = Other::start(command.current_dir(folder), &log)?;
     await_listener(&address)?;
+    // A new master pauses for 15 seconds after its first volume, and can fail writes meanwhile.
+    let is_ok = |response: String| response.starts_with("HTTP/1.1 200 ");
+    wait_until(|| get(&master, "/vol/grow?count=2").is_ok_and(is_ok))
+        .ok_or_else(|| format!("SeaweedFS creates no volumes; see {}", log.display()))?;
     Ok(Subject::other(server, format!("http://{address}"), &[]))
 }
 
