@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use super::classes::{CLASSES, Fit, fit};
 use super::page::BLOCKS_MAX;
+use super::runs::Runs;
 use super::{
     ARENA_BYTES_MIN, Arena, Heap, Memory, PAGE_BYTES, Simulated, Source, kernel_page_bytes, smaller,
 };
@@ -166,6 +167,35 @@ fn next(state: &mut u64) -> usize {
     *state ^= *state >> 7;
     *state ^= *state << 17;
     usize::try_from(*state >> 20).unwrap()
+}
+
+#[test]
+fn a_run_is_the_first_that_fits() {
+    const FIRST: usize = 3;
+    let mut state = 1;
+    for pages in [1, 63, 64, 65, 130] {
+        let (runs, mut used) = (Runs::new(pages, FIRST), vec![false; pages]);
+        let mut taken = Vec::new();
+        for _ in 0..2_000 {
+            if next(&mut state).is_multiple_of(3) && !taken.is_empty() {
+                let (start, count) = taken.swap_remove(next(&mut state) % taken.len());
+                runs.give(start, count);
+                used[start..start + count].fill(false);
+                continue;
+            }
+            let count = 1 + next(&mut state) % [2, 8, 70][next(&mut state) % 3];
+            let align = 1 << (next(&mut state) % 3);
+            let expected = (0..pages).find(|&start| {
+                let run = used.get(start..start + count);
+                (FIRST + start).is_multiple_of(align) && run.is_some_and(|run| !run.contains(&true))
+            });
+            assert_eq!(runs.take(count, align), expected, "{count} of {pages}");
+            if let Some(start) = expected {
+                used[start..start + count].fill(true);
+                taken.push((start, count));
+            }
+        }
+    }
 }
 
 #[test]
