@@ -23,11 +23,13 @@ const ACCESSES_MAX: usize = 256;
 
 /// Does one round. A node that does not lead only counts, and stores its access dates.
 pub(crate) async fn tick(kms: &Arc<Kms>) -> Result<(), Failure> {
-    if let Some(_lead) = kms.lead() {
-        lead_round(kms).await?;
-    }
+    let led = match kms.lead() {
+        Some(_lead) => lead_round(kms).await,
+        None => Ok(()),
+    };
     let counted = overdue::count(kms).await;
-    accesses::flush(kms, ACCESSES_MAX).await.and(counted)
+    led.and(accesses::flush(kms, ACCESSES_MAX).await)
+        .and(counted)
 }
 
 async fn lead_round(kms: &Arc<Kms>) -> Result<(), Failure> {
@@ -38,17 +40,21 @@ async fn lead_round(kms: &Arc<Kms>) -> Result<(), Failure> {
         .view::<SecretTimers>(&())
         .await?
         .due_steps(kms.domain_time(), limit);
+    let mut result = Ok(());
     for name in due {
-        if let Some(secret) = kms.records.secret(&name)?
-            && invocations::is_due(kms, &secret)
-        {
-            invocations::spawn(kms, &secret);
+        match kms.records.secret(&name) {
+            Ok(Some(secret)) if invocations::is_due(kms, &secret) => {
+                invocations::spawn(kms, &secret);
+            }
+            Ok(_) => {}
+            // A damaged secret must not hold back the rotation of others.
+            Err(failure) => result = Err(failure),
         }
     }
     if let Some(changes) = kms.records.sweep_secret_values()? {
         kms.records.commit(changes).await?;
     }
-    Ok(())
+    result
 }
 
 /// Does what is due to secrets, except invoking functions.

@@ -5,6 +5,9 @@ use serde_json::{Value, json};
 use strongroom_base::Secret;
 use strongroom_client::Endpoint;
 use strongroom_core::kms::{FunctionOptions, RotationFunctions};
+use strongroom_core::storage::records::{ClockRecord, Millis};
+use strongroom_core::storage::repository::Changes;
+use strongroom_store::{Expect, Name, Table};
 use strongroom_workbench::DAY;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
@@ -374,4 +377,26 @@ async fn the_backlog_of_a_function_is_apart_from_other_timers() {
     let timers = bench.kms.records.view::<SecretTimers>(&()).await.unwrap();
     assert_eq!(timers.due(bench.kms.domain_time(), 1)[0].name, "s");
     assert_eq!(timers.due_steps(bench.kms.domain_time(), 8).len(), 8);
+}
+
+#[tokio::test]
+async fn a_damaged_secret_holds_back_no_other_rotation() {
+    let (mut bench, function) = rotating(json!({})).await;
+    let arn = bench.create_secret("a", "one").await;
+    let input = json!({"SecretId": arn, "RotationLambdaARN": function.arn});
+    bench.secrets("RotateSecret", input).await.unwrap();
+    let secret = bench.kms.records.secret_with_arn(&arn).unwrap().unwrap();
+    let components = ["000000000000", HOME, "a"].map(str::as_bytes);
+    let row = Name::new(Table::Secrets, &components);
+    let no_secret = ClockRecord {
+        time: Millis(0),
+        held_millis: 0,
+        lead_millis: None,
+    };
+    let changes = Changes::default().put(row, Expect::At(secret.version), &no_secret);
+    bench.kms.records.commit(changes).await.unwrap();
+    bench.restart().await;
+    function.configure(&mut bench);
+    timers::tick(&bench.kms).await.unwrap_err();
+    assert_eq!(invocations::count(&bench.kms), 1);
 }
