@@ -503,6 +503,9 @@ impl Server {
                 %failure,
                 "cannot store all pending records; audit records follow at the next start, but recent usage may be lost"
             );
+        } else if self.is_held() {
+            // A sealing may still be storing them, and must finish before the process exits.
+            drop(tokio::time::timeout(STOP_FLUSH_TIME_MAX, self.changing.lock()).await);
         }
         self.leave_cluster().await;
         // Left undone, the next checkpoint covers what this one would have.

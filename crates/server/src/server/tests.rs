@@ -250,6 +250,32 @@ async fn a_new_seal_that_the_anchor_does_not_know_of_is_told() {
     );
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_stop_waits_for_a_sealing_in_progress() {
+    let begun = begin_to_unseal().await;
+    begun.engine.go_on();
+    assert!(begun.unsealing.await.unwrap());
+    let server = begun.server;
+    // A request in progress holds up the sealing.
+    let request = server.kms().unwrap();
+    let sealing = tokio::spawn({
+        let server = Arc::clone(&server);
+        async move { server.seal().await }
+    });
+    assert!(within(LONG, || server.kms().is_none()).await);
+    let ((), ()) = tokio::join!(
+        async {
+            server.close().await;
+            assert!(!server.key_process.is_connected());
+        },
+        async {
+            tokio::time::sleep(TOO_EARLY).await;
+            drop(request);
+        }
+    );
+    sealing.await.unwrap();
+}
+
 /// Starts a service that opens by itself on the store of `data`, of which the rows are told by a manifest if there is
 /// one.
 async fn start_again(data: &Path) -> (Arc<Server>, Arc<Sqlite>) {

@@ -223,7 +223,7 @@ impl Server {
         obstacle
     }
 
-    fn is_held(&self) -> bool {
+    pub(super) fn is_held(&self) -> bool {
         self.by_itself.is_held.load(Ordering::Relaxed)
     }
 }
