@@ -75,6 +75,11 @@ impl Failure {
         matches!(self, Self::Internal(Cause::Store(StoreError::Uncertain)))
     }
 
+    /// Returns whether a stored record is damaged, which says nothing about other records.
+    pub(crate) fn is_damage(&self) -> bool {
+        self.may_be_torn_read() || matches!(self, Self::Internal(Cause::Store(StoreError::Damaged)))
+    }
+
     /// Returns whether a concurrent commit can cause this failure. Related records are read one at
     /// a time, so a commit between two reads looks like corruption.
     pub(crate) fn may_be_torn_read(&self) -> bool {

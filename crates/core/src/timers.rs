@@ -78,16 +78,7 @@ async fn tick(kms: &Arc<Kms>, ticks: &mut u32) {
         "the audit outbox",
         outbox::empty(kms, &kms.audit, &kms.outbox).await,
     );
-    note_outcome(
-        kms,
-        "the last-use records of keys",
-        last_use::flush_if_due(kms, &kms.last_uses).await,
-    );
-    note_outcome(
-        kms,
-        "the key metrics",
-        series::tick(kms, &kms.measurements).await,
-    );
+    flush_usage_if_due(kms).await;
     *ticks += 1;
     if *ticks >= TICKS_PER_CLOCK_RECORD {
         note_outcome(
@@ -97,6 +88,21 @@ async fn tick(kms: &Arc<Kms>, ticks: &mut u32) {
         );
         run_jobs(kms, Schedule::Minute).await;
         *ticks = 0;
+    }
+}
+
+/// Stores the last uses and metrics that are due, and records the outcomes for `job_failing`.
+pub async fn flush_usage_if_due(kms: &Kms) {
+    let used = last_use::flush_if_due(kms, &kms.last_uses).await;
+    let measured = series::tick(kms, &kms.measurements).await;
+    for (job, result) in [
+        ("the last-use records of keys", used),
+        ("the key metrics", measured),
+    ] {
+        // A tick between two flushes must not count as a success.
+        if !matches!(result, Ok(false)) {
+            note_outcome(kms, job, result.map(drop));
+        }
     }
 }
 

@@ -150,12 +150,13 @@ pub(crate) fn of(
 }
 
 /// Stores the first uses of idle keys, and the shards whose turn it is, when they are due.
-pub async fn flush_if_due(state: &State, uses: &LastUses) -> Result<(), Failure> {
+/// Returns whether anything was due.
+pub async fn flush_if_due(state: &State, uses: &LastUses) -> Result<bool, Failure> {
     let is_due = uses.is_due(state.env.clock.monotonic());
     // A node does not wait, because policies on other nodes can depend on a first use.
     let first = match is_due || state.nodes().is_some() {
         true => store_first_uses(state, uses).await,
-        false => Ok(()),
+        false => Ok(false),
     };
     if !is_due {
         return first;
@@ -163,7 +164,8 @@ pub async fn flush_if_due(state: &State, uses: &LastUses) -> Result<(), Failure>
     warn_of_dropped(uses);
     let shards = locked(&uses.turns).advance(uses.shard_sizes());
     let due = uses.keys.selected(shards);
-    first.and(store_all(state, uses, &due, Deadline::default()).await)
+    let stored = store_all(state, uses, &due, Deadline::default()).await;
+    first.and(stored).map(|()| true)
 }
 
 /// Brings all last uses to the store. Those of keys that are gone are dropped.
@@ -185,19 +187,30 @@ async fn store_all(
     all: &[(KeyName, KeyUsageRecord)],
     deadline: Deadline,
 ) -> Result<(), Failure> {
+    let mut damage = Ok(());
     let pages = all.chunks(KEYS_PER_COMMIT);
     for page in pages.take_while(|_| !deadline.has_passed()) {
         match store(state, uses, page).await {
-            // A key was changed meanwhile: it must not keep the others back.
-            Err(Failure::Conflict) => store_each(state, uses, page).await?,
-            other => other?,
+            Ok(()) => continue,
+            // A key that was changed meanwhile, or is damaged, must not hold back the others.
+            Err(failure) if matches!(failure, Failure::Conflict) || failure.is_damage() => {}
+            Err(other) => return Err(other),
+        }
+        for one in page.chunks(1).take_while(|_| !deadline.has_passed()) {
+            match store(state, uses, one).await {
+                // It stays noted until the next time.
+                Ok(()) | Err(Failure::Conflict) => {}
+                Err(failure) if failure.is_damage() => damage = Err(failure),
+                Err(other) => return Err(other),
+            }
         }
     }
-    Ok(())
+    damage
 }
 
 /// Stores the first use of keys that were idle, so that a crash cannot make them look unused.
-async fn store_first_uses(state: &State, uses: &LastUses) -> Result<(), Failure> {
+/// Returns whether there were any.
+async fn store_first_uses(state: &State, uses: &LastUses) -> Result<bool, Failure> {
     let mut added = std::mem::take(&mut *locked(&uses.added));
     added.sort();
     added.dedup();
@@ -208,6 +221,7 @@ async fn store_first_uses(state: &State, uses: &LastUses) -> Result<(), Failure>
         .filter(|(key, used)| was_idle(state, key, used))
         .collect();
     let stored = store_all(state, uses, &first, Deadline::default()).await;
+    let stored = stored.map(|()| !first.is_empty());
     // The next pass drops those that were stored, and tries the others again.
     locked(&uses.added).extend(first.into_iter().map(|(key, _)| key));
     stored
@@ -216,28 +230,12 @@ async fn store_first_uses(state: &State, uses: &LastUses) -> Result<(), Failure>
 /// Returns whether the store has no use of `key` shortly before `used`.
 fn was_idle(state: &State, key: &KeyName, used: &KeyUsageRecord) -> bool {
     match state.records.key_usage(key) {
-        Ok(None) => true,
+        // An unreadable record is tried in every flush, so that its failure stays reported.
+        Ok(None) | Err(_) => true,
         Ok(Some(stored)) => {
             UnixMillis::from(used.time).since(stored.record.time.into()) >= STORED_AGE_MAX
         }
-        // The turn of its shard reports the failure.
-        Err(_) => false,
     }
-}
-
-async fn store_each(
-    state: &State,
-    uses: &LastUses,
-    page: &[(KeyName, KeyUsageRecord)],
-) -> Result<(), Failure> {
-    for one in page {
-        match store(state, uses, std::slice::from_ref(one)).await {
-            // It stays noted until the next time.
-            Ok(()) | Err(Failure::Conflict) => {}
-            Err(other) => return Err(other),
-        }
-    }
-    Ok(())
 }
 
 // The commit relies on the keys: what it writes must not outlive the key it is about.
@@ -253,10 +251,9 @@ async fn store(
             continue;
         };
         let stored = state.records.key_usage(name)?;
-        if stored
-            .as_ref()
-            .is_some_and(|old| old.record.time > used.time)
-        {
+        // A use in the future was dated by a wrong clock, and is replaced.
+        let is_later = |time: Millis| time > used.time && time <= state.later_time().into();
+        if stored.as_ref().is_some_and(|old| is_later(old.record.time)) {
             continue;
         }
         let expect = stored.map_or(Expect::Absent, |stored| Expect::At(stored.version));

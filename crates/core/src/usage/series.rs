@@ -257,7 +257,8 @@ pub fn note_sample(measurements: &Measurements, series: Series, time: UnixMillis
 }
 
 /// Measures what is measured each minute, and brings to the store what was noted, when it is time.
-pub async fn tick(state: &State, measurements: &Measurements) -> Result<(), Failure> {
+/// Returns whether it was.
+pub async fn tick(state: &State, measurements: &Measurements) -> Result<bool, Failure> {
     sample_expiries(state, measurements);
     flushing::flush_if_due(state, measurements).await
 }

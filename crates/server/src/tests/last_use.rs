@@ -1,14 +1,17 @@
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use serde_json::{Value, json};
 use strongroom_core::storage::key::KeyName;
-use strongroom_core::storage::records::Millis;
+use strongroom_core::storage::records::{ClockRecord, Millis};
+use strongroom_core::storage::repository::Changes;
 use strongroom_core::threads::sharded::SHARDS;
 use strongroom_core::timers;
 use strongroom_core::usage::last_use::{
     FLUSH_SECONDS_MAX, KEYS_PER_COMMIT, LastUses, Use, flush_if_due,
 };
 use strongroom_core::usage::turns::{Deadline, FLUSH_ENTRIES_MIN};
+use strongroom_store::{Expect, Name, Table};
 use strongroom_workbench::{DAY, all_at_once};
 
 use crate::workbench::Bench;
@@ -186,6 +189,70 @@ async fn usage_is_not_stored_after_the_deadline() {
         let deadline = Deadline(Some(deadline));
         timers::settle_until(kms, deadline).await.unwrap();
         assert_eq!(stored(), (expected, expected));
+    }
+}
+
+/// Lets a minute pass with a tick every 15 seconds, and returns how many jobs are failing.
+async fn failing_jobs_after_a_minute(bench: &Bench) -> usize {
+    for _ in 0..4 {
+        bench.clock.run(Duration::from_secs(15));
+        timers::flush_usage_if_due(&bench.kms).await;
+    }
+    bench.kms.health.findings().len()
+}
+
+#[tokio::test]
+async fn a_damaged_last_use_is_reported_and_holds_back_no_other() {
+    let bench = Bench::new().await;
+    let mut keys = all_at_once((0..2 * KEYS_PER_COMMIT).map(|_| new_key(&bench))).await;
+    keys.sort_by_key(name);
+    let damaged = name(&keys[0]);
+    let (account, region) = (damaged.account.as_str(), damaged.region.as_str());
+    let components = [account, region, damaged.id.as_str()].map(str::as_bytes);
+    let row = Name::new(Table::KeyUsage, &components);
+    let no_use = ClockRecord {
+        time: Millis(0),
+        held_millis: 0,
+        lead_millis: None,
+    };
+    let changes = Changes::default().put(row, Expect::Absent, &no_use);
+    bench.kms.records.commit(changes).await.unwrap();
+    for key in &keys {
+        encrypt(&bench, key).await;
+    }
+    assert_eq!(failing_jobs_after_a_minute(&bench).await, 0);
+    assert_eq!(bench.kms.last_uses.count(), 1);
+    for key in &keys[1..] {
+        assert!(bench.kms.records.key_usage(&name(key)).unwrap().is_some());
+    }
+    assert_eq!(failing_jobs_after_a_minute(&bench).await, 1);
+}
+
+#[tokio::test]
+async fn failing_flushes_are_reported_until_they_succeed() {
+    let (bench, is_full) = Bench::with_fillable_store().await;
+    encrypt(&bench, &new_key(&bench).await).await;
+    timers::flush_usage_if_due(&bench.kms).await;
+    for (full, failing) in [(true, 0), (true, 1), (true, 2), (false, 0)] {
+        is_full.store(full, Ordering::Relaxed);
+        assert_eq!(failing_jobs_after_a_minute(&bench).await, failing);
+    }
+}
+
+#[tokio::test]
+async fn a_use_replaces_one_in_the_future_but_not_because_the_clock_was_set_back() {
+    let bench = Bench::new().await;
+    let key = new_key(&bench).await;
+    let use_and_store = async || {
+        encrypt(&bench, &key).await;
+        timers::settle(&bench.kms).await.unwrap();
+        last(&bench, &key).await["Timestamp"].clone()
+    };
+    bench.clock.jump(400 * DAY);
+    assert_eq!(use_and_store().await, 1_834_560_000);
+    for set_back in [400 * DAY, 30 * DAY] {
+        bench.clock.jump_back(set_back);
+        assert_eq!(use_and_store().await, 1_800_000_000);
     }
 }
 

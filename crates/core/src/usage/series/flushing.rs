@@ -41,14 +41,13 @@ impl Measurements {
 pub(super) async fn flush_if_due(
     state: &State,
     measurements: &Measurements,
-) -> Result<(), Failure> {
+) -> Result<bool, Failure> {
     if !measurements.is_due(state.env.clock.monotonic()) {
         // A pass over the series continues at every tick, so that it keeps pace with many of them.
-        let is_sweeping = measurements.schedule().swept.is_some();
-        return match is_sweeping {
-            true => retention::sweep(state, measurements).await,
-            false => Ok(()),
-        };
+        if measurements.schedule().swept.is_some() {
+            retention::sweep(state, measurements).await?;
+        }
+        return Ok(false);
     }
     measurements.settle_all();
     let sizes = measurements.noted.shard_sizes();
@@ -56,7 +55,7 @@ pub(super) async fn flush_if_due(
     let flushed = flush_shards(state, measurements, shards, Deadline::default()).await;
     tell_dropped(measurements);
     let swept = retention::sweep(state, measurements).await;
-    flushed.and(swept)
+    flushed.and(swept).map(|()| true)
 }
 
 fn tell_dropped(measurements: &Measurements) {

@@ -1055,6 +1055,19 @@ async fn idle_days_are_whole_and_counted_from_the_last_use() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_clock_that_jumps_ahead_adds_no_idle_days() {
+    let stage = Stage::new().await;
+    stage.bench.run(2 * DAY).await;
+    stage.bench.clock.jump(400 * DAY);
+    let (input, idle) = (
+        json!({"KeyId": stage.key}),
+        "kms:TrailingDaysWithoutKeyUsage",
+    );
+    let row = row("DisableKey", input, "NumericGreaterThanEquals", idle, 2, 3);
+    check(&stage, 0, &row).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_principal_by_its_unique_id_is_the_same_principal() {
     let bench = Bench::new().await;
     let key = bench.add_key(json!({})).await;
