@@ -123,7 +123,10 @@ async fn flush(kms: &Arc<Kms>, schedule: Schedule) -> Result<(), Failure> {
 
 fn note_outcome(kms: &Kms, job: &'static str, result: Result<(), Failure>) {
     kms.record_job(job, result.as_ref().err());
-    log_failure(job, result);
+    // From then on, the condition `job_failing` is logged instead.
+    if !kms.health.has_findings(job) {
+        log_failure(job, result);
+    }
 }
 
 /// What could not be done is tried again by a later tick; it must not keep the rest from being done.

@@ -45,6 +45,14 @@ impl Board {
         self.record_attempt(job, error.map(|error| job_failure(job, error)));
     }
 
+    /// Returns whether `source` currently reports anything.
+    pub fn has_findings(&self, source: &str) -> bool {
+        let postings = self.postings();
+        postings
+            .get(source)
+            .is_some_and(|posting| !posting.findings.is_empty())
+    }
+
     /// Returns the findings of all sources.
     pub fn findings(&self) -> Vec<Finding> {
         let postings = self.postings();

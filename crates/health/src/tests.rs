@@ -46,6 +46,7 @@ fn only_failures_in_a_row_are_reported() {
     ] {
         board.record_attempt("job", has_failed.then(|| failure.clone()));
         assert_eq!(board.findings().len(), reported);
+        assert_eq!(board.has_findings("job"), reported > 0);
     }
 }
 

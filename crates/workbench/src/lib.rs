@@ -48,6 +48,7 @@ use strongroom_core::kms::{Hooks, Kms, Settings};
 use strongroom_core::operation::{Input, Service};
 use strongroom_core::request;
 use strongroom_core::state::AccountRule;
+use strongroom_core::storage::records::{ClockRecord, Millis};
 use strongroom_core::timers;
 use strongroom_hsm::core::{Core, NoMemory, Setup};
 use strongroom_hsm::serve::Server;
@@ -508,6 +509,15 @@ impl Xml {
             [text] => text,
             _ => panic!("not one {name}: {}", self.0),
         }
+    }
+}
+
+/// Returns a record that cannot be read as a secret, a series or a last use, to stand in for damage.
+pub fn unreadable_record() -> impl strongroom_core::storage::records::Record {
+    ClockRecord {
+        time: Millis(0),
+        held_millis: 0,
+        lead_millis: None,
     }
 }
 

@@ -7,7 +7,7 @@ use strongroom_aws::kms::KeyLastUsageTrackingOperation as Operation;
 use strongroom_base::UnixMillis;
 use strongroom_core::storage::key::KeyName;
 use strongroom_core::storage::records::{MetricDimension, MetricKind};
-use strongroom_core::storage::repository::{Series, Span};
+use strongroom_core::storage::repository::{Changes, Series, Span};
 use strongroom_core::threads::sharded::SHARDS;
 use strongroom_core::usage::series::flushing::{FLUSH_SECONDS_MAX, SERIES_PER_COMMIT};
 use strongroom_core::usage::series::noted::{Place, Samples};
@@ -17,7 +17,8 @@ use strongroom_core::usage::series::{
     tick,
 };
 use strongroom_core::usage::turns::FLUSH_ENTRIES_MIN;
-use strongroom_workbench::DAY;
+use strongroom_store::{Expect, Name, Table};
+use strongroom_workbench::{DAY, unreadable_record};
 
 use crate::workbench::Bench;
 
@@ -255,6 +256,33 @@ async fn every_series_is_swept_in_its_turn() {
             .await
             .unwrap();
         assert_eq!((0..count).filter(|one| rolled(*one)).count(), done);
+    }
+}
+
+#[tokio::test]
+async fn a_sweep_keeps_failing_at_a_damaged_series() {
+    let bench = Bench::new().await;
+    let (records, count) = (&bench.kms.records, 2 * retention::SERIES_PER_STEP);
+    for number in 0..count {
+        note(&bench, &own(number), 0, 1);
+    }
+    flush(&bench.kms, &bench.kms.measurements).await.unwrap();
+    let KeyName {
+        account, region, ..
+    } = own(0);
+    let listed = records.list_series(&account, &region, None, count).unwrap();
+    let last = Series::of(listed.records.last().unwrap());
+    let components = [
+        account.as_str().as_bytes(),
+        region.as_str().as_bytes(),
+        &last.id(),
+    ];
+    let row = Name::new(Table::Series, &components);
+    let changes = Changes::default().put(row, Expect::At(1), &unreadable_record());
+    records.commit(changes).await.unwrap();
+    for succeeds in [true, false, false] {
+        let result = retention::sweep(&bench.kms, &bench.kms.measurements).await;
+        assert_eq!(result.is_ok(), succeeds);
     }
 }
 

@@ -5,10 +5,9 @@ use serde_json::{Value, json};
 use strongroom_base::Secret;
 use strongroom_client::Endpoint;
 use strongroom_core::kms::{FunctionOptions, RotationFunctions};
-use strongroom_core::storage::records::{ClockRecord, Millis};
 use strongroom_core::storage::repository::Changes;
 use strongroom_store::{Expect, Name, Table};
-use strongroom_workbench::DAY;
+use strongroom_workbench::{DAY, unreadable_record};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 
@@ -388,12 +387,7 @@ async fn a_damaged_secret_holds_back_no_other_rotation() {
     let secret = bench.kms.records.secret_with_arn(&arn).unwrap().unwrap();
     let components = ["000000000000", HOME, "a"].map(str::as_bytes);
     let row = Name::new(Table::Secrets, &components);
-    let no_secret = ClockRecord {
-        time: Millis(0),
-        held_millis: 0,
-        lead_millis: None,
-    };
-    let changes = Changes::default().put(row, Expect::At(secret.version), &no_secret);
+    let changes = Changes::default().put(row, Expect::At(secret.version), &unreadable_record());
     bench.kms.records.commit(changes).await.unwrap();
     bench.restart().await;
     function.configure(&mut bench);
