@@ -251,9 +251,11 @@ async fn store(
             continue;
         };
         let stored = state.records.key_usage(name)?;
-        // A use in the future was dated by a wrong clock, and is replaced.
-        let is_later = |time: Millis| time > used.time && time <= state.later_time().into();
-        if stored.as_ref().is_some_and(|old| is_later(old.record.time)) {
+        // The later date stands even if it is in the future, because the present may be what is wrong.
+        if stored
+            .as_ref()
+            .is_some_and(|old| old.record.time > used.time)
+        {
             continue;
         }
         let expect = stored.map_or(Expect::Absent, |stored| Expect::At(stored.version));

@@ -3,7 +3,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use strongroom_core::storage::key::KeyName;
-use strongroom_core::storage::records::{ClockRecord, Millis};
+use strongroom_core::storage::records::Millis;
 use strongroom_core::storage::repository::Changes;
 use strongroom_core::threads::sharded::SHARDS;
 use strongroom_core::timers;
@@ -12,7 +12,7 @@ use strongroom_core::usage::last_use::{
 };
 use strongroom_core::usage::turns::{Deadline, FLUSH_ENTRIES_MIN};
 use strongroom_store::{Expect, Name, Table};
-use strongroom_workbench::{DAY, all_at_once};
+use strongroom_workbench::{DAY, all_at_once, unreadable_record};
 
 use crate::workbench::Bench;
 
@@ -210,12 +210,7 @@ async fn a_damaged_last_use_is_reported_and_holds_back_no_other() {
     let (account, region) = (damaged.account.as_str(), damaged.region.as_str());
     let components = [account, region, damaged.id.as_str()].map(str::as_bytes);
     let row = Name::new(Table::KeyUsage, &components);
-    let no_use = ClockRecord {
-        time: Millis(0),
-        held_millis: 0,
-        lead_millis: None,
-    };
-    let changes = Changes::default().put(row, Expect::Absent, &no_use);
+    let changes = Changes::default().put(row, Expect::Absent, &unreadable_record());
     bench.kms.records.commit(changes).await.unwrap();
     for key in &keys {
         encrypt(&bench, key).await;
@@ -240,7 +235,7 @@ async fn failing_flushes_are_reported_until_they_succeed() {
 }
 
 #[tokio::test]
-async fn a_use_replaces_one_in_the_future_but_not_because_the_clock_was_set_back() {
+async fn a_clock_that_is_set_back_does_not_move_the_last_use_back() {
     let bench = Bench::new().await;
     let key = new_key(&bench).await;
     let use_and_store = async || {
@@ -248,11 +243,12 @@ async fn a_use_replaces_one_in_the_future_but_not_because_the_clock_was_set_back
         timers::settle(&bench.kms).await.unwrap();
         last(&bench, &key).await["Timestamp"].clone()
     };
-    bench.clock.jump(400 * DAY);
-    assert_eq!(use_and_store().await, 1_834_560_000);
-    for set_back in [400 * DAY, 30 * DAY] {
+    // Domain time lags, as after a stop of ten days.
+    bench.clock.jump(10 * DAY);
+    assert_eq!(use_and_store().await, 1_800_864_000);
+    for set_back in [10 * DAY, 30 * DAY] {
         bench.clock.jump_back(set_back);
-        assert_eq!(use_and_store().await, 1_800_000_000);
+        assert_eq!(use_and_store().await, 1_800_864_000);
     }
 }
 
