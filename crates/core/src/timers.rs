@@ -42,6 +42,7 @@ const AUDIT_KEYS_FIRST_PAUSE: Duration = Duration::from_secs(1);
 /// How long a node that stops waits for the leader to store what it has noted.
 const NODE_FLUSH_TIME_MAX: Duration = Duration::from_secs(3);
 const PAGE: usize = 500;
+const DUE_KEYS_JOB: &str = "a key with a due timer";
 
 /// The keys whose imported material this node has deleted at its expiry, with that time. Their
 /// records do not distinguish this from a deletion on request.
@@ -66,11 +67,12 @@ async fn tick(kms: &Arc<Kms>, ticks: &mut u32) {
     }
     match kms.lead() {
         Some(_lead) => look_at_due_keys(kms).await,
-        None => note_outcome(
-            kms,
-            "the timer index",
-            kms.records.timers.refresh(&kms.records),
-        ),
+        None => {
+            let refreshed = kms.records.timers.refresh(&kms.records);
+            note_outcome(kms, "the timer index", refreshed);
+            // Withdraws what this node reported while it led.
+            note_outcome(kms, DUE_KEYS_JOB, Ok(()));
+        }
     }
     run_jobs(kms, Schedule::Tick).await;
     note_outcome(
@@ -183,13 +185,15 @@ pub async fn look_at_due_keys(kms: &Kms) {
     if timers.is_incomplete() {
         return;
     }
+    let mut result = Ok(());
     for name in timers.due(kms.domain_time()) {
         match look_at(kms, &name).await {
             // Changed meanwhile, perhaps cancelled: the next tick looks again.
             Ok(()) | Err(Failure::Conflict) => {}
-            Err(other) => log_failure("a key with a due timer", Err(other)),
+            Err(other) => result = Err(other),
         }
     }
+    note_outcome(kms, DUE_KEYS_JOB, result);
     log_failure("the timer index", timers.refresh(&kms.records));
 }
 

@@ -108,6 +108,8 @@ struct Schedule {
     told: u64,
     /// Where the search for what is too old goes on.
     swept: Option<Cursor>,
+    /// A failure of that search since the last flush, which the next flush reports.
+    sweep_failure: Option<Failure>,
 }
 
 impl Measurements {

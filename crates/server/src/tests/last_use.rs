@@ -192,6 +192,15 @@ async fn usage_is_not_stored_after_the_deadline() {
     }
 }
 
+async fn damage_last_use(bench: &Bench, key: &Value) {
+    let damaged = name(key);
+    let (account, region) = (damaged.account.as_str(), damaged.region.as_str());
+    let components = [account, region, damaged.id.as_str()].map(str::as_bytes);
+    let row = Name::new(Table::KeyUsage, &components);
+    let changes = Changes::default().put(row, Expect::Absent, &unreadable_record());
+    bench.kms.records.commit(changes).await.unwrap();
+}
+
 /// Lets a minute pass with a tick every 15 seconds, and returns how many jobs are failing.
 async fn failing_jobs_after_a_minute(bench: &Bench) -> usize {
     for _ in 0..4 {
@@ -206,12 +215,7 @@ async fn a_damaged_last_use_is_reported_and_holds_back_no_other() {
     let bench = Bench::new().await;
     let mut keys = all_at_once((0..2 * KEYS_PER_COMMIT).map(|_| new_key(&bench))).await;
     keys.sort_by_key(name);
-    let damaged = name(&keys[0]);
-    let (account, region) = (damaged.account.as_str(), damaged.region.as_str());
-    let components = [account, region, damaged.id.as_str()].map(str::as_bytes);
-    let row = Name::new(Table::KeyUsage, &components);
-    let changes = Changes::default().put(row, Expect::Absent, &unreadable_record());
-    bench.kms.records.commit(changes).await.unwrap();
+    damage_last_use(&bench, &keys[0]).await;
     for key in &keys {
         encrypt(&bench, key).await;
     }
@@ -221,6 +225,22 @@ async fn a_damaged_last_use_is_reported_and_holds_back_no_other() {
         assert!(bench.kms.records.key_usage(&name(key)).unwrap().is_some());
     }
     assert_eq!(failing_jobs_after_a_minute(&bench).await, 1);
+}
+
+#[tokio::test]
+async fn a_deletion_that_damage_prevents_is_reported() {
+    let bench = Bench::new().await;
+    let (damaged, sound) = (new_key(&bench).await, new_key(&bench).await);
+    damage_last_use(&bench, &damaged).await;
+    for key in [&damaged, &sound] {
+        let input = json!({"KeyId": key, "PendingWindowInDays": 7});
+        bench.call("ScheduleKeyDeletion", &input).await.unwrap();
+    }
+    for failing in [0, 0, 1] {
+        bench.run(7 * DAY).await;
+        assert_eq!(bench.kms.health.findings().len(), failing);
+    }
+    assert!(bench.kms.records.key(&name(&sound)).unwrap().is_none());
 }
 
 #[tokio::test]

@@ -260,7 +260,7 @@ async fn every_series_is_swept_in_its_turn() {
 }
 
 #[tokio::test]
-async fn a_sweep_keeps_failing_at_a_damaged_series() {
+async fn every_flush_reports_a_damaged_series_beyond_the_first_step() {
     let bench = Bench::new().await;
     let (records, count) = (&bench.kms.records, 2 * retention::SERIES_PER_STEP);
     for number in 0..count {
@@ -280,9 +280,11 @@ async fn a_sweep_keeps_failing_at_a_damaged_series() {
     let row = Name::new(Table::Series, &components);
     let changes = Changes::default().put(row, Expect::At(1), &unreadable_record());
     records.commit(changes).await.unwrap();
-    for succeeds in [true, false, false] {
-        let result = retention::sweep(&bench.kms, &bench.kms.measurements).await;
-        assert_eq!(result.is_ok(), succeeds);
+    let run_tick = || tick(&bench.kms, &bench.kms.measurements);
+    for expected in [Some(true), None, None] {
+        assert!(!run_tick().await.unwrap());
+        bench.clock.run(FLUSH_SECONDS_MAX);
+        assert_eq!(run_tick().await.ok(), expected);
     }
 }
 

@@ -20,12 +20,17 @@ use strongroom_core::storage::secrets::SecretName;
 const DUE_SECRETS_MAX: usize = 1_024;
 /// The maximum number of secrets whose access dates one round stores.
 const ACCESSES_MAX: usize = 256;
+const DUE_SECRETS_JOB: &str = "a secret that is due";
 
 /// Does one round. A node that does not lead only counts, and stores its access dates.
 pub(crate) async fn tick(kms: &Arc<Kms>) -> Result<(), Failure> {
     let led = match kms.lead() {
         Some(_lead) => lead_round(kms).await,
-        None => Ok(()),
+        None => {
+            // Withdraws what this node reported while it led.
+            kms.record_job(DUE_SECRETS_JOB, None);
+            Ok(())
+        }
     };
     let counted = overdue::count(kms).await;
     led.and(accesses::flush(kms, ACCESSES_MAX).await)
@@ -68,12 +73,14 @@ pub async fn run_due(kms: &Kms) -> Result<(), Failure> {
             // The next round looks again.
             Ok(()) | Err(Failure::Conflict) => {}
             Err(failure) => {
-                tracing::warn!(%failure, secret = name.name, "a secret's timer failed; retrying");
+                if !kms.health.has_findings(DUE_SECRETS_JOB) {
+                    tracing::warn!(%failure, secret = name.name, "a secret's timer failed; retrying");
+                }
                 last_failure = Some(failure);
             }
         }
     }
-    kms.record_job("a secret that is due", last_failure.as_ref());
+    kms.record_job(DUE_SECRETS_JOB, last_failure.as_ref());
     Ok(())
 }
 

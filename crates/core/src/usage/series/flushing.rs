@@ -44,8 +44,9 @@ pub(super) async fn flush_if_due(
 ) -> Result<bool, Failure> {
     if !measurements.is_due(state.env.clock.monotonic()) {
         // A pass over the series continues at every tick, so that it keeps pace with many of them.
-        if measurements.schedule().swept.is_some() {
-            retention::sweep(state, measurements).await?;
+        let is_sweeping = measurements.schedule().swept.is_some();
+        if is_sweeping && let Err(failure) = retention::sweep(state, measurements).await {
+            measurements.schedule().sweep_failure = Some(failure);
         }
         return Ok(false);
     }
@@ -55,7 +56,8 @@ pub(super) async fn flush_if_due(
     let flushed = flush_shards(state, measurements, shards, Deadline::default()).await;
     tell_dropped(measurements);
     let swept = retention::sweep(state, measurements).await;
-    flushed.and(swept).map(|()| true)
+    let earlier = measurements.schedule().sweep_failure.take();
+    flushed.and(swept).and(earlier.map_or(Ok(true), Err))
 }
 
 fn tell_dropped(measurements: &Measurements) {

@@ -22,8 +22,7 @@ pub const SERIES_PER_STEP: usize = 64;
 /// One step: looks at the next series, and takes from each the first day that is too old.
 pub async fn sweep(state: &State, measurements: &Measurements) -> Result<(), Failure> {
     let today = Minute::of(state.domain_time()).day();
-    // An unreadable page is tried again at every tick, so that its failure is reported.
-    let after = measurements.schedule().swept.clone();
+    let after = measurements.schedule().swept.take();
     let page = state
         .local_records()
         .list_all_series(after.as_ref(), SERIES_PER_STEP)?;
