@@ -133,15 +133,17 @@ async fn objects(store: &dyn Store) {
     store.ensure_bucket(&orders).await.unwrap();
     for (key, content) in [("short", 10), ("a/../b", 0), ("long", 300_000)] {
         let bytes = piece(content, 7);
+        let started = tokio::time::Instant::now();
         let written = put(store, &orders, key, &bytes).await.unwrap();
+        let seconds = i64::try_from(started.elapsed().as_secs()).unwrap() + 1;
         assert_eq!(read(store, "orders", key).await, bytes);
         let Lookup::Object(found) = store.find("orders", key, None).await.unwrap() else {
             panic!("{key}");
         };
-        assert_eq!(
-            (&found.etag, found.modified),
-            (&written.etag, written.modified)
-        );
+        assert_eq!(found.etag, written.etag);
+        // S3 does not return the time of a write, so a remote store reports that of the response.
+        let lag = written.modified.seconds() - found.modified.seconds();
+        assert!((0..=seconds).contains(&lag), "{lag}");
         assert_eq!(found.stored_size, bytes.len() as u64);
         assert_eq!(found.attributes.envelope, [9; 100]);
         assert_eq!(
