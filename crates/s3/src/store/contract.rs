@@ -16,11 +16,13 @@ use crate::object::{content_bytes, stored_bytes};
 pub(crate) struct Subject {
     pub(crate) store: Arc<dyn Store>,
     pub(crate) has_versions: bool,
+    /// S3 does not return the time of a write, so a remote store reports that of the response.
+    pub(crate) has_exact_write_times: bool,
 }
 
 /// Runs all contract tests.
 pub(crate) async fn all(subject: &Subject) {
-    objects(&*subject.store).await;
+    objects(subject).await;
     conditions(&*subject.store).await;
     copies(&*subject.store).await;
     lists(&*subject.store).await;
@@ -128,7 +130,8 @@ pub(crate) fn piece(content: u64, byte: u8) -> Vec<u8> {
     vec![byte; usize::try_from(stored_bytes(content)).unwrap()]
 }
 
-async fn objects(store: &dyn Store) {
+async fn objects(subject: &Subject) {
+    let store = &*subject.store;
     let orders = bucket("orders", Versioning::Never);
     store.ensure_bucket(&orders).await.unwrap();
     for (key, content) in [("short", 10), ("a/../b", 0), ("long", 300_000)] {
@@ -141,7 +144,9 @@ async fn objects(store: &dyn Store) {
             panic!("{key}");
         };
         assert_eq!(found.etag, written.etag);
-        // S3 does not return the time of a write, so a remote store reports that of the response.
+        if subject.has_exact_write_times {
+            assert_eq!(found.modified, written.modified);
+        }
         let lag = written.modified.seconds() - found.modified.seconds();
         assert!((0..=seconds).contains(&lag), "{lag}");
         assert_eq!(found.stored_size, bytes.len() as u64);

@@ -18,6 +18,7 @@ async fn a_folder_satisfies_the_contract() {
     all(&Subject {
         store: open(&folder.path().join("store")),
         has_versions: true,
+        has_exact_write_times: true,
     })
     .await;
 }

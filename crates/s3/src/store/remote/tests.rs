@@ -66,6 +66,7 @@ async fn a_remote_store_satisfies_the_contract() {
     all(&Subject {
         store: Arc::new(remote(address)),
         has_versions: false,
+        has_exact_write_times: false,
     })
     .await;
 }
