@@ -251,7 +251,7 @@ async fn store(
             continue;
         };
         let stored = state.records.key_usage(name)?;
-        // The later date stands even if it is in the future, because the present may be what is wrong.
+        // Keep the later date, even a future one: the system clock may have been set back.
         if stored
             .as_ref()
             .is_some_and(|old| old.record.time > used.time)
