@@ -23,7 +23,8 @@ use crate::storage::managed_keys::service_endpoint;
 use crate::storage::records::decisions::DecisionRecord;
 use crate::storage::records::{DenialRecord, GrantId};
 use crate::storage::repository::Changes;
-use crate::storage_priority::StoragePriority;
+use crate::storage_priority::{Overdraft, StoragePriority};
+use crate::threads::scope;
 
 mod address;
 pub mod identity;
@@ -374,9 +375,14 @@ impl<'c> Call<'c> {
         };
         let record = self.encoded_record(time, &Outcome::Success)?;
         let changes = changes.put_outbox(&self.event_id, &record);
+        let (account, overdraft) = (self.caller.account, Overdraft::of(self.op));
+        self.kms.records.charge(account, &changes, overdraft)?;
         let changes = self.kms.records.copy_key_material(changes).await?;
         let _guard = guard.await?;
+        // After the guard: the holder of a lock may be waiting for a turn.
+        let _turn = self.kms.queues.commits.assured_turn().await;
         self.kms.records.commit(changes).await?;
+        scope::note_commit();
         self.trail().committed = true;
         Ok(())
     }

@@ -11,6 +11,7 @@ use strongroom_store::StoreError;
 
 use crate::key_process::CallError;
 use crate::metrics::CallResult;
+use crate::threads::queue::Throttled;
 
 /// The end of an operation that did not succeed.
 #[derive(Debug)]
@@ -64,10 +65,14 @@ pub enum Cause {
     SilentNode,
     /// The operation conflicted with others too often.
     Contention,
+    /// A queue refused the call.
+    Backlog,
     /// Key material could not be copied to the backup journal, so nothing was changed.
     Journal,
     /// A standby has replaced this server, so nothing was changed.
     Superseded,
+    /// The account has used its share of a nearly full etcd, so nothing was changed.
+    SpaceShare,
 }
 
 impl Failure {
@@ -144,6 +149,7 @@ impl Cause {
             Self::Store(StoreError::Damaged) | Self::Unreadable | Self::Inconsistent(_) => {
                 internal(text::STORE_DAMAGED)
             }
+            Self::Backlog => Refusal::new(KmsException::Throttling, text::BACKLOG),
             Self::Task(_) => internal(text::TASK_FAILED),
             Self::Encoding(_) => internal(text::ENCODING_FAILED),
             Self::Invariant(_) => internal(text::DEFECT),
@@ -157,6 +163,7 @@ impl Cause {
             Self::Audit | Self::Record(_) => internal(text::AUDIT_UNAVAILABLE),
             Self::Journal => internal(text::JOURNAL_UNAVAILABLE),
             Self::Superseded => internal(text::SUPERSEDED),
+            Self::SpaceShare => internal(text::SPACE_SHARE_USED),
             Self::SilentNode => internal(text::SILENT_NODE),
             Self::Log(_) => internal(text::AUDIT_UNREADABLE),
         }
@@ -197,9 +204,11 @@ impl fmt::Display for Cause {
             Self::Journal => out.write_str(
                 "key material cannot be copied to the backup journal; see `strongroom status`",
             ),
+            Self::SpaceShare => out.write_str("the account has used its share of etcd"),
             Self::Superseded => {
                 out.write_str("a standby has replaced this server; make the change there")
             }
+            Self::Backlog => out.write_str("too many calls of the account are waiting; try again"),
             Self::SilentNode => out.write_str("another node did not answer"),
             Self::Contention => {
                 out.write_str("the request conflicted with a concurrent change; try again")
@@ -211,6 +220,12 @@ impl fmt::Display for Cause {
 impl From<Refusal> for Failure {
     fn from(refusal: Refusal) -> Self {
         Self::Refused(refusal)
+    }
+}
+
+impl From<Throttled> for Failure {
+    fn from(Throttled: Throttled) -> Self {
+        Self::Internal(Cause::Backlog)
     }
 }
 

@@ -3,9 +3,10 @@
 
 mod attempts;
 mod measurements;
+mod scheduling;
 
 use std::hash::Hash;
-use std::pin::Pin;
+use std::pin::{Pin, pin};
 use std::time::Duration;
 
 use strongroom_audit::Outcome;
@@ -30,6 +31,8 @@ use crate::storage::records::Strictness;
 use crate::storage::repository::Repository;
 use crate::threads::aside::aside;
 use crate::threads::locks::{LockClass, WriteGuard};
+use crate::threads::queue::{Party, Resource};
+use crate::threads::scope;
 use crate::usage::last_use::Use;
 use crate::usage::series;
 
@@ -48,11 +51,29 @@ pub type Run = for<'r> fn(&'r Call<'r>) -> Running<'r>;
 
 /// Answers `call`, whose operation `run` carries out. Its audit record is written before anyone learns the outcome.
 pub async fn answer(call: &Call<'_>, run: Run) -> Result<Vec<u8>, Failure> {
+    // A call that another call makes has already had its turn.
+    let party = (scope::party() == Party::Server).then(|| scheduling::party(call));
+    let answering = pin!(run_and_record(call, run, party));
+    match party {
+        Some(party) => scope::run(party, answering).await,
+        None => answering.await,
+    }
+}
+
+async fn run_and_record(
+    call: &Call<'_>,
+    run: Run,
+    party: Option<Party>,
+) -> Result<Vec<u8>, Failure> {
     let arrived = Instant::now();
     let _running = call.kms.nodes().map(|nodes| nodes.count_call());
-    let result = match admit(call) {
-        Ok(()) => run(call).await,
-        Err(failure) => Err(failure),
+    let result = match (admit(call), party) {
+        (Ok(()), Some(party)) => match scheduling::start(call, party).await {
+            Ok(_turn) => run(call).await,
+            Err(throttled) => Err(throttled.into()),
+        },
+        (Ok(()), None) => run(call).await,
+        (Err(failure), _) => Err(failure),
     };
     if call.is_dry_run && result.is_ok() {
         // The real call follows, and is recorded.
@@ -230,7 +251,12 @@ pub async fn record(call: &Call<'_>, result: Result<Vec<u8>, Failure>) -> Result
         }
     };
     let record = call.encoded_record(time, &outcome)?;
-    let appended = call.kms.audit.append(record, durability(call)).await;
+    let durability = durability(call);
+    if matches!(durability, Durability::Synced) {
+        scope::release();
+    }
+    let appended =
+        scope::keeping(Resource::Workers, call.kms.audit.append(record, durability)).await;
     appended.map_err(|_| Failure::Internal(Cause::Audit))?;
     if result.is_ok() {
         note_use(call, time);

@@ -4,6 +4,7 @@
 mod clocks;
 mod domain_time;
 pub mod hold;
+mod queues;
 
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
@@ -19,16 +20,10 @@ use crate::metrics::Metrics;
 use crate::nodes::{Lead, Nodes};
 use crate::storage::records::ClockRecord;
 use crate::storage::repository::{Changes, Repository, clock_store_name};
-use crate::threads::queue::Queue;
 
 pub use clocks::Clocks;
 use domain_time::{DomainTime, Recorded};
-
-/// How many RSA key pairs may be on their way at one time: the key process makes one after another, and never waits for the next.
-const RSA_PAIRS_MAX: usize = 2;
-/// How long somebody may wait until an RSA key pair is made. SDKs give up after 60 seconds and ask again; what they asked for first
-/// must not be made all the same.
-pub const RSA_WAIT_MAX: Duration = Duration::from_secs(30);
+pub use queues::Queues;
 
 /// Which accounts there are.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -56,8 +51,8 @@ pub struct State {
     pub key_process: KeyProcess,
     /// What is counted.
     pub metrics: Arc<Metrics>,
-    /// Those who have an RSA key pair made.
-    pub rsa_pairs: Queue,
+    /// The queues in which accounts take turns.
+    pub queues: Queues,
     domain_time: Mutex<DomainTime>,
     making_tokens: RwLock<()>,
     hold: hold::Hold,
@@ -83,7 +78,7 @@ impl State {
             local: OnceLock::new(),
             key_process,
             metrics,
-            rsa_pairs: Queue::new(RSA_PAIRS_MAX, RSA_WAIT_MAX),
+            queues: Queues::default(),
             domain_time: Mutex::new(domain_time),
             making_tokens: RwLock::new(()),
             hold: hold::Hold::default(),
@@ -100,7 +95,7 @@ impl State {
             local: OnceLock::new(),
             key_process: self.key_process.clone(),
             metrics: Arc::clone(&self.metrics),
-            rsa_pairs: Queue::new(RSA_PAIRS_MAX, RSA_WAIT_MAX),
+            queues: Queues::default(),
             domain_time: Mutex::new(self.domain_clock().clone()),
             making_tokens: RwLock::new(()),
             hold: hold::Hold::default(),

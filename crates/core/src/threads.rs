@@ -1,10 +1,12 @@
 //! The threads that serve requests, and what they share.
 
+mod abandonment;
 pub mod aside;
 pub mod extensions;
 pub mod locks;
 pub mod log_limit;
 pub mod queue;
+pub mod scope;
 pub mod sharded;
 pub mod unbroken;
 pub mod workers;

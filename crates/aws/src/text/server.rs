@@ -4,6 +4,9 @@
 pub const THROTTLED: &str =
     "You have exceeded the rate at which you may call KMS. Reduce the frequency of your calls.";
 
+/// OWN, ThrottlingException.
+pub const BACKLOG: &str = "Too many calls of your account are waiting. Make fewer calls at a time, and retry with backoff.";
+
 const SEE_REFERENCE: &str = "The API reference of Strongroom lists the supported operations.";
 
 /// DOC, Query, InvalidAction, with a remedy of our own.
@@ -175,6 +178,11 @@ pub const SUPERSEDED: &str = "A standby has replaced this server. Send changes t
 /// OWN, KMSInternalException, from a node of a cluster.
 pub const SHARED_STORE_FULL: &str =
     "The request failed because the cluster's store is full. Nothing was changed.";
+
+/// The remaining space of the cluster's store is kept for other accounts.
+pub const SPACE_SHARE_USED: &str = "The request failed because the cluster's store is full for \
+    this account. Nothing was changed. Delete unused resources, or ask the operator to raise \
+    etcd's quota.";
 
 /// etcd does not report its usage.
 pub const SHARED_STORE_UNMEASURED: &str = "The request failed because the free space of the cluster's store is unknown. Nothing was changed.";

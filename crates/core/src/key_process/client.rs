@@ -10,6 +10,7 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
+use strongroom_base::Wipe;
 use strongroom_hsm_api::Code;
 use strongroom_hsm_api::command::Command;
 use strongroom_hsm_api::frame::{
@@ -19,11 +20,12 @@ use strongroom_hsm_api::wire::{self, Field};
 use tokio::net::UnixDatagram;
 use tokio::sync::Notify;
 use tokio::time::Instant;
-use zeroize::Zeroize;
 
 use super::exit::{Exit, ExitWatch};
 use super::waiting::{Refused, Reply, Waiting};
 use crate::metrics::Metrics;
+use crate::threads::queue::Resource;
+use crate::threads::scope;
 
 /// A key process that answers none of the calls that wait for so long is given up; the slowest
 /// command takes seconds.
@@ -120,7 +122,7 @@ impl Outgoing {
         write(message);
         let frame = message.get_mut(start..).unwrap_or_default();
         if frame.len() > FRAME_LENGTH_MAX {
-            frame.zeroize();
+            frame.wipe();
             message.truncate(start);
             if is_first {
                 self.spare = self.messages.pop().unwrap_or_default();
@@ -130,7 +132,7 @@ impl Outgoing {
         if message.len() > MESSAGE_LENGTH_MAX {
             let frame = message.get_mut(start..).unwrap_or_default();
             let next = frame.to_vec();
-            frame.zeroize();
+            frame.wipe();
             message.truncate(start);
             self.messages.push(next);
         }
@@ -139,7 +141,7 @@ impl Outgoing {
 
     /// Takes a message back that was sent.
     fn reuse(&mut self, mut message: Vec<u8>) {
-        message.as_mut_slice().zeroize();
+        message.as_mut_slice().wipe();
         message.clear();
         self.spare = message;
     }
@@ -232,7 +234,10 @@ impl Sent {
             Self::Posted { shared, id } => (shared, *id),
             Self::Not(error) => return Poll::Ready(Err(*error)),
         };
-        let reply = std::task::ready!(shared.state().waiting.poll(id, context));
+        let Poll::Ready(reply) = shared.state().waiting.poll(id, context) else {
+            scope::keep(Resource::Workers);
+            return Poll::Pending;
+        };
         let reply = reply.ok_or_else(|| shared.end_cause());
         *self = Self::Not(CallError::Lost);
         Poll::Ready(reply)
@@ -277,7 +282,7 @@ impl Reply {
             Ok(code) => Err(CallError::Refused(code)),
             Err(_) => Err(CallError::Lost),
         };
-        self.body.zeroize();
+        self.body.wipe();
         result
     }
 }
@@ -398,7 +403,7 @@ impl Shared {
             .filter(|message| !message.is_empty());
         let message = message.ok_or(io::ErrorKind::UnexpectedEof)?;
         let read = self.read(message, wakers);
-        message.zeroize();
+        message.wipe();
         // Nobody is woken while the state is held: who wakes may run what it ends.
         wakers.drain(..).for_each(Waker::wake);
         read

@@ -2,21 +2,20 @@
 
 use std::time::Duration;
 
-use strongroom_aws::error::KmsException;
-use strongroom_aws::text;
 use strongroom_crypto::sm2::Sm2PublicKey;
 use strongroom_hsm_api::Code;
 use strongroom_hsm_api::command::{GenerateKey, GenerateWrappingKey, ImportKey, NewKey, SetState};
 use strongroom_hsm_api::key::{Attributes, Origin, Spec, State as TokenState, Usage, Wrapping};
 use strongroom_hsm_api::scheme::WrappingScheme;
 
-use crate::failure::{Failure, refuse_with};
+use crate::failure::Failure;
 use crate::key_process::CallError;
 use crate::keys::life_cycle::token_state;
 use crate::state::State;
 use crate::storage::key::KeyName;
 use crate::storage::records::{KeyRecord, KeySpec, KeyState, MaterialRecord};
-use crate::threads::queue::QueueTurn;
+use crate::threads::queue::{Queue, QueueTurn, Throttled};
+use crate::threads::scope;
 use crate::threads::unbroken::is_abandoned;
 
 /// How long a wrapping key is good that is used at once.
@@ -39,27 +38,41 @@ pub fn attributes<'a>(record: &'a KeyRecord, identity: &'a [u8], origin: Origin)
 
 /// Waits for the turn to have a key of `spec` made, if that takes long: the primes of RSA keys are found in up to seconds, one key
 /// after another. Errors: ThrottlingException when too many are before it, or nobody waits for the key any more.
-pub async fn turn(state: &State, spec: KeySpec) -> Result<Option<QueueTurn<'_>>, Failure> {
-    match spec {
-        KeySpec::Rsa2048 | KeySpec::Rsa3072 | KeySpec::Rsa4096 => {
-            let turn = state.rsa_pairs.turn().await;
-            turn.map(Some).ok_or_else(throttled)
-        }
-        _ => Ok(None),
-    }
+pub async fn turn(state: &State, spec: KeySpec) -> Result<Option<QueueTurn>, Failure> {
+    let cost_millis = match spec {
+        KeySpec::Rsa2048 => 100,
+        KeySpec::Rsa3072 => 400,
+        KeySpec::Rsa4096 => 1000,
+        _ => return Ok(None),
+    };
+    turn_in(&state.queues.rsa_generation, cost_millis).await
+}
+
+/// Waits for the turn to use a private key of `spec`, if the key process does that in its pool.
+/// Errors: ThrottlingException.
+pub async fn private_key_turn(state: &State, spec: KeySpec) -> Result<Option<QueueTurn>, Failure> {
+    let cost_millis = match spec {
+        KeySpec::Rsa2048 | KeySpec::MlDsa44 | KeySpec::MlDsa65 | KeySpec::MlDsa87 => 1,
+        KeySpec::Rsa3072 => 3,
+        KeySpec::Rsa4096 => 7,
+        _ => return Ok(None),
+    };
+    turn_in(&state.queues.private_keys, cost_millis).await
+}
+
+/// Only the ratios between the costs of one queue matter.
+async fn turn_in(queue: &Queue, cost_millis: u64) -> Result<Option<QueueTurn>, Failure> {
+    let cost = Some(Duration::from_millis(cost_millis));
+    Ok(Some(queue.turn_of(scope::party(), cost).await?))
 }
 
 /// Refuses to keep a key that took long to make when nobody waits for it any more: whoever asked for it asks again. Errors:
 /// ThrottlingException.
-pub fn require_wanted(turn: Option<&QueueTurn<'_>>) -> Result<(), Failure> {
+pub fn require_wanted(turn: Option<&QueueTurn>) -> Result<(), Failure> {
     match turn.is_some() && is_abandoned() {
-        true => Err(throttled()),
+        true => Err(Throttled.into()),
         false => Ok(()),
     }
-}
-
-fn throttled() -> Failure {
-    refuse_with(KmsException::Throttling, text::THROTTLED)
 }
 
 /// Has the key process make material for the key that `record` describes. The caller holds

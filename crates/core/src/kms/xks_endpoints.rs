@@ -14,12 +14,11 @@ use strongroom_xks::BODY_BYTES_MAX;
 use tokio::sync::{Semaphore, oneshot};
 use tokio::time::{Instant, timeout};
 
+use crate::threads::queue::{Queue, Resource};
 use crate::threads::sharded::locked;
 
 /// The maximum number of endpoints.
 const ENDPOINTS_MAX: usize = 256;
-/// The most requests in flight to one endpoint. Further ones wait within their timeout.
-const REQUESTS_MAX: usize = 256;
 /// The most connections to one endpoint that are being opened.
 const OPENING_MAX: usize = 64;
 /// The time for TCP and TLS, which may be longer than a request can wait.
@@ -38,7 +37,8 @@ pub struct XksEndpoint {
     endpoint: Endpoint,
     /// The name by which stores with VPC_ENDPOINT_SERVICE connectivity refer to it.
     pub vpc_service: Option<String>,
-    requests: Semaphore,
+    /// A request waits within its own timeout.
+    requests: Queue,
     opening: Arc<Semaphore>,
     idle: PerWorker<Mutex<Vec<(Instant, Connection)>>>,
 }
@@ -73,7 +73,7 @@ impl XksEndpoints {
         let endpoint = XksEndpoint {
             endpoint,
             vpc_service,
-            requests: Semaphore::new(REQUESTS_MAX),
+            requests: Queue::new(Resource::XksRequests),
             opening: Arc::new(Semaphore::new(OPENING_MAX)),
             idle: PerWorker::new(Mutex::default),
         };
@@ -110,7 +110,7 @@ impl XksEndpoint {
         self: &Arc<Self>,
         request: Request<Full<Bytes>>,
     ) -> Result<Response<Bytes>, Unreachable> {
-        let _permit = self.requests.acquire().await;
+        let _turn = self.requests.assured_turn().await;
         if let Some(connection) = self.take_idle() {
             match self.send_on(connection, request.clone()).await {
                 Ok(response) => return Ok(response),

@@ -5,11 +5,21 @@ use std::cell::{Cell, OnceCell};
 
 use tokio::runtime::Handle;
 
+use super::queue::{Party, Queue, Resource};
+use super::scope;
+
 thread_local! {
     /// Where long work of this thread goes on. Nothing on a thread that keeps it.
     static ELSEWHERE: OnceCell<Handle> = const { OnceCell::new() };
     /// Whether the work that this thread is at wants to go on there.
     static IS_WANTED: Cell<bool> = const { Cell::new(false) };
+    /// The queue for parts of long work, on the thread that runs them.
+    static PARTS: OnceCell<Queue> = const { OnceCell::new() };
+}
+
+/// Makes this thread run the parts of calls by fair shares.
+pub(super) fn share_thread() {
+    let _ = PARTS.with(|parts| parts.set(Queue::new(Resource::ReadParts)));
 }
 
 /// From now on long work of this thread goes on at `elsewhere`.
@@ -43,11 +53,17 @@ pub(crate) fn is_needed() -> bool {
 pub async fn aside() {
     if is_needed() {
         IS_WANTED.set(true);
+        tokio::task::yield_now().await;
     } else {
         // Threads that have little to do go first, too, where there are fewer processors than threads.
         std::thread::yield_now();
     }
-    tokio::task::yield_now().await;
+    let parts = PARTS.with(|parts| parts.get().cloned());
+    if let Some(parts) = parts.filter(|_| scope::party() != Party::Server) {
+        scope::hold(parts.assured_turn().await);
+    }
+    // Meanwhile new calls reach the queue, and background jobs run.
+    scope::keeping(Resource::ReadParts, tokio::task::yield_now()).await;
 }
 
 #[cfg(test)]

@@ -1,36 +1,242 @@
-//! Turns for what takes seconds. Whoever would wait longer for one than clients wait for an answer is told so, and whoever nobody
-//! waits for any more gets none.
+//! The queue in front of every resource that accounts share (docs/design/fairness.md).
+//!
+//! It lets a few turns at a time through to the resource, and gives the next one to the party that
+//! has used the least. Waiting is cancel-safe.
 
+mod resource;
+mod shares;
+
+use std::future::poll_fn;
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::{Arc, Mutex};
+use std::task::{Poll, Waker};
 use std::time::Duration;
 
-use tokio::sync::{Semaphore, SemaphorePermit};
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
-use super::unbroken::is_abandoned;
+use super::abandonment::is_abandoned;
+use super::scope;
+use super::sharded::locked;
 
-/// A queue in which everybody waits for some time at most.
-pub struct Queue {
-    turns: Semaphore,
-    patience: Duration,
+use resource::Limits;
+pub use resource::{Counters, Resource, SLOW_WAIT_MAX, WAIT_MAX};
+pub use shares::Party;
+use shares::{Capacity, Shares};
+
+/// The most calls of one party in one queue. Further ones are refused at once.
+pub const BACKLOG_MAX: usize = 4096;
+/// How long a queue stays narrow after an idle party has met a busy one.
+const NARROW_TIME: Duration = Duration::from_secs(5);
+
+/// A fair queue. Clones refer to the same queue.
+#[derive(Clone)]
+pub struct Queue(Arc<Inner>);
+
+/// A turn, which ends when it is dropped.
+pub struct QueueTurn {
+    queue: Queue,
+    party: Party,
+    /// Set until the turn is known to have started.
+    ticket: Option<u64>,
+    /// When the wait began, and afterwards when the turn did.
+    since: Instant,
+    is_measured: bool,
+    has_waited: bool,
 }
 
-/// A turn, which lasts as long as this.
-pub type QueueTurn<'q> = SemaphorePermit<'q>;
+/// The call gets no turn, because of its party's backlog or because its client has gone.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Throttled;
+
+/// Aligned so that the queues of different workers share no cache line.
+#[repr(align(128))]
+struct Inner {
+    resource: Resource,
+    limits: Limits,
+    created: Instant,
+    /// In microseconds since `created`.
+    narrow_until: Arc<AtomicU64>,
+    shares: Mutex<Shares>,
+}
 
 impl Queue {
-    /// Gives so many turns at one time to those who have waited no longer than `patience`.
-    pub(crate) fn new(turns: usize, patience: Duration) -> Self {
-        Self {
-            turns: Semaphore::new(turns),
-            patience,
-        }
+    /// Creates an empty queue with the limits of `resource`.
+    pub fn new(resource: Resource) -> Self {
+        Self(Arc::new(Inner {
+            resource,
+            limits: resource.limits(),
+            created: Instant::now(),
+            narrow_until: Arc::default(),
+            shares: Mutex::default(),
+        }))
     }
 
-    /// Waits for a turn; nothing when that took too long, or whoever asked for it has gone.
-    pub async fn turn(&self) -> Option<QueueTurn<'_>> {
-        let turn = timeout(self.patience, self.turns.acquire()).await;
-        turn.ok()?.ok().filter(|_| !is_abandoned())
+    /// Creates another queue that narrows together with this one.
+    pub(crate) fn sibling(&self) -> Self {
+        Self(Arc::new(Inner {
+            narrow_until: Arc::clone(&self.0.narrow_until),
+            shares: Mutex::default(),
+            ..*self.0
+        }))
     }
+
+    /// Waits for a turn of the current call, which costs as much as it lasts.
+    pub async fn turn(&self) -> Result<QueueTurn, Throttled> {
+        self.turn_of(scope::party(), None).await
+    }
+
+    /// Waits for a turn of `party`. Pass `cost` if the turn's duration would include other work.
+    pub async fn turn_of(
+        &self,
+        party: Party,
+        cost: Option<Duration>,
+    ) -> Result<QueueTurn, Throttled> {
+        let (mut turn, backlog) = self.enter(party, cost);
+        if turn.has_waited {
+            // Boxed, so that its timer does not enlarge the future of every call.
+            Box::pin(turn.start_or_refuse(backlog)).await?;
+        }
+        Ok(turn)
+    }
+
+    /// As [`Self::turn`], for a step of work that must not be refused.
+    pub async fn assured_turn(&self) -> QueueTurn {
+        let (mut turn, _) = self.enter(scope::party(), None);
+        turn.start(|| false).await;
+        turn
+    }
+
+    /// Returns a turn that may have to wait, and the number of the party's earlier calls.
+    fn enter(&self, party: Party, cost: Option<Duration>) -> (QueueTurn, usize) {
+        let (inner, now) = (&*self.0, Instant::now());
+        let mut shares = locked(&inner.shares);
+        let backlog = shares.calls_of(party);
+        if backlog == 0 && shares.has_busy_competitor(party, inner.limits.narrow) {
+            inner
+                .narrow_until
+                .store(micros(now + NARROW_TIME - inner.created), Relaxed);
+        }
+        let capacity = inner.capacity(now);
+        let ticket = shares.enter(party, cost, capacity);
+        let wakers = shares.dispatch(capacity);
+        let ticket = ticket.filter(|ticket| shares.waker(party, *ticket).is_some());
+        drop(shares);
+        wakers.into_iter().for_each(Waker::wake);
+        if ticket.is_some() {
+            inner.resource.counters().waiting.fetch_add(1, Relaxed);
+        }
+        // Only now, so that a call that ends one part of its work competes for the next.
+        scope::release();
+        let turn = QueueTurn {
+            queue: self.clone(),
+            party,
+            ticket,
+            since: now,
+            is_measured: cost.is_none(),
+            has_waited: ticket.is_some(),
+        };
+        (turn, backlog)
+    }
+}
+
+impl Inner {
+    fn capacity(&self, now: Instant) -> Capacity {
+        let until = self.narrow_until.load(Relaxed);
+        let slots = match until > 0 && micros(now - self.created) < until {
+            true => self.limits.narrow,
+            false => self.limits.wide,
+        };
+        Capacity {
+            slots,
+            reserve: self.limits.reserve,
+        }
+    }
+}
+
+impl QueueTurn {
+    /// Returns whether the call had to wait, during which records may have changed.
+    pub fn has_waited(&self) -> bool {
+        self.has_waited
+    }
+
+    pub(super) fn resource(&self) -> Resource {
+        self.queue.0.resource
+    }
+
+    async fn start_or_refuse(&mut self, backlog: usize) -> Result<(), Throttled> {
+        let (limits, counters) = (self.queue.0.limits, self.resource().counters());
+        let may_refuse = self.party != Party::Server && !scope::has_committed();
+        let may_drop = may_refuse && !self.party.is_urgent();
+        let starting = self.start(move || may_drop && is_abandoned());
+        // INVARIANT: a call is throttled only if its own party's calls would fill every slot.
+        let is_started = if !may_refuse || backlog < limits.narrow {
+            Some(starting.await)
+        } else if backlog < BACKLOG_MAX {
+            timeout(limits.wait_max, starting).await.ok()
+        } else {
+            None
+        };
+        let refusals = match is_started {
+            Some(true) => return Ok(()),
+            Some(false) => &counters.abandoned,
+            None => &counters.throttled,
+        };
+        refusals.fetch_add(1, Relaxed);
+        Err(Throttled)
+    }
+
+    /// Waits until the turn starts. Returns false if it finds `is_unwanted` true before that.
+    async fn start(&mut self, is_unwanted: impl Fn() -> bool) -> bool {
+        poll_fn(move |context| {
+            let Some(ticket) = self.ticket else {
+                return Poll::Ready(true);
+            };
+            if is_unwanted() {
+                return Poll::Ready(false);
+            }
+            if let Some(waker) = locked(&self.queue.0.shares).waker(self.party, ticket) {
+                *waker = Some(context.waker().clone());
+                return Poll::Pending;
+            }
+            self.end_wait(Instant::now());
+            Poll::Ready(true)
+        })
+        .await
+    }
+
+    fn end_wait(&mut self, now: Instant) -> Option<u64> {
+        let ticket = self.ticket.take()?;
+        let counters = self.resource().counters();
+        counters.waiting.fetch_sub(1, Relaxed);
+        counters.waits.fetch_add(1, Relaxed);
+        counters
+            .wait_micros
+            .fetch_add(micros(now - self.since), Relaxed);
+        self.since = now;
+        Some(ticket)
+    }
+}
+
+impl Drop for QueueTurn {
+    fn drop(&mut self) {
+        let now = Instant::now();
+        let ticket = self.end_wait(now);
+        let measured = match self.is_measured {
+            true => now - self.since,
+            false => Duration::ZERO,
+        };
+        let mut shares = locked(&self.queue.0.shares);
+        shares.leave(self.party, ticket, measured);
+        let wakers = shares.dispatch(self.queue.0.capacity(now));
+        // Waking a task of a stopped runtime drops it, and with it other turns.
+        drop(shares);
+        wakers.into_iter().for_each(Waker::wake);
+    }
+}
+
+fn micros(duration: Duration) -> u64 {
+    u64::try_from(duration.as_micros()).unwrap_or(u64::MAX)
 }
 
 #[cfg(test)]

@@ -10,18 +10,10 @@ use tokio::runtime::Handle;
 use tokio::task::JoinHandle;
 use tokio::task::futures::TaskLocalFuture;
 
+use super::abandonment::IS_ABANDONED;
 use super::aside;
 
-tokio::task_local! {
-    /// Whether nobody waits any more for the work that is under way.
-    static IS_ABANDONED: Arc<AtomicBool>;
-}
-
-/// Whether nobody waits any more for the work under way. Whoever is to be given something it cannot take back may ask.
-pub(crate) fn is_abandoned() -> bool {
-    let found = IS_ABANDONED.try_with(|abandoned| abandoned.load(Ordering::Relaxed));
-    found.unwrap_or(false)
-}
+pub(crate) use super::abandonment::is_abandoned;
 
 /// Work that runs inside whoever waits for it, unless it asks to go on [`aside`](super::aside::aside). When that is dropped first, a
 /// task of its own goes on with it: only a runtime that ends cuts it off.

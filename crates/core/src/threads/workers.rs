@@ -26,7 +26,7 @@ impl Threads {
     /// # Errors
     /// When a thread or its runtime cannot be made.
     pub fn for_processors() -> io::Result<Self> {
-        let beside = Thread::start("aside".to_owned(), || {})?;
+        let beside = Thread::start("aside".to_owned(), aside::share_thread)?;
         let elsewhere = beside.runtime().clone();
         let begin = move || aside::set(elsewhere.clone());
         Ok(Self {

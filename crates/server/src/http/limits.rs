@@ -5,6 +5,7 @@ use std::fmt::Write;
 
 use strongroom_aws::{json, query};
 use strongroom_core::operation::{Limit, Most};
+use strongroom_core::threads::queue::{BACKLOG_MAX, SLOW_WAIT_MAX, WAIT_MAX};
 
 use super::bodies::BODY_ROOM_BYTES;
 use super::places::{CONNECTIONS_MAX, PKI_CONNECTIONS_MAX, SERVICE_CONNECTIONS_MAX};
@@ -85,6 +86,21 @@ const REQUESTS: &[Limit] = &[
         "total size of the bodies of all active requests",
         Most::Bytes(BODY_ROOM_BYTES),
         "large bodies wait; RequestTimeoutException for the slowest",
+    ),
+    Limit(
+        "wait behind the account's other calls",
+        Most::Time(WAIT_MAX),
+        "ThrottlingException",
+    ),
+    Limit(
+        "the same for key generation and searches of the audit log",
+        Most::Time(SLOW_WAIT_MAX),
+        "ThrottlingException",
+    ),
+    Limit(
+        "calls of an account in one [queue](../design/fairness.md)",
+        Most::Count(&BACKLOG_MAX),
+        "ThrottlingException",
     ),
     Limit(
         "nesting depth of JSON and CBOR",

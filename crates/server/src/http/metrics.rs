@@ -25,6 +25,7 @@ use standing::Standing;
 mod cluster;
 mod health;
 mod processes;
+mod queues;
 mod standing;
 
 /// The Content-Type of what [`openmetrics`] returns (OpenMetrics 1.0, "Content Type").
@@ -74,6 +75,7 @@ impl Collector for Page {
         let mut families = Families(encoder);
         tell_requests(&self.counted, &mut families)?;
         tell_key_process(&self.counted, &mut families)?;
+        queues::encode(&mut families)?;
         tell_caches(&self.counted, &mut families)?;
         families.seconds(
             "backup_last_success_timestamp",
@@ -297,6 +299,12 @@ fn tell_key_process(metrics: &Metrics, families: &mut Families<'_>) -> fmt::Resu
 }
 
 fn tell_caches(metrics: &Metrics, families: &mut Families<'_>) -> fmt::Result {
+    families.measure(
+        "memory_limit",
+        "The memory for which the caches are sized.",
+        Some(&Unit::Bytes),
+        Some(strongroom_base::memory::limit()),
+    )?;
     let mut hits = families.counters("cache_hits", "Cache hits.")?;
     for cache in CacheName::ALL {
         let value = metrics.hits(*cache);
@@ -325,6 +333,11 @@ fn tell_store(metrics: &Metrics, families: &mut Families<'_>) -> fmt::Result {
         "store_commit_failures",
         "Failed commits.",
         metrics.commits(CommitResult::Failed),
+    )?;
+    families.counter(
+        "store_share_refusals",
+        "Changes refused because their account had used its share of etcd.",
+        metrics.space_refusals(),
     )?;
     let help = "Commit latency.";
     let durations = families.durations("store_commit_duration", help)?;

@@ -2,14 +2,14 @@
 //! and asking costs a bounded amount of reading, whoever asks.
 
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 
 use strongroom_audit::cloudtrail::Filter;
 use strongroom_aws::cloudtrail::LookupAttributeKey;
 use strongroom_base::id::{AccountId, Region};
 use strongroom_base::{Instant, UnixMillis};
 use strongroom_core::failure::Cause;
-use tokio::sync::Semaphore;
+use strongroom_core::threads::queue::{Party, Queue, Resource, Throttled};
 
 mod cursor;
 mod index;
@@ -30,10 +30,6 @@ use rate::Rates;
 pub use rate::{CALLS_OF_ACCOUNT_PER_SECOND_MAX, CALLS_PER_SECOND_MAX};
 pub use scan::{Found, Page};
 
-/// The most look-ups that wait for the one that reads, or read.
-const WAITING_MAX: usize = 32;
-/// The most of them of one account: nobody keeps the others out.
-const WAITING_OF_ACCOUNT_MAX: usize = 4;
 /// The most logs whose segments are remembered: this server's, and copies.
 const LOGS_MAX: usize = 8;
 
@@ -66,33 +62,16 @@ pub enum NotRead {
 /// The look-ups of an open service: one reads at a time.
 pub struct Lookups {
     rates: Rates,
-    turn: Arc<Semaphore>,
-    waiting: Mutex<Vec<AccountId>>,
+    turns: Queue,
     /// By folder, the one that was read last at the end.
     known: Arc<Mutex<Vec<(PathBuf, Known)>>>,
-}
-
-/// A place among those that wait; given back when it is dropped.
-struct Waiting<'l> {
-    lookups: &'l Lookups,
-    account: AccountId,
-}
-
-impl Drop for Waiting<'_> {
-    fn drop(&mut self) {
-        let mut waiting = self.lookups.waiting();
-        if let Some(place) = waiting.iter().position(|one| *one == self.account) {
-            waiting.swap_remove(place);
-        }
-    }
 }
 
 impl Default for Lookups {
     fn default() -> Self {
         Self {
             rates: Rates::default(),
-            turn: Arc::new(Semaphore::new(1)),
-            waiting: Mutex::default(),
+            turns: Queue::new(Resource::AuditSearches),
             known: Arc::default(),
         }
     }
@@ -124,10 +103,12 @@ impl Lookups {
         cursor: Option<Cursor>,
         limit: usize,
     ) -> Result<Page, NotRead> {
-        let _place = self.wait(query.account)?;
-        let turn = Arc::clone(&self.turn).acquire_owned().await;
-        let turn =
-            turn.map_err(|_| NotRead::Failed(Cause::Invariant("the queue of look-ups is closed")))?;
+        // A search for another node runs outside a call, so the query names the party.
+        let turn = self
+            .turns
+            .turn_of(Party::Account(query.account), None)
+            .await
+            .map_err(|Throttled| NotRead::TooMany)?;
         let known = Arc::clone(&self.known);
         let reading = tokio::task::spawn_blocking(move || {
             // Nobody else has it: it is this one's turn.
@@ -151,23 +132,6 @@ impl Lookups {
             .await
             .map_err(|_| NotRead::Failed(Cause::Task("searching the audit log")))?;
         read.map_err(|error| NotRead::Failed(Cause::Log(error.kind())))
-    }
-
-    fn wait(&self, account: AccountId) -> Result<Waiting<'_>, NotRead> {
-        let mut waiting = self.waiting();
-        let of_account = waiting.iter().filter(|one| **one == account).count();
-        if waiting.len() >= WAITING_MAX || of_account >= WAITING_OF_ACCOUNT_MAX {
-            return Err(NotRead::TooMany);
-        }
-        waiting.push(account);
-        Ok(Waiting {
-            lookups: self,
-            account,
-        })
-    }
-
-    fn waiting(&self) -> MutexGuard<'_, Vec<AccountId>> {
-        self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

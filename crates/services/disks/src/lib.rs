@@ -12,18 +12,21 @@ mod machine;
 mod refusals;
 mod route;
 
+use std::pin::pin;
 use std::time::Duration;
 
 use http::StatusCode;
 use strongroom_core::call::Source;
 use strongroom_core::failure::{Failure, log_failure};
 use strongroom_core::kms::Kms;
+use strongroom_core::threads::queue::Party;
+use strongroom_core::threads::scope;
 use tokio::time::Instant;
 
 pub use jwk::Point;
 pub use machine::{ALIAS_PREFIX, NAME_TAG, NETWORKS_TAG, is_name};
 pub use route::{Action, BODY_BYTES_MAX, Route};
-pub use strongroom_pki::acme::Network;
+pub use strongroom_base::network::Network;
 
 use calls::Request;
 use machine::Machine;
@@ -55,7 +58,8 @@ pub async fn answer(
     request_id: &str,
 ) -> Result<Document, StatusCode> {
     let arrived = Instant::now();
-    match dispatch(kms, route, source, request_id).await {
+    let dispatching = pin!(dispatch(kms, route, source, request_id));
+    match scope::run(Party::Anonymous, dispatching).await {
         Ok(document) => Ok(document),
         Err(Failure::Refused(_)) => {
             tokio::time::sleep_until(arrived + REFUSAL_TIME).await;
@@ -69,6 +73,7 @@ pub async fn answer(
 }
 
 async fn dispatch(kms: &Kms, route: &Route, source: Source, id: &str) -> Result<Document, Failure> {
+    scope::hold(kms.queues.workers.here().turn().await?);
     let machine = Machine::find(kms, route)?;
     let request = Request {
         kms,

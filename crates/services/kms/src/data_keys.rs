@@ -9,12 +9,10 @@ use strongroom_aws::kms::{
     GenerateDataKeyWithoutPlaintextResponse, NumberOfBytesType, PublicKeyType,
 };
 use strongroom_aws::text;
-use strongroom_core::access::authorize::{Authorized, Keys, Operation, Target, authorize};
+use strongroom_core::access::authorize::{Authorized, Keys, Operation, Target};
 use strongroom_core::failure::{Failure, refuse_with};
-use strongroom_core::keys::material;
 use strongroom_core::storage::key::Key;
 use strongroom_core::storage::records::{KeySpec, KeyUsage};
-use strongroom_core::threads::queue::QueueTurn;
 use strongroom_hsm_api::command as hsm;
 use strongroom_hsm_api::key::{MaterialId, Spec};
 
@@ -25,6 +23,7 @@ use super::cryptography::{
 };
 use super::key_stores;
 use super::recipient::{self, Audience};
+use super::turns;
 
 /// KMS API, GenerateDataKey.
 pub(super) struct GenerateDataKey;
@@ -151,9 +150,11 @@ impl Operation for GenerateDataKeyPair {
         keys.recipient(input.recipient.as_ref());
     }
 
-    async fn run(request: Authorized<'_, Self>) -> Result<GenerateDataKeyPairResponse, Failure> {
+    async fn run(
+        mut request: Authorized<'_, Self>,
+    ) -> Result<GenerateDataKeyPairResponse, Failure> {
         let input = request.input();
-        let (_turn, request) = in_turn(request, input.key_pair_spec).await?;
+        let _turn = turns::to_generate(&mut request, key_spec(input.key_pair_spec)).await?;
         let audience = Audience::of(request.call(), input.recipient.as_ref())?;
         let sealing = Sealing::begin(&request, input.encryption_context.as_ref())?;
         let command = hsm::GenerateDataKeyPair {
@@ -199,10 +200,10 @@ impl Operation for GenerateDataKeyPairWithoutPlaintext {
     }
 
     async fn run(
-        request: Authorized<'_, Self>,
+        mut request: Authorized<'_, Self>,
     ) -> Result<GenerateDataKeyPairWithoutPlaintextResponse, Failure> {
         let input = request.input();
-        let (_turn, request) = in_turn(request, input.key_pair_spec).await?;
+        let _turn = turns::to_generate(&mut request, key_spec(input.key_pair_spec)).await?;
         let sealing = Sealing::begin(&request, input.encryption_context.as_ref())?;
         let command = hsm::GenerateDataKeyPairWithoutPlaintext {
             token: sealing.token()?,
@@ -219,20 +220,6 @@ impl Operation for GenerateDataKeyPairWithoutPlaintext {
             key_material_id: Some(material_id(sealing.material)),
         })
     }
-}
-
-/// Waits for the turn to have a pair made, if that takes long, and decides again: key and rights may have changed.
-async fn in_turn<'r, O: Operation>(
-    request: Authorized<'r, O>,
-    spec: DataKeyPairSpec,
-) -> Result<(Option<QueueTurn<'r>>, Authorized<'r, O>), Failure> {
-    let (call, input) = (request.call(), request.input());
-    let turn = material::turn(call.kms, key_spec(spec)).await?;
-    if turn.is_none() {
-        return Ok((None, request));
-    }
-    call.begin_attempt();
-    Ok((turn, authorize::<O>(call, input, &O::targets(input))?))
 }
 
 /// What seals a data key: the current material of a symmetric key, and the canonical context.

@@ -30,6 +30,7 @@ use super::cryptography::{
 };
 use super::key_stores::StoreKey;
 use super::recipient::{self, Audience};
+use super::turns;
 use source::Source;
 
 mod source;
@@ -96,7 +97,8 @@ impl Operation for Decrypt {
         keys.recipient(input.recipient.as_ref());
     }
 
-    async fn run(request: Authorized<'_, Self>) -> Result<DecryptResponse, Failure> {
+    async fn run(mut request: Authorized<'_, Self>) -> Result<DecryptResponse, Failure> {
+        let _turn = turns::to_use_key(&mut request).await?;
         let source = Source::from(request.input());
         let decrypted = decrypt(&request, &source).await;
         decrypted.map_err(|failure| unopened(source.context, failure))
@@ -164,7 +166,8 @@ impl Operation for ReEncrypt {
         keys.both_sides(source, Target::key_or_alias(&input.destination_key_id));
     }
 
-    async fn run(request: Authorized<'_, Self>) -> Result<ReEncryptResponse, Failure> {
+    async fn run(mut request: Authorized<'_, Self>) -> Result<ReEncryptResponse, Failure> {
+        let _turn = turns::to_use_key(&mut request).await?;
         let source = Source::from(request.input());
         let moved = re_encrypt(&request, &source).await;
         moved.map_err(|failure| unopened(source.context, failure))
@@ -396,7 +399,7 @@ fn require_decryption(
 
 /// The material of `key` that a ciphertext names. Errors: InvalidCiphertextException when the blob is
 /// none of ours, IncorrectKeyException when it names another key's material.
-fn named_material<'k, O: Operation>(
+pub(super) fn named_material<'k, O: Operation>(
     request: &'k Authorized<'_, O>,
     key: &'k Key,
     ciphertext: &[u8],

@@ -18,7 +18,7 @@ use strongroom_core::audit::recorded;
 use strongroom_core::failure::{Failure, refuse, refuse_with};
 use strongroom_core::key_process::CallError;
 use strongroom_core::keys::imports::{self, Incoming};
-use strongroom_core::keys::material::attributes;
+use strongroom_core::keys::material::{self, attributes};
 use strongroom_core::kms::Kms;
 use strongroom_core::storage::key::{CHANGEABLE, Key};
 use strongroom_core::storage::records::{KeyOrigin, KeySpec, Millis};
@@ -57,6 +57,12 @@ impl Operation for GetParametersForImport {
         key.require_state(CHANGEABLE)?;
         require_imported(key)?;
         let (spec, scheme) = wrapping(key, request.input())?;
+        let _turn = match spec {
+            Spec::Rsa2048 => material::turn(kms, KeySpec::Rsa2048).await?,
+            Spec::Rsa3072 => material::turn(kms, KeySpec::Rsa3072).await?,
+            Spec::Rsa4096 => material::turn(kms, KeySpec::Rsa4096).await?,
+            _ => None,
+        };
         let valid_to = request.env().clock.now().plus(PARAMETERS_VALID);
         let identity = key.name.identity();
         let command = GenerateWrappingKey {
@@ -188,8 +194,14 @@ impl Operation for ImportKeyMaterial {
         require_imported(key)?;
         require_fitting(key, input)?;
         let expires = expiry(input, kms.later_time())?;
+        // The slow worker tests the primes of an RSA key. Other material is only unwrapped.
+        let turn = match material::turn(kms, key.record.spec).await? {
+            None => material::private_key_turn(kms, KeySpec::Rsa4096).await?,
+            turn => turn,
+        };
         let _making = kms.making_token().await;
         let unwrapped = unwrap(kms, key, input).await?;
+        drop(turn);
         request.call().note_material(key, &unwrapped.material_id);
         let description = input.key_material_description.as_ref();
         let incoming = Incoming {

@@ -7,7 +7,6 @@ use strongroom_aws::shape::NotShape;
 use strongroom_core::catalog::{Definition, Job, Schedule, spawn};
 use strongroom_core::operation::{ErrorForm, JsonForm, Limit, Most, Place, Service};
 use strongroom_core::request::json;
-use strongroom_core::state::RSA_WAIT_MAX;
 use strongroom_core::table;
 use strongroom_core::usage::quotas::{ALIASES_PER_KEY_MAX, GRANTS_PER_KEY_MAX, KEY_STORES_MAX};
 
@@ -15,6 +14,7 @@ mod agreement;
 mod aliases;
 mod cipher;
 mod cryptography;
+pub mod data_key_use;
 mod data_keys;
 mod deletion;
 mod encryption;
@@ -36,10 +36,11 @@ mod rotation;
 mod signing;
 mod state;
 mod tags;
+mod turns;
 mod usage;
 pub mod uses;
 
-pub use key_stores::{TokenSigner, token_public_key};
+pub use key_stores::{TokenSigner, key_metadata, token_public_key};
 
 /// The operations and background work of KMS.
 pub static DEFINITION: Definition = Definition {
@@ -262,11 +263,6 @@ const LIMITS: &[Limit] = &[
         "key materials of a replicated key",
         Most::Count(&multi_region::REPLICATED_MATERIALS_MAX),
         "LimitExceededException",
-    ),
-    Limit(
-        "wait for the key process to start generating an RSA key pair",
-        Most::Time(RSA_WAIT_MAX),
-        "ThrottlingException",
     ),
 ];
 

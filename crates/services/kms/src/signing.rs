@@ -18,6 +18,7 @@ use super::cryptography::{
     carried_out, key_arn, material_in_use, usable_key, would_have_succeeded,
 };
 use super::key_stores::TokenSigner;
+use super::turns;
 
 /// KMS API, Sign.
 pub(super) struct Sign;
@@ -34,7 +35,8 @@ impl Operation for Sign {
         signing_keys(keys, input.signing_algorithm, input.message_type);
     }
 
-    async fn run(request: Authorized<'_, Self>) -> Result<SignResponse, Failure> {
+    async fn run(mut request: Authorized<'_, Self>) -> Result<SignResponse, Failure> {
+        let _turn = turns::to_use_key(&mut request).await?;
         let input = request.input();
         let message = input.message.0.expose();
         let signing = Signing::begin(

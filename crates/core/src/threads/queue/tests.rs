@@ -1,40 +1,203 @@
-use std::future::ready;
-use std::sync::Arc;
+use std::future::pending;
+use std::pin::{Pin, pin};
+use std::sync::{Arc, Mutex};
+use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
 use tokio::sync::oneshot;
+use tokio::time::{Instant, sleep};
 
-use super::Queue;
+use super::{BACKLOG_MAX, NARROW_TIME, Party, Queue, QueueTurn, Resource, Throttled, WAIT_MAX};
+use crate::threads::scope;
 use crate::threads::unbroken::Unbroken;
 
-const LONG: Duration = Duration::from_secs(600);
+/// A resource with one slot and no reserve.
+const SERIAL: Resource = Resource::ReadParts;
 
-#[tokio::test]
-async fn whoever_has_waited_too_long_gets_no_turn() {
-    let queue = Queue::new(2, Duration::ZERO);
-    let turns = (queue.turn().await, queue.turn().await);
-    assert!(turns.0.is_some() && turns.1.is_some());
-    assert!(queue.turn().await.is_none());
-    drop(turns);
-    assert!(queue.turn().await.is_some());
+fn account(number: usize) -> Party {
+    Party::Account(format!("{number:012}").parse().unwrap())
 }
 
-#[tokio::test]
-async fn whoever_has_gone_gets_no_turn() {
-    let queue = Arc::new(Queue::new(1, LONG));
-    let turn = queue.turn().await;
-    let (told, is_told) = oneshot::channel();
-    let waiting = Arc::clone(&queue);
-    let mut work = Unbroken::new(async move {
-        told.send(waiting.turn().await.is_some()).unwrap();
-    });
-    tokio::select! {
-        biased;
-        _ = &mut work => unreachable!("it is another's turn"),
-        () = ready(()) => {}
+fn revocations(number: usize) -> Party {
+    Party::Revocations(format!("{number:012}").parse().unwrap())
+}
+
+fn poll<F: Future>(future: Pin<&mut F>) -> Poll<F::Output> {
+    future.poll(&mut Context::from_waker(Waker::noop()))
+}
+
+/// Takes every turn that `party` gets without waiting.
+fn take_all(queue: &Queue, party: Party) -> Vec<QueueTurn> {
+    let turns = std::iter::repeat_with(|| queue.enter(party, None).0);
+    turns.take_while(|turn| !turn.has_waited()).collect()
+}
+
+/// Starts callers that repeat work of `millis`. Returns the total time that they have worked.
+fn load(
+    queue: &Queue,
+    party: Party,
+    callers: usize,
+    millis: u64,
+    cost: fn(Duration) -> Option<Duration>,
+) -> Arc<Mutex<Duration>> {
+    let (total, time) = (
+        Arc::<Mutex<Duration>>::default(),
+        Duration::from_millis(millis),
+    );
+    for _ in 0..callers {
+        let (queue, total) = (queue.clone(), Arc::clone(&total));
+        tokio::spawn(async move {
+            loop {
+                if let Ok(_turn) = queue.turn_of(party, cost(time)).await {
+                    sleep(time).await;
+                    *total.lock().unwrap() += time;
+                }
+            }
+        });
     }
-    drop(work);
-    drop(turn);
-    assert_eq!(is_told.await, Ok(false));
-    assert!(queue.turn().await.is_some());
+    total
+}
+
+#[tokio::test(start_paused = true)]
+async fn accounts_get_equal_time_whatever_their_callers_costs_and_history() {
+    let costs: [fn(Duration) -> Option<Duration>; 2] = [Some, |_| None];
+    for cost in costs {
+        let queue = Queue::new(SERIAL);
+        let early = load(&queue, account(1), 64, 70, cost);
+        sleep(Duration::from_secs(7)).await;
+        let alone = std::mem::take(&mut *early.lock().unwrap());
+        assert!(alone.as_millis() >= 6930, "{alone:?}");
+        let late = load(&queue, account(2), 2, 10, cost);
+        sleep(Duration::from_secs(14)).await;
+        for total in [early, late] {
+            let total = total.lock().unwrap().as_millis();
+            assert!(total.abs_diff(7000) <= 210, "{total}");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn overload_costs_no_throughput_and_a_quiet_account_one_operation() {
+    let queue = Queue::new(SERIAL);
+    let total = load(&queue, account(1), 400, 100, Some);
+    let start = Instant::now();
+    for _ in 0..100 {
+        sleep(Duration::from_millis(330)).await;
+        let asked = Instant::now();
+        drop(queue.turn_of(account(2), None).await.unwrap());
+        assert!(asked.elapsed().as_millis() <= 100);
+    }
+    assert!((start.elapsed() - *total.lock().unwrap()).as_millis() <= 100);
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_the_account_with_the_backlog_is_throttled() {
+    let queue = Queue::new(SERIAL);
+    let running = take_all(&queue, account(1));
+    let mut quiet = pin!(queue.turn_of(account(2), None));
+    assert!(poll(quiet.as_mut()).is_pending());
+    let start = Instant::now();
+    assert_eq!(queue.turn_of(account(1), None).await.err(), Some(Throttled));
+    assert_eq!(start.elapsed(), WAIT_MAX);
+
+    let _backlog: Vec<_> = (1..BACKLOG_MAX)
+        .map(|_| queue.enter(account(1), None))
+        .collect();
+    assert_eq!(queue.turn_of(account(1), None).await.err(), Some(Throttled));
+    assert_eq!(start.elapsed(), WAIT_MAX);
+
+    sleep(10 * WAIT_MAX).await;
+    assert!(poll(quiet.as_mut()).is_pending());
+    drop(running);
+    assert!(matches!(poll(quiet), Poll::Ready(Ok(_))));
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_urgent_party_passes_a_full_queue_with_one_call_at_a_time() {
+    let queue = Queue::new(SERIAL);
+    let parties = [
+        account(1),
+        revocations(1),
+        revocations(2),
+        Party::Server,
+        account(2),
+        Party::Anonymous,
+    ];
+    let turns = parties.map(|party| take_all(&queue, party));
+    assert_eq!(turns.each_ref().map(Vec::len), [1, 1, 1, 1, 0, 0]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_flood_of_revocations_leaves_other_accounts_their_share() {
+    let queue = Queue::new(SERIAL);
+    for number in 1..4 {
+        load(&queue, revocations(number), 16, 10, Some);
+    }
+    let total = load(&queue, account(9), 2, 10, Some);
+    sleep(Duration::from_secs(4)).await;
+    assert!(total.lock().unwrap().as_millis() >= 950);
+}
+
+#[tokio::test(start_paused = true)]
+async fn queues_narrow_only_while_accounts_compete() {
+    let (queue, limits) = (Queue::new(Resource::Workers), Resource::Workers.limits());
+    let sibling = queue.sibling();
+    let _busy = take_all(&queue, account(1));
+    for (party, slots) in [
+        (Party::Server, limits.wide),
+        (revocations(1), limits.wide),
+        (account(2), limits.narrow),
+    ] {
+        assert_eq!(take_all(&queue, party).len(), 1);
+        assert_eq!(take_all(&sibling, account(1)).len(), slots);
+    }
+    sleep(NARROW_TIME).await;
+    assert_eq!(take_all(&sibling, account(1)).len(), limits.wide);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_cancelled_wait_loses_no_turn() {
+    let queue = Queue::new(SERIAL);
+    let [running, granted, waiting] = [1, 1, 1].map(|number| queue.enter(account(number), None));
+    drop((running, waiting, granted));
+    assert_eq!(take_all(&queue, account(2)).len(), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_call_of_a_departed_client_is_dropped_unless_it_revokes_or_has_committed() {
+    for (party, has_committed, is_served) in [
+        (account(1), false, false),
+        (account(1), true, true),
+        (revocations(1), false, true),
+    ] {
+        let queue = Queue::new(SERIAL);
+        let running = take_all(&queue, party);
+        let (sender, outcome) = oneshot::channel();
+        let mut request = Unbroken::new(async move {
+            let call = pin!(async {
+                if has_committed {
+                    scope::note_commit();
+                }
+                queue.turn().await.is_ok()
+            });
+            sender.send(scope::run(party, call).await).unwrap();
+        });
+        assert!(poll(Pin::new(&mut request)).is_pending());
+        drop((request, running));
+        assert_eq!(outcome.await, Ok(is_served), "{party:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_held_turn_ends_at_a_wait_that_does_not_keep_it() {
+    for (kept, free) in [(SERIAL, 0), (Resource::Workers, 1)] {
+        let queue = Queue::new(SERIAL);
+        let call = pin!(async {
+            scope::hold(queue.assured_turn().await);
+            scope::keeping(kept, pending::<()>()).await;
+        });
+        let mut call = pin!(scope::run(account(1), call));
+        assert!(poll(call.as_mut()).is_pending());
+        assert_eq!(take_all(&queue, account(2)).len(), free);
+    }
 }

@@ -9,6 +9,7 @@ use strongroom_core::call::Call;
 use strongroom_core::failure::{Cause, Failure};
 use strongroom_core::keys::life_cycle::end_of_window;
 use strongroom_core::keys::material;
+use strongroom_core::keys::material::private_key_turn;
 use strongroom_core::kms::Kms;
 use strongroom_core::storage::key::{CHANGEABLE, Key, KeyName, wire_state};
 use strongroom_core::storage::records::{
@@ -170,6 +171,7 @@ pub(super) async fn sign_digest(
         let signature = signer.sign(scheme, SignatureInput::Digest, &digest).await;
         return signature.map_err(token_failure);
     }
+    let _turn = private_key_turn(kms, key.record.spec).await?;
     let command = hsm::Sign {
         token: key.material_in_use()?.1,
         scheme,

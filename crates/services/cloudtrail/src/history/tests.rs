@@ -488,32 +488,16 @@ fn a_page_is_bounded_in_bytes_too() {
     assert_eq!(pages.concat(), expected);
 }
 
-#[tokio::test]
-async fn at_most_so_many_lookups_wait() {
+#[tokio::test(start_paused = true)]
+async fn a_lookup_that_waits_too_long_behind_its_account_is_throttled() {
     let log = log();
     let lookups = Lookups::default();
-    let account = |number: usize| format!("{number:012}").parse::<AccountId>().unwrap();
-    let read = |account: AccountId| {
-        let query = Query {
-            account,
-            ..everything()
-        };
-        lookups.read(log.path().to_owned(), query, None, 1)
-    };
-    let mine: AccountId = ACCOUNT.parse().unwrap();
-    // Of one account few, and the others are not kept out.
-    let waiting: Vec<_> = (0..WAITING_OF_ACCOUNT_MAX)
-        .map(|_| lookups.wait(mine).unwrap())
-        .collect();
-    assert_eq!(read(mine).await, Err(NotRead::TooMany));
-    assert!(read(account(1)).await.is_ok());
-    drop(waiting);
-    let waiting: Vec<_> = (0..WAITING_MAX)
-        .map(|number| lookups.wait(account(number)).unwrap())
-        .collect();
-    assert_eq!(read(mine).await, Err(NotRead::TooMany));
-    drop(waiting);
-    assert_eq!(names(&read(mine).await.unwrap()), ["Op9"]);
+    let read = || lookups.read(log.path().to_owned(), everything(), None, 1);
+    let party = Party::Account(everything().account);
+    let turn = lookups.turns.turn_of(party, None).await.unwrap();
+    assert_eq!(read().await, Err(NotRead::TooMany));
+    drop(turn);
+    assert_eq!(names(&read().await.unwrap()), ["Op9"]);
 }
 
 #[test]

@@ -1,11 +1,13 @@
 //! Passwords: which an account allows, and how they are kept. Only their hashes leave this file.
 
+use std::sync::LazyLock;
+
 use strongroom_aws::error::{QueryException, Refusal};
 use strongroom_aws::text::iam::credentials as text;
 use strongroom_base::{Env, Secret};
 use strongroom_core::failure::{Cause, Failure, Unreadable};
+use strongroom_core::threads::queue::{Queue, Resource};
 use strongroom_crypto::kdf::{Argon2Block, Argon2Costs, Argon2Error, argon2id};
-use tokio::sync::Semaphore;
 
 use crate::records::{PasswordHashRecord, PasswordPolicyRecord};
 
@@ -15,10 +17,6 @@ const COSTS: Argon2Costs = Argon2Costs {
     iterations: 2,
     lanes: 1,
 };
-/// How many calls hash at one time, each with the memory of one hash.
-const HASHING_MAX: usize = 2;
-/// How many calls may wait for it; one more is throttled.
-const WAITING_MAX: usize = 32;
 
 /// IAM User Guide, "Default password policy": without a policy of the account's own.
 const LENGTH_MIN_DEFAULT: u32 = 8;
@@ -154,18 +152,12 @@ fn hash(
 async fn hashing<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, Argon2Error> + Send + 'static,
 ) -> Result<T, Failure> {
-    static PLACES: Semaphore = Semaphore::const_new(HASHING_MAX + WAITING_MAX);
-    static TURNS: Semaphore = Semaphore::const_new(HASHING_MAX);
-    let crowded = |_| Failure::Internal(Cause::Contention);
-    let place = PLACES.try_acquire().map_err(crowded)?;
-    let turn = TURNS
-        .acquire()
-        .await
-        .map_err(|_| Cause::Invariant("the queue of password hashes is closed"))?;
+    static TURNS: LazyLock<Queue> = LazyLock::new(|| Queue::new(Resource::Passwords));
+    let turn = TURNS.turn().await?;
     let done = tokio::task::spawn_blocking(move || {
         let done = work();
         // Whoever asked may be gone; the turn is over only when the work is.
-        drop((turn, place));
+        drop(turn);
         done
     });
     let done = done.await.map_err(|_| Cause::Task("hashing a password"))?;

@@ -17,6 +17,7 @@ use strongroom_core::kms::{Kms, TokenSocket};
 use strongroom_core::storage::records::key_stores::TokenSettings;
 use strongroom_core::storage::repository::KeyStore;
 use strongroom_core::threads::log_limit::LogLimit;
+use strongroom_core::threads::queue::{Queue as Turns, Resource};
 use strongroom_core::threads::sharded::locked;
 use strongroom_hsm_api::key::Spec;
 use strongroom_hsm_api::scheme::SignatureScheme;
@@ -25,19 +26,16 @@ use strongroom_token_api::protocol::{
     self as api, Ciphertext, Command, DataKey, KeyName, OfferedKey, append_request, decode_reply,
 };
 use strongroom_workers::BoxFuture;
-use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
 pub(super) use errors::TokenError;
 use link::Link;
 use queue::Queue;
 
-/// The time for one operation, including all waits.
+/// The time for one operation, from the start of its turn.
 const CALL_TIME_MAX: Duration = Duration::from_secs(10);
 /// The time for generating a key. The AWS SDKs wait 60 seconds for a response.
 const GENERATION_TIME_MAX: Duration = Duration::from_secs(50);
-/// The most keys that are being generated at once. The program generates one at a time.
-const GENERATIONS_MAX: usize = 4;
 /// The most connections for one kind of operation, shared out among the workers.
 const LINKS_MAX: usize = 64;
 /// The most workers with queues of their own.
@@ -53,7 +51,10 @@ pub(super) struct Token {
     socket: Arc<Path>,
     /// By the number of the worker, so that a request stays on its thread.
     queues: Box<[Queues]>,
-    generations: Semaphore,
+    cipher_turns: Turns,
+    ecdsa_turns: Turns,
+    rsa_turns: Turns,
+    generation_turns: Turns,
     failures: LogLimit<LOG_INTERVAL_SECONDS>,
 }
 
@@ -115,7 +116,7 @@ impl Token {
         let label = arn.as_bytes();
         let request = encode(&api::GenerateKey { key, spec, label });
         let exchange = async {
-            let _turn = self.generations.acquire().await;
+            let _turn = self.generation_turns.turn().await?;
             let mut link = Link::open(&self.socket).await?;
             link.send(request.expose()).await?;
             link.receive().await
@@ -149,13 +150,16 @@ impl Token {
         aad: &[u8],
         plaintext: &[u8],
     ) -> Reply<'_, Ciphertext> {
-        self.call(
-            |queues| &queues.symmetric,
-            &api::Encrypt {
-                key,
-                aad,
-                plaintext,
-            },
+        in_turn(
+            &self.cipher_turns,
+            self.call(
+                |queues| &queues.symmetric,
+                &api::Encrypt {
+                    key,
+                    aad,
+                    plaintext,
+                },
+            ),
         )
     }
 
@@ -165,9 +169,12 @@ impl Token {
         aad: &[u8],
         (iv, data): (&[u8], &[u8]),
     ) -> Reply<'_, Secret<Vec<u8>>> {
-        self.call(
-            |queues| &queues.symmetric,
-            &api::Decrypt { key, aad, iv, data },
+        in_turn(
+            &self.cipher_turns,
+            self.call(
+                |queues| &queues.symmetric,
+                &api::Decrypt { key, aad, iv, data },
+            ),
         )
     }
 
@@ -177,14 +184,20 @@ impl Token {
         aad: &[u8],
         length: u16,
     ) -> Reply<'_, DataKey> {
-        self.call(
-            |queues| &queues.symmetric,
-            &api::GenerateDataKey { key, aad, length },
+        in_turn(
+            &self.cipher_turns,
+            self.call(
+                |queues| &queues.symmetric,
+                &api::GenerateDataKey { key, aad, length },
+            ),
         )
     }
 
     pub(super) fn generate_random(&self, length: u16) -> Reply<'_, Secret<Vec<u8>>> {
-        self.call(|queues| &queues.symmetric, &api::GenerateRandom { length })
+        in_turn(
+            &self.cipher_turns,
+            self.call(|queues| &queues.symmetric, &api::GenerateRandom { length }),
+        )
     }
 
     pub(super) fn sign(
@@ -200,8 +213,11 @@ impl Token {
             digest,
         };
         match scheme {
-            EcdsaSha256 | EcdsaSha384 | EcdsaSha512 => self.call(|queues| &queues.ecdsa, &command),
-            _ => self.call(|queues| &queues.rsa, &command),
+            EcdsaSha256 | EcdsaSha384 | EcdsaSha512 => in_turn(
+                &self.ecdsa_turns,
+                self.call(|queues| &queues.ecdsa, &command),
+            ),
+            _ => in_turn(&self.rsa_turns, self.call(|queues| &queues.rsa, &command)),
         }
     }
 
@@ -218,7 +234,10 @@ impl Token {
             cluster: configured.cluster.clone(),
             queues: queues.collect(),
             socket,
-            generations: Semaphore::new(GENERATIONS_MAX),
+            cipher_turns: Turns::new(Resource::TokenCiphers),
+            ecdsa_turns: Turns::new(Resource::TokenSignatures),
+            rsa_turns: Turns::new(Resource::TokenSignatures),
+            generation_turns: Turns::new(Resource::TokenGeneration),
             failures: LogLimit::default(),
         }
     }
@@ -264,6 +283,14 @@ impl Token {
         }
         result
     }
+}
+
+/// Sends a command in its account's turn. Checks and clean-up need none, so they are never refused.
+fn in_turn<'t, R: 't>(turns: &'t Turns, call: Reply<'t, R>) -> Reply<'t, R> {
+    Box::pin(async move {
+        let _turn = turns.turn().await?;
+        call.await
+    })
 }
 
 /// A plaintext is the last field of its command, so the growing buffer leaves no copy of it behind.

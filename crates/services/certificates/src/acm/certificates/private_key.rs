@@ -1,20 +1,19 @@
 //! Generates, reads and exports private keys. Every buffer that holds one is wiped, and the slow
 //! steps run on a thread that serves no connection.
 
+use std::sync::LazyLock;
+
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use strongroom_aws::acm::KeyAlgorithm;
 use strongroom_aws::pem;
 use strongroom_base::{Env, Secret};
 use strongroom_core::failure::{Cause, Failure};
+use strongroom_core::threads::queue::{Queue, Resource};
 use strongroom_crypto::pkcs8::{self, KeyPair, Unusable};
 use strongroom_crypto::signature::{Curve, EcKeyPair, RsaKeyPair, RsaKeySize};
-use tokio::sync::Semaphore;
 
 use crate::acm::invalid;
-
-/// The maximum number of threads that generate RSA keys or derive keys from passphrases.
-const THREADS_MAX: usize = 2;
 
 /// Generates a key pair.
 pub(super) async fn generate(algorithm: KeyAlgorithm) -> Result<KeyPair, Failure> {
@@ -60,14 +59,14 @@ pub(super) async fn export(
     Ok(pem::encode("ENCRYPTED PRIVATE KEY", &der))
 }
 
-/// Runs `work` on one of [`THREADS_MAX`] threads, so that a burst of calls leaves processors and
+/// Runs `work` on a thread in the account's turn, so that a burst of calls leaves processors and
 /// threads to the other services.
 async fn in_turn<T: Send + 'static>(
     task: &'static str,
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, Failure> {
-    static TURNS: Semaphore = Semaphore::const_new(THREADS_MAX);
-    let turn = TURNS.acquire().await.map_err(|_| Cause::Task(task))?;
+    static TURNS: LazyLock<Queue> = LazyLock::new(|| Queue::new(Resource::CertificateKeys));
+    let turn = TURNS.turn().await?;
     let done = tokio::task::spawn_blocking(move || {
         // The turn ends with the work, even if the caller is gone.
         let _turn = turn;

@@ -5,6 +5,7 @@ use std::{fmt, io};
 use strongroom_aws::error::KmsException;
 use strongroom_aws::kms::ConnectionErrorCodeType;
 use strongroom_core::failure::{Failure, refuse, refuse_with};
+use strongroom_core::threads::queue::Throttled;
 use strongroom_hsm_api::wire::Malformed;
 use strongroom_token_api::client;
 use strongroom_token_api::refusal::{Code, Refusal};
@@ -106,8 +107,17 @@ impl TokenError {
     }
 
     fn into_failure(self, exception: KmsException) -> Failure {
+        if matches!(self, Self::QueueFull) {
+            return Throttled.into();
+        }
         let text = format!("KMS cannot use the PKCS#11 token of the custom key store: {self}.");
         refuse_with(exception, text)
+    }
+}
+
+impl From<Throttled> for TokenError {
+    fn from(Throttled: Throttled) -> Self {
+        Self::QueueFull
     }
 }
 

@@ -1,0 +1,164 @@
+//! The resources that have a queue, with their limits and counters.
+
+use std::sync::atomic::{AtomicU64, AtomicUsize};
+use std::time::Duration;
+
+use strongroom_hsm_api::frame::CHANNELS_MAX;
+
+/// How long a call may wait behind others of its account.
+pub const WAIT_MAX: Duration = Duration::from_secs(10);
+/// The same for work that takes seconds. The AWS SDKs wait 60 seconds for a response.
+pub const SLOW_WAIT_MAX: Duration = Duration::from_secs(30);
+
+/// Something that accounts share.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Resource {
+    /// Calls on one worker thread, with its lane of the key process.
+    Workers,
+    /// RSA and ML-DSA private-key operations, in the pool of the key process.
+    PrivateKeys,
+    /// RSA generation and import, on the slow worker of the key process.
+    RsaGeneration,
+    /// Mutating calls, from start to end.
+    Changes,
+    /// The commits of calls.
+    Commits,
+    /// Lists, searches and simulations, from start to end.
+    LongReads,
+    /// Parts of long work, on the thread for long reads.
+    ReadParts,
+    /// Searches of the audit log.
+    AuditSearches,
+    /// Password hashes, each of which takes 19 MiB.
+    Passwords,
+    /// RSA generation and passphrase derivation for ACM.
+    CertificateKeys,
+    /// Symmetric operations on one PKCS#11 token.
+    TokenCiphers,
+    /// RSA or ECDSA signatures on one PKCS#11 token.
+    TokenSignatures,
+    /// Key generation on one PKCS#11 token.
+    TokenGeneration,
+    /// Requests to one external key store proxy.
+    XksRequests,
+}
+
+/// The totals of all queues of one resource in this process. Only calls that wait change them.
+pub struct Counters {
+    /// The calls that wait now.
+    pub waiting: AtomicUsize,
+    /// The waits that have ended.
+    pub waits: AtomicU64,
+    /// Their total duration.
+    pub wait_micros: AtomicU64,
+    /// The calls that were refused because of their account's backlog.
+    pub throttled: AtomicU64,
+    /// The calls that were dropped because their client had gone.
+    pub abandoned: AtomicU64,
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct Limits {
+    /// The number of concurrent turns: enough to batch and to keep the resource busy.
+    pub(super) wide: usize,
+    /// The number while accounts compete, because a new turn waits behind those that run.
+    pub(super) narrow: usize,
+    /// Further turns, each for a party that has none.
+    pub(super) reserve: usize,
+    pub(super) wait_max: Duration,
+}
+
+impl Resource {
+    /// Every resource, in the order of its counters.
+    pub const ALL: [Self; 14] = [
+        Self::Workers,
+        Self::PrivateKeys,
+        Self::RsaGeneration,
+        Self::Changes,
+        Self::Commits,
+        Self::LongReads,
+        Self::ReadParts,
+        Self::AuditSearches,
+        Self::Passwords,
+        Self::CertificateKeys,
+        Self::TokenCiphers,
+        Self::TokenSignatures,
+        Self::TokenGeneration,
+        Self::XksRequests,
+    ];
+
+    /// Returns the value of the label `queue`.
+    pub fn label(self) -> &'static str {
+        match self {
+            Self::Workers => "workers",
+            Self::PrivateKeys => "private_keys",
+            Self::RsaGeneration => "rsa_generation",
+            Self::Changes => "changes",
+            Self::Commits => "commits",
+            Self::LongReads => "long_reads",
+            Self::ReadParts => "read_parts",
+            Self::AuditSearches => "audit_searches",
+            Self::Passwords => "passwords",
+            Self::CertificateKeys => "certificate_keys",
+            Self::TokenCiphers => "token_ciphers",
+            Self::TokenSignatures => "token_signatures",
+            Self::TokenGeneration => "token_generation",
+            Self::XksRequests => "xks_requests",
+        }
+    }
+
+    /// Returns its counters.
+    pub fn counters(self) -> &'static Counters {
+        static COUNTERS: [Counters; Resource::ALL.len()] =
+            [const { Counters::new() }; Resource::ALL.len()];
+        let [first, ..] = &COUNTERS;
+        COUNTERS.get(self as usize).unwrap_or(first)
+    }
+
+    pub(super) fn limits(self) -> Limits {
+        let (wide, narrow, reserve) = match self {
+            Self::Workers => (256, 4, 64),
+            Self::PrivateKeys => {
+                let threads = strongroom_workers::processors().min(CHANNELS_MAX);
+                ((8 * threads).min(128), threads + threads.div_ceil(2), 0)
+            }
+            Self::RsaGeneration => (1, 1, 1),
+            Self::Changes => (256, 256, 64),
+            Self::Commits => (256, 8, 64),
+            Self::LongReads => (32, 32, 64),
+            Self::ReadParts => (1, 1, 0),
+            Self::AuditSearches => (1, 1, 0),
+            Self::Passwords => (2, 2, 0),
+            Self::CertificateKeys => (2, 2, 0),
+            Self::TokenCiphers => (256, 8, 8),
+            Self::TokenSignatures => (64, 8, 8),
+            Self::TokenGeneration => (2, 1, 0),
+            Self::XksRequests => (256, 256, 16),
+        };
+        let wait_max = match self {
+            Self::RsaGeneration
+            | Self::AuditSearches
+            | Self::CertificateKeys
+            | Self::TokenGeneration => SLOW_WAIT_MAX,
+            _ => WAIT_MAX,
+        };
+        Limits {
+            wide,
+            narrow,
+            reserve,
+            wait_max,
+        }
+    }
+}
+
+impl Counters {
+    const fn new() -> Self {
+        Self {
+            waiting: AtomicUsize::new(0),
+            waits: AtomicU64::new(0),
+            wait_micros: AtomicU64::new(0),
+            throttled: AtomicU64::new(0),
+            abandoned: AtomicU64::new(0),
+        }
+    }
+}

@@ -1,0 +1,216 @@
+//! The order of a queue: start-time fair queueing over parties. It reads no clock and takes no lock.
+
+use std::collections::VecDeque;
+use std::task::Waker;
+use std::time::Duration;
+
+use strongroom_base::id::AccountId;
+
+/// In a queue with more parties, those without calls are forgotten together with their usage.
+const REMEMBERED_MAX: usize = 256;
+
+/// The owner of a share.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Party {
+    /// The ordinary calls of an account.
+    Account(AccountId),
+    /// The calls of an account that end access or cancel a deletion.
+    Revocations(AccountId),
+    /// All unsigned requests. They must not spend the share of the account that they name.
+    Anonymous,
+    /// Operators' commands and background jobs.
+    Server,
+}
+
+/// How many turns may run now.
+#[derive(Clone, Copy)]
+pub(super) struct Capacity {
+    pub(super) slots: usize,
+    /// Further turns, each for a party that has none.
+    pub(super) reserve: usize,
+}
+
+#[derive(Default)]
+pub(super) struct Shares {
+    shares: Vec<Share>,
+    /// The usage of the party that was last due. An idle party saves up no credit below it.
+    clock: Duration,
+    /// The turns that occupy a slot or the reserve.
+    running: usize,
+    waiting: usize,
+    last_ticket: u64,
+}
+
+struct Share {
+    party: Party,
+    used: Duration,
+    running: usize,
+    /// In the order of their tickets.
+    waiters: VecDeque<Waiter>,
+}
+
+struct Waiter {
+    ticket: u64,
+    cost: Option<Duration>,
+    waker: Option<Waker>,
+}
+
+impl Party {
+    /// Returns whether one turn of the party starts at once, however full the queue is.
+    pub(super) fn is_urgent(self) -> bool {
+        matches!(self, Self::Revocations(_) | Self::Server)
+    }
+
+    /// Returns whether the parties are different clients.
+    fn competes_with(self, other: Self) -> bool {
+        use Party::{Account, Anonymous, Revocations, Server};
+        match (self, other) {
+            (Account(one) | Revocations(one), Account(other) | Revocations(other)) => one != other,
+            (Server, _) | (_, Server) | (Anonymous, Anonymous) => false,
+            (Anonymous, _) | (_, Anonymous) => true,
+        }
+    }
+}
+
+impl Share {
+    fn calls(&self) -> usize {
+        self.running + self.waiters.len()
+    }
+
+    /// Returns whether its next turn is extra. That occupies no slot, so it can starve nobody.
+    fn passes(&self) -> bool {
+        self.running == 0 && self.party.is_urgent()
+    }
+
+    fn position(&self, ticket: u64) -> Option<usize> {
+        let found = self
+            .waiters
+            .binary_search_by_key(&ticket, |waiter| waiter.ticket);
+        found.ok()
+    }
+}
+
+impl Shares {
+    /// Returns how many calls of `party` run or wait.
+    pub(super) fn calls_of(&self, party: Party) -> usize {
+        let share = self.shares.iter().find(|share| share.party == party);
+        share.map_or(0, Share::calls)
+    }
+
+    /// Returns whether a competitor of `party` has more than `calls` calls.
+    pub(super) fn has_busy_competitor(&self, party: Party, calls: usize) -> bool {
+        let mut shares = self.shares.iter();
+        shares.any(|share| share.calls() > calls && share.party.competes_with(party))
+    }
+
+    /// Starts a turn if one is free and no call waits. Otherwise returns a ticket to wait with.
+    pub(super) fn enter(
+        &mut self,
+        party: Party,
+        cost: Option<Duration>,
+        capacity: Capacity,
+    ) -> Option<u64> {
+        if self.share(party).is_none() {
+            self.add(party);
+        }
+        let share = self.shares.iter_mut().find(|share| share.party == party)?;
+        if share.waiters.is_empty() {
+            share.used = share.used.max(self.clock);
+        }
+        if self.waiting == 0 && self.running < capacity.slots {
+            self.clock = share.used;
+            share.used += cost.unwrap_or_default();
+            self.running += usize::from(!share.passes());
+            share.running += 1;
+            return None;
+        }
+        self.last_ticket += 1;
+        self.waiting += 1;
+        share.waiters.push_back(Waiter {
+            ticket: self.last_ticket,
+            cost,
+            waker: None,
+        });
+        Some(self.last_ticket)
+    }
+
+    /// Returns the waker's place if the ticket still waits.
+    pub(super) fn waker(&mut self, party: Party, ticket: u64) -> Option<&mut Option<Waker>> {
+        let share = self.share(party)?;
+        let position = share.position(ticket)?;
+        Some(&mut share.waiters.get_mut(position)?.waker)
+    }
+
+    /// Withdraws a ticket that still waits, or else ends a turn and charges `measured` for it.
+    pub(super) fn leave(&mut self, party: Party, ticket: Option<u64>, measured: Duration) {
+        let Some(share) = self.share(party) else {
+            return;
+        };
+        if let Some(position) = ticket.and_then(|ticket| share.position(ticket)) {
+            share.waiters.remove(position);
+            self.waiting -= 1;
+        } else {
+            share.used += measured;
+            share.running -= 1;
+            let occupied = usize::from(!share.passes());
+            self.running -= occupied;
+        }
+    }
+
+    /// Starts as many turns as fit, and returns their wakers.
+    pub(super) fn dispatch(&mut self, capacity: Capacity) -> Vec<Waker> {
+        let mut wakers = Vec::new();
+        while self.waiting > 0
+            && let Some(waiter) = self.start_next(capacity)
+        {
+            wakers.extend(waiter.waker);
+        }
+        wakers
+    }
+
+    fn start_next(&mut self, capacity: Capacity) -> Option<Waiter> {
+        let least_used = |counts: fn(&Share) -> bool| {
+            let shares = self.shares.iter().filter(|share| counts(share));
+            shares.map(|share| share.used).min()
+        };
+        let of_waiting = least_used(|share| !share.waiters.is_empty())?;
+        let of_active = least_used(|share| share.calls() > 0)?;
+        let has_slot = self.running < capacity.slots;
+        let has_reserve = self.running < capacity.slots + capacity.reserve;
+        let may_start = |share: &&mut Share| {
+            share.waiters.front().is_some_and(|waiter| {
+                // A measured turn is charged only when it ends, so until then usage is not comparable.
+                let is_due = waiter.cost.is_none() || share.used == of_active;
+                has_slot || share.passes() || (share.running == 0 && has_reserve && is_due)
+            })
+        };
+        let share = self
+            .shares
+            .iter_mut()
+            .filter(may_start)
+            .min_by_key(|share| (share.used, share.calls()))?;
+        let waiter = share.waiters.pop_front()?;
+        share.used += waiter.cost.unwrap_or_default();
+        self.running += usize::from(!share.passes());
+        share.running += 1;
+        self.clock = self.clock.max(of_waiting);
+        self.waiting -= 1;
+        Some(waiter)
+    }
+
+    fn add(&mut self, party: Party) {
+        let remembers = self.waiting > 0 && self.shares.len() < REMEMBERED_MAX;
+        self.shares
+            .retain(|share| share.calls() > 0 || (remembers && share.used > self.clock));
+        self.shares.push(Share {
+            party,
+            used: self.clock,
+            running: 0,
+            waiters: VecDeque::new(),
+        });
+    }
+
+    fn share(&mut self, party: Party) -> Option<&mut Share> {
+        self.shares.iter_mut().find(|share| share.party == party)
+    }
+}
