@@ -11,6 +11,7 @@ use quick_cache::sync::Cache;
 use strongroom_aws::s3::SignatureV2;
 use strongroom_aws::sigv4::{AuthFailure, Claim, SigningKey, TERMINATOR};
 use strongroom_base::id::{AccountId, Region};
+use strongroom_base::memory;
 use strongroom_base::{Env, Secret, UnixMillis};
 use strongroom_crypto::digest::sha256;
 use strongroom_crypto::hmac::verify_sha1;
@@ -75,13 +76,13 @@ struct Sessions(Cache<String, ([u8; 32], Arc<Session>)>);
 
 impl Default for Sessions {
     fn default() -> Self {
-        Self(Cache::new(SESSIONS_MAX))
+        Self(Cache::new(memory::scale(SESSIONS_MAX)))
     }
 }
 
 impl Default for SigningKeys {
     fn default() -> Self {
-        Self(Cache::new(SIGNING_KEYS_MAX))
+        Self(Cache::new(memory::scale(SIGNING_KEYS_MAX)))
     }
 }
 
@@ -248,7 +249,10 @@ impl Signers {
         if state.has_expired(&session.record) {
             return Err(AuthFailure::ExpiredSession.into());
         }
-        if let Some(token) = claim.session_token {
+        // An insertion locks the cache's shard exclusively, and a look-up does not.
+        let cached = self.sessions.0.get(claim.access_key_id);
+        let is_cached = cached.is_some_and(|(_, cached)| Arc::ptr_eq(&cached, &session));
+        if let Some(token) = claim.session_token.filter(|_| !is_cached) {
             let entry = (token_digest(token), Arc::clone(&session));
             let key_id = claim.access_key_id.to_owned();
             self.sessions.0.insert(key_id, entry);
