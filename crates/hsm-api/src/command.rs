@@ -370,6 +370,18 @@ commands! {
         /// The point, a DER SubjectPublicKeyInfo on the same curve.
         public: &'a [u8],
     } -> Plaintext;
+    /// Decrypts an AES data key and applies it to a message, without revealing it. A wrong tag or
+    /// padding is [`Code::MacRefused`](crate::Code::MacRefused).
+    61 UseDataKey<'a> {
+        /// The key that encrypted the data key. Empty if a custom key store has decrypted it.
+        token: &'a [u8],
+        /// The canonical encryption context.
+        context: &'a [u8],
+        /// The data key, encrypted unless `token` is empty.
+        data_key: &'a [u8],
+        /// The message.
+        message: AesMessage<'a>,
+    } -> Plaintext;
 
     /// Issues a challenge for one proof.
     64 NewChallenge {} -> Challenge;
@@ -503,7 +515,34 @@ crate::numbers! {
     }
 }
 
+crate::numbers! {
+    /// A mode of AES.
+    AesMode: u8 {
+        /// CBC of whole blocks.
+        Cbc = 1,
+        /// CBC with the padding of PKCS #7.
+        PaddedCbc = 2,
+        /// GCM. The tag follows the ciphertext.
+        Gcm = 3,
+    }
+}
+
 crate::message! {
+    /// The input of AES for UseDataKey.
+    AesMessage<'a> {
+        /// The mode.
+        mode: AesMode,
+        /// Whether to encrypt or to decrypt.
+        is_encrypting: bool,
+        /// The length of GCM's tag in bytes.
+        tag_length: u8,
+        /// The initialization vector.
+        iv: &'a [u8],
+        /// The associated data of GCM.
+        associated_data: &'a [u8],
+        /// The plaintext or ciphertext.
+        data: &'a [u8],
+    }
     /// A change that waits for its Confirm.
     PendingChange {
         /// The version to confirm.

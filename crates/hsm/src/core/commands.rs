@@ -4,6 +4,7 @@
 mod agreement;
 mod anchor;
 mod audit;
+mod data_key_use;
 mod data_keys;
 mod domain;
 mod encapsulation;

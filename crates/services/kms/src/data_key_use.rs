@@ -1,0 +1,84 @@
+//! A handler of Decrypt for other services: the key process uses the decrypted data key instead of
+//! returning it. Policies, quotas and the audit log see an ordinary Decrypt.
+
+use strongroom_aws::kms::{CiphertextType, EncryptionContextType, KeyIdType};
+use strongroom_aws::{blob, structure};
+use strongroom_core::access::authorize::{Authorized, Keys, Operation, Target};
+use strongroom_core::failure::{Cause, Failure};
+use strongroom_core::key_process::CallError;
+use strongroom_hsm_api::wire::Reader;
+use strongroom_hsm_api::{Code, command as hsm};
+
+use crate::cipher::{Cipher, require_usable};
+use crate::cryptography::{canonical_context, encryption_keys, refusal};
+use crate::encryption::named_material;
+
+blob!(secret SecretBytes);
+
+structure! {
+    UseDataKeyRequest {
+        key_id: KeyIdType = "KeyId", required;
+        ciphertext: CiphertextType = "CiphertextBlob", required;
+        context: EncryptionContextType = "EncryptionContext";
+        message: SecretBytes = "Message", required;
+    }
+}
+
+structure! {
+    UseDataKeyResponse {
+        output: SecretBytes = "Output";
+    }
+}
+
+/// Applies a data key to an encoded [`hsm::AesMessage`]. There is no output if its tag or padding
+/// is wrong.
+pub struct UseDataKey;
+
+impl Operation for UseDataKey {
+    type Input = UseDataKeyRequest;
+    type Output = UseDataKeyResponse;
+
+    fn targets(input: &UseDataKeyRequest) -> Vec<Target<'_>> {
+        vec![Target::Ciphertext {
+            ciphertext: &input.ciphertext.0,
+            reference: Some(input.key_id.as_str()),
+        }]
+    }
+
+    fn condition_keys<'i>(input: &'i Self::Input, _: usize, keys: &mut Keys<'i>) {
+        encryption_keys(keys, None, input.context.as_ref());
+    }
+
+    async fn run(request: Authorized<'_, Self>) -> Result<UseDataKeyResponse, Failure> {
+        let (input, key) = (request.input(), request.key()?);
+        require_usable(request.kms(), key)?;
+        let (ciphertext, context) = (
+            &input.ciphertext.0,
+            canonical_context(input.context.as_ref()),
+        );
+        let (_, cipher) = named_material(&request, key, ciphertext)?;
+        let plaintext;
+        let (token, data_key) = match cipher {
+            Cipher::Token(token) => (token, ciphertext),
+            Cipher::Store(key) => {
+                plaintext = key.decrypt(&context, ciphertext, &[]).await?;
+                (&[][..], plaintext.expose())
+            }
+        };
+        let message = Reader::new(input.message.0.expose())
+            .field()
+            .map_err(|_| Cause::Encoding("an AES message"))?;
+        let command = hsm::UseDataKey {
+            token,
+            context: &context,
+            data_key,
+            message,
+        };
+        let output = match request.kms().key_process.call(&command).await {
+            Ok(reply) => Some(SecretBytes(reply.plaintext)),
+            Err(CallError::Refused(Code::MacRefused)) => None,
+            Err(error) => return Err(refusal(error)),
+        };
+        Ok(UseDataKeyResponse { output })
+    }
+}
