@@ -29,6 +29,8 @@ pub mod administrator;
 mod arns;
 pub(crate) mod attachments;
 mod belongings;
+pub mod certificate_index;
+pub mod credential_report;
 mod credentials;
 pub(crate) mod documents;
 pub(crate) mod groups;
@@ -86,6 +88,7 @@ pub static SERVICE: Service = Service {
 pub(crate) const TABLES: &[&[Row]] = &[
     OPERATIONS,
     account_settings::OPERATIONS,
+    credential_report::OPERATIONS,
     credentials::OPERATIONS,
     instance_profiles::OPERATIONS,
     mfa_devices::OPERATIONS,
@@ -182,6 +185,7 @@ const DIFFERENCES: &[(&str, &str)] = &[
         "EnableMFADevice",
         "Supports only virtual devices. The root user cannot have one.",
     ),
+    ("GenerateCredentialReport", "State is always COMPLETE."),
     (
         "GetAccessKeyLastUsed",
         "Uses under version 0.3.0 are known only if they are in the audit log.",
@@ -189,6 +193,10 @@ const DIFFERENCES: &[(&str, &str)] = &[
     (
         "GetAccountAuthorizationDetails",
         "Returns at most 100 items at once, even if MaxItems is larger.",
+    ),
+    (
+        "GetCredentialReport",
+        "The report is always current, and needs no GenerateCredentialReport first.",
     ),
     ("GetRole", "RoleLastUsed does not expire after 400 days."),
     (

@@ -4,4 +4,4 @@ mod account_settings;
 mod credentials;
 
 pub(crate) use account_settings::{SettingsQueries, SettingsWrites};
-pub(crate) use credentials::{CredentialQueries, CredentialWrites};
+pub(crate) use credentials::{CERTIFICATES_GROUP, CredentialQueries, CredentialWrites};

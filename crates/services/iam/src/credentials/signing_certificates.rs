@@ -1,4 +1,4 @@
-//! Signing certificates of users and of the account's root. Nothing here trusts them: they are kept for whoever asks.
+//! Signing certificates of users and of the account's root. Those of users identify KMIP clients.
 
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;

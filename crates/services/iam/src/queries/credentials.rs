@@ -1,5 +1,5 @@
 //! Passwords, signing certificates and SSH public keys in the store, under the unique ids of their users: who is made
-//! again under an old name has none of them. They are read when somebody manages them, so nothing is cached.
+//! again under an old name has none of them.
 
 use strongroom_core::failure::Failure;
 use strongroom_core::storage::records::Stored;
@@ -8,6 +8,8 @@ use strongroom_store::{Expect, Name, Table};
 
 use crate::records::{LoginProfileRecord, SigningCertificateRecord, SshPublicKeyRecord};
 
+/// The group under which views learn whose signing certificates have changed.
+pub(crate) const CERTIFICATES_GROUP: &str = "signing-certificates";
 /// More than a user can have of one kind.
 const OF_ONE_USER_MAX: usize = 64;
 
@@ -81,11 +83,13 @@ impl CredentialWrites for Changes {
 
     fn put_signing_certificate(self, expect: Expect, record: &SigningCertificateRecord) -> Self {
         self.put(certificate_store_name(record), expect, record)
+            .indexing(CERTIFICATES_GROUP, record.owner.as_bytes())
     }
 
     fn delete_signing_certificate(self, certificate: &Stored<SigningCertificateRecord>) -> Self {
         let name = certificate_store_name(&certificate.record);
         self.delete(name, certificate.version)
+            .indexing(CERTIFICATES_GROUP, certificate.record.owner.as_bytes())
     }
 
     fn put_ssh_public_key(self, expect: Expect, record: &SshPublicKeyRecord) -> Self {
