@@ -328,6 +328,25 @@ exceptions! {
     }
 }
 
+exceptions! {
+    /// A Result Reason of KMIP.
+    KmipException;
+    Common 400 {
+        AuthenticationNotSuccessful = "AuthenticationNotSuccessful",
+        CryptographicFailure = "CryptographicFailure",
+        FeatureNotSupported = "FeatureNotSupported",
+        GeneralFailure = "GeneralFailure",
+        IllegalOperation = "IllegalOperation",
+        InvalidField = "InvalidField",
+        ItemNotFound = "ItemNotFound",
+        KeyFormatTypeNotSupported = "KeyFormatTypeNotSupported",
+        MissingData = "MissingData",
+        NotExtractable = "NotExtractable",
+        PermissionDenied = "PermissionDenied",
+        Sensitive = "Sensitive",
+    }
+}
+
 /// An exception of any service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Exception {
@@ -343,6 +362,8 @@ pub enum Exception {
     Secrets(SecretsException),
     /// Of Private CA or Certificate Manager.
     Certificate(CertificateException),
+    /// Of KMIP.
+    Kmip(KmipException),
     /// Of S3.
     S3(s3::Code),
 }
@@ -357,6 +378,7 @@ impl Exception {
             Self::CloudHsm(exception) => exception.name(),
             Self::Secrets(exception) => exception.name(),
             Self::Certificate(exception) => exception.name(),
+            Self::Kmip(exception) => exception.name(),
             Self::S3(code) => code.name(),
         }
     }
@@ -370,6 +392,7 @@ impl Exception {
             Self::CloudHsm(exception) => exception.status(),
             Self::Secrets(exception) => exception.status(),
             Self::Certificate(exception) => exception.status(),
+            Self::Kmip(exception) => exception.status(),
             Self::S3(code) => code.status(),
         }
     }
@@ -383,6 +406,7 @@ impl Exception {
             Self::CloudHsm(exception) => exception.origin(),
             Self::Secrets(exception) => exception.origin(),
             Self::Certificate(exception) => exception.origin(),
+            Self::Kmip(exception) => exception.origin(),
             Self::S3(_) => Origin::Modelled,
         }
     }
@@ -421,6 +445,12 @@ impl From<SecretsException> for Exception {
 impl From<CertificateException> for Exception {
     fn from(exception: CertificateException) -> Self {
         Self::Certificate(exception)
+    }
+}
+
+impl From<KmipException> for Exception {
+    fn from(exception: KmipException) -> Self {
+        Self::Kmip(exception)
     }
 }
 
@@ -477,6 +507,7 @@ impl Refusal {
             | Exception::CloudHsm(_)
             | Exception::Secrets(_)
             | Exception::Certificate(_)
+            | Exception::Kmip(_)
             | Exception::S3(_) => (QueryException::InternalFailure, text::INTERNAL_FAILURE),
         }
     }

@@ -10,6 +10,7 @@ pub mod cloudwatch;
 pub mod error;
 pub mod iam;
 pub mod json;
+pub mod kmip;
 pub mod kms;
 pub mod pem;
 pub mod query;
@@ -23,7 +24,6 @@ pub mod tagging;
 pub mod text;
 pub mod time;
 pub mod unsupported;
-pub mod uri;
 pub mod xml;
 
 mod patterns;
