@@ -8,7 +8,7 @@ import { Server } from "./support/server.js";
 const REFERENCE = new URL("../../docs/reference/api/", import.meta.url);
 const SCENARIOS = new URL("operations/", import.meta.url);
 /** No SDK has these operations. */
-const OWN_SERVICE = "strongroom.md";
+const OWN_SERVICES = ["kmip.md", "strongroom.md"];
 /** The pages that are not named as their service signs. */
 const SIGNING_NAMES = { cloudwatch: "monitoring", tag: "tagging" };
 /** Operations that the server always answers with an error, because it lacks the feature that they describe. */
@@ -35,7 +35,7 @@ for (const [file, scenarios] of modules) {
 }
 
 test("every operation of the API reference was called", () => {
-  const pages = readdirSync(REFERENCE).filter((page) => page !== OWN_SERVICE);
+  const pages = readdirSync(REFERENCE).filter((page) => !OWN_SERVICES.includes(page));
   const operations = pages.flatMap((page) => {
     const service = page.replace(/\.md$/, "");
     const rows = [...readFileSync(new URL(page, REFERENCE), "utf8").matchAll(/^\| (?!Operation )(\w+) \|/gm)];

@@ -25,7 +25,9 @@ WITHHELD = ["ReadOnlyAccess lacks Allow acm:GetAcmeExternalAccountBindingCredent
 
 
 def served_actions() -> set[str]:
-    rows = (row.split("|") for page in REFERENCE.iterdir() for row in page.read_text().splitlines())
+    # AWS has no KMIP service, so its policies cannot name it.
+    pages = (page for page in REFERENCE.iterdir() if page.stem != "kmip")
+    rows = (row.split("|") for page in pages for row in page.read_text().splitlines())
     return FURTHER_ACTIONS | {
         action for row in rows for cell in row[2:3] for action in re.findall(r"[\w-]+:[A-Z]\w+", cell)
     }

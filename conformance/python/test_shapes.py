@@ -142,8 +142,8 @@ def test_every_shape_is_that_of_botocore(ours: Shape, service: str) -> None:
 def test_every_service_of_the_api_reference_is_compared() -> None:
     pages = {page.stem for page in (Path(__file__).parents[2] / "docs/reference/api").iterdir()}
     model_names = {"cloudhsm": "cloudhsmv2", "tag": "resourcegroupstaggingapi"}
-    # test_s3_shapes.py and s3/test_every_input.py compare S3. Our own API has no model.
-    assert {model_names.get(page, page) for page in pages} == {*SERVED, "s3", "strongroom"}
+    # test_s3_shapes.py and s3/test_every_input.py compare S3. Our own APIs have no models.
+    assert {model_names.get(page, page) for page in pages} == {*SERVED, "kmip", "s3", "strongroom"}
 
 
 def errors(service: str, operations: list[str]) -> dict[str, int]:

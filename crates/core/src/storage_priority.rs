@@ -8,6 +8,7 @@ pub const CANCELLATIONS: &[&str] = &[
     "CancelKeyDeletion",
     "RestoreBackup",
     "RestoreCertificateAuthority",
+    "RestoreObject",
     "RestoreSecret",
 ];
 
@@ -15,6 +16,7 @@ pub const CANCELLATIONS: &[&str] = &[
 const WITHDRAWING_VERBS: &[&str] = &[
     "Deactivate",
     "Delete",
+    "Destroy",
     "Detach",
     "Disable",
     "Disassociate",
@@ -73,6 +75,30 @@ impl StoragePriority {
             Self::Withdrawal
         } else {
             Self::Ordinary
+        }
+    }
+}
+
+/// How a change is treated once its account has used up its share of etcd.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Overdraft {
+    /// It is refused.
+    Refused,
+    /// It replaces a policy, which can end access but also take space. It has a fixed allowance.
+    Policy,
+    /// It only adds history, which compaction frees. It is throttled, unless it deletes a record.
+    Throttled,
+    /// It cancels a deletion, or completes a change that was already admitted.
+    Allowed,
+}
+
+impl Overdraft {
+    pub fn of(op: &Op) -> Self {
+        match StoragePriority::of(op) {
+            StoragePriority::Ordinary => Self::Refused,
+            StoragePriority::Withdrawal if POLICY_REPLACEMENTS.contains(&op.name) => Self::Policy,
+            StoragePriority::Withdrawal => Self::Throttled,
+            StoragePriority::Cancellation => Self::Allowed,
         }
     }
 }

@@ -49,7 +49,7 @@ conditions! {
     RecordDamaged "record_damaged" Critical "A stored record cannot be read.";
     KeyProcessDown "key_process_down" Critical "The key process does not serve.";
     HsmDown "hsm_down" Critical "An HSM does not serve.";
-    GatewayDown "gateway_down" Critical "The S3 gateway is not running.";
+    GatewayDown "gateway_down" Critical "The S3 or KMIP gateway is not running.";
     ObjectStoreFailing "object_store_failing" Critical "The S3 gateway's object store is full or does not work.";
     CrashLoop "crash_loop" Critical "A process keeps failing.";
     SecretMemoryExhausted "secret_memory_exhausted" Warning "Secret memory does not hold all keys.";
@@ -97,6 +97,8 @@ conditions! {
     CrlUnavailable "crl_unavailable" Critical "A certificate authority has no valid CRL.";
     CertificateRenewalFailed "certificate_renewal_failed" Warning "The managed renewal of a certificate has failed.";
     ImportedCertificateExpiring "imported_certificate_expiring" Warning "An imported certificate expires soon, or has expired.";
+    KmipCertificateExpiring "kmip_certificate_expiring" Warning "A certificate of a KMIP client expires soon.";
+    KmipCertificateExpired "kmip_certificate_expired" Critical "All certificates of a KMIP client have expired.";
     HsmCertificateExpiring "hsm_certificate_expiring" Warning "A certificate of an HSM cluster expires soon.";
     HsmCertificateExpired "hsm_certificate_expired" Critical "All client CAs of an HSM cluster have expired.";
     HsmBackupOverdue "hsm_backup_overdue" Warning "The daily backup of an HSM cluster is overdue.";

@@ -1,5 +1,5 @@
 //! What the fuzz targets reach of this crate and nobody else may: the request path without a server around it,
-//! tokens, stored records and where anchors are written. Compiled only in debug builds or with the feature `fuzzing`; changes nothing of what it shows.
+//! tokens, stored records and where anchors are written. Compiled only in debug builds; changes nothing of what it shows.
 
 pub mod secrets;
 
@@ -128,4 +128,5 @@ const RECORD_LISTS: &[&[(&str, Reencode)]] = &[
     crate::server::backups::ALL,
     records::restores::ALL,
     strongroom_core::usage::credentials::ALL,
+    strongroom_service_kmip::records::ALL,
 ];

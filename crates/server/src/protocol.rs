@@ -7,6 +7,7 @@ mod callers;
 mod compression;
 pub(crate) mod crl;
 pub(crate) mod forwarding;
+mod kmip;
 mod query_compatible;
 mod request_tokens;
 mod service_headers;
@@ -205,8 +206,15 @@ pub async fn answer(server: &Server, request: Request) -> Reply {
         // Boxed, so that it does not enlarge the future of every API call.
         return Box::pin(answer_gateway(server, kms.as_deref(), &request, request_id)).await;
     }
+    if let Some((account, files)) = kmip::heartbeat(&request) {
+        server.kmip_gateways.record(account, files);
+        return reply(server, &ReplyForm::JSON, Ok(Vec::new()), request_id);
+    }
     if kms.as_ref().is_some_and(|kms| !kms.accepts_calls()) {
         return forwarding::refuse(server, &request, request_id);
+    }
+    if kms.is_some() && kmip::is_probe(&request) {
+        return reply(server, &ReplyForm::JSON, Ok(Vec::new()), request_id);
     }
     let (form, answer) = answer_with(kms.as_deref(), &request, &request_id).await;
     match answer {
@@ -292,7 +300,7 @@ pub(crate) fn reply(
 }
 
 /// Answers a request as [`answer`] does, without a service around the records: nothing is counted or logged.
-#[cfg(any(test, debug_assertions, feature = "fuzzing"))]
+#[cfg(any(test, debug_assertions))]
 pub(crate) async fn answer_alone(kms: &Kms, request: &Request) -> Reply {
     let request_id = uuid(&*kms.env.random);
     let (form, answer) = answer_with(Some(kms), request, &request_id).await;
@@ -402,6 +410,7 @@ impl Unanswered {
             Self::Refused(refusal) => match refusal.exception {
                 Exception::Kms(KmsException::UnknownOperation) => Rejection::UnknownOperation,
                 Exception::Kms(KmsException::Serialization) => Rejection::Unreadable,
+                Exception::Kmip(_) => Rejection::Unauthenticated,
                 _ => Rejection::ServerError,
             },
             Self::Failed(_) => Rejection::ServerError,
@@ -595,9 +604,11 @@ fn parse_cbor<'r>(request: &'r Request, body: &'r [u8]) -> Result<Parsed<'r>, Un
 }
 
 fn source(request: &Request) -> Result<Source, AuthFailure> {
+    let kmip_client = kmip::client(request);
     let (is_secure, via) = match &request.peer.channel {
         Channel::Clear => (false, None),
         Channel::Tls(_) => (true, None),
+        Channel::Service(_) if kmip_client.is_some() => (true, None),
         Channel::Service(principal) => (
             true,
             Some(service_headers::via(principal, &request.headers)?),
@@ -612,7 +623,7 @@ fn source(request: &Request) -> Result<Source, AuthFailure> {
     };
     let referer = text(REFERER).map(|referer| ("aws:referer", referer));
     Ok(Source {
-        address: request.peer.address,
+        address: kmip_client.map_or(request.peer.address, |client| client.address),
         user_agent: text(USER_AGENT).unwrap_or_default(),
         is_secure,
         tls: tls(request),

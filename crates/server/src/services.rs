@@ -27,6 +27,7 @@ static SERVICES: &[&Definition] = &[
     &tagging::DEFINITION,
     &strongroom_service_certificates::acm_pca::DEFINITION,
     &strongroom_service_certificates::acm::DEFINITION,
+    &strongroom_service_kmip::DEFINITION,
     &strongroom::DEFINITION,
 ];
 

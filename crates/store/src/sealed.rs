@@ -142,6 +142,8 @@ tables! {
     Terms = 61,
     /// Nothing -> the nodes that share the store.
     Nodes = 62,
+/// Nothing -> the bytes that accounts have written to a nearly full shared store.
+SpaceShares = 64,
     /// Version and reason, not hidden -> nothing; see [`Marker`].
     Version = 63,
     /// Account, Region, name -> secret of Secrets Manager, without its values.
@@ -214,6 +216,12 @@ tables! {
     Uncopied = 143,
     /// Nothing -> the audit logs of present and former nodes.
     AuditLogs = 150,
+    /// Account, space, Region, id -> KMIP object.
+    KmipObjects = 190,
+    /// Account, space, Region, name -> the id of a KMIP object.
+    KmipNames = 191,
+    /// Account, space, Region, id -> when a destroyed KMIP object is deleted.
+    KmipDeletions = 192,
 }
 
 /// What a record is stored under, in clear.
@@ -338,6 +346,13 @@ impl Transaction {
         let named = self.writes.iter().map(|(name, _, _)| name.table as u8);
         let scanned = self.scanned_deletes.iter();
         named.chain(scanned.filter_map(|(place, _)| place.0.first().copied()))
+    }
+
+    /// Returns the size of each record that it writes, or `None` for a deletion by name.
+    pub fn sizes(&self) -> impl Iterator<Item = Option<usize>> {
+        self.writes
+            .iter()
+            .map(|(_, _, bytes)| bytes.as_ref().map(Vec::len))
     }
 
     /// Returns the names that it deletes.

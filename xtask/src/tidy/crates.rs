@@ -26,7 +26,12 @@ const ALLOWED: &[(&str, &[&str])] = &[
         &["base", "crypto", "hsm-api", "token-api"],
     ),
     ("strongroom-health", &[]),
-    ("strongroom-workers", &[]),
+    ("strongroom-workers", &["base"]),
+    ("strongroom-kmip", &["base", "aws"]),
+    (
+        "strongroom-kmip-gateway",
+        &["base", "crypto", "aws", "kmip", "workers"],
+    ),
     ("strongroom-console", &[]),
     ("strongroom-kubernetes", &["base", "crypto", "client"]),
     (
@@ -98,6 +103,7 @@ const SERVICE_USES: &[(&str, &[&str])] = &[
     ("certificates", &["kms"]),
     ("cloudtrail", &["kms"]),
     ("disks", &["kms"]),
+    ("kmip", &["iam", "kms"]),
     ("secretsmanager", &["kms"]),
     ("s3", &["cloudtrail", "kms"]),
 ];

@@ -266,6 +266,7 @@ pub(super) fn resource_type(arn: &str) -> Option<&'static str> {
         ("cloudwatch", "dashboard") => Some("AWS::CloudWatch::Dashboard"),
         ("cloudwatch", _) => Some("AWS::CloudWatch::Alarm"),
         ("s3", _) => Some("AWS::S3::Bucket"),
+        ("kmip", _) => Some("AWS::KMIP::Object"),
         ("secretsmanager", _) => Some("AWS::SecretsManager::Secret"),
         _ => None,
     }

@@ -1,7 +1,7 @@
 //! AWS managed keys, the keys behind `alias/aws/NAME`: for which services there are some, and their policies, which are not
 //! stored.
 
-use strongroom_aws::text;
+use strongroom_aws::{kmip, text};
 use strongroom_base::id::{AccountId, Region};
 
 use super::key::KeyName;
@@ -59,8 +59,11 @@ pub fn alias_names() -> impl Iterator<Item = String> {
 /// The service whose AWS managed key is behind the alias with this name, if it is one.
 pub(crate) fn service(alias: &str) -> Option<&'static str> {
     let name = alias.strip_prefix(PREFIX)?;
-    let (name, _) = SERVICES.iter().find(|(known, _)| *known == name)?;
-    Some(name)
+    let names = SERVICES.iter().map(|(known, _)| *known);
+    // AWS has no KMIP service, so its alias is listed only once the key exists.
+    names
+        .chain([kmip::SIGNING_NAME])
+        .find(|known| *known == name)
 }
 
 /// The policy of the AWS managed key of service `name`, as GetKeyPolicy shows it.

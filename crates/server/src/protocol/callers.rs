@@ -15,7 +15,7 @@ use strongroom_core::kms::Kms;
 use strongroom_core::operation::{Op, ResourceKind, Service as AwsService};
 use strongroom_crypto::digest::sha256;
 
-use super::{Channel, Request, Unanswered, service_headers};
+use super::{Channel, Request, Unanswered, kmip, service_headers};
 
 /// Where unsigned requests are answered, and in whose partition the ARNs are of what is in no Region.
 const HOME_REGION: &str = "us-east-1";
@@ -57,7 +57,10 @@ impl<'r> Sent<'r> {
     /// Who calls, and the Region that is called.
     pub(super) async fn caller(&self, kms: &Kms) -> Result<(Caller, Region), Unanswered> {
         match (self.form, self.op) {
-            (Some(form), Some(op)) if op.resource == ResourceKind::RoleForToken => {
+            (Some(form), Some(op))
+                if op.resource == ResourceKind::RoleForToken
+                    && kmip::account(self.request).is_none() =>
+            {
                 self.unsigned(form, kms.env.clock.now())
             }
             _ => self.authenticate(kms).await,
@@ -65,6 +68,10 @@ impl<'r> Sent<'r> {
     }
 
     async fn authenticate(&self, kms: &Kms) -> Result<(Caller, Region), Unanswered> {
+        if let Some(account) = kmip::account(self.request) {
+            // Boxed, so that it does not enlarge the future of every API call.
+            return Box::pin(kmip::authenticate(kms, self.request, account, self.op)).await;
+        }
         if let Channel::Service(principal) = &self.request.peer.channel
             && service_headers::is_itself(&self.request.headers)
         {
@@ -95,8 +102,13 @@ impl<'r> Sent<'r> {
                     Unverified::Failed(failure) => Unanswered::Failed(failure),
                 },
             )?;
-        let is_served =
-            |caller: &Caller| self.service.serves_user_sessions || !caller.is_user_session();
+        // An operation that needs only permissions of KMS serves the same sessions as KMS.
+        let needs_only_kms = |op: &Op| matches!(op.actions, [action] if action.starts_with("kms:"));
+        let is_served = |caller: &Caller| {
+            self.service.serves_user_sessions
+                || !caller.is_user_session()
+                || self.op.is_some_and(needs_only_kms)
+        };
         let caller = verified.filter(is_served);
         let caller = caller.ok_or_else(unknown)?;
         Ok((caller, self.service.place.called(claim.region)))

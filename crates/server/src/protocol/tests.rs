@@ -21,6 +21,7 @@ const FORMS: &[(&str, Protocol, &str)] = &[
         "CloudHsmInternalFailureException",
     ),
     ("secretsmanager", Protocol::Json, "\"InternalServiceError\""),
+    ("kmip", Protocol::Json, "\"InternalFailure\""),
     ("acm-pca", Protocol::Json, "\"InternalFailure\""),
     ("acm", Protocol::Json, "InternalServerException"),
     ("tagging", Protocol::Json, "InternalServiceException"),

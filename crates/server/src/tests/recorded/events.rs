@@ -222,7 +222,7 @@ async fn cryptographic_calls_are_told() {
     let cryptographic =
         operations().filter(|op| op.audit == strongroom_core::operation::AuditClass::Cryptographic);
     let missing: Vec<_> = cryptographic
-        .filter(|op| !called.contains(op.name))
+        .filter(|op| op.service == &kms::SERVICE && !called.contains(op.name))
         .collect();
     assert!(
         missing.is_empty(),

@@ -1,0 +1,198 @@
+//! Create and Register.
+
+use strongroom_aws::error::KmipException::{
+    FeatureNotSupported, GeneralFailure, InvalidField, MissingData,
+};
+use strongroom_aws::kmip::{
+    AttributeList, CreateRequest, ManagedObject, ObjectResponse, RegisterRequest, Scalar,
+};
+use strongroom_base::id::uuid;
+use strongroom_core::access::authorize::{Authorized, Operation, Target};
+use strongroom_core::call::Call;
+use strongroom_core::failure::{Failure, refuse_with, skip_damage};
+use strongroom_core::storage::repository::Changes;
+
+use crate::attributes::{check_limits, enumeration, initialize};
+use crate::authorization::{note_names, space_target};
+use crate::index::SpaceIndex;
+use crate::records::{ObjectRecord, State};
+use crate::standard::{
+    ALGORITHM_AES, FORMAT_RAW, TYPE_SECRET_DATA, TYPE_SYMMETRIC_KEY, USAGE_DECRYPT, USAGE_ENCRYPT,
+    name,
+};
+use crate::{clients, lifecycle, material, queries, retrieval};
+
+/// The most objects in a space. Concurrent calls can exceed it slightly.
+pub(crate) const OBJECTS_MAX: usize = 200_000;
+
+/// KMIP 1.4 §4.1.
+pub(crate) struct Create;
+
+impl Operation for Create {
+    type Input = CreateRequest;
+    type Output = ObjectResponse;
+
+    fn targets(_: &CreateRequest) -> Vec<Target<'_>> {
+        vec![space_target()]
+    }
+
+    async fn run(request: Authorized<'_, Self>) -> Result<ObjectResponse, Failure> {
+        let (call, input) = (request.call(), request.input());
+        let mut object = draft(call, input.object_type.0, &input.attributes).await?;
+        if input.object_type.0 != TYPE_SYMMETRIC_KEY
+            || required(&object, name::ALGORITHM)? != ALGORITHM_AES
+        {
+            return Err(refuse_with(
+                FeatureNotSupported,
+                "Only AES keys can be created.",
+            ));
+        }
+        let bits = key_bits(&object)?;
+        material::generate(call, &mut object, bits / 8).await?;
+        request.commit(insertion(call, &object)?).await?;
+        Ok(ObjectResponse {
+            id: object.id.into(),
+        })
+    }
+}
+
+/// KMIP 1.4 §4.3.
+pub(crate) struct Register;
+
+impl Operation for Register {
+    type Input = RegisterRequest;
+    type Output = ObjectResponse;
+
+    fn targets(_: &RegisterRequest) -> Vec<Target<'_>> {
+        vec![space_target()]
+    }
+
+    async fn run(request: Authorized<'_, Self>) -> Result<ObjectResponse, Failure> {
+        let (call, input) = (request.call(), request.input());
+        let mut object = draft(call, input.object.object_type.0, &input.attributes).await?;
+        apply_key_block(&mut object, &input.object)?;
+        material::import(call, &mut object, input.object.material.0.expose()).await?;
+        request.commit(insertion(call, &object)?).await?;
+        Ok(ObjectResponse {
+            id: object.id.into(),
+        })
+    }
+}
+
+/// Returns a new object without material.
+async fn draft(
+    call: &Call<'_>,
+    object_type: i64,
+    attributes: &AttributeList,
+) -> Result<ObjectRecord, Failure> {
+    let (records, now) = (&call.kms.records, call.kms.env.clock.now());
+    let space = clients::space(call)?;
+    records.check_journal()?;
+    let count = skip_damage(records.view::<SpaceIndex>(&space).await)?.map(|index| index.count());
+    if count.is_some_and(|count| count >= OBJECTS_MAX) {
+        let message =
+            format!("The space has {OBJECTS_MAX} objects. Destroyed ones count for 30 days.");
+        return Err(refuse_with(GeneralFailure, message));
+    }
+    let mut object = ObjectRecord {
+        space,
+        id: uuid(&*call.kms.env.random),
+        created: now.into(),
+        key_arn: String::new(),
+        ciphertext: Vec::new(),
+        format: enumeration(FORMAT_RAW)?,
+        secret_data_type: None,
+        state: State::PreActive,
+        attributes: Vec::new(),
+        deletion: None,
+    };
+    object.set(
+        name::OBJECT_TYPE,
+        Scalar::Enumeration(enumeration(object_type)?),
+    );
+    object.set(name::INITIAL_DATE, Scalar::DateTime(now.seconds()));
+    for attribute in &attributes.0 {
+        // MySQL sends this field of Locate as an attribute.
+        if attribute.name.as_str() != name::STORAGE_STATUS_MASK {
+            initialize(
+                &mut object,
+                attribute.name.as_str(),
+                attribute.value.clone(),
+            )?;
+        }
+    }
+    if object_type == TYPE_SYMMETRIC_KEY && object.number(name::USAGE_MASK).is_none() {
+        object.set(
+            name::USAGE_MASK,
+            Scalar::Integer(USAGE_ENCRYPT | USAGE_DECRYPT),
+        );
+    }
+    lifecycle::stamp(&mut object, now);
+    check_limits(&object)?;
+    note_names(call, object.names());
+    Ok(object)
+}
+
+fn apply_key_block(object: &mut ObjectRecord, block: &ManagedObject) -> Result<(), Failure> {
+    if let Some(algorithm) = block.algorithm {
+        let algorithm = Scalar::Enumeration(enumeration(algorithm.0)?);
+        initialize(object, name::ALGORITHM, algorithm.into())?;
+    }
+    if let Some(length) = block.length {
+        initialize(object, name::LENGTH, Scalar::Integer(length.0).into())?;
+    }
+    match (block.object_type.0, block.secret_data_type) {
+        (TYPE_SYMMETRIC_KEY, _) => {
+            let is_aes = required(object, name::ALGORITHM)? == ALGORITHM_AES;
+            let (stated, actual) = (key_bits(object)?, block.material.0.expose().len() * 8);
+            // The lengths of other algorithms can exclude parity bits.
+            if is_aes && usize::try_from(stated) != Ok(actual) {
+                let message = format!("The key has {actual} bits, not {stated}.");
+                return Err(refuse_with(InvalidField, message));
+            }
+        }
+        (TYPE_SECRET_DATA, Some(kind)) => object.secret_data_type = Some(enumeration(kind.0)?),
+        (TYPE_SECRET_DATA, None) => {
+            return Err(refuse_with(
+                MissingData,
+                "The request lacks the Secret Data Type.",
+            ));
+        }
+        _ => {
+            let message = "Only symmetric keys and secret data can be registered.";
+            return Err(refuse_with(FeatureNotSupported, message));
+        }
+    }
+    retrieval::require_format(object, block.key_format_type.0)?;
+    object.format = enumeration(block.key_format_type.0)?;
+    Ok(())
+}
+
+fn key_bits(object: &ObjectRecord) -> Result<i64, Failure> {
+    let bits = required(object, name::LENGTH)?;
+    if object.number(name::ALGORITHM) == Some(ALGORITHM_AES) && !matches!(bits, 128 | 192 | 256) {
+        return Err(refuse_with(
+            InvalidField,
+            "An AES key has 128, 192 or 256 bits.",
+        ));
+    }
+    if bits <= 0 {
+        return Err(refuse_with(
+            InvalidField,
+            "The length of a key must be positive.",
+        ));
+    }
+    Ok(bits)
+}
+
+fn required(object: &ObjectRecord, name: &str) -> Result<i64, Failure> {
+    object
+        .number(name)
+        .ok_or_else(|| refuse_with(InvalidField, format!("A key needs the attribute {name:?}.")))
+}
+
+fn insertion(call: &Call<'_>, object: &ObjectRecord) -> Result<Changes, Failure> {
+    let changes = queries::put(&call.kms.records, None, object)?;
+    call.note_resource(object.arn());
+    Ok(changes.with_key_material())
+}

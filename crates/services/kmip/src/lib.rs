@@ -1,0 +1,170 @@
+//! The service's side of KMIP (docs/design/kmip.md): objects, whose material is encrypted under a
+//! KMS key, and their operations. The gateway parses TTLV, and sends one call for each batch item.
+
+mod administration;
+mod attribute_operations;
+mod attributes;
+mod authorization;
+mod cipher;
+mod clients;
+mod creation;
+mod deletion;
+mod index;
+mod lifecycle;
+mod locate;
+mod material;
+mod queries;
+pub mod records;
+mod retrieval;
+mod standard;
+
+use strongroom_aws::error::{KmipException, Refusal};
+use strongroom_aws::kmip as wire;
+use strongroom_aws::kms::CONTENT_TYPE;
+use strongroom_core::catalog::{Definition, Job, Schedule};
+use strongroom_core::operation::{ErrorForm, JsonForm, Limit, Most, Op, Place, Service};
+use strongroom_core::request::json;
+use strongroom_core::table;
+use strongroom_hsm_api::command::PLAINTEXT_LENGTH_MAX;
+
+pub use clients::authenticate;
+
+/// The operations and background work of KMIP.
+pub static DEFINITION: Definition = Definition {
+    jobs: &[
+        Job::new("destroyed KMIP objects", Schedule::Minute, |kms| {
+            Box::pin(deletion::delete_due(kms))
+        }),
+        Job::new("the check of KMIP certificates", Schedule::Tick, |kms| {
+            Box::pin(clients::report_expiry(kms))
+        })
+        .even_on_hold(),
+    ],
+    held_work: |kms, work| Box::pin(deletion::review(kms, work)),
+    ..Definition::new(&SERVICE, &[OPERATIONS])
+};
+
+/// The description of the service.
+pub static SERVICE: Service = Service {
+    name: wire::SIGNING_NAME,
+    title: "KMIP",
+    action_prefix: wire::SIGNING_NAME,
+    json: Some(JsonForm {
+        target_prefix: wire::TARGET_PREFIX,
+        content_type: CONTENT_TYPE,
+    }),
+    query: None,
+    cbor: None,
+    refuse_input: |error| Refusal {
+        exception: KmipException::InvalidField.into(),
+        ..error.json()
+    },
+    errors: ErrorForm::PlainWith("InternalFailure"),
+    place: Place::Regions,
+    changes_rights: false,
+    serves_user_sessions: true,
+    shapes: wire::OPERATIONS,
+    differences: DIFFERENCES,
+    limits: LIMITS,
+};
+
+/// Returns whether a gateway may pass on a call of `op`.
+pub fn is_for_clients(op: &Op) -> bool {
+    *op.service == SERVICE && !matches!(op.name, "ListObjects" | "RestoreObject")
+}
+
+const OBJECT: &str = "the object";
+const SPACE: &str = "all objects of the space";
+
+table! {
+    "Activate" json::<lifecycle::Activate>, Named(OBJECT) ["kmip:Activate"], Mutation;
+    "AddAttribute" json::<attribute_operations::AddAttribute>, Named(OBJECT) ["kmip:AddAttribute", "kmip:Activate", "kmip:Revoke"], Mutation;
+    "Create" json::<creation::Create>, Named(SPACE) ["kmip:Create"], Mutation, Arn;
+    "Decrypt" json::<cipher::Decrypt>, Named(OBJECT) ["kmip:Decrypt"], Cryptographic;
+    "Destroy" json::<lifecycle::Destroy>, Named(OBJECT) ["kmip:Destroy"], Mutation;
+    "Encrypt" json::<cipher::Encrypt>, Named(OBJECT) ["kmip:Encrypt"], Cryptographic;
+    "Get" json::<retrieval::Get>, Named(OBJECT) ["kmip:Get"], Cryptographic;
+    "GetAttributeList" json::<attribute_operations::GetAttributeList>, Named(OBJECT) ["kmip:GetAttributeList"], Read;
+    "GetAttributes" json::<attribute_operations::GetAttributes>, Named(OBJECT) ["kmip:GetAttributes"], Read;
+    "ListObjects" json::<administration::ListObjects>, Account ["kmip:ListObjects"], Read;
+    "Locate" json::<locate::Locate>, Named(SPACE) ["kmip:Locate"], Read;
+    "ModifyAttribute" json::<attribute_operations::ModifyAttribute>, Named(OBJECT) ["kmip:ModifyAttribute", "kmip:Activate", "kmip:Revoke"], Mutation;
+    "Register" json::<creation::Register>, Named(SPACE) ["kmip:Register"], Mutation, Arn;
+    "RestoreObject" json::<administration::RestoreObject>, Named(OBJECT) ["kmip:RestoreObject"], Mutation;
+    "Revoke" json::<lifecycle::Revoke>, Named(OBJECT) ["kmip:Revoke"], Mutation;
+}
+
+const DIFFERENCES: &[(&str, &str)] = &[
+    (
+        "AddAttribute",
+        "A date that changes the state also needs kmip:Activate and kmip:Revoke.",
+    ),
+    (
+        "Create",
+        "Creates AES keys. AWS has no KMIP service; see [KMIP](../../design/kmip.md).",
+    ),
+    (
+        "Destroy",
+        "An administrator can restore the object for 30 days.",
+    ),
+    ("Encrypt", "Supports AES-CBC and AES-GCM."),
+    (
+        "ListObjects",
+        "A signed request, which `strongroom kmip objects` sends.",
+    ),
+    (
+        "ModifyAttribute",
+        "A date that changes the state also needs kmip:Activate and kmip:Revoke.",
+    ),
+    ("Register", "Accepts symmetric keys and secret data."),
+    (
+        "RestoreObject",
+        "A signed request, which `strongroom kmip restore` sends.",
+    ),
+];
+
+const LIMITS: &[Limit] = &[
+    Limit(
+        "objects in a space, including destroyed ones",
+        Most::Count(&creation::OBJECTS_MAX),
+        "General Failure",
+    ),
+    Limit(
+        "attributes of an object",
+        Most::Count(&attributes::ATTRIBUTES_MAX),
+        "Invalid Field",
+    ),
+    Limit(
+        "size of an object's attributes",
+        Most::Bytes(attributes::ATTRIBUTE_BYTES_MAX),
+        "Invalid Field",
+    ),
+    Limit(
+        "names of an object",
+        Most::Count(&attributes::NAMES_MAX),
+        "Invalid Field",
+    ),
+    Limit(
+        "bytes of a name",
+        Most::Count(&attributes::NAME_BYTES_MAX),
+        "Invalid Field",
+    ),
+    Limit(
+        "size of registered material",
+        Most::Bytes(PLAINTEXT_LENGTH_MAX),
+        "Invalid Field",
+    ),
+    Limit(
+        "size of the plaintext of Encrypt",
+        Most::Bytes(cipher::PLAINTEXT_BYTES_MAX),
+        "Invalid Field",
+    ),
+    Limit(
+        "results of one Locate",
+        Most::Count(&locate::RESULTS_MAX),
+        "Invalid Field",
+    ),
+];
+
+#[cfg(test)]
+mod tests;

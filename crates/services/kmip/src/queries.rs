@@ -1,0 +1,119 @@
+//! Reads and writes objects, with the rows for their names and deletions.
+
+use strongroom_aws::error::KmipException::InvalidField;
+use strongroom_core::failure::{Cause, Failure, refuse_with};
+use strongroom_core::storage::records::Stored;
+use strongroom_core::storage::repository::{Changes, Repository};
+use strongroom_core::threads::locks::LockClass;
+use strongroom_store::{Expect, Name, Table};
+
+use crate::records::{ObjectDeletionRecord, ObjectNameRecord, ObjectRecord, Space};
+
+/// Serializes the changes of an object, by id.
+pub(crate) const OBJECT_LOCK: LockClass = LockClass("kmip:object");
+/// The group under which views learn of changes. A member is an encoded space and id.
+pub(crate) const INDEX_GROUP: &str = "kmip";
+
+/// Returns the leading components of the rows of a space.
+pub(crate) fn components(space: &Space) -> [&[u8]; 3] {
+    [space.account.as_str(), &space.name, space.region.as_str()].map(str::as_bytes)
+}
+
+fn row(table: Table, space: &Space, last: &str) -> Name {
+    let [account, space, region] = components(space);
+    Name::new(table, &[account, space, region, last.as_bytes()])
+}
+
+/// Returns an object, even if it is destroyed.
+pub(crate) fn object(
+    records: &Repository,
+    space: &Space,
+    id: &str,
+) -> Result<Option<Stored<ObjectRecord>>, Failure> {
+    records.read(&row(Table::KmipObjects, space, id))
+}
+
+/// Returns the id of the object that has `name`.
+pub(crate) fn named(
+    records: &Repository,
+    space: &Space,
+    name: &str,
+) -> Result<Option<String>, Failure> {
+    let stored = records.read::<ObjectNameRecord>(&row(Table::KmipNames, space, name))?;
+    Ok(stored.map(|stored| stored.record.id))
+}
+
+/// Returns the changes that replace `old` with `new`. Fails if another object has one of its names.
+pub(crate) fn put(
+    records: &Repository,
+    old: Option<&Stored<ObjectRecord>>,
+    new: &ObjectRecord,
+) -> Result<Changes, Failure> {
+    let (space, id) = (&new.space, &new.id);
+    let expect = old.map_or(Expect::Absent, |old| Expect::At(old.version));
+    let mut changes = touching(new)?.put(row(Table::KmipObjects, space, id), expect, new);
+    let old_names = old
+        .map(|old| reserved_names(&old.record))
+        .unwrap_or_default();
+    let new_names = reserved_names(new);
+    for name in old_names.iter().filter(|name| !new_names.contains(name)) {
+        // The row of a name is never rewritten.
+        changes = changes.delete(row(Table::KmipNames, space, name), 1);
+    }
+    for name in new_names.iter().filter(|name| !old_names.contains(name)) {
+        if named(records, space, name)?.is_some() {
+            let message = format!("Another object has the name {name:?}. Choose another name.");
+            return Err(refuse_with(InvalidField, message));
+        }
+        let record = ObjectNameRecord { id: id.clone() };
+        changes = changes.put(row(Table::KmipNames, space, name), Expect::Absent, &record);
+    }
+    if old.and_then(|old| old.record.deletion) == new.deletion {
+        return Ok(changes);
+    }
+    let timer = new.deletion.map(|due| ObjectDeletionRecord {
+        space: space.clone(),
+        id: id.clone(),
+        due,
+    });
+    set_timer(records, changes, new, timer)
+}
+
+/// Returns the changes that delete a destroyed object.
+pub(crate) fn delete(
+    records: &Repository,
+    object: &Stored<ObjectRecord>,
+) -> Result<Changes, Failure> {
+    let name = row(Table::KmipObjects, &object.record.space, &object.record.id);
+    let changes = touching(&object.record)?.delete(name, object.version);
+    set_timer(records, changes, &object.record, None)
+}
+
+fn set_timer(
+    records: &Repository,
+    changes: Changes,
+    object: &ObjectRecord,
+    timer: Option<ObjectDeletionRecord>,
+) -> Result<Changes, Failure> {
+    let name = row(Table::KmipDeletions, &object.space, &object.id);
+    let (expect, _) = records.read_replaceable::<ObjectDeletionRecord>(&name)?;
+    Ok(match (timer, expect) {
+        (Some(timer), _) => changes.put(name, expect, &timer),
+        (None, Expect::At(version)) => changes.delete(name, version),
+        (None, Expect::Absent) => changes,
+    })
+}
+
+/// A destroyed object releases its names.
+fn reserved_names(object: &ObjectRecord) -> Vec<&str> {
+    object
+        .names()
+        .filter(|_| object.deletion.is_none())
+        .collect()
+}
+
+fn touching(object: &ObjectRecord) -> Result<Changes, Failure> {
+    let member = minicbor::to_vec((&object.space, &object.id))
+        .map_err(|_| Cause::Encoding("the name of a KMIP object"))?;
+    Ok(Changes::default().indexing(INDEX_GROUP, &member))
+}
