@@ -3,28 +3,34 @@
 
 mod audit;
 mod audit_search;
+mod before;
 mod certificates;
 mod clusters;
 mod console;
 mod deployment;
 mod disks;
+mod fairness;
 mod finding;
+mod inventory;
 mod java;
 mod journal;
 mod key_stores;
 mod keys;
+mod kmip;
 mod lab;
 mod lists;
 mod load;
 mod micro;
 mod nodes;
 mod openbao;
+mod overload;
 mod peers;
 mod pkcs11;
 mod profiled;
 mod s3;
 mod secrets;
 mod signing;
+mod sizing;
 mod soak;
 mod start;
 mod symmetric;
@@ -95,8 +101,13 @@ const ROWS: &[Row] = &[
     Row::always("pkcs11", pkcs11::measure),
     Row::always("clusters", clusters::measure),
     Row::always("console", console::measure),
+    Row::asked("fairness", fairness::measure),
+    Row::asked("overload", overload::measure),
+    Row::asked("before", before::measure),
     Row::asked("tenants", tenants::measure),
     Row::asked("audit-search", audit_search::measure),
+    Row::asked("inventory", inventory::measure),
+    Row::asked("kmip", kmip::measure),
     Row::asked("java", java::measure),
     Row::asked("nodes", nodes::measure),
     Row::asked("audit-copies", nodes::copying::measure),
@@ -109,6 +120,8 @@ const ROWS: &[Row] = &[
     Row::asked("lists", lists::measure),
     Row::asked("floor", symmetric::floor),
     Row::asked("profiled", profiled::measure),
+    Row::asked("sizing", sizing::measure),
+    Row::asked("memory-limit", sizing::measure_limited),
     Row::asked("soak", soak::measure),
 ];
 
@@ -118,9 +131,13 @@ pub(crate) fn bench(words: &[&str]) -> Outcome<()> {
     let named = words.iter().take_while(|word| !word.starts_with("--"));
     let named: Vec<&str> = named.copied().collect();
     let options = words.get(named.len()..).unwrap_or_default();
-    let options = Options::read(options, &["--rounds", "--seconds", "--keys", "--programs"])?;
+    let options = Options::read(
+        options,
+        &["--rounds", "--seconds", "--keys", "--programs", "--before"],
+    )?;
     let rows = choose(&named)?;
     let mut lab = Lab::open(&Plan::read(&options)?, options.text("--programs"))?;
+    lab.before = options.text("--before").map(Into::into);
     let (mut all, mut failed) = (Vec::new(), Vec::new());
     for row in rows {
         println!("--- {}", row.name);

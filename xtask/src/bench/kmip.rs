@@ -1,0 +1,56 @@
+//! KMIP's Get, compared with PyKMIP's server, and Locate by name in a large and a small space.
+
+use std::process::Command;
+
+use super::finding::{Finding, Goal, shown};
+use super::lab::Lab;
+use super::load::{Run, middle};
+use crate::Outcome;
+use crate::conform::python_programs;
+use crate::run::{output, root};
+use crate::server::empty;
+
+const NAME: &str = "kmip";
+const OBJECTS_MAX: u64 = 100_000;
+
+/// Runs `conformance/kmip_clients/benchmark.py`, which prints a line for each round.
+pub(crate) fn measure(lab: &mut Lab) -> Outcome<Vec<Finding>> {
+    let folder = lab.folder().join(NAME);
+    empty(&folder)?;
+    let objects = lab.plan().keys.min(OBJECTS_MAX);
+    let mut command = Command::new(python_programs()?.join("python"));
+    command.current_dir(root().join("conformance"));
+    command.env("PYTHONPATH", "support");
+    command.env("STRONGROOM", lab.program("strongroom"));
+    command.arg("kmip_clients/benchmark.py").arg(&folder);
+    command.args([
+        objects.to_string(),
+        lab.plan().rounds.to_string(),
+        lab.plan().seconds.to_string(),
+    ]);
+    let printed = output(&mut command)?;
+    let mut runs = Vec::new();
+    for (round, line) in (0..).zip(printed.lines()) {
+        lab.keep(NAME, round, line);
+        runs.push(Run::new(line));
+    }
+    let compare = |what: String, [figure, base]: [&str; 2], unit: &str, goal| -> Outcome<Finding> {
+        let (figure, base) = (middle(&runs, figure)?, middle(&runs, base)?);
+        let basis = format!("{} and {} {unit}", shown(figure), shown(base));
+        Ok(Finding::new(what, figure / base, goal, basis))
+    };
+    Ok(vec![
+        compare(
+            "KMIP Get: rate / PyKMIP's server".to_owned(),
+            ["get_ours", "get_pykmip"],
+            "per second",
+            Goal::AtLeast(10.0),
+        )?,
+        compare(
+            format!("KMIP Locate by name: time among {objects} objects / a tenth of them"),
+            ["locate_large", "locate_small"],
+            "microseconds",
+            Goal::AtMost(1.3),
+        )?,
+    ])
+}
