@@ -18,7 +18,6 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from deployment import eventually
 from kmip_gateway import Gateway, Identity, development, self_signed
 from kmip_objects import create, creation, material
 from kmip_wire import attributes, connect, request, step
@@ -89,18 +88,15 @@ def start_pykmip(stack: contextlib.ExitStack, folder: Path) -> tuple[Gateway, Id
         "logging_level": "WARNING",
     }
     (folder / "conf").write_text("[server]\n" + "".join(f"{key}={value}\n" for key, value in settings.items()))
-    line = [str(Path(sys.executable).with_name("pykmip-server")), "-f", str(folder / "conf"), "-l", str(log)]
+    line = [sys.executable, "-Wignore", "-m", "kmip.services.server.server", "-f", str(folder / "conf"), "-l", str(log)]
     process = stack.enter_context(subprocess.Popen(line, stdout=sys.stderr, text=True, start_new_session=True))
     stack.callback(os.killpg, process.pid, signal.SIGKILL)
     server = Gateway(port, identity.certificate, log, process)
-
-    def is_listening() -> bool:
+    while process.poll() is None:
         with contextlib.suppress(ConnectionRefusedError), connect(server, identity):
-            return True
-        return False
-
-    eventually(is_listening)
-    return server, identity
+            return server, identity
+        time.sleep(0.1)
+    raise RuntimeError(f"PyKMIP's server ended; see {log}")
 
 
 def get_rate(server: Gateway, identity: Identity, name: str, seconds: int) -> float:

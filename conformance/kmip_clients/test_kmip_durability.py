@@ -6,8 +6,12 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
+from cluster import ZONES, Cluster
+from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 from journal_outage import begin, outage
 from journal_site import Site, destroy, wait
+from key_stores import Store, add_kmsuser, cluster_settings
+from kmip.core import enums
 from kmip_gateway import Gateway, Identity, enroll, gateway
 from kmip_objects import DENIED, GENERAL_FAILURE, UNAUTHENTICATED, create, creation, locate, material
 from kmip_service import SOCKET, section
@@ -87,6 +91,25 @@ def test_an_outage_of_the_journal_refuses_only_new_objects(site: Site) -> None:
             client.call("activate", unique_identifier=key)
             assert (locate(client), len(material(client, key))) == ([key], 32)
         create(client, "during")
+
+
+@pytest.mark.long
+def test_a_key_in_a_custom_key_store_protects_objects_while_it_is_connected(site: Site) -> None:
+    node = site.begin(site.single("a"))
+    cluster = Cluster(node)
+    cluster.begin(ZONES)
+    add_kmsuser(cluster)
+    store, server = Store(node.connect("kms"), **cluster_settings(cluster)), gateway_of(node)
+    store.connect()
+    with connect(server, new_client(node, server, "--key", store.create_key())) as client:
+        key, gcm, data = create(client, "k"), {"block_cipher_mode": enums.BlockCipherMode.GCM}, b"ledger"
+        client.call("activate", unique_identifier=key)
+        fields = {"unique_identifier": key, "cryptographic_parameters": gcm, "data": data}
+        encrypted = client.call("encrypt", **fields)
+        ciphertext = encrypted["data"][0] + encrypted["authenticated_encryption_tag"][0]
+        assert AESGCM(material(client, key)).decrypt(encrypted["iv_counter_nonce"][0], ciphertext, None) == data
+        store.disconnect()
+        assert client.reason("encrypt", **fields) == DENIED
 
 
 @pytest.mark.long
