@@ -60,7 +60,7 @@ def test_every_configured_path_is_mounted_and_every_volume_is_used(variant: str)
     for container in pod["spec"].get("initContainers", []) + pod["spec"]["containers"]:
         if container in EXTENDED["extraInitContainers"] + EXTENDED["extraContainers"]:
             continue
-        text = json.dumps(container["args"]) + ("" if container["name"] == "s3" else settings)
+        text = json.dumps(container["args"]) + ("" if container["name"] in ("s3", "kmip") else settings)
         folders = tuple(f"{mount['mountPath']}/" for mount in container["volumeMounts"])
         assert [path for path in re.findall(r'["=](/[^"]+)"', text) if not f"{path}/".startswith(folders)] == []
         assert set(re.findall(r'["=]([\w-]+\.(?:pem|json|toml))"', text)) <= set(config["data"])
@@ -77,6 +77,16 @@ def test_each_container_gets_only_its_own_secrets() -> None:
     seen = {one["name"]: private & {mount["name"] for mount in one["volumeMounts"]} for one in pod["containers"]}
     assert seen == {"server": {"data", "tls", "kms", "etcd", "join", "backup"}, "s3": {"tls", "store"}}
     assert pod["automountServiceAccountToken"] is False
+
+
+def test_the_kmip_gateway_is_reachable_and_shares_no_socket_or_key() -> None:
+    objects = rendered("three-kmip")
+    containers = template_of(objects)["spec"]["containers"]
+    mounts = {one["name"]: {mount["name"] for mount in one["volumeMounts"]} for one in containers}
+    assert mounts["kmip"] == {"config", "kmip-tls", "kmip-socket"} and mounts["kmip"] & mounts["s3"] == {"config"}
+    assert {"port": 5696} in of_kind(objects, "NetworkPolicy")[0]["spec"]["ingress"][1]["ports"]
+    assert 5696 in [port["port"] for port in of_kind(objects, "Service")[0]["spec"]["ports"]]
+    assert "set kmip.account" in helm("template", CHART, values={"kmip": {"enabled": True}}).stderr
 
 
 def test_three_nodes_are_spread_and_stop_one_at_a_time() -> None:

@@ -122,6 +122,7 @@ PREVIOUS_VARIANTS: dict[str, Object] = {
 }
 VARIANTS = PREVIOUS_VARIANTS | {
     "one-extended": EXTENDED | {"s3": {"enabled": True}},
+    "three-kmip": THREE | REMOTE | {"kmip": {"enabled": True, "account": "011122223333", "tlsSecretName": "kmip"}},
     "three-extended": THREE | EXTENDED,
     "one-sign-in": {"signIn": SIGN_IN, "oidc": {"issuer": "https://api.example.com:6443"}},
 }

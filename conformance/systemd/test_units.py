@@ -47,7 +47,7 @@ def test_a_reload_right_after_a_restart_is_harmless(server: Machine, unit: str) 
 
 
 def test_no_service_gives_up(shared: Machine) -> None:
-    for name in ("", "-etcd", "-kubernetes", "-rotation", "-s3", "-token"):
+    for name in ("", "-etcd", "-kmip", "-kubernetes", "-rotation", "-s3", "-token"):
         assert shared.show(f"strongroom{name}", "StartLimitIntervalUSec") == "0"
         assert shared.show(f"strongroom{name}", "Restart") != "no"
 

@@ -21,7 +21,7 @@ pub(crate) const CA_KEY_FILE: &str = "ca.key";
 const CA_NAME_PREFIX: &str = "Strongroom CA ";
 const SERVER_NAME: &str = "Strongroom server";
 
-const DAY_SECONDS: u64 = 24 * 60 * 60;
+pub(crate) const DAY_SECONDS: u64 = 24 * 60 * 60;
 /// Apple's systems refuse server certificates that are valid for more than 825 days.
 const SERVER_VALIDITY: Duration = Duration::from_secs(730 * DAY_SECONDS);
 const CA_VALIDITY: Duration = Duration::from_secs(20 * 365 * DAY_SECONDS);
@@ -102,7 +102,7 @@ pub(crate) fn pem(certificates: &[CertificateDer<'_>]) -> String {
     text
 }
 
-fn parameters(
+pub(crate) fn parameters(
     env: &Env,
     subject: &str,
     names: &[String],

@@ -29,6 +29,7 @@ const FOLDER: &str = "s3";
 const DOMAIN: &str = "localhost";
 const SERVICE_SOCKET: &str = "s3-service.sock";
 const SOCKET: &str = "s3-gateway.sock";
+const KMIP_SOCKET: &str = "kmip-service.sock";
 const HSM_SOCKET: &str = "hsm.sock";
 /// The folder of the HSMs that owners make, and the longest path of a socket there.
 const HSM_FOLDER: &str = "hsm";
@@ -78,6 +79,11 @@ impl Sockets {
     /// Where the HSMs are that owners make.
     pub(crate) fn hsms(&self) -> PathBuf {
         self.folder.join(HSM_FOLDER)
+    }
+
+    /// Where the server listens for the KMIP gateway.
+    pub(crate) fn kmip(&self) -> PathBuf {
+        self.folder.join(KMIP_SOCKET)
     }
 
     /// Where the server listens for the gateway.

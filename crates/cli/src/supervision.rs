@@ -5,9 +5,10 @@ use std::io;
 use nix::sys::signal::{SigSet, Signal};
 use strongroom_base::service_manager;
 use tokio::signal::unix::{self, SignalKind};
+use tokio::sync::oneshot;
 
 /// The commands that call [`reload_requests`].
-pub(crate) const RELOADING_COMMANDS: [&str; 3] = ["serve", "s3", "kubernetes"];
+pub(crate) const RELOADING_COMMANDS: [&str; 4] = ["serve", "s3", "kmip", "kubernetes"];
 
 /// Keeps SIGHUP pending until it is handled. Call it before any thread starts.
 pub(crate) fn defer_reloads() {
@@ -38,4 +39,16 @@ pub(crate) fn notify_ready() {
     if let Err(error) = service_manager::notify_ready() {
         tracing::warn!(%error, "cannot report readiness to the socket in NOTIFY_SOCKET");
     }
+}
+
+/// Completes when standard input is closed.
+pub(crate) async fn stdin_closed() {
+    let (sender, receiver) = oneshot::channel::<()>();
+    // Not a thread of the runtime, whose shutdown would wait for the read.
+    std::thread::spawn(move || {
+        // No input is expected.
+        let _ = std::io::copy(&mut std::io::stdin().lock(), &mut std::io::sink());
+        drop(sender);
+    });
+    let _ = receiver.await;
 }

@@ -2,7 +2,8 @@
 //! inputs of operations that are read from it are no deeper than JSON may be.
 
 use strongroom_aws::query::{self, Form, PARAMETERS_MAX, to_json};
-use strongroom_aws::{cloudwatch, iam, sts, uri};
+use strongroom_aws::{cloudwatch, iam, sts};
+use strongroom_base::percent;
 
 pub(crate) fn run(data: &[u8]) {
     let Ok(form) = query::parse(data) else { return };
@@ -34,14 +35,14 @@ pub(crate) fn run(data: &[u8]) {
 
 fn write(form: &Form) -> String {
     let mut out = String::from("Action=");
-    uri::encode(form.action.as_bytes(), &mut out);
+    percent::encode(form.action.as_bytes(), &mut out);
     out.push_str("&Version=");
-    uri::encode(form.version.as_bytes(), &mut out);
+    percent::encode(form.version.as_bytes(), &mut out);
     for (name, value) in &form.parameters {
         out.push('&');
-        uri::encode(name.as_bytes(), &mut out);
+        percent::encode(name.as_bytes(), &mut out);
         out.push('=');
-        uri::encode(value.as_bytes(), &mut out);
+        percent::encode(value.as_bytes(), &mut out);
     }
     out
 }

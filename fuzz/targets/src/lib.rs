@@ -48,6 +48,7 @@ mod sigv4;
 mod slots;
 mod tang;
 mod token;
+mod ttlv;
 mod xks;
 mod xml;
 
@@ -109,6 +110,7 @@ targets!(
     slots,
     tang,
     token,
+    ttlv,
     xks,
     xml,
 );

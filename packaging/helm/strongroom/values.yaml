@@ -31,7 +31,7 @@ initialize: true
 maintenance: false
 
 tls:
-  # A Secret with tls.crt and tls.key, for the API, the console and the S3 gateway.
+  # A Secret with tls.crt and tls.key, for the API, the console and the gateways.
   secretName: strongroom-tls
   # How early the certificate's expiry is announced. cert-manager renews 720 hours ahead.
   expiryNoticeHours: 336
@@ -159,11 +159,21 @@ s3:
   extraEnvFrom: []
   extraVolumeMounts: []
 
+kmip:
+  enabled: false
+  # Required: the ID of the account whose users are the clients, in quotes.
+  account: ""
+  region: us-east-1
+  # A kubernetes.io/tls Secret for the gateway. Without one, it can read the server's TLS key.
+  tlsSecretName: ""
+  resources:
+    requests: {cpu: 50m, memory: 64Mi}
+
 service:
   type: ClusterIP
   labels: {}
   annotations: {}
-  ports: {api: 4599, console: 4443, s3: 9000}
+  ports: {api: 4599, console: 4443, s3: 9000, kmip: 5696}
   # Such as {api: 30599}. Kubernetes chooses the others.
   nodePorts: {}
   # Listeners of `extraConfig`, such as {name: hsm, port: 2223}.
@@ -243,6 +253,7 @@ extraContainers: []
 # Further manifests. Those given as strings are rendered as templates.
 extraObjects: []
 
+# The caches follow `limits.memory`, not the request: see docs/operations/sizing.md.
 resources:
   requests: {cpu: 250m, memory: 512Mi}
 

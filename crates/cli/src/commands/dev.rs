@@ -22,6 +22,7 @@ use strongroom_server::http::places::CONNECTIONS_MAX;
 use strongroom_server::operators::admin;
 use strongroom_server::operators::backup::DEV_KEY_FILE;
 use strongroom_server::server::tamper::TamperOptions;
+use strongroom_server::server::tls_review::CA_FILE;
 use strongroom_server::server::{Options, Unsealing, renewal};
 use strongroom_service_cloudtrail::delivery::{Delivery, INTERVAL_IN_DEVELOPMENT};
 use strongroom_store::{Folder, Kind};
@@ -33,6 +34,7 @@ use crate::ephemeral::EphemeralData;
 use crate::forward_proxy::ProxyArguments;
 use crate::identity_provider::sign_in_of;
 use crate::key_sets::KeySets;
+use crate::kmip_process::{self, KmipProcess};
 use crate::operator::quoted;
 use crate::output::Standard;
 use crate::retention::RetentionArguments;
@@ -199,6 +201,7 @@ async fn start(arguments: &Arguments, env: Env, data: &Path) -> Result<(), Faile
         Some(arguments.listen),
         arguments.vault,
         arguments.pki.acme,
+        arguments.tls.kmip,
         console.as_ref().and_then(|console| console.address),
     ];
     let addresses = addresses.iter().flatten().map(SocketAddr::ip);
@@ -208,7 +211,20 @@ async fn start(arguments: &Arguments, env: Env, data: &Path) -> Result<(), Faile
     let sockets = Sockets::choose(data)?;
     let hsm_socket = sockets.hsm();
     let hosting = pkcs11::hosting(sockets.hsms(), hsm_socket.clone());
-    let services = services(arguments, data, &sockets);
+    let mut services = services(arguments, data, &sockets);
+    let mut kmip = None;
+    if let Some(address) = arguments.tls.kmip {
+        services.push((kmip_process::PRINCIPAL.to_owned(), sockets.kmip()));
+        let process = KmipProcess {
+            address,
+            service: sockets.kmip(),
+            certificate: data.join(tls::CHAIN_FILE),
+            key: data.join(tls::KEY_FILE),
+            log_format: arguments.log_format,
+            is_quiet: arguments.quiet,
+        };
+        kmip = Some(process.start().await?);
+    }
     let options = Options {
         env,
         settings: Settings {
@@ -273,7 +289,7 @@ async fn start(arguments: &Arguments, env: Env, data: &Path) -> Result<(), Faile
         if let Some(backups) = backups {
             backups.start(service);
         }
-        announce(arguments, addresses, &variables, &path, ca.as_deref())
+        announce(arguments, addresses, &variables, &path, ca.as_deref(), kmip)
     })
     .await
 }
@@ -357,7 +373,9 @@ fn announce(
     variables: &str,
     path: &Path,
     ca: Option<&Path>,
+    kmip: Option<SocketAddr>,
 ) -> Result<(), Failed> {
+    let kmip_ca = path.with_file_name(CA_FILE);
     let (address, scheme) = (addresses.public, arguments.tls.scheme());
     let endpoint = |address| endpoint(scheme, address);
     if arguments.quiet && !arguments.json {
@@ -374,10 +392,14 @@ fn announce(
             ),
         ];
         let urls = urls.into_iter();
-        let mut others = urls
+        let mut others: serde_json::Map<_, _> = urls
             .filter_map(|(name, url)| Some((name.to_owned(), url?.into())))
             .collect();
         addresses.pki.add_to(scheme, &mut others);
+        if let Some(address) = kmip {
+            others.insert("kmip".to_owned(), address.to_string().into());
+            others.insert("kmip_ca".to_owned(), serde_json::to_value(&kmip_ca)?);
+        }
         let ready = Ready {
             endpoint: endpoint(address),
             env: path,
@@ -396,6 +418,13 @@ fn announce(
             server::xks_proxy_note(addresses),
             server::metrics_told(addresses)
         )?;
+        if let Some(address) = kmip {
+            writeln!(
+                out,
+                "KMIP: {address}; add a client with `strongroom kmip enroll NAME --output DIR --server-ca {}`",
+                quoted(&kmip_ca)
+            )?;
+        }
         if let Some(console) = addresses.console {
             writeln!(out, "Console: {}", endpoint(console))?;
         }

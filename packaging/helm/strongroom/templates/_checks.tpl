@@ -39,6 +39,12 @@
 {{- if and (or .s3.store.url .s3.domains .s3.tlsSecretName) (not .s3.enabled) -}}
 {{- fail "s3.store.url, s3.domains and s3.tlsSecretName are for the S3 gateway; set s3.enabled to true" -}}
 {{- end -}}
+{{- if and (.kmip).enabled (not (.kmip).account) -}}
+{{- fail "the KMIP gateway serves one account; set kmip.account with --set-string" -}}
+{{- end -}}
+{{- if and (or (.kmip).account (.kmip).tlsSecretName) (not (.kmip).enabled) -}}
+{{- fail "kmip.account and kmip.tlsSecretName are for the KMIP gateway; set kmip.enabled to true, or clear them" -}}
+{{- end -}}
 {{- if and .s3.store.ca (not .s3.store.url) -}}
 {{- fail "s3.store.ca is for a remote store; set s3.store.url" -}}
 {{- end -}}
@@ -118,6 +124,9 @@
 {{- $used := keys (default dict .Values.service.nodePorts) -}}
 {{- if (.Values.ingress).enabled -}}
 {{- range .Values.ingress.hosts -}}
+{{- if and ($.Values.kmip).enabled (eq (default "api" .port) "kmip") -}}
+{{- fail "an Ingress cannot carry KMIP; set service.type to NodePort or LoadBalancer" -}}
+{{- end -}}
 {{- $used = append $used (default "api" .port) -}}
 {{- else -}}
 {{- fail "an Ingress needs a host name; set ingress.hosts" -}}

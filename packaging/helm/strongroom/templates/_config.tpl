@@ -156,6 +156,12 @@ roles = [
 principal = "s3.amazonaws.com"
 socket = "/run/strongroom/s3/s3.sock"
 {{- end }}
+{{- if (.Values.kmip).enabled }}
+
+[[service]]
+principal = "{{ .Values.kmip.account }}.kmip.amazonaws.com"
+socket = "/run/strongroom-kmip/socket/kmip.sock"
+{{- end }}
 {{- if include "strongroom.clustered" . }}
 
 [cluster]

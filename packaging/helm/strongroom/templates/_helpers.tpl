@@ -68,6 +68,9 @@ console: {{ default 4443 $ports.console }}
 {{- if .Values.s3.enabled }}
 s3: {{ default 9000 $ports.s3 }}
 {{- end }}
+{{- if (.Values.kmip).enabled }}
+kmip: {{ default 5696 $ports.kmip }}
+{{- end }}
 {{- end -}}
 
 {{/* Not empty if the pods are nodes of a cluster. */}}
@@ -154,6 +157,9 @@ backup: {{ quote .Values.backup.bucket.secretName }}
 - {name: backups, mountPath: /backups}
 {{- if .Values.s3.enabled }}
 - {name: sockets, mountPath: /run/strongroom}
+{{- end }}
+{{- if (.Values.kmip).enabled }}
+- {name: kmip-socket, mountPath: /run/strongroom-kmip}
 {{- end }}
 {{- range $folder, $_ := include "strongroom.secrets" . | fromYaml }}
 - {name: {{ $folder }}, mountPath: /secrets/{{ $folder }}, readOnly: true}

@@ -24,6 +24,9 @@ spec:
         {{- if .Values.s3.enabled }}
         - port: 9000
         {{- end }}
+        {{- if (.Values.kmip).enabled }}
+        - port: 5696
+        {{- end }}
         {{- range .Values.service.extraPorts }}
         - port: {{ int .port }}
         {{- end }}

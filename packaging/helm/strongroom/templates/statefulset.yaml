@@ -160,6 +160,30 @@ spec:
             {{- toYaml . | nindent 12 }}
             {{- end }}
         {{- end }}
+        {{- if and (.Values.kmip).enabled (not .Values.maintenance) }}
+        - name: kmip
+          {{- include "strongroom.container" . | nindent 10 }}
+          args:
+            - kmip
+            - --service=/run/strongroom-kmip/socket/kmip.sock
+            - --listen={{ .Values.listenAddress }}:5696
+            - --region={{ default "us-east-1" .Values.kmip.region }}
+            - --certificate=/secrets/tls/tls.crt
+            - --key=/secrets/tls/tls.key
+            - --log-format={{ .Values.logFormat }}
+          ports:
+            - {name: kmip, containerPort: 5696}
+          readinessProbe:
+            tcpSocket: {port: kmip}
+            periodSeconds: 5
+          {{- include "strongroom.drain" . | nindent 10 }}
+          {{- pick .Values.kmip "resources" | list 10 | include "strongroom.fields" }}
+          # Its socket has its own volume, so that neither gateway can act as the other.
+          volumeMounts:
+            - {name: config, mountPath: /etc/strongroom, readOnly: true}
+            - {name: {{ if .Values.kmip.tlsSecretName }}kmip-tls{{ else }}tls{{ end }}, mountPath: /secrets/tls, readOnly: true}
+            - {name: kmip-socket, mountPath: /run/strongroom-kmip, readOnly: true}
+        {{- end }}
         {{- with .Values.extraContainers }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
@@ -202,6 +226,14 @@ spec:
         {{- else }}
         - name: objects
           persistentVolumeClaim: {claimName: {{ $name }}-objects}
+        {{- end }}
+        {{- end }}
+        {{- if (.Values.kmip).enabled }}
+        - name: kmip-socket
+          emptyDir: {}
+        {{- with .Values.kmip.tlsSecretName }}
+        - name: kmip-tls
+          secret: {secretName: {{ quote . }}, defaultMode: 288}
         {{- end }}
         {{- end }}
         {{- with .Values.extraVolumes }}

@@ -2,7 +2,7 @@
 //! trusting the server across restarts.
 
 use std::fs::{self, Permissions};
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
 
@@ -12,22 +12,26 @@ use strongroom_server::http::tls::{Acceptor, Certificate};
 use strongroom_server::server::tls_review::CA_FILE;
 use strongroom_store::Folder;
 
-use crate::Failed;
 use crate::local_ca::installed::Installed;
 use crate::local_ca::{Authority, CA_KEY_FILE, parse_name};
 use crate::operator::quoted;
+use crate::{Failed, input};
 
-const CHAIN_FILE: &str = "tls.pem";
-const KEY_FILE: &str = "tls.key";
+pub(super) const CHAIN_FILE: &str = "tls.pem";
+pub(super) const KEY_FILE: &str = "tls.key";
 const LOCAL_NAMES: [&str; 3] = ["localhost", "127.0.0.1", "::1"];
 
 #[derive(clap::Args)]
+#[command(group(clap::ArgGroup::new("certified").multiple(true)))]
 pub(super) struct TlsArguments {
     /// Serve HTTPS, with a certificate from a CA in the data folder (ca.pem)
-    #[arg(long)]
+    #[arg(long, group = "certified")]
     tls: bool,
+    /// Serve KMIP at this address, with a certificate from the same CA
+    #[arg(long, group = "certified", value_name = "ADDR", value_parser = input::listen)]
+    pub(super) kmip: Option<SocketAddr>,
     /// Add a host name or an IP address to that certificate; may be repeated
-    #[arg(long, value_name = "NAME", requires = "tls", value_parser = parse_name)]
+    #[arg(long, value_name = "NAME", requires = "certified", value_parser = parse_name)]
     tls_name: Vec<String>,
 }
 
@@ -49,14 +53,14 @@ impl TlsArguments {
     }
 
     /// Issues a certificate for a server at `addresses`. Returns its acceptor and the absolute path
-    /// of the CA's certificate.
+    /// of the CA's certificate, unless only KMIP uses TLS.
     pub(super) fn open(
         &self,
         env: &Env,
         folder: &Folder,
         addresses: impl Iterator<Item = IpAddr>,
     ) -> Result<Option<(Acceptor, PathBuf)>, Failed> {
-        if !self.tls {
+        if !self.tls && self.kmip.is_none() {
             return Ok(None);
         }
         let mut names = self.tls_name.clone();
@@ -82,7 +86,7 @@ impl TlsArguments {
         // A container that mounts it may run as another user.
         fs::set_permissions(&ca, Permissions::from_mode(0o644))?;
         let acceptor = Certificate::read(&chain, &key)?.acceptor()?;
-        Ok(Some((acceptor, std::path::absolute(ca)?)))
+        Ok(self.tls.then_some((acceptor, std::path::absolute(ca)?)))
     }
 }
 

@@ -1,0 +1,108 @@
+//! Symmetric keys and secret data (§2.2), with their key blocks (§2.1.3).
+
+use strongroom_aws::kmip::{Count, Enumeration, ManagedObject, Material, RegisterRequest};
+
+use crate::attribute;
+use crate::failure::{Failure, Reason};
+use crate::tag::{self, Tag};
+use crate::ttlv::{FromItem, Item, Structure, Writer};
+
+// §9.1.3.2.12: Object Type.
+pub(crate) const SYMMETRIC_KEY: u32 = 2;
+pub(crate) const SECRET_DATA: u32 = 7;
+
+/// §9.1.3.2.3: the Key Format Type whose material is a structure.
+const TRANSPARENT_SYMMETRIC_KEY: Enumeration = Enumeration(7);
+
+impl<'m> FromItem<'m> for Enumeration {
+    fn from_item(item: Item<'m>) -> Option<Self> {
+        u32::from_item(item).map(i64::from).map(Self)
+    }
+}
+
+/// Reads the payload of Register.
+pub(crate) fn read(payload: Structure<'_>) -> Result<RegisterRequest, Failure> {
+    let object_type = payload.required(tag::OBJECT_TYPE)?;
+    let object_tag = tag_of(object_type)?;
+    payload.allow(&[tag::OBJECT_TYPE, tag::TEMPLATE_ATTRIBUTE, object_tag])?;
+    let object: Structure<'_> = payload.required(object_tag)?;
+    object.allow(&[tag::SECRET_DATA_TYPE, tag::KEY_BLOCK])?;
+    let block: Structure<'_> = object.required(tag::KEY_BLOCK)?;
+    // Compression applies only to EC keys, but libkmip also sends it for AES keys.
+    block.allow(&[
+        tag::KEY_FORMAT_TYPE,
+        tag::KEY_COMPRESSION_TYPE,
+        tag::KEY_VALUE,
+        tag::CRYPTOGRAPHIC_ALGORITHM,
+        tag::CRYPTOGRAPHIC_LENGTH,
+    ])?;
+    let value: Structure<'_> = block.required(tag::KEY_VALUE)?;
+    value.allow(&[tag::KEY_MATERIAL, tag::ATTRIBUTE])?;
+    let key_format_type: Enumeration = block.required(tag::KEY_FORMAT_TYPE)?;
+    let material: &[u8] = if key_format_type == TRANSPARENT_SYMMETRIC_KEY {
+        let material: Structure<'_> = value.required(tag::KEY_MATERIAL)?;
+        material.allow(&[tag::KEY])?;
+        material.required(tag::KEY)?
+    } else {
+        value.required(tag::KEY_MATERIAL)?
+    };
+    let mut attributes = attribute::read_all(payload)?;
+    let mut embedded = attribute::read_all(value)?.0;
+    embedded.retain(|attribute| !attributes.0.contains(attribute));
+    attributes.0.append(&mut embedded);
+    let object = ManagedObject {
+        object_type,
+        secret_data_type: object.optional(tag::SECRET_DATA_TYPE)?,
+        key_format_type,
+        material: Material(material.to_vec().into()),
+        algorithm: block.optional(tag::CRYPTOGRAPHIC_ALGORITHM)?,
+        length: block.optional(tag::CRYPTOGRAPHIC_LENGTH)?.map(Count),
+    };
+    Ok(RegisterRequest { object, attributes })
+}
+
+/// Writes the response payload of Get. Key Value has no attributes, which some clients reject.
+pub(crate) fn write(out: &mut Writer, id: &str, object: &ManagedObject) -> Result<(), Failure> {
+    let secret_data_type = object.secret_data_type.map(number).transpose()?;
+    let algorithm = object.algorithm.map(number).transpose()?;
+    let format = number(object.key_format_type)?;
+    let material = object.material.0.expose();
+    out.enumeration(tag::OBJECT_TYPE, number(object.object_type)?);
+    out.text(tag::UNIQUE_IDENTIFIER, id);
+    out.structure(tag_of(object.object_type)?, |out| {
+        if let Some(kind) = secret_data_type {
+            out.enumeration(tag::SECRET_DATA_TYPE, kind);
+        }
+        out.structure(tag::KEY_BLOCK, |out| {
+            out.enumeration(tag::KEY_FORMAT_TYPE, format);
+            out.structure(tag::KEY_VALUE, |out| {
+                if object.key_format_type == TRANSPARENT_SYMMETRIC_KEY {
+                    out.structure(tag::KEY_MATERIAL, |out| out.bytes(tag::KEY, material));
+                } else {
+                    out.bytes(tag::KEY_MATERIAL, material);
+                }
+            });
+            if let Some(algorithm) = algorithm {
+                out.enumeration(tag::CRYPTOGRAPHIC_ALGORITHM, algorithm);
+            }
+            if let Some(Count(length)) = object.length {
+                out.integer(tag::CRYPTOGRAPHIC_LENGTH, length);
+            }
+        });
+    });
+    Ok(())
+}
+
+fn tag_of(object_type: Enumeration) -> Result<Tag, Failure> {
+    match number(object_type)? {
+        SYMMETRIC_KEY => Ok(tag::SYMMETRIC_KEY),
+        SECRET_DATA => Ok(tag::SECRET_DATA),
+        _ => Err(Reason::FEATURE_NOT_SUPPORTED
+            .because("Object Type must be Symmetric Key or Secret Data")),
+    }
+}
+
+fn number(value: Enumeration) -> Result<u32, Failure> {
+    u32::try_from(value.0)
+        .map_err(|_| Reason::GENERAL_FAILURE.because("the object has an invalid enumeration"))
+}

@@ -1,0 +1,105 @@
+//! The tags (§9.1.3.1) that the gateway uses or names in errors.
+
+use std::fmt;
+
+/// The three bytes that identify a field.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Tag(pub u32);
+
+macro_rules! tags {
+    ($($constant:ident = $number:literal, $name:literal;)*) => {
+        $(#[doc = $name] pub const $constant: Tag = Tag($number);)*
+
+        impl fmt::Display for Tag {
+            fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+                match *self {
+                    $($constant => out.write_str($name),)*
+                    Self(number) => write!(out, "tag {number:#08X}"),
+                }
+            }
+        }
+    };
+}
+
+tags! {
+    ASYNCHRONOUS_INDICATOR = 0x42_0007, "Asynchronous Indicator";
+    ATTRIBUTE = 0x42_0008, "Attribute";
+    ATTRIBUTE_INDEX = 0x42_0009, "Attribute Index";
+    ATTRIBUTE_NAME = 0x42_000A, "Attribute Name";
+    ATTRIBUTE_VALUE = 0x42_000B, "Attribute Value";
+    AUTHENTICATION = 0x42_000C, "Authentication";
+    BATCH_COUNT = 0x42_000D, "Batch Count";
+    BATCH_ERROR_CONTINUATION_OPTION = 0x42_000E, "Batch Error Continuation Option";
+    BATCH_ITEM = 0x42_000F, "Batch Item";
+    BATCH_ORDER_OPTION = 0x42_0010, "Batch Order Option";
+    BLOCK_CIPHER_MODE = 0x42_0011, "Block Cipher Mode";
+    COMPROMISE_OCCURRENCE_DATE = 0x42_0021, "Compromise Occurrence Date";
+    CRITICALITY_INDICATOR = 0x42_0026, "Criticality Indicator";
+    CRYPTOGRAPHIC_ALGORITHM = 0x42_0028, "Cryptographic Algorithm";
+    CRYPTOGRAPHIC_LENGTH = 0x42_002A, "Cryptographic Length";
+    CRYPTOGRAPHIC_PARAMETERS = 0x42_002B, "Cryptographic Parameters";
+    HASHING_ALGORITHM = 0x42_0038, "Hashing Algorithm";
+    IV_COUNTER_NONCE = 0x42_003D, "IV Counter Nonce";
+    KEY = 0x42_003F, "Key";
+    KEY_BLOCK = 0x42_0040, "Key Block";
+    KEY_COMPRESSION_TYPE = 0x42_0041, "Key Compression Type";
+    KEY_FORMAT_TYPE = 0x42_0042, "Key Format Type";
+    KEY_MATERIAL = 0x42_0043, "Key Material";
+    KEY_VALUE = 0x42_0045, "Key Value";
+    KEY_WRAPPING_DATA = 0x42_0046, "Key Wrapping Data";
+    KEY_WRAPPING_SPECIFICATION = 0x42_0047, "Key Wrapping Specification";
+    MAXIMUM_ITEMS = 0x42_004F, "Maximum Items";
+    MAXIMUM_RESPONSE_SIZE = 0x42_0050, "Maximum Response Size";
+    MESSAGE_EXTENSION = 0x42_0051, "Message Extension";
+    NAME = 0x42_0053, "Name";
+    NAME_TYPE = 0x42_0054, "Name Type";
+    NAME_VALUE = 0x42_0055, "Name Value";
+    OBJECT_TYPE = 0x42_0057, "Object Type";
+    OPERATION = 0x42_005C, "Operation";
+    PADDING_METHOD = 0x42_005F, "Padding Method";
+    PROTOCOL_VERSION = 0x42_0069, "Protocol Version";
+    PROTOCOL_VERSION_MAJOR = 0x42_006A, "Protocol Version Major";
+    PROTOCOL_VERSION_MINOR = 0x42_006B, "Protocol Version Minor";
+    QUERY_FUNCTION = 0x42_0074, "Query Function";
+    REQUEST_HEADER = 0x42_0077, "Request Header";
+    REQUEST_MESSAGE = 0x42_0078, "Request Message";
+    REQUEST_PAYLOAD = 0x42_0079, "Request Payload";
+    RESPONSE_HEADER = 0x42_007A, "Response Header";
+    RESPONSE_MESSAGE = 0x42_007B, "Response Message";
+    RESPONSE_PAYLOAD = 0x42_007C, "Response Payload";
+    RESULT_MESSAGE = 0x42_007D, "Result Message";
+    RESULT_REASON = 0x42_007E, "Result Reason";
+    RESULT_STATUS = 0x42_007F, "Result Status";
+    REVOCATION_MESSAGE = 0x42_0080, "Revocation Message";
+    REVOCATION_REASON = 0x42_0081, "Revocation Reason";
+    REVOCATION_REASON_CODE = 0x42_0082, "Revocation Reason Code";
+    KEY_ROLE_TYPE = 0x42_0083, "Key Role Type";
+    SECRET_DATA = 0x42_0085, "Secret Data";
+    SECRET_DATA_TYPE = 0x42_0086, "Secret Data Type";
+    SERVER_INFORMATION = 0x42_0088, "Server Information";
+    STORAGE_STATUS_MASK = 0x42_008E, "Storage Status Mask";
+    SYMMETRIC_KEY = 0x42_008F, "Symmetric Key";
+    TEMPLATE_ATTRIBUTE = 0x42_0091, "Template Attribute";
+    TIME_STAMP = 0x42_0092, "Time Stamp";
+    UNIQUE_BATCH_ITEM_ID = 0x42_0093, "Unique Batch Item ID";
+    UNIQUE_IDENTIFIER = 0x42_0094, "Unique Identifier";
+    VENDOR_IDENTIFICATION = 0x42_009D, "Vendor Identification";
+    OBJECT_GROUP_MEMBER = 0x42_00AC, "Object Group Member";
+    DIGITAL_SIGNATURE_ALGORITHM = 0x42_00AE, "Digital Signature Algorithm";
+    DATA = 0x42_00C2, "Data";
+    RANDOM_IV = 0x42_00C5, "Random IV";
+    ATTESTATION_TYPE = 0x42_00C7, "Attestation Type";
+    IV_LENGTH = 0x42_00CD, "IV Length";
+    TAG_LENGTH = 0x42_00CE, "Tag Length";
+    ATTESTATION_CAPABLE_INDICATOR = 0x42_00D3, "Attestation Capable Indicator";
+    OFFSET_ITEMS = 0x42_00D4, "Offset Items";
+    LOCATED_ITEMS = 0x42_00D5, "Located Items";
+    CORRELATION_VALUE = 0x42_00D6, "Correlation Value";
+    INIT_INDICATOR = 0x42_00D7, "Init Indicator";
+    FINAL_INDICATOR = 0x42_00D8, "Final Indicator";
+    KEY_WRAP_TYPE = 0x42_00F8, "Key Wrap Type";
+    AUTHENTICATED_ENCRYPTION_ADDITIONAL_DATA = 0x42_00FE, "Authenticated Encryption Additional Data";
+    AUTHENTICATED_ENCRYPTION_TAG = 0x42_00FF, "Authenticated Encryption Tag";
+    CLIENT_CORRELATION_VALUE = 0x42_0105, "Client Correlation Value";
+    SERVER_CORRELATION_VALUE = 0x42_0106, "Server Correlation Value";
+}
