@@ -3,6 +3,7 @@
 
 mod lane;
 
+use std::io::ErrorKind;
 use std::os::fd::OwnedFd;
 use std::time::{Duration, Instant};
 
@@ -27,6 +28,8 @@ const IDLE: Timespec = Timespec {
     tv_sec: 0,
     tv_nsec: 20_000_000,
 };
+/// The shortest timer period under overload, when most ticks find no free connection.
+const OVERLOAD_TICK_MIN: Duration = Duration::from_millis(1);
 /// What the timer's events carry instead of a connection.
 const TIMER: u64 = u64::MAX;
 
@@ -50,6 +53,8 @@ pub struct Window {
     pub opens: Instant,
     /// Nothing is sent afterwards.
     pub closes: Instant,
+    /// The server is not expected to keep up: requests that remain at the end are abandoned.
+    pub is_overload: bool,
 }
 
 impl Window {
@@ -71,7 +76,8 @@ pub fn drive(
     let mut events = Vec::with_capacity(EVENTS_MAX);
     loop {
         let now = Instant::now();
-        if now >= window.closes && (drive.under_way == 0 || now > window.closes + DRAIN_TIME_MAX) {
+        let is_drained = drive.under_way == 0 || now > window.closes + DRAIN_TIME_MAX;
+        if now >= window.closes && (is_drained || window.is_overload) {
             return Ok(drive.end());
         }
         events.clear();
@@ -122,6 +128,10 @@ impl<'a> Drive<'a> {
     ) -> Outcome<Self> {
         let epoll = epoll::create(epoll::CreateFlags::CLOEXEC).map_err(fault("epoll"))?;
         let shortest = groups.iter().filter_map(|group| group.interval).min();
+        let shortest = shortest.map(|every| match window.is_overload {
+            true => every.max(OVERLOAD_TICK_MIN),
+            false => every,
+        });
         let timer = shortest.map(|every| tick(&epoll, every)).transpose()?;
         let (mut lanes, mut lots) = (Vec::new(), Vec::new());
         for (index, group) in groups.into_iter().enumerate() {
@@ -230,6 +240,10 @@ impl<'a> Drive<'a> {
         let had_unsent = lane.has_unsent();
         let answer = match lane.advance() {
             Ok(answer) => answer,
+            // Servers close idle connections.
+            Err(error) if !lane.is_busy() && error.kind() == ErrorKind::UnexpectedEof => {
+                return self.connect_again(index);
+            }
             Err(error) => return self.fail(index, "connection", &error.to_string()),
         };
         if had_unsent {
@@ -328,6 +342,9 @@ impl<'a> Drive<'a> {
             lot.tally
         });
         let mut tallies: Vec<Tally> = ended.collect();
+        if self.window.is_overload {
+            return tallies;
+        }
         for lane in self.lanes.iter().filter(|lane| lane.is_busy()) {
             if let Some(tally) = tallies.get_mut(lane.group) {
                 let error = "no answer within 10 seconds of the end";

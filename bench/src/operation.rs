@@ -48,6 +48,19 @@ macro_rules! signing {
     };
 }
 
+macro_rules! data_key_pair {
+    ($spec:literal) => {
+        Operation {
+            name: concat!("GenerateDataKeyPair-", $spec),
+            action: "GenerateDataKeyPair",
+            create: SYMMETRIC,
+            first: None,
+            body: concat!(r#"{"KeyId":"${key}","KeyPairSpec":""#, $spec, r#""}"#),
+            member: "PublicKey",
+        }
+    };
+}
+
 macro_rules! with_context {
     ($start:literal, $name:literal) => {
         concat!(
@@ -98,6 +111,8 @@ pub const OPERATIONS: &[Operation<'static>] = &[
         ),
         member: "CiphertextBlob",
     },
+    data_key_pair!("RSA_2048"),
+    data_key_pair!("RSA_4096"),
     signing!("ECC_NIST_P256", "ECDSA_SHA_256"),
     signing!("RSA_2048", "RSASSA_PKCS1_V1_5_SHA_256"),
     signing!("RSA_4096", "RSASSA_PKCS1_V1_5_SHA_256"),

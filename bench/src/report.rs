@@ -42,6 +42,8 @@ pub struct Figures {
     pub p50_us: f64,
     /// 90 of 100 are not longer.
     pub p90_us: f64,
+    /// 95 of 100.
+    pub p95_us: f64,
     /// 99 of 100.
     pub p99_us: f64,
     /// 999 of 1000.
@@ -54,6 +56,8 @@ pub struct Figures {
     pub errors_total: u64,
     /// They, by kind.
     pub errors: Vec<Error>,
+    /// The errors that are a `ThrottlingException`.
+    pub throttled: u64,
 }
 
 /// Errors of a kind.
@@ -113,12 +117,19 @@ impl Figures {
             good_per_second: float(tally.good) / seconds,
             p50_us: micros(500),
             p90_us: micros(900),
+            p95_us: micros(950),
             p99_us: micros(990),
             p999_us: micros(999),
             max_us: float(tally.latencies.longest()) / 1000.0,
             unsent: tally.unsent,
             errors_total: tally.errors.total(),
             errors: errors.collect(),
+            throttled: tally
+                .errors
+                .kinds()
+                .filter(|(kind, ..)| kind.ends_with("ThrottlingException"))
+                .map(|(_, count, _)| count)
+                .sum(),
         }
     }
 

@@ -52,6 +52,7 @@ const SUITES: &[(&str, Client)] = &[
     ("cloudhsm", Client::Python("cloudhsm")),
     ("cloudhsm-cli", Client::Python("cloudhsm_cli")),
     ("key-stores", Client::Python("key_stores")),
+    ("kmip", Client::Python("kmip_clients")),
     ("xks", Client::Python("xks")),
     ("encryption-sdk", Client::Python("encryption_sdk")),
     ("helm", Client::Python("helm")),
@@ -75,6 +76,7 @@ const LONG: &[(&str, &str)] = &[
     ("openssl", "openssl"),
     ("disks-long", "disks/long"),
     ("explanations", "python/test_access_agreement.py"),
+    ("prowler", "prowler"),
     ("table", "python/table"),
     ("vectors", "python/vectors"),
     ("programs", "programs"),
@@ -415,6 +417,14 @@ fn command(client: Client) -> Outcome<Command> {
         Client::Python("certificates") => {
             tools::install_certificate_clients()?;
             let mut command = pytest("certificates")?;
+            command.env("STRONGROOM_TEST_BUILD", build_debug()?.join("strongroom"));
+            Ok(command)
+        }
+        Client::Python("prowler") => {
+            let list = folder_of("prowler/requirements.txt");
+            let programs = environment(&target()?.join("prowler"), &list, &["python3"])?;
+            let mut command = pytest("prowler")?;
+            command.env("PROWLER", programs.join("prowler"));
             command.env("STRONGROOM_TEST_BUILD", build_debug()?.join("strongroom"));
             Ok(command)
         }

@@ -67,7 +67,7 @@ cargo xtask fuzz [TARGET] [--seconds N]
                             one fuzz target, or all of them one after another, a minute each if nobody says
 cargo xtask bugs [NAME]     plants the faults of the bug bank, or those whose names begin so, in a copy of the tree: each must
                             be caught by its test
-cargo xtask bench [ROW...] [--rounds N] [--seconds N] [--keys N] [--programs FOLDER]
+cargo xtask bench [ROW...] [--rounds N] [--seconds N] [--keys N] [--programs FOLDER] [--before FOLDER]
                             the goals of performance, all or those named, beside other servers (docs/design/performance.md)
 cargo xtask bench micro     instructions of the hot path's parts, held to bench/budget.txt; `micro-budget` writes it";
 

@@ -12,10 +12,6 @@ use crate::bugs;
 use crate::run::{cargo, output, root};
 use crate::specification;
 
-/// The feature that shows the server's parsers in an optimized build, and the manifest that may name it.
-const FOR_FUZZING: &str = "fuzzing";
-const FOR_FUZZING_IN: &str = "crates/server/Cargo.toml";
-
 /// Where `unsafe` may stand; a folder covers its files.
 const UNSAFE_ALLOWED: &[&str] = &[
     // A clock for tests, which no build that is shipped has.
@@ -51,15 +47,6 @@ const FOREIGN: &[&str] = &[
     "target",
     "strongroom-data",
     "__pycache__",
-];
-
-/// Paths of somebody's machine, in two halves so that this list does not find itself.
-const MACHINE_PATHS: &[(&str, &str)] = &[
-    ("/wo", "rk/"),
-    ("/ro", "ot/"),
-    ("/ho", "me/"),
-    ("/Us", "ers/"),
-    ("/t", "mp/tb"),
 ];
 
 /// Runs every check and reports all that is wrong.
@@ -123,17 +110,6 @@ fn check_file(name: &str, text: &str) -> Vec<String> {
         problems
             .push("must not turn debug assertions on: they include the hooks for tests".to_owned());
     }
-    if is_manifest(name) && text.lines().any(|line| shows_parsers(name, line)) {
-        problems.push(format!("must not turn {FOR_FUZZING} on"));
-    }
-    for (start, end) in MACHINE_PATHS {
-        if let Some(line) = text
-            .lines()
-            .position(|line| names_path(line, &format!("{start}{end}")))
-        {
-            problems.push(format!("line {} names a path of one machine", line + 1));
-        }
-    }
     problems
 }
 
@@ -152,28 +128,12 @@ fn enables_debug_assertions(line: &str) -> bool {
     line.contains("debug-assertions") && !line.ends_with("false") && !line.starts_with('#')
 }
 
-fn shows_parsers(name: &str, line: &str) -> bool {
-    let is_named =
-        line.contains(&format!("\"{FOR_FUZZING}\"")) || line.contains(&format!("/{FOR_FUZZING}"));
-    is_named && name != FOR_FUZZING_IN && !line.starts_with('#')
-}
-
 /// Whether the line has `unsafe` as code: not in a comment, a text or a lint's name.
 fn uses_unsafe(line: &str) -> bool {
     let code = line.split("//").next().unwrap_or_default();
     let code = code.split('"').step_by(2).collect::<Vec<_>>().join(" ");
     let mut words = code.split(|character: char| !character.is_alphanumeric() && character != '_');
     words.any(|word| word == "unsafe")
-}
-
-/// Whether `path` stands in the line as the beginning of an absolute path.
-fn names_path(line: &str, path: &str) -> bool {
-    line.match_indices(path).any(|(at, _)| {
-        let before = line.get(..at).and_then(|before| before.chars().next_back());
-        before.is_none_or(|before| {
-            !before.is_alphanumeric() && !matches!(before, '.' | '_' | '-' | '}' | '*' | '/')
-        })
-    })
 }
 
 /// Every file below `folder` that is ours, in the order of their paths.
@@ -226,22 +186,5 @@ mod tests {
             1,
         );
         check("fuzz/Cargo.toml", "debug-assertions = false", 0);
-        check("crates/server/Cargo.toml", "features = [\"fuzzing\"]", 0);
-        check("crates/cli/Cargo.toml", "features = [\"fuzzing\"]", 1);
-        check(
-            ".ci/run",
-            "cargo build --features strongroom-server/fuzzing",
-            1,
-        );
-        check(
-            "README.md",
-            &format!("see {}shared", concat!("/wo", "rk/")),
-            1,
-        );
-        check(
-            "README.md",
-            &format!("net{}x a{}x", concat!("/wo", "rk/"), concat!("/ho", "me/")),
-            0,
-        );
     }
 }

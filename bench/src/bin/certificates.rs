@@ -47,6 +47,9 @@ struct Arguments {
     /// The CRL listener, as http://HOST:PORT
     #[arg(long)]
     crl: Option<String>,
+    /// The access key ID; 12 digits select that account of a development server
+    #[arg(long, default_value = "test")]
+    access_key: String,
 }
 
 struct Client {
@@ -74,7 +77,7 @@ fn run(arguments: &Arguments) -> Outcome<Value> {
     let client = Client {
         signer: Signer {
             host: endpoint.host.clone(),
-            access_key_id: "test".to_owned(),
+            access_key_id: arguments.access_key.clone(),
             secret_access_key: "test".to_owned(),
             region: "us-east-1".to_owned(),
         },

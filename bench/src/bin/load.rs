@@ -14,6 +14,7 @@ use std::time::{Duration, Instant, SystemTime};
 
 use clap::Parser;
 use http::Method;
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use strongroom_bench::drive::{Group, Window, drive};
 use strongroom_bench::lists;
 use strongroom_bench::operation::{Operation, Places, fill, operation};
@@ -25,7 +26,7 @@ use strongroom_bench::stream::Endpoint;
 use strongroom_bench::tally::Tally;
 use strongroom_bench::{Outcome, fault};
 
-const CONNECTIONS_MAX: usize = 1024;
+const CONNECTIONS_MAX: usize = 4096;
 
 /// Load on a KMS over loopback
 #[derive(Parser)]
@@ -78,6 +79,9 @@ struct Arguments {
     /// Requests a second, whatever the server does: latency counts from when each was due
     #[arg(long)]
     rate: Option<f64>,
+    /// Expect overload: accept throttled and unsent requests, and abandon those that remain at the end
+    #[arg(long)]
+    overload: bool,
     /// Threads of the load
     #[arg(long, default_value_t = 1)]
     threads: usize,
@@ -164,10 +168,20 @@ fn run(arguments: &Arguments) -> Outcome<bool> {
     if !(1..=CONNECTIONS_MAX).contains(&total) {
         return Err(format!("1 to {CONNECTIONS_MAX} connections"));
     }
+    let files = getrlimit(Resource::Nofile);
+    let raised = Rlimit {
+        current: files.maximum,
+        ..files
+    };
+    setrlimit(Resource::Nofile, raised).map_err(fault("raising the limit on open files"))?;
     let report = measure(arguments, &endpoint, &signer, &loads)?;
     let json = serde_json::to_string(&report).map_err(fault("the report"))?;
     println!("{json}");
-    Ok(report.main.is_good()
+    let is_good = match arguments.overload {
+        true => report.main.good > 0 && report.main.errors_total == report.main.throttled,
+        false => report.main.is_good(),
+    };
+    Ok(is_good
         && report
             .beside
             .iter()
@@ -350,6 +364,7 @@ fn measure(
     let window = Window {
         opens,
         closes: opens + length,
+        is_overload: arguments.overload,
     };
     let (tallies, costs) = thread::scope(|scope| {
         let workers = shares

@@ -97,7 +97,12 @@ impl Lane {
             }
             let room = self.received.get_mut(self.filled..).unwrap_or_default();
             match self.stream.read(room) {
-                Ok(0) => return Err(io::Error::other("closed by the server")),
+                Ok(0) => {
+                    return Err(io::Error::new(
+                        io::ErrorKind::UnexpectedEof,
+                        "closed by the server",
+                    ));
+                }
                 Ok(count) => self.filled += count,
                 Err(error) if would_block(&error) => return Ok(None),
                 Err(error) => return Err(error),

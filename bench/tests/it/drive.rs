@@ -31,6 +31,7 @@ fn load(url: &str, connections: usize, interval: Option<Duration>) -> Tally {
     let window = Window {
         opens,
         closes: opens + LENGTH,
+        is_overload: false,
     };
     let mut tallies = drive(&endpoint, &signer, vec![group], window).unwrap();
     assert_eq!(tallies.len(), 1);

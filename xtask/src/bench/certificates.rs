@@ -2,7 +2,7 @@
 //! with ten times as many certificates. All keys are P-256.
 
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::rc::Rc;
 
@@ -19,6 +19,15 @@ const CONNECTIONS: u64 = 16;
 
 /// Measures CAs with as many certificates as `--keys` specifies, and with a tenth of them.
 pub(crate) fn measure(lab: &mut Lab) -> Outcome<Vec<Finding>> {
+    let csr = create_csr(lab)?;
+    Ok(vec![
+        issuing(lab, &csr)?,
+        crl_growth(lab, &csr)?,
+        inventory_growth(lab, &csr)?,
+    ])
+}
+
+pub(super) fn create_csr(lab: &Lab) -> Outcome<PathBuf> {
     let csr = lab.folder().join("certificates.csr");
     let mut openssl = Command::new("openssl");
     openssl.args([
@@ -32,29 +41,37 @@ pub(crate) fn measure(lab: &mut Lab) -> Outcome<Vec<Finding>> {
     openssl.args(["-noenc", "-subj", "/CN=load.example.com", "-keyout"]);
     openssl.arg(csr.with_extension("key")).arg("-out").arg(&csr);
     output(openssl.args(["-addext", "subjectAltName=DNS:load.example.com"]))?;
-    Ok(vec![
-        issuing(lab, &csr)?,
-        crl_growth(lab, &csr)?,
-        inventory_growth(lab, &csr)?,
-    ])
+    Ok(csr)
 }
 
-/// Both servers store each certificate and write an audit record. OpenBao's development server
-/// stores in memory, while Strongroom syncs to disk.
-fn issuing(lab: &mut Lab, csr: &Path) -> Outcome<Finding> {
-    let ours = Rc::new(lab.start("certificates", &[])?);
-    let prepared = output(&mut tool(lab, &ours, csr, 0))?;
+/// Creates a CA with `access_key`, and returns the load that has it issue certificates.
+pub(super) fn prepare_issuing(
+    lab: &Lab,
+    server: &Subject,
+    csr: &Path,
+    access_key: &str,
+) -> Outcome<Load> {
+    let prepared = output(tool(lab, server, csr, 0).args(["--access-key", access_key]))?;
     let field = |name| member(&prepared, name).ok_or_else(|| format!("no {name} in {prepared}"));
     let body = format!(
         r#"{{"CertificateAuthorityArn":"{}","Csr":"{}","SigningAlgorithm":"SHA256WITHECDSA","Validity":{{"Type":"DAYS","Value":1}},"ReturnValues":"CERTIFICATE"}}"#,
         field("authority")?,
         field("csr")?
     );
+    Ok(Load::new("IssueCertificate", CONNECTIONS)
+        .with("--service", "acm-pca")
+        .with("--body", body)
+        .with("--expect", "BEGIN CERTIFICATE"))
+}
+
+/// Both servers store each certificate and write an audit record. OpenBao's development server
+/// stores in memory, while Strongroom syncs to disk.
+fn issuing(lab: &mut Lab, csr: &Path) -> Outcome<Finding> {
+    let ours = Rc::new(lab.start("certificates", &[])?);
     let load = Load::new("IssueCertificate", CONNECTIONS);
     let pem = fs::read_to_string(csr).map_err(|error| format!("{}: {error}", csr.display()))?;
-    let (peer, signing) = openbao::start_pki(lab, &pem, load.clone())?;
-    let load = (load.with("--service", "acm-pca").with("--body", body))
-        .with("--expect", "BEGIN CERTIFICATE");
+    let (peer, signing) = openbao::start_pki(lab, &pem, load)?;
+    let load = prepare_issuing(lab, &ours, csr, "test")?;
     let variants = [
         Variant::new("ours", &ours, load),
         Variant::new("OpenBao", &Rc::new(peer), signing),

@@ -5,7 +5,7 @@ use std::process::Command;
 use super::finding::{Finding, Goal, shown};
 use super::lab::Lab;
 use super::load::{Run, middle, ratio_of};
-use super::pkcs11::{TIMES, build_library};
+use super::pkcs11::TIMES;
 use crate::Outcome;
 use crate::conform::python_programs;
 use crate::run::{output, root};
@@ -15,7 +15,6 @@ const SCRIPT: &str = "conformance/cloudhsm/figures.py";
 
 /// Figures of both clusters in turns.
 pub(crate) fn measure(lab: &mut Lab) -> Outcome<Vec<Finding>> {
-    build_library()?;
     let rounds = lab.plan().rounds;
     let mut command = Command::new(python_programs()?.join("python"));
     command.arg(root().join(SCRIPT)).arg(rounds.to_string());

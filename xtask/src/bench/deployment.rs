@@ -16,13 +16,14 @@ use crate::server::empty;
 /// Many concurrent calls share a commit, which fills the store sooner.
 const FILLING_CONNECTIONS: u64 = 128;
 const MEMBERS: usize = 3;
+const QUOTA_BYTES: u64 = 8 << 30;
 const READY_TIMEOUT: Duration = Duration::from_secs(600);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// The node that creates the store and invites the others.
 const FIRST: &str = "a";
 
 pub(super) struct Etcd {
-    addresses: Vec<String>,
+    pub(super) addresses: Vec<String>,
     _members: Vec<Other>,
 }
 
@@ -45,9 +46,13 @@ pub(super) struct Addresses {
 
 impl Etcd {
     pub(super) fn start(folder: &Path) -> Outcome<Self> {
+        Self::with_members(folder, MEMBERS)
+    }
+
+    pub(super) fn with_members(folder: &Path, count: usize) -> Outcome<Self> {
         empty(folder)?;
         let reserve = || {
-            (0..MEMBERS)
+            (0..count)
                 .map(|_| free_address())
                 .collect::<Outcome<Vec<_>>>()
         };
@@ -66,6 +71,7 @@ impl Etcd {
                 format!("--listen-peer-urls=http://{peer}"),
                 format!("--initial-advertise-peer-urls=http://{peer}"),
                 "--max-txn-ops=512".to_owned(),
+                format!("--quota-backend-bytes={QUOTA_BYTES}"),
             ]);
             members.push(Other::start(
                 &mut command,
@@ -90,11 +96,16 @@ impl Etcd {
     }
 
     fn received(&self) -> Outcome<f64> {
+        self.metric("grpc_server_msg_received_total")
+    }
+
+    /// Returns the sum of a metric over all its series and all members.
+    pub(super) fn metric(&self, name: &str) -> Outcome<f64> {
         let mut sum = 0.0;
         for address in &self.addresses {
             let metrics = get(address, "/metrics")?;
             let series = metrics.lines();
-            let series = series.filter(|line| line.starts_with("grpc_server_msg_received_total"));
+            let series = series.filter(|line| line.starts_with(name));
             let values = series.filter_map(|line| line.rsplit_once(' ')?.1.parse::<f64>().ok());
             sum += values.sum::<f64>();
         }
@@ -231,7 +242,7 @@ impl Deployment {
     }
 }
 
-fn get(address: &str, path: &str) -> Outcome<String> {
+pub(super) fn get(address: &str, path: &str) -> Outcome<String> {
     let mut curl = Command::new("curl");
     curl.args(["--silent", "--show-error", "--fail", "--noproxy", "*"]);
     output(curl.args(["--max-time", "10", &format!("http://{address}{path}")]))

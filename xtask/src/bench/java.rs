@@ -5,7 +5,7 @@ use std::process::Command;
 use super::finding::{Finding, Goal, shown};
 use super::lab::Lab;
 use super::load::{Run, middle};
-use super::pkcs11::{PIN, build_library, softhsm};
+use super::pkcs11::{PIN, softhsm};
 use crate::Outcome;
 use crate::java::build_jar;
 use crate::run::{output, root};
@@ -19,7 +19,6 @@ const OPERATIONS: [(&str, &str); 2] =
 
 pub(crate) fn measure(lab: &mut Lab) -> Outcome<Vec<Finding>> {
     install_softhsm()?;
-    build_library()?;
     let jar = build_jar()?;
     let _server = lab.start("java", &[])?;
     let theirs = softhsm(&lab.folder().join("java-softhsm"))?;

@@ -166,6 +166,8 @@ pub(crate) struct Lab {
     plan: Plan,
     folder: PathBuf,
     programs: PathBuf,
+    /// The folder of an earlier build to compare with.
+    pub(crate) before: Option<PathBuf>,
     hello: Option<Rc<Subject>>,
     server: Option<Rc<Subject>>,
     runs: Vec<String>,
@@ -191,6 +193,7 @@ impl Lab {
             plan: *plan,
             folder,
             programs,
+            before: None,
             hello: None,
             server: None,
             runs: Vec::new(),
@@ -318,7 +321,7 @@ pub(crate) fn start_program(program: &Path, folder: &Path) -> Outcome<Subject> {
 }
 
 /// The numbers below `count`, beginning with another each round.
-fn in_turn(count: usize, round: u64) -> impl Iterator<Item = usize> {
+pub(super) fn in_turn(count: usize, round: u64) -> impl Iterator<Item = usize> {
     let first = usize::try_from(round).unwrap_or_default() % count.max(1);
     (first..count).chain(0..first)
 }
@@ -332,6 +335,7 @@ pub(crate) fn build_measuring() -> Outcome<()> {
         "strongroom-load",
         "strongroom-pkcs11-times",
         "strongroom-raw",
+        "strongroom-seed",
         "strongroom-transfer",
         "strongroom-certificates",
     ])

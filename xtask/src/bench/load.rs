@@ -27,8 +27,31 @@ impl Load {
         self
     }
 
+    /// Replaces the number of connections.
+    pub(crate) fn with_connections(mut self, connections: u64) -> Self {
+        let mut words = self
+            .0
+            .iter_mut()
+            .skip_while(|word| *word != "--connections");
+        if let Some(value) = words.nth(1) {
+            *value = connections.to_string();
+        }
+        self
+    }
+
+    /// Accepts throttling, and abandons the requests that remain at the end.
+    pub(crate) fn overloading(mut self) -> Self {
+        self.0.push("--overload".to_owned());
+        self
+    }
+
     /// Puts `subject` under this load for so long.
-    pub(crate) fn run(&self, program: &Path, subject: &Subject, seconds: u64) -> Outcome<Run> {
+    pub(crate) fn run(
+        &self,
+        program: &Path,
+        subject: &Subject,
+        seconds: impl ToString,
+    ) -> Outcome<Run> {
         let mut command = self.command(program, subject);
         command.args(["--seconds", &seconds.to_string()]);
         for process in &subject.processes {
@@ -41,6 +64,7 @@ impl Load {
         // A load that cannot keep its rate says so; whoever reads the run decides.
         match (run.number("errors_total"), run.number("good")) {
             (Ok(errors), Ok(good)) if errors == 0.0 && good > 0.0 => Ok(run),
+            _ if done.status.success() && run.number("throttled").is_ok() => Ok(run),
             _ => {
                 let told = String::from_utf8_lossy(&done.stderr);
                 Err(format!("{}: {} {told}", shown(&command), run.0))

@@ -10,18 +10,18 @@ use super::lab::{Lab, start_program};
 use super::load::{Run, middle, ratio};
 use crate::Outcome;
 use crate::run::output;
-use crate::server::{LIBRARY, build_tools, empty};
+use crate::server::{LIBRARY, empty};
 use crate::tools::install_softhsm;
 
 pub(super) const TIMES: &str = "strongroom-pkcs11-times";
 pub(super) const PIN: &str = "1234";
 /// Other keys that lie beside the one that is looked for.
-const OBJECTS: &str = "1000";
-/// How many more lie there in the end, and how long a search may take then, in microseconds.
-const MORE_OBJECTS: &str = "99000";
+const OBJECTS: u64 = 1000;
+/// The time for a search among as many keys as `--keys` specifies, in microseconds.
 const FIND_US_MAX: f64 = 1000.0;
-/// For each operation of a round.
-const SECONDS: &str = "0.4";
+/// For each operation of a turn. Short turns expose both modules to the same noise.
+const SECONDS: &str = "0.1";
+const TURNS_PER_ROUND: u64 = 4;
 /// Where Debian has it.
 const SOFTHSM: &str = "/usr/lib/softhsm/libsofthsm2.so";
 
@@ -65,7 +65,6 @@ pub(super) struct Module {
 
 /// Times of ours, of SoftHSM's and of the least possible.
 pub(crate) fn measure(lab: &mut Lab) -> Outcome<Vec<Finding>> {
-    build_library()?;
     let (server, library) = (lab.program("strongroom"), lab.program(LIBRARY));
     compare(lab, &server, library)
 }
@@ -80,10 +79,11 @@ pub(super) fn compare(lab: &mut Lab, server: &Path, library: PathBuf) -> Outcome
     let theirs = softhsm(&lab.folder().join("softhsm"))?;
     for module in [&ours, &theirs] {
         let mut preparing = module.command(lab, "prepare");
-        output(preparing.args(["--objects", OBJECTS]))?;
+        output(preparing.args(["--objects", &OBJECTS.to_string()]))?;
     }
     let (mut own, mut others, mut compared) = (Vec::new(), Vec::new(), Vec::new());
-    for round in 0..lab.plan().rounds {
+    let turns = lab.plan().rounds * TURNS_PER_ROUND;
+    for round in 0..turns {
         own.push(ours.time(lab, round)?);
         others.push(theirs.time(lab, round)?);
         let mut beside = ours.command(lab, "beside");
@@ -91,10 +91,14 @@ pub(super) fn compare(lab: &mut Lab, server: &Path, library: PathBuf) -> Outcome
         lab.keep("beside", round, beside.trim());
         compared.push(Run::new(&beside));
     }
-    output(ours.command(lab, "fill").args(["--objects", MORE_OBJECTS]))?;
-    let full = ours.time(lab, lab.plan().rounds)?;
+    let more = lab.plan().keys.saturating_sub(OBJECTS);
+    output(
+        ours.command(lab, "fill")
+            .args(["--objects", &more.to_string()]),
+    )?;
+    let full = ours.time(lab, turns)?;
     let mut findings = vec![Finding::new(
-        "us to find one of 100,000 keys by its label",
+        format!("us to find one of {} keys by its label", OBJECTS + more),
         full.number("find_us")?,
         Goal::AtMost(FIND_US_MAX),
         format!(
@@ -137,13 +141,8 @@ pub(super) fn compare(lab: &mut Lab, server: &Path, library: PathBuf) -> Outcome
 pub(super) fn exercise(programs: &Path, folder: &Path) -> Outcome<()> {
     let module = Module::of_server(folder, programs.join(LIBRARY));
     let command = |what| module.command_of(&programs.join(TIMES), what);
-    output(command("prepare").args(["--objects", OBJECTS]))?;
+    output(command("prepare").args(["--objects", &OBJECTS.to_string()]))?;
     output(command("module").args(["--seconds", "2"])).map(drop)
-}
-
-/// Builds the PKCS#11 library where the other programs are.
-pub(super) fn build_library() -> Outcome<()> {
-    build_tools(&[])
 }
 
 /// SoftHSM with a new token in `folder`.

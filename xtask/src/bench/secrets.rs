@@ -89,11 +89,7 @@ fn start(lab: &Lab, name: &str, count: u64) -> Outcome<Rc<Subject>> {
     let mut server = lab.start(name, &[])?;
     let program = lab.program("strongroom-load");
     for (prefix, count) in [("load", count), ("rare", RARE)] {
-        let body = format!(
-            r#"{{"Name":"{prefix}/${{number}}","ClientRequestToken":"00000000-0000-4000-8000-000000000000","SecretString":{},"Tags":[{{"Key":"group","Value":"{prefix}"}}]}}"#,
-            quoted(VALUE)
-        );
-        calling("CreateSecret", &body, "ARN")
+        creations(prefix)
             .with("--calls", count)
             .prepare(&program, &server)?;
     }
@@ -115,7 +111,16 @@ fn reading(lab: &Lab, name: &'static str, server: &Rc<Subject>, count: u64) -> O
     Ok(Variant::new(name, server, load.with("--prepared", count)))
 }
 
-fn reads() -> Load {
+/// Creates numbered secrets under `prefix`.
+pub(super) fn creations(prefix: &str) -> Load {
+    let body = format!(
+        r#"{{"Name":"{prefix}/${{number}}","ClientRequestToken":"00000000-0000-4000-8000-000000000000","SecretString":{},"Tags":[{{"Key":"group","Value":"{prefix}"}}]}}"#,
+        quoted(VALUE)
+    );
+    calling("CreateSecret", &body, "ARN")
+}
+
+pub(super) fn reads() -> Load {
     let body = r#"{"SecretId":"load/${number}"}"#;
     calling("GetSecretValue", body, &quoted(VALUE))
 }

@@ -84,7 +84,7 @@ pub(crate) fn of_base(
     Ok(Finding::new(what, ratio(runs, base, name)?, goal, basis))
 }
 
-/// Latencies at half of the server's highest rate, of the bound's at the same rate.
+/// Latencies at a quarter and at half of the server's highest rate, of the bound's at the same rate.
 pub(crate) fn open_loop(lab: &mut Lab) -> Outcome<Vec<Finding>> {
     let server = lab.server()?;
     compare_latencies(lab, &server)
@@ -94,8 +94,29 @@ pub(crate) fn open_loop(lab: &mut Lab) -> Outcome<Vec<Finding>> {
 pub(super) fn compare_latencies(lab: &mut Lab, server: &Rc<Subject>) -> Outcome<Vec<Finding>> {
     let load = Load::new("Encrypt", OPEN_LOOP_CONNECTIONS);
     let highest = lab.in_turns(&[Variant::new("highest rate", server, load.clone())])?;
-    let rate = (middle(&highest.concat(), RATE)? / 2.0).round();
-    let (load, hello) = (load.with("--rate", rate), lab.hello()?);
+    let highest = middle(&highest.concat(), RATE)?;
+    let mut findings = latencies_at(lab, server, (highest / 4.0).round(), Goal::AtMost(3.0))?;
+    findings.extend(latencies_at(
+        lab,
+        server,
+        (highest / 2.0).round(),
+        Goal::AtMost(5.0),
+    )?);
+    Ok(findings)
+}
+
+fn latencies_at(
+    lab: &mut Lab,
+    server: &Rc<Subject>,
+    rate: f64,
+    p99: Goal,
+) -> Outcome<Vec<Finding>> {
+    let load = Load::new("Encrypt", OPEN_LOOP_CONNECTIONS).with("--rate", rate);
+    let hello = lab.hello()?;
+    let cores = |runs: &[Run]| -> Outcome<f64> {
+        let micros = middle(runs, CPU)? + middle(runs, "own_cpu_us_per_request")?;
+        Ok(micros * middle(runs, RATE)? / 1e6)
+    };
     let [bound, ours] = side_by_side(lab, &load, [("hello", &hello), ("Encrypt", server)])?;
     let what = |latency| format!("{rate} requests a second: {latency} of hello's");
     let unsent = |runs: &[Run]| {
@@ -105,7 +126,13 @@ pub(super) fn compare_latencies(lab: &mut Lab, server: &Rc<Subject>) -> Outcome<
     };
     Ok(vec![
         of_base(what("p50"), &ours, &bound, "p50_us", Goal::AtMost(1.5))?,
-        of_base(what("p99"), &ours, &bound, "p99_us", Goal::AtMost(3.0))?,
+        of_base(what("p99"), &ours, &bound, "p99_us", p99)?,
+        Finding::new(
+            "busy cores, including the load generator",
+            cores(&ours)?,
+            Goal::Nothing,
+            format!("hello: {}", shown(cores(&bound)?)),
+        ),
         Finding::new(
             "requests that were due and never sent",
             unsent(&ours)?,

@@ -26,7 +26,7 @@ struct Keys {
 /// Measures Encrypt and Decrypt with default key policies, and Encrypt with a policy on each key.
 pub(crate) fn measure(lab: &mut Lab) -> Outcome<Vec<Finding>> {
     let count = lab.plan().keys.min(KEYS_MAX);
-    let with_policy = format!(r#"{{"Policy":{}}}"#, quoted(&tenant_policy()));
+    let with_policy = format!(r#"{{"Policy":{}}}"#, quoted(&tenant_policy("another")));
     let mut findings = Vec::new();
     for (policies, create, operations) in [
         ("default", "{}", &["Encrypt", "Decrypt"][..]),
@@ -104,14 +104,14 @@ fn mean_cpu(runs: &[Run]) -> Outcome<f64> {
 }
 
 /// Returns a key policy that is evaluated for every call.
-fn tenant_policy() -> String {
+pub(super) fn tenant_policy(denied: &str) -> String {
     let allow = format!(
         r#"{{"Effect":"Allow","Principal":{{"AWS":"{ROOT}"}},"Action":"kms:*","Resource":"*"}}"#
     );
     let deny = concat!(
         r#"{"Effect":"Deny","Principal":"*","Action":["kms:Encrypt","kms:Decrypt"],"Resource":"*","#,
-        r#""Condition":{"StringEquals":{"kms:EncryptionContext:tenant":"another"}}}"#,
-    );
+        r#""Condition":{"StringEquals":{"kms:EncryptionContext:tenant":"DENIED"}}}"#,
+    ).replace("DENIED", denied);
     format!(r#"{{"Version":"2012-10-17","Statement":[{allow},{deny}]}}"#)
 }
 

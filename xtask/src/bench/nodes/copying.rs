@@ -20,7 +20,7 @@ const ROUNDS: u64 = 8;
 /// A turn is as long as the pause between two batches of a copy.
 const TURN_SECONDS: f64 = 0.5;
 /// Student's t for a confidence of 95% after [`PAIRS_MIN`] pairs.
-const STANDARD_ERRORS: f64 = 2.1;
+pub(crate) const STANDARD_ERRORS: f64 = 2.1;
 const COPY_TIMEOUT: Duration = Duration::from_secs(30);
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 const FOLLOWERS: [&str; 2] = ["b", "c"];
@@ -196,7 +196,7 @@ fn segment_bytes(folder: &Path) -> u64 {
 }
 
 /// Returns the mean of a sample, its standard deviation, and the standard error of the mean.
-fn statistics(values: &[f64]) -> (f64, f64, f64) {
+pub(crate) fn statistics(values: &[f64]) -> (f64, f64, f64) {
     let count = f64::from(u32::try_from(values.len()).unwrap_or(u32::MAX));
     let mean = values.iter().sum::<f64>() / count;
     let squares: f64 = values.iter().map(|value| (value - mean).powi(2)).sum();

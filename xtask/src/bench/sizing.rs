@@ -1,0 +1,155 @@
+//! The memory, disk space, start time and etcd space of a server with many keys.
+
+mod cgroup;
+mod seeding;
+
+use std::path::Path;
+use std::process::Command;
+use std::time::Instant;
+
+use super::deployment::{Etcd, get};
+use super::finding::{Finding, Goal, median, shown};
+use super::lab::{Lab, Subject};
+use super::load::{Load, RATE};
+use super::nodes::peak_kib;
+use crate::Outcome;
+use crate::run::output;
+use crate::server::{Server, empty};
+use cgroup::Cgroup;
+pub(super) use seeding::seeded;
+
+/// The folder of the copy that is measured. The seeded folder stays unchanged.
+const COPY: &str = "sizing";
+const CRASHES: usize = 3;
+const GROWTH: Goal = Goal::AtMost(11.0);
+const LIMIT_MIB: u64 = 512;
+const LIMITED_KEYS_MAX: u64 = 100_000;
+/// The limited server works for this many times `--seconds`, so that it also stores its metrics.
+const LIMITED_RUNS: u64 = 30;
+const MIB: f64 = 1024.0 * 1024.0;
+
+/// Compares a server with `--keys` keys to one with a tenth of them.
+pub(crate) fn measure(lab: &mut Lab) -> Outcome<Vec<Finding>> {
+    crate::tools::install_for_nodes()?;
+    let many = lab.plan().keys;
+    let few = many.div_ceil(10);
+    let pairs = figures(lab, few)?.into_iter().zip(figures(lab, many)?);
+    let findings = pairs.map(|((name, small, goal), (_, large, _))| {
+        let basis = format!("{} of {}", shown(large), shown(small));
+        Finding::new(
+            format!("{name}: {many} keys / {few}"),
+            large / small,
+            goal,
+            basis,
+        )
+    });
+    Ok(findings.collect())
+}
+
+/// Lists and uses every key on a server in a cgroup. Fails if a call fails or a process is killed.
+pub(crate) fn measure_limited(lab: &mut Lab) -> Outcome<Vec<Finding>> {
+    let keys = lab.plan().keys.min(LIMITED_KEYS_MAX);
+    let (folder, program) = (lab.folder().join(COPY), lab.program("strongroom-load"));
+    let (_cgroup, server) = start_limited(lab, keys)?;
+    Load::new("GetResources", 1)
+        .with("--walk", "GetResources")
+        .run(&program, &server, 0)?;
+    encrypt().with("--calls", keys).prepare(&program, &server)?;
+    let seconds = LIMITED_RUNS * lab.plan().seconds;
+    let run = encrypt()
+        .with("--prepared", keys)
+        .run(&program, &server, seconds)?;
+    lab.keep("limited", 0, run.line());
+    let peak = peak_kib(&server.processes)? / 1024.0;
+    drop(server);
+    empty(&folder)?;
+    Ok(vec![Finding::new(
+        format!("peak MiB with {keys} keys in use, limited to {LIMIT_MIB}"),
+        peak,
+        Goal::NeverAbove(LIMIT_MIB as f64),
+        format!(
+            "{} Encrypts per second for {seconds} s",
+            shown(run.number(RATE)?)
+        ),
+    )])
+}
+
+/// Starts a copy of the seeded server in a cgroup, which must outlive it.
+pub(super) fn start_limited(lab: &Lab, keys: u64) -> Outcome<(Cgroup, Subject)> {
+    let folder = lab.folder().join(COPY);
+    seeding::copy(&lab.folder().join(seeded(lab, keys)?), &folder)?;
+    let cgroup = Cgroup::create(LIMIT_MIB << 20)?;
+    let mut command = cgroup.command(&lab.program("strongroom"));
+    command.arg("dev");
+    let server = Server::resume(command, &folder, "127.0.0.1:0")?;
+    let metrics = get(server.metrics.trim_start_matches("http://"), "")?;
+    if !metrics.contains(&format!(
+        "strongroom_memory_limit_bytes {}\n",
+        LIMIT_MIB << 20
+    )) {
+        return Err("the server has not found the limit of its cgroup".to_owned());
+    }
+    let server = Subject::of(server);
+    lab.wait_for_survey(COPY)?;
+    Ok((cgroup, server))
+}
+
+fn figures(lab: &Lab, keys: u64) -> Outcome<Vec<(&'static str, f64, Goal)>> {
+    let (folder, program) = (lab.folder().join(COPY), lab.program("strongroom-load"));
+    seeding::copy(&lab.folder().join(seeded(lab, keys)?), &folder)?;
+    let store = disk_mib(&folder.join("data/store.db"))?;
+    let mut server = lab.resume(COPY, "127.0.0.1:0")?;
+    let mut starts = Vec::new();
+    for _ in 0..CRASHES {
+        // A change outdates the manifest that an orderly stop leaves for the next start.
+        Load::new("CreateKey", 1)
+            .with("--calls", 1)
+            .prepare(&program, &server)?;
+        // This sends SIGKILL.
+        drop(server);
+        let start = Instant::now();
+        server = lab.resume(COPY, "127.0.0.1:0")?;
+        encrypt().with("--calls", 1).prepare(&program, &server)?;
+        starts.push(start.elapsed().as_secs_f64());
+    }
+    let start = median(starts).ok_or("nothing was started")?;
+    lab.wait_for_survey(COPY)?;
+    let peak = peak_kib(&server.processes)? / 1024.0;
+    server.stop()?;
+    let etcd = etcd_mib(lab, &folder)?;
+    empty(&folder)?;
+    Ok(vec![
+        ("peak MiB of memory after a crash", peak, GROWTH),
+        ("seconds from a crash to the first Encrypt", start, GROWTH),
+        ("MiB of store.db", store, Goal::Nothing),
+        ("MiB in etcd", etcd, Goal::Nothing),
+    ])
+}
+
+/// Encrypts with one key after another, each named by its alias.
+fn encrypt() -> Load {
+    Load::new("Encrypt", 16)
+        .with(
+            "--body",
+            r#"{"KeyId":"alias/tenant-${number}","Plaintext":"${text}"}"#,
+        )
+        .with("--expect", "CiphertextBlob")
+}
+
+/// Copies the store in `folder` to an empty etcd, and returns the space that it takes there.
+fn etcd_mib(lab: &Lab, folder: &Path) -> Outcome<f64> {
+    let etcd = Etcd::with_members(&folder.join("etcd"), 1)?;
+    let mut command = Command::new(lab.program("strongroom-seed"));
+    command.arg("upload").arg(folder.join("data"));
+    output(command.arg(format!("etcd://{}/sizing", etcd.addresses.join(","))))?;
+    Ok(etcd.metric("etcd_mvcc_db_total_size_in_use_in_bytes")? / MIB)
+}
+
+fn disk_mib(path: &Path) -> Outcome<f64> {
+    let printed = output(Command::new("du").arg("-sk").arg(path))?;
+    let kib = printed
+        .split_whitespace()
+        .next()
+        .and_then(|kib| kib.parse::<f64>().ok());
+    Ok(kib.ok_or_else(|| format!("du printed {printed:?}"))? / 1024.0)
+}
