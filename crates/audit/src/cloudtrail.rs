@@ -14,11 +14,15 @@ mod escape;
 mod filter;
 mod identity;
 mod lookup;
+mod mentions;
 
 pub use data::{DataDetails, S3_OBJECT, foreign_bucket_details, trail_id};
 pub use escape::without_controls;
-pub use filter::{Filter, InvalidFilter, OutcomeFilter};
+pub use filter::{Filter, InvalidFilter, OutcomeFilter, is_form_of, is_label};
 pub use lookup::Named;
+
+pub use crate::name::session_name;
+pub use crate::synonyms::Synonyms;
 
 /// The errorCode of every refusal for want of permission, whatever the service calls it (CloudTrail User Guide,
 /// errorCode).

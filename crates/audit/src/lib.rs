@@ -6,9 +6,11 @@ pub mod digest;
 pub mod exported;
 pub mod gzip;
 pub mod log;
+mod name;
 pub mod objects;
 pub mod record;
 pub mod retention;
+mod synonyms;
 
 pub use log::{
     Begins, Chain, Checkpoint, CheckpointKeyId, Fault, Frame, Header, LogError, LogReader, Note,

@@ -29,7 +29,6 @@ pub use interner::{
 pub use reader::{Frame, LogError, LogReader, Mark};
 pub use rollover::{Rollover, SegmentLimits};
 pub use statement::{Statement, holds_statement};
-pub(crate) use summary::without_secret_suffix;
 pub use summary::{SUMMARY_BYTES_MAX, Summary};
 pub use verify::{Begins, Item, LAG_RECORDS_MAX, NOTES_MAX, Note, Report, Stop, Verifier};
 

@@ -3,14 +3,24 @@
 use std::fmt;
 
 use minicbor::{Decode, Encode};
+use strongroom_base::id::uuid_bytes;
 
-use super::body::resource_type;
-use super::{ACCESS_DENIED, EVENTS_OF_S3, Event, account_of, last_part};
-use crate::log::{Summary, without_secret_suffix};
+use super::{ACCESS_DENIED, EVENTS_OF_S3, Event};
+use crate::log::Summary;
+use crate::name::{Name, session_name};
 use crate::record::Outcome;
+use crate::synonyms::{Link, Synonyms};
 
 /// The exceptions of denied calls.
 const DENIALS: [&str; 2] = [ACCESS_DENIED, "AccessDeniedException"];
+
+/// The beginnings of the operations with which the console fills its pages.
+const PAGE_READS: [&str; 10] = [
+    "Decode", "Describe", "Explain", "Get", "Head", "List", "Lookup", "Search", "Simulate",
+    "Validate",
+];
+/// The endings of those among them that return secrets.
+const SECRET_READS: [&str; 4] = ["Credentials", "ParametersForImport", "SecretValue", "Token"];
 
 /// Selects the events that satisfy all its members. The default selects every event.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
@@ -21,12 +31,24 @@ pub struct Filter {
     /// The name or ARN of a user, role or session, or the ID of an access key or account.
     #[n(1)]
     pub principal: Option<String>,
-    /// The name, ID or ARN of a resource. An alias selects the calls that named it.
+    /// The name, ID or ARN of a resource.
     #[n(2)]
     pub resource: Option<String>,
     /// The operation is one of these, in any letter case, unless there are none.
     #[n(3)]
     pub operations: Vec<String>,
+    /// Further names that match in place of `principal` and `resource`.
+    #[cbor(n(4), default)]
+    pub synonyms: Synonyms,
+    /// A request ID or event ID.
+    #[n(5)]
+    pub request: Option<String>,
+    /// Whether to omit the calls with which a browser filled a page, unless they were denied.
+    #[cbor(n(6), default)]
+    pub excludes_console_reads: bool,
+    /// Whether it selects the events that reveal further synonyms instead.
+    #[cbor(n(7), default)]
+    pub is_resolving: bool,
 }
 
 /// A class of outcomes.
@@ -60,8 +82,10 @@ impl Filter {
     /// [`InvalidFilter`] for a member that would silently match nothing.
     pub fn check(&self) -> Result<(), InvalidFilter> {
         let is_name = |name: &String| {
-            let is_partial_arn = name.starts_with("arn:") && resource_part(name).is_none();
-            !name.is_empty() && name.trim() == name && !name.contains('*') && !is_partial_arn
+            let is_partial_arn = name.starts_with("arn:") && Name::of_arn(name).is_none();
+            // The names of wildcard certificates are exact.
+            let is_pattern = name.replacen("*.", "", 1).contains('*');
+            !name.is_empty() && name.trim() == name && !is_pattern && !is_partial_arn
         };
         if !self.principal.iter().chain(&self.resource).all(is_name) {
             return Err(InvalidFilter::Name);
@@ -75,21 +99,89 @@ impl Filter {
         }
     }
 
+    /// Returns whether the log must be searched for synonyms.
+    pub fn needs_synonyms(&self) -> bool {
+        self.principal.is_some() || self.resource.as_deref().is_some_and(is_label)
+    }
+
+    /// Adds the spellings in which the log has an email address and the reference of an HSM key.
+    pub fn add_spellings(&mut self) {
+        let person = self
+            .principal
+            .iter()
+            .filter(|name| !name.contains(['/', ':']));
+        let sessions =
+            person.filter_map(|name| Some(session_name(name)).filter(|session| session != name));
+        let handles = self
+            .resource
+            .iter()
+            .filter_map(|name| u64::from_str_radix(name.strip_prefix("0x")?, 16).ok());
+        self.synonyms.add(Synonyms {
+            principals: sessions.collect(),
+            resources: handles.map(|handle| handle.to_string()).collect(),
+            is_truncated: false,
+        });
+    }
+
+    /// Returns the synonyms that `event` reveals and this filter lacks.
+    pub fn synonyms_in(&self, event: &Event<'_>) -> Synonyms {
+        let Some(link) = self
+            .needs_synonyms()
+            .then(|| Link::of(event.record))
+            .flatten()
+        else {
+            return Synonyms::default();
+        };
+        let revealed = |is_wanted: fn(&Self, Name<'_>) -> bool| -> Vec<String> {
+            let is_known = |name: &String| is_wanted(self, Name::of(name));
+            let is_linked = link.labels.iter().any(is_known);
+            link.targets
+                .iter()
+                .filter(|name| is_linked && !is_known(name))
+                .cloned()
+                .collect()
+        };
+        let mut synonyms = Synonyms::default();
+        if matches!(
+            event.record.operation.as_str(),
+            "AssumeRoleWithWebIdentity" | "UpdateUser"
+        ) {
+            synonyms.principals = revealed(Self::is_principal);
+        }
+        if event.record.service != "sts" {
+            synonyms.resources = revealed(Self::is_resource);
+        }
+        synonyms
+    }
+
     /// Returns whether it selects `event`.
     pub fn matches(&self, event: &Event<'_>) -> bool {
+        if self.is_resolving {
+            return !self.synonyms_in(event).is_empty();
+        }
         let is_operation = |name: &String| {
             name.eq_ignore_ascii_case(&event.record.operation)
                 || name.eq_ignore_ascii_case(event.name())
         };
-        let (principal, resource) = (self.principal.as_deref(), self.resource.as_deref());
+        let is_request = |id: &String| {
+            id.eq_ignore_ascii_case(&event.record.request_id) || id.eq_ignore_ascii_case(&event.id)
+        };
         self.outcome.is_none_or(|wanted| event.has_outcome(wanted))
             && (self.operations.is_empty() || self.operations.iter().any(is_operation))
-            && principal.is_none_or(|wanted| event.has_principal(wanted))
-            && resource.is_none_or(|wanted| event.has_resource(wanted))
+            && self.request.as_ref().is_none_or(is_request)
+            && !(self.excludes_console_reads && event.is_console_read())
+            && (self.principal.is_none() || event.has_principal(&|name| self.is_principal(name)))
+            && (self.resource.is_none() || event.has_resource(&|name| self.is_resource(name)))
     }
 
     /// Returns false only if it selects no event of the summarized records.
     pub fn may_match(&self, summary: &Summary) -> bool {
+        if self.is_resolving {
+            return self
+                .principals()
+                .chain(self.resources())
+                .any(|name| summary.may_link(name));
+        }
         let has_outcome = |wanted| match wanted {
             OutcomeFilter::Success => summary.may_have_success(),
             OutcomeFilter::Failed => summary.may_have_failure(),
@@ -101,11 +193,41 @@ impl Filter {
             };
             summary.may_name(name) || EVENTS_OF_S3.iter().any(is_renamed)
         };
-        let mut names = self.principal.iter().chain(&self.resource);
+        let has_name = |name: &String| summary.may_name(name);
         self.outcome.is_none_or(has_outcome)
             && (self.operations.is_empty() || self.operations.iter().any(has_operation))
-            && names.all(|name| summary.may_name(name))
+            && (self.principal.is_none() || self.principals().any(has_name))
+            && (self.resource.is_none() || self.resources().any(has_name))
     }
+
+    fn principals(&self) -> impl Iterator<Item = &String> {
+        self.principal.iter().chain(&self.synonyms.principals)
+    }
+
+    fn resources(&self) -> impl Iterator<Item = &String> {
+        self.resource.iter().chain(&self.synonyms.resources)
+    }
+
+    fn is_principal(&self, name: Name<'_>) -> bool {
+        self.principals().any(|wanted| name.matches(wanted))
+    }
+
+    fn is_resource(&self, name: Name<'_>) -> bool {
+        self.resources().any(|wanted| name.matches(wanted))
+    }
+}
+
+/// Returns whether the events of the resource with this name may identify it otherwise.
+pub fn is_label(name: &str) -> bool {
+    match Name::of(name).kind {
+        "" => uuid_bytes(name).is_err(),
+        kind => matches!(kind, "alias" | "group" | "user"),
+    }
+}
+
+/// Returns whether a search for `wanted` means `name`.
+pub fn is_form_of(wanted: &str, name: &str) -> bool {
+    Name::of(name).matches(wanted)
 }
 
 impl Event<'_> {
@@ -119,56 +241,13 @@ impl Event<'_> {
         }
     }
 
-    /// The owner of a resource can search only for the caller's account.
-    fn has_principal(&self, wanted: &str) -> bool {
-        let is_caller = self.identity().is_some_and(|identity| {
-            let role = identity.session.as_ref().and_then(|it| it.role.as_deref());
-            let names = [
-                Some(identity.arn.as_str()),
-                Some(identity.principal_id.as_str()),
-                self.access_key_id(),
-                self.username(),
-                role,
-                role.and_then(last_part),
-            ];
-            names.contains(&Some(wanted))
-        });
-        is_caller || self.record.account.as_str() == wanted
+    fn is_console_read(&self) -> bool {
+        let operation = &self.record.operation;
+        self.record.user_agent.starts_with("Mozilla/")
+            && PAGE_READS.iter().any(|verb| operation.starts_with(verb))
+            && !SECRET_READS.iter().any(|noun| operation.ends_with(noun))
+            && !self.has_outcome(OutcomeFilter::Denied)
     }
-
-    fn has_resource(&self, wanted: &str) -> bool {
-        let mut resolved = self.resources();
-        if resolved.any(|(_, resource)| is_name_of(wanted, &resource.arn)) {
-            return true;
-        }
-        // A name that is no ARN refers to the caller's account and the Region of the call.
-        let region = wanted.split(':').nth(3).unwrap_or_default();
-        let is_local = (region.is_empty() || region == self.record.region.as_str())
-            && account_of(wanted).is_none_or(|account| account == self.record.account);
-        let is_wanted = |(kind, typed): (&str, &str)| {
-            let is_of_kind = || resource_type(wanted).is_none_or(|it| it == kind);
-            is_name_of(wanted, typed) || is_local && is_name_of(typed, wanted) && is_of_kind()
-        };
-        self.requested_names().any(is_wanted) && self.told_parameters().is_some()
-    }
-}
-
-/// Returns whether `name` is `arn` or one of its short forms.
-fn is_name_of(name: &str, arn: &str) -> bool {
-    if name == arn {
-        return true;
-    }
-    if let Some(partial) = without_secret_suffix(arn) {
-        let secret = resource_part(partial).and_then(|part| part.strip_prefix("secret:"));
-        return name == partial || secret == Some(name);
-    }
-    let prefix = resource_part(arn).and_then(|part| part.strip_suffix(name));
-    prefix.is_some_and(|prefix| prefix.is_empty() || prefix.ends_with(['/', ':']))
-}
-
-/// Returns what follows the account in an ARN.
-fn resource_part(arn: &str) -> Option<&str> {
-    arn.strip_prefix("arn:")?.splitn(5, ':').nth(4)
 }
 
 impl fmt::Display for InvalidFilter {

@@ -73,15 +73,6 @@ impl Event<'_> {
         named
     }
 
-    /// Returns the type and the name of each resource in the parameters, even if the event omits them.
-    pub(super) fn requested_names(&self) -> impl Iterator<Item = (&'static str, &str)> {
-        let record = self.record;
-        let of_service = NAMING.iter().filter(move |(of, ..)| *of == record.service);
-        of_service.filter_map(move |(_, name, kind)| {
-            Some((*kind, record.parameters.as_ref()?.get(name)?.as_text()?))
-        })
-    }
-
     fn typed(&self) -> impl Iterator<Item = Named> {
         let service = self.record.service.as_str();
         let parameters = self.told_parameters();

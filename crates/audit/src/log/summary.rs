@@ -2,7 +2,6 @@
 //! hashes of the names in them. It may claim too much, but never too little.
 
 use std::collections::BTreeSet;
-use std::iter::once;
 
 use strongroom_base::UnixMillis;
 use strongroom_base::hex;
@@ -12,11 +11,13 @@ use strongroom_crypto::digest::sha256;
 use super::dictionary::Dictionary;
 use super::{CHECK_BYTES, LENGTH_BYTES, PayloadKind, payload_length};
 use crate::Record;
+use crate::name::{hashes, is_unsearched};
 use crate::record::items::{self, Item};
-use crate::record::{is_failure, split, word};
+use crate::record::{DEPTH_MAX, is_failure, split, word};
+use crate::synonyms::{LINKING_OPERATIONS, Link};
 
 /// The first byte of a stored summary. Another layout or hash takes another byte.
-const FORMAT: u8 = 1;
+const FORMAT: u8 = 2;
 /// A summary with more names claims to have all.
 const NAMES_MAX: usize = 1 << 16;
 /// The size of the largest stored summary.
@@ -62,7 +63,7 @@ impl Summary {
             match PayloadKind::of(payload) {
                 Some(PayloadKind::Dictionary) => dictionary.take(payload).unwrap_or_default(),
                 Some(PayloadKind::Record) => {
-                    summary.add_with(payload, |summary, item| match item {
+                    summary.add_with(payload, &dictionary, |summary, item| match item {
                         Item::Word(number) if is_repeated(&mut words, number) => {}
                         Item::Entry(number) if is_repeated(&mut entries, number) => {}
                         Item::Entry(number) => {
@@ -80,7 +81,7 @@ impl Summary {
 
     /// Adds a record, as a [`LogReader`](super::LogReader) returns it.
     pub fn add(&mut self, payload: &[u8]) {
-        self.add_with(payload, Self::add_item);
+        self.add_with(payload, &Dictionary::default(), Self::add_item);
     }
 
     /// Returns whether a record may be from this time range, which includes both ends.
@@ -99,6 +100,11 @@ impl Summary {
     /// Returns whether a record may contain `name`, or a longer or shorter form of it.
     pub(crate) fn may_name(&self, name: &str) -> bool {
         self.flags & ALL_NAMES != 0 || hashes(name).any(|hash| self.names.contains(&hash))
+    }
+
+    /// Returns whether a record of the [`LINKING_OPERATIONS`] may have `name` among its labels.
+    pub(crate) fn may_link(&self, name: &str) -> bool {
+        self.flags & ALL_NAMES != 0 || label_hashes(name).any(|hash| self.names.contains(&hash))
     }
 
     /// Returns `format ‖ flags ‖ oldest i64 ‖ newest i64 ‖ hashes u32 ‖ SHA-256(version ‖ all that)`,
@@ -131,8 +137,13 @@ impl Summary {
         })
     }
 
-    fn add_with<'p>(&mut self, payload: &'p [u8], note: impl FnMut(&mut Self, Item<'p>)) {
-        if self.walk(payload, note).is_none() {
+    fn add_with<'p>(
+        &mut self,
+        payload: &'p [u8],
+        dictionary: &Dictionary,
+        note: impl FnMut(&mut Self, Item<'p>),
+    ) {
+        if self.walk(payload, dictionary, note).is_none() {
             // A record of an earlier format.
             self.flags = SUCCESS | FAILURE | ALL_NAMES;
             if let Some(UnixMillis(time)) = Record::time_in(payload) {
@@ -141,10 +152,11 @@ impl Summary {
         }
     }
 
-    /// Passes on the fixed fields of a record, and the parameters that are not nested.
+    /// Passes on the fields and values of a record, and adds its labels.
     fn walk<'p>(
         &mut self,
         payload: &'p [u8],
+        dictionary: &Dictionary,
         mut note: impl FnMut(&mut Self, Item<'p>),
     ) -> Option<()> {
         let (ids, mut rest) = split(payload)?;
@@ -155,24 +167,20 @@ impl Summary {
             return None;
         };
         self.add_time(time);
-        let members = loop {
-            if rest.is_empty() {
-                return Some(());
+        let (service, operation) = (items::take(&mut rest)?, items::take(&mut rest)?);
+        note(self, service);
+        note(self, operation);
+        while !rest.is_empty() {
+            visit(&mut rest, dictionary, DEPTH_MAX, &mut |item| {
+                note(self, item)
+            })?;
+        }
+        if LINKING_OPERATIONS.contains(&text_of(operation, dictionary)?) {
+            let expanded = dictionary.expand(payload);
+            let record = Record::decode(expanded.as_deref().unwrap_or(payload)).ok()?;
+            for label in Link::of(&record).iter().flat_map(|link| &link.labels) {
+                self.add_hashes(label_hashes(label));
             }
-            match items::take(&mut rest)? {
-                Item::Object(members) => break members,
-                item => note(self, item),
-            }
-        };
-        let mut nested = 0_u64;
-        for _ in 0..members {
-            while nested > 0 {
-                nested = (nested - 1).checked_add(children(items::take(&mut rest)?))?;
-            }
-            let _name = items::take(&mut rest)?;
-            let value = items::take(&mut rest)?;
-            nested = children(value);
-            note(self, value);
         }
         Some(())
     }
@@ -202,8 +210,12 @@ impl Summary {
     }
 
     fn add_name(&mut self, name: &str) {
+        self.add_hashes(hashes(name));
+    }
+
+    fn add_hashes(&mut self, hashes: impl Iterator<Item = u32>) {
         if self.flags & ALL_NAMES == 0 {
-            self.names.extend(hashes(name));
+            self.names.extend(hashes);
         }
         if self.names.len() > NAMES_MAX {
             self.flags |= ALL_NAMES;
@@ -212,13 +224,46 @@ impl Summary {
     }
 }
 
-/// Returns the number of items that directly belong to `item`.
-fn children(item: Item<'_>) -> u64 {
-    match item {
-        Item::List(members) => members,
-        Item::Object(members) => members.saturating_mul(2),
-        _ => 0,
+/// Takes one value from `rest`, and passes on the scalars in it that searches compare.
+fn visit<'p>(
+    rest: &mut &'p [u8],
+    dictionary: &Dictionary,
+    depth: usize,
+    note: &mut dyn FnMut(Item<'p>),
+) -> Option<()> {
+    match items::take(rest)? {
+        Item::List(members) => {
+            (0..members).try_for_each(|_| visit(rest, dictionary, depth.checked_sub(1)?, note))
+        }
+        Item::Object(members) => (0..members).try_for_each(|_| {
+            let depth = depth.checked_sub(1)?;
+            match text_of(items::take(rest)?, dictionary).is_some_and(is_unsearched) {
+                true => visit(rest, dictionary, depth, &mut |_| {}),
+                false => visit(rest, dictionary, depth, note),
+            }
+        }),
+        item => {
+            note(item);
+            Some(())
+        }
     }
+}
+
+fn text_of<'t>(item: Item<'t>, dictionary: &'t Dictionary) -> Option<&'t str> {
+    let item = match item {
+        Item::Entry(number) => items::take(&mut dictionary.get(number)?)?,
+        other => other,
+    };
+    match item {
+        Item::Word(number) => word(number),
+        Item::Text(text) => std::str::from_utf8(text).ok(),
+        _ => None,
+    }
+}
+
+/// Inverted, so that the many calls that only use a name do not look like its links.
+fn label_hashes(label: &str) -> impl Iterator<Item = u32> {
+    hashes(label).map(|hash| !hash)
 }
 
 fn take_frame<'s>(rest: &mut &'s [u8]) -> Option<&'s [u8]> {
@@ -226,24 +271,6 @@ fn take_frame<'s>(rest: &mut &'s [u8]) -> Option<&'s [u8]> {
     let (payload, after) = body.split_at_checked(payload_length(head)?)?;
     *rest = after.get(CHECK_BYTES..)?;
     Some(payload)
-}
-
-/// Hashes the last part of a name, which an ARN shares with its short forms, ignoring letter case.
-fn hashes(name: &str) -> impl Iterator<Item = u32> {
-    once(name).chain(without_secret_suffix(name)).map(|name| {
-        let last = name.bytes().rev();
-        let last = last.take_while(|byte| !matches!(byte, b'/' | b':'));
-        // FNV-1a. A collision only costs a search time.
-        last.fold(0x811c_9dc5_u32, |hash, byte| {
-            (hash ^ u32::from(byte.to_ascii_lowercase())).wrapping_mul(0x0100_0193)
-        })
-    })
-}
-
-/// Returns the ARN of a secret without the hyphen and six random characters at its end.
-pub(crate) fn without_secret_suffix(arn: &str) -> Option<&str> {
-    let (partial, suffix) = arn.split_at_checked(arn.len().checked_sub(7)?)?;
-    (suffix.starts_with('-') && partial.contains(":secret:")).then_some(partial)
 }
 
 #[cfg(test)]
@@ -259,7 +286,7 @@ mod tests {
         let bytes = summary.to_bytes(b"one");
         assert_eq!(
             hex::encode(&bytes[..bytes.len() - 32]),
-            "010000000000000000010000000000000002e40c292c"
+            "020000000000000000010000000000000002e40c292c"
         );
         assert_eq!(Summary::from_bytes(&bytes, b"one"), Some(summary));
         assert_eq!(Summary::from_bytes(&bytes, b"two"), None);

@@ -1,5 +1,5 @@
 //! `strongroom audit`: reads the audit log, offline, without the store and without secrets. Only
-//! `prune` and `accept-gaps` need the server.
+//! `prune` and `accept-gaps` need the server, and `list` can use its API.
 
 mod accept_gaps;
 mod checkpoint;
@@ -7,8 +7,11 @@ pub(super) mod copies;
 mod exported;
 pub(super) mod keys;
 mod list;
+mod local_search;
 mod prune;
+pub(super) mod row;
 pub(super) mod segments;
+pub(super) mod source;
 mod verify;
 
 use std::process::ExitCode;
@@ -37,16 +40,10 @@ pub(crate) struct Arguments {
 enum Action {
     /// Print the audit records, one per line
     ///
-    /// A record must match all filters. The whole log is read, so damage is reported with any filter.
-    List {
-        #[command(flatten)]
-        server: Server,
-        /// Print CloudTrail events as JSON, one per line; a cross-account call can have two events
-        #[arg(long)]
-        json: bool,
-        #[command(flatten)]
-        filters: list::Filters,
-    },
+    /// A record must match all filters. On the server, the command reads the whole log, oldest record
+    /// first. Elsewhere, or with --endpoint-url, it searches the last 90 days of your account in one
+    /// Region, newest first, which needs cloudtrail:LookupEvents.
+    List(Box<list::Arguments>),
     /// Verify the hash chain and signatures of the log
     ///
     /// The exit status is 0 if the log is intact, 1 if it has a fault or a gap, and 2 if it is
@@ -78,11 +75,7 @@ enum Action {
 
 pub(crate) fn run(arguments: &Arguments) -> ExitCode {
     let result = match &arguments.action {
-        Action::List {
-            server,
-            json,
-            filters,
-        } => list::run(server, (*json).into(), filters),
+        Action::List(arguments) => list::run(arguments),
         Action::Checkpoint { server } => checkpoint::run(server),
         Action::Key { server } => keys::run(server),
         Action::AcceptGaps { server } => accept_gaps::run(server),

@@ -2,6 +2,7 @@
 
 mod audit_record;
 mod past_call;
+mod remote;
 
 use std::fmt::Write;
 
@@ -9,17 +10,19 @@ use strongroom_base::input;
 use strongroom_server::operators::admin::{Answer, Question};
 use strongroom_server::services::explain::{ExplainQuestion, Explanation, MatchedStatement};
 
+use super::audit::source::Source;
 use crate::input::identifier;
-use crate::operator::{Server, unexpected};
+use crate::operator::unexpected;
 use crate::{Failed, output};
 
 #[derive(clap::Args)]
+#[command(mut_arg("region", |region| region.help("The Region of the request [default: us-east-1 on the server, else AWS_REGION]")))]
 pub(crate) struct Arguments {
     #[command(flatten)]
-    server: Server,
+    source: Source,
     /// Explain why the call with this request ID or event ID was denied, from the audit log
     #[arg(long, value_name = "ID", value_parser = identifier)]
-    #[arg(conflicts_with_all = ["principal", "action", "resource", "region", "context"])]
+    #[arg(conflicts_with_all = ["principal", "action", "resource", "context"])]
     request: Option<String>,
     /// The caller: the ARN of a root, user, role or role session, an account ID, or a service such
     /// as s3.amazonaws.com
@@ -31,9 +34,6 @@ pub(crate) struct Arguments {
     /// The resource: a key ID, ARN or alias, or the ARN of another resource
     #[arg(long, value_name = "KEY", value_parser = identifier)]
     resource: Option<String>,
-    /// The Region of the request
-    #[arg(long, default_value = "us-east-1")]
-    region: String,
     /// A condition key of the request, such as kms:EncryptionContext:bucket=logs; may be repeated
     #[arg(long, value_name = "KEY=VALUE", value_parser = pair)]
     context: Vec<(String, String)>,
@@ -56,23 +56,36 @@ fn pair(text: &str) -> Result<(String, String), String> {
 }
 
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
+    let Source { server, api } = &arguments.source;
+    let customer = arguments.source.remote(arguments.resource.as_deref())?;
     if let Some(id) = &arguments.request {
-        let call = past_call::explain(&arguments.server, id)?;
+        let call = match customer {
+            Some(mut customer) => remote::past_call(&mut customer, id)?,
+            None if api.region_option().is_some() => return Err(
+                "--region cannot be used with --request on the server, which searches all Regions"
+                    .into(),
+            ),
+            None => past_call::explain(server, id)?,
+        };
         let text = match arguments.json {
             true => serde_json::to_string_pretty(&call)? + "\n",
             false => call.to_text()?,
         };
         return Ok(output::print(&text)?);
     }
-    let question = Question::Explain(ExplainQuestion {
+    let question = ExplainQuestion {
         principal: arguments.principal.clone().ok_or("pass --principal")?,
         action: arguments.action.clone().ok_or("pass --action")?,
         resource: arguments.resource.clone(),
-        region: input::trim(&arguments.region).to_ascii_lowercase(),
+        region: input::trim(api.region_option().unwrap_or("us-east-1")).to_ascii_lowercase(),
         context: arguments.context.clone(),
-    });
-    let Answer::Explanation(explanation) = arguments.server.ask(&question)? else {
-        return Err(unexpected());
+    };
+    let explanation = match customer {
+        Some(mut customer) => remote::access(&mut customer, &question)?,
+        None => match server.ask(&Question::Explain(question))? {
+            Answer::Explanation(explanation) => *explanation,
+            _ => return Err(unexpected()),
+        },
     };
     let text = match arguments.json {
         true => serde_json::to_string_pretty(&explanation)? + "\n",
@@ -134,6 +147,12 @@ fn tell_statement(out: &mut String, statement: &MatchedStatement) -> std::fmt::R
         "\n{policy_type}: statement {number}{sid} of {}",
         statement.policy
     )?;
+    if statement.text.is_empty() {
+        writeln!(
+            out,
+            "  (You may not read this statement, or it was too long to record.)"
+        )?;
+    }
     for line in from_margin(&statement.text) {
         writeln!(out, "  {line}")?;
     }

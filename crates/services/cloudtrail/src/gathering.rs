@@ -48,6 +48,10 @@ pub(crate) struct Merged {
     pub(crate) next: Cursors,
     /// Whether damage, a gap or an absent node may hide events.
     pub(crate) is_incomplete: bool,
+    /// Whether a node of version 0.3.0 answered, which ignores synonyms and some filters.
+    pub(crate) has_outdated_node: bool,
+    /// The latest time before which one of the logs was pruned.
+    pub(crate) pruned_before: Option<Millis>,
 }
 
 /// Asks a node for a page of its own log.
@@ -293,6 +297,8 @@ pub(crate) async fn events(
     is_incomplete |= pages.values().any(|page| page.damaged.is_some());
     absent.retain(|key, cursor| cursor.is_some() || missing.contains(key));
     is_incomplete |= !absent.is_empty();
+    let has_outdated_node = pages.values().any(|page| page.pruned_before.is_none());
+    let pruned_before = pages.values().filter_map(|page| page.pruned_before).max();
     let (found, mut next) = merge(pages, limit);
     if !next.0.is_empty() {
         // A node that is restarting may be back for a later page.
@@ -302,6 +308,8 @@ pub(crate) async fn events(
         found,
         next,
         is_incomplete,
+        has_outdated_node,
+        pruned_before,
     })
 }
 
@@ -423,6 +431,7 @@ mod tests {
             resources: Vec::new(),
             json: String::new(),
             decision: None,
+            synonyms: strongroom_audit::cloudtrail::Synonyms::default(),
         };
         let mut found: Vec<_> = (1..)
             .zip(log)
@@ -436,6 +445,7 @@ mod tests {
             found,
             next,
             damaged: None,
+            pruned_before: None,
         }
     }
 

@@ -1,94 +1,268 @@
 //! SearchEvents, of Strongroom's own API: the events of LookupEvents, by several filters at once.
+//!
+//! The first page collects the synonyms of the names in the filter, and markers carry them on. A
+//! forged marker returns only the caller's own events.
 
-use strongroom_audit::cloudtrail::{Filter, OutcomeFilter};
+mod gap;
+
+use std::collections::BTreeSet;
+use std::mem::take;
+
+use strongroom_audit::cloudtrail::{Filter, OutcomeFilter, Synonyms};
 use strongroom_aws::cloudtrail::EventsList;
 use strongroom_aws::error::{KmsException, Refusal};
 use strongroom_aws::strongroom::{
-    EventOutcome, EventPageSize, EventTime, IsIncomplete, SearchEventsRequest, SearchEventsResponse,
+    EventOutcome, EventPageSize, EventTime, IsIncomplete, SearchEventsRequest,
+    SearchEventsResponse, TextList,
 };
 use strongroom_aws::text::cloudtrail as text;
-use strongroom_core::access::authorize::{Authorized, Operation, Target};
+use strongroom_base::UnixMillis;
 use strongroom_core::call::Call;
-use strongroom_core::failure::Failure;
+use strongroom_core::catalog::Task;
+use strongroom_core::failure::{Failure, log_failure};
 use strongroom_core::threads::aside::aside;
 
-use crate::events::{RESULTS_MAX, check_attribute, not_read, query_between, shown};
+use crate::events::{
+    RESULTS_MAX, check_attribute, not_read, oldest_event_time, query_between, shown,
+};
 use crate::gathering::{self, Cursors};
-use crate::history::{Cursor, Lookups, Query};
+use crate::history::{Cursor, Found, Lookups, Query, decode_token, encode_token};
 use crate::recent_changes::log_recent_changes;
+pub use gap::Gap;
 
-/// The operation. A page may be empty and still have a marker.
-pub struct SearchEvents;
+/// The format of the part of a marker that carries the synonyms.
+const SYNONYMS_FORMAT: u8 = 4;
+/// The most pages that one call reads to find synonyms, and their size.
+const RESOLVING_PAGES_MAX: usize = 24;
+const RESOLVING_PAGE_SIZE: usize = 200;
 
-impl Operation for SearchEvents {
-    type Input = SearchEventsRequest;
-    type Output = SearchEventsResponse;
+/// Returns the identifiers of the caller's resources that have a name now.
+pub type CurrentSynonyms =
+    for<'c> fn(&'c Call<'c>, &'c str) -> Task<'c, Result<Vec<String>, Failure>>;
 
-    fn targets(_: &SearchEventsRequest) -> Vec<Target<'_>> {
-        vec![Target::AccountUnnamed]
+/// Rejects filters that cannot match any event.
+pub fn check(input: &SearchEventsRequest) -> Result<(), Refusal> {
+    check_attribute(input.lookup_attribute.as_ref())?;
+    if let (Some(EventTime(start)), Some(EventTime(end))) = (input.start_time, input.end_time)
+        && start > end
+    {
+        return Err(Refusal::new(
+            KmsException::Validation,
+            text::START_AFTER_END,
+        ));
     }
+    filter(input).check().map_err(|error| {
+        Refusal::new(
+            KmsException::Validation,
+            format!("Invalid filter: {error}."),
+        )
+    })
+}
 
-    fn check(input: &SearchEventsRequest) -> Result<(), Refusal> {
-        check_attribute(input.lookup_attribute.as_ref())?;
-        if let (Some(EventTime(start)), Some(EventTime(end))) = (input.start_time, input.end_time)
-            && start > end
-        {
-            return Err(Refusal::new(
-                KmsException::Validation,
-                text::START_AFTER_END,
-            ));
+/// Returns one page for an authorized call. It may be empty and still have a marker.
+pub async fn page(
+    call: &Call<'_>,
+    input: &SearchEventsRequest,
+    current: CurrentSynonyms,
+) -> Result<SearchEventsResponse, Failure> {
+    let lookups = call.kms.extensions.get::<Lookups>();
+    let now = call.kms.env.clock.monotonic();
+    lookups
+        .admit_search(&call.caller.account, now)
+        .map_err(not_read)?;
+    let mut search = Search {
+        call,
+        asked: asked(call, input),
+        filter: filter(input),
+        gaps: BTreeSet::new(),
+        history_start: oldest_event_time(call),
+    };
+    let position = match &input.marker {
+        Some(marker) => Some(search.resume(marker.as_str())?),
+        None => {
+            search.resolve(current).await?;
+            None
         }
-        filter(input).check().map_err(|error| {
-            Refusal::new(
-                KmsException::Validation,
-                format!("Invalid filter: {error}."),
-            )
-        })
+    };
+    let limit = input
+        .limit
+        .and_then(|EventPageSize(count)| usize::try_from(count).ok());
+    let limit = limit.unwrap_or(RESULTS_MAX);
+    let (mut found, mut next) = search.read(search.query(input), position, limit).await?;
+    // A call through an alias also reveals its key, even if that belongs to another account.
+    if position.is_none() && search.learn(&mut found) {
+        (found, next) = search.read(search.query(input), position, limit).await?;
+    }
+    if search.learn(&mut found) {
+        search.gaps.insert(Gap::UnresolvedName);
+    }
+    Ok(search.respond(found, next))
+}
+
+struct Search<'c> {
+    call: &'c Call<'c>,
+    /// Everything that a marker is tied to.
+    asked: Vec<u8>,
+    filter: Filter,
+    gaps: BTreeSet<Gap>,
+    history_start: UnixMillis,
+}
+
+impl Search<'_> {
+    /// Takes the synonyms of a marker, and returns its position.
+    fn resume<'m>(&mut self, marker: &'m str) -> Result<&'m str, Refusal> {
+        let Some((position, synonyms)) = marker.split_once('.') else {
+            return Ok(marker);
+        };
+        let synonyms = decode_token(SYNONYMS_FORMAT, &self.asked, synonyms);
+        self.filter
+            .synonyms
+            .add(synonyms.ok_or_else(invalid_marker)?);
+        Ok(position)
     }
 
-    async fn run(request: Authorized<'_, Self>) -> Result<SearchEventsResponse, Failure> {
-        let (call, input) = (request.call(), request.input());
-        let lookups = call.kms.extensions.get::<Lookups>();
-        let now = request.env().clock.monotonic();
-        lookups
-            .admit_search(&call.caller.account, now)
-            .map_err(not_read)?;
-        let (query, asked) = (query(call, input), asked(call, input));
-        let marker = input.marker.as_ref().map(|marker| marker.as_str());
-        let limit = input
-            .limit
-            .and_then(|EventPageSize(count)| usize::try_from(count).ok());
-        let limit = limit.unwrap_or(RESULTS_MAX);
-        let (found, next, is_incomplete) = if gathering::is_needed(call.kms) {
-            let cursors = match marker {
-                Some(marker) => Cursors::of_token(marker, &asked).ok_or_else(invalid_marker)?,
-                None => Cursors::start(call.kms),
-            };
-            aside().await;
-            let page = gathering::events(call.kms, query, cursors, limit).await;
-            let page = page.map_err(not_read)?;
-            (page.found, page.next.token(&asked), page.is_incomplete)
-        } else {
-            let cursor = match marker {
-                Some(marker) => Some(Cursor::of_token(marker, &asked).ok_or_else(invalid_marker)?),
-                None => None,
-            };
-            if cursor.is_none() {
-                log_recent_changes(call.kms).await;
+    /// Collects synonyms from the store, and from the log regardless of the search's period.
+    async fn resolve(&mut self, current: CurrentSynonyms) -> Result<(), Failure> {
+        if !self.filter.needs_synonyms() {
+            return Ok(());
+        }
+        self.filter.add_spellings();
+        if let Some(name) = self.filter.resource.clone() {
+            match current(self.call, &name).await {
+                Ok(resources) => self.filter.synonyms.add(Synonyms {
+                    resources,
+                    ..Synonyms::default()
+                }),
+                Err(failure) => {
+                    log_failure(&failure, self.call.request_id, self.call.op.name);
+                    self.gaps.insert(Gap::UnresolvedName);
+                }
             }
-            aside().await;
-            let folder = call.kms.audit.folder().to_owned();
-            let page = lookups.read(folder, query, cursor, limit).await;
-            let page = page.map_err(not_read)?;
+        }
+        let (mut position, mut renamings) = (None::<String>, 0);
+        for _ in 0..RESOLVING_PAGES_MAX {
+            let query = Query {
+                filter: Some(Filter {
+                    is_resolving: true,
+                    ..self.filter.clone()
+                }),
+                start: UnixMillis(0),
+                ..query_between(self.call, None, None, None)
+            };
+            let (mut found, next) = self
+                .read(query, position.as_deref(), RESOLVING_PAGE_SIZE)
+                .await?;
+            self.learn(&mut found);
+            let synonyms = &self.filter.synonyms;
+            if synonyms.is_truncated || self.gaps.contains(&Gap::OutdatedNode) {
+                return Ok(());
+            }
+            position = next;
+            if position.is_none() {
+                if synonyms.renamings() == renamings {
+                    return Ok(());
+                }
+                renamings = synonyms.renamings();
+            }
+        }
+        self.gaps.insert(Gap::UnresolvedName);
+        Ok(())
+    }
+
+    /// Adds the synonyms that these events reveal, and returns whether there were any.
+    fn learn(&mut self, events: &mut [Found]) -> bool {
+        let known = self.filter.synonyms.names().count();
+        for event in events {
+            self.filter.synonyms.add(take(&mut event.synonyms));
+        }
+        self.filter.synonyms.names().count() > known
+    }
+
+    fn query(&self, input: &SearchEventsRequest) -> Query {
+        let start = input.start_time.map(|EventTime(time)| time);
+        let end = input.end_time.map(|EventTime(time)| time);
+        Query {
+            filter: Some(self.filter.clone()),
+            ..query_between(self.call, input.lookup_attribute.as_ref(), start, end)
+        }
+    }
+
+    /// Returns the events from `position` on, and the next position.
+    async fn read(
+        &mut self,
+        query: Query,
+        position: Option<&str>,
+        limit: usize,
+    ) -> Result<(Vec<Found>, Option<String>), Failure> {
+        let (kms, asked, filter) = (self.call.kms, &self.asked, &self.filter);
+        aside().await;
+        let (found, next, has_gap, pruned_before) = if gathering::is_needed(kms) {
+            let cursors = match position {
+                Some(token) => Cursors::of_token(token, asked).ok_or_else(invalid_marker)?,
+                None => Cursors::start(kms),
+            };
+            let page = gathering::events(kms, query, cursors, limit)
+                .await
+                .map_err(not_read)?;
+            let has_names =
+                filter.principal.is_some() || filter.resource.is_some() || filter.request.is_some();
+            if page.has_outdated_node && has_names {
+                self.gaps.insert(Gap::OutdatedNode);
+            }
+            (
+                page.found,
+                page.next.token(asked),
+                page.is_incomplete,
+                page.pruned_before,
+            )
+        } else {
+            let cursor = position
+                .map(|token| Cursor::of_token(token, asked).ok_or_else(invalid_marker))
+                .transpose()?;
+            if cursor.is_none() {
+                log_recent_changes(kms).await;
+            }
+            let (lookups, folder) = (
+                kms.extensions.get::<Lookups>(),
+                kms.audit.folder().to_owned(),
+            );
+            let page = lookups
+                .read(folder, query, cursor, limit)
+                .await
+                .map_err(not_read)?;
             let found = page.found.into_iter().map(|(found, _)| found).collect();
-            let next = page.next.and_then(|next| next.token(&asked));
-            (found, next, page.damaged.is_some())
+            let next = page.next.and_then(|next| next.token(asked));
+            (found, next, page.damaged.is_some(), page.pruned_before)
         };
-        Ok(SearchEventsResponse {
+        self.gaps.extend(has_gap.then_some(Gap::MissingRecords));
+        if let Some(time) = pruned_before {
+            self.history_start = self.history_start.max(time.into());
+        }
+        Ok((found, next))
+    }
+
+    fn respond(mut self, found: Vec<Found>, position: Option<String>) -> SearchEventsResponse {
+        let synonyms = &self.filter.synonyms;
+        self.gaps
+            .extend(synonyms.is_truncated.then_some(Gap::TooManySynonyms));
+        let carried =
+            encode_token(SYNONYMS_FORMAT, &self.asked, synonyms).filter(|_| !synonyms.is_empty());
+        let marker = position.map(|position| match carried {
+            Some(carried) => format!("{position}.{carried}"),
+            None => position,
+        });
+        let reasons = TextList(self.gaps.iter().map(|gap| gap.message().into()).collect());
+        let is_incomplete = !self.gaps.is_empty();
+        SearchEventsResponse {
             events: EventsList(found.into_iter().map(shown).collect()),
-            next_marker: next.map(Into::into),
+            next_marker: marker.map(Into::into),
             is_incomplete: is_incomplete.then_some(IsIncomplete(true)),
-        })
+            incomplete_reasons: is_incomplete.then_some(reasons),
+            synonyms: Some(TextList(
+                synonyms.names().map(|name| name.as_str().into()).collect(),
+            )),
+            history_start: Some(EventTime(self.history_start)),
+        }
     }
 }
 
@@ -103,15 +277,11 @@ fn filter(input: &SearchEventsRequest) -> Filter {
         principal: input.principal.as_ref().map(|it| it.as_str().to_owned()),
         resource: input.resource.as_ref().map(|it| it.as_str().to_owned()),
         operations: operations.map(|it| it.as_str().to_owned()).collect(),
-    }
-}
-
-fn query(call: &Call<'_>, input: &SearchEventsRequest) -> Query {
-    let start = input.start_time.map(|EventTime(time)| time);
-    let end = input.end_time.map(|EventTime(time)| time);
-    Query {
-        filter: Some(filter(input)),
-        ..query_between(call, input.lookup_attribute.as_ref(), start, end)
+        request: input.request_id.as_ref().map(|id| id.as_str().to_owned()),
+        excludes_console_reads: input
+            .exclude_console_reads
+            .is_some_and(|excludes| excludes.0),
+        ..Filter::default()
     }
 }
 

@@ -160,7 +160,7 @@ fn verify_copy(data: &Path, log: &Log, keys: &Keys, kept: &[Checkpoint]) -> Resu
     Ok(lines)
 }
 
-fn extent(listed: &[(u64, PathBuf)]) -> Result<Option<Extent>, Failed> {
+pub(super) fn extent(listed: &[(u64, PathBuf)]) -> Result<Option<Extent>, Failed> {
     let Some((last, path)) = listed.last() else {
         return Ok(None);
     };

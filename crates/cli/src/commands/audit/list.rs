@@ -1,31 +1,47 @@
-//! `strongroom audit list`: the records of the audit log, one a line, oldest segment first; as text or as CloudTrail's
-//! events.
+//! `strongroom audit list`: prints or exports the records that match, from the log or the API.
 
-use std::collections::HashSet;
 use std::io::{BufWriter, Write};
+use std::ops::RangeInclusive;
 
-use strongroom_audit::cloudtrail::{Filter, OutcomeFilter};
-use strongroom_audit::{Record, cloudtrail};
-use strongroom_aws::time::typed;
-use strongroom_base::UnixMillis;
+use strongroom_audit::cloudtrail::{Event, Filter, OutcomeFilter, without_controls};
+use strongroom_aws::shape;
+use strongroom_aws::strongroom::{
+    EventOutcome, EventPageSize, EventTime, OperationList, SearchEventsRequest,
+};
+use strongroom_aws::time::{iso8601, typed};
+use strongroom_base::{Env, UnixMillis, csv, input};
 
-use super::{copies, segments};
-use crate::Failed;
-use crate::operator::Server;
-use crate::output::Standard;
+use super::local_search::{self, OtherNodes};
+use super::row;
+use super::source::{Coverage, Pages, Source};
+use crate::customer::Customer;
+use crate::progress::Meter;
+use crate::table::printable;
+use crate::{Failed, export, output};
 
-/// The most event ids that are remembered: what stands twice stands close together.
-const SEEN_MAX: usize = 1 << 20;
+/// The largest page of SearchEvents.
+const PAGE_SIZE: i32 = 500;
 
 #[derive(clap::Args)]
-pub(super) struct Filters {
+#[command(mut_arg("region", |region| region.help("Only this Region [default: all on the server, else AWS_REGION]")))]
+pub(super) struct Arguments {
+    #[command(flatten)]
+    source: Source,
+    /// Print CloudTrail events as JSON, one per line; a cross-account call can have two events
+    #[arg(long)]
+    json: bool,
+    /// The output format; `json` is the same as --json
+    #[arg(long, value_enum, default_value = "text", conflicts_with = "json")]
+    format: Format,
+    #[command(flatten)]
+    destination: export::Destination,
     /// Only calls that ended this way; `failed` includes denied calls
     #[arg(long, value_enum)]
     outcome: Option<Outcome>,
-    /// Only calls by this user, role or session (name or ARN), access key or account
+    /// Only calls by this user, role or session (name or ARN), email address, access key or account
     #[arg(long, value_name = "NAME")]
     principal: Option<String>,
-    /// Only calls on this key or other resource (name, ID or ARN), or through this alias
+    /// Only calls on this key or other resource (name, alias, ID or ARN)
     #[arg(long, visible_alias = "resource", value_name = "NAME")]
     key: Option<String>,
     /// Only this operation, such as Decrypt; repeat it for several
@@ -40,7 +56,7 @@ pub(super) struct Filters {
     /// Only this node's own log, without those of former nodes
     #[arg(long)]
     own: bool,
-    /// Also this node's copies of the logs of the other current nodes
+    /// Also this node's copies of the logs of the other current nodes, as with --principal and --key
     #[arg(long, conflicts_with = "own")]
     all_nodes: bool,
 }
@@ -52,7 +68,42 @@ enum Outcome {
     Failed,
 }
 
-impl Filters {
+#[derive(Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+enum Format {
+    Text,
+    Json,
+    Csv,
+}
+
+pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
+    arguments
+        .filter()
+        .check()
+        .map_err(|error| error.to_string())?;
+    if arguments.period().is_empty() {
+        return Err("--from is later than --to; swap them".into());
+    }
+    let mut remote = arguments.source.remote(arguments.key.as_deref())?;
+    if remote.is_some() && arguments.own {
+        return Err("the API searches all nodes; remove --own, or run this on the node".into());
+    }
+    let mut file = arguments.destination.open()?;
+    let mut out = BufWriter::new(&mut file);
+    if arguments.format == Format::Csv {
+        out.write_all(csv::row(row::HEADER).as_bytes())?;
+    }
+    let coverage = match &mut remote {
+        Some(customer) => arguments.search_api(customer, &mut out)?,
+        None => arguments.search_folder(&mut out)?,
+    };
+    out.flush()?;
+    drop(out);
+    arguments.report(coverage, remote.as_ref())?;
+    file.finish()?;
+    Ok(())
+}
+
+impl Arguments {
     fn filter(&self) -> Filter {
         Filter {
             outcome: self.outcome.map(|outcome| match outcome {
@@ -63,73 +114,154 @@ impl Filters {
             principal: self.principal.clone(),
             resource: self.key.clone(),
             operations: self.operation.clone(),
+            ..Filter::default()
         }
     }
-}
 
-/// How records are printed.
-#[derive(Clone, Copy)]
-pub(super) enum Form {
-    /// A line for people.
-    Text,
-    /// CloudTrail's events.
-    Json,
-}
-
-/// From whether JSON was asked for.
-impl From<bool> for Form {
-    fn from(json: bool) -> Self {
-        if json { Self::Json } else { Self::Text }
+    fn period(&self) -> RangeInclusive<UnixMillis> {
+        self.from.unwrap_or(UnixMillis(i64::MIN))..=self.to.unwrap_or(UnixMillis(i64::MAX))
     }
-}
 
-pub(super) fn run(server: &Server, form: Form, filters: &Filters) -> Result<(), Failed> {
-    let filter = filters.filter();
-    filter.check().map_err(|error| error.to_string())?;
-    let from = filters.from.unwrap_or(UnixMillis(i64::MIN));
-    let period = from..=filters.to.unwrap_or(UnixMillis(i64::MAX));
-    if period.is_empty() {
-        return Err("--from is later than --to; swap them".into());
+    fn has_names(&self) -> bool {
+        self.principal.is_some() || self.key.is_some()
     }
-    let mut out = BufWriter::new(Standard);
-    // Versions before the chain could write a record twice after a crash.
-    let mut seen = HashSet::new();
-    let (data, mut listed) = (server.data()?, Vec::new());
-    if !filters.own {
-        for log in copies::logs(&data)? {
-            if filters.all_nodes || log.ended.is_some() {
-                listed.extend(copies::segments(&data, &log)?);
+
+    fn search_folder(&self, out: &mut impl Write) -> Result<Coverage, Failed> {
+        let region = self
+            .source
+            .api
+            .region_option()
+            .map(input::region)
+            .transpose();
+        let region = region.map_err(|reason| format!("--region: {reason}"))?;
+        let others = match (self.own, self.all_nodes || self.has_names()) {
+            (true, _) => OtherNodes::None,
+            (false, false) => OtherNodes::Former,
+            (false, true) => OtherNodes::All,
+        };
+        let data = self.source.server.data()?;
+        local_search::search(
+            &data,
+            others,
+            self.filter(),
+            &self.period(),
+            |record, events| {
+                if region
+                    .as_ref()
+                    .is_some_and(|region| *region != record.region)
+                {
+                    return Ok(());
+                }
+                if self.json || self.format != Format::Text {
+                    return events
+                        .iter()
+                        .try_for_each(|event| self.write(out, &event.json()));
+                }
+                write!(out, "{} {record}", record.event_id)?;
+                if let Some(session) = events.iter().find_map(Event::signed_in_as) {
+                    write!(out, " {}", session.escape_debug())?;
+                }
+                Ok(writeln!(out)?)
+            },
+        )
+    }
+
+    fn search_api(
+        &self,
+        customer: &mut Customer,
+        out: &mut impl Write,
+    ) -> Result<Coverage, Failed> {
+        let operations = OperationList(
+            self.operation
+                .iter()
+                .map(|name| name.as_str().into())
+                .collect(),
+        );
+        let request = SearchEventsRequest {
+            outcome: self.outcome.map(|outcome| match outcome {
+                Outcome::Success => EventOutcome::Success,
+                Outcome::Denied => EventOutcome::Denied,
+                Outcome::Failed => EventOutcome::Failed,
+            }),
+            principal: self.principal.as_deref().map(Into::into),
+            resource: self.key.as_deref().map(Into::into),
+            operations: Some(operations).filter(|list| !list.0.is_empty()),
+            lookup_attribute: None,
+            request_id: None,
+            exclude_console_reads: None,
+            start_time: self.from.map(EventTime),
+            end_time: self.to.map(EventTime),
+            limit: Some(EventPageSize(PAGE_SIZE)),
+            marker: None,
+        };
+        let mut pages = Pages::new(serde_json::from_slice(&shape::encode(&request))?);
+        let mut meter = self
+            .destination
+            .path()
+            .map(|_| Meter::counting("events", None, &Env::system()));
+        while let Some(events) = pages.read(customer)? {
+            if let Some(meter) = &mut meter {
+                meter.advance(u64::try_from(events.len())?);
+            }
+            for event in events {
+                self.write(out, &without_controls(event))?;
+            }
+            out.flush()?;
+        }
+        Ok(pages.coverage)
+    }
+
+    fn write(&self, out: &mut impl Write, event: &str) -> Result<(), Failed> {
+        match if self.json { Format::Json } else { self.format } {
+            Format::Json => writeln!(out, "{event}")?,
+            Format::Text => writeln!(
+                out,
+                "{}",
+                printable(row::line(&serde_json::from_str(event)?).trim_end())
+            )?,
+            Format::Csv => {
+                let cells = row::cells(&serde_json::from_str(event)?);
+                out.write_all(csv::row(cells.map(|cell| printable(&cell))).as_bytes())?;
             }
         }
+        Ok(())
     }
-    listed.extend(segments::of_data(&data)?);
-    for (_, path) in listed {
-        segments::read(&path, &mut |record| {
-            if seen.len() >= SEEN_MAX {
-                seen.clear();
-            }
-            if period.contains(&record.time) && seen.insert(record.event_id.clone()) {
-                print(&mut out, form, record, &filter)?;
-            }
-            Ok(())
-        })?;
-    }
-    Ok(out.flush()?)
-}
 
-fn print(
-    out: &mut impl Write,
-    form: Form,
-    record: &Record,
-    filter: &Filter,
-) -> std::io::Result<()> {
-    let mut events = cloudtrail::events(record);
-    events.retain(|event| filter.matches(event));
-    match form {
-        Form::Text if events.is_empty() => Ok(()),
-        Form::Text => writeln!(out, "{} {record}", record.event_id),
-        Form::Json => events
-            .iter()
-            .try_for_each(|event| writeln!(out, "{}", event.json())),
+    /// Says what was searched. A listing of the local log only warns of gaps.
+    fn report(&self, mut coverage: Coverage, remote: Option<&Customer>) -> Result<(), Failed> {
+        let note = |text: &str| output::note(&format!("strongroom: {}", printable(text)));
+        if !coverage.synonyms.is_empty() {
+            note(&format!(
+                "also searched for {}",
+                coverage.synonyms.join(", ")
+            ));
+        }
+        if let Some(start) = coverage.start {
+            let time = iso8601(start);
+            match remote.map(Customer::current_region) {
+                Some(region) => note(&format!(
+                    "searched your account's history in {region}, which begins at {time}; IAM events are in us-east-1"
+                )),
+                None if self.has_names() => note(&format!("the log begins at {time}")),
+                None => {}
+            }
+            if self
+                .from
+                .or(self.to)
+                .is_some_and(|earliest| earliest < start)
+            {
+                coverage.gaps.insert(format!(
+                    "Events before {time} were not searched. Pass a later --from, or read a trail."
+                ));
+            }
+        }
+        for gap in &coverage.gaps {
+            note(&format!("events may be missing: {gap}"));
+        }
+        match (coverage.gaps.is_empty(), self.destination.path(), remote) {
+            (true, ..) | (false, None, None) => Ok(()),
+            (false, None, Some(_)) => Err("the search is incomplete".into()),
+            (false, Some(_), _) => Err("the search is incomplete, so no file was written; omit --output to print what it finds".into()),
+        }
     }
 }

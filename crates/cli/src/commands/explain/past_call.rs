@@ -21,40 +21,40 @@ use crate::table::printable;
 /// A denied call. The fields have the meaning of those in [`Explanation`].
 #[derive(Serialize)]
 pub(super) struct DeniedCall {
-    allowed: bool,
-    principal: String,
-    operation: String,
-    time: String,
-    source_address: String,
-    message: String,
+    pub(super) allowed: bool,
+    pub(super) principal: String,
+    pub(super) operation: String,
+    pub(super) time: String,
+    pub(super) source_address: String,
+    pub(super) message: String,
     #[serde(flatten)]
-    recorded: Option<Decision>,
+    pub(super) recorded: Option<Decision>,
     /// If no decision is recorded, why the current policies deny a similar request.
     #[serde(skip_serializing_if = "Option::is_none")]
-    similar_request: Option<Box<Explanation>>,
+    pub(super) similar_request: Option<Box<Explanation>>,
     /// If neither explains the denial, the options of `explain` with which to go on.
     #[serde(skip_serializing_if = "Option::is_none")]
-    suggested_options: Option<String>,
+    pub(super) suggested_options: Option<String>,
 }
 
 #[derive(Serialize)]
-struct Decision {
+pub(super) struct Decision {
     #[serde(rename = "decision")]
-    name: &'static str,
-    action: String,
-    resource: String,
-    reason: String,
-    missing: Option<String>,
-    policies_without_allow: Vec<String>,
-    statements: Vec<Statement>,
+    pub(super) name: String,
+    pub(super) action: String,
+    pub(super) resource: String,
+    pub(super) reason: String,
+    pub(super) missing: Option<String>,
+    pub(super) policies_without_allow: Vec<String>,
+    pub(super) statements: Vec<Statement>,
 }
 
 #[derive(Serialize)]
-struct Statement {
+pub(super) struct Statement {
     #[serde(flatten)]
-    quoted: MatchedStatement,
+    pub(super) quoted: MatchedStatement,
     /// The condition keys that it tests, with the call's values.
-    conditions: BTreeMap<String, Vec<String>>,
+    pub(super) conditions: BTreeMap<String, Vec<String>>,
 }
 
 /// Explains the call with the request ID or event ID `id`. Fails unless it was denied.
@@ -225,8 +225,8 @@ impl From<DecisionRecord> for Decision {
     fn from(record: DecisionRecord) -> Self {
         Self {
             name: match record.is_explicit {
-                true => "explicit-deny",
-                false => "implicit-deny",
+                true => "explicit-deny".to_owned(),
+                false => "implicit-deny".to_owned(),
             },
             action: record.action,
             resource: record.resource,

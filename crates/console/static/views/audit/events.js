@@ -1,7 +1,6 @@
 // Presents audit events.
 
 import { parseArn } from "../../api/arn.js";
-import { kindOf } from "../../api/operations.js";
 import { resourceLink } from "../../app/links.js";
 import { href } from "../../app/router.js";
 import { link } from "../../ui/buttons.js";
@@ -13,8 +12,6 @@ import { pagedTable } from "../../ui/table.js";
 /** @typedef {import("./lookup.js").ParsedEvent} ParsedEvent */
 
 const REQUESTS_MAX = 12;
-/** @type {Record<string, string>} */
-const ACTION_PREFIXES = { monitoring: "cloudwatch", tagging: "tag" };
 
 /** @type {import("../../ui/table.js").Column<ParsedEvent>[]} */
 export const EVENT_COLUMNS = [
@@ -40,20 +37,23 @@ export function eventTable(options) {
 /** @param {ParsedEvent} event */
 export const isDeniedEvent = ({ record }) => /^AccessDenied/.test(record.errorCode ?? "");
 
-/**
- * Returns whether a browser made this call to fill a page. Denied calls and reads of secret values never count.
- * @param {ParsedEvent} event
- */
-export function isConsoleRead(event) {
-  const operation = operationOf(event);
-  const isPageRead = kindOf(operation) === "read" && !/GetSecretValue|GetParametersForImport/.test(operation);
-  return isPageRead && !isDeniedEvent(event) && Boolean(event.record.userAgent?.startsWith("Mozilla/"));
+/** @param {ParsedEvent} event */
+export function callerOf({ record }) {
+  const [name, { type, userName, invokedBy }] = [principalOf(record), record.userIdentity];
+  return [
+    resourceLink(name),
+    invokedBy && name !== invokedBy && h("small", {}, `through ${invokedBy}`),
+    type === "WebIdentityUser" && name !== userName && h("small", {}, `subject ${userName}`),
+  ];
 }
 
-/** @param {ParsedEvent} event */
-export function callerOf({ record: { userIdentity: caller } }) {
-  const name = caller.arn ? resourceLink(caller.arn) : (caller.accountId ?? caller.invokedBy);
-  return [name, caller.invokedBy && name !== caller.invokedBy && h("small", {}, `through ${caller.invokedBy}`)];
+/** A sign-in belongs to the session that it began or requested. @param {AuditRecord} record */
+export function principalOf({ userIdentity: caller, requestParameters, responseElements, serviceEventDetails }) {
+  const names =
+    caller.type === "WebIdentityUser"
+      ? [responseElements?.assumedRoleUser?.arn, requestParameters?.roleSessionName, caller.userName]
+      : [caller.arn, serviceEventDetails?.user, caller.accountId, caller.invokedBy];
+  return names.find(Boolean) ?? "";
 }
 
 /** @param {ParsedEvent} event */
@@ -87,12 +87,6 @@ function result(event) {
     ];
   }
   return [outcome(event), event.record.errorCode && h("small", {}, event.record.errorCode)];
-}
-
-/** @param {ParsedEvent} event */
-function operationOf({ EventSource, EventName }) {
-  const [service] = EventSource.split(".");
-  return `${ACTION_PREFIXES[service] ?? service}:${EventName}`;
 }
 
 /** The event of a denied call may name its resource only in the message. @param {ParsedEvent} event */

@@ -1,13 +1,14 @@
 // Searches the event history.
 
-import { call } from "../../api/client.js";
 import { parameter, setParameters } from "../../app/router.js";
-import { submitButton } from "../../ui/buttons.js";
+import { button, submitButton } from "../../ui/buttons.js";
 import { card, emptyState, page } from "../../ui/content.js";
-import { h } from "../../ui/dom.js";
+import { fill, h } from "../../ui/dom.js";
 import { checkbox, field, input, select, showError, validate } from "../../ui/fields.js";
 import { DAY_SECONDS, nowSeconds } from "../../ui/format.js";
-import { EVENT_COLUMNS, eventTable, isConsoleRead } from "./events.js";
+import { coverageNotes } from "./coverage.js";
+import { EVENT_COLUMNS, eventTable } from "./events.js";
+import { exportEvents } from "./export.js";
 import { eventPages } from "./lookup.js";
 
 /** @type {[string, string][]} */
@@ -40,51 +41,53 @@ export function historyPage() {
   if (parameter("value") && Object.hasOwn(FORMER_ATTRIBUTES, former)) {
     setParameters({ [FORMER_ATTRIBUTES[former]]: parameter("value"), attribute: undefined, value: undefined });
   }
+  const notes = h("div");
   const list = eventTable({
     columns: EVENT_COLUMNS,
-    source: search,
+    source() {
+      // A late page of an earlier search must not describe this one.
+      const [search, own] = [currentSearch(), h("div", { class: "stack" })];
+      fill(notes, own);
+      return eventPages(search, undefined, (coverage) => fill(own, coverageNotes(search, coverage)));
+    },
     empty: () => emptyState("No events", "No event matches these filters. IAM events are recorded in us-east-1."),
   });
   return page(
     {
       title: "Event history",
-      description: "Management events of the last 90 days in this account and Region, from the audit log.",
+      description: "Management events of the last 90 days in this account and Region. IAM events are in us-east-1.",
+      actions: [
+        button("Export CSV", () => exportEvents(currentSearch(), "csv")),
+        button("Export JSON", () => exportEvents(currentSearch(), "jsonl")),
+      ],
     },
-    card(filters(list.refresh), list.element),
+    card(filters(list.refresh), notes, list.element),
   );
 }
 
-/** @returns {ReturnType<typeof eventPages>} */
-async function* search() {
+/** @returns {import("./lookup.js").Search} */
+function currentSearch() {
   const [attribute, period, operation] = [parameter("attribute"), parameter("period"), parameter("operation")];
   const showsReads = parameter("reads") === "shown" || attribute === "EventId";
   const time =
     period === "custom"
       ? { start: Number(parameter("start")) || undefined, end: Number(parameter("end")) || undefined }
       : { start: Number(period) ? Math.floor(nowSeconds() - Number(period)) : undefined };
-  const wanted = {
+  return {
     outcome: parameter("result"),
     principal: parameter("principal"),
-    resource: await resolveAlias(parameter("resource")),
+    resource: parameter("resource"),
     operations: operation ? [operation] : [],
     attribute,
     value: parameter("value"),
+    hidesReads: !showsReads,
+    ...time,
   };
-  return yield* eventPages({ ...wanted, ...time }, (event) => showsReads || !isConsoleRead(event));
-}
-
-/**
- * Returns the ARN of an alias's key if the caller may describe it. The alias itself finds only the calls that named it.
- * @param {string} name
- */
-async function resolveAlias(name) {
-  if (!/^(arn:[^:]+:kms:.*:)?alias\//.test(name)) return name;
-  return (await call("kms:DescribeKey", { KeyId: name }).catch(() => undefined))?.KeyMetadata.Arn ?? name;
 }
 
 function nameFilters() {
-  const principal = input({ value: parameter("principal"), placeholder: "User, role or ARN" });
-  const resource = input({ value: parameter("resource"), placeholder: "alias/name, ID or ARN" });
+  const principal = input({ value: parameter("principal"), placeholder: "User, email, role or access key" });
+  const resource = input({ value: parameter("resource"), placeholder: "Name, alias, ID or ARN" });
   const operation = input({ value: parameter("operation"), placeholder: "Decrypt" });
   return {
     element: h(

@@ -14,18 +14,27 @@ import { flash } from "../../ui/flash.js";
  * @property {string} [value]
  * @property {number} [start]
  * @property {number} [end]
+ * @property {boolean} [hidesReads] Omits the calls with which the console fills its pages.
+ * @property {number} [limit] The size of a page.
+ */
+/**
+ * @typedef {object} Coverage What the pages so far included, and what they may have missed.
+ * @property {string[]} synonyms
+ * @property {number} start The time before which nothing was searched.
+ * @property {string[]} gaps
  */
 
 const EVENT_MARGIN_SECONDS = 60;
-const INCOMPLETE = "Events may be missing, because a node is absent or the audit log has a gap. Tell an operator.";
+const OUTDATED = "A node runs an earlier version, which finds fewer names. Search again after its upgrade.";
 
 /**
  * Yields the events that match a search and `isWanted`, newest first.
  * @param {Search} search
  * @param {(event: ParsedEvent) => boolean} [isWanted]
+ * @param {(coverage: Coverage) => void} [onPage]
  * @returns {AsyncGenerator<ParsedEvent[], ParsedEvent[]>}
  */
-export function eventPages(search, isWanted = () => true) {
+export function eventPages(search, isWanted = () => true, onPage = flashGaps) {
   const input = {
     Outcome: search.outcome || undefined,
     Principal: search.principal || undefined,
@@ -34,10 +43,17 @@ export function eventPages(search, isWanted = () => true) {
     LookupAttribute: search.value ? { AttributeKey: search.attribute, AttributeValue: search.value } : undefined,
     StartTime: search.start,
     EndTime: search.end,
+    ExcludeConsoleReads: search.hidesReads,
+    Limit: search.limit,
   };
+  /** @type {Set<string>} */
+  const gaps = new Set();
+  let start = 0;
   return mapPages(
     pages("strongroom:SearchEvents", input, (page) => {
-      if (page.Incomplete) flash(INCOMPLETE, "warning");
+      for (const reason of page.HistoryStart ? (page.IncompleteReasons ?? []) : [OUTDATED]) gaps.add(reason);
+      start = Math.max(start, page.HistoryStart ?? 0);
+      onPage({ synonyms: page.Synonyms ?? [], start, gaps: [...gaps] });
       return page.Events;
     }),
     (events) => events.map((event) => ({ ...event, record: JSON.parse(event.CloudTrailEvent) })).filter(isWanted),
@@ -51,4 +67,9 @@ export function eventPages(search, isWanted = () => true) {
 export async function findEvent(id, time) {
   const around = time ? { start: time - EVENT_MARGIN_SECONDS, end: time + EVENT_MARGIN_SECONDS } : {};
   return (await collect(eventPages({ attribute: "EventId", value: id, ...around }), 1)).at(0);
+}
+
+/** @param {Coverage} coverage */
+function flashGaps({ gaps }) {
+  if (gaps.length > 0) flash(`Events may be missing. ${gaps.join(" ")}`, "warning");
 }

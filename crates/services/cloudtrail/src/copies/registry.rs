@@ -136,7 +136,7 @@ impl Log {
 
     /// Returns whether a copy with this `extent` may lack events up to `time`, and no operator has
     /// accepted that. The node must be absent or gone.
-    pub(crate) fn may_hide_events(&self, extent: Option<Extent>, time: Millis) -> bool {
+    pub fn may_hide_events(&self, extent: Option<Extent>, time: Millis) -> bool {
         let is_complete = extent.is_some_and(|extent| {
             let Ending {
                 is_signed_off,

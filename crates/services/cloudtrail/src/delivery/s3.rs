@@ -12,7 +12,7 @@ use http::header::{
 };
 use http::{HeaderMap, HeaderName, HeaderValue, Method, Request, Response, Uri};
 use http_body_util::Full;
-use strongroom_aws::uri::encode;
+use strongroom_base::percent::encode;
 use strongroom_client::{S3Client, Unreachable};
 use strongroom_crypto::digest::sha256;
 use tokio::time::timeout;

@@ -19,12 +19,20 @@ impl Query {
             // The event history contains only management events.
             && event.data.is_none()
             && (self.start..=self.end).contains(&time)
-            && stands_in(event, &self.region)
+            && (stands_in(event, &self.region) || self.resolves_identity(event))
             && self
                 .attribute
                 .as_ref()
                 .is_none_or(|(key, value)| has(event, *key, value))
             && self.filter.as_ref().is_none_or(|filter| filter.matches(event))
+    }
+
+    /// Users and sessions have the same names in all Regions.
+    fn resolves_identity(&self, event: &Event<'_>) -> bool {
+        self.filter
+            .as_ref()
+            .is_some_and(|filter| filter.is_resolving)
+            && matches!(event.source().as_str(), GLOBAL_SOURCE | "sts.amazonaws.com")
     }
 
     /// Returns false only if it asks for no event of the summarized records.

@@ -6,11 +6,12 @@ use std::path::Path;
 use std::time::Duration;
 
 use minicbor::{Decode, Encode};
-use strongroom_audit::cloudtrail::{Event, events};
+use strongroom_audit::cloudtrail::{Event, Synonyms, events};
 use strongroom_audit::log::SegmentLimits;
-use strongroom_audit::{LogError, LogReader, Record};
+use strongroom_audit::{Header, LogError, LogReader, Record};
 use strongroom_base::UnixMillis;
 use strongroom_core::audit::log::segments;
+use strongroom_core::storage::records::Millis;
 
 use super::Query;
 use super::cursor::{Cursor, Place, Rank};
@@ -62,10 +63,13 @@ pub struct Found {
     /// The access decision, if policies denied the call.
     #[n(9)]
     pub decision: Option<String>,
+    /// The synonyms that it reveals and the search lacked.
+    #[cbor(n(10), default)]
+    pub synonyms: Synonyms,
 }
 
 impl Found {
-    fn of(event: &Event<'_>) -> Self {
+    fn of(event: &Event<'_>, query: &Query) -> Self {
         let resources = event.named_resources().into_iter();
         Self {
             id: event.id.clone(),
@@ -79,6 +83,11 @@ impl Found {
                 .map(|named| (named.kind.map(str::to_owned), named.name))
                 .collect(),
             json: event.json(),
+            synonyms: query
+                .filter
+                .as_ref()
+                .map(|filter| filter.synonyms_in(event))
+                .unwrap_or_default(),
             decision: event.decision().map(str::to_owned),
         }
     }
@@ -96,6 +105,10 @@ pub struct Page {
     /// The number of a damaged segment that may hide events of this page.
     #[n(2)]
     pub damaged: Option<u64>,
+    /// The time before which the log was pruned, or the epoch. Version 0.3.0, which knows no
+    /// synonyms, omits it.
+    #[n(3)]
+    pub pruned_before: Option<Millis>,
 }
 
 /// At most `limit` events of `cursor` that `query` asks for, newest first. Errors: a folder or segment that cannot
@@ -121,6 +134,7 @@ pub(super) fn page_within(
 ) -> io::Result<Page> {
     let before = cursor.map(|cursor| cursor.before);
     let mut segments = segments(folder)?;
+    let pruned_before = segments.iter().find_map(|(_, path)| pruned_before(path));
     let mut scan = Scan {
         known,
         query,
@@ -163,7 +177,18 @@ pub(super) fn page_within(
         found,
         next,
         damaged: scan.damaged,
+        pruned_before: Some(pruned_before.unwrap_or(Millis(0))),
     })
+}
+
+/// Returns the time before which a log that starts with this segment lacks records. The scan
+/// reports an unreadable segment.
+fn pruned_before(path: &Path) -> Option<Millis> {
+    let frame = LogReader::new(BufReader::new(File::open(path).ok()?))
+        .next()?
+        .ok()?;
+    let header = Header::from_bytes(&frame.payload).filter(|header| header.sequence > 0);
+    Some(Millis(header.map_or(0, |header| header.time)))
 }
 
 /// What follows a segment: all of it is still to be read.
@@ -303,7 +328,7 @@ impl Scan<'_> {
             // A record that is in the log twice is returned from its later place.
             let is_duplicate = segment.comes_again(stored.number)
                 || newer.is_some_and(|newer| known.has(newer, segment, stored.number));
-            (!is_duplicate).then(|| Found::of(&event))
+            (!is_duplicate).then(|| Found::of(&event, self.query))
         })
     }
 

@@ -133,6 +133,7 @@ fn an_indexed_search_equals_a_plain_scan() {
                 principal: pick(b"principal", &["u0", "u1", ACCOUNT]),
                 resource: pick(b"resource", &[KEY, "a/b", &arn("kms", "alias/a0")]),
                 operations: operation.into_iter().collect(),
+                ..Filter::default()
             };
             let query = Query {
                 filter: Some(filter),
@@ -200,6 +201,33 @@ fn an_arn_does_not_match_a_namesake_of_another_type() {
         };
         assert_eq!(filter.matches(&event), expected, "{filter:?}");
     }
+}
+
+#[test]
+fn the_index_finds_the_links_of_a_name_among_its_uses() {
+    let key = arn("kms", &format!("key/{KEY}"));
+    let mut records: Vec<_> = (0..2 * RECORDS_PER_SEGMENT).map(call).collect();
+    for record in &mut records {
+        record.resources = vec![Resource::new(&key)];
+        record.parameters = Some(Value::texts([("keyId", "alias/orders")]));
+    }
+    records[700].operation = "DeleteAlias".to_owned();
+    records[700].parameters = Some(Value::texts([("aliasName", "alias/orders")]));
+    let log = log_of(&records);
+    let mut filter = Filter {
+        resource: Some("orders".to_owned()),
+        is_resolving: true,
+        ..Filter::default()
+    };
+    for (segment, expected) in [(1, true), (2, false)] {
+        summarize(&log, segment);
+        let summary = index::load(&log.segment(segment)).0.unwrap();
+        assert_eq!(filter.may_match(&summary), expected, "{segment}");
+    }
+    let event = events(&records[700]).remove(0);
+    filter.synonyms = filter.synonyms_in(&event);
+    assert_eq!(filter.synonyms.resources, [key]);
+    assert!(!filter.matches(&event));
 }
 
 #[test]

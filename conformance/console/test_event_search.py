@@ -1,0 +1,170 @@
+"""Every displayed name finds its events, in the console and on the command line, and the result can be exported."""
+
+import csv
+import io
+import json
+import pathlib
+from collections.abc import Iterator
+
+import console_server
+import pytest
+from access_api import AccessApi
+from audited_server import now
+from botocore.exceptions import ClientError
+from cluster import ZONES, Cluster, until
+from console_page import Console, check_accessible_in_light_and_dark_and_narrow
+from console_server import DEVELOPMENT_ACCOUNT, Account, ConsoleServer, allow, deny, policy
+from key_stores import Store, add_kmsuser, cluster_settings
+from named_events import EMAIL, SESSION, SUBJECT, NamedEvents, search
+from pages import ROOT
+from playwright.sync_api import expect
+
+OPTIONS = ["--oidc", str(ROOT / "conformance/support/oidc.toml")]
+
+
+@pytest.fixture(scope="module")
+def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ConsoleServer]:
+    """Its log is short, which keeps the many searches quick."""
+    with console_server.running(tmp_path_factory.mktemp("server"), *OPTIONS) as started:
+        yield started
+
+
+@pytest.fixture(scope="module")
+def events(server: ConsoleServer) -> NamedEvents:
+    events = NamedEvents(Account(server))
+    events.use_everything()
+    return events
+
+
+def download(console: Console, button: str) -> str:
+    with console.page.expect_download() as started:
+        console.button(button).click()
+    return started.value.path().read_text("utf-8-sig")
+
+
+def table(text: str) -> list[dict[str, object]]:
+    return [row | {"parameters": json.loads(row["parameters"] or "{}")} for row in csv.DictReader(io.StringIO(text))]
+
+
+def test_every_name_finds_exactly_its_events(events: NamedEvents, server: ConsoleServer, account: Account) -> None:
+    paged = search(AccessApi(server.endpoint, events.account.id), Resource="orders", Limit=3)
+    assert sorted(event["requestID"] for event in paged) == sorted(events.expected["Resource", "orders"])
+    for name in ("orders", f"arn:aws:kms:us-east-1:{events.account.id}:alias/backorders"):
+        foreign = AccessApi(server.endpoint, account.id).search_events(Resource=name)
+        assert foreign["Events"] == foreign["Synonyms"] == []
+    events.check()
+
+
+def test_the_console_finds_and_exports_a_key_and_a_person(
+    console: Console, events: NamedEvents, server: ConsoleServer
+) -> None:
+    console.sign_in(events.account.root, "audit?resource=orders")
+    rows = console.rows("Events")
+    expect(rows).to_have_count(len(events.expected["Resource", "orders"]))
+    expect(console.main).to_contain_text("Also searched for key/")
+    assert [json.loads(line) for line in download(console, "Export JSON").splitlines()] == events.listed("--key=orders")
+    command = [server.program, "audit", "list", "--format=csv", "--key=orders"]
+    server.run(*command, "--output=orders.csv", AWS_ACCESS_KEY_ID=events.account.id)
+    assert table(download(console, "Export CSV")) == table((server.folder / "orders.csv").read_text())
+
+    console.field("Key or resource").fill("")
+    console.field("Principal").fill(EMAIL)
+    console.click("Search")
+    principals = [
+        f"assumed-role/staff/{SESSION}",
+        f"assumed-role/staff/{SESSION}subject {SUBJECT}",
+        f"{SESSION}subject {SUBJECT}",
+    ]
+    expect(rows.locator("[data-label=Principal]")).to_have_text(principals)
+
+    console.open("audit?resource=orders&period=custom&start=1000000000")
+    expect(console.main.locator(".notice.warning")).to_contain_text("were not searched")
+    check_accessible_in_light_and_dark_and_narrow(console)
+    assert download(console, "Export CSV").splitlines()[-1].startswith("INCOMPLETE")
+    server.run(*command, "--from=2001-01-01", "--output=old.csv", status=1, AWS_ACCESS_KEY_ID=events.account.id)
+    assert not list(server.folder.glob("*old.csv*"))
+
+
+def test_another_machine_shows_only_what_the_caller_may_read(server: ConsoleServer, account: Account) -> None:
+    bob = account.user("bob")
+    reader = account.user("reader", allow("cloudtrail:LookupEvents", "strongroom:ExplainAccess", "iam:Simulate*"))
+    statements = [
+        allow("kms:*", Principal={"AWS": account.id}),
+        deny("kms:Encrypt", Sid="NotBob", Principal={"AWS": bob["Arn"]}),
+    ]
+    key = account.key("payroll", Policy=policy(*statements))
+    with pytest.raises(ClientError) as denial:
+        account.client("kms", bob).encrypt(KeyId=key, Plaintext=b"a")
+
+    def run(caller: dict[str, str], *words: str, status: int = 0) -> str:
+        keys = {"AWS_ACCESS_KEY_ID": caller["AccessKeyId"], "AWS_SECRET_ACCESS_KEY": caller["SecretAccessKey"]}
+        return server.run(server.program, *words, status=status, **keys)
+
+    for words in (
+        ["explain", "--request", denial.value.response["ResponseMetadata"]["RequestId"]],
+        ["explain", "--principal", bob["Arn"], "--action=kms:Encrypt", "--resource=alias/payroll"],
+    ):
+        assert "NotBob" in run(account.root, *words)
+        remote, local = (json.loads(run(account.root, *words, "--json", *more)) for more in ([], ["--data=data"]))
+        assert remote == local
+        printed = run(reader, *words)
+        assert printed.startswith("NO") and "may not read" in printed and "NotBob" not in printed
+        assert run(bob, *words, status=1) == ""
+    assert f"kms:Encrypt us-east-1 {bob['Arn']}" in run(reader, "audit", "list", "--key=payroll")
+    assert run(bob, "audit", "list", status=1) == ""
+    assert run(reader, "audit", "list", "--data=data", "--endpoint-url", server.endpoint, status=1) == ""
+
+
+@pytest.mark.long
+def test_hsms_their_users_and_key_stores_are_found(server: ConsoleServer) -> None:
+    events = NamedEvents(Account(server, DEVELOPMENT_ACCOUNT))
+    cluster = Cluster(server)
+    cluster.begin(ZONES)
+    add_kmsuser(cluster)
+    kms = events.client("kms")
+    with events.named("Resource", "vault"):
+        store = Store(kms, **cluster_settings(cluster, CustomKeyStoreName="vault"))
+        store.connect()
+        key = kms.create_key(Origin="AWS_CLOUDHSM", CustomKeyStoreId=store.id)["KeyMetadata"]["KeyId"]
+        kms.encrypt(KeyId=key, Plaintext=b"a")
+    events.check()
+    for option, name, operations in [
+        ("--resource", cluster.id, {"CreateCluster", "CreateHsm", "CN_CREATE_USER"}),
+        ("--resource", cluster.shown()["Hsms"][0]["HsmId"], {"CreateHsm"}),
+        ("--resource", "kmsuser", {"CN_CREATE_USER"}),
+        ("--principal", "admin", {"CN_CREATE_USER"}),
+    ]:
+        assert operations <= {event["eventName"] for event in events.listed(option, name)}, name
+
+
+@pytest.mark.long
+def test_a_name_with_too_many_keys_is_incomplete(server: ConsoleServer, account: Account) -> None:
+    account.key("hourly")
+    for _ in range(200):
+        account.kms.update_alias(AliasName="alias/hourly", TargetKeyId=account.kms.create_key()["KeyMetadata"]["Arn"])
+    api = AccessApi(server.endpoint, account.id)
+    page = api.search_events(Resource="hourly")
+    assert page["Incomplete"] and "Too many" in page["IncompleteReasons"][0]
+    assert api.search_events(Resource="hourly", Marker=page["NextMarker"])["Events"]
+    server.run(server.program, "audit", "list", "--key=hourly", "--data=data", "--output=hourly", status=1)
+
+
+@pytest.mark.long
+def test_current_names_outlast_the_records_of_their_creation(tmp_path: pathlib.Path) -> None:
+    with console_server.running(tmp_path) as server:
+        events = NamedEvents(account := Account(server))
+        key = account.key("orders")
+        events.use_certificates()
+        assert events.listed("--key=orders")
+
+        def prune() -> str:
+            server.run(server.program, "audit", "prune", "--before", now(), "--data=data")
+            return server.run(server.program, "audit", "list", "--data=data")
+
+        until(prune, lambda listed: account.id not in listed)
+        account.describe(key)
+        events.authority.describe()
+        account.client("acm").get_certificate(CertificateArn=events.imported)
+        for name in ("orders", "Root", "mail.example.com"):
+            assert len(events.listed("--key", name)) == 1, name
+            server.run(server.program, "audit", "list", "--key", name, "--data=data", "--output=events", status=1)

@@ -1,0 +1,143 @@
+"""Calls on resources and by people, with the names under which a search must find each of them."""
+
+import collections
+import contextlib
+import json
+from collections.abc import Iterator
+from typing import Any
+
+import identity_provider
+from access_api import AccessApi
+from alarms import refused
+from authorities import Authority, csr, new_key, pem
+from console_server import Account, Json, allow, policy
+from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
+from dev_server import Client
+
+EMAIL, SESSION, SUBJECT = "o'brien@example.com", "o-brien@example.com", "00u1abcd"
+
+
+def search(api: AccessApi, **filters: object) -> list[Json]:
+    """Returns the CloudTrail events of all pages, none of which may be incomplete."""
+    pages = [api.search_events(**filters)]
+    while "NextMarker" in pages[-1]:
+        pages.append(api.search_events(**filters, Marker=pages[-1]["NextMarker"]))
+    assert not any(page.get("Incomplete") for page in pages), filters
+    return [json.loads(event["CloudTrailEvent"]) for page in pages for event in page["Events"]]
+
+
+class NamedEvents:
+    """`expected` has the request IDs for each member of SearchEvents and name."""
+
+    def __init__(self, account: Account) -> None:
+        self.account = account
+        self.requests: list[str] = []
+        self.expected: dict[tuple[str, str], set[str]] = collections.defaultdict(set)
+
+    def client(self, service: str, caller: Json | None = None) -> Client:
+        def note(parsed: dict[str, Any], **_: object) -> None:
+            self.requests.append(parsed["ResponseMetadata"]["RequestId"])
+
+        client = self.account.client(service, caller)
+        client.meta.events.register("after-call", note)
+        return client
+
+    @contextlib.contextmanager
+    def named(self, member: str, *known: str) -> Iterator[list[str]]:
+        """The block's calls belong to these names, and to those that it adds."""
+        first, names = len(self.requests), list(known)
+        yield names
+        for name in names:
+            self.expected[member, name].update(self.requests[first:])
+
+    def use_keys(self) -> None:
+        kms, stranger = self.client("kms"), self.client("kms", self.account.user("stranger"))
+        kms.create_alias(AliasName="alias/backorders", TargetKeyId=kms.create_key()["KeyMetadata"]["Arn"])
+        arn = f"arn:aws:kms:us-east-1:{self.account.id}:alias/orders"
+        with self.named("Resource", "orders", "alias/orders", arn):
+            for point in (kms.create_alias, kms.update_alias):
+                key = kms.create_key(Description='=1+1,"<b>"\n')["KeyMetadata"]["KeyId"]
+                point(AliasName="alias/orders", TargetKeyId=key)
+                ciphertext = kms.encrypt(KeyId=key, Plaintext=b"a")["CiphertextBlob"]
+                kms.decrypt(CiphertextBlob=ciphertext)
+                refused(stranger.decrypt, "AccessDeniedException", CiphertextBlob=ciphertext)
+            kms.re_encrypt(CiphertextBlob=ciphertext, DestinationKeyId="alias/backorders")
+            kms.delete_alias(AliasName="alias/orders")
+            refused(kms.encrypt, "NotFoundException", KeyId="alias/orders", Plaintext=b"a")
+        with self.named("Resource", "db-1", "disks/db-1") as names:
+            key = kms.create_key()["KeyMetadata"]["KeyId"]
+            kms.create_alias(AliasName="alias/disks/db-1", TargetKeyId=key)
+            kms.disable_key(KeyId=key)
+            names.append(f"key/{key}")
+
+    def sign_in(self) -> None:
+        provider = {"Federated": f"arn:aws:iam::{self.account.id}:oidc-provider/{identity_provider.HOST}"}
+        condition = {"StringEquals": {f"{identity_provider.HOST}:aud": identity_provider.AUDIENCE}}
+        trust = {
+            "Effect": "Allow",
+            "Principal": provider,
+            "Action": "sts:AssumeRoleWithWebIdentity",
+            "Condition": condition,
+        }
+        role = self.account.iam.create_role(RoleName="staff", AssumeRolePolicyDocument=policy(trust))["Role"]
+        assume = self.client("sts").assume_role_with_web_identity
+        assume(RoleArn=role["Arn"], RoleSessionName="other", WebIdentityToken=identity_provider.token())
+        request = {"RoleSessionName": SESSION, "WebIdentityToken": identity_provider.token(SUBJECT)}
+        with self.named("Principal", EMAIL, SESSION.upper(), SUBJECT):
+            refused(assume, "AccessDenied", RoleArn=self.account.role("closed"), **request)
+            with self.named("Principal", f"assumed-role/staff/{SESSION}"):
+                session = assume(RoleArn=role["Arn"], **request)["Credentials"]
+                with self.named("Principal", "staff", "role/staff", role["RoleId"], session["AccessKeyId"]):
+                    self.client("sts", session).get_caller_identity()
+
+    def rename_user(self) -> None:
+        user, iam = self.account.user("ann", allow("kms:ListKeys")), self.client("iam")
+        kms = self.client("kms", user)
+        for old, new in [("ann", "anna"), ("anna", "anne"), ("anne", "annie")]:
+            with self.named("Principal", "ann", "user/team/annie", user["AccessKeyId"]):
+                kms.list_keys()
+            with self.named("Resource", user["Arn"], "annie"):
+                iam.update_user(UserName=old, NewUserName=new, NewPath="/team/")
+
+    def use_storage(self) -> None:
+        secrets, s3 = self.client("secretsmanager"), self.client("s3")
+        with self.named("Resource", "db/main") as names:
+            arn = secrets.create_secret(Name="db/main", SecretString="a")["ARN"]
+            secrets.get_secret_value(SecretId=arn)
+            secrets.batch_get_secret_value(SecretIdList=["db/main"])
+            names.append(arn)
+        with self.named("Resource", bucket := f"logs-{self.account.id}"):
+            s3.create_bucket(Bucket=bucket)
+            s3.delete_bucket(Bucket=bucket)
+
+    def use_certificates(self) -> None:
+        acm, key = self.client("acm"), new_key()
+        with self.named("Resource", "Root") as names:
+            self.authority = Authority.root(self.client("acm-pca"))
+            names.append(self.authority.id)
+            with self.named("Resource", "Web", "CN=Web", "*.example.com") as serials:
+                certificate = self.authority.issue(csr(names=("*.example.com",), subject="CN=Web"))
+                self.authority.revoke(certificate)
+                serials.append(certificate.serial_number.to_bytes(16).hex(":"))
+            with self.named("Resource", "mail.example.com"):
+                certificate = self.authority.issue(csr(names=("mail.example.com",), subject="CN=Mail", key=key))
+        with self.named("Resource", "mail.example.com"):
+            private = key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption())
+            self.imported = acm.import_certificate(Certificate=pem(certificate), PrivateKey=private)["CertificateArn"]
+            acm.describe_certificate(CertificateArn=self.imported)
+
+    def use_everything(self) -> None:
+        for use in (self.use_keys, self.sign_in, self.rename_user, self.use_storage, self.use_certificates):
+            use()
+
+    def listed(self, *options: str) -> list[Json]:
+        server = self.account.server
+        printed = server.run(server.program, "audit", "list", "--json", *options, AWS_ACCESS_KEY_ID=self.account.id)
+        return [json.loads(line) for line in printed.splitlines()]
+
+    def check(self) -> None:
+        """Each name finds exactly its calls, through the API and in the data folder."""
+        for source in ([], ["--data", str(self.account.server.data)]):
+            for (member, name), expected in self.expected.items():
+                found = {event.get("requestID") for event in self.listed(*source, f"--{member.lower()}", name)}
+                assert found & set(self.requests) == expected, (source, member, name)

@@ -1,0 +1,148 @@
+//! The names under which a search finds an event.
+
+use super::Event;
+use crate::name::{Name, denied_resource, is_unsearched, role_id};
+use crate::record::{IdentityKind, Outcome, Value};
+
+/// A condition on a name.
+type Test<'t> = &'t dyn Fn(Name<'_>) -> bool;
+
+impl Event<'_> {
+    /// Tests the names of the caller. The owner of a resource knows only those that its event shows.
+    pub(super) fn has_principal(&self, test: Test<'_>) -> bool {
+        let record = self.record;
+        let id = record.identity.principal_id.as_str();
+        let shared = [
+            Some(record.account.as_str()),
+            Some(id),
+            role_id(id),
+            self.invoked_by(),
+        ];
+        if shared.into_iter().flatten().map(Name::plain).any(test) {
+            return true;
+        }
+        let Some(identity) = self.identity() else {
+            return false;
+        };
+        let session = identity.session.as_ref();
+        let issuer = session.and_then(|session| session.federated_by.as_ref());
+        let hsm = record
+            .details
+            .as_ref()
+            .filter(|_| record.service == "cloudhsm");
+        let names = [
+            Some(identity.arn.as_str()),
+            self.access_key_id(),
+            session.and_then(|session| session.role.as_deref()),
+            session.and_then(|session| session.source_identity.as_deref()),
+            issuer.map(|issuer| issuer.arn.as_str()),
+            issuer.map(|issuer| issuer.principal_id.as_str()),
+            self.signed_in_as(),
+            hsm.and_then(|details| details.get("user")?.as_text()),
+        ];
+        names.into_iter().flatten().map(Name::of).any(test)
+    }
+
+    /// Returns the ARN of the session that a sign-in began, or the name that a refused one requested.
+    pub fn signed_in_as(&self) -> Option<&str> {
+        if self.record.identity.kind != IdentityKind::WebIdentityUser {
+            return None;
+        }
+        let session = self
+            .told_response()
+            .and_then(|response| response.get("assumedRoleUser")?.get("arn"));
+        session
+            .or_else(|| self.record.parameters.as_ref()?.get("roleSessionName"))?
+            .as_text()
+    }
+
+    /// Tests the names of the resources that the call used, requested or created.
+    pub(super) fn has_resource(&self, test: Test<'_>) -> bool {
+        let record = self.record;
+        let denied = match &record.outcome {
+            Outcome::Success => None,
+            Outcome::Exception { message, .. } => denied_resource(message),
+        };
+        let arns = self.resources().map(|(_, resource)| resource.arn.as_str());
+        let values = [
+            &record.parameters,
+            &record.response,
+            &record.additional,
+            &record.details,
+        ];
+        arns.chain(denied).map(Name::of).any(test)
+            || values
+                .into_iter()
+                .flatten()
+                .any(|value| self.mentions("", value, test))
+    }
+
+    fn mentions(&self, member: &str, value: &Value, test: Test<'_>) -> bool {
+        match value {
+            Value::Text(text) => self.name_in(member, text).is_some_and(test),
+            Value::List(items) => items.iter().any(|item| self.mentions(member, item, test)),
+            Value::Object(members) => members.iter().any(|(member, value)| {
+                !is_unsearched(member) && self.mentions(member, value, test)
+            }),
+            Value::Bool(_) | Value::Integer(_) => false,
+        }
+    }
+
+    /// A name that is no ARN refers to the caller's account and the Region of the call.
+    fn name_in<'n>(&'n self, member: &str, text: &'n str) -> Option<Name<'n>> {
+        let kind = kind_in(&self.record.service, member)?;
+        Name::of_arn(text).or_else(|| {
+            let (kind, id) = match (kind, text.split_once(['/', '-'])) {
+                ("key", Some(("alias", name))) => ("alias", name),
+                ("", Some((kind @ ("backup" | "cluster"), _))) => (kind, text),
+                _ => (kind, text),
+            };
+            let mut name = Name::plain(id);
+            name.kind = kind;
+            name.region = self.record.region.as_str();
+            name.account = self.record.account.as_str();
+            Some(name)
+        })
+    }
+}
+
+/// If `member` names a resource, returns the resource type of its ARN, or "" if that is unknown.
+fn kind_in(service: &str, member: &str) -> Option<&'static str> {
+    const SUFFIXES: [&str; 7] = ["Arn", "ARN", "ARNList", "Id", "IdList", "Name", "Number"];
+    Some(match (service, member) {
+        ("cloudtrail", "name" | "trailName" | "trailNameList") => "trail",
+        ("secretsmanager", "name" | "secretId" | "secretIdList") => "secret",
+        (
+            _,
+            "aliasName" | "destinationKeyId" | "keyId" | "kmsKeyId" | "KMSMasterKeyID"
+            | "sourceKeyId" | "targetKeyId",
+        ) => "key",
+        (_, "alarmName" | "alarmNames") => "alarm",
+        (_, "bucketName" | "s3BucketName") => "bucket",
+        (_, "dashboardName" | "dashboardNames") => "dashboard",
+        (_, "groupName" | "newGroupName") => "group",
+        (_, "instanceProfileName") => "instance-profile",
+        (_, "roleName") => "role",
+        (_, "userName" | "newUserName") => "user",
+        // Every key has a policy named `default`.
+        ("kms", "policyName") => return None,
+        ("cloudhsm", "object") | ("kms" | "sts", "name") => "",
+        (
+            _,
+            "arn"
+            | "certificateSerial"
+            | "disk"
+            | "keyHandle"
+            | "permissionsBoundary"
+            | "subject"
+            | "uniqueIdentifier",
+        ) => "",
+        _ if SUFFIXES
+            .iter()
+            .any(|suffix| member.trim_end_matches('s').ends_with(suffix)) =>
+        {
+            ""
+        }
+        _ => return None,
+    })
+}

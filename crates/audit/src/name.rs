@@ -1,0 +1,227 @@
+//! Compares the forms in which a resource or principal is named. Letter case never matters.
+//!
+//! INVARIANT: two forms that match share one of their [`hashes`], by which searches skip records.
+
+use std::iter::once;
+
+/// IAM names are unique without their paths.
+const KINDS_WITH_PATHS: [&str; 6] = ["group", "instance-profile", "mfa", "policy", "role", "user"];
+/// The hexadecimal digits of the serial numbers that Private CA issues.
+const SERIAL_DIGITS: usize = 32;
+
+const SESSION_NAME_LENGTH_MAX: usize = 64;
+
+/// The parts of a name. Those that are unknown are empty.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Name<'n> {
+    pub(crate) region: &'n str,
+    pub(crate) account: &'n str,
+    /// The resource type of an ARN, such as `key`.
+    pub(crate) kind: &'n str,
+    pub(crate) id: &'n str,
+    /// A shorter form of `id`, such as a secret's name.
+    short: Option<&'n str>,
+}
+
+impl<'n> Name<'n> {
+    /// Splits an ARN. Any other text is a name of unknown kind.
+    pub(crate) fn of(text: &'n str) -> Self {
+        Self::of_arn(text).unwrap_or_else(|| Self::plain(text))
+    }
+
+    pub(crate) fn plain(id: &'n str) -> Self {
+        Self {
+            id,
+            short: certificate_name(id),
+            ..Self::default()
+        }
+    }
+
+    pub(crate) fn of_arn(arn: &'n str) -> Option<Self> {
+        let mut parts = arn.strip_prefix("arn:")?.splitn(5, ':').skip(1);
+        let (service, region, account) = (parts.next()?, parts.next()?, parts.next()?);
+        let resource = parts.next()?;
+        let (kind, id) = match service {
+            "s3" => ("bucket", resource),
+            _ => resource
+                .split_once(['/', ':'])
+                .unwrap_or((resource, resource)),
+        };
+        let short = without_secret_suffix(id).filter(|_| kind == "secret");
+        Some(Self {
+            region,
+            account,
+            kind,
+            id,
+            short,
+        })
+    }
+
+    /// Returns whether `wanted` is this name or another form of it.
+    pub(crate) fn matches(&self, wanted: &str) -> bool {
+        if self.has_id(wanted)
+            || serial(wanted).is_some_and(|number| serial(self.id) == Some(number))
+        {
+            return true;
+        }
+        if let Some(arn) = Name::of_arn(wanted) {
+            let agree = |one: &str, other: &str| one.is_empty() || other.is_empty() || one == other;
+            return self.kind == arn.kind
+                && agree(self.region, arn.region)
+                && agree(self.account, arn.account)
+                && (self.has_path(arn.id) || arn.short == Some(self.id));
+        }
+        match wanted.split_once(['/', ':']) {
+            Some((kind, id)) if kind == self.kind => self.has_path(id),
+            // The slashes of a secret's name are no path.
+            _ if matches!(self.kind, "" | "secret") => false,
+            _ => {
+                let start = self.id.len().saturating_sub(wanted.len());
+                let parts = self.id.split_at_checked(start);
+                parts.is_some_and(|(path, end)| {
+                    path.ends_with(['/', ':']) && end.eq_ignore_ascii_case(wanted)
+                })
+            }
+        }
+    }
+
+    fn has_id(&self, id: &str) -> bool {
+        once(self.id)
+            .chain(self.short)
+            .any(|own| own.eq_ignore_ascii_case(id))
+    }
+
+    fn has_path(&self, path: &str) -> bool {
+        self.has_id(path)
+            || KINDS_WITH_PATHS.contains(&self.kind)
+                && after_slash(self.id).eq_ignore_ascii_case(after_slash(path))
+    }
+}
+
+/// Returns the session name under which single sign-on records a person.
+pub fn session_name(person: &str) -> String {
+    let characters = person.chars().map(|character| match character {
+        '_' | '+' | '=' | ',' | '.' | '@' => character,
+        _ if character.is_ascii_alphanumeric() => character,
+        _ => '-',
+    });
+    let name: String = characters.take(SESSION_NAME_LENGTH_MAX).collect();
+    format!("{name:-<2}")
+}
+
+/// Hashes the names in `text` by their last parts, which an ARN shares with its short forms.
+pub(crate) fn hashes(text: &str) -> impl Iterator<Item = u32> {
+    let text = once(text).chain(denied_resource(text));
+    let forms = text.flat_map(|text| {
+        let secret = without_secret_suffix(text).filter(|name| name.contains("secret:"));
+        [Some(text), secret, certificate_name(text), role_id(text)]
+    });
+    forms.flatten().map(|name| {
+        let is_serial = serial(name).is_some();
+        let last = name
+            .bytes()
+            .rev()
+            .filter(|byte| !(is_serial && *byte == b':'));
+        let last = last.take_while(|byte| !matches!(byte, b'/' | b':'));
+        // FNV-1a. A collision only costs a search time.
+        last.fold(0x811c_9dc5_u32, |hash, byte| {
+            (hash ^ u32::from(byte.to_ascii_lowercase())).wrapping_mul(0x0100_0193)
+        })
+    })
+}
+
+/// Returns whether searches ignore a member. These often differ in every call, and would fill the
+/// index.
+pub(crate) fn is_unsearched(member: &str) -> bool {
+    member.ends_with("ncryptionContext")
+        || matches!(member, "requestID" | "sequence" | "x-amz-id-2")
+}
+
+/// Returns the ARN in the message of a denial.
+pub(crate) fn denied_resource(message: &str) -> Option<&str> {
+    let (_, rest) = message
+        .strip_prefix("User: ")?
+        .split_once(" on resource: ")?;
+    let arn = rest.trim_start_matches('"').split([' ', '"']).next();
+    arn.filter(|arn| arn.starts_with("arn:"))
+}
+
+/// Returns the ID of the role in the principal ID of its session.
+pub(crate) fn role_id(principal: &str) -> Option<&str> {
+    let (id, _) = Some(principal)
+        .filter(|id| id.starts_with("AROA"))?
+        .split_once(':')?;
+    Some(id)
+}
+
+pub(crate) fn after_slash(path: &str) -> &str {
+    path.rsplit_once('/').map_or(path, |(_, last)| last)
+}
+
+/// Returns the value of an alternative name, or the common name of a subject.
+fn certificate_name(text: &str) -> Option<&str> {
+    let mut types = ["DNS:", "IP:", "URI:", "email:"].into_iter();
+    let value = types.find_map(|prefix| text.strip_prefix(prefix));
+    value.or_else(|| text.split(',').find_map(|part| part.strip_prefix("CN=")))
+}
+
+/// Reads the serial number at the end of `text`, with or without colons.
+fn serial(text: &str) -> Option<u128> {
+    let digits = text.chars().rev().take_while(|digit| *digit != '/');
+    let (mut number, mut count) = (0, 0);
+    for digit in digits.filter(|digit| *digit != ':') {
+        number = number >> 4 | u128::from(digit.to_digit(16)?) << 124;
+        count += 1;
+    }
+    (count == SERIAL_DIGITS).then_some(number)
+}
+
+/// Removes the hyphen and six random characters at the end of a secret's ARN.
+fn without_secret_suffix(name: &str) -> Option<&str> {
+    let (partial, suffix) = name.split_at_checked(name.len().checked_sub(7)?)?;
+    suffix.starts_with('-').then_some(partial)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_forms_of_a_name_match_and_share_a_hash() {
+        let (serial, colons) = ("4a".repeat(16), ["4A"; 16].join(":"));
+        let certificate =
+            format!("arn:aws:acm-pca:r:1:certificate-authority/c/certificate/{serial}");
+        let cases: [(&str, &[&str], &[&str]); 8] = [
+            (
+                "arn:aws:iam::1:user/team/Ann",
+                &["ann", "user/team/Ann", "arn:aws:iam::1:user/ann"],
+                &["nn", "role/ann", "arn:aws:iam::2:user/ann"],
+            ),
+            (
+                "arn:aws:kms:r:1:alias/disks/web",
+                &["web", "disks/web", "alias/disks/web"],
+                &["alias/web", "arn:aws:kms:s:1:alias/disks/web"],
+            ),
+            (
+                "arn:aws:secretsmanager:r:1:secret:db/main-AbCdEf",
+                &["db/main", "secret:db/main-AbCdEf"],
+                &["main", "secret:db/main-Second"],
+            ),
+            ("arn:aws:iam::1:root", &["root"], &["user/root"]),
+            ("CN=Web 1,O=Example", &["web 1"], &["Example", "é"]),
+            ("DNS:*.example.com", &["*.example.com"], &["example.com"]),
+            (&certificate, &[&serial, &colons], &["4a"]),
+            (&colons, &[&serial, &certificate], &["4a"]),
+        ];
+        for (recorded, forms, others) in cases {
+            let known: Vec<_> = hashes(recorded).collect();
+            for form in forms.iter().chain([&recorded]) {
+                assert!(Name::of(recorded).matches(form), "{form}");
+                assert!(hashes(form).any(|hash| known.contains(&hash)), "{form}");
+            }
+            for other in others {
+                assert!(!Name::of(recorded).matches(other), "{other}");
+            }
+        }
+    }
+}

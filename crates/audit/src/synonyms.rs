@@ -1,0 +1,198 @@
+//! The records that link a displayed name to the identifier in other records, such as an alias to
+//! its key. A link never ends, so a name finds everything that has ever had it.
+
+use minicbor::{Decode, Encode};
+
+use crate::name::{Name, after_slash};
+use crate::record::{Outcome, Record, Value};
+
+/// The operations whose links the index of the log lists.
+pub(crate) const LINKING_OPERATIONS: [&str; 13] = [
+    "AssumeRoleWithWebIdentity",
+    "CreateAlias",
+    "CreateCertificateAuthority",
+    "CreateCustomKeyStore",
+    "DeleteAlias",
+    "ImportCertificate",
+    "IssueCertificate",
+    "RenewCertificate",
+    "RequestCertificate",
+    "UpdateAlias",
+    "UpdateCustomKeyStore",
+    "UpdateGroup",
+    "UpdateUser",
+];
+/// The size of the synonyms of one search, which its page tokens carry.
+const BYTES_MAX: usize = 20 * 1024;
+/// Counted for each synonym besides its text, which also limits their number.
+const OVERHEAD_BYTES: usize = 32;
+
+/// The further names of the principal and the resource of a search.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+pub struct Synonyms {
+    /// Those of the principal.
+    #[n(0)]
+    pub principals: Vec<String>,
+    /// Those of the resource.
+    #[n(1)]
+    pub resources: Vec<String>,
+    /// Whether some are missing, because there are too many.
+    #[n(2)]
+    pub is_truncated: bool,
+}
+
+impl Synonyms {
+    /// Returns all names.
+    pub fn names(&self) -> impl Iterator<Item = &String> {
+        self.principals.iter().chain(&self.resources)
+    }
+
+    /// Returns whether it has no names.
+    pub fn is_empty(&self) -> bool {
+        self.names().next().is_none()
+    }
+
+    /// Counts the names of users and groups, which can lead to further ones by another renaming.
+    pub fn renamings(&self) -> usize {
+        self.names()
+            .filter(|name| matches!(Name::of(name).kind, "user" | "group"))
+            .count()
+    }
+
+    /// Adds the names of `other` that are new and fit.
+    pub fn add(&mut self, other: Self) {
+        if other.is_empty() {
+            return;
+        }
+        let mut bytes: usize = self.names().map(|name| name.len() + OVERHEAD_BYTES).sum();
+        for (known, names) in [
+            (&mut self.principals, other.principals),
+            (&mut self.resources, other.resources),
+        ] {
+            for name in names {
+                if known.contains(&name) {
+                    continue;
+                }
+                bytes += name.len() + OVERHEAD_BYTES;
+                if bytes > BYTES_MAX {
+                    self.is_truncated = true;
+                    return;
+                }
+                known.push(name);
+            }
+        }
+    }
+}
+
+/// Says that each of `labels` stands for all `targets`.
+pub(crate) struct Link {
+    pub(crate) labels: Vec<String>,
+    pub(crate) targets: Vec<String>,
+}
+
+impl Link {
+    /// Returns the link that a successful call made, ended or used.
+    pub(crate) fn of(record: &Record) -> Option<Self> {
+        if record.outcome != Outcome::Success {
+            return None;
+        }
+        let parameters = |names: &[&str]| texts(record.parameters.as_ref(), names);
+        let response = |name: &str| texts(record.response.as_ref(), &[name]);
+        let (labels, targets) = match (record.service.as_str(), record.operation.as_str()) {
+            ("kms", "CreateCustomKeyStore") => (
+                parameters(&["customKeyStoreName"]),
+                response("customKeyStoreId"),
+            ),
+            ("kms", "UpdateCustomKeyStore") => (
+                parameters(&["newCustomKeyStoreName"]),
+                parameters(&["customKeyStoreId"]),
+            ),
+            ("kms", _) => (vec![alias_arn(record)?], resources(record, "key")),
+            ("iam", "UpdateUser") => renaming(record, "user", &["userName", "newUserName"]),
+            ("iam", "UpdateGroup") => renaming(record, "group", &["groupName", "newGroupName"]),
+            ("sts", "AssumeRoleWithWebIdentity") => (
+                vec![record.identity.principal_id.clone()],
+                texts(record.response.as_ref()?.get("assumedRoleUser"), &["arn"]),
+            ),
+            ("acm-pca", "CreateCertificateAuthority") => {
+                let configuration = record
+                    .parameters
+                    .as_ref()?
+                    .get("certificateAuthorityConfiguration")?;
+                let mut names = texts(
+                    configuration.get("subject"),
+                    &["commonName", "organization"],
+                );
+                names.truncate(1);
+                (names, response("certificateAuthorityArn"))
+            }
+            ("acm" | "acm-pca", _) => {
+                let additional = record.additional.as_ref()?;
+                let additional = |names: &[&str]| texts(Some(additional), names);
+                let arns = [
+                    response("certificateArn"),
+                    additional(&["issuedCertificateArn"]),
+                    resources(record, "certificate"),
+                ];
+                let ids = arns.iter().flatten().map(|arn| after_slash(arn).to_owned());
+                (
+                    additional(&[
+                        "subject",
+                        "subjectAlternativeNames",
+                        "serialNumber",
+                        "issuedCertificateArn",
+                    ]),
+                    ids.collect(),
+                )
+            }
+            _ => return None,
+        };
+        Some(Self { labels, targets })
+    }
+}
+
+fn alias_arn(record: &Record) -> Option<String> {
+    let parameters = record.parameters.as_ref()?;
+    let (region, account) = (&record.region, &record.account);
+    let arn = |name: &str| format!("arn:{}:kms:{region}:{account}:{name}", region.partition());
+    if let Some(disk) = parameters.get("disk") {
+        return Some(arn(&format!("alias/disks/{}", disk.as_text()?)));
+    }
+    let name = parameters
+        .get("aliasName")
+        .or_else(|| parameters.get("keyId"))?
+        .as_text()?;
+    match name.starts_with("alias/") {
+        true => Some(arn(name)),
+        false => (Name::of(name).kind == "alias").then(|| name.to_owned()),
+    }
+}
+
+fn renaming(record: &Record, kind: &str, members: &[&str]) -> (Vec<String>, Vec<String>) {
+    let (partition, account) = (record.region.partition(), &record.account);
+    let names = texts(record.parameters.as_ref(), members).into_iter();
+    let arns: Vec<_> = names
+        .map(|name| format!("arn:{partition}:iam::{account}:{kind}/{name}"))
+        .collect();
+    (arns.clone(), arns)
+}
+
+fn resources(record: &Record, kind: &str) -> Vec<String> {
+    let arns = record.resources.iter().map(|resource| &resource.arn);
+    arns.filter(|arn| Name::of(arn).kind == kind)
+        .cloned()
+        .collect()
+}
+
+/// Returns the texts in these members of `object`, each of which may be a list.
+fn texts(object: Option<&Value>, members: &[&str]) -> Vec<String> {
+    let values = members.iter().filter_map(|name| object?.get(name));
+    let values = values.flat_map(|value| match value {
+        Value::List(items) => items.as_slice(),
+        single => std::slice::from_ref(single),
+    });
+    values
+        .filter_map(Value::as_text)
+        .map(str::to_owned)
+        .collect()
+}

@@ -1,0 +1,40 @@
+// Says what a search included, and why it may have missed events.
+
+import { resourceLink } from "../../app/links.js";
+import { lines, notice } from "../../ui/content.js";
+import { h } from "../../ui/dom.js";
+import { timestamp } from "../../ui/format.js";
+
+/** @typedef {import("./lookup.js").Coverage} Coverage */
+/** @typedef {import("./lookup.js").Search} Search */
+
+const SYNONYMS_SHOWN = 5;
+
+/**
+ * Returns the reasons for which a search is incomplete.
+ * @param {Search} search
+ * @param {Coverage} coverage
+ */
+export function gapsOf(search, { start, gaps }) {
+  if ((search.start ?? search.end ?? Infinity) >= start) return gaps;
+  return [...gaps, `Events before ${new Date(start * 1000).toISOString().slice(0, 19)}Z were not searched.`];
+}
+
+/**
+ * @param {Search} search
+ * @param {Coverage} coverage
+ */
+export function coverageNotes(search, coverage) {
+  const [gaps, { start, synonyms }] = [gapsOf(search, coverage), coverage];
+  const shown = synonyms.slice(0, SYNONYMS_SHOWN).map((name, index) => [index > 0 && ", ", resourceLink(name)]);
+  const hidden = synonyms.length - shown.length;
+  return [
+    gaps.length > 0 && notice("warning", "Events may be missing", lines(gaps)),
+    h(
+      "p",
+      { class: "description" },
+      shown.length > 0 && ["Also searched for ", shown, hidden > 0 && ` and ${hidden} more`, ". "],
+      start > 0 && ["The history begins on ", timestamp(start), "."],
+    ),
+  ];
+}

@@ -1,0 +1,62 @@
+// Exports all events of a search, in the formats of `strongroom audit list`.
+
+import { csvRow, exportFile } from "../../ui/export.js";
+import { flash } from "../../ui/flash.js";
+import { gapsOf } from "./coverage.js";
+import { principalOf } from "./events.js";
+import { eventPages } from "./lookup.js";
+
+/** @typedef {import("./lookup.js").Search} Search */
+
+const PAGE_SIZE = 500;
+/** @type {[string, (record: AuditRecord) => string | null | undefined][]} */
+const COLUMNS = [
+  ["time", (record) => record.eventTime],
+  ["source", (record) => record.eventSource],
+  ["operation", (record) => record.eventName],
+  ["region", (record) => record.awsRegion],
+  ["account", (record) => record.recipientAccountId],
+  ["principal", principalOf],
+  ["access_key_id", (record) => record.userIdentity.accessKeyId],
+  ["source_address", (record) => record.sourceIPAddress],
+  ["result", (record) => record.errorCode ?? "Success"],
+  ["message", (record) => record.errorMessage],
+  ["resources", (record) => record.resources?.map((resource) => resource.ARN).join(" ")],
+  ["event_id", (record) => record.eventID],
+  ["request_id", (record) => record.requestID],
+  ["parameters", (record) => record.requestParameters && JSON.stringify(record.requestParameters)],
+];
+
+/**
+ * @param {Search} search
+ * @param {"csv" | "jsonl"} format
+ */
+export function exportEvents(search, format) {
+  return exportFile(`events.${format}`, "events", chunks(search, format));
+}
+
+/**
+ * The last line of an incomplete search says so.
+ * @param {Search} search
+ * @param {"csv" | "jsonl"} format
+ */
+async function* chunks(search, format) {
+  const isCsv = format === "csv";
+  let [done, gaps] = [0, ""];
+  const source = eventPages({ ...search, limit: PAGE_SIZE }, undefined, (coverage) => {
+    gaps = gapsOf(search, coverage).join(" ");
+  });
+  if (isCsv) yield { text: csvRow(COLUMNS.map(([name]) => name)), done };
+  for (;;) {
+    const page = await source.next();
+    const rows = page.value.map(({ record, CloudTrailEvent }) =>
+      isCsv ? csvRow(COLUMNS.map(([, cell]) => cell(record))) : `${CloudTrailEvent}\n`,
+    );
+    done += rows.length;
+    yield { text: rows.join(""), done };
+    if (page.done) break;
+  }
+  if (!gaps) return;
+  flash(`The export is incomplete. ${gaps}`, "warning");
+  yield { text: isCsv ? csvRow([`INCOMPLETE: ${gaps}`]) : `${JSON.stringify({ incomplete: gaps })}\n`, done };
+}
