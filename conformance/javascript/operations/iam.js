@@ -180,6 +180,8 @@ export async function accountSettings(server, account) {
   await check(iam.getAccountPasswordPolicy({}), { PasswordPolicy });
   await iam.deleteAccountPasswordPolicy({});
   await gone(iam.getAccountPasswordPolicy({}));
+  await check(iam.generateCredentialReport({}), { State: "COMPLETE" });
+  await check(iam.getCredentialReport({}), { ReportFormat: "text/csv" });
   await check(iam.getAccountSummary({}), { SummaryMap: { Users: 1, Groups: 0 } });
   await iam.putUserPolicy({ UserName, PolicyName: "own", PolicyDocument: ALLOW });
   await check(iam.getAccountAuthorizationDetails({ Filter: ["User"] }), {

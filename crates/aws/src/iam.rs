@@ -11,6 +11,7 @@ mod access_keys;
 mod account;
 mod account_settings;
 mod common;
+mod credential_report;
 mod credentials;
 mod groups;
 mod instance_profiles;
@@ -27,6 +28,7 @@ pub use access_keys::*;
 pub use account::*;
 pub use account_settings::*;
 pub use common::*;
+pub use credential_report::*;
 pub use credentials::*;
 pub use groups::*;
 pub use instance_profiles::*;
@@ -45,6 +47,7 @@ pub const OPERATIONS: &[OperationModel] = &join::<_, { count(PARTS) }>(PARTS);
 const PARTS: &[&[OperationModel]] = &[
     PRINCIPALS_AND_POLICIES,
     account_settings::OPERATIONS,
+    credential_report::OPERATIONS,
     credentials::OPERATIONS,
     instance_profiles::OPERATIONS,
     mfa_devices::OPERATIONS,

@@ -88,7 +88,7 @@ impl<'p> ResourcePolicy<'p> {
 }
 
 /// How closely a resource policy or a grant names the caller; the later, the closer.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Word {
     /// The caller's account.
     Account,

@@ -3,16 +3,18 @@
 
 use std::net::IpAddr;
 
+use strongroom_base::network::Network;
+
 use crate::answers::Answers;
 use crate::context::{Context, Undetermined, Values, folded};
 use crate::document::{Comparison, Condition, SetOperator, Version};
 use crate::pattern::{Symbol, matches};
 use crate::resource::cut;
 use crate::template::{Resolved, Template, symbols_fit};
-use crate::value::{Block, Decimal, is_base64, parse_bool, parse_date, same_bytes};
+use crate::value::{Decimal, is_base64, parse_block, parse_bool, parse_date, same_bytes};
 
 /// One key of a condition block.
-#[derive(Debug)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Clause {
     /// Folded.
     key: Box<str>,
@@ -22,7 +24,7 @@ pub(crate) struct Clause {
     test: Test,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum Polarity {
     /// Some policy value fits.
     Positive,
@@ -30,7 +32,7 @@ enum Polarity {
     Negated,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 enum Test {
     /// Presence itself: what "true" and "false" accept.
     Null(Box<[bool]>),
@@ -43,10 +45,10 @@ enum Test {
     Date(Relation, Box<[Decimal]>),
     Bool(Box<[bool]>),
     Binary(Box<[Box<str>]>),
-    Ip(Box<[Block]>),
+    Ip(Box<[Network]>),
 }
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum Relation {
     Equals,
     Less,
@@ -85,7 +87,7 @@ pub(crate) fn is_readable(comparison: Comparison, value: &str, version: Version)
         | C::DateGreaterThanEquals => parse_date(value).is_some(),
         C::Bool | C::Null => parse_bool(value).is_some(),
         C::BinaryEquals => is_base64(value),
-        C::IpAddress | C::NotIpAddress => Block::parse(value).is_some(),
+        C::IpAddress | C::NotIpAddress => parse_block(value).is_some(),
     }
 }
 
@@ -235,7 +237,7 @@ impl Test {
             C::Bool => Self::Bool(read(values, parse_bool)),
             C::Null => Self::Null(read(values, parse_bool)),
             C::BinaryEquals => Self::Binary(read(values, base64)),
-            C::IpAddress | C::NotIpAddress => Self::Ip(read(values, Block::parse)),
+            C::IpAddress | C::NotIpAddress => Self::Ip(read(values, parse_block)),
         }
     }
 

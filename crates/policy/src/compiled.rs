@@ -1,5 +1,7 @@
 //! Policies made ready for evaluation: nothing is parsed when a request is decided.
 
+pub(crate) mod excerpt;
+
 use crate::answers::Answers;
 use crate::case::{Caller, Case, Word};
 use crate::clause::Clause;
@@ -16,7 +18,7 @@ pub struct CompiledPolicy {
     statements: Box<[CompiledStatement]>,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct CompiledStatement {
     sid: Option<Box<str>>,
     effect: Effect,
@@ -26,7 +28,7 @@ struct CompiledStatement {
     clauses: Box<[Clause]>,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 enum Resources {
     /// The grammar has none: whatever the policy belongs to.
     Implied,
@@ -43,6 +45,8 @@ pub(crate) struct Question<'q> {
     /// The caller's permissions boundary.
     boundary: Option<&'q CompiledPolicy>,
     answers: Answers<'q>,
+    /// The effect whose statements match if they depend on an undetermined key. Requests have none.
+    pub(crate) favoured: Option<Effect>,
 }
 
 impl<'q> Question<'q> {
@@ -53,6 +57,7 @@ impl<'q> Question<'q> {
             caller: case.caller,
             boundary: case.own_boundary(),
             answers: Answers::of(case.context),
+            favoured: None,
         }
     }
 }
@@ -81,6 +86,12 @@ impl CompiledPolicy {
     /// The effect of the statement at `index`, counted from 0; `None` past the last one.
     pub fn effect(&self, index: usize) -> Option<Effect> {
         Some(self.statements.get(index)?.effect)
+    }
+
+    /// Returns whether an Allow covers `action`, whatever its other elements say.
+    pub fn could_allow(&self, action: &str) -> bool {
+        self.of(Effect::Allow)
+            .any(|(_, statement)| statement.has_action(action))
     }
 
     /// The first statement of this effect that matches the caller, action, resource and conditions of `case`. Of the
@@ -189,9 +200,22 @@ impl CompiledStatement {
             return Ok(None);
         };
         let matches = self.has_action(question.action)
-            && self.has_resource(question)?
-            && self.holds(&question.answers)?;
+            && match question.favoured {
+                None => self.has_resource(question)? && self.holds(&question.answers)?,
+                Some(favoured) => self.holds_favouring(favoured, question),
+            };
         Ok(matches.then_some(word))
+    }
+
+    /// Tests the resource and the conditions. An undetermined test passes only for `favoured`.
+    #[cold]
+    fn holds_favouring<'q>(&'q self, favoured: Effect, question: &Question<'q>) -> bool {
+        let assumed = self.effect == favoured;
+        self.has_resource(question).unwrap_or(assumed)
+            && self
+                .clauses
+                .iter()
+                .all(|clause| clause.holds(&question.answers).unwrap_or(assumed))
     }
 
     fn names(&self, question: &Question<'_>) -> Option<Word> {

@@ -16,7 +16,7 @@ pub enum Values<'v> {
 }
 
 /// The value cannot be had, because a look-up failed: the decision is no.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Undetermined;
 
 /// Where the values of condition keys come from.

@@ -25,6 +25,24 @@ pub fn decide(case: &Case<'_>) -> Decision {
     }
 }
 
+/// Returns false only if `case` is denied for all values of its undetermined condition keys. This
+/// is an upper bound for reports, and must never authorize a request.
+pub fn is_possibly_allowed(case: &Case<'_>) -> bool {
+    is_allowed_favouring(Effect::Allow, case)
+}
+
+/// Returns true only if `case` is allowed for all values of its undetermined condition keys.
+pub fn is_always_allowed(case: &Case<'_>) -> bool {
+    is_allowed_favouring(Effect::Deny, case)
+}
+
+// INVARIANT: one more matching Allow never denies, and one more matching Deny never allows.
+fn is_allowed_favouring(effect: Effect, case: &Case<'_>) -> bool {
+    let mut question = Question::of(case);
+    question.favoured = Some(effect);
+    Weighing { case, question }.decide().is_ok()
+}
+
 struct Weighing<'c> {
     case: &'c Case<'c>,
     question: Question<'c>,

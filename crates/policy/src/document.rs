@@ -14,7 +14,7 @@ pub enum Version {
 }
 
 /// What a matching statement does.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Effect {
     /// Allows, unless something denies.
     Allow,
@@ -23,7 +23,7 @@ pub enum Effect {
 }
 
 /// The values of an element, or of its `Not` form.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Listed<T> {
     /// Exactly these: Principal, Action, Resource.
     These(Vec<T>),
@@ -88,7 +88,7 @@ pub struct Operator {
 }
 
 /// How a condition treats a key with several values.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum SetOperator {
     /// Some request value satisfies the comparison.
     ForAnyValue,
@@ -128,7 +128,7 @@ comparisons! {
 
 impl Comparison {
     /// Whether policy values may hold variables: String and Arn operators.
-    pub(crate) fn has_variables(self) -> bool {
+    pub fn has_variables(self) -> bool {
         self.name().starts_with("String") || self.name().starts_with("Arn")
     }
 }

@@ -8,10 +8,10 @@ use crate::document::{Effect, Listed};
 use crate::principal::{IdentityKind, Principal};
 
 /// A Principal or NotPrincipal element, ready to be compared.
-#[derive(Debug)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Names(Listed<Name>);
 
-#[derive(Debug)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 enum Name {
     Anyone,
     Account(AccountId),

@@ -36,7 +36,7 @@ pub enum Principal {
 }
 
 /// What the ARN of a principal names.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum IdentityKind {
     /// An IAM user.
     User,

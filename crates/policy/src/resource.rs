@@ -16,7 +16,7 @@ pub(crate) fn cut(text: &str) -> Option<Cut<'_>> {
 }
 
 /// A value of a Resource or NotResource element.
-#[derive(Debug)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum ResourcePattern {
     /// `*`: everything, also no resource at all.
     Everything,

@@ -12,13 +12,13 @@ use crate::pattern::{Symbol, fits, matches, symbols};
 pub(crate) struct InvalidVariable;
 
 /// A text of a policy, its variables found.
-#[derive(Debug)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Template {
     Plain(Box<str>),
     Pieces(Box<[Piece]>),
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Piece {
     /// As written: wildcards count where the place knows them.
     Text(Box<str>),
@@ -27,7 +27,7 @@ pub(crate) enum Piece {
     Variable(Variable),
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Variable {
     /// As written.
     pub(crate) name: Box<str>,

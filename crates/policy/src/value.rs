@@ -8,7 +8,7 @@ mod network;
 pub(crate) use binary::{is_base64, same_bytes};
 pub(crate) use date::parse_date;
 pub(crate) use decimal::Decimal;
-pub(crate) use network::Block;
+pub(crate) use network::parse_block;
 
 /// The truth value `text` is, case ignored.
 pub(crate) fn parse_bool(text: &str) -> Option<bool> {

@@ -6,7 +6,7 @@ use crate::document::{Comparison, Condition, Effect, Listed, SetOperator, Statem
 use crate::policy::Policy;
 use crate::principal::Principal;
 use crate::resource::cut;
-use crate::value::Block;
+use crate::value::parse_block;
 
 /// Condition keys that make a statement non-public if it requires fixed values for them.
 const RESTRICTING_KEYS: &[&str] = &[
@@ -80,9 +80,9 @@ fn is_fixed(key: &str, value: &str) -> bool {
 
 /// Uses the evaluator's parser, so that both agree on the addresses in a range.
 fn is_narrow(range: &str) -> bool {
-    match Block::parse(range) {
-        Some(Block::V4 { mask, .. }) => mask.leading_ones() >= IPV4_PREFIX_MIN,
-        Some(Block::V6 { mask, .. }) => mask.leading_ones() >= IPV6_PREFIX_MIN,
+    match parse_block(range) {
+        Some(block) if block.is_ipv4() => block.prefix_length() >= IPV4_PREFIX_MIN,
+        Some(block) => block.prefix_length() >= IPV6_PREFIX_MIN,
         None => false,
     }
 }

@@ -9,7 +9,7 @@ pub(crate) const NUMBER_BYTES_MAX: usize = 64;
 const EXPONENT_MAX: i32 = 400;
 
 /// `±0.d₁d₂… × 10^magnitude`, where neither the first nor the last digit is 0. Zero has no digits.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Decimal {
     negative: bool,
     magnitude: i32,

@@ -2,7 +2,7 @@ use std::cmp::Ordering;
 
 use proptest::prelude::{any, prop_assert_eq, proptest};
 
-use super::{Block, Decimal, is_base64, parse_bool, parse_date, same_bytes};
+use super::{Decimal, is_base64, parse_block, parse_bool, parse_date, same_bytes};
 
 #[test]
 fn numbers_are_compared_exactly() {
@@ -135,7 +135,7 @@ fn blocks_hold_addresses_of_their_version() {
         ("10.0.0.0/8", "::ffff:10.0.0.1", false),
         ("::1", "0:0:0:0:0:0:0:1", true),
     ] {
-        let parsed = Block::parse(block).unwrap();
+        let parsed = parse_block(block).unwrap();
         assert_eq!(
             parsed.contains(address.parse().unwrap()),
             holds,
@@ -156,7 +156,7 @@ fn blocks_hold_addresses_of_their_version() {
         "fe80::1%eth0",
         "*",
     ] {
-        assert_eq!(Block::parse(text), None, "{text}");
+        assert_eq!(parse_block(text), None, "{text}");
     }
 }
 
@@ -212,7 +212,7 @@ proptest! {
     #[test]
     fn no_text_panics(text in any::<String>(), near in "[-+0-9TZ:.e/a-f=]{0,30}") {
         for text in [text, near] {
-            let _ = (Decimal::parse(&text), parse_date(&text), Block::parse(&text));
+            let _ = (Decimal::parse(&text), parse_date(&text), parse_block(&text));
             let _ = same_bytes(&text, &text);
         }
     }

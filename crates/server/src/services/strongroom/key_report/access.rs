@@ -1,0 +1,176 @@
+//! Finds everyone who can use or administer a key.
+//!
+//! Every possible caller belongs to one subject: a member of the account, a principal that the key
+//! policy or a grant names, the rest of a named account, any service, or everyone else.
+
+use std::collections::BTreeSet;
+
+use strongroom_base::id::AccountId;
+use strongroom_core::call::Call;
+use strongroom_core::failure::{Cause, Failure};
+use strongroom_core::identity::{Bound, bound, iam_arn, principal_with_id, root_arn};
+use strongroom_core::threads::aside::aside;
+use strongroom_policy::{IdentityKind, Principal};
+
+use super::actions::Actions;
+use super::directory::{Directory, Member};
+use super::evaluation::Evaluation;
+use super::key_policy::{KeyPolicy, literal_account};
+use super::model::Access;
+use super::subject::{Kind, Subject};
+
+/// The subjects that are evaluated before other work gets its turn.
+const SUBJECTS_AT_ONCE: usize = 8;
+
+/// Returns the subjects that have access, each with its permissions.
+pub(super) async fn list(
+    call: &Call<'_>,
+    directory: &Directory,
+    evaluation: &Evaluation<'_>,
+) -> Result<Vec<(Subject, Access)>, Failure> {
+    let policy = evaluation.policy;
+    let own_root = root_arn(call.region.partition(), &call.caller.account);
+    let mut names: BTreeSet<&String> = policy
+        .names
+        .iter()
+        .chain(evaluation.grants.keys())
+        .collect();
+    names.insert(&own_root);
+    let (mut found, mut evaluated) = (Vec::new(), 0_usize);
+    for (arn, member) in &directory.members {
+        let actions = match policy.names_anyone || names.contains(arn) {
+            true => Actions::ALL,
+            false if member.delegable.is_empty() => continue,
+            false => member.delegable,
+        };
+        add_member(evaluation, member, actions, &mut found)?;
+        evaluated += 1;
+        if evaluated.is_multiple_of(SUBJECTS_AT_ONCE) {
+            aside().await;
+        }
+    }
+    let mut others = Vec::new();
+    for name in &names {
+        let is_covered = match **name == own_root {
+            true => directory.denied.is_empty(),
+            false => directory.members.contains_key(*name),
+        };
+        if !is_covered {
+            aside().await;
+            others.push(named(call, directory, policy, name)?);
+        }
+    }
+    if policy.names_anyone {
+        others.extend(unnamed(call, policy, &names)?);
+    }
+    for subject in others {
+        aside().await;
+        found.extend(
+            evaluation
+                .access(&subject, Actions::ALL)?
+                .map(|access| (subject, access)),
+        );
+    }
+    Ok(found)
+}
+
+/// Adds a member, and its federated users if they can do more than the member itself.
+fn add_member(
+    evaluation: &Evaluation<'_>,
+    member: &Member,
+    mut actions: Actions,
+    found: &mut Vec<(Subject, Access)>,
+) -> Result<(), Failure> {
+    if let Some(access) = evaluation.access(&member.subject, actions)? {
+        actions = actions - access.uses - access.administer;
+        found.push((member.subject.clone(), access));
+    }
+    if let Some(federated) = &member.federated
+        && let Some(mut access) = evaluation.access(federated, actions)?
+    {
+        access.assumable_by.push(member.subject.name.clone());
+        found.push((federated.clone(), access));
+    }
+    Ok(())
+}
+
+/// Returns the subject for a name in the key policy or a grant.
+fn named(
+    call: &Call<'_>,
+    directory: &Directory,
+    policy: &KeyPolicy,
+    name: &str,
+) -> Result<Subject, Failure> {
+    let partition = call.region.partition();
+    let (kind, account) = match Principal::parse("AWS", name) {
+        Some(Principal::Account { account, .. }) => {
+            return Ok(Subject {
+                principal_arn: representative_arn(call, policy, &account),
+                ..Subject::new(Kind::Account, iam_arn(partition, &account, "*"), account)
+            });
+        }
+        Some(Principal::Identity { kind, account, .. }) => match kind {
+            IdentityKind::User => (Kind::User, account),
+            IdentityKind::Role => (Kind::Role, account),
+            IdentityKind::AssumedRoleSession => (Kind::Session, account),
+            IdentityKind::FederatedUserSession => (Kind::FederatedUser, account),
+        },
+        // A grant can name a user or role by its ID, although its path has a wildcard character.
+        _ => literal_account(name).map_or((Kind::Service, call.caller.account), |account| {
+            (
+                if name.contains(":role/") {
+                    Kind::Role
+                } else {
+                    Kind::User
+                },
+                account,
+            )
+        }),
+    };
+    let mut subject = Subject::new(kind, name.to_owned(), account);
+    if kind == Kind::Session
+        && let Bound::ById(_, id) = bound(call.kms, "AWS", name, partition)?
+        && let Some((role_id, _)) = id.split_once(':')
+        && let Some(role) = principal_with_id(&call.kms.records, role_id, partition)?
+    {
+        subject.policies = directory
+            .members
+            .get(&role)
+            .and_then(|member| member.subject.policies.clone());
+        subject.principal_arn = Some(role);
+    }
+    Ok(subject)
+}
+
+/// Returns the subjects for the services and the accounts that are not among `names`.
+fn unnamed(
+    call: &Call<'_>,
+    policy: &KeyPolicy,
+    names: &BTreeSet<&String>,
+) -> Result<[Subject; 2], Failure> {
+    let account = (0..=names.len())
+        .filter_map(|number| format!("{number:012}").parse().ok())
+        .find(|account| !names.contains(&root_arn(call.region.partition(), account)))
+        .ok_or(Cause::Invariant(
+            "more accounts are named than there are names",
+        ))?;
+    let principal_arn = representative_arn(call, policy, &account);
+    Ok([
+        Subject {
+            principal_arn: principal_arn.clone(),
+            ..Subject::new(Kind::Service, "service:*".to_owned(), call.caller.account)
+        },
+        Subject {
+            principal_arn,
+            has_known_account: policy.has_literal_accounts,
+            ..Subject::new(Kind::Everyone, "*".to_owned(), account)
+        },
+    ])
+}
+
+/// Returns an ARN that the conditions of `policy` treat like every ARN of `account`.
+fn representative_arn(call: &Call<'_>, policy: &KeyPolicy, account: &AccountId) -> Option<String> {
+    policy
+        .ignores_arns_of(account)
+        .then(|| root_arn(call.region.partition(), account))
+}

@@ -1,0 +1,179 @@
+//! Sets of the KMS actions that use or administer a key.
+
+use std::ops::{BitAnd, BitOr, BitOrAssign, Sub};
+
+use serde::{Serialize, Serializer};
+use strongroom_core::storage::records::{KeyRecord, KeySpec, KeyUsage};
+
+const USE: [&str; 15] = [
+    "kms:Encrypt",
+    "kms:Decrypt",
+    "kms:ReEncryptFrom",
+    "kms:ReEncryptTo",
+    "kms:GenerateDataKey",
+    "kms:GenerateDataKeyWithoutPlaintext",
+    "kms:GenerateDataKeyPair",
+    "kms:GenerateDataKeyPairWithoutPlaintext",
+    "kms:Sign",
+    "kms:Verify",
+    "kms:GenerateMac",
+    "kms:VerifyMac",
+    "kms:DeriveSharedSecret",
+    "kms:Encapsulate",
+    "kms:Decapsulate",
+];
+const GRANTS: [&str; 2] = ["kms:CreateGrant", "kms:RevokeGrant"];
+const CHANGES: [&str; 18] = [
+    "kms:PutKeyPolicy",
+    "kms:EnableKey",
+    "kms:DisableKey",
+    "kms:ScheduleKeyDeletion",
+    "kms:CancelKeyDeletion",
+    "kms:EnableKeyRotation",
+    "kms:DisableKeyRotation",
+    "kms:RotateKeyOnDemand",
+    "kms:ImportKeyMaterial",
+    "kms:DeleteImportedKeyMaterial",
+    "kms:ReplicateKey",
+    "kms:UpdatePrimaryRegion",
+    "kms:CreateAlias",
+    "kms:UpdateAlias",
+    "kms:DeleteAlias",
+    "kms:TagResource",
+    "kms:UntagResource",
+    "kms:UpdateKeyDescription",
+];
+
+/// One bit for each action of the lists above, in their order.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(super) struct Actions(u64);
+
+impl Actions {
+    pub(super) const ALL: Self = Self((1 << (USE.len() + GRANTS.len() + CHANGES.len())) - 1);
+    pub(super) const USE: Self = Self((1 << USE.len()) - 1);
+    pub(super) const ADMINISTRATION: Self = Self(Self::ALL.0 - Self::USE.0);
+    /// The only administration that other accounts can do.
+    pub(super) const GRANTS: Self = Self(((1 << GRANTS.len()) - 1) << USE.len());
+
+    /// Returns all administration, and the uses that `key` supports.
+    pub(super) fn of_key(key: &KeyRecord) -> Self {
+        let uses = Self::USE.filter(|action| match action {
+            // No policy allows signing with the key of a certificate authority.
+            "kms:Sign" if key.certificate_authority.is_some() => false,
+            "kms:Sign" | "kms:Verify" => key.usage == KeyUsage::SignVerify,
+            "kms:GenerateMac" | "kms:VerifyMac" => key.usage == KeyUsage::GenerateVerifyMac,
+            "kms:DeriveSharedSecret" => key.usage == KeyUsage::KeyAgreement,
+            "kms:Encapsulate" | "kms:Decapsulate" => key.usage == KeyUsage::EncapsulateDecapsulate,
+            _ if action.starts_with("kms:GenerateDataKey") => key.spec == KeySpec::SymmetricDefault,
+            _ => key.usage == KeyUsage::EncryptDecrypt,
+        });
+        uses | Self::ADMINISTRATION
+    }
+
+    pub(super) fn is_empty(self) -> bool {
+        self.0 == 0
+    }
+
+    pub(super) fn intersects(self, other: Self) -> bool {
+        !(self & other).is_empty()
+    }
+
+    /// Returns each action as a set of one, with its name.
+    pub(super) fn iter(self) -> impl Iterator<Item = (Self, &'static str)> {
+        let names = USE.iter().chain(&GRANTS).chain(&CHANGES).enumerate();
+        names
+            .map(|(bit, name)| (Self(1 << bit), *name))
+            .filter(move |(action, _)| self.intersects(*action))
+    }
+
+    pub(super) fn filter(self, keep: impl Fn(&str) -> bool) -> Self {
+        self.iter()
+            .filter(|(_, name)| keep(name))
+            .fold(Self::default(), |kept, (action, _)| kept | action)
+    }
+
+    /// Returns a text such as "Encrypt, and conditionally Decrypt". The set `all` is abbreviated.
+    pub(super) fn describe(self, conditional: Self, all: Self) -> String {
+        let list = |actions: Self| match actions == all {
+            true => "all".to_owned(),
+            false => actions.operations().collect::<Vec<_>>().join(", "),
+        };
+        match (self - conditional, self & conditional) {
+            (always, Self(0)) => list(always),
+            (Self(0), sometimes) => format!("conditionally {}", list(sometimes)),
+            (always, sometimes) => {
+                format!("{}, and conditionally {}", list(always), list(sometimes))
+            }
+        }
+    }
+
+    fn operations(self) -> impl Iterator<Item = &'static str> {
+        self.iter()
+            .map(|(_, name)| name.strip_prefix("kms:").unwrap_or(name))
+    }
+}
+
+impl Serialize for Actions {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_seq(self.operations())
+    }
+}
+
+impl BitAnd for Actions {
+    type Output = Self;
+
+    fn bitand(self, other: Self) -> Self {
+        Self(self.0 & other.0)
+    }
+}
+
+impl BitOr for Actions {
+    type Output = Self;
+
+    fn bitor(self, other: Self) -> Self {
+        Self(self.0 | other.0)
+    }
+}
+
+impl BitOrAssign for Actions {
+    fn bitor_assign(&mut self, other: Self) {
+        self.0 |= other.0;
+    }
+}
+
+impl Sub for Actions {
+    type Output = Self;
+
+    fn sub(self, other: Self) -> Self {
+        Self(self.0 & !other.0)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use strongroom_core::operation::ResourceKind;
+
+    use super::Actions;
+    use crate::services::operations;
+
+    #[test]
+    fn every_operation_that_uses_or_changes_a_key_is_reported() {
+        for op in operations().filter(|op| op.service.name == "kms") {
+            let is_read = ["Describe", "Get", "List"]
+                .iter()
+                .any(|verb| op.name.starts_with(verb));
+            if is_read || matches!(op.resource, ResourceKind::Account | ResourceKind::Grant) {
+                continue;
+            }
+            let action = Actions::ALL.filter(|action| action == op.actions[0]);
+            assert!(!action.is_empty(), "{}", op.name);
+            let is_shared = action.intersects(Actions::USE | Actions::GRANTS);
+            assert_eq!(
+                is_shared,
+                op.resource.reaches_other_accounts(),
+                "{}",
+                op.name
+            );
+        }
+    }
+}

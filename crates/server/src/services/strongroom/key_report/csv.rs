@@ -1,0 +1,127 @@
+//! The report as one table. The first column gives the type of each row.
+
+use strongroom_base::csv;
+
+use super::findings::Finding;
+use super::model::{CredentialEntry, Format, KeyEntry, NOTES, Scope, Summary, UNKNOWN};
+
+const COLUMNS: [&str; 23] = [
+    "row",
+    "resource",
+    "name",
+    "type",
+    "severity",
+    "detail",
+    "principal",
+    "use",
+    "administer",
+    "depends_on",
+    "assumable_by",
+    "state",
+    "spec",
+    "usage",
+    "origin",
+    "manager",
+    "created",
+    "rotation",
+    "material_date",
+    "last_used",
+    "aliases",
+    "tags",
+    "description",
+];
+const COMPLETENESS: &str = "This file is incomplete unless its last row is a summary.";
+
+pub(super) struct Csv;
+
+/// The resource and the name that a row is about.
+#[derive(Clone, Copy)]
+struct About<'a>(&'a str, &'a str);
+
+impl Format for Csv {
+    fn begin(&self, scope: &Scope) -> String {
+        let mut rows = csv::row(COLUMNS);
+        for (name, value) in scope.properties() {
+            rows += &About("", name).row("report", &[("detail", &value)]);
+        }
+        for note in [COMPLETENESS].iter().chain(&NOTES) {
+            rows += &About("", "").row("note", &[("detail", note)]);
+        }
+        rows
+    }
+
+    fn key(&self, _: usize, key: &KeyEntry) -> String {
+        let about = About(&key.arn, key.name());
+        let properties = key.properties();
+        let mut rows = about.row(
+            "key",
+            &properties
+                .each_ref()
+                .map(|(column, value)| (*column, value.as_str())),
+        );
+        for access in key.access.iter().flatten() {
+            let [uses, administer] = access.permissions(key);
+            rows += &about.row(
+                "access",
+                &[
+                    ("type", access.kind),
+                    ("principal", &access.principal),
+                    ("use", &uses),
+                    ("administer", &administer),
+                    ("depends_on", &access.conditions()),
+                    ("assumable_by", &access.assumable_by.join(" ")),
+                ],
+            );
+        }
+        rows + &about.findings(&key.findings)
+    }
+
+    fn begin_credentials(&self) -> &'static str {
+        ""
+    }
+
+    fn credential(&self, _: usize, credential: &CredentialEntry) -> String {
+        let name = credential.name();
+        let about = About(&credential.principal, &name);
+        let cells = [
+            ("type", credential.kind),
+            ("principal", &credential.principal),
+            ("state", credential.state),
+            ("created", &credential.created),
+            (
+                "last_used",
+                credential.last_used.as_deref().unwrap_or(UNKNOWN),
+            ),
+        ];
+        about.row("credential", &cells) + &about.findings(&credential.findings)
+    }
+
+    fn end(&self, scope: &Scope, summary: &Summary, gaps: &[Finding]) -> String {
+        let about = About(&scope.account, "");
+        about.findings(gaps) + &about.row("summary", &[("detail", &summary.to_string())])
+    }
+}
+
+impl About<'_> {
+    fn row(self, kind: &str, cells: &[(&str, &str)]) -> String {
+        let common = [("row", kind), ("resource", self.0), ("name", self.1)];
+        csv::row(COLUMNS.map(|column| {
+            let cell = common.iter().chain(cells).find(|(name, _)| *name == column);
+            cell.map_or("", |(_, value)| *value)
+        }))
+    }
+
+    fn findings(self, findings: &[Finding]) -> String {
+        let row = |Finding { kind, detail }: &Finding| {
+            self.row(
+                "finding",
+                &[
+                    ("type", kind.id),
+                    ("severity", kind.severity),
+                    ("detail", detail),
+                ],
+            )
+        };
+        findings.iter().map(row).collect()
+    }
+}

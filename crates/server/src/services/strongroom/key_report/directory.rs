@@ -1,0 +1,256 @@
+//! The principals of the caller's account that the caller may evaluate, and who can assume a role.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, OnceLock};
+
+use strongroom_core::access::authorize::Thing;
+use strongroom_core::call::Call;
+use strongroom_core::failure::{Failure, Unreadable};
+use strongroom_core::identity::{
+    Caller, Identity, Role, federated_user_arn, iam_arn, policies_of, role_arn, show,
+};
+use strongroom_core::storage::records::{RoleRecord, UserRecord};
+use strongroom_core::storage::repository::EntityRecord;
+use strongroom_core::storage::scan::{self, RECORDS_AT_ONCE};
+use strongroom_core::threads::aside::aside;
+use strongroom_policy::{
+    Case, Effect, Grammar, Listed, Policy, Principal, Resource, ResourcePolicy, is_possibly_allowed,
+};
+
+use super::actions::Actions;
+use super::subject::{Kind, Subject};
+use crate::services::strongroom::permissions::{may, may_evaluate};
+
+#[derive(Default)]
+pub(super) struct Directory {
+    /// The root, users and roles, by ARN.
+    pub members: BTreeMap<String, Member>,
+    /// The actions that the caller needs to evaluate the other principals.
+    pub denied: BTreeSet<&'static str>,
+}
+
+pub(super) struct Member {
+    pub subject: Subject,
+    /// The actions that its identity-based policies could allow on some key.
+    pub delegable: Actions,
+    /// Its federated users, who escape a Deny that names only the member.
+    pub federated: Option<Subject>,
+    role: Option<Arc<Role>>,
+    trusted: OnceLock<Trusted>,
+}
+
+/// The principals that can assume a role, if the conditions hold.
+#[derive(Default)]
+pub(super) struct Trusted {
+    pub members: BTreeSet<String>,
+    /// Principals of other accounts, and `*`.
+    pub outsiders: BTreeSet<String>,
+    /// Identity providers and services.
+    pub providers: BTreeSet<String>,
+}
+
+impl Directory {
+    pub(super) async fn read(call: &Call<'_>) -> Result<Self, Failure> {
+        let (records, region) = (&call.kms.records, &call.region);
+        let root = Caller::root(call.caller.account, String::new(), region);
+        let mut directory = Self::default();
+        directory.add(call, &root)?;
+        for id in directory
+            .list::<UserRecord>(call, "iam:ListUsers", "user/")
+            .await?
+        {
+            aside().await;
+            if let Some(user) = records.user_with_id(&id)? {
+                directory.add(call, &Caller::user(user, String::new(), region))?;
+            }
+        }
+        for id in directory
+            .list::<RoleRecord>(call, "iam:ListRoles", "role/")
+            .await?
+        {
+            aside().await;
+            if let Some(role) = records.role_with_id(&id)? {
+                let arn = role_arn(region.partition(), &role.record.entity);
+                let identity = Identity::Role(role, arn);
+                directory.add(
+                    call,
+                    &Caller {
+                        user_id: id,
+                        identity,
+                        ..root.clone()
+                    },
+                )?;
+            }
+        }
+        Ok(directory)
+    }
+
+    /// Returns who can assume the role `arn`, directly or through other roles of the account.
+    pub(super) async fn trusted_by(&self, call: &Call<'_>, arn: &str) -> Result<Trusted, Failure> {
+        let mut all = Trusted::default();
+        let mut pending = vec![arn];
+        while let Some(arn) = pending.pop() {
+            let Some(Member {
+                role: Some(role),
+                trusted,
+                ..
+            }) = self.members.get(arn)
+            else {
+                continue;
+            };
+            aside().await;
+            let direct = match trusted.get() {
+                Some(direct) => direct,
+                None => {
+                    let direct = self.evaluate_trust(call, arn, role).await?;
+                    trusted.get_or_init(|| direct)
+                }
+            };
+            all.outsiders.extend(direct.outsiders.iter().cloned());
+            all.providers.extend(direct.providers.iter().cloned());
+            for member in &direct.members {
+                if all.members.insert(member.clone()) {
+                    pending.push(member);
+                }
+            }
+        }
+        all.members.remove(arn);
+        Ok(all)
+    }
+
+    async fn evaluate_trust(
+        &self,
+        call: &Call<'_>,
+        arn: &str,
+        role: &Role,
+    ) -> Result<Trusted, Failure> {
+        let mut trusted = trusted_outside(call, role)?;
+        let resource = Resource {
+            arn: Some(arn),
+            owner: call.caller.account,
+        };
+        for (index, Member { subject, .. }) in self.members.values().enumerate() {
+            if index.is_multiple_of(RECORDS_AT_ONCE) {
+                aside().await;
+            }
+            let is_trusted =
+                subject.with_case(resource, ResourcePolicy::Sole(&role.trust), |case| {
+                    is_possibly_allowed(&Case {
+                        action: "sts:AssumeRole",
+                        ..case
+                    })
+                })?;
+            // STS refuses the credentials of a root.
+            if is_trusted && subject.kind != Kind::Root {
+                trusted.members.insert(subject.name.clone());
+            }
+        }
+        Ok(trusted)
+    }
+
+    /// Returns the unique IDs of the users or roles, if the caller has `action` on `path`.
+    async fn list<R: EntityRecord + Send>(
+        &mut self,
+        call: &Call<'_>,
+        action: &'static str,
+        path: &str,
+    ) -> Result<Vec<String>, Failure> {
+        let (records, account) = (&call.kms.records, &call.caller.account);
+        if !may(
+            call,
+            action,
+            &Thing::Own(&iam_arn(call.region.partition(), account, path), &[]),
+        )? {
+            self.denied.insert(action);
+            return Ok(Vec::new());
+        }
+        let all: Vec<R> =
+            scan::all(|after, limit| records.list_entities(account, after, limit)).await?;
+        Ok(all
+            .iter()
+            .map(|record| record.entity().id.clone())
+            .collect())
+    }
+
+    fn add(&mut self, call: &Call<'_>, caller: &Caller) -> Result<(), Failure> {
+        let arn = caller.principal_arn();
+        if may_evaluate(call, arn)? {
+            self.members
+                .insert(arn.to_owned(), Member::read(call, caller)?);
+        } else {
+            self.denied.insert("iam:SimulatePrincipalPolicy");
+        }
+        Ok(())
+    }
+}
+
+impl Member {
+    fn read(call: &Call<'_>, caller: &Caller) -> Result<Self, Failure> {
+        let (kind, tags, role) = match &caller.identity {
+            Identity::User(user) => (Kind::User, Some(user.record.tags.clone()), None),
+            Identity::Role(role, _) => (Kind::Role, None, Some(Arc::clone(role))),
+            _ => (Kind::Root, Some(Vec::new()), None),
+        };
+        let policies = Arc::new(policies_of(&call.kms.records, caller)?);
+        let could_allow = |action: &str| {
+            kind == Kind::Root
+                || policies
+                    .own
+                    .identity
+                    .iter()
+                    .any(|named| named.policy.could_allow(action))
+        };
+        let subject = |kind, name| Subject {
+            id: Some(caller.user_id.clone()),
+            policies: Some(Arc::clone(&policies)),
+            ..Subject::new(kind, name, caller.account)
+        };
+        let federated = (kind != Kind::Role && could_allow("sts:GetFederationToken")).then(|| {
+            subject(
+                Kind::FederatedUser,
+                federated_user_arn(caller.partition(), &caller.account, "*"),
+            )
+        });
+        Ok(Self {
+            subject: Subject {
+                tags,
+                ..subject(kind, caller.principal_arn().to_owned())
+            },
+            delegable: Actions::ALL.filter(could_allow),
+            federated,
+            role,
+            trusted: OnceLock::new(),
+        })
+    }
+}
+
+/// Returns the principals outside the account that the trust policy of `role` names in an Allow.
+fn trusted_outside(call: &Call<'_>, role: &Role) -> Result<Trusted, Failure> {
+    let (own, partition) = (&call.caller.account, call.region.partition());
+    let stored = Policy::parse_kept(&role.record.trust, Grammar::Trust).map_err(|_| Unreadable)?;
+    let policy = show(&call.kms.records, &stored, partition)?;
+    let allows = policy
+        .statements()
+        .iter()
+        .filter(|statement| statement.effect == Effect::Allow);
+    let mut trusted = Trusted::default();
+    for principal in allows
+        .flat_map(|statement| &statement.principals)
+        .flat_map(Listed::values)
+    {
+        match principal {
+            Principal::Anyone => trusted.outsiders.insert("*".to_owned()),
+            Principal::Account { account, .. } if account != own => {
+                trusted.outsiders.insert(iam_arn(partition, account, "*"))
+            }
+            Principal::Identity { account, arn, .. } if account != own => {
+                trusted.outsiders.insert(arn.to_string())
+            }
+            Principal::Service(name) | Principal::Federated(name) => {
+                trusted.providers.insert(name.clone())
+            }
+            _ => continue,
+        };
+    }
+    Ok(trusted)
+}

@@ -1,0 +1,89 @@
+//! The kinds of findings. Scripts rely on their IDs.
+
+use serde::Serialize;
+
+/// The most principals that one finding names. The access list of its key has all of them.
+const NAMES_MAX: usize = 10;
+
+pub(super) const OPEN_TO_EVERYONE: Kind = kind("open-to-everyone", "high", "Open to everyone");
+pub(super) const CALLED_PENDING_DELETION: Kind = kind(
+    "called-pending-deletion",
+    "high",
+    "Called while pending deletion",
+);
+pub(super) const ROOT_CREDENTIAL: Kind = kind("root-credential", "high", "Active root credential");
+pub(super) const OPEN_TO_ACCOUNTS: Kind =
+    kind("open-to-other-accounts", "medium", "Open to other accounts");
+pub(super) const ADMINISTERS_AND_USES: Kind =
+    kind("administers-and-uses", "medium", "Duties not separated");
+pub(super) const ROTATION_OFF: Kind = kind("rotation-off", "medium", "Rotation off");
+pub(super) const ROTATION_OVERDUE: Kind = kind("rotation-overdue", "medium", "Rotation overdue");
+pub(super) const UNUSED_CREDENTIAL: Kind = kind("unused-credential", "medium", "Unused credential");
+pub(super) const OLD_CREDENTIAL: Kind = kind("old-credential", "medium", "Old credential");
+pub(super) const UNUSED_KEY: Kind = kind("unused-key", "low", "Unused key");
+pub(super) const UNDETERMINED: Kind = kind("undetermined", "unknown", "Not determined");
+
+/// All kinds, the most severe first.
+pub(super) const KINDS: [Kind; 11] = [
+    OPEN_TO_EVERYONE,
+    CALLED_PENDING_DELETION,
+    ROOT_CREDENTIAL,
+    OPEN_TO_ACCOUNTS,
+    ADMINISTERS_AND_USES,
+    ROTATION_OFF,
+    ROTATION_OVERDUE,
+    UNUSED_CREDENTIAL,
+    OLD_CREDENTIAL,
+    UNUSED_KEY,
+    UNDETERMINED,
+];
+
+#[derive(Clone, Copy, Serialize)]
+pub(super) struct Kind {
+    #[serde(rename = "type")]
+    pub id: &'static str,
+    pub severity: &'static str,
+    #[serde(skip)]
+    pub title: &'static str,
+}
+
+#[derive(Serialize)]
+pub(super) struct Finding {
+    #[serde(flatten)]
+    pub kind: Kind,
+    pub detail: String,
+}
+
+impl Kind {
+    pub(super) fn with(self, detail: impl Into<String>) -> Finding {
+        Finding {
+            kind: self,
+            detail: detail.into(),
+        }
+    }
+
+    /// Returns a finding that lists `names` after `lead`, unless there are none.
+    pub(super) fn naming(self, lead: &str, mut names: Vec<String>) -> Option<Finding> {
+        if names.len() > NAMES_MAX {
+            let others = names.drain(NAMES_MAX..).len();
+            names.push(format!("and {others} more"));
+        }
+        (!names.is_empty()).then(|| self.with(format!("{lead}: {}.", names.join("; "))))
+    }
+}
+
+/// Formats a number with its noun, such as "1 day" or "2 days".
+pub(super) fn counted(count: impl ToString, noun: &str) -> String {
+    match count.to_string().as_str() {
+        "1" => format!("1 {noun}"),
+        count => format!("{count} {noun}s"),
+    }
+}
+
+const fn kind(id: &'static str, severity: &'static str, title: &'static str) -> Kind {
+    Kind {
+        id,
+        severity,
+        title,
+    }
+}

@@ -1,0 +1,47 @@
+//! The report as one JSON object, with a line for each key and credential.
+
+use serde::Serialize;
+
+use super::findings::Finding;
+use super::model::{CredentialEntry, Format, KeyEntry, NOTES, Scope, Summary};
+
+pub(super) struct Json;
+
+impl Format for Json {
+    fn begin(&self, scope: &Scope) -> String {
+        format!(
+            "{{\"report\":{},\n\"notes\":{},\n\"keys\":[",
+            text(scope),
+            text(&NOTES)
+        )
+    }
+
+    fn key(&self, index: usize, key: &KeyEntry) -> String {
+        element(index, key)
+    }
+
+    fn begin_credentials(&self) -> &'static str {
+        "\n],\n\"credentials\":["
+    }
+
+    fn credential(&self, index: usize, credential: &CredentialEntry) -> String {
+        element(index, credential)
+    }
+
+    fn end(&self, _: &Scope, summary: &Summary, gaps: &[Finding]) -> String {
+        format!(
+            "\n],\n\"omissions\":{},\n\"summary\":{}}}\n",
+            text(&gaps),
+            text(summary)
+        )
+    }
+}
+
+pub(super) fn text(value: &impl Serialize) -> String {
+    // Only a map whose keys are not strings could fail, and the report has none.
+    serde_json::to_string(value).unwrap_or_default()
+}
+
+fn element(index: usize, value: &impl Serialize) -> String {
+    format!("{}\n{}", if index == 0 { "" } else { "," }, text(value))
+}

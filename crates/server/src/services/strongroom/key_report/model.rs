@@ -1,0 +1,272 @@
+//! The content of a report, which all formats share. `None` stands for a value that is unknown.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+use strongroom_aws::strongroom::{GetKeyReportRequest, ReportDays};
+use strongroom_aws::time::iso8601;
+use strongroom_base::UnixMillis;
+use strongroom_core::call::Call;
+
+use super::actions::Actions;
+use super::findings::{Finding, UNDETERMINED, counted};
+
+pub(super) const UNKNOWN: &str = "unknown";
+/// The limits of the report, which every copy states.
+pub(super) const NOTES: [&str; 6] = [
+    "This report is evidence for an audit. It does not establish compliance with any standard.",
+    "It covers one account and one Region, and only what its author may read. Keys are read one \
+     after another, so changes during the export can be missing.",
+    "Access means permission, whatever the state of the key. Conditional access depends on the \
+     request, or on policies that the report cannot read.",
+    "A user or role includes its sessions and federated users, whose session policies can allow \
+     less. The identity provider knows which people can assume a role through single sign-on.",
+    "A principal that can change policies, grants, tags or credentials can give itself more \
+     access. The root user and the operators of the server are not checked for separation of duties.",
+    "A key without recent use can still be needed: backups and holders of a public key make no calls.",
+];
+const UNUSED_DAYS_DEFAULT: u32 = 90;
+const ROTATION_DAYS_DEFAULT: u32 = 365;
+const DAY_SECONDS: u64 = 24 * 60 * 60;
+
+/// Renders the parts of a report, in this order. An index counts the earlier entries of a section.
+pub(super) trait Format: Sync {
+    fn begin(&self, scope: &Scope) -> String;
+    fn key(&self, index: usize, key: &KeyEntry) -> String;
+    fn begin_credentials(&self) -> &'static str;
+    fn credential(&self, index: usize, credential: &CredentialEntry) -> String;
+    fn end(&self, scope: &Scope, summary: &Summary, gaps: &[Finding]) -> String;
+}
+
+/// The subject and the thresholds of a report.
+#[derive(Serialize)]
+pub(super) struct Scope {
+    pub account: String,
+    pub region: String,
+    pub generated: String,
+    pub author: String,
+    pub unused_days: u64,
+    pub rotation_days: u64,
+    #[serde(skip)]
+    pub now: UnixMillis,
+}
+
+#[derive(Default, Serialize)]
+pub(super) struct KeyEntry {
+    pub arn: String,
+    pub aliases: Option<Vec<String>>,
+    pub description: Option<String>,
+    pub tags: Option<BTreeMap<String, String>>,
+    pub state: Option<&'static str>,
+    pub spec: Option<&'static str>,
+    pub usage: Option<&'static str>,
+    pub origin: Option<&'static str>,
+    pub manager: Option<&'static str>,
+    pub created: Option<String>,
+    pub rotation: Option<String>,
+    pub material_date: Option<String>,
+    pub last_used: Option<String>,
+    pub access: Option<Vec<Access>>,
+    pub findings: Vec<Finding>,
+    /// The actions that apply to the key.
+    #[serde(skip)]
+    pub actions: Actions,
+}
+
+/// The permissions of one principal on one key.
+#[derive(Serialize)]
+pub(super) struct Access {
+    pub principal: String,
+    #[serde(rename = "type")]
+    pub kind: &'static str,
+    #[serde(rename = "use")]
+    pub uses: Actions,
+    pub administer: Actions,
+    /// The actions of both kinds that some requests may be denied.
+    pub conditional: Actions,
+    pub depends_on: BTreeSet<String>,
+    /// The principals that can get the credentials of a role or a federated user.
+    pub assumable_by: Vec<String>,
+}
+
+#[derive(Serialize)]
+pub(super) struct CredentialEntry {
+    pub principal: String,
+    #[serde(rename = "type")]
+    pub kind: &'static str,
+    pub id: Option<String>,
+    pub state: &'static str,
+    pub created: String,
+    pub last_used: Option<String>,
+    pub findings: Vec<Finding>,
+}
+
+#[derive(Default, Serialize, Deserialize)]
+pub(super) struct Summary {
+    pub keys: usize,
+    pub damaged_keys: usize,
+    pub credentials: usize,
+    pub credentials_denied: bool,
+    /// The number of findings, by the ID of their kind.
+    pub findings: BTreeMap<String, usize>,
+}
+
+impl Scope {
+    pub(super) fn new(call: &Call<'_>, input: &GetKeyReportRequest) -> Self {
+        let days = |days: Option<ReportDays>, default| {
+            u64::from(days.map_or(default, |days| days.0.unsigned_abs()))
+        };
+        let now = call.kms.env.clock.now();
+        Self {
+            account: call.caller.account.to_string(),
+            region: call.region.to_string(),
+            generated: iso8601(now),
+            author: call.caller.arn.clone(),
+            unused_days: days(input.unused_days, UNUSED_DAYS_DEFAULT),
+            rotation_days: days(input.rotation_days, ROTATION_DAYS_DEFAULT),
+            now,
+        }
+    }
+
+    pub(super) fn days_since(&self, time: UnixMillis) -> u64 {
+        self.now.since(time).as_secs() / DAY_SECONDS
+    }
+
+    /// Describes the idle time of a key or a credential, if it reaches the threshold.
+    pub(super) fn idleness(
+        &self,
+        last_use: Option<UnixMillis>,
+        created: UnixMillis,
+    ) -> Option<String> {
+        let days = self.days_since(last_use.unwrap_or(created));
+        (days >= self.unused_days).then(|| match last_use {
+            Some(_) => format!("Last used {} ago.", counted(days, "day")),
+            None => format!(
+                "No use is recorded since its creation {} ago.",
+                counted(days, "day")
+            ),
+        })
+    }
+
+    pub(super) fn properties(&self) -> [(&'static str, String); 6] {
+        [
+            ("Account", self.account.clone()),
+            ("Region", self.region.clone()),
+            ("Generated", self.generated.clone()),
+            ("Author", self.author.clone()),
+            ("Unused after", counted(self.unused_days, "day")),
+            ("Rotation due after", counted(self.rotation_days, "day")),
+        ]
+    }
+}
+
+impl KeyEntry {
+    /// Returns the first alias, or else the key ID.
+    pub(super) fn name(&self) -> &str {
+        let alias = self.aliases.iter().flatten().next();
+        alias.map_or_else(
+            || self.arn.rsplit('/').next().unwrap_or_default(),
+            String::as_str,
+        )
+    }
+
+    /// Returns the CSV column and the text of each property.
+    pub(super) fn properties(&self) -> [(&'static str, String); 12] {
+        let tags = self.tags.as_ref().map(|tags| {
+            let pairs = tags.iter().map(|(key, value)| format!("{key}={value}"));
+            pairs.collect::<Vec<_>>().join(", ")
+        });
+        let aliases = self.aliases.as_ref().map(|aliases| aliases.join(", "));
+        [
+            ("state", self.state),
+            ("spec", self.spec),
+            ("usage", self.usage),
+            ("origin", self.origin),
+            ("created", self.created.as_deref()),
+            ("rotation", self.rotation.as_deref()),
+            ("material_date", self.material_date.as_deref()),
+            ("last_used", self.last_used.as_deref()),
+            ("manager", self.manager),
+            ("aliases", aliases.as_deref()),
+            ("tags", tags.as_deref()),
+            ("description", self.description.as_deref()),
+        ]
+        .map(|(column, value)| (column, value.unwrap_or(UNKNOWN).to_owned()))
+    }
+}
+
+impl Access {
+    /// Describes the use and the administration of `key`.
+    pub(super) fn permissions(&self, key: &KeyEntry) -> [String; 2] {
+        [
+            (self.uses, Actions::USE),
+            (self.administer, Actions::ADMINISTRATION),
+        ]
+        .map(|(actions, all)| actions.describe(self.conditional, key.actions & all))
+    }
+
+    pub(super) fn conditions(&self) -> String {
+        Vec::from_iter(self.depends_on.iter().map(String::as_str)).join(", ")
+    }
+}
+
+impl CredentialEntry {
+    pub(super) fn name(&self) -> String {
+        format!(
+            "{} of {}",
+            self.id.as_deref().unwrap_or(self.kind),
+            short_name(&self.principal)
+        )
+    }
+}
+
+impl Summary {
+    /// Returns the findings about entries that the report lacks.
+    pub(super) fn gaps(&self) -> Vec<Finding> {
+        let mut gaps = Vec::new();
+        if self.damaged_keys > 0 {
+            let records = counted(self.damaged_keys, "damaged key record");
+            gaps.push(UNDETERMINED.with(format!(
+                "The report omits {records}. Ask an operator to run `strongroom status`."
+            )));
+        }
+        if self.credentials_denied {
+            gaps.push(
+                UNDETERMINED.with("Credentials are not checked without iam:GetCredentialReport."),
+            );
+        }
+        gaps
+    }
+
+    pub(super) fn count(&self, id: &str) -> usize {
+        self.findings.get(id).copied().unwrap_or_default()
+    }
+}
+
+impl fmt::Display for Summary {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let open = self.count(UNDETERMINED.id);
+        let all = self
+            .findings
+            .values()
+            .copied()
+            .fold(0, usize::saturating_add);
+        let counts = [
+            (self.keys, "key"),
+            (self.credentials, "credential"),
+            (all - open, "finding"),
+        ];
+        let counts = counts.map(|(count, noun)| counted(count, noun)).join(", ");
+        write!(out, "{counts}, {open} not determined")
+    }
+}
+
+/// Returns the resource part of a principal's ARN, such as `user/alice`.
+pub(super) fn short_name(arn: &str) -> &str {
+    arn.splitn(6, ':').last().unwrap_or(arn)
+}
+
+pub(super) fn date_or_never(time: Option<UnixMillis>) -> String {
+    time.map_or_else(|| "never".to_owned(), iso8601)
+}

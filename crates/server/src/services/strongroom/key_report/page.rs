@@ -1,0 +1,141 @@
+//! One response: a part of the rendered report, or only its findings.
+
+use std::time::Duration;
+
+use strongroom_aws::strongroom::{
+    GetKeyReportRequest, ReportFinding, ReportFindingList, ReportFormat, Text,
+};
+use strongroom_base::{Env, Instant};
+
+use super::csv::Csv;
+use super::findings::Finding;
+use super::html::Html;
+use super::json::Json;
+use super::model::{CredentialEntry, Format, KeyEntry, Scope, Summary};
+
+/// A page ends with the key or user that reaches one of these limits.
+const ENTRIES_MAX: i32 = 1000;
+const BYTES_MAX: usize = 1 << 20;
+const TIME_MAX: Duration = Duration::from_secs(5);
+
+pub(super) struct Page<'p> {
+    pub scope: &'p Scope,
+    /// The totals of this page and all earlier ones.
+    pub summary: Summary,
+    env: &'p Env,
+    format: Option<&'static dyn Format>,
+    content: String,
+    findings: Vec<ReportFinding>,
+    finding_bytes: usize,
+    entries_left: i32,
+    started: Instant,
+}
+
+impl<'p> Page<'p> {
+    pub(super) fn new(
+        env: &'p Env,
+        input: &GetKeyReportRequest,
+        scope: &'p Scope,
+        summary: Summary,
+    ) -> Self {
+        let format = input.format.map(|format| -> &'static dyn Format {
+            match format {
+                ReportFormat::Csv => &Csv,
+                ReportFormat::Json => &Json,
+                ReportFormat::Html => &Html,
+            }
+        });
+        Self {
+            scope,
+            summary,
+            env,
+            format,
+            content: String::new(),
+            findings: Vec::new(),
+            finding_bytes: 0,
+            entries_left: input.limit.map_or(ENTRIES_MAX, |limit| limit.0),
+            started: env.clock.monotonic(),
+        }
+    }
+
+    /// Excludes the preparation from the time limit, or a slow one would leave one key per page.
+    pub(super) fn start_timer(&mut self) {
+        self.started = self.env.clock.monotonic();
+    }
+
+    pub(super) fn is_full(&self) -> bool {
+        self.entries_left <= 0
+            || self.content.len() + self.finding_bytes >= BYTES_MAX
+            || self.env.clock.monotonic().since(self.started) >= TIME_MAX
+    }
+
+    pub(super) fn begin(&mut self) {
+        self.content
+            .extend(self.format.map(|format| format.begin(self.scope)));
+    }
+
+    pub(super) fn add_key(&mut self, key: &KeyEntry) {
+        self.content
+            .extend(self.format.map(|format| format.key(self.summary.keys, key)));
+        self.summary.keys = self.summary.keys.saturating_add(1);
+        self.add_findings(&key.arn, key.name(), &key.findings);
+        self.entries_left -= 1;
+    }
+
+    pub(super) fn begin_credentials(&mut self) {
+        self.content
+            .extend(self.format.map(Format::begin_credentials));
+    }
+
+    /// Adds the credentials of one user.
+    pub(super) fn add_credentials(&mut self, credentials: &[CredentialEntry]) {
+        for credential in credentials {
+            let index = self.summary.credentials;
+            self.content.extend(
+                self.format
+                    .map(|format| format.credential(index, credential)),
+            );
+            self.summary.credentials = index.saturating_add(1);
+            self.add_findings(
+                &credential.principal,
+                &credential.name(),
+                &credential.findings,
+            );
+        }
+        self.entries_left -= 1;
+    }
+
+    pub(super) fn end(&mut self) {
+        let (scope, gaps) = (self.scope, self.summary.gaps());
+        self.add_findings(&scope.account, "This account", &gaps);
+        self.content.extend(
+            self.format
+                .map(|format| format.end(scope, &self.summary, &gaps)),
+        );
+    }
+
+    pub(super) fn into_parts(self) -> (Option<Text>, Option<ReportFindingList>, Summary) {
+        match self.format {
+            Some(_) => (Some(self.content.into()), None, self.summary),
+            None => (None, Some(ReportFindingList(self.findings)), self.summary),
+        }
+    }
+
+    fn add_findings(&mut self, resource: &str, name: &str, findings: &[Finding]) {
+        for Finding { kind, detail } in findings {
+            let count = self.summary.findings.entry(kind.id.to_owned()).or_default();
+            *count = count.saturating_add(1);
+            if self.format.is_none() {
+                self.finding_bytes += resource.len() + name.len() + detail.len();
+                self.findings.push(ReportFinding {
+                    kind: kind.id.into(),
+                    title: kind.title.into(),
+                    severity: kind.severity.into(),
+                    resource: resource.into(),
+                    name: name.into(),
+                    detail: detail.as_str().into(),
+                });
+            }
+        }
+    }
+}

@@ -1,0 +1,187 @@
+//! A principal, or a class of principals, as the report evaluates it.
+
+use std::borrow::Cow;
+use std::sync::{Arc, LazyLock};
+
+use strongroom_base::id::AccountId;
+use strongroom_core::failure::{Cause, Failure};
+use strongroom_core::identity::CallerPolicies;
+use strongroom_core::storage::records::TagRecord;
+use strongroom_policy::{
+    Caller, CallerKind, Case, CompiledPolicy, Context, Grammar, Policy, Resource, ResourcePolicy,
+    Undetermined, Values, folds_to,
+};
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Kind {
+    Root,
+    User,
+    /// The sessions of a role that no policy or grant names.
+    Role,
+    Session,
+    FederatedUser,
+    /// The principals of an account that are not evaluated one by one.
+    Account,
+    Service,
+    /// The principals of the accounts that no policy or grant names.
+    Everyone,
+}
+
+#[derive(Clone)]
+pub(super) struct Subject {
+    pub kind: Kind,
+    /// The ARN or service principal. A class has a `*` in it.
+    pub name: String,
+    pub account: AccountId,
+    /// Whether conditions treat every principal of the subject as they treat `account`.
+    pub has_known_account: bool,
+    /// The value of aws:PrincipalArn, or one that conditions cannot tell from it.
+    pub principal_arn: Option<String>,
+    /// The unique ID of a root, user or role.
+    pub id: Option<String>,
+    /// The principal tags, unless a session can change them.
+    pub tags: Option<Vec<TagRecord>>,
+    /// Policies that the caller may not read are absent, and assumed to allow everything.
+    pub policies: Option<Arc<CallerPolicies>>,
+}
+
+impl Kind {
+    pub(super) fn label(self) -> &'static str {
+        match self {
+            Self::Root => "root",
+            Self::User => "user",
+            Self::Role => "role",
+            Self::Session => "role session",
+            Self::FederatedUser => "federated user",
+            Self::Account => "account",
+            Self::Service => "service",
+            Self::Everyone => "everyone",
+        }
+    }
+}
+
+impl Subject {
+    /// Returns a subject of which only the name and the account are known.
+    pub(super) fn new(kind: Kind, name: String, account: AccountId) -> Self {
+        Self {
+            kind,
+            principal_arn: (!name.ends_with('*')).then(|| name.clone()),
+            name,
+            account,
+            has_known_account: kind != Kind::Service,
+            id: None,
+            tags: None,
+            policies: None,
+        }
+    }
+
+    /// Returns the ARN of the role, for a role or one of its sessions.
+    pub(super) fn role_arn(&self) -> Option<&str> {
+        self.principal_arn
+            .as_deref()
+            .filter(|_| matches!(self.kind, Kind::Role | Kind::Session))
+    }
+
+    /// Calls `evaluate` with a case that lacks only its action and grants.
+    pub(super) fn with_case<T>(
+        &self,
+        resource: Resource<'_>,
+        resource_policy: ResourcePolicy<'_>,
+        evaluate: impl FnOnce(Case<'_>) -> T,
+    ) -> Result<T, Failure> {
+        let policies = self.policies.as_deref();
+        let identity = match policies {
+            // A federated user of the root has the permissions of the root.
+            Some(_) if self.id.as_deref() == Some(self.account.as_str()) => {
+                vec![allow_everything()?]
+            }
+            Some(policies) => policies
+                .own
+                .identity
+                .iter()
+                .map(|named| &*named.policy)
+                .collect(),
+            None => vec![allow_everything()?],
+        };
+        let guardrail = policies.and_then(|policies| policies.guardrail.as_ref()?.0.as_ref());
+        let boundary = policies.and_then(|policies| policies.own.boundary.as_ref());
+        Ok(evaluate(Case {
+            action: "",
+            resource,
+            caller: &self.caller(),
+            context: self,
+            guardrails: guardrail.as_slice(),
+            resource_policy,
+            identity: &identity,
+            boundary: boundary.map(|named| &*named.policy),
+            session: None,
+            grants: &[],
+        }))
+    }
+
+    fn caller(&self) -> Caller<'_> {
+        let id = self.id.as_deref().unwrap_or_default();
+        let kind = match self.kind {
+            // A key policy allows an unnamed principal no more than the root of its account.
+            Kind::Root | Kind::Account | Kind::Everyone => CallerKind::Root,
+            Kind::User => CallerKind::User { id },
+            Kind::Role | Kind::Session => CallerKind::RoleSession {
+                role_arn: self.role_arn().unwrap_or_default(),
+                role_id: id,
+                session_id: "",
+            },
+            Kind::FederatedUser => CallerKind::FederatedUser,
+            Kind::Service => CallerKind::Service {
+                principal: &self.name,
+            },
+        };
+        Caller {
+            account: self.account,
+            arn: &self.name,
+            kind,
+        }
+    }
+}
+
+/// Knows only the condition keys that are the same in every request of the subject.
+impl Context for Subject {
+    fn values(&self, key: &str) -> Result<Values<'_>, Undetermined> {
+        if let Some(name) = key.strip_prefix("aws:principaltag/") {
+            let mut tags = self.tags.as_ref().ok_or(Undetermined)?.iter();
+            let tag = tags.find(|tag| folds_to(&tag.key, name));
+            return Ok(tag.map_or(Values::Absent, |tag| Values::One(Cow::Borrowed(&tag.value))));
+        }
+        let value = match (key, self.kind) {
+            ("aws:principalaccount" | "kms:calleraccount", _) => {
+                self.has_known_account.then_some(self.account.as_str())
+            }
+            ("aws:principalarn", _) => self.principal_arn.as_deref(),
+            ("aws:principalisawsservice", Kind::Service) => Some("true"),
+            ("aws:principalisawsservice", _) => Some("false"),
+            ("aws:principaltype", Kind::Root) => Some("Account"),
+            ("aws:principaltype", Kind::User) => Some("User"),
+            ("aws:principaltype", Kind::Role | Kind::Session) => Some("AssumedRole"),
+            ("aws:principaltype", Kind::FederatedUser) => Some("FederatedUser"),
+            ("aws:userid", Kind::Root | Kind::User) => self.id.as_deref(),
+            ("aws:username", Kind::User) => self.name.rsplit('/').next(),
+            ("aws:username", Kind::Account | Kind::Everyone) => None,
+            ("aws:username", _) | ("kms:viaservice", Kind::Service) => return Ok(Values::Absent),
+            _ => None,
+        };
+        value
+            .map(|value| Values::One(value.into()))
+            .ok_or(Undetermined)
+    }
+}
+
+fn allow_everything() -> Result<&'static CompiledPolicy, Cause> {
+    static POLICY: LazyLock<Option<CompiledPolicy>> = LazyLock::new(|| {
+        let document = r#"{"Statement":{"Effect":"Allow","Action":"*","Resource":"*"}}"#;
+        Some(CompiledPolicy::new(
+            &Policy::parse(document, Grammar::Identity).ok()?,
+        ))
+    });
+    POLICY.as_ref().ok_or(Cause::Invariant(
+        "the policy that allows everything does not compile",
+    ))
+}
