@@ -38,7 +38,7 @@ def seconds(*steps: Callable[[], object]) -> float:
 
 
 def search(console: Console, text: str, alias: str, *waits: Callable[[], object]) -> float:
-    """Opens the list again, so that no aliases are cached, and times a search."""
+    """Opens the list again, and times a search."""
     console.open("keys")
     box = console.field("Search keys")
     box.fill(text)
@@ -47,7 +47,6 @@ def search(console: Console, text: str, alias: str, *waits: Callable[[], object]
 
 
 def measure(console: Console, account: Account, keys: int) -> dict[str, float]:
-    """The search for a substring is timed until it has read every alias."""
     console.page.evaluate("location.hash = '#/us-east-1/keys'")
     console.field("Access key ID").fill(account.id)
     console.field("Secret access key").fill("test")

@@ -4,7 +4,6 @@ import datetime
 import json
 import os
 import subprocess
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
@@ -22,13 +21,10 @@ KEYS = "Customer managed keys"
 
 def test_search_and_pages(console: Console, account: Account) -> None:
     keys = [account.key(f"app-{number:02}") for number in range(22)]
-    # ListAliases then needs two pages.
-    names = [(f"alias/app-{number % 3:02}-{number}", keys[number % 3]) for number in range(90)]
-    with ThreadPoolExecutor(4) as pool:
-        list(pool.map(lambda name: account.kms.create_alias(AliasName=name[0], TargetKeyId=name[1]), names))
     account.kms.tag_resource(KeyId=keys[7], Tags=[{"TagKey": "team", "TagValue": "a=b"}])
     console.sign_in(account.root)
     expect(console.rows(KEYS)).to_have_count(20)
+    expect(console.main).to_contain_text("20 of 22")
     console.click("Next page")
     expect(console.rows(KEYS)).to_contain_text(["app-20", "app-21"])
     for text, found in [("PP-2", [20, 21]), ("app-01", [1]), (keys[5], [5]), (keys[6][:13], [6]), ("absent", [])]:
@@ -276,7 +272,8 @@ def test_use_that_cannot_be_read_is_unknown(console: Console, account: Account) 
     console.sign_in(account.user("alice", allow("kms:DescribeKey", "kms:ScheduleKeyDeletion")), f"keys/{key}/delete")
     expect(console.main).to_contain_text("Recent use is unknown")
     assert all(value.startswith("Unknown") for value in console.main.locator("dd").all_inner_texts())
-    assert console.main.locator("dd").count() == 8
+    assert console.main.locator("dd").count() == 9
+    expect(console.main).to_contain_text("Some resources could not be checked")
 
 
 def test_deletion_names_the_resources_that_depend_on_the_key(console: Console, example: Example) -> None:

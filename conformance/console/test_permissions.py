@@ -72,7 +72,7 @@ def test_an_explanation_says_first_if_it_is_outdated_or_not_recorded(console: Co
 def test_the_history_hides_only_the_console_s_own_reads(console: Console, account: Account) -> None:
     key = account.key("orders")
     refused(account.client("kms", account.user("bob")).list_keys, "AccessDeniedException")
-    console.sign_in(account.root)
+    console.sign_in(account.root, f"keys/{key}")
     console.open("audit?attribute=EventSource&value=kms.amazonaws.com")
     names = console.rows("Events").locator("td:first-child a")
     assert names.all_inner_texts() == ["ListKeys", "CreateAlias", "CreateKey"]

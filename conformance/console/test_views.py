@@ -101,6 +101,8 @@ def test_empty_lists_say_so(console: Console, account: Account) -> None:
         "clusters": "No clusters",
         "secrets": "No secrets",
         "buckets": "No buckets",
+        "disks": "No disks",
+        "certificates": "No certificates",
         "authorities": "No certificate authorities",
         "users": "No users",
         "groups": "No groups",

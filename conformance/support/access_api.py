@@ -28,6 +28,9 @@ class AccessApi:
         """`event` is one of LookupEvents."""
         return self._call("ExplainDenial", {"EventId": event["EventId"], "EventTime": event["EventTime"].timestamp()})
 
+    def get_key_report(self, **request: object) -> dict[str, Any]:
+        return self._call("GetKeyReport", request)
+
     def list_access(self, **request: object) -> dict[str, Any]:
         return self._call("ListAccess", request)
 
@@ -36,6 +39,13 @@ class AccessApi:
 
     def search_events(self, **request: object) -> dict[str, Any]:
         return self._call("SearchEvents", request)
+
+    def search_keys(self, *filters: str, **request: object) -> dict[str, Any]:
+        """Each filter is NAME=VALUE."""
+        pairs = (text.split("=", 1) for text in filters)
+        return self._call(
+            "SearchKeys", {"Filters": [{"Name": name, "Value": value} for name, value in pairs]} | request
+        )
 
     def describe_health(self) -> list[dict[str, str]]:
         return list(self._call("DescribeHealth", {})["Conditions"])

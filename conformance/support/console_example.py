@@ -4,6 +4,7 @@ import contextlib
 import datetime
 import json
 import math
+import subprocess
 
 import importing
 from botocore.exceptions import ClientError
@@ -27,6 +28,7 @@ class Example(Account):
         self.create_key_store()
         self.create_secrets_and_buckets()
         self.create_authority()
+        self.import_certificate()
         self.create_monitoring()
 
     def create_identities(self) -> None:
@@ -62,6 +64,9 @@ class Example(Account):
         )
         self.signing = self.key("release-signing", KeySpec="ECC_NIST_P256", KeyUsage="SIGN_VERIFY")
         self.key("session-tokens", KeySpec="HMAC_256", KeyUsage="GENERATE_VERIFY_MAC")
+        disk = {"strongroom:disk": "web-1", "strongroom:disk-networks": "192.0.2.0/24"}
+        tags = [{"TagKey": name, "TagValue": value} for name, value in disk.items()]
+        self.key("disks/web-1", KeySpec="ECC_NIST_P521", KeyUsage="KEY_AGREEMENT", Tags=tags)
         self.backups = self.key("backups", MultiRegion=True)
         self.kms.replicate_key(KeyId=self.backups, ReplicaRegion="eu-west-1")
         self.kms.disable_key(KeyId=self.key("legacy-reports"))
@@ -129,6 +134,14 @@ class Example(Account):
         certificate = pca.get_certificate(**ca, CertificateArn=issued["CertificateArn"])["Certificate"]
         pca.import_certificate_authority_certificate(**ca, Certificate=certificate.encode())
         self.authority = ca["CertificateAuthorityArn"].split("/")[1]
+
+    def import_certificate(self) -> None:
+        command = (
+            "openssl req -x509 -newkey ec -pkeyopt group:P-256 -noenc -keyout - -days 90 -subj /CN=shop.example.com"
+        )
+        printed = subprocess.run(command.split(), capture_output=True, check=True).stdout
+        start = printed.index(b"-----BEGIN CERTIFICATE")
+        self.client("acm").import_certificate(PrivateKey=printed[:start], Certificate=printed[start:])
 
     def create_monitoring(self) -> None:
         cloudwatch = self.client("cloudwatch")

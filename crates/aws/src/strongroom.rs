@@ -1,22 +1,29 @@
 //! The shapes of Strongroom's own API, which explains access decisions, reports health and lists
 //! issued certificates. AWS has no equivalent, but the protocol is AWS JSON 1.1.
 
+mod keys;
+mod report;
+
+pub use keys::*;
+pub use report::*;
+
 use crate::cloudtrail::{EventsList, LookupAttribute};
 use crate::shape::OperationModel;
 use crate::{boolean, enumeration, integer, list, structure, text, timestamp};
 
 boolean!(Allowed);
+boolean!(ExcludeConsoleReads);
 boolean!(IsAuthority);
 boolean!(IsIncomplete);
 boolean!(IsSelfSigned);
-integer!(EventPageSize, 1..=50);
+integer!(EventPageSize, 1..=500);
 integer!(PageSize, 1..=100);
 integer!(StatementNumber);
 text!(ActionName, 3..=128);
 text!(ContextKey, 3..=2048);
 text!(ContextValue, 0..=8192);
 text!(EventId, 36..=36);
-text!(EventMarker, 1..=8192);
+text!(EventMarker, 1..=32768);
 text!(Marker, 1..=1024);
 text!(OperationName, 1..=128);
 text!(PrincipalName, 1..=2048);
@@ -267,6 +274,8 @@ structure! {
         resource: ResourceName = "Resource";
         operations: OperationList = "Operations";
         lookup_attribute: LookupAttribute = "LookupAttribute";
+        request_id: EventId = "RequestId";
+        exclude_console_reads: ExcludeConsoleReads = "ExcludeConsoleReads";
         start_time: EventTime = "StartTime";
         end_time: EventTime = "EndTime";
         limit: EventPageSize = "Limit";
@@ -280,6 +289,9 @@ structure! {
         events: EventsList = "Events", required;
         next_marker: EventMarker = "NextMarker";
         is_incomplete: IsIncomplete = "Incomplete";
+        incomplete_reasons: TextList = "IncompleteReasons";
+        synonyms: TextList = "Synonyms";
+        history_start: EventTime = "HistoryStart";
     }
 }
 
@@ -294,9 +306,11 @@ pub const OPERATIONS: &[OperationModel] = &[
     OperationModel::new::<DescribeHealthRequest, DescribeHealthResponse>("DescribeHealth"),
     OperationModel::new::<ExplainAccessRequest, ExplainAccessResponse>("ExplainAccess"),
     OperationModel::new::<ExplainDenialRequest, ExplainDenialResponse>("ExplainDenial"),
+    OperationModel::new::<GetKeyReportRequest, GetKeyReportResponse>("GetKeyReport"),
     OperationModel::new::<ListAccessRequest, ListAccessResponse>("ListAccess"),
     OperationModel::new::<ListIssuedCertificatesRequest, ListIssuedCertificatesResponse>(
         "ListIssuedCertificates",
     ),
     OperationModel::new::<SearchEventsRequest, SearchEventsResponse>("SearchEvents"),
+    OperationModel::new::<SearchKeysRequest, SearchKeysResponse>("SearchKeys"),
 ];

@@ -111,6 +111,11 @@ interface AuditEvent {
 
 /** The content of AuditEvent.CloudTrailEvent. */
 interface AuditRecord {
+  eventID: string;
+  eventName: string;
+  eventSource: string;
+  eventTime: string;
+  recipientAccountId: string;
   awsRegion: string;
   readOnly?: boolean;
   requestID?: string;
@@ -119,10 +124,13 @@ interface AuditRecord {
   errorCode?: string;
   errorMessage?: string;
   tlsDetails?: object;
-  serviceEventDetails?: { reason?: string };
-  requestParameters?: { encryptionContext?: Record<string, string> } | null;
+  serviceEventDetails?: { reason?: string; user?: string };
+  requestParameters?: { encryptionContext?: Record<string, string>; roleSessionName?: string } | null;
+  responseElements?: { assumedRoleUser?: { arn?: string } } | null;
   resources?: { ARN?: string }[];
   userIdentity: {
+    type?: string;
+    userName?: string;
     arn?: string;
     accountId?: string;
     accessKeyId?: string;
@@ -170,6 +178,14 @@ interface Explanation extends Decision {
   Statements: DecidingStatement[];
   Policies: { PolicyType: string; Policy: string }[];
   Notes?: string[];
+}
+
+interface ReportFinding {
+  Title: string;
+  Severity: "high" | "medium" | "low" | "unknown";
+  Resource: string;
+  Name: string;
+  Detail: string;
 }
 
 interface PrincipalAccess {
@@ -316,6 +332,32 @@ interface CertificateAuthority {
   RevocationConfiguration?: { CrlConfiguration?: { Enabled: boolean }; OcspConfiguration?: { Enabled: boolean } };
 }
 
+interface InventoryKey {
+  KeyId: string;
+  Arn: string;
+  Metadata?: Key;
+  Aliases?: string[];
+  Tags?: { TagKey: string; TagValue: string }[];
+  RotationEnabled?: boolean;
+  RotationPeriodInDays?: number;
+  NextRotationDate?: number;
+  MaterialDate?: number;
+  LastUsedDate?: number;
+  Denied: string[];
+  Damaged?: boolean;
+}
+
+interface CertificateSummary {
+  CertificateArn: string;
+  DomainName?: string;
+  SubjectAlternativeNameSummaries?: string[];
+  Status: string;
+  Type: string;
+  KeyAlgorithm: string;
+  NotAfter?: number;
+  RenewalEligibility?: string;
+}
+
 interface IssuedCertificate {
   Serial: string;
   Subject: string;
@@ -331,9 +373,11 @@ type AttachedPolicies = { AttachedPolicies: { PolicyName: string; PolicyArn: str
 
 /** The response of each operation that the worker signs. */
 interface Responses {
+  "acm:ListCertificates": { CertificateSummaryList: CertificateSummary[] };
   "acm-pca:DescribeCertificateAuthority": { CertificateAuthority: CertificateAuthority };
   "acm-pca:GetCertificateAuthorityCertificate": { Certificate: string; CertificateChain?: string };
   "acm-pca:ListCertificateAuthorities": { CertificateAuthorities: CertificateAuthority[] };
+  "acm-pca:ListTags": { Tags?: { Key: string; Value?: string }[] };
   "acm-pca:RevokeCertificate": object;
   "cloudhsm:DescribeBackups": {
     Backups: { BackupId: string; BackupState: string; CreateTimestamp: number; NeverExpires?: boolean }[];
@@ -428,6 +472,7 @@ interface Responses {
   "iam:RemoveUserFromGroup": object;
   "iam:UpdateAccessKey": object;
   "iam:UpdateAssumeRolePolicy": object;
+  "kmip:ListObjects": { Objects: { UniqueIdentifier: string; Space: string; Names: string[] }[] };
   "kms:CancelKeyDeletion": object;
   "kms:CreateAlias": object;
   "kms:CreateGrant": { GrantId: string };
@@ -495,11 +540,24 @@ interface Responses {
   "strongroom:DescribeHealth": { Conditions: HealthCondition[] };
   "strongroom:ExplainAccess": Explanation;
   "strongroom:ExplainDenial": { EventName: string; Message?: string; Denial?: RecordedDenial };
+  "strongroom:GetKeyReport": {
+    Content?: string;
+    Findings?: ReportFinding[];
+    KeysDone: number;
+    KeysTotal?: number;
+    NextMarker?: string;
+  };
   "strongroom:ListAccess": { Principals: PrincipalAccess[] };
   "strongroom:ListIssuedCertificates": { Certificates: IssuedCertificate[]; NextMarker?: string };
-  "strongroom:SearchEvents": { Events: AuditEvent[]; NextMarker?: string; Incomplete?: boolean };
+  "strongroom:SearchEvents": {
+    Events: AuditEvent[];
+    NextMarker?: string;
+    IncompleteReasons?: string[];
+    Synonyms?: string[];
+    HistoryStart?: number;
+  };
+  "strongroom:SearchKeys": { Keys: InventoryKey[]; Matched?: number; Undetermined?: number };
   "sts:DecodeAuthorizationMessage": { DecodedMessage: string };
-  "tag:GetResources": { ResourceTagMappingList: { ResourceARN: string }[] };
 }
 
 type Operation = keyof Responses;

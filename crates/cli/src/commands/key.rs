@@ -1,18 +1,21 @@
 //! `strongroom key`: the keys of a Region, as the KMS API tells of them.
 
+mod columns;
+mod list;
+mod source;
+
 use std::collections::HashMap;
 use std::io::{self, Write};
 
 use jiff::{SignedDuration, Timestamp};
 use serde_json::{Map, Value, json};
-use strongroom_client::NotDone;
 
 use super::alias;
 use crate::Failed;
 use crate::customer::{Api, Asked, Customer};
 use crate::input::{constant, identifier};
 use crate::output::{self, Standard};
-use crate::table::{printable, table};
+use crate::table::printable;
 
 #[derive(clap::Args)]
 pub(crate) struct Arguments {
@@ -22,14 +25,13 @@ pub(crate) struct Arguments {
 
 #[derive(clap::Subcommand)]
 enum Action {
-    /// List the keys of a Region and their aliases
-    List {
-        #[command(flatten)]
-        api: Api,
-        /// Print JSON
-        #[arg(long)]
-        json: bool,
-    },
+    /// List, filter, count and export the keys of a Region
+    #[command(after_help = crate::help::examples(&[
+        "strongroom key list --filter tag=team=payments --filter rotation=off",
+        "strongroom key list --filter unused-for=90 --sort last-used",
+        "strongroom key list --csv --output keys.csv",
+    ]))]
+    List(list::Arguments),
     /// Create a key
     #[command(after_help = crate::help::examples(&[
         "strongroom key create --alias files",
@@ -75,14 +77,7 @@ struct Create {
 
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     match &arguments.action {
-        Action::List { api, json } => {
-            let (keys, failure) = list(&mut api.open()?)?;
-            match json {
-                true => writeln!(Standard, "{:#}", Value::from(keys))?,
-                false => output::print(&rows(&keys))?,
-            }
-            failure.map_or(Ok(()), Err)?;
-        }
+        Action::List(arguments) => list::run(arguments)?,
         Action::Create(arguments) => {
             let key = create(arguments)?;
             let printed = print(&key, arguments.json);
@@ -98,39 +93,6 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
         }
     }
     Ok(())
-}
-
-/// Every key with its metadata, as far as the caller may see it, and its aliases. A key that
-/// cannot be described does not hide the others: the first such failure is returned with the list.
-fn list(customer: &mut Customer) -> Result<(Vec<Value>, Option<Failed>), Failed> {
-    let aliases = alias::list(customer)?;
-    let mut names = names_by_key(&aliases);
-    let keys = customer.list(&Asked::of("ListKeys"), "Keys")?;
-    let (mut found, mut failure) = (Vec::with_capacity(keys.len()), None);
-    for key in keys {
-        let id = text(&key, "KeyId");
-        let described = match customer.try_call("DescribeKey", &json!({ "KeyId": id })) {
-            Ok(output) => metadata(output),
-            Err(NotDone::Refused { code, message }) => {
-                // To list keys is one right, to see each another. A key may also be gone by now.
-                if !matches!(&*code, "AccessDeniedException" | "NotFoundException") {
-                    let cause =
-                        format!("the list is incomplete: DescribeKey of {id}: {code}: {message}");
-                    failure.get_or_insert_with(|| Failed::from(printable(&cause)));
-                }
-                json!({ "KeyId": id, "Arn": text(&key, "KeyArn") })
-            }
-            Err(error) => return Err(error.into()),
-        };
-        let names = names.remove(id).unwrap_or_default();
-        found.push(with_names(described, names));
-    }
-    // Named ones first: KMS has them in no order that people would know.
-    found.sort_by_cached_key(|key| {
-        let names = shown(&key["Aliases"]);
-        (names.is_empty(), names, text(key, "KeyId").to_owned())
-    });
-    Ok((found, failure))
 }
 
 fn create(arguments: &Create) -> Result<Value, Failed> {
@@ -210,16 +172,6 @@ fn with_names(mut key: Value, names: Vec<String>) -> Value {
         members.insert("Aliases".to_owned(), names.into());
     }
     key
-}
-
-fn rows(keys: &[Value]) -> String {
-    let rows: Vec<_> = keys
-        .iter()
-        .map(|key| {
-            ["KeyId", "Aliases", "KeyState", "KeySpec", "Description"].map(|name| shown(&key[name]))
-        })
-        .collect();
-    table(["KEY ID", "ALIASES", "STATE", "SPEC", "DESCRIPTION"], &rows)
 }
 
 /// What people are told of one key, in this order.

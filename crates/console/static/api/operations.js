@@ -2,9 +2,11 @@
 
 /** @type {Record<Operation, "read" | "change">} */
 export const OPERATIONS = {
+  "acm:ListCertificates": "read",
   "acm-pca:DescribeCertificateAuthority": "read",
   "acm-pca:GetCertificateAuthorityCertificate": "read",
   "acm-pca:ListCertificateAuthorities": "read",
+  "acm-pca:ListTags": "read",
   "acm-pca:RevokeCertificate": "change",
   "cloudhsm:DescribeBackups": "read",
   "cloudhsm:DescribeClusters": "read",
@@ -87,6 +89,7 @@ export const OPERATIONS = {
   "iam:RemoveUserFromGroup": "change",
   "iam:UpdateAccessKey": "change",
   "iam:UpdateAssumeRolePolicy": "change",
+  "kmip:ListObjects": "read",
   "kms:CancelKeyDeletion": "change",
   "kms:CreateAlias": "change",
   "kms:CreateGrant": "change",
@@ -141,11 +144,12 @@ export const OPERATIONS = {
   "strongroom:DescribeHealth": "read",
   "strongroom:ExplainAccess": "read",
   "strongroom:ExplainDenial": "read",
+  "strongroom:GetKeyReport": "read",
   "strongroom:ListAccess": "read",
   "strongroom:ListIssuedCertificates": "read",
   "strongroom:SearchEvents": "read",
+  "strongroom:SearchKeys": "read",
   "sts:DecodeAuthorizationMessage": "read",
-  "tag:GetResources": "read",
 };
 
 /**

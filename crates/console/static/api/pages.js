@@ -6,10 +6,10 @@ import { call } from "./client.js";
 /** The response and request members that continue a list, if they are not NextToken. @type {Record<string, string[]>} */
 const PAGE_TOKENS = {
   iam: ["Marker", "Marker"],
+  kmip: ["NextMarker", "Marker"],
   kms: ["NextMarker", "Marker"],
   s3: ["ContinuationToken", "ContinuationToken"],
   strongroom: ["NextMarker", "Marker"],
-  tag: ["PaginationToken", "PaginationToken"],
 };
 
 /**

@@ -24,6 +24,8 @@ export const NAVIGATION = [
     [
       { name: "secrets", label: "Secrets", icon: "lock" },
       { name: "buckets", label: "Buckets", icon: "bucket" },
+      { name: "disks", label: "Disks", icon: "server" },
+      { name: "certificates", label: "Certificates", icon: "policy" },
       { name: "authorities", label: "Certificate authorities", icon: "certificate" },
     ],
   ],
@@ -35,6 +37,7 @@ export const NAVIGATION = [
       { name: "roles", label: "Roles", icon: "role" },
       { name: "policies", label: "Policies", icon: "policy" },
       { name: "explain", label: "Explain access", icon: "shield" },
+      { name: "report", label: "Key report", icon: "policy" },
     ],
   ],
   [
@@ -73,6 +76,8 @@ const VIEWS = {
   "secrets/*": async (id) => (await import("../views/secrets/detail.js")).secretPage(id),
   buckets: async () => (await import("../views/buckets.js")).bucketList(),
   "buckets/*": async (id) => (await import("../views/buckets.js")).bucketPage(id),
+  disks: async () => (await import("../views/disks.js")).diskList(),
+  certificates: async () => (await import("../views/certificates.js")).certificateList(),
   authorities: async () => (await import("../views/authorities.js")).authorityList(),
   "authorities/*": async (id) => (await import("../views/authorities.js")).authorityPage(id),
   users: async () => (await import("../views/iam/users.js")).userList(),
@@ -90,6 +95,7 @@ const VIEWS = {
   "policies?create": async () => (await import("../views/iam/create.js")).createPolicyPage(),
   "policies/*": async (id) => (await import("../views/iam/managed-policies.js")).policyPage(id),
   "policies/*/edit": async (id) => (await import("../views/iam/edit-policy.js")).managedPolicyEditor(id),
+  report: async () => (await import("../views/report.js")).reportPage(),
   explain: async () => (await import("../views/access/explain.js")).explainPage(),
   "explain/*": async (id) => (await import("../views/access/denial.js")).denialPage(id),
   health: async () => (await import("../views/monitoring/health.js")).healthPage(),

@@ -21,6 +21,7 @@ import { problem } from "./problem.js";
  * @property {() => Child} empty
  * @property {Child} [toolbar]
  * @property {() => void} [retry] Replaces `refresh` after an error, for a source that caches its pages.
+ * @property {() => number} [total] The length of the list, if the server has counted it.
  * @property {number} [pageSize]
  * @property {number} [requestsMax] Requests after which a sparse search pauses until the user continues it.
  */
@@ -76,7 +77,7 @@ export function pagedTable(options) {
   function draw(content) {
     const visible = list.rows.slice(start, start + pageSize);
     body.append(...visible.slice(body.rows.length).map((row) => tableRow(columns, row)));
-    footer.update(start, list.rows.length, list.isDone);
+    footer.update(start, list.rows.length, list.isDone ? list.rows.length : options.total?.());
     grid.hidden = footer.element.hidden = visible.length === 0;
     fill(message, content);
   }
@@ -141,11 +142,14 @@ function pagination(pageSize, onPage) {
   const range = h("span", { role: "status" });
   const previous = iconButton("previous", "Previous page", () => start > 0 && onPage(start - pageSize));
   const next = iconButton("next", "Next page", () => next.ariaDisabled !== "true" && onPage(start + pageSize));
-  /** @type {(first: number, known: number, isDone: boolean) => void} */
-  function update(first, known, isDone) {
+  /** @type {(first: number, known: number, total?: number) => void} */
+  function update(first, known, total) {
     start = first;
     const last = Math.min(first + pageSize, known);
-    fill(range, `${number(first + 1)}–${number(last)} of ${number(known)}${isDone ? "" : "+"}`);
+    fill(
+      range,
+      `${number(first + 1)}–${number(last)} of ${number(Math.max(known, total ?? 0))}${total === undefined ? "+" : ""}`,
+    );
     previous.ariaDisabled = String(first === 0);
     next.ariaDisabled = String(last === known);
   }

@@ -37,17 +37,18 @@ const S3 = {
  * @type {Record<string, Protocol & { signingName?: string }>}
  */
 export const SERVICES = {
+  acm: json("CertificateManager"),
   "acm-pca": json("ACMPrivateCA"),
   cloudhsm: json("BaldrApiService"),
   cloudtrail: json("com.amazonaws.cloudtrail.v20131101.CloudTrail_20131101"),
   cloudwatch: { ...json("GraniteServiceVersion20100801", "1.0"), signingName: "monitoring" },
   iam: query("2010-05-08"),
+  kmip: json("Kmip"),
   kms: json("TrentService"),
   s3: S3,
   secretsmanager: json("secretsmanager"),
   strongroom: json("Strongroom"),
   sts: query("2011-06-15"),
-  tag: { ...json("ResourceGroupsTaggingAPI_20170126"), signingName: "tagging" },
 };
 
 /**

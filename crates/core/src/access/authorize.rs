@@ -6,6 +6,7 @@ mod decision;
 mod denial;
 pub mod documents;
 mod entities;
+pub mod key_reads;
 mod recorded;
 mod roles;
 pub mod secrets;
@@ -37,7 +38,7 @@ use crate::storage::repository::{AliasName, Changes};
 use crate::storage::secrets::Secret;
 
 pub use buckets::denied_in_bucket;
-pub use conditions::{Keys, RequestContext};
+pub use conditions::{KeyTraits, Keys, RequestContext};
 pub use decision::{Denied, Requester, Thing, Verdict};
 pub use entities::{Entity, NamedResource, ResourceKeys};
 pub use secrets::{require_on_arn, require_on_secret};

@@ -10,15 +10,17 @@ use strongroom_core::request::json;
 use strongroom_core::table;
 use strongroom_service_certificates::acm_pca::inventory;
 use strongroom_service_cloudtrail::history::CALLS_OF_ACCOUNT_PER_SECOND_MAX;
-use strongroom_service_cloudtrail::search;
 
 mod describe_disk_listener;
 mod describe_health;
 mod explain_access;
 mod explain_denial;
+mod key_report;
 mod list_access;
 mod permissions;
 mod question;
+mod search_events;
+mod search_keys;
 
 pub(crate) use describe_health::HealthSource;
 
@@ -52,9 +54,11 @@ table! {
     "DescribeHealth" json::<describe_health::DescribeHealth>, Account ["strongroom:DescribeHealth"], Read;
     "ExplainAccess" json::<explain_access::ExplainAccess>, Named("the resource; the principal") ["strongroom:ExplainAccess", "iam:SimulatePrincipalPolicy"], Read;
     "ExplainDenial" json::<explain_denial::ExplainDenial>, Named("the event history; the resource; the principal") ["cloudtrail:LookupEvents", "strongroom:ExplainAccess", "iam:SimulatePrincipalPolicy"], Read;
+    "GetKeyReport" json::<key_report::GetKeyReport>, Account ["kms:ListKeys"], Read;
     "ListAccess" json::<list_access::ListAccess>, Named("the resource; all users and roles") ["strongroom:ListAccess", "iam:ListUsers", "iam:ListRoles", "iam:SimulatePrincipalPolicy"], Read;
     "ListIssuedCertificates" json::<inventory::ListIssuedCertificates>, Named("the certificate authority") ["strongroom:ListIssuedCertificates"], Read;
-    "SearchEvents" json::<search::SearchEvents>, Account ["cloudtrail:LookupEvents"], Read;
+    "SearchEvents" json::<search_events::SearchEvents>, Account ["cloudtrail:LookupEvents"], Read;
+    "SearchKeys" json::<search_keys::SearchKeys>, Account ["kms:ListKeys"], Read;
 }
 
 const NOT_IN_AWS: &str =
@@ -70,6 +74,10 @@ const DIFFERENCES: &[(&str, &str)] = &[
     ),
     ("ExplainAccess", NOT_IN_AWS),
     ("ExplainDenial", NOT_IN_AWS),
+    (
+        "GetKeyReport",
+        "AWS has no such operation. See [Evidence for auditors](../../operations/auditors.md#api).",
+    ),
     ("ListAccess", NOT_IN_AWS),
     (
         "ListIssuedCertificates",
@@ -78,6 +86,10 @@ const DIFFERENCES: &[(&str, &str)] = &[
     (
         "SearchEvents",
         "AWS has no such operation. See [Search the log](../../operations/audit.md#search-the-log).",
+    ),
+    (
+        "SearchKeys",
+        "AWS has no such operation. See [Key inventory](../../operations/key-inventory.md#api).",
     ),
 ];
 

@@ -48,6 +48,8 @@ fn every_row_needs_the_action_of_its_name() {
             (ResourceKind::Nothing, []) => {}
             // SearchEvents returns the same events.
             (ResourceKind::Account, ["cloudtrail:LookupEvents"]) => {}
+            // SearchKeys and GetKeyReport authorize each property of a key separately.
+            (ResourceKind::Account, ["kms:ListKeys"]) => {}
             (ResourceKind::TwoKeys, ["kms:ReEncryptFrom", "kms:ReEncryptTo"]) => {}
             // A session with a source identity needs an action of its own.
             (ResourceKind::Role, ["sts:AssumeRole", "sts:TagSession", "sts:SetSourceIdentity"])

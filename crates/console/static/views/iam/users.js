@@ -1,7 +1,6 @@
 // IAM users, their policies and their credentials.
 
 import { call } from "../../api/client.js";
-import { optional } from "../../api/error.js";
 import { collect, pages } from "../../api/pages.js";
 import { href } from "../../app/router.js";
 import { button, link, linkButton } from "../../ui/buttons.js";
@@ -30,7 +29,6 @@ export function userList() {
         (user) => lazy(accessKeys(user.UserName).then((keys) => keys.filter((key) => key.Status === "Active").length)),
       ],
       ["MFA", (user) => lazy(mfaStatus(user.UserName))],
-      ["Password", (user) => lazy(passwordStatus(user.UserName))],
       ["Created", (user) => date(user.CreateDate)],
     ],
     source: userPages,
@@ -69,7 +67,6 @@ export async function userPage(UserName) {
         ["Created", dateTime(user.CreateDate)],
         ["Groups", lazy(groups().then(chips))],
         ["MFA", lazy(mfaStatus(UserName))],
-        ["Password", lazy(passwordStatus(UserName))],
       ),
     ),
     tabs(
@@ -84,9 +81,4 @@ export async function userPage(UserName) {
 /** @param {string} name */
 async function mfaStatus(name) {
   return (await mfaDevices(name)).length > 0 ? status("success", "Enabled") : muted("None");
-}
-
-/** @param {string} UserName */
-async function passwordStatus(UserName) {
-  return (await optional(call("iam:GetLoginProfile", { UserName }), /^NoSuchEntity/)) ? "Set" : muted("None");
 }

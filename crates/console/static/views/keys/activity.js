@@ -5,7 +5,7 @@ import { linkButton } from "../../ui/buttons.js";
 import { chart } from "../../ui/chart.js";
 import { emptyState, panel } from "../../ui/content.js";
 import { slot } from "../../ui/loading.js";
-import { EVENT_COLUMNS, eventTable, isConsoleRead } from "../audit/events.js";
+import { EVENT_COLUMNS, eventTable } from "../audit/events.js";
 import { eventPages } from "../audit/lookup.js";
 import { fetchSeries, listMetrics, metric, metricQuery, rangeFilter, sumByLabel } from "../monitoring/metrics.js";
 import { cryptographicOperations, isAsymmetric } from "./key.js";
@@ -18,7 +18,7 @@ export function activityTab(key) {
   draw();
   const events = eventTable({
     columns: EVENT_COLUMNS.filter(([header]) => header !== "Resource"),
-    source: () => eventPages({ resource: key.Arn }, (event) => !isConsoleRead(event)),
+    source: () => eventPages({ resource: key.Arn, hidesReads: true }),
     empty: () => emptyState("No events", "The event history covers the last 90 days."),
     pageSize: 10,
   });

@@ -11,7 +11,7 @@ import { flash } from "../../ui/flash.js";
 import { form } from "../../ui/form.js";
 import { shared } from "../../ui/loading.js";
 import { disable } from "./actions.js";
-import { dependentsPanel } from "./dependents.js";
+import { dependents } from "./dependents.js";
 import { isEditable, keyParents, listAliases, loadKey } from "./key.js";
 import { recentUsePanels } from "./recent-use.js";
 
@@ -25,13 +25,14 @@ export async function deletionPage(reference) {
   if (key.KeyManager === "AWS") return page(header, notice("info", "An AWS managed key cannot be deleted"));
   if (!isEditable(key)) return page(header, notice("info", "This key is already pending deletion"));
   const aliases = shared(() => listAliases(key.Arn));
+  const found = dependents(key, aliases);
   return page(
     {
       ...header,
       description:
         "After a key is deleted, data encrypted under it is unrecoverable. Check that nothing still needs it.",
     },
-    h("div", { class: "stack narrow" }, recentUsePanels(key), dependentsPanel(key, aliases), deletionForm(named)),
+    h("div", { class: "stack narrow" }, found.warning, recentUsePanels(key), found.panel, deletionForm(named)),
   );
 }
 

@@ -75,12 +75,12 @@ export function listAliases(KeyId) {
 }
 
 /** KMS returns aliases in no particular order, so each page is sorted by name. */
-export function aliasPages(filter = {}) {
+function aliasPages(filter = {}) {
   return pages("kms:ListAliases", { ...filter, Limit: 100 }, ({ Aliases }) => Aliases.toSorted(byAliasName));
 }
 
 /** @type {(a: Alias, b: Alias) => number} */
-export const byAliasName = (a, b) => (a.AliasName < b.AliasName ? -1 : 1);
+const byAliasName = (a, b) => (a.AliasName < b.AliasName ? -1 : 1);
 
 /** @param {string} KeyId */
 export function grantPages(KeyId) {

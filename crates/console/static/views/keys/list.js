@@ -1,130 +1,120 @@
 // The lists of customer managed and AWS managed keys.
 
-import { call } from "../../api/client.js";
-import { href, parameter } from "../../app/router.js";
-import { link, linkButton } from "../../ui/buttons.js";
-import { card, emptyState, mono, muted, page, stateBadge } from "../../ui/content.js";
+import { href } from "../../app/router.js";
+import { button, link, linkButton } from "../../ui/buttons.js";
+import { card, emptyState, mono, muted, page } from "../../ui/content.js";
 import { h } from "../../ui/dom.js";
-import { noMatches, refreshButton, searchFilter, selectFilter } from "../../ui/filters.js";
+import { refreshButton } from "../../ui/filters.js";
 import { date } from "../../ui/format.js";
-import { lazy } from "../../ui/loading.js";
-import { unknown } from "../../ui/problem.js";
-import { pagedTable } from "../../ui/table.js";
-import { USAGE_LABELS, isPendingDeletion, lastUsed, rotatesAutomatically } from "./key.js";
-import { keySearch } from "./search.js";
+import { USAGE_LABELS, isPendingDeletion, rotatesAutomatically, shortAlias } from "./key.js";
+import { exportKeys } from "./list-export.js";
+import { keyFilters } from "./list-filters.js";
+import { inventoryTable, lastUseCell, statusCell, unreadable } from "./search.js";
 
-/** @typedef {import("./search.js").KeyRow} KeyRow */
-
-/** A search by description then pauses after about 20,000 keys. */
-const REQUESTS_MAX = 1000;
-
-/** @type {import("../../ui/table.js").Column<KeyRow>[]} */
+/** @type {import("../../ui/table.js").Column<InventoryKey>[]} */
 const COLUMNS = [
   ["Aliases", aliasesCell],
-  ["Key ID", (row) => link(mono(row.id), href(["keys", row.id])), "nowrap"],
-  ["Status", ({ key, error }) => (key ? keyStatus(key) : unknown(error))],
+  ["Key ID", idCell],
+  ["Status", statusCell],
+  ["Key spec", specCell, "nowrap"],
+  ["Last used", lastUseCell, "nowrap"],
   [
-    "Key spec",
-    ({ key, error }) => (key ? [key.KeySpec, h("small", {}, USAGE_LABELS[key.KeyUsage])] : unknown(error)),
-    "nowrap",
+    "Next rotation",
+    (row) => [nextRotation(row), row.MaterialDate && h("small", {}, "Material: ", date(row.MaterialDate))],
   ],
-  ["Last used", (row) => lazy(lastUsed(row.id)), "nowrap"],
-  ["Next rotation", ({ key, error }) => (key ? lazy(nextRotation(key)) : unknown(error))],
 ];
 
 export function customerKeys() {
   const wizard = `${href(["keys"])}?create`;
-  const list = keyTable("Customer managed keys", {
-    source: (search) => {
-      const [by, text] = [parameter("by"), parameter("search")];
-      if (by === "description") return search.byDescription(text);
-      return by === "tag" ? search.byTag(text) : search.byName(text);
-    },
-    filters: (refresh) => [
-      searchFilter("Search keys", refresh),
-      selectFilter(
-        "Search by",
-        "by",
-        [
-          ["name", "Alias or key ID"],
-          ["description", "Description"],
-          ["tag", "Tag (key or key=value)"],
-        ],
-        refresh,
-      ),
-    ],
-    empty: () =>
-      emptyState(
-        "No keys",
-        "This account has no customer managed keys in this Region.",
-        linkButton("Create your first key", wizard),
-      ),
-  });
-  return page(
+  return keyList(
     {
       title: "Customer managed keys",
       description: "Keys that you create, and whose policies and lifecycle you control.",
       actions: linkButton("Create key", wizard, "primary"),
     },
-    list,
+    { manager: "CUSTOMER" },
+    emptyState(
+      "No keys",
+      "This account has no customer managed keys in this Region.",
+      linkButton("Create your first key", wizard),
+    ),
   );
 }
 
 export function managedKeys() {
-  const list = keyTable("AWS managed keys", {
-    source: (search) => search.managed(parameter("search")),
-    filters: (refresh) => searchFilter("Search keys", refresh),
-    empty: () => emptyState("No AWS managed keys", "A service creates its key when you first use it in this Region."),
-  });
-  return page(
+  return keyList(
     {
       title: "AWS managed keys",
       description: "Keys that services such as S3 and Secrets Manager create for you. They are read-only.",
     },
-    list,
+    { alias: "alias/aws/" },
+    emptyState("No AWS managed keys", "A service creates its key when you first use it in this Region."),
   );
 }
 
 /**
- * @param {string} label
- * @param {object} options
- * @param {(search: ReturnType<typeof keySearch>) => AsyncGenerator<KeyRow[], KeyRow[]>} options.source
- * @param {(refresh: () => void) => Child} options.filters
- * @param {() => Child} options.empty
+ * @param {import("../../ui/content.js").PageHeader} header
+ * @param {Record<string, string>} scope The filters that always apply.
+ * @param {Child} empty
  */
-function keyTable(label, { source, filters, empty }) {
-  let search = keySearch();
-  /** @type {ReturnType<typeof pagedTable>} */
-  const list = pagedTable({
-    label,
-    columns: COLUMNS,
-    source: () => source(search),
-    empty: () => (parameter("search") ? noMatches(parameter("search")) : empty()),
-    toolbar: [filters(() => list.refresh()), refreshButton(refresh)],
-    retry: refresh,
-    requestsMax: REQUESTS_MAX,
-  });
-  function refresh() {
-    search = keySearch();
-    list.refresh();
-  }
-  return card(list.element);
+function keyList(header, scope, empty) {
+  const refresh = () => list.refresh();
+  const controls = keyFilters(refresh);
+  const filters = () => ({ ...scope, ...controls.values() });
+  /** @type {ReturnType<typeof inventoryTable>} */
+  const list = inventoryTable(
+    {
+      label: header.title,
+      columns: COLUMNS,
+      empty: () =>
+        Object.values(controls.values()).some(Boolean)
+          ? emptyState("No matches", "No key matches all filters.")
+          : empty,
+      toolbar: [controls.search, refreshButton(refresh), controls.selectors],
+    },
+    () => ({ filters: filters(), sort: controls.sort() }),
+  );
+  return page(
+    { ...header, actions: [button("Export CSV", () => exportKeys(filters())), header.actions] },
+    card(list.element),
+  );
 }
 
-/** @param {KeyRow} row */
-function aliasesCell({ id, aliases, key }) {
-  const links = aliases.then((names) => names.length > 0 && link(names.join(", "), href(["keys", id])));
-  return [lazy(links), key?.Description && h("small", { class: "clamped", title: key.Description }, key.Description)];
+/** @param {InventoryKey} row */
+function aliasesCell(row) {
+  const names = row.Aliases?.map(shortAlias).join(", ");
+  return [
+    names ? link(names, href(["keys", row.KeyId])) : (unreadable(row, "alias") ?? muted("No alias")),
+    detail(row.Metadata?.Description),
+  ];
 }
 
-/** @param {Key} key */
-function keyStatus(key) {
-  return [stateBadge(key.KeyState), key.DeletionDate && h("small", {}, "on ", date(key.DeletionDate))];
+/** @param {InventoryKey} row */
+function idCell({ KeyId, Tags = [] }) {
+  return [
+    h("span", { class: "nowrap" }, link(mono(KeyId), href(["keys", KeyId]))),
+    detail(Tags.map((tag) => `${tag.TagKey}=${tag.TagValue}`).join(", ")),
+  ];
 }
 
-/** @param {Key} key */
-async function nextRotation(key) {
-  if (!rotatesAutomatically(key) || isPendingDeletion(key)) return undefined;
-  const { NextRotationDate } = await call("kms:GetKeyRotationStatus", { KeyId: key.Arn });
-  return date(NextRotationDate) ?? muted("Off");
+/** @param {string | undefined} text */
+const detail = (text) => text && h("small", { class: "clamped", title: text }, text);
+
+/** @param {InventoryKey} row */
+function specCell(row) {
+  const key = row.Metadata;
+  if (!key) return unreadable(row, "spec");
+  return [
+    key.KeySpec,
+    h("small", {}, USAGE_LABELS[key.KeyUsage]),
+    key.Origin !== "AWS_KMS" && h("small", {}, `Origin: ${key.Origin}`),
+  ];
+}
+
+/** @param {InventoryKey} row */
+function nextRotation(row) {
+  const key = row.Metadata;
+  if (key?.KeyManager === "AWS") return muted("Automatic");
+  if (key && (!rotatesAutomatically(key) || isPendingDeletion(key))) return muted("Not applicable");
+  return date(row.NextRotationDate) ?? unreadable(row, "rotation") ?? muted("Off");
 }

@@ -6,26 +6,28 @@ import { note, notice } from "../../ui/content.js";
 import { confirmChange } from "../../ui/dialog.js";
 import { picker } from "../../ui/picker.js";
 import { InputError } from "../../ui/problem.js";
-import { isAsymmetric, isPendingDeletion, isSymmetric, listAliases } from "./key.js";
-import { keySearch } from "./search.js";
+import { isAsymmetric, isPendingDeletion, isSymmetric, listAliases, shortAlias } from "./key.js";
+import { keyPages } from "./search.js";
 
 /**
  * @param {Key} key The key that has the alias now.
  * @param {Alias} alias
  */
 export function moveAlias(key, { AliasName }) {
-  const search = keySearch();
-  /** @param {import("./search.js").KeyRow} row */
-  async function suggestion({ id, aliases, key: other }) {
-    const names = await aliases.catch(() => []);
-    return { name: names.join(", ") || id, value: id, detail: [id, other?.KeySpec].filter(Boolean).join(" · ") };
+  /** @param {InventoryKey} row */
+  function suggestion({ KeyId: id, Aliases = [], Metadata: other }) {
+    return {
+      name: Aliases.map(shortAlias).join(", ") || id,
+      value: id,
+      detail: [id, other?.KeySpec].filter(Boolean).join(" · "),
+    };
   }
   const target = picker(
     "Target key ID",
     "Type part of an alias and select a key of the same type and usage, or enter its ID or ARN.",
     (text) =>
-      mapPages(search.byName(text), (rows) =>
-        Promise.all(rows.filter((row) => row.id !== key.KeyId && canReplace(key, row.key)).map(suggestion)),
+      mapPages(keyPages({ filters: { manager: "CUSTOMER", name: text } }), (rows) =>
+        rows.filter((row) => row.KeyId !== key.KeyId && canReplace(key, row.Metadata)).map(suggestion),
       ),
     { pattern: "(arn:.+:key/)?(mrk-)?[\\da-f\\-]{32,36}", "data-invalid": "Select a key, or enter its ID or ARN." },
   );

@@ -1,130 +1,122 @@
-// Finds the keys for the key lists. KMS cannot search, so the console reads the aliases once and filters them.
+// Searches the key inventory. The server counts, filters and sorts, and omits what the caller may not read.
 
-import { call } from "../../api/client.js";
-import { cachePages, collect, concatPages, mapPages, pages, splitPages } from "../../api/pages.js";
-import { KEY_ID } from "../../app/links.js";
-import { matches } from "../../ui/filters.js";
-import { PAGE_SIZE } from "../../ui/table.js";
-import { aliasPages, byAliasName, listAliases, shortAlias } from "./key.js";
+import { ApiError } from "../../api/error.js";
+import { pages } from "../../api/pages.js";
+import { muted, notice, stateBadge, status } from "../../ui/content.js";
+import { fill, h } from "../../ui/dom.js";
+import { count, date, relativeTime } from "../../ui/format.js";
+import { unknown } from "../../ui/problem.js";
+import { pagedTable } from "../../ui/table.js";
 
-/** @typedef {{ id: string, aliases: Promise<string[]>, key?: Key, error?: unknown }} KeyRow */
-/** @typedef {AsyncGenerator<string[], string[]>} KeyIds */
+/**
+ * @typedef {object} KeyQuery
+ * @property {Record<string, string>} filters Empty values are omitted.
+ * @property {string} [sort] A field, after a minus sign for descending order.
+ * @property {number} [limit]
+ */
 
-const KEYS_PER_REQUEST = 1000;
-const MANAGED_PREFIX = "alias/aws/";
+/** Two pages of a table, and the row that shows whether a third follows. */
+const KEYS_PER_REQUEST = 41;
 
-/** Returns the sources of one key list. They share the aliases that have been read. */
-export function keySearch() {
-  const allAliases = cachePages(aliasPages());
-  const keyPages = cachePages(
-    pages("kms:ListKeys", { Limit: KEYS_PER_REQUEST }, (page) => page.Keys.map((key) => key.KeyId)),
-  );
-  /** The aliases of every key, once all have been read. @type {Map<string | undefined, Alias[]> | undefined} */
-  let index;
-  const customerKeys = cachePages(rows(all(), "CUSTOMER"));
-
-  /** @param {(alias: Alias) => boolean} isWanted */
-  const aliasTargets = (isWanted) =>
-    mapPages(allAliases(), (aliases) => aliases.filter(isWanted).flatMap((alias) => alias.TargetKeyId ?? []));
-
-  /** Keys that fit in one response are sorted by alias. More keys stay in the order of their IDs. @returns {KeyIds} */
-  async function* all() {
-    const first = await keyPages().next();
-    if (!first.done) return yield* keyPages();
-    index ??= await collect(allAliases()).then(
-      (aliases) => Map.groupBy(aliases.sort(byAliasName), (alias) => alias.TargetKeyId),
-      () => undefined,
-    );
-    /** @param {string} id */
-    const order = (id) => index?.get(id)?.[0].AliasName ?? `id/${id}`;
-    return first.value.toSorted((a, b) => order(a).localeCompare(order(b)));
-  }
-
-  /**
-   * If the aliases take several requests to read, an exact match is shown first.
-   * @param {string} text
-   * @returns {KeyIds}
-   */
-  async function* byName(text) {
-    if (KEY_ID.test(text) || text.startsWith("arn:")) return exact(text);
-    const first = await allAliases()
-      .next()
-      .catch(() => undefined);
-    if (!first?.done) yield exact(`alias/${shortAlias(text)}`);
-    const found = aliasTargets(({ AliasName }) =>
-      matches(text.startsWith("alias/") ? AliasName : shortAlias(AliasName), text),
-    );
-    if (!/^(mrk-)?[\da-f-]{4,}$/.test(text)) return yield* found;
-    return yield* concatPages(
-      found,
-      mapPages(keyPages(), (ids) => ids.filter((id) => id.startsWith(text))),
-    );
-  }
-
-  /**
-   * @param {KeyIds} ids
-   * @param {Key["KeyManager"]} manager
-   */
-  function rows(ids, manager) {
-    const described = mapPages(splitPages(unique(ids), PAGE_SIZE + 1), (page) =>
-      Promise.all(page.map((id) => describe(id, index))),
-    );
-    return mapPages(described, (page) => page.filter(({ key }) => (key?.KeyManager ?? manager) === manager));
-  }
-
-  return {
-    /** @param {string} text */
-    byName: (text) => rows(text ? byName(text) : all(), "CUSTOMER"),
-    /** @param {string} text */
-    byTag: (text) => rows(text ? tagged(text) : all(), "CUSTOMER"),
-    /** Describes every key. A key that cannot be described might match, so it is listed. @param {string} text */
-    byDescription: (text) =>
-      mapPages(customerKeys(), (page) => page.filter(({ key }) => !key || matches(key.Description, text))),
-    /** @param {string} text */
-    managed: (text) =>
-      rows(
-        aliasTargets(({ AliasName }) => AliasName.startsWith(MANAGED_PREFIX) && matches(AliasName, text)),
-        "AWS",
-      ),
-  };
-}
-
-/** A reference that names no readable key is not an error in a search. @param {string} KeyId */
-function exact(KeyId) {
-  return call("kms:DescribeKey", { KeyId }).then(
-    ({ KeyMetadata }) => [KeyMetadata.KeyId],
-    () => [],
-  );
-}
-
-/** @param {string} text A tag key, or KEY=VALUE. */
-function tagged(text) {
-  const [Key, ...value] = text.split("=");
+/**
+ * @param {KeyQuery} query
+ * @param {(matched: number, undetermined: number) => void} [onCounts]
+ */
+export function keyPages({ filters, sort = "alias", limit = KEYS_PER_REQUEST }, onCounts) {
   const input = {
-    ResourceTypeFilters: ["kms:key"],
-    TagFilters: [{ Key, Values: value.length > 0 ? [value.join("=")] : undefined }],
+    Filters: Object.entries(filters).flatMap(([Name, Value]) => (Value ? [{ Name, Value }] : [])),
+    SortBy: sort.replace(/^-/, ""),
+    Descending: sort.startsWith("-"),
+    Limit: limit,
   };
-  return pages("tag:GetResources", input, (page) =>
-    page.ResourceTagMappingList.map(({ ResourceARN }) => ResourceARN.split("/")[1]),
-  );
-}
-
-/** @param {KeyIds} ids */
-function unique(ids) {
-  const seen = new Set();
-  return mapPages(ids, (page) => page.filter((id) => !seen.has(id) && seen.add(id)));
+  return pages("strongroom:SearchKeys", input, ({ Keys, Matched, Undetermined = 0 }) => {
+    if (Matched !== undefined) onCounts?.(Matched, Undetermined);
+    return Keys;
+  });
 }
 
 /**
- * @param {string} id
- * @param {Map<string | undefined, Alias[]> | undefined} index
- * @returns {Promise<KeyRow>}
+ * A table of the keys that match, with their number and a warning if others might match too.
+ * @param {Omit<import("../../ui/table.js").PagedOptions<InventoryKey>, "source">} options
+ * @param {() => KeyQuery} query
  */
-async function describe(id, index) {
-  const found = index ? Promise.resolve(index.get(id) ?? []) : listAliases(id);
-  const aliases = found.then((list) => list.map((alias) => shortAlias(alias.AliasName)));
-  const [described] = await Promise.allSettled([call("kms:DescribeKey", { KeyId: id }), aliases]);
-  return described.status === "fulfilled"
-    ? { id, aliases, key: described.value.KeyMetadata }
-    : { id, aliases, error: described.reason };
+export function inventoryTable(options, query) {
+  let counts = { matched: 0, undetermined: 0 };
+  const warning = h("div", { class: "table-warning" });
+  function source() {
+    const own = (counts = { matched: 0, undetermined: 0 });
+    const current = query();
+    fill(warning);
+    return keyPages(current, (matched, undetermined) => {
+      Object.assign(own, { matched, undetermined });
+      if (own === counts && undetermined > 0) fill(warning, undeterminedNotice(current, undetermined));
+    });
+  }
+  return pagedTable({
+    ...options,
+    source,
+    toolbar: [options.toolbar, warning],
+    total: () => counts.matched,
+    empty: () => counts.undetermined === 0 && options.empty(),
+  });
+}
+
+/**
+ * Returns the first action that the caller lacks for the value that the filter `name` tests.
+ * @param {InventoryKey} row
+ * @param {string} name
+ */
+export const deniedAction = (row, name) => actionsOf(name).find((action) => row.Denied.includes(action));
+
+/**
+ * Returns the cell for a value that cannot be read, or undefined if it can.
+ * @param {InventoryKey} row
+ * @param {string} name
+ */
+export function unreadable(row, name) {
+  if (row.Damaged) return status("danger", "Damaged");
+  const operation = deniedAction(row, name);
+  return operation && unknown(new ApiError({ code: "AccessDenied", message: "", operation }));
+}
+
+/** @param {InventoryKey} row */
+export function statusCell(row) {
+  const key = row.Metadata;
+  if (!key) return unreadable(row, "state");
+  return [stateBadge(key.KeyState), key.DeletionDate && h("small", {}, "on ", date(key.DeletionDate))];
+}
+
+/** @param {InventoryKey} row */
+export const lastUseCell = (row) =>
+  relativeTime(row.LastUsedDate) ?? unreadable(row, "unused-for") ?? muted("None recorded");
+
+/**
+ * @param {string} filter
+ * @returns {Operation[]}
+ */
+function actionsOf(filter) {
+  /** @type {Record<string, Operation[]>} */
+  const actions = {
+    manager: [],
+    name: ["kms:ListAliases"],
+    alias: ["kms:ListAliases"],
+    tag: ["kms:ListResourceTags"],
+    rotation: ["kms:GetKeyRotationStatus"],
+    "material-older-than": ["kms:DescribeKey", "kms:ListKeyRotations"],
+    "unused-for": ["kms:GetKeyLastUsage"],
+  };
+  return actions[filter] ?? ["kms:DescribeKey"];
+}
+
+/**
+ * @param {KeyQuery} query
+ * @param {number} keys
+ */
+function undeterminedNotice({ filters }, keys) {
+  const needed = new Set(Object.entries(filters).flatMap(([name, value]) => (value ? actionsOf(name) : [])));
+  return notice(
+    "warning",
+    `${count(keys, "key")} could not be checked`,
+    `The list may be incomplete. This search needs ${[...needed].join(", ")}.`,
+  );
 }

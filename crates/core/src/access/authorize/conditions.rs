@@ -21,7 +21,7 @@ use crate::failure::Failure;
 use crate::identity::{Caller, Identity, managed_with_arn, principal_with_id};
 use crate::kms::Kms;
 use crate::storage::key::{Key, KeyName};
-use crate::storage::records::{GrantTerms, KeyUsage, TagRecord};
+use crate::storage::records::{GrantTerms, KeyOrigin, KeyRecord, KeySpec, KeyUsage, TagRecord};
 use crate::storage::secrets::{DEFAULT_KEY, qualified_key_id};
 use crate::usage::last_use;
 use crate::usage::quotas::ALIASES_PER_KEY_MAX;
@@ -303,6 +303,44 @@ fn truth(value: bool) -> Values<'static> {
     one(if value { "true" } else { "false" })
 }
 
+/// The properties of a key that policies can test, apart from its tags and aliases.
+#[derive(Clone, Copy)]
+pub struct KeyTraits {
+    /// The key spec.
+    pub spec: KeySpec,
+    /// The key usage.
+    pub usage: KeyUsage,
+    /// The origin of the key material.
+    pub origin: KeyOrigin,
+    is_multi_region: bool,
+    is_replica: bool,
+}
+
+impl KeyTraits {
+    pub(super) fn of(record: &KeyRecord) -> Self {
+        Self {
+            spec: record.spec,
+            usage: record.usage,
+            origin: record.origin,
+            is_multi_region: record.multi_region.is_some(),
+            is_replica: record.is_replica(),
+        }
+    }
+
+    /// Returns the value of the condition key `kms:NAME`.
+    pub(super) fn values(self, name: &str) -> Values<'static> {
+        match name {
+            "keyspec" | "customermasterkeyspec" => one(self.spec.wire().as_str()),
+            "keyusage" | "customermasterkeyusage" => one(self.usage.wire().as_str()),
+            "keyorigin" => one(self.origin.wire().as_str()),
+            "multiregion" => truth(self.is_multi_region),
+            "multiregionkeytype" if self.is_replica => one("REPLICA"),
+            "multiregionkeytype" if self.is_multi_region => one("PRIMARY"),
+            _ => Values::Absent,
+        }
+    }
+}
+
 /// Everything that the condition keys of one request are read from.
 pub struct RequestContext<'r, 'i> {
     /// The service.
@@ -567,22 +605,12 @@ impl<'r, 'i> RequestContext<'r, 'i> {
         let Some(key) = self.key else {
             return Ok(Values::Absent);
         };
-        let record = &key.record;
         Ok(match name {
-            "keyspec" | "customermasterkeyspec" => one(record.spec.wire().as_str()),
-            "keyusage" | "customermasterkeyusage" => one(KeyUsage::wire(record.usage).as_str()),
-            "keyorigin" => one(record.origin.wire().as_str()),
-            "multiregion" => truth(record.multi_region.is_some()),
-            "multiregionkeytype" if record.multi_region.is_some() => one(if key.is_replica() {
-                "REPLICA"
-            } else {
-                "PRIMARY"
-            }),
             "resourcealiases" => return self.aliases(key),
             "trailingdayswithoutkeyusage" if self.is_one_of(ENDING_USE) => {
                 return self.idle_days(key);
             }
-            _ => Values::Absent,
+            _ => KeyTraits::of(&key.record).values(name),
         })
     }
 

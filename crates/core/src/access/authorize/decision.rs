@@ -376,11 +376,11 @@ impl<'r> Requester<'r> {
         )
     }
 
-    fn evaluate<T>(
+    pub(super) fn evaluate<T>(
         &self,
         action: &str,
         thing: &Thing<'_>,
-        context: &RequestContext<'_, '_>,
+        context: &dyn policy::Context,
         resource_policy: ResourcePolicy<'_>,
         grants: &[GrantMatch],
         evaluate: impl FnOnce(&Case<'_>) -> T,

@@ -126,7 +126,8 @@ pub(super) fn may_read_guardrail(call: &Call<'_>) -> Result<bool, Failure> {
     )
 }
 
-fn may(call: &Call<'_>, action: &str, thing: &Thing<'_>) -> Result<bool, Failure> {
+/// Returns whether the caller has `action` on `thing`.
+pub(super) fn may(call: &Call<'_>, action: &str, thing: &Thing<'_>) -> Result<bool, Failure> {
     let verdict = Requester::of_call(call)?.decide(action, thing, &|_| {})?;
     Ok(matches!(verdict, Verdict::Allowed))
 }

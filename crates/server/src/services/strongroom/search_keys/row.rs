@@ -1,0 +1,111 @@
+//! One key of a response, read and authorized as the KMS operations would, without the index.
+
+use strongroom_aws::kms::{BooleanType, RotationPeriodInDaysType, Tag, TagList};
+use strongroom_aws::strongroom::{InventoryKey, Text, TextList};
+use strongroom_core::access::authorize::key_reads::{KeyRead, KeyReads};
+use strongroom_core::access::authorize::{Requester, Thing, Verdict};
+use strongroom_core::call::Call;
+use strongroom_core::failure::{Failure, skip_damage};
+use strongroom_core::storage::key::{Key, wire_date};
+use strongroom_core::storage::scan;
+use strongroom_core::usage::last_use;
+use strongroom_service_kms::key_metadata;
+use strongroom_store::Cursor;
+
+use super::summary::material_date;
+
+const LIST_ALIASES: &str = "kms:ListAliases";
+
+/// Returns what the caller may read of `key`. A damaged record leaves the row incomplete.
+pub(in crate::services::strongroom) async fn entry(
+    call: &Call<'_>,
+    key: &Key,
+) -> Result<InventoryKey, Failure> {
+    let requester = Requester::of_call(call)?;
+    let mut row = InventoryKey {
+        key_id: key.name.id.as_str().into(),
+        arn: key.arn.as_str().into(),
+        ..InventoryKey::default()
+    };
+    let mut is_intact = skip_damage(add_details(&requester, key, &mut row))?.is_some();
+    if may_list_aliases(&requester)? {
+        row.aliases = skip_damage(aliases(call, key).await)?;
+        is_intact &= row.aliases.is_some();
+    } else {
+        row.denied.0.push(LIST_ALIASES.into());
+    }
+    row.damaged = (!is_intact).then_some(BooleanType(true));
+    Ok(row)
+}
+
+pub(super) fn may_list_aliases(requester: &Requester<'_>) -> Result<bool, Failure> {
+    let verdict = requester.decide(LIST_ALIASES, &Thing::Own("*", &[]), &|_| {})?;
+    Ok(matches!(verdict, Verdict::Allowed))
+}
+
+/// Returns the size of the texts that the key's owner chose.
+pub(super) fn text_bytes(row: &InventoryKey) -> usize {
+    let description = row
+        .metadata
+        .iter()
+        .flat_map(|metadata| &metadata.description);
+    let aliases = row.aliases.iter().flat_map(|aliases| &aliases.0);
+    let tags = row.tags.iter().flat_map(|tags| &tags.0);
+    tags.flat_map(|tag| [tag.tag_key.as_str(), tag.tag_value.as_str()])
+        .chain(description.map(|text| text.as_str()))
+        .chain(aliases.map(Text::as_str))
+        .map(str::len)
+        .sum()
+}
+
+async fn aliases(call: &Call<'_>, key: &Key) -> Result<TextList, Failure> {
+    let records = &call.kms.records;
+    let read = |after: Option<&Cursor>, limit| records.list_key_aliases(&key.name, after, limit);
+    let mut names: Vec<Text> = scan::all(read)
+        .await?
+        .into_iter()
+        .map(|alias| alias.name.into())
+        .collect();
+    names.sort();
+    Ok(TextList(names))
+}
+
+fn add_details(
+    requester: &Requester<'_>,
+    key: &Key,
+    row: &mut InventoryKey,
+) -> Result<(), Failure> {
+    let (kms, record) = (requester.kms, &key.record);
+    let reads = KeyReads::of(requester, key)?;
+    row.denied.0.extend(reads.denied().map(Text::from));
+    if reads.allows(KeyRead::Metadata) {
+        row.metadata = Some(key_metadata(kms, key)?);
+        if reads.allows(KeyRead::Materials) {
+            row.material_date = material_date(&kms.records, record)?.map(wire_date);
+        }
+    }
+    if reads.allows(KeyRead::Tags) {
+        let mut tags: Vec<_> = record
+            .tags
+            .iter()
+            .map(|tag| Tag {
+                tag_key: tag.key.as_str().into(),
+                tag_value: tag.value.as_str().into(),
+            })
+            .collect();
+        tags.sort_by(|one, other| one.tag_key.cmp(&other.tag_key));
+        row.tags = Some(TagList(tags));
+    }
+    if reads.allows(KeyRead::Rotation) {
+        let rotation = record.reported_rotation();
+        let days = rotation.and_then(|rotation| i32::try_from(rotation.period_days).ok());
+        row.rotation_enabled = Some(BooleanType(rotation.is_some()));
+        row.rotation_period_in_days = days.map(RotationPeriodInDaysType);
+        row.next_rotation_date = rotation.map(|rotation| wire_date(rotation.next));
+    }
+    if reads.allows(KeyRead::LastUse) {
+        let used = last_use::of(kms, &kms.last_uses, &key.name)?;
+        row.last_used_date = used.map(|used| wire_date(used.time));
+    }
+    Ok(())
+}
