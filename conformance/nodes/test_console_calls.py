@@ -5,7 +5,9 @@ from collections.abc import Iterator
 import pytest
 from access_api import AccessApi
 from clients import status
+from cluster import until
 from etcd import Etcd
+from named_events import search
 from nodes import REGION, Nodes
 
 
@@ -56,3 +58,16 @@ def test_every_node_explains_a_denial_that_another_recorded(nodes: Nodes) -> Non
     for node in nodes:
         denial = AccessApi(node.endpoint, nodes.root, REGION).explain_denial(event)["Denial"]
         assert (denial["Action"], denial["CurrentDecision"]) == ("kms:ListKeys", "implicit-deny")
+
+
+def test_a_deleted_alias_finds_the_calls_of_all_nodes(nodes: Nodes) -> None:
+    kms = nodes.all[0].connect("kms")
+    key = kms.create_key()["KeyMetadata"]["Arn"]
+    kms.create_alias(AliasName="alias/orders", TargetKeyId=key)
+    kms.delete_alias(AliasName="alias/orders")
+    for node in nodes:
+        node.connect("kms").encrypt(KeyId=key, Plaintext=b"a")
+    [follower] = nodes.followers()
+    api = AccessApi(follower.endpoint, nodes.root, REGION)
+    until(lambda: follower.command("audit", "list", "--key=orders"), lambda log: log.count(" kms:") == 5)
+    assert len(search(api, Resource="orders", Limit=2)) == 5

@@ -18,10 +18,10 @@ pub use crate::storage::entities::{Role, User};
 pub use aws_managed::{AWS_MANAGED_POLICIES, AwsManagedPolicy};
 pub use caller::{Caller, Identity, Session};
 pub use managed::{Managed, account_policy, managed_with_arn, policy_with_arn, reference_arn};
-pub(crate) use policies::{CallerPolicies, Named};
+pub(crate) use policies::Named;
 pub use policies::{
-    Document, Holder, Policies, PolicyName, documents_of, documents_of_group, documents_of_role,
-    documents_of_user, policies_of,
+    CallerPolicies, Document, Holder, Policies, PolicyName, documents_of, documents_of_group,
+    documents_of_role, documents_of_user, policies_of,
 };
 pub use principals::{
     Bound, bind, bind_or_name, bound, federated_user_arn, group_arn, iam_arn, policy_arn,

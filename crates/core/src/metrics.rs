@@ -171,6 +171,7 @@ pub struct Metrics {
     shards: [Shard; SHARDS],
     connections: AtomicU64,
     refused_connections: AtomicU64,
+    space_refusals: AtomicU64,
     key_process_restarts: AtomicU64,
     hsm_failures: AtomicU64,
     xks_requests: [AtomicU64; CallResult::ALL.len()],
@@ -224,6 +225,7 @@ impl Metrics {
             shards: std::array::from_fn(|_| Shard::new(operations)),
             connections: AtomicU64::new(0),
             refused_connections: AtomicU64::new(0),
+            space_refusals: AtomicU64::new(0),
             key_process_restarts: AtomicU64::new(0),
             hsm_failures: AtomicU64::new(0),
             xks_requests: Default::default(),
@@ -321,6 +323,16 @@ impl Metrics {
     /// How many connections there was no place for.
     pub fn refused_connections(&self) -> u64 {
         self.refused_connections.load(Ordering::Relaxed)
+    }
+
+    /// Counts a change that exceeded its account's share of etcd.
+    pub(crate) fn note_space_refusal(&self) {
+        self.space_refusals.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// Returns the number of changes that exceeded their account's share of etcd.
+    pub fn space_refusals(&self) -> u64 {
+        self.space_refusals.load(Ordering::Relaxed)
     }
 
     /// How long the key process took to reply.

@@ -20,7 +20,7 @@ mod peers;
 mod reachability;
 mod roster;
 mod status;
-mod upkeep;
+pub(crate) mod upkeep;
 mod witnesses;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -47,6 +47,7 @@ const NODE_FLUSH_TIME_MAX: Duration = Duration::from_secs(3);
 /// would hold back all other timers.
 const DUE_KEYS_TIME_MAX: Duration = Duration::from_secs(5);
 const PAGE: usize = 500;
+const SPACE_SHARES_JOB: &str = "the accounts' shares of etcd";
 const DUE_KEYS_JOB: &str = "a key with a due timer";
 
 /// The keys whose imported material this node has deleted at its expiry, with that time. Their
@@ -93,12 +94,18 @@ async fn tick(kms: &Arc<Kms>, ticks: &mut u32) {
         Some(_lead) => {
             let deadline = tokio::time::Instant::now() + DUE_KEYS_TIME_MAX;
             run_key_timers(kms, Deadline(Some(deadline))).await;
+            note_outcome(
+                kms,
+                SPACE_SHARES_JOB,
+                kms.records.store_space_shares().await,
+            );
         }
         None => {
             let refreshed = kms.records.timers.refresh(&kms.records);
             note_outcome(kms, "the timer index", refreshed);
             // Withdraws what this node reported while it led.
             note_outcome(kms, DUE_KEYS_JOB, Ok(()));
+            note_outcome(kms, SPACE_SHARES_JOB, Ok(()));
         }
     }
     run_jobs(kms, Schedule::Tick).await;

@@ -43,6 +43,8 @@ const IDLE_BYTES: usize = 768 << 10;
 const NICENESS: i32 = 10;
 /// One for each socket that there can be.
 const LANES_MAX: usize = CHANNELS_MAX;
+/// Cached keys take at most this fraction of the memory limit, which all processes share.
+const KEY_CACHE_LIMIT_DIVISOR: usize = 32;
 
 /// What a key process is for. Everything else of it is the same for all.
 pub trait Role: Send + Sync + Sized + 'static {
@@ -125,6 +127,7 @@ pub fn run<R: Role>(start: Start) -> Result<Infallible, StartError> {
         secret_memory,
     } = start;
     jail::forbid_dumping().map_err(StartError::Jail)?;
+    let key_cache_bytes_max = strongroom_base::memory::limit() / KEY_CACHE_LIMIT_DIVISOR;
     let smallest = Crew::smallest(kernel_page_bytes(), R::LANES_MIN);
     let least = smallest.arena_bytes();
     arena::raise_lock_limit();
@@ -151,7 +154,7 @@ pub fn run<R: Role>(start: Start) -> Result<Infallible, StartError> {
     let sockets = R::prepare(channels.all()).map_err(StartError::Sockets)?;
 
     // A quarter stays free: what the crypto library allocates does not fill its pages.
-    let key_cache_bytes = (budget_bytes - crew.arena_bytes()) / 4 * 3;
+    let key_cache_bytes = key_cache_bytes_max.min((budget_bytes - crew.arena_bytes()) / 4 * 3);
     let stage = Arc::new(Stage::<R>::default());
     let run_slow = |role: &R| role.run_slow(leave_nothing);
     spawn_behind(heap, "slow", &stage, || give_way(NICENESS), run_slow)?;

@@ -12,11 +12,11 @@ use std::os::fd::BorrowedFd;
 use std::sync::Arc;
 
 use rustix::net::{RecvFlags, SendFlags};
+use strongroom_base::Wipe;
 use strongroom_hsm_api::Code;
 use strongroom_hsm_api::command::CONTEXT_LENGTH_MAX;
 use strongroom_hsm_api::frame::{MESSAGE_LENGTH_MAX, RequestFrame, append_reply, frames};
 use strongroom_hsm_api::wire::{Field, decode};
-use zeroize::Zeroize;
 
 use crate::core::Core;
 use queue::{Bytes, Queue};
@@ -150,7 +150,7 @@ impl<'s, C: Answers> Server<'s, C> {
             if self.carry_out(socket, batch, &mut replies).is_err() {
                 return Ended;
             }
-            batch.zeroize();
+            batch.wipe();
         }
     }
 
@@ -187,7 +187,7 @@ impl<'s, C: Answers> Server<'s, C> {
         if let Ok(request) = decode::<RequestFrame<'_>>(&frame) {
             self.core.handle(&request, reply);
         }
-        frame.zeroize();
+        frame.wipe();
         send(socket, reply)
     }
 
@@ -248,7 +248,7 @@ fn send(socket: BorrowedFd<'_>, replies: &mut Vec<u8>) -> Result<(), Ended> {
         }
     };
     // Replies carry plaintexts. What lies beyond their end was wiped when it was shorter.
-    replies.as_mut_slice().zeroize();
+    replies.as_mut_slice().wipe();
     replies.clear();
     sent.map(|_| ()).map_err(|_| Ended)
 }

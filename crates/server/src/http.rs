@@ -34,6 +34,7 @@ use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::server::conn::auto::Builder;
 use strongroom_aws::unsupported::https_required;
 use strongroom_core::threads::unbroken::{Panicked, Unbroken};
+use strongroom_workers::connections::{Established, Slot};
 use strongroom_workers::{BoxFuture, cleartext};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream, UnixStream};
@@ -45,9 +46,7 @@ use crate::http::bodies::{Bodies, Held};
 use crate::http::console::{Console, Route};
 use crate::http::cors::AllowedOrigins;
 use crate::http::faults::{Fault, refusal, response};
-use crate::http::places::{
-    PKI_CONNECTIONS_MAX, Place, Places, SERVICE_CONNECTIONS_MAX, with_descriptors,
-};
+use crate::http::places::{PKI_CONNECTIONS_MAX, Places, SERVICE_CONNECTIONS_MAX, with_descriptors};
 use crate::http::service_sockets::ServiceSocket;
 use crate::http::tls::spoken;
 use crate::operators::listening::ACCEPT_PAUSE;
@@ -249,7 +248,7 @@ async fn accept_until(server: Arc<Server>, listeners: Listeners, mut stop: BoxFu
                     Api::Acme => &acme_places,
                     Api::Aws | Api::Vault => &places,
                 };
-                if let Some(place) = places.take() {
+                if let Some(place) = places.take(from.ip()).await {
                     accept(
                         shared,
                         stream,
@@ -298,7 +297,10 @@ async fn serve_socket(
                 if socket.is_for_s3() {
                     shared.server.gateway_health.record_connection();
                 }
-                let Some(place) = places.take() else { continue };
+                // With a single address, no connection is evicted.
+                let Some(place) = places.take(Ipv4Addr::LOCALHOST.into()).await else {
+                    continue;
+                };
                 let peer = Peer {
                     address: Ipv4Addr::LOCALHOST.into(),
                     channel: Channel::Service(socket.principal()),
@@ -307,7 +309,7 @@ async fn serve_socket(
                 let connected = shared.server.metrics().connection();
                 shared.server.workers.spawn(async move {
                     if let Ok(stream) = UnixStream::from_std(stream) {
-                        serve_connection(for_all, stream, peer, stopped).await;
+                        serve_connection(for_all, stream, peer, place.established(), stopped).await;
                     }
                     drop((connected, place));
                 });
@@ -330,7 +332,7 @@ fn accept(
     stream: std::net::TcpStream,
     from: SocketAddr,
     tls: Option<TlsAcceptor>,
-    place: Place,
+    place: Slot,
     stopped: watch::Receiver<()>,
 ) {
     let shared = Arc::clone(shared);
@@ -339,8 +341,9 @@ fn accept(
     let peer = move |channel| Peer { address, channel };
     let connected = shared.server.metrics().connection();
     let workers = Arc::clone(&shared);
+    let established = place.established();
     let serving = async move {
-        let _held = (connected, place);
+        let _held = connected;
         // Latency matters more than packets: replies are small.
         let _ = stream.set_nodelay(true);
         let Ok(stream) = TcpStream::from_std(stream) else {
@@ -348,7 +351,7 @@ fn accept(
         };
         match tls {
             None => {
-                serve_connection(shared, stream, peer(Channel::Clear), stopped).await;
+                serve_connection(shared, stream, peer(Channel::Clear), established, stopped).await;
             }
             Some(acceptor) => {
                 let handshake = async move {
@@ -358,18 +361,29 @@ fn accept(
                 if let Ok(Some(stream)) = tokio::time::timeout(HANDSHAKE_TIME_MAX, handshake).await
                 {
                     let spoken = Arc::new(spoken(&stream));
-                    serve_connection(shared, stream, peer(Channel::Tls(spoken)), stopped).await;
+                    serve_connection(
+                        shared,
+                        stream,
+                        peer(Channel::Tls(spoken)),
+                        established,
+                        stopped,
+                    )
+                    .await;
                 }
             }
         }
     };
-    workers.server.workers.spawn(serving);
+    let serving = Box::pin(serving);
+    workers.server.workers.spawn(async move {
+        place.hold(serving).await;
+    });
 }
 
 async fn serve_connection<S>(
     shared: Arc<Shared>,
     stream: S,
     peer: Peer,
+    established: Established,
     mut stopped: watch::Receiver<()>,
 ) where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
@@ -391,7 +405,10 @@ async fn serve_connection<S>(
         .max_header_list_size(u32::try_from(HEADER_BYTES_READ_MAX).unwrap_or(u32::MAX))
         .max_concurrent_streams(STREAMS_PER_CONNECTION_MAX)
         .keep_alive_interval(RECEIVE_TIME_MAX);
-    let requests = Arc::new(Requests::default());
+    let requests = Arc::new(Requests {
+        established: Some(established),
+        ..Requests::default()
+    });
     let counted = Arc::clone(&requests);
     let respond = service_fn(move |request: http::Request<Incoming>| {
         let (shared, peer) = (Arc::clone(&shared), peer.clone());
@@ -435,6 +452,12 @@ async fn serve_connection<S>(
             }
             let is_head = request.method() == Method::HEAD;
             let mut response = respond(shared, request, peer).await;
+            if response
+                .as_ref()
+                .is_ok_and(|response| response.status().is_success())
+            {
+                under_way.note_success();
+            }
             if is_head && let Ok(response) = &mut response {
                 remove_body(response);
             }
@@ -462,6 +485,7 @@ async fn serve_connection<S>(
 struct Requests {
     begun: AtomicU64,
     ended: AtomicU64,
+    established: Option<Established>,
 }
 
 impl Requests {
@@ -485,6 +509,12 @@ impl Requests {
 struct UnderWay(Arc<Requests>);
 
 impl UnderWay {
+    fn note_success(&self) {
+        if let Some(established) = &self.0.established {
+            established.set();
+        }
+    }
+
     fn begin(requests: &Arc<Requests>) -> Self {
         requests.begun.fetch_add(1, Ordering::Relaxed);
         Self(Arc::clone(requests))

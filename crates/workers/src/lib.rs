@@ -2,6 +2,9 @@
 //! byte to its last, and what requests of one turn ask of others leaves in one message.
 
 pub mod cleartext;
+pub mod connections;
+pub mod pool;
+pub mod socket_client;
 
 use std::cell::Cell;
 use std::io;

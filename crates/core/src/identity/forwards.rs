@@ -7,6 +7,7 @@ use std::time::Duration;
 use quick_cache::sync::Cache;
 use strongroom_aws::sigv4::SigningKey;
 use strongroom_base::id::Region;
+use strongroom_base::memory;
 use strongroom_base::{Env, Instant, hex};
 
 use super::Caller;
@@ -53,9 +54,9 @@ pub struct Forwards {
 impl Default for Forwards {
     fn default() -> Self {
         Self {
-            sessions: Cache::new(SESSIONS_MAX),
-            newest: Cache::new(SESSIONS_MAX),
-            uploads: Cache::new(UPLOADS_MAX),
+            sessions: Cache::new(memory::scale(SESSIONS_MAX)),
+            newest: Cache::new(memory::scale(SESSIONS_MAX)),
+            uploads: Cache::new(memory::scale(UPLOADS_MAX)),
         }
     }
 }

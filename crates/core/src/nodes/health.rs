@@ -7,7 +7,7 @@ use strongroom_health::{Condition, Finding};
 use tokio::time::sleep;
 
 use super::Nodes;
-use super::upkeep::{FILLING_PERCENT, USED_PERCENT_MAX};
+use super::upkeep::{FILLING_PERCENT, RATIONED_PERCENT, USED_PERCENT_MAX};
 use crate::threads::sharded::locked;
 
 const SETTINGS_INTERVAL: Duration = Duration::from_secs(10);
@@ -128,7 +128,7 @@ impl Nodes {
         let mut levels = levels.into_iter();
         let (condition, percent) = levels.find(|(_, it)| self.check_usage(*it).is_err())?;
         let cause = format!(
-            "etcd uses at least {percent}% of its quota, and most changes are refused from {USED_PERCENT_MAX}%"
+            "etcd uses at least {percent}% of its quota, and most changes are refused from {USED_PERCENT_MAX}% (those of busy accounts from {RATIONED_PERCENT}%)"
         );
         Some(condition.found(cause, MAKE_ROOM))
     }

@@ -22,8 +22,10 @@ const INTERVALS_PER_COMPACTION: u32 = 30;
 const MINUTES_KEPT: usize = 5;
 /// The share of etcd's quota from which operators are warned.
 pub(super) const FILLING_PERCENT: u64 = 60;
+/// The share from which each account gets only a part of the remaining space.
+pub(crate) const RATIONED_PERCENT: u64 = 72;
 /// The share from which changes are refused.
-pub(super) const USED_PERCENT_MAX: u64 = 80;
+pub(crate) const USED_PERCENT_MAX: u64 = 80;
 /// The share from which even changes that end access or free space are refused.
 const RESERVE_PERCENT_MAX: u64 = 90;
 
@@ -44,7 +46,8 @@ pub(super) async fn run(nodes: Arc<Nodes>) {
         let confirmation = *nodes.confirmation.borrow();
         revisions.extend(confirmation.map(|it| it.revision));
         // Old revisions count towards the quota, so less is kept when room is short.
-        let kept = nodes.check_room().map_or(0, |()| MINUTES_KEPT);
+        let room = nodes.check_room().and(nodes.check_usage(RATIONED_PERCENT));
+        let kept = room.map_or(0, |()| MINUTES_KEPT);
         let expired = revisions.len().saturating_sub(kept);
         let newest_expired = revisions.drain(..expired).next_back();
         let is_leading = nodes.replica.progress().is_leading;

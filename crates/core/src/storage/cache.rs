@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use quick_cache::Weighter;
 use quick_cache::unsync::Cache as Entries;
+use strongroom_base::memory;
 
 use crate::metrics::{CacheName, Metrics};
 use crate::threads::sharded::{SHARDS, Shards};
@@ -28,8 +29,12 @@ struct Entry<V> {
     weight: usize,
 }
 
-/// The size of the content that makes an entry count as one more.
-const ENTRY_BYTES: usize = 512;
+/// The memory of an entry besides its record: its name, and its place in the tables.
+const ENTRY_BYTES: usize = 192;
+/// The expected size of an entry, from which a cache derives how many evicted names it remembers.
+const TYPICAL_BYTES: usize = 1024;
+/// A record must fit its shard, so a smaller cache could not hold large policies.
+const CAPACITY_BYTES_MIN: usize = 2 << 20;
 
 #[derive(Clone)]
 struct ByEntry;
@@ -47,11 +52,11 @@ pub(crate) struct Fill {
 }
 
 impl<K: Hash + Eq, V> Cache<K, V> {
-    /// A cache of at most about `entries_max` records, whose look-ups `metrics` counts under `name`.
-    pub(crate) fn new(name: CacheName, entries_max: usize, metrics: &Arc<Metrics>) -> Self {
-        let capacity = entries_max.div_ceil(SHARDS);
+    /// Creates a cache of `mib` MiB, or less under a memory limit. `metrics` counts its look-ups.
+    pub(crate) fn new(name: CacheName, mib: usize, metrics: &Arc<Metrics>) -> Self {
+        let bytes = memory::scale(mib << 20).max(CAPACITY_BYTES_MIN) / SHARDS;
         let shard = || Shard {
-            entries: Entries::with_weighter(capacity, capacity as u64, ByEntry),
+            entries: Entries::with_weighter(bytes / TYPICAL_BYTES, bytes as u64, ByEntry),
             generation: 0,
         };
         Self {
@@ -79,17 +84,21 @@ impl<K: Hash + Eq, V> Cache<K, V> {
     }
 
     /// Keeps `record`, which was read after `fill` was given; does nothing if anything in its shard
-    /// was invalidated since.
-    pub(crate) fn fill(&self, fill: &Fill, name: K, record: &Arc<V>) {
-        self.fill_sized(fill, name, record, 0);
-    }
-
-    /// As [`Cache::fill`], for a record whose `bytes` of content make it count as several entries.
-    pub(crate) fn fill_sized(&self, fill: &Fill, name: K, record: &Arc<V>, bytes: usize) {
+    /// was invalidated since. `bytes` is the memory that the record owns, without its own size.
+    pub(crate) fn fill(&self, fill: &Fill, name: K, record: &Arc<V>, bytes: usize) {
         let mut shard = self.shards.of(&name);
         if shard.generation == fill.generation {
-            let (record, weight) = (Arc::clone(record), 1 + bytes / ENTRY_BYTES);
+            let (record, weight) = (Arc::clone(record), ENTRY_BYTES + size_of::<V>() + bytes);
             shard.entries.insert(name, Entry { record, weight });
+        }
+    }
+
+    /// Counts `bytes` more for a record that has grown in place.
+    pub(crate) fn grow(&self, name: &K, bytes: usize) {
+        let mut shard = self.shards.of(name);
+        if let Some((name, mut entry)) = shard.entries.remove(name) {
+            entry.weight += bytes;
+            shard.entries.insert(name, entry);
         }
     }
 
@@ -113,7 +122,7 @@ impl<K: Hash + Eq, V> Cache<K, V> {
 mod tests {
     use std::sync::Arc;
 
-    use super::{Cache, ENTRY_BYTES};
+    use super::{CAPACITY_BYTES_MIN, Cache, ENTRY_BYTES};
     use crate::metrics::CacheName;
 
     #[test]
@@ -123,40 +132,32 @@ mod tests {
             panic!("cached from nowhere")
         };
         cache.invalidate(&1);
-        cache.fill(&fill, 1, &Arc::new("stale"));
+        cache.fill(&fill, 1, &Arc::new("stale"), 0);
         assert!(cache.get(&1).is_err());
         let Err(fill) = cache.get(&1) else {
             panic!("stale")
         };
-        cache.fill(&fill, 1, &Arc::new("fresh"));
+        cache.fill(&fill, 1, &Arc::new("fresh"), 0);
         assert_eq!(cache.get(&1).ok().as_deref(), Some(&"fresh"));
         cache.invalidate(&1);
         assert!(cache.get(&1).is_err());
     }
 
     #[test]
-    fn it_holds_fewer_large_records_than_small_ones() {
-        let kept = |bytes: usize| {
-            let cache: Cache<u32, u32> = Cache::new(CacheName::Keys, 16_000, &Arc::default());
-            for name in 0..10_000 {
-                let fill = cache.get(&name).unwrap_err();
-                cache.fill_sized(&fill, name, &Arc::new(name), bytes);
+    fn records_count_by_their_size() {
+        for (bytes, growth) in [(0, 0), (4096, 0), (0, 4096)] {
+            let cache: Cache<u32, ()> = Cache::new(CacheName::Keys, 1, &Arc::default());
+            let names = 0..20_000;
+            for name in names.clone() {
+                cache.fill(&cache.get(&name).unwrap_err(), name, &Arc::new(()), bytes);
+                cache.grow(&name, growth);
             }
-            (0..10_000).filter(|name| cache.get(name).is_ok()).count()
-        };
-        assert_eq!(kept(ENTRY_BYTES - 1), 10_000);
-        assert!((1_400..=1_600).contains(&kept(9 * ENTRY_BYTES)));
-    }
-
-    #[test]
-    fn it_is_bounded() {
-        let cache: Cache<u32, u32> = Cache::new(CacheName::Keys, 160, &Arc::default());
-        for name in 0..10_000 {
-            let Err(fill) = cache.get(&name) else {
-                continue;
-            };
-            cache.fill(&fill, name, &Arc::new(name));
+            let kept = names.filter(|name| cache.get(name).is_ok()).count();
+            let fitting = CAPACITY_BYTES_MIN / (ENTRY_BYTES + bytes + growth);
+            assert!(
+                (fitting * 8 / 10..=fitting).contains(&kept),
+                "{kept} of {fitting}"
+            );
         }
-        assert!((0..10_000).filter(|name| cache.get(name).is_ok()).count() <= 320);
     }
 }

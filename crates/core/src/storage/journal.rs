@@ -15,7 +15,7 @@ pub const WAIT_MAX: Duration = Duration::from_secs(5);
 const INTENT_BYTES_MAX: usize = 8 << 20;
 
 /// The tables that a server updates by itself, and whose last minute can be lost without harm.
-const BOOKKEEPING: [Table; 17] = [
+const BOOKKEEPING: [Table; 18] = [
     Table::AlarmProgress,
     Table::AuditLogs,
     Table::Backups,
@@ -26,6 +26,7 @@ const BOOKKEEPING: [Table; 17] = [
     Table::KeyUsage,
     Table::Nodes,
     Table::OidcKeySets,
+    Table::SpaceShares,
     Table::Outbox,
     Table::Samples,
     Table::Series,

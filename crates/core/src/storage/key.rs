@@ -13,7 +13,7 @@ use strongroom_hsm_api::key::MaterialId;
 use crate::failure::{Cause, Failure, refuse_with};
 use crate::storage::records::{
     KeyOrigin, KeyRecord, KeySpec, KeyState, KeyUsage, MaterialRecord, MaterialRole, Millis,
-    TimerKind,
+    RotationRecord, TimerKind,
 };
 
 /// The states in which a key may be used.
@@ -362,6 +362,13 @@ impl KeyRecord {
             .is_some_and(|regions| regions.primary != self.region)
     }
 
+    /// Returns the automatic rotation that callers see.
+    pub fn reported_rotation(&self) -> Option<RotationRecord> {
+        // CAP: AWS managed keys rotate, but say that they do not.
+        let is_silent = self.state == KeyState::PendingDeletion || self.managed_for.is_some();
+        self.rotation.filter(|_| !is_silent)
+    }
+
     /// Who manages it.
     pub fn manager(&self) -> wire::KeyManagerType {
         match self.managed_for {
@@ -389,7 +396,7 @@ impl KeyRecord {
     }
 
     /// Of a key with imported material that is there: when the first of it expires, if any does.
-    fn expiration(&self) -> Option<Option<Millis>> {
+    pub fn expiration(&self) -> Option<Option<Millis>> {
         let present = self.permanent_materials().filter(|one| one.token.is_some());
         let mut present = present.map(|one| one.expires).peekable();
         present

@@ -18,6 +18,7 @@ pub mod secrets;
 mod selectors;
 mod series;
 mod service_keys;
+mod space_shares;
 pub mod text;
 mod trails;
 
@@ -57,6 +58,7 @@ pub use series::{
     CustomName, DimensionRecord, MetricDimension, MetricKind, Sample, SampleRecord, SamplesRecord,
 };
 pub use service_keys::ServiceKeyRecord;
+pub use space_shares::{SpaceShareRecord, SpaceSharesRecord};
 
 pub use selectors::{
     AdvancedSelectorRecord, EventField, FieldSelectorRecord, PatternsRecord, ReadWrite,
@@ -696,6 +698,7 @@ records!(
     OwnedBucketRecord,
     ServiceKeyRecord,
     OidcKeySetRecord,
+    SpaceSharesRecord,
 );
 
 #[cfg(test)]

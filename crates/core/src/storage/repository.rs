@@ -19,6 +19,7 @@ mod revisions;
 mod secrets;
 mod series;
 mod service_keys;
+mod space_shares;
 mod trails;
 mod version;
 pub mod views;
@@ -28,6 +29,7 @@ use std::sync::{Arc, OnceLock, PoisonError, RwLock};
 
 use minicbor::{Decode, Encode};
 use strongroom_base::id::{AccountId, Region};
+use strongroom_base::memory;
 use strongroom_hsm_api::key::MaterialId;
 use strongroom_policy::{CompiledPolicy, Grammar, default_key_policy};
 use strongroom_store::{
@@ -70,25 +72,17 @@ pub use series::{OWN_NAMESPACE, Series, Span};
 pub use trails::{TRAILS_PER_ACCOUNT_MAX, TrailName};
 use views::{AllViews, Changed};
 
-/// The most key records kept in memory.
-const CACHED_KEYS_MAX: usize = 131_072;
-/// The most aliases, material owners and access keys kept in memory, each.
-const CACHED_NAMES_MAX: usize = 131_072;
-
-/// The capacity for compiled key policies. They count by size, and their documents total 256 MiB.
-const CACHED_POLICIES_MAX: usize = 524_288;
-/// The most compiled default key policies kept in memory, one for each account.
-const CACHED_DEFAULT_POLICIES_MAX: usize = 8_192;
-/// The capacity for the grants of a grantee on a key. They count by size, and total 128 MiB.
-const CACHED_GRANTEES_MAX: usize = 262_144;
-/// The most buckets kept in memory, each with a policy of at most 20 KiB.
-const CACHED_BUCKETS_MAX: usize = 4_096;
-/// The most custom key stores kept in memory, each with its connections.
-const CACHED_KEY_STORES_MAX: usize = 4_096;
-/// The maximum number of secrets in the cache.
-const CACHED_SECRETS_MAX: usize = 131_072;
-/// Maximum number of accounts whose trails for data events are cached.
-const CACHED_TRAIL_ACCOUNTS_MAX: usize = 4_096;
+// With those of identities, the caches total 1 GiB, or a quarter of a lower memory limit.
+const CACHED_KEYS_MIB: usize = 176;
+/// For aliases, material owners and access keys, each.
+const CACHED_NAMES_MIB: usize = 40;
+const CACHED_POLICIES_MIB: usize = 240;
+const CACHED_DEFAULT_POLICIES_MIB: usize = 8;
+const CACHED_GRANTEES_MIB: usize = 96;
+const CACHED_BUCKETS_MIB: usize = 24;
+const CACHED_KEY_STORES_MIB: usize = 16;
+const CACHED_SECRETS_MIB: usize = 200;
+const CACHED_TRAILS_MIB: usize = 8;
 
 /// The most records of the outbox that are counted.
 const OUTBOX_COUNTED_MAX: usize = 1000;
@@ -134,6 +128,7 @@ pub struct Repository {
     data_trails: Cache<AccountId, Vec<TrailRecord>>,
     revisions: Revisions,
     damage: Damage,
+    space_shares: space_shares::SpaceShares,
     /// When which key must be looked at.
     pub timers: Timers,
 }
@@ -200,26 +195,27 @@ impl Repository {
             journal: OnceLock::new(),
             closed: RwLock::default(),
             changing: Changing::default(),
-            keys: Cache::new(CacheName::Keys, CACHED_KEYS_MAX, metrics),
-            policies: Cache::new(CacheName::KeyPolicies, CACHED_POLICIES_MAX, metrics),
+            keys: Cache::new(CacheName::Keys, CACHED_KEYS_MIB, metrics),
+            policies: Cache::new(CacheName::KeyPolicies, CACHED_POLICIES_MIB, metrics),
             default_policies: Cache::new(
                 CacheName::DefaultPolicies,
-                CACHED_DEFAULT_POLICIES_MAX,
+                CACHED_DEFAULT_POLICIES_MIB,
                 metrics,
             ),
-            aliases: Cache::new(CacheName::Aliases, CACHED_NAMES_MAX, metrics),
-            materials: Cache::new(CacheName::Materials, CACHED_NAMES_MAX, metrics),
-            access_keys: Cache::new(CacheName::AccessKeys, CACHED_NAMES_MAX, metrics),
+            aliases: Cache::new(CacheName::Aliases, CACHED_NAMES_MIB, metrics),
+            materials: Cache::new(CacheName::Materials, CACHED_NAMES_MIB, metrics),
+            access_keys: Cache::new(CacheName::AccessKeys, CACHED_NAMES_MIB, metrics),
             entities: Entities::new(metrics),
             counts: Counts::default(),
-            grantees: Cache::new(CacheName::Grantees, CACHED_GRANTEES_MAX, metrics),
-            buckets: Cache::new(CacheName::Buckets, CACHED_BUCKETS_MAX, metrics),
-            key_stores: Cache::new(CacheName::KeyStores, CACHED_KEY_STORES_MAX, metrics),
-            secrets: Cache::new(CacheName::Secrets, CACHED_SECRETS_MAX, metrics),
+            grantees: Cache::new(CacheName::Grantees, CACHED_GRANTEES_MIB, metrics),
+            buckets: Cache::new(CacheName::Buckets, CACHED_BUCKETS_MIB, metrics),
+            key_stores: Cache::new(CacheName::KeyStores, CACHED_KEY_STORES_MIB, metrics),
+            secrets: Cache::new(CacheName::Secrets, CACHED_SECRETS_MIB, metrics),
             views: AllViews::default(),
-            data_trails: Cache::new(CacheName::DataTrails, CACHED_TRAIL_ACCOUNTS_MAX, metrics),
+            data_trails: Cache::new(CacheName::DataTrails, CACHED_TRAILS_MIB, metrics),
             revisions: Revisions::default(),
             damage: Damage::default(),
+            space_shares: space_shares::SpaceShares::default(),
             timers: Timers::default(),
         }
     }
@@ -251,6 +247,12 @@ impl Repository {
             let found = self.read::<KeyRecord>(&key_store_name(Table::Keys, name))?;
             Ok(found.map(|stored| Key::new(stored.record, stored.version)))
         })
+    }
+
+    /// Reads the record of a key, bypassing the cache.
+    pub fn key_record(&self, name: &KeyName) -> Result<Option<KeyRecord>, Failure> {
+        let found = self.read::<KeyRecord>(&key_store_name(Table::Keys, name))?;
+        Ok(found.map(|stored| stored.record))
     }
 
     /// The alias, unless there is none.
@@ -296,22 +298,22 @@ impl Repository {
                     Ok(Some(compile(&document, Grammar::Key)?))
                 })
             }
-            PolicyKind::AwsManaged => cached_sized(&self.policies, &key.name, || {
+            PolicyKind::AwsManaged => cached(&self.policies, &key.name, || {
                 let service = key
                     .record
                     .managed_for
                     .as_ref()
                     .ok_or(Cause::Inconsistent("an AWS managed key names no service"))?;
                 let document = managed_keys::policy(service, &key.name);
-                Ok(Some((compile(&document, Grammar::Key)?, document.len())))
+                Ok(Some(compile(&document, Grammar::Key)?))
             }),
             PolicyKind::EquivalentToDefault | PolicyKind::Custom => {
-                cached_sized(&self.policies, &key.name, || {
+                cached(&self.policies, &key.name, || {
                     let Some(stored) = self.policy(&key.name)? else {
                         return Ok(None);
                     };
                     let document = stored.record.document;
-                    Ok(Some((compile(&document, Grammar::Key)?, document.len())))
+                    Ok(Some(compile(&document, Grammar::Key)?))
                 })
             }
         };
@@ -641,7 +643,12 @@ impl Repository {
         match touched {
             Touched::Key(name) => self.forget_key(name),
             Touched::Policy(name) => self.policies.invalidate(name),
-            Touched::Alias(name) => self.aliases.invalidate(name),
+            Touched::Alias(name) => {
+                self.aliases.invalidate(name);
+                let group = views::regional_group(views::ALIASES, &name.account, &name.region);
+                self.views
+                    .note_change(Changed::Member(&group, name.name.as_bytes()));
+            }
             Touched::Material(region, id) => self.materials.invalidate(&(region.clone(), *id)),
             Touched::AccessKey(id) => self.access_keys.invalidate(id),
             Touched::Timer(name) => self.timers.note_change(name),
@@ -651,7 +658,10 @@ impl Repository {
                     self.views.note_change(Changed::Role(name));
                 }
             }
-            Touched::Grantee(name) => self.grantees.invalidate(name),
+            Touched::Grantee(name) => {
+                self.grantees.invalidate(name);
+                self.views.note_change(Changed::Key(&name.key));
+            }
             Touched::Bucket(name) => self.buckets.invalidate(name),
             Touched::KeyStore(name) => self.key_stores.invalidate(name),
             Touched::Secret(name) => {
@@ -766,24 +776,17 @@ fn cached<Q: Hash + Eq + ToOwned<Owned: Hash + Eq> + ?Sized, V>(
     name: &Q,
     read: impl FnOnce() -> Result<Option<V>, Failure>,
 ) -> Result<Option<Arc<V>>, Failure> {
-    cached_sized(cache, name, || Ok(read()?.map(|found| (found, 0))))
-}
-
-/// As [`cached`], for records that differ much in size: `read` also returns that in bytes.
-fn cached_sized<Q: Hash + Eq + ToOwned<Owned: Hash + Eq> + ?Sized, V>(
-    cache: &Cache<Q::Owned, V>,
-    name: &Q,
-    read: impl FnOnce() -> Result<Option<(V, usize)>, Failure>,
-) -> Result<Option<Arc<V>>, Failure> {
     let fill = match cache.get(name) {
         Ok(found) => return Ok(Some(found)),
         Err(fill) => fill,
     };
-    let Some((found, bytes)) = read()? else {
+    // A compiled policy can be many times as large as its document.
+    let (found, bytes) = memory::measure(read);
+    let Some(found) = found? else {
         return Ok(None);
     };
     let found = Arc::new(found);
-    cache.fill_sized(&fill, name.to_owned(), &found, bytes);
+    cache.fill(&fill, name.to_owned(), &found, bytes.max(0).cast_unsigned());
     Ok(Some(found))
 }
 
@@ -940,11 +943,19 @@ impl Changes {
     /// Writes the last use of a key.
     pub fn put_key_usage(self, key: &KeyName, expect: Expect, used: &KeyUsageRecord) -> Self {
         self.put(key_store_name(Table::KeyUsage, key), expect, used)
+            .indexing(
+                &views::regional_group(views::KEY_USES, &key.account, &key.region),
+                key.id.as_str().as_bytes(),
+            )
     }
 
     /// Deletes the last use of a key.
     pub fn delete_key_usage(self, key: &KeyName, version: u64) -> Self {
         self.delete(key_store_name(Table::KeyUsage, key), version)
+            .indexing(
+                &views::regional_group(views::KEY_USES, &key.account, &key.region),
+                key.id.as_str().as_bytes(),
+            )
     }
 
     /// Records domain time.

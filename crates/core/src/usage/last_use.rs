@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use strongroom_audit::cloudtrail::owner_event_id;
 use strongroom_aws::kms::KeyLastUsageTrackingOperation as Operation;
-use strongroom_base::id::AccountId;
+use strongroom_base::id::{AccountId, KeyId, Region};
 use strongroom_base::{Instant, UnixMillis};
 use strongroom_store::{Expect, StoreError};
 
@@ -126,6 +126,18 @@ impl LastUses {
         }
     }
 
+    /// Returns the times of the uses that are only in memory, for the keys of one account and Region.
+    pub fn noted_times(&self, account: &AccountId, region: &Region) -> Vec<(KeyId, Millis)> {
+        let mut times = Vec::new();
+        for shard in self.keys.shards() {
+            let own = shard
+                .iter()
+                .filter(|(key, _)| key.account == *account && key.region == *region);
+            times.extend(own.map(|(key, used)| (key.id.clone(), used.time)));
+        }
+        times
+    }
+
     /// Notes a use of `key`, unless a later one is known.
     pub fn note_one(&self, key: &KeyName, used: &Use<'_>) {
         self.note_with(
@@ -194,7 +206,7 @@ impl<U: Usage> LastUses<U> {
 }
 
 /// The last use of `key`, unless it never was used.
-pub(crate) fn of(
+pub fn of(
     state: &State,
     uses: &LastUses,
     key: &KeyName,

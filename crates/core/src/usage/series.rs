@@ -20,7 +20,7 @@ use crate::storage::key::KeyName;
 use crate::storage::records::{DimensionRecord, MetricDimension, MetricKind, Sample};
 use crate::storage::repository::Series;
 use crate::threads::sharded::{SHARDS, Sharded, locked};
-use crate::usage::turns::{SHARD_ENTRIES_DEFERRED_MAX, Turns};
+use crate::usage::turns::{SHARD_ENTRIES_DEFERRED_MAX, Turns, shard_entries_in_limit};
 
 mod calls;
 pub mod flushing;
@@ -200,7 +200,8 @@ impl Measurements {
         let mut shard = self.noted.shard(&series);
         // Alarms watch the totals of an account, of which there are few. A flood must not drop them.
         let is_total = series.dimensions.is_empty();
-        if !is_total && shard.len() >= SERIES_MAX / SHARDS && !shard.contains_key(&series) {
+        let capacity = shard_entries_in_limit().min(SERIES_MAX / SHARDS);
+        if !is_total && shard.len() >= capacity && !shard.contains_key(&series) {
             return self.count_dropped(sample.count);
         }
         let minutes = shard.entry(series).or_default();

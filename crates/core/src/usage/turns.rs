@@ -3,6 +3,7 @@
 //! Storing an entry costs several times as much as the request that changed it. When many keys are
 //! in use, the shards of a buffer therefore take turns, and one write covers many requests.
 
+use strongroom_base::memory;
 use tokio::time::Instant;
 
 use crate::threads::sharded::SHARDS;
@@ -11,6 +12,14 @@ use crate::threads::sharded::SHARDS;
 pub const FLUSH_ENTRIES_MIN: usize = 2_048;
 /// A shard with more entries is stored out of turn, which leaves room for new ones.
 pub const SHARD_ENTRIES_DEFERRED_MAX: usize = 8_192;
+
+/// The memory of a buffered series with up to eleven minutes of samples.
+const ENTRY_BYTES: usize = 1024;
+
+/// Returns the size of a shard at which its buffer takes a quarter of the memory limit.
+pub(super) fn shard_entries_in_limit() -> usize {
+    memory::limit() / 4 / ENTRY_BYTES / SHARDS
+}
 
 /// The time after which a flush starts no further commit. By default there is none.
 #[derive(Clone, Copy, Default)]
@@ -41,7 +50,8 @@ impl Turns {
                 entries += size;
                 self.next = (self.next + 1) % SHARDS;
             }
-            *is_due = has_turn || size > SHARD_ENTRIES_DEFERRED_MAX;
+            *is_due =
+                has_turn || size > SHARD_ENTRIES_DEFERRED_MAX.min(shard_entries_in_limit() / 2);
         }
         due
     }

@@ -5,6 +5,8 @@ use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
 use std::sync::OnceLock;
 
+use strongroom_base::memory;
+
 use super::fallback::{Fallback, Overflow};
 use super::space::Space;
 use super::{Arena, ArenaError, wipe};
@@ -177,8 +179,11 @@ unsafe impl GlobalAlloc for Heap {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         match self.space() {
             Some(arena) => self.allocate(arena, layout),
-            // SAFETY: the caller's promise about `layout` is the one every allocator asks for.
-            None => unsafe { self.outside.alloc(layout) },
+            None => {
+                memory::note_allocated(layout.size());
+                // SAFETY: the caller's promise about `layout` is the one every allocator asks for.
+                unsafe { self.outside.alloc(layout) }
+            }
         }
     }
 
@@ -186,8 +191,11 @@ unsafe impl GlobalAlloc for Heap {
         match self.space() {
             // Free memory of a space is zero already.
             Some(arena) => self.allocate(arena, layout),
-            // SAFETY: the caller's promise about `layout` is the one every allocator asks for.
-            None => unsafe { self.outside.alloc_zeroed(layout) },
+            None => {
+                memory::note_allocated(layout.size());
+                // SAFETY: the caller's promise about `layout` is the one every allocator asks for.
+                unsafe { self.outside.alloc_zeroed(layout) }
+            }
         }
     }
 
@@ -243,6 +251,7 @@ impl Heap {
     /// # Safety
     /// `start` must be a live allocation of `outside` with `layout`.
     unsafe fn release_outside(&self, start: *mut u8, layout: Layout) {
+        memory::note_freed(layout.size());
         // SAFETY: the caller gives the bytes up, so no one else uses them.
         unsafe { wipe(start, layout.size()) };
         // SAFETY: `outside` made this allocation, says the caller.

@@ -12,10 +12,9 @@ use rustix::event::Timespec;
 use rustix::event::epoll::{self, CreateFlags, EventData, EventFlags};
 use rustix::io::Errno;
 use rustix::net::{RecvFlags, SendFlags, SocketFlags};
-use strongroom_base::Instant;
 use strongroom_base::watch::Watch;
+use strongroom_base::{Instant, Wipe};
 use strongroom_hsm_api::frame::{CHANNELS_MAX, MESSAGE_LENGTH_MAX};
-use zeroize::Zeroize;
 
 use super::Ended;
 
@@ -267,7 +266,7 @@ impl<G: Send + Sync> Connections<G> {
         while let Some(heard) = length.transpose()? {
             let heard = lane.message.get_mut(..heard).unwrap_or_default();
             let outcome = host.hear(&held.guest, heard);
-            heard.zeroize();
+            heard.wipe();
             outcome?;
             in_a_row += 1;
             let is_crowded =

@@ -1,10 +1,9 @@
 //! The listener that unlocks disks. Its clients are anonymous and have no TLS at boot, so each
 //! connection carries one small request, and one address gets only a share of the connections.
 
-use std::collections::HashMap;
 use std::convert::Infallible;
 use std::net::IpAddr;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -17,13 +16,13 @@ use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
 use strongroom_base::id::{AccountId, uuid};
 use strongroom_core::call::Source;
-use strongroom_core::threads::sharded::locked;
 use strongroom_core::threads::unbroken::Unbroken;
 use strongroom_service_disks::{BODY_BYTES_MAX, Document, Route};
+use strongroom_workers::connections::Slot;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 
-use super::places::{Place, Places};
+use super::places::Places;
 use crate::operators::listening::ACCEPT_PAUSE;
 use crate::server::Server;
 
@@ -36,47 +35,24 @@ const CONNECTION_TIME_MAX: Duration = Duration::from_secs(10);
 /// The longest request head, which is the least that hyper accepts as a limit.
 const HEAD_BYTES_MAX: usize = 8 << 10;
 
-/// The number of connections of each address that has any.
-type Counts = Arc<Mutex<HashMap<IpAddr, usize>>>;
-
 /// A connection. It counts towards the limits until its request has been answered.
 struct Client {
     server: Arc<Server>,
     address: IpAddr,
-    counts: Counts,
-    _place: Place,
+    slot: Slot,
 }
 
 impl Client {
-    fn admit(
-        server: &Arc<Server>,
-        places: &Places,
-        counts: &Counts,
-        address: IpAddr,
-    ) -> Option<Self> {
-        let mut all = locked(counts);
-        let count = all.get(&address).copied().unwrap_or(0);
-        if count >= ADDRESS_CONNECTIONS_MAX {
+    async fn admit(server: &Arc<Server>, places: &Places, address: IpAddr) -> Option<Self> {
+        if places.connections.count(address) >= ADDRESS_CONNECTIONS_MAX {
             server.metrics().note_refused_connection();
             return None;
         }
-        let place = places.take()?;
-        all.insert(address, count + 1);
         Some(Self {
             server: Arc::clone(server),
             address,
-            counts: Arc::clone(counts),
-            _place: place,
+            slot: places.take(address).await?,
         })
-    }
-}
-
-impl Drop for Client {
-    fn drop(&mut self) {
-        let mut all = locked(&self.counts);
-        if let Some(count) = all.remove(&self.address).filter(|count| *count > 1) {
-            all.insert(self.address, count - 1);
-        }
     }
 }
 
@@ -87,7 +63,6 @@ pub(super) async fn serve(
     places: Places,
     mut stopped: watch::Receiver<()>,
 ) {
-    let counts = Counts::default();
     loop {
         let accepted = tokio::select! {
             accepted = listener.accept() => accepted,
@@ -96,7 +71,7 @@ pub(super) async fn serve(
         match accepted.and_then(|(stream, from)| Ok((stream.into_std()?, from))) {
             Ok((stream, from)) => {
                 let address = from.ip().to_canonical();
-                if let Some(client) = Client::admit(&server, &places, &counts, address) {
+                if let Some(client) = Client::admit(&server, &places, address).await {
                     let serving = serve_connection(Arc::new(client), stream, stopped.clone());
                     server.workers.spawn(serving);
                 }
@@ -119,7 +94,7 @@ async fn serve_connection(
     let Ok(stream) = TcpStream::from_std(stream) else {
         return;
     };
-    let service = service_fn(move |request: Request<Incoming>| {
+    let service = service_fn(|request: Request<Incoming>| {
         let (server, held) = (Arc::clone(&client.server), Arc::clone(&client));
         let responding = respond(server, client.address, request, held);
         async move { Ok::<_, Infallible>(responding.await) }
@@ -130,7 +105,7 @@ async fn serve_connection(
         .max_buf_size(HEAD_BYTES_MAX)
         .serve_connection(TokioIo::new(stream), service);
     // A client that is slow or goes away gets no response.
-    let _ = tokio::time::timeout(CONNECTION_TIME_MAX, connection).await;
+    let _ = tokio::time::timeout(CONNECTION_TIME_MAX, client.slot.hold(connection)).await;
 }
 
 /// Returns whether a request to the API listener of a development server is from clevis.

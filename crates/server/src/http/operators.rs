@@ -3,7 +3,6 @@
 
 use std::convert::Infallible;
 use std::sync::Arc;
-use std::task::Context;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -15,14 +14,15 @@ use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
 use strongroom_workers::BoxFuture;
+use strongroom_workers::connections::{Connections, Slot};
 use tokio::net::{TcpListener, TcpStream};
 
 use crate::http::metrics;
-use crate::operators::listening::serve_each;
+use crate::operators::listening::ACCEPT_PAUSE;
 use crate::server::Server;
 use crate::server::readiness::{self, Obstacle};
 
-const CONNECTIONS_MAX: usize = 32;
+const CONNECTIONS_MAX: usize = 64;
 const HEADERS_MAX: usize = 32;
 const HEADER_BYTES_MAX: usize = 8 << 10;
 /// How long a connection may take; each is good for one request.
@@ -41,15 +41,23 @@ pub fn serve(server: Arc<Server>, listener: TcpListener) -> BoxFuture<'static, (
 }
 
 async fn accept_all(server: Arc<Server>, listener: TcpListener) {
-    let accept = |cx: &mut Context<'_>| listener.poll_accept(cx);
-    serve_each(CONNECTIONS_MAX, accept, |stream| {
-        let conversation = converse(Arc::clone(&server), stream);
-        async {
-            // Whoever is too slow, or does not speak HTTP, is cut off.
-            let _ = tokio::time::timeout(CONNECTION_TIME_MAX, conversation).await;
+    let connections = Connections::new(CONNECTIONS_MAX);
+    loop {
+        let Ok((stream, from)) = listener.accept().await else {
+            tokio::time::sleep(ACCEPT_PAUSE).await;
+            continue;
+        };
+        let slot = connections.admit(from.ip()).await;
+        if slot.as_ref().is_none_or(Slot::has_evicted) {
+            server.metrics().note_refused_connection();
         }
-    })
-    .await;
+        let Some(slot) = slot else { continue };
+        let conversation = converse(Arc::clone(&server), stream);
+        tokio::spawn(async move {
+            // Whoever is too slow, or does not speak HTTP, is cut off.
+            let _ = tokio::time::timeout(CONNECTION_TIME_MAX, slot.hold(conversation)).await;
+        });
+    }
 }
 
 async fn converse(server: Arc<Server>, stream: TcpStream) -> hyper::Result<()> {

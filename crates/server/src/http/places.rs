@@ -1,12 +1,14 @@
-//! Places for connections: as many as may be open, and as the process has descriptors for besides those that it needs itself. Whoever
-//! finds none is refused at once.
+//! Places for connections: as many as may be open, and as the process has descriptors for besides those that it needs itself.
+//! [`Connections`] shares them between addresses.
 
+use std::net::IpAddr;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use strongroom_core::metrics::Metrics;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use strongroom_workers::connections::{Connections, Slot};
+use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
 /// Connections of everybody, unless another number is given.
@@ -22,38 +24,29 @@ const TOLD_PAUSE: Duration = Duration::from_secs(60);
 
 /// The places of one listener.
 pub(super) struct Places {
-    own: Arc<Semaphore>,
-    /// Those of all listeners.
-    all: Arc<Semaphore>,
+    pub(super) connections: Connections,
     metrics: Arc<Metrics>,
     told: Mutex<Option<Instant>>,
-}
-
-/// A place that is taken while this lives.
-pub(super) struct Place {
-    _held: [OwnedSemaphorePermit; 2],
 }
 
 impl Places {
     /// So many places, as long as `all` has any.
     pub(super) fn new(count: usize, all: &Arc<Semaphore>, metrics: &Arc<Metrics>) -> Self {
         Self {
-            own: semaphore(count),
-            all: Arc::clone(all),
+            connections: Connections::within(count, Arc::clone(all)),
             metrics: Arc::clone(metrics),
             told: Mutex::default(),
         }
     }
 
-    /// Takes a place; nothing when none is free, which is counted.
-    pub(super) fn take(&self) -> Option<Place> {
-        let free = |places: &Arc<Semaphore>| Arc::clone(places).try_acquire_owned().ok();
-        let taken = free(&self.own).zip(free(&self.all));
-        if taken.is_none() {
+    /// Admits a connection from `address`, and counts any that is refused or evicted.
+    pub(super) async fn take(&self, address: IpAddr) -> Option<Slot> {
+        let slot = self.connections.admit(address).await;
+        if slot.as_ref().is_none_or(Slot::has_evicted) {
             self.metrics.note_refused_connection();
             self.tell();
         }
-        taken.map(|(own, all)| Place { _held: [own, all] })
+        slot
     }
 
     fn tell(&self) {
@@ -61,7 +54,9 @@ impl Places {
         let now = Instant::now();
         if told.is_none_or(|told| now.saturating_duration_since(told) >= TOLD_PAUSE) {
             *told = Some(now);
-            tracing::warn!("refusing connections: the connection limit is reached");
+            tracing::warn!(
+                "closing connections of the busiest addresses: the connection limit is reached"
+            );
         }
     }
 }
@@ -79,10 +74,6 @@ pub(super) fn with_descriptors(wanted: usize) -> Arc<Semaphore> {
             "the open file limit is too low for the maximum number of connections; raise it (ulimit -n, LimitNOFILE)"
         );
     }
-    semaphore(places)
-}
-
-fn semaphore(places: usize) -> Arc<Semaphore> {
     Arc::new(Semaphore::new(places.min(Semaphore::MAX_PERMITS)))
 }
 

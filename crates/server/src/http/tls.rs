@@ -133,7 +133,10 @@ impl Certificate {
     }
 
     /// Returns an acceptor that verifies clients with `verifier` and offers the ALPN `protocols`.
-    pub(super) fn acceptor_with(
+    ///
+    /// # Errors
+    /// As [`Certificate::acceptor`].
+    pub fn acceptor_with(
         &self,
         verifier: Arc<dyn ClientCertVerifier>,
         protocols: &[&[u8]],

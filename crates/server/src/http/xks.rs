@@ -23,6 +23,7 @@ use strongroom_base::id::uuid;
 use strongroom_core::metrics::Rejection;
 use strongroom_core::threads::log_limit::LogLimit;
 use strongroom_core::threads::unbroken::{Panicked, Unbroken};
+use strongroom_workers::connections::Established;
 use strongroom_xks::{self as xks, ErrorName, ErrorResponse, Invalid};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
@@ -74,6 +75,7 @@ struct Connection {
     shared: Arc<Shared>,
     address: IpAddr,
     admission: Admission,
+    established: Established,
 }
 
 /// Accepts connections until `stopped` changes.
@@ -104,17 +106,20 @@ pub(super) async fn serve(
                 continue;
             }
         };
-        let Some(place) = places.take() else { continue };
+        let Some(place) = places.take(from.ip()).await else {
+            continue;
+        };
         let address = from.ip().to_canonical();
         let connection = Arc::new(Connection {
             shared: Arc::clone(&shared),
             address,
             admission: unauthenticated.admit(address),
+            established: place.established(),
         });
         let (counted, stopped) = (shared.server.metrics().connection(), stopped.clone());
         shared.server.workers.spawn(async move {
             tokio::select! {
-                () = connection.serve(stream, stopped) => {}
+                _ = place.hold(connection.serve(stream, stopped)) => {}
                 () = connection.admission.rejected(AUTHENTICATION_TIMEOUT) => {}
             }
             drop((counted, place));
@@ -188,6 +193,7 @@ impl Connection {
             Err(Rejected::Error(error)) => return closing(response(Err(error))),
         };
         self.admission.note_authenticated_request();
+        self.established.set();
         let server = Arc::clone(server);
         // A request that has started is finished and audited, even if the client disconnects.
         let answered = Unbroken::new(async move {

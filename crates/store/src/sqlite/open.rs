@@ -4,6 +4,7 @@
 use std::io;
 use std::path::Path;
 use std::time::Duration;
+use strongroom_base::memory;
 
 use rusqlite::config::DbConfig;
 use rusqlite::{Connection, ErrorCode, OpenFlags, params};
@@ -29,7 +30,7 @@ const SCHEMA_VERSION: i64 = StoreVersion::NEWEST.number() as i64 + SCHEMA_OFFSET
 const PAGE_BYTES: u32 = 4096;
 /// Larger files are not read as a whole when they are opened.
 const QUICK_CHECK_BYTES_MAX: u64 = 64 * 1024 * 1024;
-const CACHE_KIBIBYTES: i64 = 8 * 1024;
+const CACHE_KIBIBYTES: usize = 8 * 1024;
 /// A log that a burst made longer is cut to this when it starts anew.
 const LOG_BYTES_KEPT: i64 = LOG_BYTES_RESERVE.cast_signed();
 const UNFINISHED_FILE: &str = "store.db.new";
@@ -223,7 +224,11 @@ pub(super) fn connect(path: &Path, access: OpenFlags) -> rusqlite::Result<Connec
         connection.pragma_update(None, name, value)?;
     }
     connection.pragma_update(None, "mmap_size", 0)?;
-    connection.pragma_update(None, "cache_size", -CACHE_KIBIBYTES)?;
+    connection.pragma_update(
+        None,
+        "cache_size",
+        -memory::scale(CACHE_KIBIBYTES).cast_signed(),
+    )?;
     connection.pragma_update(None, "journal_size_limit", LOG_BYTES_KEPT)?;
     // Checkpoints that SQLite starts by itself hide their failures.
     connection.pragma_update(None, "wal_autocheckpoint", 0)?;

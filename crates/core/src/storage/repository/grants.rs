@@ -9,7 +9,7 @@ use strongroom_aws::text;
 use strongroom_base::id::{AccountId, Region};
 use strongroom_store::{Cursor, Expect, Name, Table};
 
-use super::{Changes, Listed, Repository, Touched, cached_sized, key_components, key_store_name};
+use super::{Changes, Listed, Repository, Touched, cached, key_components, key_store_name};
 use crate::failure::{Cause, Failure, refuse_with, skip_damage};
 use crate::storage::key::KeyName;
 use crate::storage::records::{
@@ -56,7 +56,7 @@ impl Retiring<'_> {
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Encode, Decode)]
 pub struct GranteeName {
     #[n(0)]
-    key: KeyName,
+    pub(super) key: KeyName,
     #[n(1)]
     grantee: String,
 }
@@ -194,7 +194,7 @@ impl Repository {
         mut look: impl FnMut(&GrantId, &GrantTerms) -> ControlFlow<()>,
     ) -> Result<(), Failure> {
         let name = GranteeName::new(key, grantee);
-        let granted = cached_sized(&self.grantees, &name, || {
+        let granted = cached(&self.grantees, &name, || {
             self.granted(key, grantee).map(Some)
         })?;
         // The look-up always finds something, be it no grant at all.
@@ -208,15 +208,15 @@ impl Repository {
         }
     }
 
-    /// Returns what to cache of the grants on `key` to `grantee`, and its size in bytes.
-    fn granted(&self, key: &KeyName, grantee: &GrantParty) -> Result<(Granted, usize), Failure> {
+    /// Returns what to cache of the grants on `key` to `grantee`.
+    fn granted(&self, key: &KeyName, grantee: &GrantParty) -> Result<Granted, Failure> {
         let page = self.list_grants_to(key, grantee, None, KEPT_GRANTS_MAX)?;
         let grants = page.records.into_iter();
         let grants: Vec<_> = grants.map(|grant| (grant.id, grant.terms)).collect();
         let bytes: usize = grants.iter().map(|(_, terms)| terms.to_bytes().len()).sum();
         Ok(match page.next {
-            None if bytes <= KEPT_BYTES_MAX => (Granted::All(grants), bytes),
-            _ => (Granted::Many, 0),
+            None if bytes <= KEPT_BYTES_MAX => Granted::All(grants),
+            _ => Granted::Many,
         })
     }
 

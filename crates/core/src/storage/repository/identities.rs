@@ -20,10 +20,10 @@ use crate::storage::records::{
     Strictness, UserRecord, text,
 };
 
-/// The most users, groups, roles, managed policies, unique ids and accounts kept in memory, each.
-const CACHED_ENTITIES_MAX: usize = 16_384;
-/// The most accounts whose uses of AWS's managed policies are kept in memory.
-const CACHED_USES_MAX: usize = 1_024;
+/// For users, roles and managed policies, each.
+const CACHED_ENTITIES_MIB: usize = 32;
+/// For each of the other caches.
+const CACHED_OTHERS_MIB: usize = 8;
 /// How often something may be renamed while it is looked up by its unique id.
 const RENAMES_MAX: usize = 4;
 /// What session tokens are sealed for.
@@ -80,14 +80,14 @@ pub(super) struct Entities {
 impl Entities {
     pub(super) fn new(metrics: &Arc<Metrics>) -> Self {
         Self {
-            users: Cache::new(CacheName::Users, CACHED_ENTITIES_MAX, metrics),
-            groups: Cache::new(CacheName::Groups, CACHED_ENTITIES_MAX, metrics),
-            roles: Cache::new(CacheName::Roles, CACHED_ENTITIES_MAX, metrics),
-            policies: Cache::new(CacheName::ManagedPolicies, CACHED_ENTITIES_MAX, metrics),
-            ids: Cache::new(CacheName::EntityIds, CACHED_ENTITIES_MAX, metrics),
-            guardrails: Cache::new(CacheName::Guardrails, CACHED_ENTITIES_MAX, metrics),
-            strictness: Cache::new(CacheName::Strictness, CACHED_ENTITIES_MAX, metrics),
-            policy_uses: Cache::new(CacheName::PolicyUses, CACHED_USES_MAX, metrics),
+            users: Cache::new(CacheName::Users, CACHED_ENTITIES_MIB, metrics),
+            groups: Cache::new(CacheName::Groups, CACHED_OTHERS_MIB, metrics),
+            roles: Cache::new(CacheName::Roles, CACHED_ENTITIES_MIB, metrics),
+            policies: Cache::new(CacheName::ManagedPolicies, CACHED_ENTITIES_MIB, metrics),
+            ids: Cache::new(CacheName::EntityIds, CACHED_OTHERS_MIB, metrics),
+            guardrails: Cache::new(CacheName::Guardrails, CACHED_OTHERS_MIB, metrics),
+            strictness: Cache::new(CacheName::Strictness, CACHED_OTHERS_MIB, metrics),
+            policy_uses: Cache::new(CacheName::PolicyUses, CACHED_OTHERS_MIB, metrics),
         }
     }
 

@@ -74,6 +74,9 @@ impl AwsPolicyUses {
     }
 }
 
+/// An estimate of the memory of one [`AwsPolicyUses`].
+const USES_BYTES: usize = 8 << 10;
+
 impl Repository {
     /// How often `account` uses the managed policies of AWS.
     pub async fn aws_policy_uses(
@@ -93,7 +96,7 @@ impl Repository {
         self.add_uses(account, &mut uses, |role: &RoleRecord| &role.policies)
             .await?;
         let uses = Arc::new(uses);
-        known.fill(&fill, *account, &uses);
+        known.fill(&fill, *account, &uses, USES_BYTES);
         Ok(uses)
     }
 

@@ -222,6 +222,7 @@ impl Repository {
             closed: _,
             changing: _,
             damage: _,
+            space_shares: _,
             default_policies: _,
             policies,
             keys,

@@ -6,44 +6,30 @@ use std::sync::Arc;
 use strongroom_store::{Cursor, Expect, Name, Table};
 
 use super::damage::FromRow;
-use super::{Changes, Listed, Repository, Touched};
+use super::{Changes, Listed, Repository, Touched, cached};
 use crate::failure::{Failure, Unreadable};
-use crate::storage::records::Stored;
-use crate::storage::records::secrets::SecretRecord;
+use crate::storage::records::secrets::{SecretRecord, SecretValueRecord};
+use crate::storage::records::{Record, Stored};
 use crate::storage::secrets::{Place, Secret, SecretName};
 
-/// Larger records of secrets are read from the store each time.
-const CACHED_RECORD_BYTES_MAX: usize = 32 * 1024;
-
-/// A secret, and the size of its record.
-struct LoadedSecret {
-    secret: Arc<Secret>,
-    bytes: usize,
-}
-
-impl FromRow for LoadedSecret {
+impl FromRow for Secret {
     fn from_row(row: &strongroom_store::Record) -> Result<Self, Unreadable> {
-        Ok(Self {
-            secret: Arc::new(Secret::load(Stored::from_row(row)?)?),
-            bytes: row.bytes.len(),
-        })
+        Self::load(Stored::from_row(row)?)
     }
 }
 
 impl Repository {
     /// Returns the secret with this name.
     pub fn secret(&self, name: &SecretName) -> Result<Option<Arc<Secret>>, Failure> {
-        let fill = match self.secrets.get(name) {
-            Ok(secret) => return Ok(Some(secret)),
-            Err(fill) => fill,
-        };
-        let Some(LoadedSecret { secret, bytes }) = self.read_row(&store_name(name))? else {
-            return Ok(None);
-        };
-        if bytes <= CACHED_RECORD_BYTES_MAX {
-            self.secrets.fill(&fill, name.clone(), &secret);
+        cached(&self.secrets, name, || self.read_row(&store_name(name)))
+    }
+
+    /// Keeps the encrypted value of the current version with the cached `secret`.
+    pub fn cache_current_value(&self, secret: &Secret, value: &Arc<SecretValueRecord>) {
+        if secret.current.set(Arc::clone(value)).is_ok() {
+            let bytes = size_of::<SecretValueRecord>() + value.to_bytes().len();
+            self.secrets.grow(&secret.record.full_name(), bytes);
         }
-        Ok(Some(secret))
     }
 
     /// Returns the secret with this complete ARN.

@@ -7,16 +7,18 @@
 use std::any::Any;
 use std::collections::{HashMap, HashSet};
 use std::hash::Hash;
-use std::ops::ControlFlow;
+use std::sync::atomic::{AtomicIsize, Ordering};
 use std::sync::{Arc, Mutex};
 
+use strongroom_base::id::{AccountId, Region};
+use strongroom_base::memory;
 use strongroom_store::Cursor;
 use tokio::sync::{OwnedMappedMutexGuard, OwnedMutexGuard};
 
 use super::{EntityName, Repository};
 use crate::failure::{Cause, Failure};
 use crate::storage::key::KeyName;
-use crate::storage::scan::{self, Listed, RECORDS_AT_ONCE};
+use crate::storage::scan::{Listed, RECORDS_AT_ONCE};
 use crate::storage::secrets::SecretName;
 use crate::threads::aside::aside;
 use crate::threads::sharded::locked;
@@ -25,6 +27,10 @@ use crate::threads::sharded::locked;
 const VIEWS_MAX: usize = 4_096;
 /// The maximum number of unread changes of a view. Beyond it, the view is built again on use.
 const CHANGES_MAX: usize = 65_536;
+/// Views that are not being read take at most this fraction of the memory limit.
+const LIMIT_DIVISOR: usize = 8;
+/// Each time a view has grown by this much, others may have to make room.
+const GROWTH_BYTES: isize = 1 << 20;
 
 /// A view that is up to date. Other readers wait until it is dropped.
 pub type Current<V> = OwnedMappedMutexGuard<Option<V>, V>;
@@ -37,6 +43,29 @@ pub enum Changed<'n> {
     Role(&'n EntityName),
     /// The group and the member of [`Changes::indexing`](super::Changes::indexing).
     Member(&'n str, &'n [u8]),
+}
+
+/// The kind of the regional groups whose members are the names of aliases.
+pub const ALIASES: &str = "alias ";
+/// The kind of the regional groups whose members are the IDs of keys with a stored last use.
+pub const KEY_USES: &str = "use ";
+
+impl<'n> Changed<'n> {
+    /// Returns the account, Region and name of a member of a regional group of this `kind`.
+    pub fn regional_member(self, kind: &str) -> Option<((AccountId, Region), &'n str)> {
+        let Self::Member(group, member) = self else {
+            return None;
+        };
+        let (account, region) = group.strip_prefix(kind)?.split_once(' ')?;
+        Some((
+            (account.parse().ok()?, region.parse().ok()?),
+            str::from_utf8(member).ok()?,
+        ))
+    }
+}
+
+pub(super) fn regional_group(kind: &str, account: &AccountId, region: &Region) -> String {
+    format!("{kind}{account} {region}")
 }
 
 /// An index of the records in one scope.
@@ -104,6 +133,16 @@ impl AllViews {
         locked(&self.0).clear();
     }
 
+    /// Empties the largest idle views until the rest fit the memory limit. Only growth calls this,
+    /// so a view that exceeds the limit alone is not built again for each page of a list.
+    fn make_room(&self) {
+        let slots = locked(&self.0)
+            .iter()
+            .flat_map(|views| views.slots())
+            .collect();
+        evict_largest(slots, memory::limit() / LIMIT_DIVISOR);
+    }
+
     fn of_type<V: View>(&self) -> Arc<Views<V>> {
         let mut all = locked(&self.0);
         let existing = all.iter().find_map(|views| {
@@ -121,6 +160,15 @@ impl AllViews {
 /// [`Views`] of any type.
 trait AnyViews: Any {
     fn note_change(&self, changed: Changed<'_>);
+    fn slots(&self) -> Vec<Arc<dyn AnySlot>>;
+}
+
+/// A [`Slot`] of any type.
+trait AnySlot {
+    /// Returns the size of the view, unless it is being read.
+    fn idle_bytes(&self) -> Option<usize>;
+    /// Drops the view, unless it is being read.
+    fn evict(&self);
 }
 
 /// The views of one type, by scope.
@@ -131,9 +179,39 @@ struct Slot<V: View> {
     changed: Mutex<Option<HashSet<V::Id>>>,
     /// `None` before the first use, and after an update that did not finish.
     view: Arc<tokio::sync::Mutex<Option<V>>>,
+    /// The memory of `view`, whose lock guards it.
+    bytes: AtomicIsize,
+}
+
+impl<V: View> Slot<V> {
+    /// Runs `work`, and counts the memory that it retains as that of the view.
+    fn measure<T>(&self, work: impl FnOnce() -> T) -> T {
+        let (result, growth) = memory::measure(work);
+        self.bytes.fetch_add(growth, Ordering::Relaxed);
+        result
+    }
+}
+
+impl<V: View> AnySlot for Slot<V> {
+    fn idle_bytes(&self) -> Option<usize> {
+        self.view.try_lock().ok()?.as_ref()?;
+        self.bytes.load(Ordering::Relaxed).try_into().ok()
+    }
+
+    fn evict(&self) {
+        if let Ok(mut view) = self.view.try_lock() {
+            *view = None;
+            *locked(&self.changed) = None;
+        }
+    }
 }
 
 impl<V: View> AnyViews for Views<V> {
+    fn slots(&self) -> Vec<Arc<dyn AnySlot>> {
+        let erase = |slot: &Arc<Slot<V>>| -> Arc<dyn AnySlot> { Arc::<Slot<V>>::clone(slot) };
+        locked(&self.0).values().map(erase).collect()
+    }
+
     fn note_change(&self, changed: Changed<'_>) {
         let Some((scope, id)) = V::locate(changed) else {
             return;
@@ -155,8 +233,11 @@ impl<V: View> Views<V> {
         let mut guard = Arc::clone(&slot.view).lock_owned().await;
         let changed = locked(&slot.changed).replace(HashSet::new());
         *guard = Some(match (guard.take(), changed) {
-            (Some(view), Some(changed)) => update(records, scope, view, changed).await?,
-            _ => build(records, scope).await?,
+            (Some(view), Some(changed)) => update(records, scope, &slot, view, changed).await?,
+            outdated => {
+                drop(outdated);
+                build(records, scope, &slot).await?
+            }
         });
         OwnedMutexGuard::try_map(guard, Option::as_mut)
             .map_err(|_| Cause::Invariant("a view was not built").into())
@@ -171,37 +252,79 @@ impl<V: View> Views<V> {
             Arc::new(Slot {
                 changed: Mutex::default(),
                 view: Arc::default(),
+                bytes: AtomicIsize::new(0),
             })
         });
         Arc::clone(slot)
     }
 }
 
-async fn build<V: View>(records: &Repository, scope: &V::Scope) -> Result<V, Failure> {
-    let mut view = V::default();
-    let read = |after: Option<&Cursor>, limit| V::list(records, scope, after, limit);
-    let insert = |record| {
-        view.insert(record);
-        ControlFlow::Continue(())
-    };
-    scan::each(None, read, insert).await?;
-    Ok(view)
+fn evict_largest(slots: Vec<Arc<dyn AnySlot>>, bytes_max: usize) {
+    let idle = slots
+        .into_iter()
+        .filter_map(|slot| Some((slot.idle_bytes()?, slot)));
+    let mut idle: Vec<_> = idle.collect();
+    idle.sort_unstable_by_key(|(bytes, _)| *bytes);
+    let mut total = 0;
+    for (bytes, slot) in idle {
+        total += bytes;
+        if total > bytes_max {
+            slot.evict();
+        }
+    }
+}
+
+async fn build<V: View>(
+    records: &Repository,
+    scope: &V::Scope,
+    slot: &Slot<V>,
+) -> Result<V, Failure> {
+    aside().await;
+    records.views.make_room();
+    slot.bytes.store(0, Ordering::Relaxed);
+    let (mut view, mut after) = (V::default(), None);
+    loop {
+        slot.measure(|| {
+            let page = V::list(records, scope, after.as_ref(), RECORDS_AT_ONCE)?;
+            page.records
+                .into_iter()
+                .for_each(|record| view.insert(record));
+            after = page.next;
+            Ok::<_, Failure>(())
+        })?;
+        if after.is_none() {
+            return Ok(view);
+        }
+        aside().await;
+    }
 }
 
 async fn update<V: View>(
     records: &Repository,
     scope: &V::Scope,
+    slot: &Slot<V>,
     mut view: V,
     changed: HashSet<V::Id>,
 ) -> Result<V, Failure> {
+    let size = || slot.bytes.load(Ordering::Relaxed) / GROWTH_BYTES;
+    let before = size();
     for (count, id) in (1..).zip(changed) {
         if count % RECORDS_AT_ONCE == 0 {
             aside().await;
         }
-        view.remove(&id);
-        if let Some(record) = V::read(records, scope, &id)? {
-            view.insert(record);
-        }
+        slot.measure(|| {
+            view.remove(&id);
+            if let Some(record) = V::read(records, scope, &id)? {
+                view.insert(record);
+            }
+            Ok::<_, Failure>(())
+        })?;
+    }
+    if size() > before {
+        records.views.make_room();
     }
     Ok(view)
 }
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,125 @@
+"""No address can take all connections of a listener, and no account all of etcd's space."""
+
+import contextlib
+import http.client
+import json
+import pathlib
+import re
+import resource
+import socket
+import uuid
+from collections.abc import Callable, Iterator
+from functools import partial
+
+import pytest
+from botocore.exceptions import ClientError
+from cluster import until
+from etcd import Etcd
+from nodes import ACCOUNT, Client, Node, Nodes, credentials_in
+from pages import free_ports
+
+QUOTA_BYTES = 20_000_000
+API_CONNECTIONS = 40
+NEWCOMER = ("127.0.2.1", 0)
+
+
+@pytest.fixture
+def node(folder: pathlib.Path) -> Iterator[Node]:
+    with Etcd(folder / "etcd") as etcd, Nodes(folder, etcd) as nodes:
+        node = nodes.add("a")
+        node.settings["cluster.etcd"]["quota_bytes"] = QUOTA_BYTES
+        node.settings[""]["connections_max"] = API_CONNECTIONS
+        for table, port in zip(["disks", "crl"], free_ports(2), strict=True):
+            node.settings[table] = {"listen": f"127.0.0.1:{port}"}
+        node.settings["disks"]["url"] = "http://disks.example.com"
+        node.configure()
+        nodes.admit(node)
+        yield node
+
+
+def metric(node: Node, name: str) -> float:
+    [value] = re.findall(rf"^strongroom_{name} (\S+)$", node.monitor("/metrics"), re.MULTILINE)
+    return float(value)
+
+
+def admits_by_eviction(node: Node, table: str, connections: int, addresses: int) -> bool:
+    """A newcomer must be answered. Returns false if idle connections had timed out by then."""
+    port = int(str(node.settings[table]["listen"]).rpartition(":")[2])
+    before = metric(node, "refused_connections_total")
+    with contextlib.ExitStack() as stack:
+        for number in range(connections):
+            source = (f"127.0.1.{1 + number % addresses}", 0)
+            stack.enter_context(socket.create_connection(("127.0.0.1", port), source_address=source))
+        newcomer = http.client.HTTPConnection("127.0.0.1", port, timeout=60, source_address=NEWCOMER)
+        stack.callback(newcomer.close)
+        newcomer.request("GET", "/missing")
+        assert 400 <= newcomer.getresponse().status < 500
+    return metric(node, "refused_connections_total") > before
+
+
+def test_a_newcomer_gets_into_a_full_listener(node: Node) -> None:
+    _, files_max = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (files_max, files_max))
+    for listener in [("", API_CONNECTIONS, 1), ("disks", 1024, 32), ("crl", 1024, 1), ("metrics", 64, 64)]:
+        until(partial(admits_by_eviction, node, *listener), bool)
+
+
+def repeat_until_refused(change: Callable[[], object]) -> int:
+    """Returns how often `change` succeeded."""
+    for count in range(1000):
+        try:
+            change()
+        except ClientError as error:
+            assert "full for this account" in str(error)
+            return count
+    pytest.fail("the account was never refused")
+
+
+def create_secret(secrets: Client) -> None:
+    secrets.create_secret(Name=str(uuid.uuid4()), SecretBinary=bytes(20_000))
+
+
+def fill_with_secrets(node: Node) -> None:
+    """A burst is refused early, until etcd has been measured again."""
+    secrets = node.connect("secretsmanager")
+
+    def fill() -> float:
+        repeat_until_refused(partial(create_secret, secrets))
+        return metric(node, "cluster_store_used_ratio")
+
+    until(fill, lambda ratio: ratio >= 0.73)
+    fill()
+
+
+def policy(principal: str, padding: int = 1) -> str:
+    statement = {"Sid": "a" * padding, "Effect": "Allow", "Principal": {"AWS": principal}}
+    return json.dumps({"Version": "2012-10-17", "Statement": [statement | {"Action": "kms:*", "Resource": "*"}]})
+
+
+@pytest.mark.long
+def test_one_account_cannot_fill_etcd(node: Node) -> None:
+    kms, secrets = node.connect("kms"), node.connect("secretsmanager")
+    key = kms.create_key()["KeyMetadata"]["KeyId"]
+    fill_with_secrets(node)
+    assert metric(node, "store_share_refusals_total") > 0
+    assert re.search(f"share of etcd.*{ACCOUNT}", node.log())
+    # Policies can end access, but are no way around the share.
+    assert repeat_until_refused(lambda: kms.put_key_policy(KeyId=key, Policy=policy(ACCOUNT, 20_000))) > 0
+    kms.disable_key(KeyId=key)
+
+    root = credentials_in(node.command("account", "create", "--id", "444455556666"))
+    create_secret(node.connect("secretsmanager", root))
+    other = node.connect("kms", root)
+    other.put_key_policy(KeyId=other.create_key()["KeyMetadata"]["KeyId"], Policy=policy("444455556666"))
+
+    # A new term continues the counts.
+    until(lambda: metric(node, "audit_outbox_records"), lambda waiting: waiting == 0)
+    node.stop()
+    node.start()
+    until(node.is_leader, bool)
+    assert repeat_until_refused(partial(create_secret, secrets)) <= 5
+
+    for secret in secrets.get_paginator("list_secrets").paginate().build_full_result()["SecretList"][:120]:
+        secrets.delete_secret(SecretId=secret["ARN"], ForceDeleteWithoutRecovery=True)
+    until(lambda: metric(node, "cluster_store_used_ratio"), lambda ratio: ratio < 0.7)
+    create_secret(secrets)
