@@ -109,27 +109,8 @@ fn take(parameters: &mut Vec<(String, String)>, name: &str) -> Option<String> {
 }
 
 /// `+` is a space and `%XX` a byte; the bytes are UTF-8.
-fn decode(mut bytes: &[u8]) -> Option<String> {
-    let mut out = Vec::with_capacity(bytes.len());
-    loop {
-        bytes = match bytes {
-            [] => return String::from_utf8(out).ok(),
-            [b'+', rest @ ..] => {
-                out.push(b' ');
-                rest
-            }
-            [b'%', rest @ ..] => {
-                let (digits, rest) = rest.split_at_checked(2)?;
-                let digits = std::str::from_utf8(digits).ok()?;
-                out.extend(strongroom_base::hex::decode(digits)?);
-                rest
-            }
-            [byte, rest @ ..] => {
-                out.push(*byte);
-                rest
-            }
-        };
-    }
+fn decode(bytes: &[u8]) -> Option<String> {
+    String::from_utf8(strongroom_base::percent::decode_form(bytes)?).ok()
 }
 
 #[cfg(test)]

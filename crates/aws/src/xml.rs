@@ -109,8 +109,8 @@ fn element(name: &str, text: &str) -> String {
     format!("<{name}>{}</{name}>", escape(text))
 }
 
-/// Characters that XML 1.0 §2.2 cannot hold become U+FFFD.
-pub(crate) fn escape(text: &str) -> String {
+/// Escapes the text of an element. Characters that XML 1.0 §2.2 cannot hold become U+FFFD.
+pub fn escape(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     for letter in text.chars() {
         match letter {

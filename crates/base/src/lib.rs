@@ -3,20 +3,27 @@
 
 pub mod access;
 mod calendar;
+pub mod csv;
 pub mod env;
 pub mod file_fault;
 pub mod fold;
+pub mod grpc;
 pub mod hex;
 pub mod history;
 pub mod id;
 pub mod input;
 pub mod join;
+pub mod memory;
 pub mod mounts;
+pub mod network;
+pub mod percent;
 pub mod saved;
 mod secret;
 pub mod service_manager;
 pub mod watch;
+mod wipe;
 
 pub use env::{Clock, Env, Instant, Random, UnixMillis};
 pub use file_fault::FileFault;
 pub use secret::Secret;
+pub use wipe::Wipe;

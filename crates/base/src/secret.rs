@@ -1,13 +1,14 @@
 //! Values that must not be copied, printed or left behind in memory.
 
 use subtle::ConstantTimeEq;
-use zeroize::Zeroize;
+
+use crate::Wipe;
 
 /// A secret value: wiped on drop, compared in constant time, without `Debug`, `Clone` or
 /// serialization. Reading it is always visible as a call to [`Secret::expose`].
-pub struct Secret<T: Zeroize>(T);
+pub struct Secret<T: Wipe>(T);
 
-impl<T: Zeroize> Secret<T> {
+impl<T: Wipe> Secret<T> {
     /// Takes ownership of `value`; the caller must hold no other copy of it.
     pub fn new(value: T) -> Self {
         Self(value)
@@ -41,16 +42,16 @@ impl<const N: usize> Secret<[u8; N]> {
     }
 }
 
-impl<T: Zeroize + AsRef<[u8]>> Secret<T> {
+impl<T: Wipe + AsRef<[u8]>> Secret<T> {
     /// Constant-time equality; only the lengths may be learned from its duration.
     pub fn matches(&self, other: &[u8]) -> bool {
         self.0.as_ref().ct_eq(other).into()
     }
 }
 
-impl<T: Zeroize> Drop for Secret<T> {
+impl<T: Wipe> Drop for Secret<T> {
     fn drop(&mut self) {
-        self.0.zeroize();
+        self.0.wipe();
     }
 }
 

@@ -12,8 +12,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 use http::Uri;
 use serde_json::{Value, json};
-use strongroom_base::Env;
 use strongroom_base::id::Region;
+use strongroom_base::{Env, percent};
 use strongroom_client::{Endpoint, KmsClient, NotDone, Service, roots};
 use tokio::runtime::{Builder, Handle, Runtime};
 
@@ -25,17 +25,23 @@ pub(crate) use settings::{
 };
 use settings::{Settings, without_login};
 
+pub(crate) const IAM: Service = Service {
+    signing_name: "iam",
+    target_prefix: None,
+};
+const IAM_VERSION: &str = "2010-05-08";
 /// The pages that one list is read in, at most.
 const PAGES_MAX: usize = 10_000;
 /// The names of the token of the next page in a response and in a request of KMS.
 const MARKERS: [&str; 2] = ["NextMarker", "Marker"];
 /// The member that proves the result of an operation. Without it, a command would print nothing and
 /// succeed against any web server.
-const RESULTS: [(&str, &str); 4] = [
+const RESULTS: [(&str, &str); 5] = [
     ("CreateKey", "KeyMetadata"),
     ("DescribeKey", "KeyMetadata"),
     ("ListAliases", "Aliases"),
     ("ListKeys", "Keys"),
+    ("SearchKeys", "Keys"),
 ];
 
 /// Where the KMS API is, and whose certificates are trusted. Credentials are never arguments.
@@ -53,6 +59,16 @@ pub(crate) struct Api {
 }
 
 impl Api {
+    /// Returns whether an option names the endpoint or its certificates.
+    pub(crate) fn is_named(&self) -> bool {
+        self.endpoint_url.is_some() || self.ca.is_some()
+    }
+
+    /// Returns the value of `--region`.
+    pub(crate) fn region_option(&self) -> Option<&str> {
+        self.region.as_deref()
+    }
+
     /// Gets ready to call; nothing is sent yet.
     pub(crate) fn open(&self) -> Result<Customer, Failed> {
         let settings = Settings::find(self, Login::load)?;
@@ -126,6 +142,11 @@ impl Customer {
         Ok(())
     }
 
+    /// Returns the Region of the following calls.
+    pub(crate) fn current_region(&self) -> &Region {
+        self.client.region()
+    }
+
     /// Runs what waits for signals.
     pub(crate) fn runtime(&self) -> &Handle {
         self.runtime.handle()
@@ -155,13 +176,22 @@ impl Customer {
         })
     }
 
-    /// Calls an operation of a Query API with `form`, and discards its output.
-    pub(crate) fn call_with_form(&mut self, asked: &Asked<'_>, form: &str) -> Result<(), Failed> {
-        let sent = self
+    /// Calls an action after a switch to [`IAM`], and returns its XML output.
+    pub(crate) fn call_iam(
+        &mut self,
+        action: &str,
+        parameters: &[(&str, &str)],
+    ) -> Result<String, Failed> {
+        let mut form = format!("Action={action}&Version={IAM_VERSION}");
+        for (name, value) in parameters {
+            form.push_str(&format!("&{name}="));
+            percent::encode(value.as_bytes(), &mut form);
+        }
+        let output = self
             .runtime
-            .block_on(self.client.call(asked.operation, form.as_bytes()));
-        sent.map(drop)
-            .map_err(|error| self.explained(&error, asked))
+            .block_on(self.client.call(action, form.as_bytes()))
+            .map_err(|error| self.explained(&error, &Asked::of(action)))?;
+        Ok(String::from_utf8_lossy(&output).into_owned())
     }
 
     /// All that the pages of a list have under `member`.
@@ -242,7 +272,8 @@ impl Customer {
         self.runtime.block_on(calling)
     }
 
-    fn explained(&self, error: &NotDone, asked: &Asked<'_>) -> Failed {
+    /// Adds advice to an error of [`Customer::try_call`].
+    pub(crate) fn explained(&self, error: &NotDone, asked: &Asked<'_>) -> Failed {
         advice::explained(error, asked, &self.settings, &self.client).into()
     }
 }

@@ -36,6 +36,7 @@ const GROUPS: [(&str, &[&str]); 5] = [
             "explain",
             "domain",
             "audit",
+            "report",
             "usage",
         ],
     ),
@@ -48,6 +49,7 @@ const GROUPS: [(&str, &[&str]); 5] = [
         "Integrations",
         &[
             "s3",
+            "kmip",
             "kubernetes",
             "vault-token",
             "credentials",

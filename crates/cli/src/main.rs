@@ -16,12 +16,14 @@ mod disk_listener;
 mod documents;
 mod envelope;
 mod ephemeral;
+mod export;
 mod files;
 mod forward_proxy;
 mod help;
 mod identity_provider;
 mod joining;
 mod key_sets;
+mod kmip_process;
 mod local_ca;
 mod log_filter;
 mod login;
@@ -72,6 +74,7 @@ static HEAP: Heap = Heap::over(&MiMalloc);
 #[command(
     name = "strongroom",
     version,
+    long_version = concat!(env!("CARGO_PKG_VERSION"), " (", env!("STRONGROOM_ORIGIN"), ")"),
     propagate_version = true,
     arg_required_else_help = true,
     group_commands()
@@ -249,11 +252,21 @@ enum Command {
     /// Read, verify and prune the audit log
     #[command(after_help = help::examples(&[
         "strongroom audit list --json",
+        "strongroom audit list --key orders --format csv --output orders.csv",
         "strongroom audit checkpoint > checkpoints.txt",
         "strongroom audit verify --checkpoint checkpoints.txt",
         "strongroom audit prune --before 2026-01-01",
     ]))]
     Audit(commands::audit::Arguments),
+    /// Export every key, who can use it, and findings for an audit
+    ///
+    /// The report covers one account and one Region, and shows only what your credentials may read.
+    /// The AWS managed policy SecurityAudit is enough.
+    #[command(after_help = help::examples(&[
+        "strongroom report --output keys.html",
+        "strongroom report --format csv --unused-days 45 --output keys.csv",
+    ]))]
+    Report(commands::report::Arguments),
     /// Report the calls and keys of a period, and estimate their cost
     #[command(after_help = help::examples(&[
         "strongroom usage",
@@ -316,6 +329,15 @@ enum Command {
         "strongroom s3 --service data/s3.sock --folder objects",
     ]))]
     S3(commands::s3::Arguments),
+    /// Run the KMIP gateway, or manage its clients and objects
+    ///
+    /// The gateway runs beside a server, and serves keys to databases and storage systems.
+    #[command(after_help = help::examples(&[
+        "strongroom kmip --service data/kmip.sock --certificate tls/kmip.pem --key tls/kmip.key",
+        "strongroom kmip enroll orders-db --server-ca ca.pem --output orders-db",
+        "strongroom kmip renew orders-db --server-ca ca.pem --output orders-db-2",
+    ]))]
+    Kmip(Box<commands::kmip::Arguments>),
     /// Run the KMS v2 plugin that encrypts Kubernetes Secrets
     Kubernetes(commands::kubernetes::Arguments),
     /// Print a token for reading secrets through the Vault listener
@@ -344,6 +366,7 @@ impl Command {
                 | Self::Decrypt(_)
                 | Self::Ca(_)
                 | Self::Disk(_)
+                | Self::Report(_)
         )
     }
 }
@@ -389,6 +412,7 @@ fn main() -> ExitCode {
         Command::Config(arguments) => commands::config::run(&arguments),
         Command::Tls(arguments) => commands::tls::run(&arguments),
         Command::S3(arguments) => commands::s3::run(&arguments),
+        Command::Kmip(arguments) => commands::kmip::run(&arguments),
         Command::Kubernetes(arguments) => commands::kubernetes::run(&arguments),
         Command::Unseal(arguments) => commands::unseal::run(&arguments),
         Command::Seal(arguments) => commands::seal::run(&arguments),
@@ -419,6 +443,7 @@ fn main() -> ExitCode {
         Command::Join(arguments) => commands::join::run(&arguments),
         Command::Move(arguments) => commands::move_store::run(&arguments),
         Command::Audit(arguments) => return commands::audit::run(&arguments),
+        Command::Report(arguments) => commands::report::run(&arguments),
         Command::Usage(arguments) => commands::usage::run(&arguments),
         Command::Cloudhsm(arguments) => return cloudhsm_cli::run(&arguments),
         Command::Completions(arguments) => commands::completions::run(&arguments),

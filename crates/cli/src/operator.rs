@@ -61,6 +61,11 @@ impl Server {
         })
     }
 
+    /// Returns whether an option names it.
+    pub(crate) fn is_named(&self) -> bool {
+        self.config.is_some() || self.data.is_some()
+    }
+
     fn folder(&self) -> &Path {
         self.data.as_deref().unwrap_or(Path::new(DATA))
     }

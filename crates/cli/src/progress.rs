@@ -15,6 +15,7 @@ const PATIENCE: Duration = Duration::from_secs(1);
 const PACE: Duration = Duration::from_millis(200);
 /// Back to the start of the line, and clears it (ECMA-48, EL).
 const AGAIN: &str = "\r\x1b[K";
+const BAR_COLUMNS: u64 = 20;
 
 /// Tells how much of something is read, from now on.
 pub(crate) struct Meter {
@@ -26,6 +27,8 @@ pub(crate) struct Meter {
     read: u64,
     /// How many bytes there are, where that is known.
     length: Option<u64>,
+    /// The plural of what is counted, unless it is bytes.
+    items: Option<&'static str>,
 }
 
 impl Meter {
@@ -40,7 +43,15 @@ impl Meter {
             is_told: false,
             read: 0,
             length,
+            items: None,
         }
+    }
+
+    /// Starts a progress bar that counts `items`, such as "keys".
+    pub(crate) fn counting(items: &'static str, total: Option<u64>, env: &Env) -> Self {
+        let mut meter = Self::begin(total, env);
+        meter.items = Some(items);
+        meter
     }
 
     /// Notes that so many bytes more are read.
@@ -55,7 +66,10 @@ impl Meter {
         }
         self.next = Some(Instant(now.0 + PACE));
         self.is_told = true;
-        let told = told(self.read, self.length, now.since(self.started));
+        let told = match self.items {
+            Some(items) => bar(self.read, self.length, items),
+            None => told(self.read, self.length, now.since(self.started)),
+        };
         let _nobody_sees_it = write!(io::stderr(), "{AGAIN}{told}");
     }
 
@@ -119,11 +133,33 @@ fn told(read: u64, length: Option<u64>, passed: Duration) -> String {
     )
 }
 
+fn bar(done: u64, total: Option<u64>, items: &str) -> String {
+    let Some(total) = total.filter(|total| *total >= done.max(1)) else {
+        return format!("{done} {items}");
+    };
+    let filled = done.saturating_mul(BAR_COLUMNS) / total;
+    let bar: String = (0..BAR_COLUMNS)
+        .map(|column| if column < filled { '#' } else { '-' })
+        .collect();
+    format!("[{bar}] {done} of {total} {items}")
+}
+
 #[cfg(test)]
 mod tests {
     use std::time::Duration;
 
-    use super::told;
+    use super::{bar, told};
+
+    #[test]
+    fn a_bar_needs_a_plausible_total() {
+        assert_eq!(
+            bar(1, Some(4), "keys"),
+            "[#####---------------] 1 of 4 keys"
+        );
+        for total in [None, Some(0), Some(4)] {
+            assert_eq!(bar(5, total, "keys"), "5 keys");
+        }
+    }
 
     #[test]
     fn progress_has_what_is_known() {

@@ -22,8 +22,8 @@ const AGENT: &str = concat!("strongroom/", env!("CARGO_PKG_VERSION"));
 const TARGET: HeaderName = HeaderName::from_static("x-amz-target");
 /// How long an answer may take.
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(60);
-/// The longest answer: a page of a thousand keys is a tenth of it.
-const ANSWER_BYTES_MAX: usize = 4 << 20;
+/// The longest answer: the report of one key with 50,000 grantees is half of it.
+const ANSWER_BYTES_MAX: usize = 64 << 20;
 /// What is waited before a throttled call is made again, each time.
 const PAUSES: [Duration; 3] = [
     Duration::from_millis(100),
@@ -46,6 +46,11 @@ impl Service {
     pub const KMS: Self = Self {
         signing_name: "kms",
         target_prefix: Some("TrentService"),
+    };
+    /// Strongroom's own API.
+    pub const STRONGROOM: Self = Self {
+        signing_name: "strongroom",
+        target_prefix: Some("Strongroom"),
     };
 }
 

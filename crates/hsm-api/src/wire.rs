@@ -1,8 +1,7 @@
 //! The codec: big-endian integers and length-prefixed bytes, read without allocation and never past
 //! the end of the input.
 
-use strongroom_base::Secret;
-use zeroize::Zeroize;
+use strongroom_base::{Secret, Wipe};
 
 /// The input is not an encoding of what was expected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -121,6 +120,7 @@ impl<const N: usize> Field<'_> for [u8; N] {
 }
 
 impl<'a> Field<'a> for &'a [u8] {
+    #[inline]
     fn read(reader: &mut Reader<'a>) -> Result<Self, Malformed> {
         let length = usize::from(reader.field::<u16>()?);
         reader.take(length)
@@ -144,7 +144,7 @@ impl Field<'_> for Vec<u8> {
     }
 }
 
-impl<T: Zeroize + for<'b> Field<'b>> Field<'_> for Secret<T> {
+impl<T: Wipe + for<'b> Field<'b>> Field<'_> for Secret<T> {
     fn read(reader: &mut Reader<'_>) -> Result<Self, Malformed> {
         reader.field::<T>().map(Self::new)
     }

@@ -18,10 +18,9 @@ use rustix::net::{
 };
 use rustix::process::geteuid;
 use rustls::ClientConfig;
-use strongroom_base::Secret;
 use strongroom_base::watch::Watch;
+use strongroom_base::{Secret, Wipe};
 use strongroom_hsm_api::frame::MESSAGE_LENGTH_MAX;
-use zeroize::Zeroize;
 
 use crate::channel::Channel;
 use crate::configuration::{Endpoint, Trust};
@@ -207,7 +206,7 @@ impl Connection {
         };
         let message = self.buffer.get_mut(..length).unwrap_or_default();
         let processed = self.channel.receive(message);
-        message.zeroize();
+        message.wipe();
         processed
     }
 }

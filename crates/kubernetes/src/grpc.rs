@@ -2,7 +2,6 @@
 //! compression.
 
 use std::convert::Infallible;
-use std::fmt::Write;
 use std::future::ready;
 
 use bytes::Bytes;
@@ -12,10 +11,9 @@ use http_body_util::combinators::BoxBody;
 use http_body_util::{BodyExt, Empty, Full, LengthLimitError, Limited};
 use hyper::body::Incoming;
 use prost::Message;
+use strongroom_base::grpc::{MEDIA_TYPE, message_length, prefix};
+use strongroom_base::percent;
 
-const GRPC: &str = "application/grpc";
-/// A flag for compression and a length precede each message.
-const PREFIX_BYTES: usize = 5;
 /// The API server allows 32 KiB of annotations, and much less of everything else.
 const REQUEST_BYTES_MAX: usize = 64 << 10;
 /// Clients limit the size of headers, and KMS may quote long input.
@@ -54,7 +52,8 @@ impl Status {
 /// Reads the single message of a request.
 pub(crate) async fn receive<M: Message + Default>(request: Request<Incoming>) -> Result<M, Status> {
     let content_type = request.headers().get(CONTENT_TYPE);
-    let is_protobuf = content_type.is_some_and(|it| it == GRPC || it == "application/grpc+proto");
+    let is_protobuf =
+        content_type.is_some_and(|it| it == MEDIA_TYPE || it == "application/grpc+proto");
     if request.method() != Method::POST || !is_protobuf {
         let text = "the request is not a POST of application/grpc";
         return Err(Status::new(Code::InvalidArgument, text));
@@ -75,8 +74,10 @@ pub(crate) async fn receive<M: Message + Default>(request: Request<Incoming>) ->
 /// Returns the response with `message`, followed by the status OK.
 pub(crate) fn success(message: &impl Message) -> Response<Body> {
     let encoded = message.encode_to_vec();
-    let length = u32::try_from(encoded.len()).unwrap_or(u32::MAX);
-    let framed = [&[0][..], &length.to_be_bytes(), &encoded].concat();
+    let Some(prefix) = prefix(encoded.len()) else {
+        return failure(&Status::new(Code::Internal, "the response is too long"));
+    };
+    let framed = [&prefix[..], &encoded].concat();
     let mut trailers = HeaderMap::new();
     trailers.insert("grpc-status", HeaderValue::from(0));
     let body = Full::new(Bytes::from(framed)).with_trailers(ready(Some(Ok(trailers))));
@@ -97,21 +98,15 @@ pub(crate) fn failure(status: &Status) -> Response<Body> {
 fn response(body: Body) -> Response<Body> {
     let mut response = Response::new(body);
     let headers = response.headers_mut();
-    headers.insert(CONTENT_TYPE, HeaderValue::from_static(GRPC));
+    headers.insert(CONTENT_TYPE, HeaderValue::from_static(MEDIA_TYPE));
     response
 }
 
 fn decode<M: Message + Default>(body: &[u8]) -> Result<M, Status> {
     let malformed = || Status::new(Code::Internal, "the request is not one protobuf message");
-    let prefixed = body.split_first_chunk::<PREFIX_BYTES>();
-    let (&[compressed, length @ ..], message) = prefixed.ok_or_else(malformed)?;
-    if compressed != 0 {
-        return Err(Status::new(
-            Code::Unimplemented,
-            "compression is not supported",
-        ));
-    }
-    if usize::try_from(u32::from_be_bytes(length)) != Ok(message.len()) {
+    let compressed = || Status::new(Code::Unimplemented, "compression is not supported");
+    let (prefix, message) = body.split_first_chunk().ok_or_else(malformed)?;
+    if message_length(*prefix).ok_or_else(compressed)? != message.len() {
         return Err(malformed());
     }
     M::decode(message).map_err(|_| malformed())
@@ -119,15 +114,9 @@ fn decode<M: Message + Default>(body: &[u8]) -> Result<M, Status> {
 
 fn percent_encode(text: &str) -> String {
     let text = text.get(..text.floor_char_boundary(STATUS_MESSAGE_BYTES_MAX));
+    let text = text.unwrap_or_default().trim().as_bytes();
     let mut encoded = String::new();
-    for byte in text.unwrap_or_default().trim().bytes() {
-        if byte != b'%' && (b' '..=b'~').contains(&byte) {
-            encoded.push(char::from(byte));
-        } else {
-            // Writing to a String cannot fail.
-            let _ = write!(encoded, "%{byte:02X}");
-        }
-    }
+    percent::encode_except(text, |byte| !byte.is_ascii_control(), &mut encoded);
     encoded
 }
 

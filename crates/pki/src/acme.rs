@@ -9,7 +9,7 @@ pub mod payload;
 mod problem;
 pub mod renewal;
 
-pub use identifier::{Network, identifier_type, is_host_name};
+pub use identifier::{identifier_type, is_host_name};
 pub use jwk::Jwk;
 pub use jws::{Jws, Signer};
 pub use nonce::Nonces;

@@ -3,6 +3,7 @@
 use der::asn1::OctetString;
 use der::oid::AssociatedOid;
 use der::{Decode, DecodeOwned};
+use strongroom_base::network::Network;
 use x509_cert::ext::pkix::name::{DistributionPointName, GeneralName};
 use x509_cert::ext::pkix::{
     AuthorityKeyIdentifier, BasicConstraints, CrlDistributionPoints, KeyUsage, SubjectKeyIdentifier,
@@ -10,7 +11,6 @@ use x509_cert::ext::pkix::{
 use x509_cert::name::Name;
 use x509_cert::{Certificate, SubjectPublicKeyInfo, TbsCertificate, Version};
 
-use crate::acme::Network;
 use crate::csr::{self, Csr};
 use crate::error::Error;
 use crate::extensions::invalidates_authority;

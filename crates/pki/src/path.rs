@@ -10,6 +10,7 @@ mod subtrees;
 use der::DecodeOwned;
 use der::asn1::ObjectIdentifier;
 use der::oid::AssociatedOid;
+use strongroom_base::network::Network;
 use x509_cert::TbsCertificate;
 use x509_cert::ext::Extension;
 use x509_cert::ext::pkix::{
@@ -18,7 +19,6 @@ use x509_cert::ext::pkix::{
 };
 use x509_cert::name::Name;
 
-use crate::acme::Network;
 use policies::Policies;
 use subtrees::Subtrees;
 

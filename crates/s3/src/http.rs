@@ -5,6 +5,7 @@ mod bodies;
 mod write_timeout;
 
 use std::io;
+use std::net::Ipv4Addr;
 use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -21,10 +22,11 @@ use hyper_util::rt::{TokioIo, TokioTimer};
 use strongroom_aws::s3::Code;
 use strongroom_aws::s3::admission::TlsVersion;
 use strongroom_aws::unsupported::https_required;
+use strongroom_workers::connections::{Connections, Established, Slot};
 use strongroom_workers::{BoxFuture, Workers, cleartext};
 use tokio::io::{AsyncRead, AsyncWrite, BufReader};
 use tokio::net::{TcpListener, TcpStream, UnixListener, UnixStream};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
+use tokio::sync::{Semaphore, watch};
 use tokio::time::timeout;
 use tokio_rustls::rustls::ProtocolVersion;
 
@@ -72,7 +74,7 @@ pub enum Listener {
 /// The state that all connections share.
 struct Shared {
     gateway: Arc<Gateway>,
-    connections: Arc<Semaphore>,
+    connections: Connections,
     requests: Arc<Semaphore>,
 }
 
@@ -95,7 +97,7 @@ async fn accept_until(
 ) {
     let shared = Arc::new(Shared {
         gateway,
-        connections: Arc::new(Semaphore::new(CONNECTIONS_MAX)),
+        connections: Connections::new(CONNECTIONS_MAX),
         requests: Arc::new(Semaphore::new(REQUESTS_MAX)),
     });
     // Every connection holds a receiver, so the channel closes when the last connection ends.
@@ -127,12 +129,14 @@ async fn accept(
         Listener::Unix(listener) => {
             let (stream, _) = listener.accept().await?;
             let stream = stream.into_std()?;
-            let Some(connection) = Connection::new(shared, None, stopping) else {
+            // With a single address, no connection is evicted.
+            let Some(slot) = shared.connections.admit(Ipv4Addr::LOCALHOST.into()).await else {
                 return Ok(());
             };
+            let connection = Connection::new(shared, None, &slot, stopping);
             workers.spawn(async move {
                 if let Ok(stream) = UnixStream::from_std(stream) {
-                    connection.serve(stream).await;
+                    slot.hold(connection.serve(stream)).await;
                 }
             });
         }
@@ -146,14 +150,15 @@ async fn accept(
                     && from.ip().to_canonical().is_loopback(),
                 tls_version: None,
             });
-            let Some(connection) = Connection::new(shared, peer, stopping) else {
+            let Some(slot) = shared.connections.admit(from.ip()).await else {
                 return Ok(());
             };
+            let connection = Connection::new(shared, peer, &slot, stopping);
             // Many responses are small, so latency matters more than packet count. If the client
             // has already disconnected, the first read reports it.
             let _ = stream.set_nodelay(true);
             let (stream, tls) = (stream.into_std()?, tls.clone());
-            workers.spawn(async move {
+            let serving = Box::pin(async move {
                 let Ok(stream) = TcpStream::from_std(stream) else {
                     return;
                 };
@@ -170,6 +175,9 @@ async fn accept(
                     connection.with_tls(version).serve(stream).await;
                 }
             });
+            workers.spawn(async move {
+                slot.hold(serving).await;
+            });
         }
     }
     Ok(())
@@ -180,19 +188,22 @@ struct Connection {
     /// `None` behind a front end, which identifies the client in each request.
     peer: Option<Peer>,
     stopped: watch::Receiver<()>,
-    _permit: OwnedSemaphorePermit,
+    established: Established,
 }
 
 impl Connection {
-    /// Returns `None` at the connection limit. The caller then closes the socket.
-    fn new(shared: &Arc<Shared>, peer: Option<Peer>, stopping: &watch::Sender<()>) -> Option<Self> {
-        let permit = Arc::clone(&shared.connections).try_acquire_owned().ok()?;
-        Some(Self {
+    fn new(
+        shared: &Arc<Shared>,
+        peer: Option<Peer>,
+        slot: &Slot,
+        stopping: &watch::Sender<()>,
+    ) -> Self {
+        Self {
             shared: Arc::clone(shared),
             peer,
             stopped: stopping.subscribe(),
-            _permit: permit,
-        })
+            established: slot.established(),
+        }
     }
 
     fn with_tls(mut self, version: Option<ProtocolVersion>) -> Self {
@@ -209,9 +220,13 @@ impl Connection {
     }
 
     async fn serve<S: AsyncRead + AsyncWrite + Unpin>(mut self, stream: S) {
-        let (shared, peer) = (&self.shared, self.peer);
+        let (shared, peer, established) = (&self.shared, self.peer, &self.established);
         let respond = service_fn(move |request| async move {
-            Ok::<_, std::convert::Infallible>(respond_to_completion(shared, request, peer).await)
+            let response = respond_to_completion(shared, request, peer).await;
+            if response.status().is_success() {
+                established.set();
+            }
+            Ok::<_, std::convert::Infallible>(response)
         });
         let stream = TokioIo::new(WriteTimeout::new(stream, WRITE_TIMEOUT));
         let mut connection = pin!(

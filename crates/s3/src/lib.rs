@@ -18,7 +18,6 @@ mod locks;
 pub mod object;
 mod operations;
 mod outcome;
-mod pool;
 mod reader;
 mod reply;
 mod request;

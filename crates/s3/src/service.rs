@@ -13,20 +13,17 @@ use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use http::header::{CONTENT_TYPE, HOST};
 use http::{HeaderValue, Method, Request, Response, Uri};
-use http_body_util::{BodyExt, Full, Limited};
-use hyper::client::conn::http1::{self, SendRequest};
-use hyper_util::rt::TokioIo;
+use http_body_util::Full;
 use strongroom_aws::s3::admission::{Message, STORE_HEADER};
 use strongroom_aws::s3::{Code, Error};
 use strongroom_base::{Clock, Secret};
 use strongroom_workers::PerWorker;
-use tokio::net::UnixStream;
+use strongroom_workers::socket_client::{SocketClient, SocketError};
 use tokio::time::timeout;
 use zeroize::Zeroize;
 
 use self::admissions::Queue;
 use crate::object::WrappingKey;
-use crate::pool::ConnectionPool;
 
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
 /// Maximum size of a response. The largest reports on each of 1,000 keys to delete.
@@ -37,10 +34,9 @@ const NO_SERVER: &str = "The S3 gateway cannot reach the Strongroom server. Star
 
 /// A client for the service.
 pub struct Service {
-    socket: PathBuf,
+    socket: SocketClient,
     /// The name of the gateway's store, which accompanies every request.
     store: Option<HeaderValue>,
-    pool: ConnectionPool<SendRequest<Full<Bytes>>>,
     queue: PerWorker<Queue>,
 }
 
@@ -48,9 +44,8 @@ impl Service {
     /// Creates a client for `socket`. It connects on first use.
     pub fn new(socket: PathBuf, clock: Arc<dyn Clock>) -> Self {
         Self {
-            socket,
+            socket: SocketClient::new(socket, clock, RESPONSE_BYTES_MAX),
             store: None,
-            pool: ConnectionPool::new(clock),
             queue: PerWorker::new(Queue::default),
         }
     }
@@ -94,46 +89,15 @@ impl Service {
         if let Some(store) = &self.store {
             headers.insert(STORE_HEADER, store.clone());
         }
-        let response = timeout(RESPONSE_TIMEOUT, self.exchange(request)).await;
-        response.unwrap_or_else(|_| Err(unavailable(&"the request timed out")))
-    }
-
-    async fn exchange(&self, mut request: Request<Full<Bytes>>) -> Result<Response<Bytes>, Error> {
-        loop {
-            let (mut connection, is_new) = match self.pool.take(SendRequest::is_ready) {
-                Some(connection) => (connection, false),
-                None => (self.connect().await?, true),
-            };
-            connection.ready().await.map_err(|it| unavailable(&it))?;
-            match connection.try_send_request(request).await {
-                Ok(response) => {
-                    let (parts, body) = response.into_parts();
-                    let body = Limited::new(body, RESPONSE_BYTES_MAX).collect().await;
-                    let body = body.map_err(|error| unavailable(&error))?.to_bytes();
-                    self.pool.put(connection);
-                    return Ok(Response::from_parts(parts, body));
-                }
-                Err(mut failed) => match failed.take_message().filter(|_| !is_new) {
-                    // The service closed the idle connection before the request was sent, so retry.
-                    Some(unsent) => request = unsent,
-                    None => return Err(unavailable(failed.error())),
-                },
-            }
+        match timeout(RESPONSE_TIMEOUT, self.socket.send(request)).await {
+            Ok(Ok(response)) => Ok(response),
+            Ok(Err(SocketError::Connect(error))) => Err(Error {
+                message: NO_SERVER.to_owned(),
+                ..unavailable(&error)
+            }),
+            Ok(Err(SocketError::Exchange(error))) => Err(unavailable(&error)),
+            Err(_) => Err(unavailable(&"the request timed out")),
         }
-    }
-
-    async fn connect(&self) -> Result<SendRequest<Full<Bytes>>, Error> {
-        let stream = UnixStream::connect(&self.socket).await;
-        let stream = stream.map_err(|error| Error {
-            message: NO_SERVER.to_owned(),
-            ..unavailable(&error)
-        })?;
-        let (sender, connection) = http1::handshake(TokioIo::new(stream))
-            .await
-            .map_err(|error| unavailable(&error))?;
-        // Connection errors also surface through `sender`.
-        tokio::spawn(async move { drop(connection.await) });
-        Ok(sender)
     }
 }
 

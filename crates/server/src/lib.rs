@@ -2,7 +2,7 @@
 //! admin socket. ARCHITECTURE.md follows one request through the crates.
 
 pub mod development;
-#[cfg(any(debug_assertions, feature = "fuzzing"))]
+#[cfg(debug_assertions)]
 pub mod fuzzing;
 pub mod http;
 pub mod operators;

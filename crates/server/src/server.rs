@@ -8,6 +8,7 @@ pub mod gateway_health;
 pub mod health;
 mod hsms;
 pub mod journal;
+pub mod kmip_gateways;
 pub(crate) mod node;
 pub mod notices;
 pub(crate) mod readiness;
@@ -68,6 +69,7 @@ use tokio::sync::{Mutex, Notify};
 use tokio::task::JoinHandle;
 
 use crate::server::gateway_health::GatewayHealth;
+use crate::server::kmip_gateways::KmipGateways;
 use crate::server::notices::Notices;
 use crate::server::retention::RetentionState;
 use crate::server::seal_hold::SealHold;
@@ -267,6 +269,7 @@ pub struct Server {
     tamper: Tamper,
     notices: Arc<Notices>,
     pub(crate) gateway_health: Arc<GatewayHealth>,
+    pub(crate) kmip_gateways: KmipGateways,
     /// The findings of the checks that also run while the server is sealed.
     pub(crate) checks: Board,
     store_anchor: StoreAnchor,
@@ -376,6 +379,7 @@ impl Server {
             by_itself: ByItself::default(),
             notices: Arc::default(),
             gateway_health: Arc::default(),
+            kmip_gateways: KmipGateways::default(),
             checks: Board::default(),
             store_anchor,
             mismatch: ArcSwapOption::empty(),

@@ -11,15 +11,13 @@ use hyper::body::Incoming;
 use hyper::client::conn::http2::{Builder, SendRequest};
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use prost::Message;
+use strongroom_base::grpc::{MEDIA_TYPE, PREFIX_BYTES, message_length, prefix};
 use strongroom_store::scale_to_lease;
 use tokio::io::{AsyncRead, AsyncWrite};
 
 use crate::failure::Failure;
 use crate::messages::Method;
 
-const GRPC: &str = "application/grpc";
-/// A flag for compression and a length precede each message.
-const PREFIX_BYTES: usize = 5;
 const MESSAGE_BYTES_MAX: usize = 32 << 20;
 /// etcd closes connections that ping more often than every 5 s (`--grpc-keepalive-min-time`).
 const PING_INTERVAL: Duration = Duration::from_secs(10);
@@ -78,7 +76,7 @@ impl Channel {
         message: &impl Message,
     ) -> Result<Responses, Failure> {
         let request = Request::post(format!("{}{path}", self.origin))
-            .header(CONTENT_TYPE, GRPC)
+            .header(CONTENT_TYPE, MEDIA_TYPE)
             .header(TE, "trailers")
             // A member that is cut off from the majority then fails calls and ends watches.
             .header("hasleader", "true")
@@ -87,7 +85,7 @@ impl Channel {
         let response = self.sender.clone().send_request(request).await;
         let (head, body) = response.map_err(disconnected)?.into_parts();
         let content_type = head.headers.get(CONTENT_TYPE);
-        if !content_type.is_some_and(|value| value.as_bytes().starts_with(GRPC.as_bytes())) {
+        if !content_type.is_some_and(|value| value.as_bytes().starts_with(MEDIA_TYPE.as_bytes())) {
             return Err(Failure::NotEtcd);
         }
         // A response without messages has its status in the headers.
@@ -124,8 +122,7 @@ pub(crate) fn ended() -> Failure {
 fn encode(message: &impl Message) -> Result<Bytes, Failure> {
     let length = message.encoded_len();
     let mut bytes = BytesMut::with_capacity(PREFIX_BYTES + length);
-    bytes.put_u8(0);
-    bytes.put_u32(u32::try_from(length).map_err(|_| Failure::RequestTooLarge)?);
+    bytes.put_slice(&prefix(length).ok_or(Failure::RequestTooLarge)?);
     let encoded = message.encode(&mut bytes);
     encoded.map_err(|_| Failure::RequestTooLarge)?;
     Ok(bytes.freeze())
@@ -133,14 +130,11 @@ fn encode(message: &impl Message) -> Result<Bytes, Failure> {
 
 /// Removes the first message from `buffer`, if it is complete.
 fn take_message(buffer: &mut BytesMut) -> Result<Option<Bytes>, Failure> {
-    let Some(&[compressed, ref length @ ..]) = buffer.first_chunk::<PREFIX_BYTES>() else {
+    let Some(prefix) = buffer.first_chunk() else {
         return Ok(None);
     };
-    let length = usize::try_from(u32::from_be_bytes(*length)).unwrap_or(usize::MAX);
     // The client offers no compression.
-    if compressed != 0 {
-        return Err(Failure::NotEtcd);
-    }
+    let length = message_length(*prefix).ok_or(Failure::NotEtcd)?;
     if length > MESSAGE_BYTES_MAX {
         return Err(Failure::ResponseTooLarge);
     }

@@ -1,10 +1,10 @@
 //! PKCS#11 URIs (RFC 7512). An error never quotes its input, which may contain a PIN.
 
 use std::collections::BTreeMap;
-use std::fmt::{self, Write as _};
+use std::fmt;
 use std::str::FromStr;
 
-use strongroom_base::input;
+use strongroom_base::{input, percent};
 
 /// The longest URI in its canonical form.
 pub const URI_BYTES_MAX: usize = 900;
@@ -181,16 +181,14 @@ impl fmt::Display for Uri {
             let Some(value) = self.get(attribute) else {
                 continue;
             };
-            write!(out, "{separator}{name}=")?;
-            separator = ";";
-            for byte in value {
-                let is_unreserved = byte.is_ascii_alphanumeric() || b"-._~".contains(byte);
+            let mut encoded = String::new();
+            match attribute {
                 // §2.3: the whole value of `id` should be percent-encoded.
-                match is_unreserved && attribute != Attribute::Id {
-                    true => out.write_char(char::from(*byte))?,
-                    false => write!(out, "%{byte:02X}")?,
-                }
+                Attribute::Id => percent::encode_except(value, |_| false, &mut encoded),
+                _ => percent::encode(value, &mut encoded),
             }
+            write!(out, "{separator}{name}={encoded}")?;
+            separator = ";";
         }
         Ok(())
     }
@@ -247,15 +245,7 @@ fn percent_decode(text: &str) -> Option<Vec<u8>> {
     if text.contains(char::is_control) {
         return None;
     }
-    let (mut bytes, mut decoded) = (text.bytes(), Vec::new());
-    while let Some(byte) = bytes.next() {
-        let mut digit = || u8::try_from(char::from(bytes.next()?).to_digit(16)?).ok();
-        decoded.push(match byte {
-            b'%' => digit()? << 4 | digit()?,
-            _ => byte,
-        });
-    }
-    Some(decoded)
+    percent::decode(text.as_bytes())
 }
 
 #[cfg(test)]

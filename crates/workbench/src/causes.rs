@@ -10,6 +10,7 @@ use strongroom_store::StoreError;
 pub const CAUSES: &[(Cause, &str)] = &[
     (Cause::Store(StoreError::Full), "disk is full"),
     (Cause::Store(StoreError::SharedFull), "store is full"),
+    (Cause::SpaceShare, "full for this account"),
     (
         Cause::Store(StoreError::NotLeader),
         "cannot make changes now",

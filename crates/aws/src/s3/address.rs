@@ -2,6 +2,8 @@
 
 use std::borrow::Cow;
 
+use strongroom_base::percent;
+
 /// The target of a request.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Address {
@@ -48,23 +50,7 @@ pub fn percent_decode(text: &str) -> Result<Cow<'_, str>, InvalidUri> {
     if !text.contains('%') {
         return Ok(Cow::Borrowed(text));
     }
-    let mut bytes = Vec::with_capacity(text.len());
-    let mut rest = text.as_bytes();
-    while let [first, others @ ..] = rest {
-        rest = match (first, others) {
-            (b'%', [high, low, after @ ..]) => {
-                let digit = |byte: &u8| char::from(*byte).to_digit(16);
-                let value = digit(high).zip(digit(low)).ok_or(InvalidUri)?;
-                bytes.push(u8::try_from(value.0 * 16 + value.1).map_err(|_| InvalidUri)?);
-                after
-            }
-            (b'%', _) => return Err(InvalidUri),
-            (other, after) => {
-                bytes.push(*other);
-                after
-            }
-        };
-    }
+    let bytes = percent::decode(text.as_bytes()).ok_or(InvalidUri)?;
     String::from_utf8(bytes)
         .map(Cow::Owned)
         .map_err(|_| InvalidUri)

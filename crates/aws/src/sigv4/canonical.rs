@@ -2,10 +2,10 @@
 
 use http::HeaderName;
 use strongroom_base::hex;
+use strongroom_base::percent::{decode_leniently, encode};
 use strongroom_crypto::digest::sha256;
 
 use super::{ALGORITHM, AuthFailure, Request, TERMINATOR};
-use crate::uri::encode;
 
 /// What canonical requests are seldom longer than: an SDK's five headers and a session token.
 const CANONICAL_REQUEST_BYTES: usize = 1024;
@@ -140,28 +140,8 @@ fn canonical_query(query: &str) -> String {
 /// Encodes a text in the one canonical way, however it was encoded.
 fn recode(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
-    encode(&percent_decode(text.as_bytes()), &mut out);
+    encode(&decode_leniently(text.as_bytes()), &mut out);
     out
-}
-
-/// Decodes `%XX`; a percent sign that starts none stays.
-fn percent_decode(mut bytes: &[u8]) -> Vec<u8> {
-    let mut out = Vec::with_capacity(bytes.len());
-    while let [first, rest @ ..] = bytes {
-        let escaped = match bytes {
-            [b'%', high, low, after @ ..] => hex_pair(*high, *low).map(|decoded| (decoded, after)),
-            _ => None,
-        };
-        let (byte, after) = escaped.unwrap_or((*first, rest));
-        out.push(byte);
-        bytes = after;
-    }
-    out
-}
-
-fn hex_pair(high: u8, low: u8) -> Option<u8> {
-    let digit = |byte: u8| char::from(byte).to_digit(16);
-    u8::try_from(digit(high)? << 4 | digit(low)?).ok()
 }
 
 /// Appends the canonical value of a header: each value trimmed and its inner spaces collapsed, all joined by commas.

@@ -32,7 +32,7 @@ pub fn reply<S: Shape>(service: Service, operation: &str, value: &S, request_id:
 /// documents in this form.
 pub fn uri_encode(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
-    crate::uri::encode(text.as_bytes(), &mut out);
+    strongroom_base::percent::encode(text.as_bytes(), &mut out);
     out
 }
 

@@ -30,7 +30,6 @@ use strongroom_server::server::notices::Notices;
 use strongroom_server::server::renewal::{self, Renewal};
 use strongroom_store::folder_of;
 use strongroom_workers::{Threads, processors};
-use tokio::sync::oneshot;
 use tracing::Level;
 
 use self::location::{Backend, Location, read_credentials};
@@ -197,7 +196,7 @@ async fn start(arguments: &Arguments, service: &Path, env: Env) -> Result<(), Fa
     let stop = async {
         tokio::select! {
             () = &mut stop => {}
-            () = stdin_closed(), if arguments.until_input_ends => {}
+            () = supervision::stdin_closed(), if arguments.until_input_ends => {}
         }
     };
     // A server that has started this gateway monitors the process directly.
@@ -278,18 +277,6 @@ async fn send_heartbeats(service: PathBuf, notices: Arc<Notices>, clock: Arc<dyn
         }
         tokio::time::sleep(HEARTBEAT_INTERVAL).await;
     }
-}
-
-/// Completes when standard input is closed.
-async fn stdin_closed() {
-    let (sender, receiver) = oneshot::channel::<()>();
-    // Not a thread of the runtime, whose shutdown would wait for the read.
-    std::thread::spawn(move || {
-        // No input is expected.
-        let _ = std::io::copy(&mut std::io::stdin().lock(), &mut std::io::sink());
-        drop(sender);
-    });
-    let _ = receiver.await;
 }
 
 /// Opens the store, and adds its credentials to the files that are reloaded. Also returns the name

@@ -191,6 +191,9 @@ fn after_refusal(
              to AWS_ACCESS_KEY_ID, or a proxy has changed the request"
                 .to_owned(),
         ),
+        "UnknownOperationException" if message.starts_with("Strongroom does not support") => {
+            Some("the server is older than this command; upgrade it".to_owned())
+        }
         // The metrics listener and other web servers answer without an exception's name.
         _ if code == "UnknownOperationException" || code.starts_with("HTTP status 4") => {
             let url = without_login(&settings.url(region).unwrap_or_default());

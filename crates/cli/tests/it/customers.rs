@@ -108,7 +108,11 @@ fn keys_and_their_names_are_made_listed_and_described() {
         listed.starts_with("KEY ID") && listed.ends_with(&row),
         "{listed}"
     );
-    assert_eq!(person.json(&["key", "list"]), json!([described]));
+    let listed = person.json(&["key", "list"]);
+    assert_eq!(listed.as_array().unwrap().len(), 1);
+    for (name, value) in described.as_object().unwrap() {
+        assert_eq!(listed[0][name], *value, "{name}");
+    }
     person.run(&["alias", "delete", "other"]).succeeded();
     let aliases = person.run(&["alias", "list"]).succeeded();
     let first = aliases.lines().nth(1).unwrap();

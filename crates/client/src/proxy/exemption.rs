@@ -5,6 +5,7 @@ use std::net::IpAddr;
 
 use rustls::pki_types::DnsName;
 use strongroom_base::input;
+use strongroom_base::network::Network;
 
 /// One entry of `NO_PROXY`.
 pub struct Exemption {
@@ -16,8 +17,7 @@ enum Hosts {
     All,
     /// A name and its subdomains.
     Domain(String),
-    /// An address and a prefix length.
-    Network(IpAddr, u32),
+    Network(Network),
 }
 
 impl Exemption {
@@ -55,15 +55,15 @@ impl Hosts {
         if text == "*" {
             return Some(Self::All);
         }
-        let (host, length) = text.split_once('/').unzip();
-        let host = normalize(host.unwrap_or(text));
-        if let Ok(address) = host.parse::<IpAddr>() {
-            let bits = if address.is_ipv4() { 32 } else { 128 };
-            let length = length.map_or(Ok(bits), str::parse).ok()?;
-            return (length <= bits).then_some(Self::Network(address, length));
+        let host = match text.split_once('/') {
+            Some((address, length)) => format!("{}/{length}", normalize(address)),
+            None => normalize(text),
+        };
+        if let Some(network) = Network::parse_leniently(&host) {
+            return Some(Self::Network(network));
         }
         let domain = host.trim_start_matches("*.").trim_start_matches('.');
-        let is_domain = length.is_none() && DnsName::try_from(domain).is_ok();
+        let is_domain = DnsName::try_from(domain).is_ok();
         is_domain.then(|| Self::Domain(domain.to_owned()))
     }
 
@@ -71,12 +71,7 @@ impl Hosts {
         match (self, address) {
             (Self::All, _) => true,
             (Self::Domain(domain), None) => is_in_domain(host, domain),
-            (Self::Network(IpAddr::V4(network), length), Some(IpAddr::V4(address))) => {
-                (network.to_bits() ^ address.to_bits()).leading_zeros() >= *length
-            }
-            (Self::Network(IpAddr::V6(network), length), Some(IpAddr::V6(address))) => {
-                (network.to_bits() ^ address.to_bits()).leading_zeros() >= *length
-            }
+            (Self::Network(network), Some(address)) => network.contains(address),
             _ => false,
         }
     }

@@ -6,6 +6,7 @@ use std::path::PathBuf;
 
 use clap::ValueEnum;
 use strongroom_aws::pem;
+use strongroom_base::percent;
 use strongroom_crypto::der;
 use strongroom_hsm_api::attribute::{self as cka, AttributeSet, Attributes, class};
 use strongroom_hsm_client::Hsm;
@@ -97,16 +98,7 @@ fn uri(token: &str, key: Attributes<'_>) -> String {
 
 fn percent_encode(bytes: &[u8]) -> String {
     let mut text = String::new();
-    for byte in bytes {
-        match byte {
-            b'0'..=b'9' | b'A'..=b'Z' | b'a'..=b'z' | b'-' | b'.' | b'_' | b'~' => {
-                text.push(char::from(*byte));
-            }
-            _ => {
-                let _written = write!(text, "%{byte:02X}");
-            }
-        }
-    }
+    percent::encode(bytes, &mut text);
     text
 }
 
@@ -125,16 +117,5 @@ fn check_unique(hsm: &Hsm, key: Attributes<'_>) -> Result<(), CommandError> {
         _ => Err(CommandError::new(
             "The reference would also match another private key: give this key a unique label or id with key set-attribute",
         )),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::percent_encode;
-
-    #[test]
-    fn names_are_percent_encoded() {
-        assert_eq!(percent_encode(b"web-1.key"), "web-1.key");
-        assert_eq!(percent_encode("a b;ü\u{0}".as_bytes()), "a%20b%3B%C3%BC%00");
     }
 }

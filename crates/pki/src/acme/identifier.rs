@@ -1,8 +1,7 @@
 //! The identifiers of orders: host names (RFC 8555 §7.1.4) and IP addresses (RFC 8738). Both are
 //! kept as text, because no host name parses as an address.
 
-use std::fmt;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::net::IpAddr;
 
 use crate::names;
 
@@ -14,76 +13,6 @@ const SKEW: u32 = 38;
 const DAMP: u32 = 700;
 const INITIAL_BIAS: u32 = 72;
 const INITIAL_CODE_POINT: u32 = 128;
-
-/// An IP address or a range of them. It is displayed in the only form that it has.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Network {
-    first: IpAddr,
-    prefix_length: u32,
-}
-
-impl Network {
-    /// Parses an address, or a range in CIDR notation without host bits. An IPv4-mapped address is
-    /// rejected, because some verifiers take it for the IPv4 address.
-    pub fn parse(text: &str) -> Option<Self> {
-        let (address, length) = match text.split_once('/') {
-            Some((address, length)) => (address, Some(length.parse::<u32>().ok()?)),
-            None => (text, None),
-        };
-        let first: IpAddr = address.parse().ok()?;
-        let network = Self {
-            first,
-            prefix_length: length.unwrap_or(bits(first)),
-        };
-        let is_exact = Self::containing(first).any(|other| other == network);
-        (is_exact && first == first.to_canonical()).then_some(network)
-    }
-
-    /// Returns each network that contains `address`, the smallest first.
-    pub fn containing(address: IpAddr) -> impl Iterator<Item = Self> {
-        (0..=bits(address)).map(move |host_bits| {
-            let first = match address {
-                IpAddr::V4(address) => {
-                    let mask = u32::MAX.checked_shl(host_bits).unwrap_or(0);
-                    IpAddr::V4(Ipv4Addr::from_bits(address.to_bits() & mask))
-                }
-                IpAddr::V6(address) => {
-                    let mask = u128::MAX.checked_shl(host_bits).unwrap_or(0);
-                    IpAddr::V6(Ipv6Addr::from_bits(address.to_bits() & mask))
-                }
-            };
-            Self {
-                first,
-                prefix_length: bits(address) - host_bits,
-            }
-        })
-    }
-
-    /// Returns whether it has only one address.
-    pub fn is_address(self) -> bool {
-        self.prefix_length == bits(self.first)
-    }
-
-    /// Returns its first address and its mask, as a name constraint encodes them.
-    pub(crate) fn address_and_mask(self) -> (Vec<u8>, Vec<u8>) {
-        let address = match self.first {
-            IpAddr::V4(address) => address.octets().to_vec(),
-            IpAddr::V6(address) => address.octets().to_vec(),
-        };
-        let mask = !u128::MAX.checked_shr(self.prefix_length).unwrap_or(0);
-        let mask = mask.to_be_bytes().into_iter().take(address.len()).collect();
-        (address, mask)
-    }
-}
-
-impl fmt::Display for Network {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.is_address() {
-            true => write!(out, "{}", self.first),
-            false => write!(out, "{}/{}", self.first, self.prefix_length),
-        }
-    }
-}
 
 /// Returns the type of the identifier with this value.
 pub fn identifier_type(value: &str) -> &'static str {
@@ -102,13 +31,6 @@ pub fn is_host_name(name: &str) -> bool {
         && !name.bytes().any(|byte| byte.is_ascii_uppercase())
         && !top.bytes().all(|byte| byte.is_ascii_digit())
         && encoded.all(|label| check_punycode(label).is_some())
-}
-
-fn bits(address: IpAddr) -> u32 {
-    match address {
-        IpAddr::V4(_) => Ipv4Addr::BITS,
-        IpAddr::V6(_) => Ipv6Addr::BITS,
-    }
 }
 
 /// Decodes a label (RFC 3492 §6.2). Returns `None` unless it adds at least one character to its ASCII
@@ -167,26 +89,7 @@ fn adapted_bias(damped_delta: u32, length: u32) -> u32 {
 
 #[cfg(test)]
 mod tests {
-    use super::{Network, is_host_name};
-
-    #[test]
-    fn a_network_has_one_form() {
-        for (text, expected) in [
-            ("10.0.0.1", Some("10.0.0.1")),
-            ("10.0.0.1/32", Some("10.0.0.1")),
-            ("10.0.0.128/25", Some("10.0.0.128/25")),
-            ("0.0.0.0/0", Some("0.0.0.0/0")),
-            ("FD00:0::/8", Some("fd00::/8")),
-            ("10.0.0.1/24", None),
-            ("10.0.0.0/33", None),
-            ("010.0.0.1", None),
-            ("::ffff:10.0.0.1", None),
-            ("fe80::1%eth0", None),
-        ] {
-            let parsed = Network::parse(text).map(|network| network.to_string());
-            assert_eq!(parsed.as_deref(), expected, "{text}");
-        }
-    }
+    use super::is_host_name;
 
     #[test]
     fn host_names_are_not_addresses_and_are_properly_encoded() {

@@ -2,8 +2,9 @@
 
 use strongroom_aws::acm_pca::RevocationReason;
 use strongroom_aws::json::Json;
+use strongroom_base::network::Network;
 
-use super::identifier::{Network, is_host_name};
+use super::identifier::is_host_name;
 use super::jwk::Jwk;
 use super::jws::{Jws, Signer};
 use super::problem::{Problem, ProblemType};

@@ -2,6 +2,7 @@
 //! which is the same as satisfying their intersection.
 
 use std::net::Ipv4Addr;
+use strongroom_base::network::Network;
 
 use der::asn1::{AnyRef, ObjectIdentifier};
 use der::oid::AssociatedOid;
@@ -13,7 +14,6 @@ use x509_cert::ext::pkix::{NameConstraints, SubjectAltName};
 use x509_cert::name::Name;
 
 use super::Link;
-use crate::acme::Network;
 use crate::{names, summary};
 
 /// The maximum product of a certificate's names and the subtrees above it. Go's verifier has the

@@ -5,6 +5,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use strongroom_base::memory;
 use strongroom_base::{Clock, Instant};
 
 const TTL: Duration = Duration::from_secs(5 * 60);
@@ -77,7 +78,7 @@ impl<T: Clone> KeyCache<T> {
         let mut entries = self.entries();
         entries.in_order.push_back((now, key.clone()));
         entries.by_key.insert(key, (now, value));
-        if entries.in_order.len() > CAPACITY {
+        if entries.in_order.len() > memory::scale(CAPACITY) {
             entries.evict_oldest();
         }
     }

@@ -6,7 +6,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use strongroom_aws::s3::admission::Admitted;
 use strongroom_aws::s3::{Code, Error};
-use strongroom_aws::uri::encode;
+use strongroom_base::percent::encode;
 
 use super::elements::boolean;
 use crate::gateway::Gateway;

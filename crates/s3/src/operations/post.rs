@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use http::{StatusCode, Uri};
 use strongroom_aws::s3::{Code, Error, Form};
-use strongroom_aws::uri::encode;
+use strongroom_base::percent::encode;
 
 use super::write::Prepared;
 use crate::body::{BodyStream, Content, Declared, FormData, Incoming, LENGTH_MAX, Sender};

@@ -30,6 +30,7 @@ use std::sync::{Arc, OnceLock};
 use http::Uri;
 use quick_cache::sync::Cache;
 use strongroom_aws::s3::admission::{Bucket, StoreFault, Versioning};
+use strongroom_base::memory;
 use strongroom_base::{Clock, Env, UnixMillis};
 use strongroom_client::{Credentials, Endpoint, Trusted};
 use tokio::task::JoinSet;
@@ -104,9 +105,9 @@ impl Remote {
         Ok(Self(Arc::new(Inner {
             client: Arc::new(client),
             clock: Arc::clone(&env.clock),
-            lengths: Cache::new(LENGTHS_MAX),
-            uploads: Cache::new(UPLOADS_MAX),
-            buckets: Cache::new(BUCKETS_MAX),
+            lengths: Cache::new(memory::scale(LENGTHS_MAX)),
+            uploads: Cache::new(memory::scale(UPLOADS_MAX)),
+            buckets: Cache::new(memory::scale(BUCKETS_MAX)),
             locks: Locks::default(),
             path_locks: PathLocks::default(),
             emptied: EmptiedDirectories::default(),

@@ -177,7 +177,7 @@ async fn keys_are_never_treated_as_paths() {
     ];
     let encode = |name: &str| {
         let mut encoded = String::new();
-        strongroom_aws::uri::encode(name.as_bytes(), &mut encoded);
+        strongroom_base::percent::encode(name.as_bytes(), &mut encoded);
         format!("/orders/{}", encoded.replace("%2F", "/"))
     };
     for name in names {

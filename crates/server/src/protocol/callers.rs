@@ -102,12 +102,12 @@ impl<'r> Sent<'r> {
                     Unverified::Failed(failure) => Unanswered::Failed(failure),
                 },
             )?;
-        // An operation that needs only permissions of KMS serves the same sessions as KMS.
-        let needs_only_kms = |op: &Op| matches!(op.actions, [action] if action.starts_with("kms:"));
+        // The key inventory shows only what these sessions can read through KMS.
+        let is_inventory = |op: &Op| op.name == "SearchKeys";
         let is_served = |caller: &Caller| {
             self.service.serves_user_sessions
                 || !caller.is_user_session()
-                || self.op.is_some_and(needs_only_kms)
+                || self.op.is_some_and(is_inventory)
         };
         let caller = verified.filter(is_served);
         let caller = caller.ok_or_else(unknown)?;

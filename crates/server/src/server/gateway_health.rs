@@ -14,7 +14,7 @@ use crate::server::notices::LoadedFiles;
 
 /// How often a separate gateway connects to the server.
 pub const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
-const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(5);
+pub(super) const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A separate gateway sends this with each heartbeat while its files need an operator.
 impl Message for LoadedFiles {

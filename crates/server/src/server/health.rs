@@ -63,6 +63,7 @@ impl Server {
         );
         findings.extend(self.gateway_health.store_findings());
         findings.extend(self.file_findings());
+        findings.extend(self.kmip_gateways.findings(self.env.clock.now()));
         findings.extend(self.retention_health());
         findings.extend(self.backup_health());
         findings.extend(self.journal_health());

@@ -17,6 +17,7 @@ use strongroom_core::kms::Kms;
 use strongroom_core::request::lock_and_reauthorize;
 use strongroom_core::storage::records::{Sample, Stored};
 use strongroom_core::storage::repository::{Changes, Series};
+use strongroom_core::storage_priority::Overdraft;
 use strongroom_core::threads::aside::aside;
 use strongroom_core::threads::locks::LockClass;
 use strongroom_core::threads::sharded::locked;
@@ -104,7 +105,10 @@ impl Operation for PutMetricData {
             count_new(&registrations),
         )?;
         let samples = batch.samples.values().flat_map(BTreeMap::values);
-        spend(kms, account, samples.map(stored_bytes).sum())?;
+        let bytes = samples.map(stored_bytes).sum();
+        kms.records
+            .charge_bytes(account, bytes, Overdraft::Refused)?;
+        spend(kms, account, bytes)?;
         register(kms, account, registrations).await?;
         series::store_directly(kms, &kms.measurements, batch.samples).await?;
         Ok(NoOutput)

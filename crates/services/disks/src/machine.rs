@@ -4,6 +4,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use strongroom_aws::error::KmsException;
+use strongroom_base::network::Network;
 use strongroom_core::access::resolve::{self, Reference};
 use strongroom_core::failure::{Cause, Failure, refuse, refuse_with};
 use strongroom_core::kms::Kms;
@@ -11,7 +12,6 @@ use strongroom_core::storage::key::{Key, USABLE};
 use strongroom_core::storage::records::{KeySpec, KeyUsage};
 use strongroom_core::storage::repository::AliasName;
 use strongroom_hsm_api::command as hsm;
-use strongroom_pki::acme::Network;
 
 use crate::jwk::Point;
 use crate::route::Route;
@@ -51,7 +51,7 @@ impl Machine {
     pub(crate) fn require_network(&self, address: IpAddr) -> Result<(), Failure> {
         let networks = self.tag(NETWORKS_TAG).unwrap_or_default();
         let mut networks = networks.split(' ').filter_map(Network::parse);
-        if networks.any(|allowed| Network::containing(address).any(|other| other == allowed)) {
+        if networks.any(|allowed| allowed.contains(address)) {
             return Ok(());
         }
         let message = format!("{address} is in no network of the tag {NETWORKS_TAG}.");

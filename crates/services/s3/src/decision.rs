@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use strongroom_aws::s3::Source as CopySource;
 use strongroom_aws::s3::admission::Details;
-use strongroom_aws::uri::encode;
+use strongroom_base::percent::encode;
 use strongroom_core::access::authorize::{Denied, Requester, Thing, Verdict, denied_in_bucket};
 use strongroom_core::failure::Failure;
 use strongroom_core::identity::policies_of;

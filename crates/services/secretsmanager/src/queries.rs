@@ -69,7 +69,7 @@ impl SecretQueries for Repository {
                 .record,
         );
         if current == Some(id) && value.ciphertext.len() <= CACHED_VALUE_BYTES_MAX {
-            secret.current.get_or_init(|| Arc::clone(&value));
+            self.cache_current_value(secret, &value);
         }
         Ok(value)
     }

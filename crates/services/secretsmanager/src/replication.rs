@@ -19,6 +19,7 @@ use strongroom_core::storage::records::secrets::{
 use strongroom_core::storage::records::{Record, Stored};
 use strongroom_core::storage::repository::{Changes, Repository};
 use strongroom_core::storage::secrets::{CURRENT, PENDING, PREVIOUS, Secret, SecretName};
+use strongroom_core::storage_priority::Overdraft;
 
 use super::change::RECORD_BYTES_MAX;
 use super::draft::Draft;
@@ -276,6 +277,8 @@ pub(super) async fn synchronize(kms: &Kms, name: &SecretName) -> Result<(), Fail
         let changes = kms
             .records
             .change_secret(changes, Some(&primary), Some(&record))?;
+        kms.records
+            .charge(name.account, &changes, Overdraft::Allowed)?;
         // The change of the primary may have ended access.
         match kms.records.commit(changes.using_reserve()).await {
             // An access date was stored meanwhile.

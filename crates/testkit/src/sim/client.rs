@@ -6,6 +6,7 @@ use bytes::Bytes;
 use http::{HeaderMap, HeaderValue, Method, Uri};
 use serde_json::{Value, json};
 use strongroom_aws::sigv4;
+use strongroom_aws::xml::uri_encode;
 use strongroom_crypto::digest::sha256;
 use strongroom_server::protocol::{Channel, Peer, Reply, Request};
 
@@ -69,21 +70,9 @@ pub(super) fn request(call: &Call, seconds: i64) -> Request {
 fn form_body(action: &str, form: &[(&str, String)]) -> String {
     let mut body = format!("Action={action}&Version={IAM_VERSION}");
     for (name, value) in form {
-        body.push_str(&format!("&{name}={}", encoded(value)));
+        body.push_str(&format!("&{name}={}", uri_encode(value)));
     }
     body
-}
-
-fn encoded(value: &str) -> String {
-    let bytes = value.bytes();
-    bytes
-        .map(|byte| match byte {
-            b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'-' | b'_' | b'.' | b'~' => {
-                char::from(byte).to_string()
-            }
-            other => format!("%{other:02X}"),
-        })
-        .collect()
 }
 
 /// What the reply to `call` says.

@@ -6,12 +6,12 @@ use std::io::Write;
 use std::net::IpAddr;
 
 use serde_json::{Value, json};
-use strongroom_aws::{acm, uri};
+use strongroom_aws::acm;
 use strongroom_client::Service;
 
 use super::{call, open, text};
 use crate::Failed;
-use crate::customer::{Api, Asked, Customer};
+use crate::customer::{Api, Customer, IAM};
 use crate::input::{self, identifier};
 use crate::output::{self, Standard};
 
@@ -21,11 +21,6 @@ pub(super) const CERTIFICATE_MANAGER: Service = Service {
     signing_name: "acm",
     target_prefix: Some(acm::TARGET_PREFIX),
 };
-const IAM: Service = Service {
-    signing_name: "iam",
-    target_prefix: None,
-};
-const IAM_VERSION: &str = "2010-05-08";
 
 #[derive(clap::Args)]
 #[command(group(clap::ArgGroup::new("names").required(true).multiple(true)))]
@@ -189,8 +184,7 @@ fn create_role(
     let revoking = json!({ "Effect": "Allow", "Action": "acm:RevokeCertificate", "Resource": "*" });
     let permissions = policy(&[issuing, revoking]);
     customer.switch_to(IAM)?;
-    call_iam(
-        customer,
+    customer.call_iam(
         "CreateRole",
         &[("RoleName", &name), ("AssumeRolePolicyDocument", &trust)],
     )?;
@@ -200,25 +194,12 @@ fn create_role(
         ("PolicyName", "names"),
         ("PolicyDocument", &permissions),
     ];
-    call_iam(customer, "PutRolePolicy", &parameters)?;
+    customer.call_iam("PutRolePolicy", &parameters)?;
     Ok(arn)
 }
 
 fn policy(statements: &[Value]) -> String {
     json!({ "Version": "2012-10-17", "Statement": statements }).to_string()
-}
-
-fn call_iam(
-    customer: &mut Customer,
-    action: &str,
-    parameters: &[(&str, &str)],
-) -> Result<(), Failed> {
-    let mut form = format!("Action={action}&Version={IAM_VERSION}");
-    for (name, value) in parameters {
-        form.push_str(&format!("&{name}="));
-        uri::encode(value.as_bytes(), &mut form);
-    }
-    customer.call_with_form(&Asked::of(action), &form)
 }
 
 fn range((address, length): (IpAddr, u8)) -> String {

@@ -5,6 +5,7 @@ use std::fmt::Write;
 use jiff::Timestamp;
 use serde_json::{Map, Value, json};
 use strongroom_base::UnixMillis;
+use strongroom_base::csv;
 use strongroom_server::operators::usage_report::{CallRow, Class, KeyRow, Report, Scope};
 
 use super::prices::{Prices, number};
@@ -246,15 +247,7 @@ fn plain(value: &Value) -> String {
 }
 
 fn line(values: impl Iterator<Item = Value>) -> String {
-    let quoted = values.map(|value| quoted(&plain(&value)));
-    format!("{}\r\n", quoted.collect::<Vec<_>>().join(","))
-}
-
-fn quoted(text: &str) -> String {
-    if !text.contains(['"', ',', '\r', '\n']) {
-        return text.to_owned();
-    }
-    format!("\"{}\"", text.replace('"', "\"\""))
+    csv::row(values.map(|value| plain(&value)))
 }
 
 /// Writes the columns that have a value in some row, with the attributes that all rows share beside

@@ -7,6 +7,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use quick_cache::sync::Cache;
 use rusqlite::{Connection, OptionalExtension, params};
 use strongroom_aws::s3::admission::{Bucket, Versioning};
+use strongroom_base::memory;
 
 use crate::store::{Binding, StoreError};
 
@@ -33,7 +34,7 @@ impl Buckets {
     pub(super) fn new() -> Self {
         Self {
             closed: Mutex::default(),
-            verified: Cache::new(VERIFIED_MAX),
+            verified: Cache::new(memory::scale(VERIFIED_MAX)),
         }
     }
 

@@ -14,6 +14,7 @@ use rustix::fs::{FlockOperation, flock};
 use rustix::io::Errno;
 use strongroom_base::Instant;
 use strongroom_base::env::{Clock, SystemClock};
+use strongroom_base::memory;
 
 use super::OpenError;
 use super::files::{create_directory, run_after};
@@ -31,7 +32,7 @@ const LOCK_RETRY_INTERVAL: Duration = Duration::from_millis(20);
 /// Maximum number of idle read connections.
 const IDLE_READERS_MAX: usize = 16;
 const CACHED_STATEMENTS_MAX: usize = 64;
-const CACHE_KIBIBYTES: i64 = 4 * 1024;
+const CACHE_KIBIBYTES: usize = 4 * 1024;
 
 /// `objects.current` is 1 for the row that a request without a version ID returns. A delete marker
 /// has no content and is never current. `objects.here` holds the stored bytes of objects whose
@@ -182,7 +183,11 @@ fn connect(path: &Path, access: OpenFlags) -> Result<Connection, Error> {
     for (name, value) in [("synchronous", "FULL"), ("temp_store", "MEMORY")] {
         connection.pragma_update(None, name, value)?;
     }
-    connection.pragma_update(None, "cache_size", -CACHE_KIBIBYTES)?;
+    connection.pragma_update(
+        None,
+        "cache_size",
+        -memory::scale(CACHE_KIBIBYTES).cast_signed(),
+    )?;
     connection.set_prepared_statement_cache_capacity(CACHED_STATEMENTS_MAX);
     // Without this, SQLite prepares statements again whenever their bound values change, which
     // costs a fifth of the CPU time of reading a small object.

@@ -5,7 +5,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use http::HeaderMap;
 use strongroom_aws::s3::{Code, Error, latin1};
-use strongroom_aws::uri::encode;
+use strongroom_base::percent::encode;
 
 use super::response::parse;
 use crate::headers::insert_header;

@@ -17,6 +17,7 @@ use strongroom_aws::sigv4::{self, S3};
 use strongroom_base::Clock;
 use strongroom_client::{Credentials, Endpoint, Flow, Flowing, Unreachable};
 use strongroom_crypto::legacy_digest::Md5;
+use strongroom_workers::pool::ConnectionPool;
 use tokio::time::timeout;
 
 use super::body::{ChannelBody, RequestBody, empty_body, full_body, pump};
@@ -24,7 +25,6 @@ use super::errors::{failed, from_response};
 use super::response::parse;
 use super::target::Target;
 use crate::headers::insert_header;
-use crate::pool::ConnectionPool;
 use crate::store::{SealedStream, StoreError};
 
 /// Timeout for the response headers of a request that transfers no content.

@@ -1,6 +1,6 @@
 //! Addresses a bucket or object in a remote store.
 
-use strongroom_aws::uri::encode;
+use strongroom_base::percent::encode;
 
 /// The bucket, key and query parameters of a request to a remote store.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -14,7 +14,6 @@ const NAME_CLAIMS: [&str; 4] = [
     "preferred_username",
     "sub",
 ];
-const SESSION_NAME_LENGTH_MAX: usize = 64;
 const GROUPS_SHOWN_MAX: usize = 20;
 
 /// The payload of a token. Reading it does not verify the signature.
@@ -53,17 +52,7 @@ impl Claims {
     }
 
     pub(super) fn session_name(&self) -> String {
-        let name: String = self
-            .person()
-            .chars()
-            .map(|character| match character {
-                '_' | '+' | '=' | ',' | '.' | '@' => character,
-                _ if character.is_ascii_alphanumeric() => character,
-                _ => '-',
-            })
-            .take(SESSION_NAME_LENGTH_MAX)
-            .collect();
-        format!("{name:-<2}")
+        strongroom_audit::cloudtrail::session_name(self.person())
     }
 
     /// Explains why the groups in `claim` match no role.

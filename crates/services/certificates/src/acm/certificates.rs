@@ -8,6 +8,7 @@ pub(super) mod filter;
 pub(super) mod import;
 mod issuing;
 pub(super) mod listing;
+pub mod names;
 mod private_key;
 pub mod records;
 mod reimport;

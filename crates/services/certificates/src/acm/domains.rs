@@ -15,6 +15,7 @@ use strongroom_aws::acm::{
 use strongroom_aws::error::{CertificateException, Refusal};
 use strongroom_aws::shape::NoOutput;
 use strongroom_base::id::uuid_of_hash;
+use strongroom_base::network::Network;
 use strongroom_core::access::authorize::{Authorized, Keys, Operation, Target};
 use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::kms::Kms;
@@ -22,7 +23,7 @@ use strongroom_core::storage::repository::Changes;
 use strongroom_core::storage::scan;
 use strongroom_crypto::digest::sha256;
 use strongroom_pki::Issuer;
-use strongroom_pki::acme::{Network, is_host_name};
+use strongroom_pki::acme::is_host_name;
 use strongroom_store::Cursor;
 
 use super::records::{DomainRecord, ScopeRecord};

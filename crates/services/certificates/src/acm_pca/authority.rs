@@ -224,7 +224,7 @@ impl AuthorityRecord {
             .is_some_and(|end| kms.is_window_over(end))
     }
 
-    pub(super) fn configuration(&self) -> Result<CertificateAuthorityConfiguration, Failure> {
+    pub(crate) fn configuration(&self) -> Result<CertificateAuthorityConfiguration, Failure> {
         shape::decode(&self.configuration).map_err(|_| Unreadable.into())
     }
 

@@ -159,7 +159,7 @@ pub(crate) async fn issue(
     };
     call.note_key(&key);
     note_certificate(call, record, serial);
-    note_holder(call, &certificate)?;
+    note_holder(call, &certificate.der)?;
     // Otherwise GetKeyLastUsage would report the key as unused.
     let used = Use {
         operation: "Sign",
@@ -241,8 +241,8 @@ fn note_certificate(call: &Call<'_>, authority: &AuthorityRecord, serial: Serial
 }
 
 /// Notes whose the certificate is. The audit log keeps that after its record is deleted.
-fn note_holder(call: &Call<'_>, certificate: &CertificateRecord) -> Result<(), Failure> {
-    let summary = Summary::of_certificate(&certificate.der)?;
+pub(crate) fn note_holder(call: &Call<'_>, der: &[u8]) -> Result<(), Failure> {
+    let summary = Summary::of_certificate(der)?;
     let shortened = |text: &String| text.chars().take(AUDITED_CHARS_MAX).collect::<String>();
     let mut bytes = 0;
     let names = summary.names.iter().take(AUDITED_NAMES_MAX).map(shortened);
@@ -251,7 +251,7 @@ fn note_holder(call: &Call<'_>, certificate: &CertificateRecord) -> Result<(), F
         bytes <= AUDITED_NAME_BYTES_MAX
     });
     let count = i64::try_from(summary.names.len()).unwrap_or(i64::MAX);
-    let end = rfc3339(UnixMillis::from(certificate.expires).seconds());
+    let end = rfc3339(summary.validity.not_after);
     for (name, value) in [
         ("subject", Value::Text(shortened(&summary.subject))),
         (

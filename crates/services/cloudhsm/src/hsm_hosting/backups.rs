@@ -12,6 +12,7 @@ use strongroom_core::failure::{Cause, Failure, skip_damage};
 use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::Stored;
 use strongroom_core::storage::repository::Changes;
+use strongroom_core::storage_priority::Overdraft;
 use strongroom_crypto::digest::sha256;
 use strongroom_store::Expect;
 
@@ -114,7 +115,7 @@ pub(super) async fn create(kms: &Kms, name: &ResourceName) -> Result<Option<Stri
         Some(content) => content,
         None => BackupContentRecord {
             id,
-            parts: copy_records(kms, &found.record.storage_id, &id).await?,
+            parts: copy_records(kms, &found.record, &id).await?,
             head: HsmHeadRecord {
                 journal: None,
                 ..head.record
@@ -185,7 +186,7 @@ fn next_content_id(cluster: &HsmClusterRecord) -> [u8; 16] {
 /// Copies a cluster's records into the parts of a backup, and returns the number of parts.
 async fn copy_records(
     kms: &Kms,
-    storage_id: &[u8; 16],
+    cluster: &HsmClusterRecord,
     content: &[u8; 16],
 ) -> Result<u32, Failure> {
     let (mut parts, mut after) = (0, None);
@@ -193,8 +194,10 @@ async fn copy_records(
     loop {
         let page = kms
             .records
-            .list_hsm_records(storage_id, after.as_ref(), PAGE_SIZE)?;
+            .list_hsm_records(&cluster.storage_id, after.as_ref(), PAGE_SIZE)?;
         for Stored { record, .. } in page.records {
+            kms.records
+                .charge_bytes(cluster.account, record.value.len(), Overdraft::Allowed)?;
             bytes += record.value.len();
             records.push(record);
             if bytes >= PART_BYTES_MIN {
@@ -238,6 +241,8 @@ pub(super) async fn restore(kms: &Kms, record: &HsmClusterRecord) -> Result<(), 
             let changes = batch.iter().fold(Changes::default(), |changes, entry| {
                 changes.put_hsm_record(&record.storage_id, Expect::Absent, entry)
             });
+            kms.records
+                .charge(record.account, &changes, Overdraft::Allowed)?;
             kms.records.commit(changes).await?;
         }
     }

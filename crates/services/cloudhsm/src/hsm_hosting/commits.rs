@@ -7,6 +7,7 @@ use strongroom_core::failure::{Cause, Failure};
 use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::Stored;
 use strongroom_core::storage::repository::Changes;
+use strongroom_core::storage_priority::Overdraft;
 use strongroom_hsm_api::control::{Changes as HsmChanges, creates_object};
 use strongroom_store::{Expect, StoreError};
 
@@ -78,13 +79,22 @@ impl RecordVersions {
             let version = self.records.get(number).copied().unwrap_or_default();
             commit = commit.delete_hsm_record(id, *number, version);
         }
+        // Other changes may end access, as a new password does, but can also enlarge a record.
+        let mut overdraft = match (changes.is_zeroized, changes.deleted.0.is_empty()) {
+            (false, true) => Overdraft::Policy,
+            _ => Overdraft::Allowed,
+        };
         for event in &changes.events.0 {
             if creates_object(&event.operation, event.object) {
                 commit = commit.with_key_material();
+                if !changes.is_zeroized {
+                    overdraft = Overdraft::Refused;
+                }
             }
             let record = events::of_hsm(&kms.env, (cluster, hsm), event)?;
             commit = commit.put_outbox(&record.event_id, &encoded(&record)?);
         }
+        kms.records.charge(cluster.account, &commit, overdraft)?;
         Ok(commit)
     }
 
@@ -115,6 +125,7 @@ pub(super) fn is_known_uncommitted(failure: &Failure) -> bool {
             cause,
             Cause::Journal
                 | Cause::Superseded
+                | Cause::SpaceShare
                 | Cause::Store(
                     StoreError::Full
                         | StoreError::SharedFull

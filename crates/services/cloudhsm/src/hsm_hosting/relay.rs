@@ -7,15 +7,15 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::io::{self, ErrorKind};
 use std::net::{IpAddr, TcpListener as StdTcpListener};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Weak};
+use std::sync::Weak;
 use std::time::Duration;
 
 use rustix::net::sockopt::{set_socket_keepalive, set_tcp_keepidle};
 use strongroom_core::kms::Kms;
+use strongroom_workers::connections::{Connections, Established, Slot};
 use tokio::io::{AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::tcp::OwnedReadHalf;
 use tokio::net::{TcpListener, TcpStream, UnixDatagram};
-use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
@@ -29,6 +29,8 @@ use crate::registry::{HsmRegistry, RunState};
 const CONNECTIONS_MAX: usize = 1024;
 /// How long a client may take to send its preamble.
 const PREAMBLE_TIMEOUT: Duration = Duration::from_secs(10);
+/// The relay cannot see a login, but by this age an HSM has closed surplus idle strangers.
+const ESTABLISHED_AGE: Duration = Duration::from_secs(12);
 /// How long a client may leave a reply unread.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(60);
 /// The idle time before TCP sends keepalive probes.
@@ -51,7 +53,7 @@ pub(super) async fn run(
     listener.set_nonblocking(true)?;
     let listener = TcpListener::from_std(listener)?;
     record_outcome(&kms_handle, None);
-    let permits = Arc::new(Semaphore::new(CONNECTIONS_MAX));
+    let slots = Connections::new(CONNECTIONS_MAX);
     let mut connections = JoinSet::new();
     loop {
         let accepted = tokio::select! {
@@ -63,15 +65,20 @@ pub(super) async fn run(
             tokio::time::sleep(ACCEPT_RETRY_DELAY).await;
             continue;
         };
-        // Connections above the limit are closed at once.
-        let Ok(permit) = Arc::clone(&permits).try_acquire_owned() else {
+        let slot = slots.admit(peer.ip()).await;
+        if slot.as_ref().is_none_or(Slot::has_evicted)
+            && let Some(kms) = kms_handle.upgrade()
+        {
+            kms.metrics.note_refused_connection();
+        }
+        let Some(slot) = slot else {
             continue;
         };
         let (kms_handle, folder) = (kms_handle.clone(), folder.clone());
         connections.spawn(async move {
             // Closing the connection is the only way to report an error outside of TLS.
-            let _ = serve(&kms_handle, &folder, stream, peer.ip()).await;
-            drop(permit);
+            let serving = serve(&kms_handle, &folder, stream, peer.ip(), slot.established());
+            let _ = slot.hold(serving).await;
         });
     }
 }
@@ -89,6 +96,7 @@ async fn serve(
     folder: &Path,
     stream: TcpStream,
     peer: IpAddr,
+    established: Established,
 ) -> io::Result<()> {
     stream.set_nodelay(true)?;
     set_socket_keepalive(&stream, true)?;
@@ -97,9 +105,15 @@ async fn serve(
     let preamble = timeout(PREAMBLE_TIMEOUT, read_preamble(&mut incoming)).await??;
     let hsm = connect_to_hsm(kms_handle, folder, preamble.cluster.as_deref(), peer)?;
     hsm.send(&preamble.data).await?;
+    let establish = async {
+        tokio::time::sleep(ESTABLISHED_AGE).await;
+        established.set();
+        std::future::pending().await
+    };
     tokio::select! {
         result = forward_to_hsm(incoming, &hsm) => result,
         result = forward_to_client(&hsm, outgoing) => result,
+        result = establish => result,
     }
 }
 

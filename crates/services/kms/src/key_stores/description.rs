@@ -73,7 +73,7 @@ impl Operation for DescribeCustomKeyStores {
 }
 
 /// Returns the metadata of any key, including the members that depend on its store.
-pub(crate) fn key_metadata(kms: &Kms, key: &Key) -> Result<KeyMetadata, Failure> {
+pub fn key_metadata(kms: &Kms, key: &Key) -> Result<KeyMetadata, Failure> {
     let mut metadata = key.metadata();
     let Some(link) = &key.record.key_store else {
         return Ok(metadata);

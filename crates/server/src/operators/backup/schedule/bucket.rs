@@ -8,7 +8,7 @@ use std::fmt;
 use std::io::{self, ErrorKind, Read};
 
 use http::Method;
-use strongroom_aws::uri::encode;
+use strongroom_base::percent::encode;
 use strongroom_client::S3Client;
 
 use super::name::{Name, Series};

@@ -17,9 +17,9 @@ use strongroom_pki::{Details, import_bundle};
 use super::records::{ContentRecord, ManagedRecord};
 use super::{private_key, reimport, sealing, store, tagging};
 use crate::acm::{invalid, tags};
-use crate::acm_pca::authority;
 use crate::acm_pca::queries::CertificateWrites;
 use crate::acm_pca::storage_quota::Charge;
+use crate::acm_pca::{authority, issuance};
 
 /// AWS Certificate Manager API, ImportCertificate.
 pub(crate) struct ImportCertificate;
@@ -133,6 +133,7 @@ async fn content(
     if let Some(replaced) = replaced {
         reimport::check(replaced, &details)?;
     }
+    issuance::note_holder(call, own)?;
     call.note_additional("serialNumber", details.serial.into());
     let key = sealing::seal(call, arn, &pair.private).await?;
     Ok(ContentRecord {
