@@ -1,5 +1,10 @@
 //! Finds the commit that `strongroom --version` names.
 
+#![allow(
+    clippy::disallowed_methods,
+    reason = "Cargo passes its settings to a build script in the environment"
+)]
+
 use std::env;
 use std::path::Path;
 use std::process::Command;
