@@ -1,5 +1,6 @@
 //! CreateCertificateAuthority.
 
+use std::pin::pin;
 use std::time::Duration;
 
 use strongroom_aws::acm_pca::{
@@ -23,6 +24,8 @@ use strongroom_core::storage::records::KeySpec;
 use strongroom_core::storage::repository::Changes;
 use strongroom_core::storage::scan;
 use strongroom_core::threads::locks::LockClass;
+use strongroom_core::threads::queue::Party;
+use strongroom_core::threads::scope;
 use strongroom_crypto::digest::sha256;
 use strongroom_pki::Csr;
 use strongroom_store::{Cursor, Expect};
@@ -186,7 +189,8 @@ async fn with_generated_key(
     // Data key pairs share the turn, and must not wait for the journal.
     drop(turn);
     let changes = creation(&key, None);
-    commit(request, record, &Key::new(key, 1), changes).await
+    // The signature must not wait behind imports, which hold a turn while they wait for `making_token`.
+    commit(request, record, &Key::new(key, 1), changes, Party::Server).await
 }
 
 async fn with_adopted_key(
@@ -204,15 +208,16 @@ async fn with_adopted_key(
     let mut reserved = key.record.clone();
     reserved.certificate_authority = Some(record.name.id.clone());
     let changes = Changes::default().put_key(Expect::At(key.version), &reserved);
-    commit(request, record, key, changes).await
+    commit(request, record, key, changes, scope::party()).await
 }
 
-/// Signs the CA's CSR, and commits the CA with the `changes` of its key.
+/// Signs the CA's CSR in a turn of `party`, and commits the CA with the `changes` of its key.
 async fn commit(
     request: &Request<'_>,
     mut record: AuthorityRecord,
     key: &Key,
     changes: Changes,
+    party: Party,
 ) -> Result<CreateCertificateAuthorityResponse, Failure> {
     let (kms, configuration) = (
         request.kms(),
@@ -220,7 +225,7 @@ async fn commit(
     );
     let public_key = keys::public_key(kms, key).await?;
     let csr = Csr::draft(configuration, &public_key, record.default_algorithm()?)?;
-    record.csr = keys::sign(kms, key, &csr).await?;
+    record.csr = scope::run(party, pin!(keys::sign(kms, key, &csr))).await?;
     // An imported RSA key may have an exponent that no CSR is accepted with.
     Csr::from_der(&record.csr).map_err(|error| invalid_args(error.to_string()))?;
     let response = respond(request, &record);

@@ -1,11 +1,15 @@
-//! Private CA while domain time and the system clock disagree.
+//! Private CA while domain time and the system clock disagree, or a queue is full.
+
+use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
+use strongroom_core::threads::queue::Party;
 use strongroom_pki::Serial;
 use strongroom_pki::validity::BACKDATING_SECONDS;
 use strongroom_workbench::DAY;
+use tokio::time::timeout;
 
 use super::{SERVICE, crls, timers};
 use crate::workbench::Bench;
@@ -127,4 +131,27 @@ async fn an_unrecorded_revocation_outlasts_the_certificate_of_its_authority() {
     timers::tick(&bench.kms).await.unwrap();
     let der = crl(&bench, &root).await.der;
     assert!(der.windows(16).any(|bytes| bytes == serial.0));
+}
+
+/// It would deadlock with imports and a rotation of the domain key.
+#[tokio::test]
+async fn a_ca_with_a_new_key_does_not_wait_for_the_turns_of_accounts() {
+    let bench = Bench::new().await;
+    let queue = &bench.kms.queues.private_keys;
+    let busy = Party::Account("999999999999".parse().unwrap());
+    let mut turns = Vec::new();
+    while let Ok(turn) = timeout(Duration::ZERO, queue.turn_of(busy, None)).await {
+        turns.push(turn.unwrap());
+    }
+    let input = json!({
+        "CertificateAuthorityType": "ROOT",
+        "CertificateAuthorityConfiguration": {
+            "KeyAlgorithm": "RSA_2048",
+            "SigningAlgorithm": "SHA256WITHRSA",
+            "Subject": {"CommonName": "root"},
+        },
+    });
+    let creating = call(&bench, "CreateCertificateAuthority", input);
+    timeout(Duration::from_secs(100), creating).await.unwrap();
+    drop(turns);
 }
