@@ -27,6 +27,8 @@ use strongroom_hsm_api::command::{GenerateWrappingKey, ImportKey, NewKey};
 use strongroom_hsm_api::key::{Attributes, MaterialId, Origin, Spec, State, Usage, Wrapping};
 use strongroom_hsm_api::scheme::WrappingScheme;
 
+use crate::turns;
+
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// KMS API, GetParametersForImport: how long material is taken under a wrapping key.
@@ -52,17 +54,21 @@ impl Operation for GetParametersForImport {
         keys.one("kms:wrappingkeyspec", input.wrapping_key_spec.as_str());
     }
 
-    async fn run(request: Authorized<'_, Self>) -> Result<GetParametersForImportResponse, Failure> {
-        let (kms, key) = (request.kms(), request.key()?);
+    async fn run(
+        mut request: Authorized<'_, Self>,
+    ) -> Result<GetParametersForImportResponse, Failure> {
+        let key = request.key()?;
         key.require_state(CHANGEABLE)?;
         require_imported(key)?;
         let (spec, scheme) = wrapping(key, request.input())?;
         let _turn = match spec {
-            Spec::Rsa2048 => material::turn(kms, KeySpec::Rsa2048).await?,
-            Spec::Rsa3072 => material::turn(kms, KeySpec::Rsa3072).await?,
-            Spec::Rsa4096 => material::turn(kms, KeySpec::Rsa4096).await?,
+            Spec::Rsa2048 => turns::to_generate(&mut request, KeySpec::Rsa2048).await?,
+            Spec::Rsa3072 => turns::to_generate(&mut request, KeySpec::Rsa3072).await?,
+            Spec::Rsa4096 => turns::to_generate(&mut request, KeySpec::Rsa4096).await?,
             _ => None,
         };
+        let (kms, key) = (request.kms(), request.key()?);
+        key.require_state(CHANGEABLE)?;
         let valid_to = request.env().clock.now().plus(PARAMETERS_VALID);
         let identity = key.name.identity();
         let command = GenerateWrappingKey {

@@ -14,7 +14,7 @@ use strongroom_base::id::KeyId;
 use strongroom_core::access::authorize::{Authorized, Keys, Operation, Target};
 use strongroom_core::audit::recorded;
 use strongroom_core::call::Call;
-use strongroom_core::failure::{Failure, refuse};
+use strongroom_core::failure::{Cause, Failure, refuse};
 use strongroom_core::keys::chosen::{self, Chosen};
 use strongroom_core::keys::life_cycle::creation;
 use strongroom_core::keys::material;
@@ -160,6 +160,7 @@ impl Operation for CreateKey {
 /// Returns whether a failed commit is known to have had no effect.
 fn is_certain(failure: &Failure) -> bool {
     matches!(failure, Failure::Conflict | Failure::Refused(_))
+        || matches!(failure, Failure::Internal(Cause::SpaceShare))
         || failure.is_not_leader()
         || failure.is_journal_refusal()
 }

@@ -46,3 +46,19 @@ async fn a_revocation_passes_full_queues_and_stops_a_waiting_signature() {
     drop(turns);
     assert_eq!(signing.await, Err("DisabledException"));
 }
+
+#[tokio::test]
+async fn import_parameters_are_refused_if_deletion_was_scheduled_during_the_wait() {
+    let bench = Bench::new().await;
+    let input = json!({"Origin": "EXTERNAL"});
+    let made = bench.call("CreateKey", &input).await.unwrap();
+    let key = &made["KeyMetadata"]["KeyId"];
+    let turns = occupy(&bench.kms.queues.rsa_generation).await;
+    let input = json!({"KeyId": key, "WrappingAlgorithm": "RSAES_OAEP_SHA_256", "WrappingKeySpec": "RSA_2048"});
+    let mut asking = pin!(bench.call("GetParametersForImport", &input));
+    assert!(poll_once(asking.as_mut()).await.is_none());
+    let deletion = json!({"KeyId": key});
+    bench.call("ScheduleKeyDeletion", &deletion).await.unwrap();
+    drop(turns);
+    assert_eq!(asking.await, Err("KMSInvalidStateException"));
+}
