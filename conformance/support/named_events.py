@@ -3,6 +3,7 @@
 import collections
 import contextlib
 import json
+import uuid
 from collections.abc import Iterator
 from typing import Any
 
@@ -69,6 +70,8 @@ class NamedEvents:
             kms.create_alias(AliasName="alias/disks/db-1", TargetKeyId=key)
             kms.disable_key(KeyId=key)
             names.append(f"key/{key}")
+        with self.named("Resource", tenant := str(uuid.uuid4())):
+            kms.create_alias(AliasName=f"alias/{tenant}", TargetKeyId=kms.create_key()["KeyMetadata"]["KeyId"])
 
     def sign_in(self) -> None:
         provider = {"Federated": f"arn:aws:iam::{self.account.id}:oidc-provider/{identity_provider.HOST}"}

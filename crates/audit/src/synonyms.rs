@@ -7,16 +7,21 @@ use crate::name::{Name, after_slash};
 use crate::record::{Outcome, Record, Value};
 
 /// The operations whose links the index of the log lists.
-pub(crate) const LINKING_OPERATIONS: [&str; 13] = [
+pub(crate) const LINKING_OPERATIONS: [&str; 18] = [
+    "AddAttribute",
     "AssumeRoleWithWebIdentity",
+    "Create",
     "CreateAlias",
     "CreateCertificateAuthority",
     "CreateCustomKeyStore",
     "DeleteAlias",
     "ImportCertificate",
     "IssueCertificate",
+    "ModifyAttribute",
+    "Register",
     "RenewCertificate",
     "RequestCertificate",
+    "RestoreObject",
     "UpdateAlias",
     "UpdateCustomKeyStore",
     "UpdateGroup",
@@ -108,6 +113,10 @@ impl Link {
                 parameters(&["customKeyStoreId"]),
             ),
             ("kms", _) => (vec![alias_arn(record)?], resources(record, "key")),
+            ("kmip", _) => (
+                texts(record.additional.as_ref(), &["objectNames"]),
+                resources(record, "object"),
+            ),
             ("iam", "UpdateUser") => renaming(record, "user", &["userName", "newUserName"]),
             ("iam", "UpdateGroup") => renaming(record, "group", &["groupName", "newGroupName"]),
             ("sts", "AssumeRoleWithWebIdentity") => (

@@ -3,7 +3,6 @@
 use std::fmt;
 
 use minicbor::{Decode, Encode};
-use strongroom_base::id::uuid_bytes;
 
 use super::{ACCESS_DENIED, EVENTS_OF_S3, Event};
 use crate::log::Summary;
@@ -217,12 +216,10 @@ impl Filter {
     }
 }
 
-/// Returns whether the events of the resource with this name may identify it otherwise.
+/// Returns whether the events of the resource with this name may identify it otherwise. Even a
+/// UUID can be an alias.
 pub fn is_label(name: &str) -> bool {
-    match Name::of(name).kind {
-        "" => uuid_bytes(name).is_err(),
-        kind => matches!(kind, "alias" | "group" | "user"),
-    }
+    matches!(Name::of(name).kind, "" | "alias" | "group" | "user")
 }
 
 /// Returns whether a search for `wanted` means `name`.

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use strongroom_audit::Record;
 use strongroom_audit::cloudtrail::{self, Event, Filter, is_label};
 use strongroom_base::UnixMillis;
+use strongroom_base::id::uuid_bytes;
 use strongroom_service_cloudtrail::copies::registry::EXPIRED;
 use strongroom_service_cloudtrail::search::Gap;
 
@@ -88,10 +89,9 @@ pub(super) fn search(
             .insert(Gap::TooManySynonyms.message().to_owned());
     }
     if coverage.start.is_some()
-        && filter
-            .resource
-            .as_deref()
-            .is_some_and(|name| is_label(name) && !name.contains(":iam:"))
+        && filter.resource.as_deref().is_some_and(|name| {
+            is_label(name) && uuid_bytes(name).is_err() && !name.contains(":iam:")
+        })
         && filter.synonyms.resources.is_empty()
     {
         let text = "The log was pruned, and may no longer say which resource has this name. Search for its ARN, or pass --endpoint-url.";
