@@ -52,6 +52,13 @@ def test_an_auditor_reads_exports_and_prints_the_report(console: Console, accoun
     expect(page.get_by_text("This report is incomplete")).to_be_in_viewport()
 
 
+def test_findings_of_keys_and_credentials_are_sorted_together(console: Console, account: Account) -> None:
+    account.key("orders")
+    account.iam.create_access_key()
+    console.sign_in(auditor(account), "report")
+    expect(console.rows("Findings")).to_contain_text(["Active root credential", "Rotation off"])
+
+
 @pytest.mark.long
 def test_a_failed_or_cancelled_export_saves_nothing(console: Console, account: Account, tmp_path: Path) -> None:
     account.key("orders")
@@ -81,3 +88,4 @@ def test_cells_that_the_console_writes_stay_text(console: Console) -> None:
     }"""
     row = console.page.evaluate(script, ["a=b", None, 7, "=1", " -1", "\t@A1", '+"a",b', "a\nb"])
     assert row == 'a=b,,7,\'=1,\' -1,"\'\t@A1","\'+""a"",b","a\nb"\r\n'
+    assert console.page.evaluate(script, ['a;=1\r\n@b;"+c']) == '"a;\'=1\r\n\'@b;\'""+c"\r\n'

@@ -40,8 +40,8 @@ def test_prowler_finds_the_planted_faults(tmp_path: Path) -> None:
     expected = {
         "iam_no_root_access_key": {"<root_account>"},
         "iam_avoid_root_usage": {"<root_account>"},
-        "iam_rotate_access_key_90_days": {"veteran", "leaver"},
-        "iam_user_accesskey_unused": {"leaver"},
+        "iam_rotate_access_key_90_days": {"veteran-access-key-1", "leaver-access-key-1"},
+        "iam_user_accesskey_unused": {"leaver/AccessKey1"},
         "iam_user_two_active_access_key": {"bob"},
         "iam_user_mfa_enabled_console_access": {"alice"},
         "kms_cmk_rotation_enabled": {"alias/unrotated"},

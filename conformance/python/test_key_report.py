@@ -3,12 +3,14 @@
 import contextlib
 import csv
 import datetime
+import http.server
 import io
 import json
 import os
 import pty
 import signal
 import subprocess
+import threading
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -100,12 +102,13 @@ def test_a_wildcard_is_public_only_if_no_condition_confines_it(aged: Account) ->
         assert list(findings(keys[str(number)])) == [*expected, "rotation-off"], condition
 
 
-def test_a_chain_of_roles_opens_a_key_to_another_account(aged: Account) -> None:
-    account, trusted = Account(aged.server), PARTNER
-    for name in ("entry", "inner"):
+@pytest.mark.parametrize("entry", ["arn:aws:iam::{}:role/entry", "arn:aws:sts::{}:assumed-role/entry/job"])
+def test_a_chain_of_roles_opens_a_key_to_another_account(aged: Account, entry: str) -> None:
+    account = Account(aged.server)
+    for name, trusted in {"entry": PARTNER, "inner": entry.format(account.id)}.items():
         trust = policy({"Effect": "Allow", "Principal": {"AWS": trusted}, "Action": "sts:AssumeRole"})
-        trusted = account.iam.create_role(RoleName=name, AssumeRolePolicyDocument=trust)["Role"]["Arn"]
-    account.kms.create_grant(KeyId=account.key("orders"), GranteePrincipal=trusted, Operations=["Decrypt"])
+        role = account.iam.create_role(RoleName=name, AssumeRolePolicyDocument=trust)["Role"]["Arn"]
+    account.kms.create_grant(KeyId=account.key("orders"), GranteePrincipal=role, Operations=["Decrypt"])
     [key] = report(account, account.root)["keys"]
     assert f"{PARTNER}:*, if it can assume role/inner" in findings(key)["open-to-other-accounts"]
 
@@ -185,23 +188,36 @@ def test_a_refused_or_failed_export_changes_no_file(aged: Account, tmp_path: Pat
     assert [(path.name, path.read_text()) for path in tmp_path.iterdir()] == [("keys.csv", "earlier")]
 
 
+class EndlessReport(http.server.BaseHTTPRequestHandler):
+    def do_POST(self) -> None:
+        self.rfile.read(int(self.headers["Content-Length"]))
+        page = json.dumps({"Content": "key\r\n", "KeysDone": 100, "KeysTotal": 400, "NextMarker": "more"}).encode()
+        self.send_response_only(200)
+        self.send_header("Content-Length", str(len(page)))
+        self.send_header("Connection", "close")
+        self.end_headers()
+        self.wfile.write(page)
+
+
 @pytest.mark.long
-@pytest.mark.parametrize("interruption", [signal.SIGINT, signal.SIGKILL])
-def test_a_long_export_shows_progress_and_can_be_interrupted(aged: Account, tmp_path: Path, interruption: int) -> None:
-    account = Account(aged.server)
-    for _ in range(400):
-        account.kms.create_key(Description="a" * 8192)
+@pytest.mark.parametrize("interruption", [signal.SIGINT, signal.SIGTERM, signal.SIGKILL])
+def test_a_long_export_shows_progress_and_can_be_interrupted(tmp_path: Path, interruption: int) -> None:
     screen, terminal = pty.openpty()
     with contextlib.ExitStack() as stack:
         stack.callback(os.close, screen)
-        stack.enter_context(aged.server.fault(operation="GetKeyReport", delay="2s"))
-        command, variables = [*COMMAND, "--output", "keys.csv"], environment(account, account.root)
+        server = stack.enter_context(http.server.HTTPServer(("127.0.0.1", 0), EndlessReport))
+        threading.Thread(target=server.serve_forever).start()
+        stack.callback(server.shutdown)
+        variables = {**os.environ, "AWS_ENDPOINT_URL": f"http://127.0.0.1:{server.server_port}"}
+        command = [*COMMAND, "--output", "keys.csv"]
         export = stack.enter_context(subprocess.Popen(command, env=variables, cwd=tmp_path, stderr=terminal))
+        stack.callback(export.kill)
         os.close(terminal)
         shown = b""
-        while b" of 400 keys" not in shown:
+        while b"100 of 400 keys" not in shown:
             shown += os.read(screen, 100)
         export.send_signal(interruption)
+        assert export.wait() != 0
     left = [path.name.split("-")[0] for path in tmp_path.iterdir()]
     assert left == ([".strongroom"] if interruption == signal.SIGKILL else [])
 

@@ -4,8 +4,10 @@
 const FORMULA_STARTS: [char; 4] = ['=', '+', '-', '@'];
 /// In some locales, a spreadsheet also splits cells at semicolons and tabs.
 const QUOTED: [char; 6] = ['"', ',', ';', '\t', '\r', '\n'];
+/// A spreadsheet that splits only at semicolons ignores our quotes, and begins a cell after these.
+const CELL_BREAKS: [char; 3] = [';', '\r', '\n'];
 
-/// Returns one line with its CRLF. A cell that looks like a formula gets a leading apostrophe.
+/// Returns one line with its CRLF. Text that looks like a formula gets a leading apostrophe.
 pub fn row(cells: impl IntoIterator<Item = impl AsRef<str>>) -> String {
     verbatim_row(cells.into_iter().map(|cell| as_text(cell.as_ref())))
 }
@@ -26,12 +28,16 @@ pub fn verbatim_row(cells: impl IntoIterator<Item = impl AsRef<str>>) -> String 
 }
 
 fn as_text(cell: &str) -> String {
-    let visible =
-        cell.trim_start_matches(|first: char| first.is_whitespace() || first.is_control());
-    match visible.starts_with(FORMULA_STARTS) {
-        true => format!("'{cell}"),
-        false => cell.to_owned(),
+    let is_skipped = |first: char| first.is_whitespace() || first.is_control() || first == '"';
+    let mut text = String::with_capacity(cell.len());
+    for part in cell.split_inclusive(CELL_BREAKS) {
+        let visible = part.trim_start_matches(is_skipped);
+        if visible.starts_with(FORMULA_STARTS) {
+            text.push('\'');
+        }
+        text.push_str(part);
     }
+    text
 }
 
 #[cfg(test)]
@@ -46,6 +52,7 @@ mod tests {
             ("\t@A1", "\"'\t@A1\""),
             ("+\"a\",b", "\"'+\"\"a\"\",b\""),
             ("a\nb", "\"a\nb\""),
+            ("a;=1\r\n@b;\"+c", "\"a;'=1\r\n'@b;'\"\"+c\""),
         ] {
             assert_eq!(super::row([cell, "z"]), format!("{expected},z\r\n"));
         }

@@ -9,15 +9,20 @@ import { number } from "./format.js";
 import { problem } from "./problem.js";
 
 /** A spreadsheet evaluates such a cell, even if it is quoted. */
-const FORMULA = /^[\s\p{Cc}]*[=+\-@]/u;
+const FORMULA = /^[\s\p{Cc}"]*[=+\-@]/u;
+/** A spreadsheet that splits only at semicolons ignores our quotes, and begins a cell here. */
+const CELL_BREAK = /(?<=[;\r\n])/;
 const NEEDS_QUOTES = /[",;\t\r\n]/;
 
 /**
- * Returns one line of a CSV file (RFC 4180). A cell that looks like a formula gets a leading apostrophe.
+ * Returns one line of a CSV file (RFC 4180). Text that looks like a formula gets a leading apostrophe.
  * @param {(string | number | boolean | null | undefined)[]} cells
  */
 export function csvRow(cells) {
-  const texts = cells.map((cell) => String(cell ?? "")).map((text) => (FORMULA.test(text) ? `'${text}` : text));
+  const texts = cells.map((cell) => {
+    const parts = String(cell ?? "").split(CELL_BREAK);
+    return parts.map((part) => (FORMULA.test(part) ? `'${part}` : part)).join("");
+  });
   return `${texts.map((text) => (NEEDS_QUOTES.test(text) ? `"${text.replaceAll('"', '""')}"` : text)).join(",")}\r\n`;
 }
 

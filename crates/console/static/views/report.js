@@ -7,6 +7,7 @@ import { resourceHref } from "../app/links.js";
 import { route } from "../app/router.js";
 import { link, menu, menuItem } from "../ui/buttons.js";
 import { emptyState, page, panel, status } from "../ui/content.js";
+import { fill, h } from "../ui/dom.js";
 import { exportFile } from "../ui/export.js";
 import { searchableTable, selectFilter } from "../ui/filters.js";
 import { humanize } from "../ui/format.js";
@@ -14,8 +15,12 @@ import { humanize } from "../ui/format.js";
 const FORMATS = { html: "Printable page (HTML)", csv: "CSV", json: "JSON" };
 const TONES = /** @type {const} */ ({ high: "danger", medium: "warning", low: "info", unknown: "neutral" });
 const SEVERITIES = Object.keys(TONES);
+/** The responses that are sorted together. Each covers up to 1,000 keys or users. */
+const BATCH_PAGES = 8;
+const PARTLY_SORTED = " This list is too long to sort as a whole. Choose a severity to see all of its findings.";
 
 export function reportPage() {
+  const order = h("strong");
   const refresh = () => findings.refresh();
   const severity = selectFilter(
     "Severity",
@@ -32,7 +37,10 @@ export function reportPage() {
     searchLabel: "Search findings",
     source: () =>
       mapPages(
-        pages("strongroom:GetKeyReport", thresholds(), (response) => response.Findings),
+        inBatches(
+          pages("strongroom:GetKeyReport", thresholds(), (response) => response.Findings),
+          () => fill(order, PARTLY_SORTED),
+        ),
         (rows) => rows.filter((row) => !severity.value || row.Severity === severity.value).sort(bySeverity),
       ),
     columns: [
@@ -53,10 +61,31 @@ export function reportPage() {
       actions: menu("Export", ...exports),
     },
     panel(
-      { title: "Findings", description: "An export has all findings, every key, and who can use and administer it." },
+      {
+        title: "Findings",
+        description: ["An export has all findings, every key, and who can use and administer it.", order],
+      },
       findings.element,
     ),
   );
+}
+
+/**
+ * @param {AsyncGenerator<ReportFinding[], ReportFinding[]>} source
+ * @param {() => void} onSplit Called if there is more than one batch.
+ * @returns {AsyncGenerator<ReportFinding[], ReportFinding[]>}
+ */
+async function* inBatches(source, onSplit) {
+  for (;;) {
+    const batch = [];
+    while (batch.length < BATCH_PAGES) {
+      const { done, value } = await source.next();
+      batch.push(value);
+      if (done) return batch.flat();
+    }
+    onSplit();
+    yield batch.flat();
+  }
 }
 
 /**

@@ -8,12 +8,12 @@ use std::collections::BTreeSet;
 use strongroom_base::id::AccountId;
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Cause, Failure};
-use strongroom_core::identity::{Bound, bound, iam_arn, principal_with_id, root_arn};
+use strongroom_core::identity::{iam_arn, root_arn};
 use strongroom_core::threads::aside::aside;
 use strongroom_policy::{IdentityKind, Principal};
 
 use super::actions::Actions;
-use super::directory::{Directory, Member};
+use super::directory::{Directory, Member, role_of_session};
 use super::evaluation::Evaluation;
 use super::key_policy::{KeyPolicy, literal_account};
 use super::model::Access;
@@ -129,9 +129,7 @@ fn named(
     };
     let mut subject = Subject::new(kind, name.to_owned(), account);
     if kind == Kind::Session
-        && let Bound::ById(_, id) = bound(call.kms, "AWS", name, partition)?
-        && let Some((role_id, _)) = id.split_once(':')
-        && let Some(role) = principal_with_id(&call.kms.records, role_id, partition)?
+        && let Some(role) = role_of_session(call, name)?
     {
         subject.policies = directory
             .members

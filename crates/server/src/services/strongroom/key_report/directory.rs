@@ -7,14 +7,16 @@ use strongroom_core::access::authorize::Thing;
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, Unreadable};
 use strongroom_core::identity::{
-    Caller, Identity, Role, federated_user_arn, iam_arn, policies_of, role_arn, show,
+    Bound, Caller, Identity, Role, bound, federated_user_arn, iam_arn, policies_of,
+    principal_with_id, role_arn, show,
 };
 use strongroom_core::storage::records::{RoleRecord, UserRecord};
 use strongroom_core::storage::repository::EntityRecord;
 use strongroom_core::storage::scan::{self, RECORDS_AT_ONCE};
 use strongroom_core::threads::aside::aside;
 use strongroom_policy::{
-    Case, Effect, Grammar, Listed, Policy, Principal, Resource, ResourcePolicy, is_possibly_allowed,
+    Case, Effect, Grammar, IdentityKind, Listed, Policy, Principal, Resource, ResourcePolicy,
+    is_possibly_allowed,
 };
 
 use super::actions::Actions;
@@ -124,7 +126,7 @@ impl Directory {
         arn: &str,
         role: &Role,
     ) -> Result<Trusted, Failure> {
-        let mut trusted = trusted_outside(call, role)?;
+        let mut trusted = trusted_by_name(call, role)?;
         let resource = Resource {
             arn: Some(arn),
             owner: call.caller.account,
@@ -224,8 +226,19 @@ impl Member {
     }
 }
 
-/// Returns the principals outside the account that the trust policy of `role` names in an Allow.
-fn trusted_outside(call: &Call<'_>, role: &Role) -> Result<Trusted, Failure> {
+/// Returns the ARN of the role of a session, if that role exists.
+pub(super) fn role_of_session(call: &Call<'_>, session: &str) -> Result<Option<String>, Failure> {
+    let partition = call.region.partition();
+    if let Bound::ById(_, id) = bound(call.kms, "AWS", session, partition)?
+        && let Some((role_id, _)) = id.split_once(':')
+    {
+        return principal_with_id(&call.kms.records, role_id, partition);
+    }
+    Ok(None)
+}
+
+/// Returns the outsiders, providers and sessions that the trust policy of `role` names in an Allow.
+fn trusted_by_name(call: &Call<'_>, role: &Role) -> Result<Trusted, Failure> {
     let (own, partition) = (&call.caller.account, call.region.partition());
     let stored = Policy::parse_kept(&role.record.trust, Grammar::Trust).map_err(|_| Unreadable)?;
     let policy = show(&call.kms.records, &stored, partition)?;
@@ -246,6 +259,15 @@ fn trusted_outside(call: &Call<'_>, role: &Role) -> Result<Trusted, Failure> {
             Principal::Identity { account, arn, .. } if account != own => {
                 trusted.outsiders.insert(arn.to_string())
             }
+            // Anyone who assumes a role chooses the name of the session.
+            Principal::Identity {
+                kind: IdentityKind::AssumedRoleSession,
+                arn,
+                ..
+            } => match role_of_session(call, &arn.to_string())? {
+                Some(role) => trusted.members.insert(role),
+                None => continue,
+            },
             Principal::Service(name) | Principal::Federated(name) => {
                 trusted.providers.insert(name.clone())
             }

@@ -14,14 +14,17 @@ use super::findings::{Finding, UNDETERMINED, counted};
 
 pub(super) const UNKNOWN: &str = "unknown";
 /// The limits of the report, which every copy states.
-pub(super) const NOTES: [&str; 6] = [
+pub(super) const NOTES: [&str; 7] = [
     "This report is evidence for an audit. It does not establish compliance with any standard.",
     "It covers one account and one Region, and only what its author may read. Keys are read one \
      after another, so changes during the export can be missing.",
+    "It lists KMS keys, but not KMIP objects or the keys of HSM users. It does not show who can issue \
+     certificates, unlock disks, or use a replica in another Region.",
     "Access means permission, whatever the state of the key. Conditional access depends on the \
      request, or on policies that the report cannot read.",
     "A user or role includes its sessions and federated users, whose session policies can allow \
-     less. The identity provider knows which people can assume a role through single sign-on.",
+     less. The identity provider knows which people can assume a role through single sign-on, so \
+     check there whether one person has the roles of both duties.",
     "A principal that can change policies, grants, tags or credentials can give itself more \
      access. The root user and the operators of the server are not checked for separation of duties.",
     "A key without recent use can still be needed: backups and holders of a public key make no calls.",
