@@ -26,7 +26,7 @@ LATENCY_RATIO_MAX = 1.5
 GROWTH_MAX = 1.3
 PAGES = [
     ("alias", ["manager=CUSTOMER"]),
-    ("alias", ["description=tenant 1"]),
+    ("alias", ["description=tenant-1"]),
     ("last-used", ["tag=environment=production", "state=Enabled", "rotation=off"]),
 ]
 
@@ -79,6 +79,7 @@ class Benchmark:
                         process.wait()
             seconds = time.perf_counter() - start
             if not stop.is_set():
+                assert process.returncode == 0, command
                 with file.open() as lines:
                     assert sum(1 for _ in lines) > keys
         return seconds, peak

@@ -71,6 +71,9 @@ def test_an_auditor_counts_sorts_filters_and_exports(
     assert (found[keys[3]]["Description"], found[keys[3]]["Tags"]) == (f"'{FORMULA}", "'@team=+1")
     assert (found[closed]["Description"], found[closed]["LastUsedDate"]) == ("(denied)", "(denied)")
 
+    console.field("Order").select_option("tag")
+    console.field("Tag key to sort by").fill("@team")
+    expect(rows.first).to_contain_text("app-03")
     console.field("Order").select_option(label="Most recently used first")
     expect(rows.first).to_contain_text("app-30")
     console.field("Rotation").select_option("on")
@@ -143,8 +146,9 @@ def test_deletion_warns_of_disks_and_adopting_authorities(console: Console, acco
 
 @pytest.mark.long
 def test_deletion_warns_of_kmip_objects(browser: Browser, tmp_path: pathlib.Path) -> None:
+    socket = f"--service={DEVELOPMENT_ACCOUNT}.kmip.amazonaws.com={kmip_service.SOCKET}"
     with (
-        console_server.running(tmp_path, "--kmip", "127.0.0.1:0") as server,
+        console_server.running(tmp_path, socket) as server,
         opened(browser, server.console) as console,
     ):
         account = Account(server, DEVELOPMENT_ACCOUNT)

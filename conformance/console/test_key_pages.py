@@ -318,8 +318,10 @@ def test_deletion_checks_further_secrets_on_request(console: Console, account: A
     secrets.update_secret(SecretId="last", KmsKeyId="")
     console.sign_in(account.root, f"keys/{old}/delete")
     expect(console.value("Secrets")).to_contain_text("The versions of 1 secret were not checked", timeout=60_000)
+    expect(console.main).to_contain_text("Some resources could not be checked")
     console.button("Check more").click()
     expect(console.value("Secrets")).to_have_text("last")
+    expect(console.main).not_to_contain_text("Some resources could not be checked")
 
 
 def test_deletion_finds_older_secret_versions_and_callers_that_fail(console: Console, account: Account) -> None:

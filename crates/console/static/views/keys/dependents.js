@@ -5,7 +5,7 @@ import { collect, mapPages, onePage, pages, splitPages } from "../../api/pages.j
 import { resourceHref } from "../../app/links.js";
 import { href, route } from "../../app/router.js";
 import { button, link } from "../../ui/buttons.js";
-import { chips, muted, notice, panel, properties, status } from "../../ui/content.js";
+import { chips, muted, notice, panel, properties } from "../../ui/content.js";
 import { fill, h } from "../../ui/dom.js";
 import { count } from "../../ui/format.js";
 import { lazy } from "../../ui/loading.js";
@@ -35,7 +35,7 @@ export function dependents(key, aliases) {
     );
   const replicas =
     key.MultiRegionConfiguration?.MultiRegionKeyType === "PRIMARY" && key.MultiRegionConfiguration.ReplicaKeys;
-  const { element: warning, warn, check } = findings();
+  const { element: warning, warn, check, setUnchecked } = findings();
   const element = panel(
     {
       title: "What depends on this key",
@@ -45,7 +45,7 @@ export function dependents(key, aliases) {
     properties(
       ["Aliases", check(aliases().then((list) => some(list.map((alias) => shortAlias(alias.AliasName)))))],
       ["Grants", check(grants(key, warn))],
-      isSymmetric(key) && ["Secrets", check(references().then((names) => secrets(names, warn)))],
+      isSymmetric(key) && ["Secrets", check(references().then((names) => secrets(names, warn, setUnchecked)))],
       isSymmetric(key) && ["Buckets (default encryption)", check(references().then((names) => buckets(names, warn)))],
       isSymmetric(key) && ["Trails", check(trails(key, warn))],
       isSymmetric(key) && ["KMIP objects", check(kmipObjects(key, warn))],
@@ -63,9 +63,11 @@ function findings() {
   const element = h("div", { class: "stack", role: "status", hidden: true });
   /** @type {Set<string>} */
   const consequences = new Set();
-  let isIncomplete = false;
+  let hasFailed = false;
+  let uncheckedSecrets = 0;
   function draw() {
-    element.hidden = false;
+    const isIncomplete = hasFailed || uncheckedSecrets > 0;
+    element.hidden = consequences.size === 0 && !isIncomplete;
     fill(element, [
       consequences.size > 0 &&
         notice(
@@ -88,10 +90,15 @@ function findings() {
       consequences.add(consequence);
       draw();
     },
+    /** @param {number} number The secrets whose versions were not checked. */
+    setUnchecked(number) {
+      uncheckedSecrets = number;
+      draw();
+    },
     /** @param {Promise<Child>} result */
     check(result) {
       result.catch(() => {
-        isIncomplete = true;
+        hasFailed = true;
         draw();
       });
       return lazy(result);
@@ -128,8 +135,9 @@ async function trails({ Arn }, warn) {
  */
 async function kmipObjects({ Arn }, warn) {
   const found = await collect(pages("kmip:ListObjects", { KeyArn: Arn }, (page) => page.Objects));
-  if (found.length > 0)
+  if (found.length > 0) {
     warn(`Clients can no longer get or use ${count(found.length, "KMIP object")}, so their data stays locked.`);
+  }
   return some(found.map((object) => `${object.Space}/${object.Names[0] ?? object.UniqueIdentifier}`));
 }
 
@@ -179,8 +187,9 @@ async function authority({ KeyId }, warn) {
  * secrets of their own Region.
  * @param {Set<string>} references
  * @param {Warn} warn
+ * @param {(number: number) => void} setUnchecked
  */
-async function secrets(references, warn) {
+async function secrets(references, warn, setUnchecked) {
   const waiting = await collect(secretPages());
   const dependent = new Set(waiting.filter((secret) => references.has(secret.KmsKeyId ?? "")));
   /** The secrets with a version that no other key decrypts. @type {Set<Secret>} */
@@ -230,9 +239,10 @@ async function secrets(references, warn) {
     }
     if (dependent.size > 0) warn("Secrets that are encrypted only under this key can no longer be read.");
     const unchecked = failures + waiting.length;
+    setUnchecked(unchecked);
     fill(element, [
       dependent.size > 0 ? chips([...new Set([...endangered, ...dependent])].map(chip)) : !unchecked && "None found",
-      unchecked > 0 && status("warning", `The versions of ${count(unchecked, "secret")} were not checked.`),
+      unchecked > 0 && h("strong", {}, `The versions of ${count(unchecked, "secret")} were not checked.`),
       failures > 0 && muted(" The check needs secretsmanager:ListSecretVersionIds."),
       waiting.length > 0 && [" ", button("Check more", checkMore)],
     ]);

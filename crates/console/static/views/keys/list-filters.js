@@ -1,9 +1,9 @@
 // The filters and the order of the key list. Their values are kept in the address.
 
-import { parameter } from "../../app/router.js";
+import { parameter, setParameters } from "../../app/router.js";
 import { h } from "../../ui/dom.js";
 import { plainOptions } from "../../ui/fields.js";
-import { searchFilter, selectFilter } from "../../ui/filters.js";
+import { searchBox, searchFilter, selectFilter } from "../../ui/filters.js";
 import { ORIGIN_LABELS } from "./key.js";
 
 /** @typedef {[value: string, label: string][]} Options */
@@ -54,6 +54,7 @@ const ORDERS = [
   ["alias", "Sort by alias"],
   ["-alias", "Sort by alias, descending"],
   ["description", "Sort by description"],
+  ["tag", "Sort by a tag's value"],
   ["state", "Sort by status"],
   ["spec", "Sort by key spec"],
   ["origin", "Sort by origin"],
@@ -68,19 +69,30 @@ const ORDERS = [
 /** @param {() => void} onChange */
 export function keyFilters(onChange) {
   const by = selectFilter("Search by", "by", SEARCHES, onChange);
-  const order = selectFilter("Order", "sort", withValueOfAddress("sort", "Sort by", ORDERS), onChange);
+  const order = selectFilter("Order", "sort", withValueOfAddress("sort", "Sort by", ORDERS), () => {
+    sortTag.hidden = order.value !== "tag";
+    onChange();
+  });
+  const sortTag = searchBox("Tag key to sort by", parameter("sort-tag"), (key) => {
+    setParameters({ "sort-tag": key });
+    onChange();
+  });
+  sortTag.hidden = order.value !== "tag";
   const selectors = FILTERS.map(([name, label, options]) => {
     const all = withValueOfAddress(name, label, [["", `Any ${label.toLowerCase()}`], ...options]);
     return { name, control: selectFilter(label, name, all, onChange) };
   });
   return {
-    search: [searchFilter("Search keys", onChange), by, order],
+    search: [searchFilter("Search keys", onChange), by, order, sortTag],
     selectors: h(
       "div",
       { class: "filter-row" },
       selectors.map(({ control }) => control),
     ),
-    sort: () => order.value,
+    sort() {
+      if (order.value !== "tag") return order.value;
+      return parameter("sort-tag") ? `tag:${parameter("sort-tag")}` : "alias";
+    },
     /** @returns {Record<string, string>} */
     values: () => ({
       [by.value]: parameter("search"),

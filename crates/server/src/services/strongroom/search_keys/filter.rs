@@ -23,7 +23,8 @@ pub(super) enum Filter {
     Name(String),
     Alias(String),
     Description(String),
-    Tag(String, Option<String>),
+    /// `KEY` or `KEY=VALUE`. It is not split, because a key can contain `=`.
+    Tag(String),
     OneOf(Attribute, Vec<&'static str>),
     Manager(Vec<&'static str>),
     Rotation(Vec<&'static str>),
@@ -54,11 +55,7 @@ impl Filter {
             "name" => Self::Name(without_arn()),
             "alias" => Self::Alias(without_arn()),
             "description" => Self::Description(value.to_lowercase()),
-            "tag" => match value.split_once('=') {
-                Some(("", _)) => return Err(invalid(name, value, "KEY or KEY=VALUE")),
-                Some((key, value)) => Self::Tag(key.to_owned(), Some(value.to_owned())),
-                None => Self::Tag(value.to_owned(), None),
-            },
+            "tag" => Self::Tag(value.to_owned()),
             "state" => Self::OneOf(
                 Attribute::State,
                 choices(name, value, KeyState::ALL, KeyState::as_str)?,
@@ -96,7 +93,7 @@ impl Filter {
         match self {
             Self::Name(_) | Self::Alias(_) | Self::Manager(_) => Detail::Aliases,
             Self::Description(_)
-            | Self::Tag(..)
+            | Self::Tag(_)
             | Self::OneOf(..)
             | Self::Rotation(_)
             | Self::MaterialBefore(_) => Detail::Summary,
@@ -116,8 +113,10 @@ impl Filter {
                 key.aliases?.iter().any(|alias| alias_matches(alias, text))
             }
             Self::Description(text) => key.description()?.contains(text),
-            Self::Tag(name, value) => key.tags()?.iter().any(|tag| {
-                tag.key == *name && value.as_ref().is_none_or(|value| tag.value == *value)
+            Self::Tag(text) => key.tags()?.iter().any(|tag| {
+                text.strip_prefix(tag.key.as_str()).is_some_and(|rest| {
+                    rest.is_empty() || rest.strip_prefix('=') == Some(tag.value.as_str())
+                })
             }),
             Self::OneOf(attribute, values) => values.contains(&key.attribute(*attribute)?),
             Self::Manager(values) => values.contains(&key.manager().as_str()),

@@ -131,6 +131,19 @@ async fn unreadable_values_affect_neither_matches_nor_order() {
 }
 
 #[tokio::test]
+async fn a_tag_key_can_contain_an_equals_sign() {
+    let bench = Bench::new().await;
+    let input = json!({"Tags": [{"TagKey": "ou=sales", "TagValue": "a=b"}]});
+    let key = create(&bench, "a", input).await;
+    for filter in ["tag=ou=sales", "tag=ou=sales=a=b"] {
+        check(&bench, &bench.root(), filter, "id", &[&key]).await;
+    }
+    for filter in ["tag=ou", "tag=ou=sales=", "tag=ou=sales=a"] {
+        check(&bench, &bench.root(), filter, "id", &[]).await;
+    }
+}
+
+#[tokio::test]
 async fn keys_beyond_the_memory_budget_are_found_but_not_kept() {
     let bench = Bench::new().await;
     let key = create(&bench, "a", json!({"Description": "Orders"})).await;
