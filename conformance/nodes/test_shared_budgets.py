@@ -21,6 +21,7 @@ from pages import free_ports
 QUOTA_BYTES = 20_000_000
 API_CONNECTIONS = 40
 NEWCOMER = ("127.0.2.1", 0)
+REPLICA_REGIONS = ["us-east-2", "us-west-1", "us-west-2", "eu-west-1", "eu-west-2", "eu-west-3", "sa-east-1"]
 
 
 @pytest.fixture
@@ -100,11 +101,17 @@ def policy(principal: str, padding: int = 1) -> str:
 def test_one_account_cannot_fill_etcd(node: Node) -> None:
     kms, secrets = node.connect("kms"), node.connect("secretsmanager")
     key = kms.create_key()["KeyMetadata"]["KeyId"]
+    secrets.create_secret(Name="replicated", AddReplicaRegions=[{"Region": region} for region in REPLICA_REGIONS])
     fill_with_secrets(node)
     assert metric(node, "store_share_refusals_total") > 0
     assert re.search(f"share of etcd.*{ACCOUNT}", node.log())
     # Policies can end access, but are no way around the share.
-    assert repeat_until_refused(lambda: kms.put_key_policy(KeyId=key, Policy=policy(ACCOUNT, 20_000))) > 0
+    put_key_policy = partial(kms.put_key_policy, KeyId=key, Policy=policy(ACCOUNT, 20_000))
+    put_key_policy()
+    # With its replicas, one such policy takes the whole allowance of 200 kB.
+    large = policy(ACCOUNT, 15_000).replace("kms:", "secretsmanager:")
+    assert repeat_until_refused(partial(secrets.put_resource_policy, SecretId="replicated", ResourcePolicy=large)) <= 2
+    repeat_until_refused(put_key_policy)
     kms.disable_key(KeyId=key)
 
     root = credentials_in(node.command("account", "create", "--id", "444455556666"))
@@ -119,6 +126,7 @@ def test_one_account_cannot_fill_etcd(node: Node) -> None:
     until(node.is_leader, bool)
     assert repeat_until_refused(partial(create_secret, secrets)) <= 5
 
+    secrets.remove_regions_from_replication(SecretId="replicated", RemoveReplicaRegions=REPLICA_REGIONS)
     for secret in secrets.get_paginator("list_secrets").paginate().build_full_result()["SecretList"][:120]:
         secrets.delete_secret(SecretId=secret["ARN"], ForceDeleteWithoutRecovery=True)
     until(lambda: metric(node, "cluster_store_used_ratio"), lambda ratio: ratio < 0.7)

@@ -107,9 +107,9 @@ impl Slot {
     /// Runs `serving`, or drops it and returns `None` on eviction. Drop the slot afterwards.
     pub async fn hold<T>(&self, serving: impl Future<Output = T>) -> Option<T> {
         tokio::select! {
-                    biased;
-                    () = self.state.evicted.notified() => None,
-                    result = serving => Some(result),
+            biased;
+            () = self.state.evicted.notified() => None,
+            result = serving => Some(result),
         }
     }
 

@@ -62,6 +62,7 @@ pub(super) async fn save<O: Operation>(
     if draft.record.to_bytes().len() > RECORD_BYTES_MAX {
         return Err(limit_exceeded(text::METADATA_TOO_LARGE));
     }
+    replication::charge(request.call(), &draft.record)?;
     // A restored server updates replicas from this commit. Those updates also carry revocations, so
     // they do not wait for the journal themselves.
     if draft.new_version.is_some() || !draft.new_replicas.is_empty() {

@@ -264,6 +264,18 @@ pub(super) fn status_message(error: KeyError) -> Result<String, Failure> {
     }
 }
 
+/// Counts the metadata that [`synchronize`] will write towards the caller's share of etcd, while
+/// the change can still be refused.
+pub(super) fn charge(call: &Call<'_>, record: &SecretRecord) -> Result<(), Failure> {
+    if record.replicas.is_empty() {
+        return Ok(());
+    }
+    // The commit for each replica also writes the primary.
+    let bytes = 2 * record.replicas.len() * record.to_bytes().len();
+    let records = &call.kms.records;
+    records.charge_bytes(call.caller.account, bytes, Overdraft::of(call.op))
+}
+
 /// Updates every replica of the secret that is behind. The secret must be locked.
 pub(super) async fn synchronize(kms: &Kms, name: &SecretName) -> Result<(), Failure> {
     let mut conflicts = 0;
@@ -277,8 +289,6 @@ pub(super) async fn synchronize(kms: &Kms, name: &SecretName) -> Result<(), Fail
         let changes = kms
             .records
             .change_secret(changes, Some(&primary), Some(&record))?;
-        kms.records
-            .charge(name.account, &changes, Overdraft::Allowed)?;
         // The change of the primary may have ended access.
         match kms.records.commit(changes.using_reserve()).await {
             // An access date was stored meanwhile.
@@ -372,6 +382,9 @@ fn advance(kms: &Kms, primary: &Secret, replica: &mut ReplicaRecord) -> Result<C
             keys,
             ..Arc::unwrap_or_clone(value)
         };
+        let (account, bytes) = (primary.record.account, value.to_bytes().len());
+        kms.records
+            .charge_bytes(account, bytes, Overdraft::Allowed)?;
         changes = changes.put_secret_value(id, &value);
         copy.versions.retain(|known| known.id != version.id);
         copy.versions.push(VersionRecord {
