@@ -14,7 +14,8 @@ use crate::group::Group;
 use crate::network::Network;
 use crate::run::{cargo, root, run, target};
 
-const START_SECONDS_MAX: u64 = 60;
+/// Enough for a million keys after a crash.
+const START_SECONDS_MAX: u64 = 300;
 /// The package of the server.
 pub(crate) const SERVER: &str = "strongroom";
 /// The file name of the PKCS#11 library.
