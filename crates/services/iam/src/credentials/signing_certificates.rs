@@ -10,6 +10,7 @@ use strongroom_aws::iam::{
     SigningCertificate, UpdateSigningCertificateRequest, UploadSigningCertificateRequest,
     UploadSigningCertificateResponse,
 };
+use strongroom_aws::kmip::SPACE_TAG;
 use strongroom_aws::shape::NoOutput;
 use strongroom_aws::text::iam::credentials as text;
 use strongroom_base::{Env, UnixMillis};
@@ -20,11 +21,13 @@ use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::identity::accounts::new_unique_id;
 use strongroom_core::storage::records::Stored;
 use strongroom_core::storage::repository::Changes;
-use strongroom_store::Expect;
+use strongroom_crypto::digest::sha256;
+use strongroom_store::{Expect, StoreVersion};
 use x509_cert::Certificate;
 use x509_cert::der::Decode;
 
 use super::{check_status, status};
+use crate::certificate_index::CertificateIndex;
 use crate::inputs::{Lists, lists};
 use crate::owners::Owner;
 use crate::queries::{CredentialQueries, CredentialWrites};
@@ -137,6 +140,7 @@ impl Operation for UploadSigningCertificate {
         if known.len() >= CERTIFICATES_MAX {
             return Err(over_quota("SigningCertificatesPerUser", CERTIFICATES_MAX));
         }
+        require_unique_for_kmip(call, &owner, &der).await?;
         let record = SigningCertificateRecord {
             owner: owner.in_records(call).to_owned(),
             id: new_id(&call.kms.env),
@@ -153,6 +157,38 @@ impl Operation for UploadSigningCertificate {
             .await?;
         Ok(answer)
     }
+}
+
+/// The oldest upload identifies a KMIP client, so with another user's certificate it would store
+/// its keys in that user's space. Errors: DuplicateCertificate.
+async fn require_unique_for_kmip(
+    call: &Call<'_>,
+    owner: &Owner,
+    der: &[u8],
+) -> Result<(), Failure> {
+    let Owner::User(user) = owner else {
+        return Ok(());
+    };
+    let (records, tags) = (&call.kms.records, &user.record.tags);
+    let is_client = tags
+        .iter()
+        .any(|tag| tag.key.eq_ignore_ascii_case(SPACE_TAG));
+    if !is_client || records.version()? < StoreVersion::V2 {
+        return Ok(());
+    }
+    let fingerprint = sha256(&[der]);
+    let uploads = records
+        .view::<CertificateIndex>(&())
+        .await?
+        .uploads(&fingerprint);
+    for upload in uploads {
+        let other = records.user_with_id(&upload.owner)?;
+        if other.is_some_and(|other| other.record.entity.account == call.caller.account) {
+            let message = "Another user has this certificate. Give each KMIP client its own.";
+            return Err(refuse_with(QueryException::DuplicateCertificate, message));
+        }
+    }
+    Ok(())
 }
 
 fn is_certificate(body: &str, der: &CertificateDer<'_>) -> bool {
