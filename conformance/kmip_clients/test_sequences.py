@@ -77,6 +77,14 @@ def test_percona_mongodb(dev: Dev, identity: Identity) -> None:
         assert client.reason("get", unique_identifier="1") == enums.ResultReason.ITEM_NOT_FOUND.value
 
 
+def test_libkmip_sends_an_empty_name_for_an_unnamed_key(dev: Dev, identity: Identity) -> None:
+    with connect(dev.gateway, identity, 0) as client:
+        for value in os.urandom(32), os.urandom(32):
+            key = register_like_libkmip(client, value, {"Name": "", "Object Group": ""})
+            assert values(client, key, "Name") == {}
+            assert material(client.call("get", unique_identifier=key)) == value
+
+
 def test_percona_mysql(dev: Dev, identity: Identity) -> None:
     stored, loaded = {f"INNODBKey-{number}": os.urandom(32) for number in range(18)}, {}
     wanted = attributes({"Object Type": KEY, "Object Group": "mysql"})
@@ -87,7 +95,9 @@ def test_percona_mysql(dev: Dev, identity: Identity) -> None:
         pages = [old.call("locate", maximum_items=16, offset_items=offset, attribute=wanted) for offset in (0, 16)]
         assert [len(page["unique_identifier"]) for page in pages] == [16, 2]
         for key in pages[0]["unique_identifier"] + pages[1]["unique_identifier"]:
-            loaded[only(values(old, key, "Name"), "Name", "name_value")] = material(old.call("get", unique_identifier=key))
+            loaded[only(values(old, key, "Name"), "Name", "name_value")] = material(
+                old.call("get", unique_identifier=key)
+            )
         assert loaded == stored
         reason = {"revocation_reason_code": enums.RevocationReasonCode.UNSPECIFIED, "revocation_message": "dropped"}
         old.call("revoke", unique_identifier=key, revocation_reason=reason)
@@ -103,7 +113,9 @@ def test_synology(dev: Dev, identity: Identity) -> None:
     with connect(dev.gateway, identity, 2) as client:
         assert SECRET.value in client.call("query", query_function=enums.QueryFunction.QUERY_OBJECTS)["object_type"]
         assert client.call("locate", attribute=name) == {}
-        done = client.call("register", object_type=SECRET, template_attribute={"attribute": initial}, secret_data=secret)
+        done = client.call(
+            "register", object_type=SECRET, template_attribute={"attribute": initial}, secret_data=secret
+        )
         [key] = done["unique_identifier"]
         client.call("modify_attribute", unique_identifier=key, attribute=name)
         assert client.call("locate", attribute=name) == {"unique_identifier": [key]}
@@ -126,7 +138,10 @@ def test_a_batch_uses_the_located_object_and_returns_nothing_newer(dev: Dev, ide
     resource: dict[str, object] = {"x-ResourceID": f"array-{minor}"}
     with connect(dev.gateway, identity) as new, connect(dev.gateway, identity, minor) as client:
         [created] = new.batch(create(resource | {"Description": "since 1.4"}))
-        locate, get = step("locate", attribute=attributes(resource)), step("get", key_format_type=enums.KeyFormatType.OPAQUE)
+        locate, get = (
+            step("locate", attribute=attributes(resource)),
+            step("get", key_format_type=enums.KeyFormatType.OPAQUE),
+        )
         _, *found = client.batch(step("query"), locate, get, step("get_attributes"), step("get_attribute_list"))
         assert [one["unique_identifier"] for one in found] == [created["unique_identifier"]] * 4
         assert ("Description" in found[-1]["attribute_name"]) == (minor == 4)

@@ -15,7 +15,7 @@ use strongroom_core::storage::repository::Changes;
 use crate::attributes::{check_limits, enumeration, initialize};
 use crate::authorization::{note_names, space_target};
 use crate::index::SpaceIndex;
-use crate::records::{ObjectRecord, State};
+use crate::records::{ObjectRecord, State, name_value};
 use crate::standard::{
     ALGORITHM_AES, FORMAT_RAW, TYPE_SECRET_DATA, TYPE_SYMMETRIC_KEY, USAGE_DECRYPT, USAGE_ENCRYPT,
     name,
@@ -112,13 +112,11 @@ async fn draft(
     );
     object.set(name::INITIAL_DATE, Scalar::DateTime(now.seconds()));
     for attribute in &attributes.0 {
-        // MySQL sends this field of Locate as an attribute.
-        if attribute.name.as_str() != name::STORAGE_STATUS_MASK {
-            initialize(
-                &mut object,
-                attribute.name.as_str(),
-                attribute.value.clone(),
-            )?;
+        match (attribute.name.as_str(), name_value(&attribute.value)) {
+            // MySQL sends this field of Locate as an attribute, and Percona's libkmip always sends
+            // a Name, even for a key that has none.
+            (name::STORAGE_STATUS_MASK, _) | (name::NAME, Some("")) => {}
+            (name, _) => initialize(&mut object, name, attribute.value.clone())?,
         }
     }
     if object_type == TYPE_SYMMETRIC_KEY && object.number(name::USAGE_MASK).is_none() {
