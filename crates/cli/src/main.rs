@@ -366,6 +366,7 @@ impl Command {
                 | Self::Decrypt(_)
                 | Self::Ca(_)
                 | Self::Disk(_)
+                | Self::Kmip(_)
                 | Self::Report(_)
         )
     }
