@@ -56,7 +56,9 @@ def test_a_bad_request_gets_an_error_and_keeps_its_connection(dev: Dev, identity
     assert cause in dev.gateway.log.read_text()
 
 
-@pytest.mark.parametrize(("start", "cause"), [(bytes.fromhex("42007801 ffffffff"), "exceeds 131072"), (b"POST /kmip", "not a KMIP request")])
+@pytest.mark.parametrize(
+    ("start", "cause"), [(bytes.fromhex("42007801 ffffffff"), "exceeds 131072"), (b"POST /kmip", "not a KMIP request")]
+)
 def test_bad_framing_is_refused_after_the_header(dev: Dev, identity: Identity, start: bytes, cause: str) -> None:
     with connect(dev.gateway, identity, 0) as client:
         assert reasons(client.exchange(start)) == [4]

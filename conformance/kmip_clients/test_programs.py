@@ -16,7 +16,7 @@ from kmip_gateway import GUIDE, Dev, Identity, pykmip
 from mongodb import Database
 from pages import Shell, answering, block, blocks, free_ports
 from pymongo import MongoClient
-from pymongo.encryption import Algorithm, ClientEncryption
+from pymongo.encryption import ClientEncryption
 from pymongo.errors import EncryptionError
 
 AES = enums.CryptographicAlgorithm.AES
@@ -85,7 +85,7 @@ def test_pymongocrypt(dev: Dev, kms_key: str, master_key: dict[str, bool]) -> No
 
         with without_cache() as encryption:
             data_key = encryption.create_data_key("kmip", master_key=master_key)
-            field = encryption.encrypt("a number", Algorithm.AEAD_AES_256_CBC_HMAC_SHA_512_Random, key_id=data_key)
+            field = encryption.encrypt("a number", "AEAD_AES_256_CBC_HMAC_SHA_512-Random", key_id=data_key)
         kms.disable_key(KeyId=kms_key)
         with without_cache() as encryption, pytest.raises(EncryptionError, match="Permission Denied"):
             encryption.decrypt(field)

@@ -55,7 +55,9 @@ class Dev:
         return enroll(self.gateway, name, self.folder, self.env, *options)
 
     def gateway_pid(self) -> int:
-        return int(subprocess.check_output(["pgrep", "--parent", str(self.gateway.process.pid), "--full", "kmip --child"]))
+        return int(
+            subprocess.check_output(["pgrep", "--parent", str(self.gateway.process.pid), "--full", "kmip --child"])
+        )
 
     def client(self, service: str) -> dev_server.Client:
         return dev_server.client(self.endpoint, service, "test")

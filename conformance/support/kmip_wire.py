@@ -16,7 +16,13 @@ Fields = dict[str, list[Any]]
 
 STRUCTURE, INTEGER, ENUMERATION, BOOLEAN, TEXT, BYTES = 1, 2, 5, 6, 7, 8
 # The last tag of each minor version.
-LAST_TAGS = ["PASSWORD", "X_509_CERTIFICATE_SUBJECT", "ATTESTATION_CAPABLE_INDICATOR", "CAPABILITY_INFORMATION", "REPLACE_EXISTING"]
+LAST_TAGS = [
+    "PASSWORD",
+    "X_509_CERTIFICATE_SUBJECT",
+    "ATTESTATION_CAPABLE_INDICATOR",
+    "CAPABILITY_INFORMATION",
+    "REPLACE_EXISTING",
+]
 
 
 def item(tag: int, kind: int, value: bytes) -> bytes:
@@ -133,7 +139,9 @@ class Connection:
 
 
 @contextlib.contextmanager
-def connect(server: Gateway, identity: Identity | None, minor: int = 4, tls: ssl.TLSVersion = ssl.TLSVersion.TLSv1_3) -> Iterator[Connection]:
+def connect(
+    server: Gateway, identity: Identity | None, minor: int = 4, tls: ssl.TLSVersion = ssl.TLSVersion.TLSv1_3
+) -> Iterator[Connection]:
     context = ssl.create_default_context(cafile=server.ca)
     context.maximum_version = tls
     if identity:

@@ -16,10 +16,10 @@ CREATE = step("create", object_type=enums.ObjectType.SYMMETRIC_KEY, template_att
 
 def send(machine: Machine, folder: str, *steps: dict[str, object]) -> list[Fields]:
     # The invalid header after the request makes the gateway close the connection.
-    machine.path("/root/request").write_bytes(request(4, *steps) + bytes(8))
+    machine.path("request").write_bytes(request(4, *steps) + bytes(8))
     files = f"-cert {folder}/client.pem -key {folder}/client.key -CAfile {folder}/ca.pem"
     machine.run(f"{CONNECT} {files} -quiet -verify_return_error -verify_hostname kms.example.com < request > response")
-    response = decode(machine.path("/root/response").read_bytes(), 4)
+    response = decode(machine.path("response").read_bytes(), 4)
     return list(response["response_message"][0]["batch_item"]) if response else []
 
 
