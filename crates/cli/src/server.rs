@@ -353,6 +353,10 @@ pub(crate) fn attestation_roots(path: Option<&Path>) -> Result<Arc<TrustRoots>, 
 }
 
 pub(crate) async fn bind(address: SocketAddr) -> Result<TcpListener, Failed> {
-    let bound = TcpListener::bind(address).await;
+    let bound = TcpListener::bind(address).await.and_then(|listener| {
+        // The default backlog of 128 drops connections in a burst. Linux caps this at `somaxconn`.
+        rustix::net::listen(&listener, i32::MAX)?;
+        Ok(listener)
+    });
     Ok(bound.map_err(|error| ports::explain(address, &error))?)
 }
