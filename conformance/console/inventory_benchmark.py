@@ -84,6 +84,17 @@ class Benchmark:
                     assert sum(1 for _ in lines) > keys
         return seconds, peak
 
+    def report_growth(self, keys: int) -> float:
+        """Returns the time for a key in the whole report, as a multiple of that in its first tenth."""
+        # The first page also counts all keys, which would hide growth.
+        page = self.api.get_key_report(Format="csv", Limit=1)
+        start, averages = time.perf_counter(), []
+        while page["KeysDone"] < keys:
+            page = self.api.get_key_report(Format="csv", Marker=page["NextMarker"])
+            if page["KeysDone"] >= keys // 10:
+                averages.append((time.perf_counter() - start) / page["KeysDone"])
+        return float(averages[-1] / averages[0])
+
     def encrypt_p95(self) -> float:
         options = f"--endpoint {self.endpoint} --key alias/tenant-1 --rate 1000 --seconds {self.seconds}"
         return float(
@@ -125,6 +136,7 @@ def main(endpoint: str, service: int, keys: int, rounds: int, seconds: int) -> N
     )
     whole, whole_mib = bench.export("report --format csv", keys)
     report("report --format csv: seconds", whole, f"{whole_mib:.0f} MiB")
+    report("report: time for a key, of that in a tenth", bench.report_growth(keys), "GetKeyReport as CSV", GROWTH_MAX)
     report("peak MiB of the service after the exports", peak_mib(service))
 
     works: dict[str, Callable[[threading.Event], object]] = {
