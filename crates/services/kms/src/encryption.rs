@@ -18,6 +18,7 @@ use strongroom_core::kms::Kms;
 use strongroom_core::storage::key::Key;
 use strongroom_core::storage::records::{KeySpec, KeyUsage};
 use strongroom_core::storage::spec::encryption_scheme;
+use strongroom_core::threads::queue::QueueTurn;
 use strongroom_hsm_api::Code;
 use strongroom_hsm_api::command as hsm;
 use strongroom_hsm_api::key::MaterialId;
@@ -167,9 +168,9 @@ impl Operation for ReEncrypt {
     }
 
     async fn run(mut request: Authorized<'_, Self>) -> Result<ReEncryptResponse, Failure> {
-        let _turn = turns::to_use_key(&mut request).await?;
+        let turn = turns::to_use_key(&mut request).await?;
         let source = Source::from(request.input());
-        let moved = re_encrypt(&request, &source).await;
+        let moved = re_encrypt(&request, &source, turn).await;
         moved.map_err(|failure| unopened(source.context, failure))
     }
 }
@@ -177,6 +178,7 @@ impl Operation for ReEncrypt {
 async fn re_encrypt(
     request: &Authorized<'_, ReEncrypt>,
     source: &Source<'_>,
+    turn: Option<QueueTurn>,
 ) -> Result<ReEncryptResponse, Failure> {
     let input = request.input();
     let (key, destination) = (request.key_at(0)?, request.key_at(1)?);
@@ -194,7 +196,7 @@ async fn re_encrypt(
     }
     let from = Side::decrypting(request, key, algorithm, source)?;
     request.call().note_sides(from.used(), to.used());
-    let made = moved(request, &from, source.ciphertext(), &to).await?;
+    let made = moved(request, &from, source.ciphertext(), &to, turn).await?;
     would_have_succeeded(input.dry_run)?;
     Ok(ReEncryptResponse {
         ciphertext_blob: Some(made),
@@ -212,9 +214,12 @@ async fn moved(
     from: &Side<'_>,
     ciphertext: &[u8],
     to: &Side<'_>,
+    turn: Option<QueueTurn>,
 ) -> Result<CiphertextType, Failure> {
     let (Cipher::Token(source), Cipher::Token(destination)) = (&from.cipher, &to.cipher) else {
         let plaintext = from.decrypt(request.kms(), ciphertext, &[]).await?;
+        // Other accounts' private-key operations must not wait for a custom key store.
+        drop(turn);
         return to.encrypt(request.kms(), plaintext.expose()).await;
     };
     let command = hsm::ReEncrypt {
