@@ -147,10 +147,12 @@ impl Inner {
             true => self.limits.narrow,
             false => self.limits.wide,
         };
-        Capacity {
-            slots,
-            reserve: self.limits.reserve,
-        }
+        // Turns that started while the queue was wide must not use up the reserve.
+        let reserve = match self.limits.reserve {
+            0 => 0,
+            reserve => reserve + self.limits.wide - slots,
+        };
+        Capacity { slots, reserve }
     }
 }
 
