@@ -35,7 +35,7 @@ def suggestion(server: ConsoleServer, caller: Json, command: str) -> str:
         "AWS_SECRET_ACCESS_KEY": caller["SecretAccessKey"],
         "AWS_SESSION_TOKEN": caller.get("SessionToken", ""),
     }
-    _, suggested = run(server, command, 1, **variables).split("run this on the server: strongroom ")
+    _, suggested = run(server, command, 1, **variables).split("an administrator can run: strongroom ")
     return f"{suggested} --data {server.data}"
 
 

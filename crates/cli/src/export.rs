@@ -7,6 +7,7 @@ use tokio::runtime::{Builder, Runtime};
 
 use crate::Failed;
 use crate::files::{self, Output, Readers};
+use crate::table::printable;
 
 /// The options that name the destination.
 #[derive(clap::Args)]
@@ -55,6 +56,14 @@ impl Destination {
 }
 
 impl Export {
+    /// Writes text that others chose. Files and pipes get it unchanged, unlike a terminal.
+    pub(crate) fn write_text(&mut self, text: &str) -> io::Result<()> {
+        if matches!(self.output, Output::Standard(_)) && files::is_output_seen() {
+            return self.write_all(printable_lines(text).as_bytes());
+        }
+        self.write_all(text.as_bytes())
+    }
+
     /// Flushes the export, and gives a file its name.
     pub(crate) fn finish(self) -> Result<(), Failed> {
         self.output.finish()
@@ -68,5 +77,24 @@ impl Write for Export {
 
     fn flush(&mut self) -> io::Result<()> {
         self.output.flush()
+    }
+}
+
+fn printable_lines(text: &str) -> String {
+    let text = text.replace("\r\n", "\n");
+    let lines: Vec<String> = text.split('\n').map(printable).collect();
+    lines.join("\n")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::printable_lines;
+
+    #[test]
+    fn a_terminal_gets_no_control_characters_except_line_breaks() {
+        assert_eq!(
+            printable_lines("a\u{1b}[2J,é\u{9b}\r\nb\rc\n"),
+            "a\u{fffd}[2J,é\u{fffd}\nb\u{fffd}c\n"
+        );
     }
 }

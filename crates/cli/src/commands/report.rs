@@ -1,6 +1,5 @@
 //! `strongroom report`: saves the key report, which the server renders page by page.
 
-use std::io::Write;
 use std::path::Path;
 
 use clap::builder::PossibleValuesParser;
@@ -65,14 +64,14 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     };
     let mut page = fetch(None)?;
     let mut meter = Meter::counting("keys", page.keys_total, &Env::system());
-    export.write_all(page.content.as_bytes())?;
+    export.write_text(&page.content)?;
     while page.next_marker.is_some() {
         // On the same terminal, the bar would overwrite the report.
         if path.is_some() || !files::is_output_seen() {
             meter.advance(page.keys_done.saturating_sub(meter.read()));
         }
         page = fetch(page.next_marker)?;
-        export.write_all(page.content.as_bytes())?;
+        export.write_text(&page.content)?;
     }
     drop(meter);
     export.finish()?;

@@ -56,7 +56,7 @@ pub(super) fn explained(
             if code.starts_with("AccessDenied") && !settings.is_aws(region) =>
         {
             let next = client.request_id().map(quoted).map(|id| {
-                format!("to see why, run this on the server: strongroom explain --request {id}")
+                format!("to see why, an administrator can run: strongroom explain --request {id}")
             });
             (error.to_string(), next)
         }

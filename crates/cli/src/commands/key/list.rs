@@ -92,7 +92,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
                 text.push_str(&format.row(key, written));
                 written += 1;
             }
-            out.write_all(text.as_bytes())?;
+            out.write_text(&text)?;
             if let Some(meter) = &mut meter {
                 meter.advance(page.keys.len() as u64);
             }

@@ -3,12 +3,14 @@
 import { resourceLink } from "../../app/links.js";
 import { lines, notice } from "../../ui/content.js";
 import { h } from "../../ui/dom.js";
-import { timestamp } from "../../ui/format.js";
+import { DAY_SECONDS, nowSeconds, timestamp } from "../../ui/format.js";
 
 /** @typedef {import("./lookup.js").Coverage} Coverage */
 /** @typedef {import("./lookup.js").Search} Search */
 
 const SYNONYMS_SHOWN = 5;
+/** The default period, less an hour for the difference between the clocks of the browser and the server. */
+const HISTORY_SECONDS = 90 * DAY_SECONDS - 3600;
 
 /**
  * Returns the reasons for which a search is incomplete.
@@ -16,7 +18,8 @@ const SYNONYMS_SHOWN = 5;
  * @param {Coverage} coverage
  */
 export function gapsOf(search, { start, gaps }) {
-  if ((search.start ?? search.end ?? Infinity) >= start) return gaps;
+  const earliest = search.start ?? Math.min(search.end ?? Infinity, nowSeconds() - HISTORY_SECONDS);
+  if (earliest >= start) return gaps;
   return [...gaps, `Events before ${new Date(start * 1000).toISOString().slice(0, 19)}Z were not searched.`];
 }
 
