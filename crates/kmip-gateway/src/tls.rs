@@ -1,6 +1,6 @@
 //! Requires a client certificate, and proof that the client has its key.
 //!
-//! The service compares the exact certificate and checks its dates for each call, so the issuer and
+//! The service compares the exact certificate and checks its expiry on each call, so the issuer and
 //! extensions are irrelevant. Version 1 certificates, which rustls would reject, work too.
 
 use std::sync::Arc;

@@ -90,7 +90,7 @@ pub(crate) fn write(
             for id in &ids.0 {
                 out.text(tag::UNIQUE_IDENTIFIER, id.as_str());
             }
-            // §4.9: several matches empty the placeholder.
+            // §4.9: a single result sets the placeholder, even if Maximum Items hid other matches.
             *placeholder = ids.0.first().filter(|_| ids.0.len() == 1).cloned();
         }
         Operation::Get => {
