@@ -23,7 +23,7 @@ def render(account: Account, caller: Json, **request: object) -> str:
         page = api.get_key_report(**request)
         content += page["Content"]
         if "NextMarker" not in page:
-            return content
+            return str(content)
         request["Marker"] = page["NextMarker"]
 
 
