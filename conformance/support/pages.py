@@ -46,7 +46,11 @@ def answering(url: str) -> str:
 
 def development(commands: str) -> str:
     """The commands, in which `strongroom dev` runs beside the others and on a port that is free."""
-    server = "mkfifo ready; strongroom dev --listen 127.0.0.1:0 --json > ready & read -r _ < ready"
+    # The server logs at any time, which must not mix with what the commands print.
+    server = (
+        "mkfifo ready; strongroom dev --listen 127.0.0.1:0 --json > ready 2> dev.log &"
+        " read -r _ < ready || { cat dev.log; false; }"
+    )
     commands, count = re.subn(r"^strongroom dev .*$", server, commands, flags=re.MULTILINE)
     assert count == 1
     return commands
