@@ -160,6 +160,7 @@ exceptions! {
     Modelled 404 {
         NoSuchEntity = "NoSuchEntity",
         NotSupportedService = "NotSupportedService",
+        ReportInProgress = "ReportInProgress",
     }
     Modelled 409 {
         ConcurrentModification = "ConcurrentModification",
@@ -168,6 +169,10 @@ exceptions! {
         EntityAlreadyExists = "EntityAlreadyExists",
         EntityTemporarilyUnmodifiable = "EntityTemporarilyUnmodifiable",
         LimitExceeded = "LimitExceeded",
+    }
+    Modelled 410 {
+        ReportExpired = "ReportExpired",
+        ReportNotPresent = "ReportNotPresent",
     }
     Modelled 500 {
         InternalServiceError = "InternalServiceError",
