@@ -88,7 +88,7 @@ VIEWS = {
     "edit-managed-policy": closed(f"{POLICY}/edit", "Policy document", "iam:GetPolicy"),
     "explain": closed(EXPLAIN, "OnlyOrders", "strongroom:ExplainAccess"),
     "denial": closed("explain/{denial}?time={denied_at}", f"billing{MARKUP}", "cloudtrail:LookupEvents"),
-    "report": View("report", "Findings", "kms:ListKeys", None),
+    "report": View("report", "Rotation off", "kms:ListKeys", None),
     "health": closed("health", "key_material_expiring", "strongroom:DescribeHealth"),
     "audit": closed("audit?attribute=EventName&value=Decrypt", "user/dave", "cloudtrail:LookupEvents"),
     "event": closed("audit/{denial}", "billing<img src=x onerror=alert(1)>", "cloudtrail:LookupEvents"),
