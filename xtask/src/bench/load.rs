@@ -123,20 +123,31 @@ pub(crate) fn ratio(runs: &[Run], base: &[Run], name: &str) -> Outcome<f64> {
 }
 
 /// The same of two figures.
-pub(crate) fn ratio_of(
-    (runs, name): (&[Run], &str),
-    (base, base_name): (&[Run], &str),
-) -> Outcome<f64> {
+pub(crate) fn ratio_of((runs, name): (&[Run], &str), base: (&[Run], &str)) -> Outcome<f64> {
+    median(ratios((runs, name), base)?).ok_or_else(|| format!("no run has {name}"))
+}
+
+/// Returns the lowest and the highest of the ratios whose median is [`ratio`].
+pub(crate) fn spread(runs: &[Run], base: &[Run], name: &str) -> Outcome<[f64; 2]> {
+    let mut ratios = ratios((runs, name), (base, name))?;
+    ratios.sort_by(f64::total_cmp);
+    match (ratios.first(), ratios.last()) {
+        (Some(lowest), Some(highest)) => Ok([*lowest, *highest]),
+        _ => Err(format!("no run has {name}")),
+    }
+}
+
+fn ratios((runs, name): (&[Run], &str), (base, base_name): (&[Run], &str)) -> Outcome<Vec<f64>> {
     let ratios = runs
         .iter()
         .zip(base)
         .map(|(run, base)| Ok(run.number(name)? / base.number(base_name)?));
-    median(ratios.collect::<Outcome<_>>()?).ok_or_else(|| format!("no run has {name}"))
+    ratios.collect()
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{Run, middle, ratio};
+    use super::{Run, middle, ratio, spread};
 
     #[test]
     fn ratios_are_of_the_same_round() {
@@ -146,6 +157,7 @@ mod tests {
         };
         let (ours, base) = (runs(&[10, 40, 30]), runs(&[20, 40, 10]));
         assert_eq!(ratio(&ours, &base, "x"), Ok(1.0));
+        assert_eq!(spread(&ours, &base, "x"), Ok([0.5, 3.0]));
         assert_eq!(middle(&ours, "x"), Ok(30.0));
         assert!(ratio(&ours, &base, "y").is_err());
         assert!(middle(&[], "x").is_err());

@@ -7,7 +7,8 @@ use std::process::Command;
 
 use super::finding::{Finding, Goal, shown};
 use super::lab::{Lab, start_program};
-use super::load::{Run, middle, ratio};
+use super::load::{Run, middle};
+use super::symmetric::of_base;
 use crate::Outcome;
 use crate::run::output;
 use crate::server::{LIBRARY, empty};
@@ -107,17 +108,8 @@ pub(super) fn compare(lab: &mut Lab, server: &Path, library: PathBuf) -> Outcome
         ),
     )];
     for (name, what, most) in OPERATIONS {
-        let basis = format!(
-            "{} of {} us",
-            shown(middle(&own, name)?),
-            shown(middle(&others, name)?)
-        );
-        findings.push(Finding::new(
-            format!("{what}: time of SoftHSM's"),
-            ratio(&own, &others, name)?,
-            Goal::AtMost(*most),
-            basis,
-        ));
+        let what = format!("{what}: time of SoftHSM's");
+        findings.push(of_base(what, &own, &others, name, Goal::AtMost(*most))?);
     }
     for (more, bare, what, most) in OVERHEAD {
         findings.push(Finding::new(

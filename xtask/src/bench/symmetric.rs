@@ -4,7 +4,7 @@ use std::rc::Rc;
 
 use super::finding::{Finding, Goal, shown};
 use super::lab::{Lab, Subject, Variant};
-use super::load::{CPU, Load, RATE, Run, middle, ratio};
+use super::load::{CPU, Load, RATE, Run, middle, ratio, spread};
 use crate::Outcome;
 
 const OPERATIONS: [&str; 3] = ["Encrypt", "Decrypt", "GenerateDataKey"];
@@ -80,7 +80,12 @@ pub(crate) fn of_base(
     goal: Goal,
 ) -> Outcome<Finding> {
     let (ours, theirs) = (middle(runs, name)?, middle(base, name)?);
-    let basis = format!("{} of {}", shown(ours), shown(theirs));
+    let [lowest, highest] = spread(runs, base, name)?.map(shown);
+    let basis = format!(
+        "{} of {}; rounds {lowest} to {highest}",
+        shown(ours),
+        shown(theirs)
+    );
     Ok(Finding::new(what, ratio(runs, base, name)?, goal, basis))
 }
 
