@@ -4,6 +4,7 @@ FROM scratch
 COPY --chown=65532:65532 data /data
 COPY --chown=65532:65532 tmp /tmp
 COPY ca-certificates.crt /etc/ssl/certs/
+COPY notices /usr/share/doc/strongroom/
 COPY strongroom /
 # There is no shell, but `podman exec` and `kubectl exec` find `strongroom` by its name.
 ENV PATH=/

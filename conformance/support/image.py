@@ -24,7 +24,7 @@ class Image:
         self.tag = yaml.safe_load((CHART / "Chart.yaml").read_text())["appVersion"]
         self.name = f"{IMAGE}:{self.tag}"
         context = folder / "context"
-        for name in ("data", "tmp"):
+        for name in ("data", "notices", "tmp"):
             (context / name).mkdir(parents=True)
         subprocess.run(["strip", "-o", context / "strongroom", os.environ["STRONGROOM"]], check=True)
         shutil.copy(bundle, context / "ca-certificates.crt")

@@ -10,33 +10,62 @@ use crate::Outcome;
 use crate::bench::build_profiled;
 use crate::conform::python_programs;
 use crate::java::build_jar;
+use crate::licenses::{PACKAGE, write_notices};
+use crate::manual;
 use crate::release::refuse_test_hooks;
-use crate::run::{output, root, run, target};
-use crate::server::{LIBRARY, build_token, build_tools, empty, library_of};
+use crate::run::{host, output, root, run, target};
+use crate::server::{LIBRARY, TOKEN, build_token, build_tools, empty, library_of};
 use crate::tools;
 
 /// Builds the profile-guided binary, and a package of it.
 pub(crate) fn package() -> Outcome<()> {
+    // The training run needs some of these tools too.
+    tools::install_for_package()?;
     package_binary(&build_profiled()?)
 }
 
 /// Makes a package of a binary that was built, such as a profiled one, and holds it to what users do with it.
+/// The library and `strongroom-token` are compiled only if they are not beside it.
 pub(crate) fn package_binary(built: &Path) -> Outcome<()> {
     refuse_test_hooks(built)?;
     tools::install_for_package()?;
     let library = library_of(built).map_or_else(build_library, Ok)?;
+    let token = Some(built.with_file_name(TOKEN)).filter(|token| token.is_file());
+    let token = token.map_or_else(build_token, Ok)?;
     let folder = target()?.join("package");
     empty(&folder)?;
-    let told =
-        output(
-            script("build")
-                .arg(built)
-                .args([folder, library, build_token()?, build_jar()?]),
-        )?;
+    let documents = folder.join("documents");
+    write_documents(&host()?, &documents)?;
+    let arguments = [folder, library, token, build_jar()?, documents];
+    let told = output(script("build").arg(built).args(arguments))?;
     let package = told.trim();
     run(script("check").arg(package).env("PATH", path_with_aws()?))?;
+    warn_of_other_sources(built)?;
     println!("{package}");
     Ok(())
+}
+
+/// The documents come from this tree, whichever commit the binary was built from.
+fn warn_of_other_sources(built: &Path) -> Outcome<()> {
+    let version = output(Command::new(built).arg("--version"))?;
+    let mut git = Command::new("git");
+    git.args(["rev-parse", "--short=7", "HEAD"]);
+    // Sources without `.git` have no commit to compare.
+    let head = output(git.current_dir(root())).unwrap_or_default();
+    let (version, head) = (version.trim(), head.trim());
+    if !version.contains(head) {
+        eprintln!(
+            "WARNING: the manual and the SBOM describe commit {head}, but the binary is {version}; \
+             build it again before you publish the package"
+        );
+    }
+    Ok(())
+}
+
+/// Writes the manual, the notices and the SBOM of the package for `triple` into `folder`.
+pub(crate) fn write_documents(triple: &str, folder: &Path) -> Outcome<()> {
+    write_notices(&PACKAGE, triple, folder)?;
+    manual::build(&folder.join("manual"))
 }
 
 fn build_library() -> Outcome<PathBuf> {

@@ -8,9 +8,10 @@ use std::time::Instant;
 
 use crate::Outcome;
 use crate::bench::build_profiled;
+use crate::licenses::{IMAGE, TOKEN_IMAGE, write_notices};
 use crate::limit::Watch;
 use crate::roots;
-use crate::run::{output, root, target};
+use crate::run::{host, output, root, target};
 use crate::server::{
     LIBRARY, TOKEN, build, build_token, descendants, empty, first_line, library_of, member,
     resident_kib,
@@ -21,6 +22,9 @@ const CONTAINERFILE: &str = "Containerfile";
 const USER: &str = "65532";
 /// The empty folders that the Containerfile copies. `tmp` holds sockets and temporary files.
 const FOLDERS: [&str; 2] = ["data", "tmp"];
+/// The folders with the notices and the SBOM of each image.
+const NOTICES: &str = "notices";
+const TOKEN_NOTICES: &str = "token-notices";
 
 /// Builds the binary, runs it as a container would, and tells how large it is. What it did there is in no container that is made
 /// afterwards.
@@ -41,6 +45,7 @@ fn try_and_lay_out(built: &Path) -> Outcome<()> {
     let container = target.join("container");
     let binary = lay_out(built, &container)?;
     roots::write_bundle(&container)?;
+    write_image_notices(&host()?, &container)?;
     let library = library_of(built).ok_or("the build produced no PKCS#11 library")?;
     let copied = fs::copy(&library, binary.with_file_name(LIBRARY));
     copied.map_err(|error| format!("{}: {error}", library.display()))?;
@@ -50,6 +55,12 @@ fn try_and_lay_out(built: &Path) -> Outcome<()> {
     let size = fs::metadata(&binary).map_err(|error| format!("{}: {error}", binary.display()))?;
     println!("{}: {} KiB; {figures}", binary.display(), size.len() / 1024);
     Ok(())
+}
+
+/// Adds the notices and SBOMs of both images for `triple` to their build context.
+pub(crate) fn write_image_notices(triple: &str, context: &Path) -> Outcome<()> {
+    write_notices(&IMAGE, triple, &context.join(NOTICES))?;
+    write_notices(&TOKEN_IMAGE, triple, &context.join(TOKEN_NOTICES))
 }
 
 /// Refuses a binary that was built with debug assertions, which has the symbols of the movable clock.
@@ -165,7 +176,17 @@ impl Drop for Alone {
 
 #[cfg(test)]
 mod tests {
-    use super::{FOLDERS, TOKEN, USER, words};
+    use super::{FOLDERS, NOTICES, TOKEN, TOKEN_NOTICES, USER, words};
+
+    #[test]
+    fn each_image_has_its_own_notices() {
+        for (text, folder) in [
+            (include_str!("../../Containerfile"), NOTICES),
+            (include_str!("../../Containerfile.token"), TOKEN_NOTICES),
+        ] {
+            assert!(text.contains(&format!("\nCOPY {folder} /usr/share/doc/strongroom/\n")));
+        }
+    }
 
     #[test]
     fn the_image_has_the_folders_with_which_the_binary_is_tested() {
@@ -180,7 +201,8 @@ mod tests {
         let text = include_str!("../../Containerfile.token");
         for line in text.lines().filter(|line| line.starts_with("COPY")) {
             let source = line.rsplit(' ').nth(1).unwrap();
-            assert!(source == TOKEN || FOLDERS.contains(&source), "{line}");
+            let is_built = [TOKEN, TOKEN_NOTICES].contains(&source);
+            assert!(is_built || FOLDERS.contains(&source), "{line}");
         }
         assert_eq!(
             words(text, "ENTRYPOINT").unwrap()[1..],

@@ -53,7 +53,8 @@ pub(crate) fn build_with_flags(
     Ok(folder.join(host))
 }
 
-fn host() -> Outcome<String> {
+/// Returns the target triple of this machine.
+pub(crate) fn host() -> Outcome<String> {
     let told = output(Command::new("rustc").arg("-vV").current_dir(root()))?;
     let line = told.lines().find_map(|line| line.strip_prefix("host: "));
     line.map(str::to_owned)
