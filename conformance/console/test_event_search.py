@@ -7,6 +7,7 @@ import pathlib
 from collections.abc import Iterator
 
 import console_server
+import kmip_service
 import pytest
 from access_api import AccessApi
 from audited_server import now
@@ -15,7 +16,7 @@ from cluster import ZONES, Cluster, until
 from console_page import Console, check_accessible_in_light_and_dark_and_narrow
 from console_server import DEVELOPMENT_ACCOUNT, Account, ConsoleServer, allow, deny, policy
 from key_stores import Store, add_kmsuser, cluster_settings
-from named_events import EMAIL, SESSION, SUBJECT, NamedEvents, search
+from named_events import EMAIL, LOCAL, SESSION, SUBJECT, TENANT, NamedEvents, search
 from pages import ROOT
 from playwright.sync_api import expect
 
@@ -46,6 +47,7 @@ def table(text: str) -> list[dict[str, object]]:
     return [row | {"parameters": json.loads(row["parameters"] or "{}")} for row in csv.DictReader(io.StringIO(text))]
 
 
+@pytest.mark.long
 def test_every_name_finds_exactly_its_events(events: NamedEvents, server: ConsoleServer, account: Account) -> None:
     paged = search(AccessApi(server.endpoint, events.account.id), Resource="orders", Limit=3)
     assert sorted(event["requestID"] for event in paged) == sorted(events.expected["Resource", "orders"])
@@ -135,6 +137,7 @@ def test_hsms_their_users_and_key_stores_are_found(server: ConsoleServer) -> Non
         ("--principal", "admin", {"CN_CREATE_USER"}),
     ]:
         assert operations <= {event["eventName"] for event in events.listed(option, name)}, name
+    assert {event["eventName"] for event in events.listed("--operation=CN_CREATE_USER")} == {"CN_CREATE_USER"}
 
 
 @pytest.mark.long
@@ -149,22 +152,81 @@ def test_a_name_with_too_many_keys_is_incomplete(server: ConsoleServer, account:
     server.run(server.program, "audit", "list", "--key=hourly", "--data=data", "--output=hourly", status=1)
 
 
+def test_a_name_that_is_not_logged_differs_from_one_without_matching_events(events: NamedEvents) -> None:
+    for source in ([], [LOCAL]):
+        assert "labels of HSM keys" in events.export(*source, "--key=signing-label")[1]
+        assert events.export(*source, "--key=db/main", "--outcome=denied") == (set(), "")
+
+
+def test_only_the_data_folder_knows_the_history_of_a_foreign_alias(server: ConsoleServer, account: Account) -> None:
+    events = NamedEvents(Account(server))
+    account.key("shared", Policy=policy(allow("kms:*", Principal={"AWS": [account.id, events.account.id]})))
+    kms, alias = events.client("kms"), f"arn:aws:kms:us-east-1:{account.id}:alias/shared"
+    kms.decrypt(CiphertextBlob=kms.encrypt(KeyId=alias, Plaintext=b"a")["CiphertextBlob"])
+    for name in (alias, "shared"):
+        found, gap = events.export("--key", name, "--operation=Decrypt")
+        assert found == {events.requests[1]} and "another account" in gap
+        assert events.export(LOCAL, "--key", name) == (set(events.requests), "")
+
+
+def test_a_policy_cannot_control_the_terminal(server: ConsoleServer, account: Account) -> None:
+    statement = allow("kms:*", Principal={"AWS": account.id}, Condition={"StringNotEquals": {"aws:UserAgent": "CSI2J"}})
+    key = account.key("hostile", Policy=policy(statement).replace("CSI", "\x9b"))
+    command = [server.program, "explain", LOCAL, "--principal", account.id, "--action=kms:Encrypt", "--resource", key]
+    assert "\N{REPLACEMENT CHARACTER}2J" in server.run(*command)
+    assert "\\u009b2J" in server.run(*command, "--json")
+
+
+def prune(events: NamedEvents) -> str:
+    """Removes the account's records, and returns the option for the period that remains."""
+    server = events.account.server
+    # A search waits for the records of recent changes.
+    assert events.listed()
+
+    def attempt() -> str:
+        server.run(server.program, "audit", "prune", "--before", now(), LOCAL)
+        return server.run(server.program, "audit", "list", "--json", LOCAL)
+
+    until(attempt, lambda listed: events.account.id not in listed)
+    start = now()
+    assert "were not searched" in events.export()[1] and "were not searched" in events.export(LOCAL)[1]
+    return f"--from={start}"
+
+
 @pytest.mark.long
-def test_current_names_outlast_the_records_of_their_creation(tmp_path: pathlib.Path) -> None:
-    with console_server.running(tmp_path) as server:
+def test_after_pruning_every_name_finds_its_events_or_has_a_gap(tmp_path: pathlib.Path) -> None:
+    with console_server.running(tmp_path, *OPTIONS) as server:
         events = NamedEvents(account := Account(server))
-        key = account.key("orders")
-        events.use_certificates()
-        assert events.listed("--key=orders")
+        events.use_everything()
+        old = account.key("rotated")
+        period = prune(events)
+        events.repeat()
+        with events.named("Resource", "rotated"):
+            events.client("kms").describe_key(KeyId=old)
+            account.kms.update_alias(AliasName="alias/rotated", TargetKeyId=account.key("next"))
 
-        def prune() -> str:
-            server.run(server.program, "audit", "prune", "--before", now(), "--data=data")
-            return server.run(server.program, "audit", "list", "--data=data")
+        unused = {name for (_, name), calls in events.expected.items() if not calls and not name.startswith("arn:")}
+        deleted = {name for _, name in events.expected if name.endswith("orders")}
+        assert events.names_with_gaps(period) == unused | deleted | {"rotated", "nightly", "ann", SUBJECT}
+        local = events.names_with_gaps(period, LOCAL)
+        assert {TENANT, "db-1", "Root"} <= local
+        assert not local & {EMAIL, events.authority.id, account.describe("alias/disks/db-1")["KeyId"]}
+        for options in ([], [LOCAL], [LOCAL, period, "--key", TENANT]):
+            server.run(server.program, "audit", "list", *options, "--output=events", status=1)
 
-        until(prune, lambda listed: account.id not in listed)
-        account.describe(key)
-        events.authority.describe()
-        account.client("acm").get_certificate(CertificateArn=events.imported)
-        for name in ("orders", "Root", "mail.example.com"):
-            assert len(events.listed("--key", name)) == 1, name
-            server.run(server.program, "audit", "list", "--key", name, "--data=data", "--output=events", status=1)
+
+@pytest.mark.long
+def test_the_name_of_a_kmip_object_outlasts_pruning(tmp_path: pathlib.Path) -> None:
+    owner = "111122223333"
+    with console_server.running(tmp_path, f"--service={owner}.kmip.amazonaws.com={kmip_service.SOCKET}") as server:
+        events = NamedEvents(account := Account(server, owner))
+        client = kmip_service.Client.enroll(account.iam, server.data / kmip_service.SOCKET, "db")
+        key = client.create("Tablespace")
+        client.call("Activate", UniqueIdentifier=key)
+        account.iam.put_user_policy(UserName="db", PolicyName="no", PolicyDocument=policy(deny("kmip:Get")))
+        period = prune(events)
+        for operation in ("Get", "Destroy"):
+            client.call(operation, UniqueIdentifier=key)
+        denied = events.listed(period, "--key=tablespace", "--outcome=denied")
+        assert sorted(event["errorCode"] for event in denied) == ["AccessDenied", "PermissionDenied"]
+        assert "no longer say" in events.export(period, LOCAL, "--key=tablespace")[1]

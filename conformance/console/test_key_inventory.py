@@ -82,6 +82,13 @@ def test_an_auditor_counts_sorts_filters_and_exports(
     expect(rows).to_have_count(1)
     expect(rows).to_contain_text(["app-04"])
     expect(console.main).to_contain_text("1 key could not be checked")
+    with console.page.expect_download() as download:
+        console.button("Export CSV").click()
+    assert "INCOMPLETE: 1 more may match" in download.value.path().read_text().splitlines()[-1]
+    for option in ("--csv", "--wide", "--count", "--json"):
+        run(account, auditor, f"key list --filter state=Disabled {option} --force --output {exported}")
+        assert "1 more may match" in exported.read_text(), option
+    assert list(json.loads(exported.read_text())[1]) == ["incomplete"]
     console.open("keys?state=Lost")
     expect(console.alert).to_contain_text("Invalid value 'Lost' for the filter 'state'")
 

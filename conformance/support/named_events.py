@@ -2,9 +2,13 @@
 
 import collections
 import contextlib
+import csv
+import io
 import json
-import uuid
-from collections.abc import Iterator
+import os
+import subprocess
+from collections.abc import Callable, Iterator
+from functools import partial
 from typing import Any
 
 import identity_provider
@@ -16,6 +20,8 @@ from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption,
 from dev_server import Client
 
 EMAIL, SESSION, SUBJECT = "o'brien@example.com", "o-brien@example.com", "00u1abcd"
+LOCAL = "--data=data"
+TENANT = "0b9f6c1e-5d0a-4c57-9d1b-3f2a7e8c4d60"
 
 
 def search(api: AccessApi, **filters: object) -> list[Json]:
@@ -34,6 +40,7 @@ class NamedEvents:
         self.account = account
         self.requests: list[str] = []
         self.expected: dict[tuple[str, str], set[str]] = collections.defaultdict(set)
+        self.repeatable: list[tuple[str, Callable[[], object]]] = []
 
     def client(self, service: str, caller: Json | None = None) -> Client:
         def note(parsed: dict[str, Any], **_: object) -> None:
@@ -51,6 +58,20 @@ class NamedEvents:
         for name in names:
             self.expected[member, name].update(self.requests[first:])
 
+    def repeatably(self, call: Callable[[], object]) -> None:
+        """Makes one call now, and again in `repeat`."""
+        call()
+        self.repeatable.append((self.requests[-1], call))
+
+    def repeat(self) -> None:
+        """Forgets all calls, as pruning does, and makes the repeatable ones again."""
+        repeated = {}
+        for request, call in self.repeatable:
+            call()
+            repeated[request] = self.requests[-1]
+        for name, requests in self.expected.items():
+            self.expected[name] = {repeated[request] for request in requests & repeated.keys()}
+
     def use_keys(self) -> None:
         kms, stranger = self.client("kms"), self.client("kms", self.account.user("stranger"))
         kms.create_alias(AliasName="alias/backorders", TargetKeyId=kms.create_key()["KeyMetadata"]["Arn"])
@@ -63,15 +84,24 @@ class NamedEvents:
                 kms.decrypt(CiphertextBlob=ciphertext)
                 refused(stranger.decrypt, "AccessDeniedException", CiphertextBlob=ciphertext)
             kms.re_encrypt(CiphertextBlob=ciphertext, DestinationKeyId="alias/backorders")
+            self.repeatably(partial(kms.describe_key, KeyId=key))
             kms.delete_alias(AliasName="alias/orders")
             refused(kms.encrypt, "NotFoundException", KeyId="alias/orders", Plaintext=b"a")
         with self.named("Resource", "db-1", "disks/db-1") as names:
             key = kms.create_key()["KeyMetadata"]["KeyId"]
             kms.create_alias(AliasName="alias/disks/db-1", TargetKeyId=key)
-            kms.disable_key(KeyId=key)
-            names.append(f"key/{key}")
-        with self.named("Resource", tenant := str(uuid.uuid4())):
-            kms.create_alias(AliasName=f"alias/{tenant}", TargetKeyId=kms.create_key()["KeyMetadata"]["KeyId"])
+            self.repeatably(partial(kms.describe_key, KeyId=key))
+            names += [key, f"key/{key}"]
+        for alias, name in [(TENANT, TENANT), ("team/Payroll", "payroll")]:
+            with self.named("Resource", name):
+                key = kms.create_key()["KeyMetadata"]["KeyId"]
+                kms.create_alias(AliasName=f"alias/{alias}", TargetKeyId=key)
+                self.repeatably(partial(kms.describe_key, KeyId=key))
+        key, grantee = self.account.key("granted"), self.account.role("grantee")
+        with self.named("Resource", "nightly") as names:
+            grant = kms.create_grant(KeyId=key, Name="nightly", GranteePrincipal=grantee, Operations=["Decrypt"])
+            self.repeatably(partial(kms.list_grants, KeyId=key, GrantId=grant["GrantId"]))
+            names.append(grant["GrantId"])
 
     def sign_in(self) -> None:
         provider = {"Federated": f"arn:aws:iam::{self.account.id}:oidc-provider/{identity_provider.HOST}"}
@@ -91,14 +121,14 @@ class NamedEvents:
             with self.named("Principal", f"assumed-role/staff/{SESSION}"):
                 session = assume(RoleArn=role["Arn"], **request)["Credentials"]
                 with self.named("Principal", "staff", "role/staff", role["RoleId"], session["AccessKeyId"]):
-                    self.client("sts", session).get_caller_identity()
+                    self.repeatably(self.client("sts", session).get_caller_identity)
 
     def rename_user(self) -> None:
         user, iam = self.account.user("ann", allow("kms:ListKeys")), self.client("iam")
         kms = self.client("kms", user)
         for old, new in [("ann", "anna"), ("anna", "anne"), ("anne", "annie")]:
             with self.named("Principal", "ann", "user/team/annie", user["AccessKeyId"]):
-                kms.list_keys()
+                self.repeatably(kms.list_keys)
             with self.named("Resource", user["Arn"], "annie"):
                 iam.update_user(UserName=old, NewUserName=new, NewPath="/team/")
 
@@ -106,18 +136,45 @@ class NamedEvents:
         secrets, s3 = self.client("secretsmanager"), self.client("s3")
         with self.named("Resource", "db/main") as names:
             arn = secrets.create_secret(Name="db/main", SecretString="a")["ARN"]
-            secrets.get_secret_value(SecretId=arn)
+            self.repeatably(partial(secrets.get_secret_value, SecretId=arn))
             secrets.batch_get_secret_value(SecretIdList=["db/main"])
             names.append(arn)
         with self.named("Resource", bucket := f"logs-{self.account.id}"):
             s3.create_bucket(Bucket=bucket)
-            s3.delete_bucket(Bucket=bucket)
+            self.repeatably(partial(s3.get_bucket_location, Bucket=bucket))
+
+    def use_iam(self) -> None:
+        iam = self.client("iam")
+        with self.named("Resource", "admins") as names:
+            names.append(iam.create_group(GroupName="admins")["Group"]["Arn"])
+            self.repeatably(partial(iam.get_group, GroupName="admins"))
+        with self.named("Resource", "readers"):
+            arn = iam.create_policy(PolicyName="readers", PolicyDocument=policy(allow("kms:List*")))["Policy"]["Arn"]
+            self.repeatably(partial(iam.get_policy, PolicyArn=arn))
+        with self.named("Resource", "deployer", self.account.role("deployer")):
+            self.repeatably(partial(iam.get_role, RoleName="deployer"))
+        with self.named("Resource", "phone") as names:
+            serial = iam.create_virtual_mfa_device(VirtualMFADeviceName="phone")["VirtualMFADevice"]["SerialNumber"]
+            iam.delete_virtual_mfa_device(SerialNumber=serial)
+            names.append(serial)
+
+    def use_monitoring(self) -> None:
+        cloudwatch, cloudtrail = self.client("cloudwatch"), self.client("cloudtrail")
+        with self.named("Resource", "Too many denials"):
+            self.repeatably(partial(cloudwatch.disable_alarm_actions, AlarmNames=["Too many denials"]))
+        with self.named("Resource", "overview"):
+            self.repeatably(
+                partial(cloudwatch.put_dashboard, DashboardName="overview", DashboardBody='{"widgets": []}')
+            )
+        with self.named("Resource", "archive"):
+            self.repeatably(partial(cloudtrail.describe_trails, trailNameList=["archive"]))
 
     def use_certificates(self) -> None:
         acm, key = self.client("acm"), new_key()
         with self.named("Resource", "Root") as names:
             self.authority = Authority.root(self.client("acm-pca"))
             names.append(self.authority.id)
+            self.repeatably(self.authority.describe)
             with self.named("Resource", "Web", "CN=Web", "*.example.com") as serials:
                 certificate = self.authority.issue(csr(names=("*.example.com",), subject="CN=Web"))
                 self.authority.revoke(certificate)
@@ -126,11 +183,19 @@ class NamedEvents:
                 certificate = self.authority.issue(csr(names=("mail.example.com",), subject="CN=Mail", key=key))
         with self.named("Resource", "mail.example.com"):
             private = key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption())
-            self.imported = acm.import_certificate(Certificate=pem(certificate), PrivateKey=private)["CertificateArn"]
-            acm.describe_certificate(CertificateArn=self.imported)
+            imported = acm.import_certificate(Certificate=pem(certificate), PrivateKey=private)["CertificateArn"]
+            self.repeatably(partial(acm.describe_certificate, CertificateArn=imported))
 
     def use_everything(self) -> None:
-        for use in (self.use_keys, self.sign_in, self.rename_user, self.use_storage, self.use_certificates):
+        for use in (
+            self.use_keys,
+            self.sign_in,
+            self.rename_user,
+            self.use_storage,
+            self.use_iam,
+            self.use_monitoring,
+            self.use_certificates,
+        ):
             use()
 
     def listed(self, *options: str) -> list[Json]:
@@ -138,9 +203,27 @@ class NamedEvents:
         printed = server.run(server.program, "audit", "list", "--json", *options, AWS_ACCESS_KEY_ID=self.account.id)
         return [json.loads(line) for line in printed.splitlines()]
 
+    def export(self, *options: str) -> tuple[set[str], str]:
+        """Returns the request IDs in a CSV export, and the reason for which it is incomplete, if any."""
+        server = self.account.server
+        env = os.environ | {"AWS_ENDPOINT_URL": server.endpoint, "AWS_ACCESS_KEY_ID": self.account.id}
+        command = [server.program, "audit", "list", "--format=csv", *options]
+        done = subprocess.run(command, env=env, cwd=server.folder, capture_output=True, text=True, check=False)
+        rows = list(csv.DictReader(io.StringIO(done.stdout)))
+        gap = rows.pop()["time"] if rows and rows[-1]["time"].startswith("INCOMPLETE") else ""
+        assert done.returncode == int(bool(gap) and LOCAL not in options), done.stderr
+        return {row["request_id"] for row in rows} & set(self.requests), gap
+
+    def names_with_gaps(self, *options: str) -> set[str]:
+        """Returns the names whose searches are incomplete. Every other name must find exactly its calls."""
+        incomplete = set()
+        for (member, name), expected in self.expected.items():
+            found, gap = self.export(*options, f"--{member.lower()}", name)
+            assert found <= expected if gap else found == expected, (options, member, name)
+            if gap:
+                incomplete.add(name)
+        return incomplete
+
     def check(self) -> None:
         """Each name finds exactly its calls, through the API and in the data folder."""
-        for source in ([], ["--data", str(self.account.server.data)]):
-            for (member, name), expected in self.expected.items():
-                found = {event.get("requestID") for event in self.listed(*source, f"--{member.lower()}", name)}
-                assert found & set(self.requests) == expected, (source, member, name)
+        assert self.names_with_gaps() == self.names_with_gaps(LOCAL) == set()

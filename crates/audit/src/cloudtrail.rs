@@ -11,6 +11,7 @@ mod body;
 mod data;
 mod defaults;
 mod escape;
+mod facts;
 mod filter;
 mod identity;
 mod lookup;
@@ -18,7 +19,8 @@ mod mentions;
 
 pub use data::{DataDetails, S3_OBJECT, foreign_bucket_details, trail_id};
 pub use escape::without_controls;
-pub use filter::{Filter, InvalidFilter, OutcomeFilter, is_form_of, is_label};
+pub use facts::Fact;
+pub use filter::{Filter, InvalidFilter, OutcomeFilter, is_denial, is_form_of};
 pub use lookup::Named;
 
 pub use crate::name::session_name;

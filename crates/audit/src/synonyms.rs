@@ -1,20 +1,26 @@
 //! The records that link a displayed name to the identifier in other records, such as an alias to
 //! its key. A link never ends, so a name finds everything that has ever had it.
 
+use std::collections::BTreeSet;
+
 use minicbor::{Decode, Encode};
 
+use crate::cloudtrail::Fact;
 use crate::name::{Name, after_slash};
 use crate::record::{Outcome, Record, Value};
 
 /// The operations whose links the index of the log lists.
-pub(crate) const LINKING_OPERATIONS: [&str; 18] = [
+pub(crate) const LINKING_OPERATIONS: [&str; 21] = [
     "AddAttribute",
     "AssumeRoleWithWebIdentity",
     "Create",
     "CreateAlias",
     "CreateCertificateAuthority",
     "CreateCustomKeyStore",
+    "CreateGrant",
+    "CreateKey",
     "DeleteAlias",
+    "DeleteKey",
     "ImportCertificate",
     "IssueCertificate",
     "ModifyAttribute",
@@ -44,6 +50,9 @@ pub struct Synonyms {
     /// Whether some are missing, because there are too many.
     #[n(2)]
     pub is_truncated: bool,
+    /// What is known of the searched names themselves.
+    #[cbor(n(3), default)]
+    pub facts: BTreeSet<Fact>,
 }
 
 impl Synonyms {
@@ -64,8 +73,9 @@ impl Synonyms {
             .count()
     }
 
-    /// Adds the names of `other` that are new and fit.
+    /// Adds the facts of `other`, and its names that are new and fit.
     pub fn add(&mut self, other: Self) {
+        self.facts.extend(&other.facts);
         if other.is_empty() {
             return;
         }
@@ -90,6 +100,7 @@ impl Synonyms {
 }
 
 /// Says that each of `labels` stands for all `targets`.
+#[derive(Default)]
 pub(crate) struct Link {
     pub(crate) labels: Vec<String>,
     pub(crate) targets: Vec<String>,
@@ -111,6 +122,11 @@ impl Link {
             ("kms", "UpdateCustomKeyStore") => (
                 parameters(&["newCustomKeyStoreName"]),
                 parameters(&["customKeyStoreId"]),
+            ),
+            ("kms", "CreateGrant") => (parameters(&["name"]), response("grantId")),
+            ("kms", "CreateKey" | "DeleteKey") => (
+                texts(record.additional.as_ref(), &["externalKeyId"]),
+                resources(record, "key"),
             ),
             ("kms", _) => (vec![alias_arn(record)?], resources(record, "key")),
             ("kmip", _) => (

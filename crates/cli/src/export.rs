@@ -3,6 +3,7 @@
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
+use strongroom_base::csv;
 use tokio::runtime::{Builder, Runtime};
 
 use crate::Failed;
@@ -80,7 +81,13 @@ impl Write for Export {
     }
 }
 
-fn printable_lines(text: &str) -> String {
+/// Returns the last line of a CSV export that may lack rows, as the console also writes it.
+pub(crate) fn incomplete_row(reason: &str) -> String {
+    csv::row([format!("INCOMPLETE: {reason}")])
+}
+
+/// Replaces the control characters of `text`, except its line breaks.
+pub(crate) fn printable_lines(text: &str) -> String {
     let text = text.replace("\r\n", "\n");
     let lines: Vec<String> = text.split('\n').map(printable).collect();
     lines.join("\n")

@@ -11,7 +11,12 @@ use crate::record::Outcome;
 use crate::synonyms::{Link, Synonyms};
 
 /// The exceptions of denied calls.
-const DENIALS: [&str; 2] = [ACCESS_DENIED, "AccessDeniedException"];
+const DENIALS: [&str; 4] = [
+    ACCESS_DENIED,
+    "AccessDeniedException",
+    "CloudHsmAccessDeniedException",
+    "PermissionDenied",
+];
 
 /// The beginnings of the operations with which the console fills its pages.
 const PAGE_READS: [&str; 10] = [
@@ -45,7 +50,7 @@ pub struct Filter {
     /// Whether to omit the calls with which a browser filled a page, unless they were denied.
     #[cbor(n(6), default)]
     pub excludes_console_reads: bool,
-    /// Whether it selects the events that reveal further synonyms instead.
+    /// Whether it selects the events that reveal further synonyms or facts instead.
     #[cbor(n(7), default)]
     pub is_resolving: bool,
 }
@@ -90,7 +95,10 @@ impl Filter {
             return Err(InvalidFilter::Name);
         }
         let is_operation = |name: &String| {
-            !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_alphanumeric())
+            !name.is_empty()
+                && name
+                    .bytes()
+                    .all(|byte| byte.is_ascii_alphanumeric() || byte == b'_')
         };
         match self.operations.iter().all(is_operation) {
             true => Ok(()),
@@ -100,37 +108,48 @@ impl Filter {
 
     /// Returns whether the log must be searched for synonyms.
     pub fn needs_synonyms(&self) -> bool {
-        self.principal.is_some() || self.resource.as_deref().is_some_and(is_label)
+        let is_renamable = |name: &str| matches!(Name::of(name).kind, "group" | "user");
+        self.principal.is_some()
+            || self.resource_label().is_some()
+            || self.resource.as_deref().is_some_and(is_renamable)
+    }
+
+    /// Returns the resource's name, if its events may identify it otherwise. Even a UUID can be an
+    /// alias.
+    pub fn resource_label(&self) -> Option<&str> {
+        self.resource
+            .as_deref()
+            .filter(|name| matches!(Name::of(name).kind, "" | "alias"))
     }
 
     /// Adds the spellings in which the log has an email address and the reference of an HSM key.
     pub fn add_spellings(&mut self) {
-        let person = self
-            .principal
-            .iter()
-            .filter(|name| !name.contains(['/', ':']));
-        let sessions =
-            person.filter_map(|name| Some(session_name(name)).filter(|session| session != name));
-        let handles = self
-            .resource
-            .iter()
-            .filter_map(|name| u64::from_str_radix(name.strip_prefix("0x")?, 16).ok());
         self.synonyms.add(Synonyms {
-            principals: sessions.collect(),
-            resources: handles.map(|handle| handle.to_string()).collect(),
-            is_truncated: false,
+            principals: Vec::from_iter(self.session_spelling()),
+            resources: Vec::from_iter(self.handle_spelling()),
+            ..Synonyms::default()
         });
     }
 
-    /// Returns the synonyms that `event` reveals and this filter lacks.
+    pub(super) fn session_spelling(&self) -> Option<String> {
+        let person = self
+            .principal
+            .as_ref()
+            .filter(|name| !name.contains(['/', ':']))?;
+        Some(session_name(person)).filter(|session| session != person)
+    }
+
+    pub(super) fn handle_spelling(&self) -> Option<String> {
+        let digits = self.resource.as_ref()?.strip_prefix("0x")?;
+        Some(u64::from_str_radix(digits, 16).ok()?.to_string())
+    }
+
+    /// Returns the synonyms and facts that `event` reveals and this filter lacks.
     pub fn synonyms_in(&self, event: &Event<'_>) -> Synonyms {
-        let Some(link) = self
-            .needs_synonyms()
-            .then(|| Link::of(event.record))
-            .flatten()
-        else {
+        if !self.needs_synonyms() {
             return Synonyms::default();
-        };
+        }
+        let link = Link::of(event.record).unwrap_or_default();
         let revealed = |is_wanted: fn(&Self, Name<'_>) -> bool| -> Vec<String> {
             let is_known = |name: &String| is_wanted(self, Name::of(name));
             let is_linked = link.labels.iter().any(is_known);
@@ -140,7 +159,10 @@ impl Filter {
                 .cloned()
                 .collect()
         };
-        let mut synonyms = Synonyms::default();
+        let mut synonyms = Synonyms {
+            facts: self.facts_in(event, &link.labels),
+            ..Synonyms::default()
+        };
         if matches!(
             event.record.operation.as_str(),
             "AssumeRoleWithWebIdentity" | "UpdateUser"
@@ -156,7 +178,7 @@ impl Filter {
     /// Returns whether it selects `event`.
     pub fn matches(&self, event: &Event<'_>) -> bool {
         if self.is_resolving {
-            return !self.synonyms_in(event).is_empty();
+            return self.synonyms_in(event) != Synonyms::default();
         }
         let is_operation = |name: &String| {
             name.eq_ignore_ascii_case(&event.record.operation)
@@ -216,10 +238,9 @@ impl Filter {
     }
 }
 
-/// Returns whether the events of the resource with this name may identify it otherwise. Even a
-/// UUID can be an alias.
-pub fn is_label(name: &str) -> bool {
-    matches!(Name::of(name).kind, "" | "alias" | "group" | "user")
+/// Returns whether an error code means that the call was denied.
+pub fn is_denial(code: &str) -> bool {
+    DENIALS.contains(&code)
 }
 
 /// Returns whether a search for `wanted` means `name`.
@@ -231,9 +252,7 @@ impl Event<'_> {
     fn has_outcome(&self, wanted: OutcomeFilter) -> bool {
         match (&self.record.outcome, wanted) {
             (Outcome::Success, _) => wanted == OutcomeFilter::Success,
-            (Outcome::Exception { code, .. }, OutcomeFilter::Denied) => {
-                DENIALS.contains(&code.as_str())
-            }
+            (Outcome::Exception { code, .. }, OutcomeFilter::Denied) => is_denial(code),
             (Outcome::Exception { .. }, _) => wanted == OutcomeFilter::Failed,
         }
     }

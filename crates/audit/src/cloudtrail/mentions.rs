@@ -126,7 +126,7 @@ fn kind_in(service: &str, member: &str) -> Option<&'static str> {
         (_, "userName" | "newUserName") => "user",
         // Every key has a policy named `default`.
         ("kms", "policyName") => return None,
-        ("cloudhsm", "object") | ("kms" | "sts", "name") => "",
+        ("cloudhsm", "object") | ("kms" | "sts", "name") | ("strongroom", "slot") => "",
         (
             _,
             "arn"

@@ -6,11 +6,13 @@ mod remote;
 
 use std::fmt::Write;
 
+use strongroom_audit::cloudtrail::without_controls;
 use strongroom_base::input;
 use strongroom_server::operators::admin::{Answer, Question};
 use strongroom_server::services::explain::{ExplainQuestion, Explanation, MatchedStatement};
 
 use super::audit::source::Source;
+use crate::export::printable_lines;
 use crate::input::identifier;
 use crate::operator::unexpected;
 use crate::{Failed, output};
@@ -68,7 +70,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
             None => past_call::explain(server, id)?,
         };
         let text = match arguments.json {
-            true => serde_json::to_string_pretty(&call)? + "\n",
+            true => without_controls(serde_json::to_string_pretty(&call)?) + "\n",
             false => call.to_text()?,
         };
         return Ok(output::print(&text)?);
@@ -88,7 +90,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
         },
     };
     let text = match arguments.json {
-        true => serde_json::to_string_pretty(&explanation)? + "\n",
+        true => without_controls(serde_json::to_string_pretty(&explanation)?) + "\n",
         false => told(&explanation)?,
     };
     Ok(output::print(&text)?)
@@ -133,7 +135,7 @@ fn told(explanation: &Explanation) -> Result<String, std::fmt::Error> {
     for note in &explanation.notes {
         writeln!(out, "\nNote: {note}.")?;
     }
-    Ok(out)
+    Ok(printable_lines(&out))
 }
 
 fn tell_statement(out: &mut String, statement: &MatchedStatement) -> std::fmt::Result {
@@ -154,7 +156,7 @@ fn tell_statement(out: &mut String, statement: &MatchedStatement) -> std::fmt::R
         )?;
     }
     for line in from_margin(&statement.text) {
-        writeln!(out, "  {line}")?;
+        writeln!(out, "  {}", line.replace('\t', "    "))?;
     }
     Ok(())
 }

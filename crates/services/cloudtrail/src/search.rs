@@ -8,7 +8,7 @@ mod gap;
 use std::collections::BTreeSet;
 use std::mem::take;
 
-use strongroom_audit::cloudtrail::{Filter, OutcomeFilter, Synonyms};
+use strongroom_audit::cloudtrail::{Fact, Filter, OutcomeFilter, Synonyms};
 use strongroom_aws::cloudtrail::EventsList;
 use strongroom_aws::error::{KmsException, Refusal};
 use strongroom_aws::strongroom::{
@@ -28,7 +28,7 @@ use crate::events::{
 use crate::gathering::{self, Cursors};
 use crate::history::{Cursor, Found, Lookups, Query, decode_token, encode_token};
 use crate::recent_changes::log_recent_changes;
-pub use gap::Gap;
+pub use gap::{Gap, Scope};
 
 /// The format of the part of a marker that carries the synonyms.
 const SYNONYMS_FORMAT: u8 = 4;
@@ -75,7 +75,7 @@ pub async fn page(
         asked: asked(call, input),
         filter: filter(input),
         gaps: BTreeSet::new(),
-        history_start: oldest_event_time(call),
+        pruned_before: None,
     };
     let position = match &input.marker {
         Some(marker) => Some(search.resume(marker.as_str())?),
@@ -89,9 +89,14 @@ pub async fn page(
         .and_then(|EventPageSize(count)| usize::try_from(count).ok());
     let limit = limit.unwrap_or(RESULTS_MAX);
     let (mut found, mut next) = search.read(search.query(input), position, limit).await?;
-    // A call through an alias also reveals its key, even if that belongs to another account.
-    if position.is_none() && search.learn(&mut found) {
-        (found, next) = search.read(search.query(input), position, limit).await?;
+    if position.is_none() {
+        // A call through an alias also reveals its key, even if that belongs to another account.
+        let known = search.filter.synonyms.names().count();
+        search.learn(&mut found);
+        search.judge_names(search.query(input).start).await?;
+        if search.filter.synonyms.names().count() > known {
+            (found, next) = search.read(search.query(input), position, limit).await?;
+        }
     }
     if search.learn(&mut found) {
         search.gaps.insert(Gap::UnresolvedName);
@@ -105,7 +110,7 @@ struct Search<'c> {
     asked: Vec<u8>,
     filter: Filter,
     gaps: BTreeSet<Gap>,
-    history_start: UnixMillis,
+    pruned_before: Option<UnixMillis>,
 }
 
 impl Search<'_> {
@@ -127,9 +132,10 @@ impl Search<'_> {
             return Ok(());
         }
         self.filter.add_spellings();
-        if let Some(name) = self.filter.resource.clone() {
+        if let Some(name) = self.filter.resource_label().map(str::to_owned) {
             match current(self.call, &name).await {
                 Ok(resources) => self.filter.synonyms.add(Synonyms {
+                    facts: resources.iter().map(|_| Fact::Current).collect(),
                     resources,
                     ..Synonyms::default()
                 }),
@@ -141,14 +147,10 @@ impl Search<'_> {
         }
         let (mut position, mut renamings) = (None::<String>, 0);
         for _ in 0..RESOLVING_PAGES_MAX {
-            let query = Query {
-                filter: Some(Filter {
-                    is_resolving: true,
-                    ..self.filter.clone()
-                }),
-                start: UnixMillis(0),
-                ..query_between(self.call, None, None, None)
-            };
+            let query = self.whole_history(Filter {
+                is_resolving: true,
+                ..self.filter.clone()
+            });
             let (mut found, next) = self
                 .read(query, position.as_deref(), RESOLVING_PAGE_SIZE)
                 .await?;
@@ -167,6 +169,45 @@ impl Search<'_> {
         }
         self.gaps.insert(Gap::UnresolvedName);
         Ok(())
+    }
+
+    /// Adds the gap of the names, if they have one. The other filters may hide the events that
+    /// account for a name, so it first reads some events of each name alone.
+    async fn judge_names(&mut self, start: UnixMillis) -> Result<(), Failure> {
+        let gap = |search: &Self| {
+            Gap::of_names(&search.filter, Scope::Account, search.pruned_before, start)
+        };
+        let names = [
+            (self.filter.resource.clone(), None),
+            (None, self.filter.principal.clone()),
+        ];
+        for (resource, principal) in names {
+            let mut alone = Filter {
+                principal,
+                resource,
+                ..Filter::default()
+            };
+            if alone.needs_synonyms() && gap(self).is_some() {
+                alone.add_spellings();
+                let (mut found, _) = self
+                    .read(self.whole_history(alone), None, RESOLVING_PAGE_SIZE)
+                    .await?;
+                self.learn(&mut found);
+            }
+        }
+        // Another gap can be the cause of missing facts, and has the better remedy.
+        if self.gaps.is_empty() {
+            self.gaps.extend(gap(self));
+        }
+        Ok(())
+    }
+
+    fn whole_history(&self, filter: Filter) -> Query {
+        Query {
+            filter: Some(filter),
+            start: UnixMillis(0),
+            ..query_between(self.call, None, None, None)
+        }
     }
 
     /// Adds the synonyms that these events reveal, and returns whether there were any.
@@ -235,9 +276,10 @@ impl Search<'_> {
             (found, next, page.damaged.is_some(), page.pruned_before)
         };
         self.gaps.extend(has_gap.then_some(Gap::MissingRecords));
-        if let Some(time) = pruned_before {
-            self.history_start = self.history_start.max(time.into());
-        }
+        let pruned_before = pruned_before
+            .map(UnixMillis::from)
+            .filter(|time| time.0 > 0);
+        self.pruned_before = self.pruned_before.max(pruned_before);
         Ok((found, next))
     }
 
@@ -261,7 +303,10 @@ impl Search<'_> {
             synonyms: Some(TextList(
                 synonyms.names().map(|name| name.as_str().into()).collect(),
             )),
-            history_start: Some(EventTime(self.history_start)),
+            history_start: self
+                .pruned_before
+                .max(Some(oldest_event_time(self.call)))
+                .map(EventTime),
         }
     }
 }

@@ -13,6 +13,7 @@ mod index;
 mod lifecycle;
 mod locate;
 mod material;
+pub mod names;
 mod queries;
 pub mod records;
 mod retrieval;

@@ -2,7 +2,9 @@
 
 use std::io::{BufWriter, Write};
 use std::ops::RangeInclusive;
+use std::time::Duration;
 
+use serde_json::json;
 use strongroom_audit::cloudtrail::{Event, Filter, OutcomeFilter, without_controls};
 use strongroom_aws::shape;
 use strongroom_aws::strongroom::{
@@ -21,6 +23,8 @@ use crate::{Failed, export, output};
 
 /// The largest page of SearchEvents.
 const PAGE_SIZE: i32 = 500;
+/// The API's period, less an hour for the difference between this clock and the server's.
+const HISTORY: Duration = Duration::from_secs((90 * 24 - 1) * 60 * 60);
 
 #[derive(clap::Args)]
 #[command(mut_arg("region", |region| region.help("Only this Region [default: all on the server, else AWS_REGION]")))]
@@ -97,8 +101,8 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
         None => arguments.search_folder(&mut out)?,
     };
     out.flush()?;
+    arguments.report(coverage, remote.as_ref(), &mut out)?;
     drop(out);
-    arguments.report(coverage, remote.as_ref())?;
     file.finish()?;
     Ok(())
 }
@@ -120,6 +124,10 @@ impl Arguments {
 
     fn period(&self) -> RangeInclusive<UnixMillis> {
         self.from.unwrap_or(UnixMillis(i64::MIN))..=self.to.unwrap_or(UnixMillis(i64::MAX))
+    }
+
+    fn format(&self) -> Format {
+        if self.json { Format::Json } else { self.format }
     }
 
     fn has_names(&self) -> bool {
@@ -152,7 +160,7 @@ impl Arguments {
                 {
                     return Ok(());
                 }
-                if self.json || self.format != Format::Text {
+                if self.format() != Format::Text {
                     return events
                         .iter()
                         .try_for_each(|event| self.write(out, &event.json()));
@@ -212,7 +220,7 @@ impl Arguments {
     }
 
     fn write(&self, out: &mut impl Write, event: &str) -> Result<(), Failed> {
-        match if self.json { Format::Json } else { self.format } {
+        match self.format() {
             Format::Json => writeln!(out, "{event}")?,
             Format::Text => writeln!(
                 out,
@@ -227,8 +235,14 @@ impl Arguments {
         Ok(())
     }
 
-    /// Says what was searched. A listing of the local log only warns of gaps.
-    fn report(&self, mut coverage: Coverage, remote: Option<&Customer>) -> Result<(), Failed> {
+    /// Says what was searched. A listing of the local log only warns of gaps, and its JSON has only
+    /// events, as in version 0.3.0.
+    fn report(
+        &self,
+        mut coverage: Coverage,
+        remote: Option<&Customer>,
+        out: &mut impl Write,
+    ) -> Result<(), Failed> {
         let note = |text: &str| output::note(&format!("strongroom: {}", printable(text)));
         if !coverage.synonyms.is_empty() {
             note(&format!(
@@ -245,23 +259,35 @@ impl Arguments {
                 None if self.has_names() => note(&format!("the log begins at {time}")),
                 None => {}
             }
-            if self
-                .from
-                .or(self.to)
-                .is_some_and(|earliest| earliest < start)
-            {
+            let asks_for_earlier = match (self.from, self.to, remote) {
+                (Some(from), ..) => from < start,
+                (_, Some(to), _) if to < start => true,
+                (.., Some(_)) => Env::system().clock.now() < start.plus(HISTORY),
+                (.., None) => self.destination.path().is_some() || self.format == Format::Csv,
+            };
+            if asks_for_earlier {
                 coverage.gaps.insert(format!(
-                    "Events before {time} were not searched. Pass a later --from, or read a trail."
+                    "Events before {time} were not searched. Pass --from with a later time, or read a trail."
                 ));
             }
         }
         for gap in &coverage.gaps {
             note(&format!("events may be missing: {gap}"));
         }
-        match (coverage.gaps.is_empty(), self.destination.path(), remote) {
-            (true, ..) | (false, None, None) => Ok(()),
-            (false, None, Some(_)) => Err("the search is incomplete".into()),
-            (false, Some(_), _) => Err("the search is incomplete, so no file was written; omit --output to print what it finds".into()),
+        if coverage.gaps.is_empty() {
+            return Ok(());
+        }
+        let reasons = printable(&Vec::from_iter(coverage.gaps).join(" "));
+        match (self.format(), remote) {
+            (Format::Csv, _) => out.write_all(export::incomplete_row(&reasons).as_bytes())?,
+            (Format::Json, Some(_)) => writeln!(out, "{}", json!({ "incomplete": reasons }))?,
+            _ => {}
+        }
+        out.flush()?;
+        match (self.destination.path(), remote) {
+            (None, None) => Ok(()),
+            (None, Some(_)) => Err("the search is incomplete".into()),
+            (Some(_), _) => Err("the search is incomplete, so no file was written; omit --output to print what it finds".into()),
         }
     }
 }

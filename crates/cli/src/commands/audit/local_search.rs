@@ -5,11 +5,10 @@ use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 
 use strongroom_audit::Record;
-use strongroom_audit::cloudtrail::{self, Event, Filter, is_label};
+use strongroom_audit::cloudtrail::{self, Event, Filter};
 use strongroom_base::UnixMillis;
-use strongroom_base::id::uuid_bytes;
 use strongroom_service_cloudtrail::copies::registry::EXPIRED;
-use strongroom_service_cloudtrail::search::Gap;
+use strongroom_service_cloudtrail::search::{Gap, Scope};
 
 use super::source::Coverage;
 use super::{copies, segments};
@@ -35,16 +34,34 @@ pub(super) fn search(
     mut take: impl FnMut(&Record, &[Event<'_>]) -> Result<(), Failed>,
 ) -> Result<Coverage, Failed> {
     let (mut listed, mut coverage) = (Vec::new(), Coverage::default());
-    let logs = if others == OtherNodes::None {
+    let logs = if others == OtherNodes::None && !filter.needs_synonyms() {
         Vec::new()
     } else {
         copies::logs(data)?
     };
-    for log in logs
-        .iter()
-        .filter(|log| others == OtherNodes::All || log.ended.is_some())
-    {
+    // A name can have been given on any node.
+    let (mut linking, mut pruned_before) = (Vec::new(), None);
+    for log in &logs {
+        let is_searched =
+            others == OtherNodes::All || others == OtherNodes::Former && log.ended.is_some();
+        if !is_searched && !filter.needs_synonyms() {
+            continue;
+        }
         let segments = copies::segments(data, log)?;
+        let start = match log.first {
+            EXPIRED => log.ended.map(UnixMillis::from),
+            // The oldest segments may have been pruned since they were listed.
+            _ => segments
+                .chunks(1)
+                .find_map(|oldest| segments::pruned_before(oldest).ok())
+                .flatten(),
+        };
+        pruned_before = pruned_before.max(start);
+        linking.extend_from_slice(&segments);
+        if !is_searched {
+            continue;
+        }
+        coverage.start = coverage.start.max(start);
         let has_gap = log.first != EXPIRED
             && match log.ended {
                 None => segments.is_empty(),
@@ -58,9 +75,11 @@ pub(super) fn search(
             .extend(has_gap.then(|| Gap::MissingRecords.message().to_owned()));
         listed.extend(segments);
     }
-    listed.extend(segments::of_data(data)?);
+    let own = segments::of_data(data)?;
+    linking.extend_from_slice(&own);
+    listed.extend(own);
     if filter.needs_synonyms() {
-        resolve(&mut filter, &listed);
+        resolve(&mut filter, &linking);
     }
     // Versions before the chain could write a record twice after a crash.
     let mut seen = HashSet::new();
@@ -81,22 +100,13 @@ pub(super) fn search(
             }
         })?;
     }
-    coverage.start = segments::missing_before(data)?;
+    coverage.start = coverage.start.max(segments::missing_before(data)?);
     coverage.synonyms = filter.synonyms.names().cloned().collect();
-    if filter.synonyms.is_truncated {
-        coverage
-            .gaps
-            .insert(Gap::TooManySynonyms.message().to_owned());
-    }
-    if coverage.start.is_some()
-        && filter.resource.as_deref().is_some_and(|name| {
-            is_label(name) && uuid_bytes(name).is_err() && !name.contains(":iam:")
-        })
-        && filter.synonyms.resources.is_empty()
-    {
-        let text = "The log was pruned, and may no longer say which resource has this name. Search for its ARN, or pass --endpoint-url.";
-        coverage.gaps.insert(text.to_owned());
-    }
+    let pruned_before = pruned_before.max(coverage.start);
+    let gap = Gap::of_names(&filter, Scope::Folder, pruned_before, *period.start());
+    coverage
+        .gaps
+        .extend(gap.map(|gap| gap.message().to_owned()));
     Ok(coverage)
 }
 

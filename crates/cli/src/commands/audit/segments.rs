@@ -44,15 +44,18 @@ pub(super) fn read_unpruned<T>(
 
 /// Returns when the log of a data folder begins, if earlier records were removed.
 pub(crate) fn missing_before(data: &Path) -> Result<Option<UnixMillis>, Failed> {
-    read_unpruned(data, |listed| {
-        let Some((_, path)) = listed.first() else {
-            return Ok(None);
-        };
-        let frame = LogReader::new(open(path)?).next().and_then(Result::ok);
-        let header = frame.and_then(|frame| Header::from_bytes(&frame.payload));
-        let header = header.filter(|header| header.sequence > 0);
-        Ok(header.map(|header| UnixMillis(header.time)))
-    })
+    read_unpruned(data, pruned_before)
+}
+
+/// Returns when the log with these segments begins, if earlier records were removed.
+pub(super) fn pruned_before(listed: &[(u64, PathBuf)]) -> Result<Option<UnixMillis>, Failed> {
+    let Some((_, path)) = listed.first() else {
+        return Ok(None);
+    };
+    let frame = LogReader::new(open(path)?).next().and_then(Result::ok);
+    let header = frame.and_then(|frame| Header::from_bytes(&frame.payload));
+    let header = header.filter(|header| header.sequence > 0);
+    Ok(header.map(|header| UnixMillis(header.time)))
 }
 
 /// These files, which are named as segments are.

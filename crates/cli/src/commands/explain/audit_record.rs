@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
+use strongroom_audit::cloudtrail::is_denial;
 use strongroom_audit::{Outcome, Record};
 
 use crate::Failed;
@@ -53,7 +54,7 @@ pub(super) fn find(data: &Path, id: &str) -> Result<Record, Failed> {
 /// Returns the error message of a denied call.
 pub(super) fn denial_message(record: &Record) -> Option<&str> {
     match &record.outcome {
-        Outcome::Exception { code, message } if code.contains("AccessDenied") => Some(message),
+        Outcome::Exception { code, message } if is_denial(code) => Some(message),
         Outcome::Exception { .. } | Outcome::Success => None,
     }
 }

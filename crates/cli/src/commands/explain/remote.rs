@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
-use strongroom_audit::cloudtrail::ACCESS_DENIED;
+use strongroom_audit::cloudtrail::is_denial;
 use strongroom_aws::strongroom::{
     DecidingStatement, ExplainAccessResponse, ExplainDenialResponse, RecordedDenial, Text, TextList,
 };
@@ -122,7 +122,7 @@ fn find(customer: &mut Customer, id: &str) -> Result<Value, Failed> {
 }
 
 fn is_denied(event: &Value) -> bool {
-    row::text(event, &["/errorCode"]).contains(ACCESS_DENIED)
+    is_denial(row::text(event, &["/errorCode"]))
 }
 
 fn decision(denial: &RecordedDenial) -> Decision {

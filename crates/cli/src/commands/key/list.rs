@@ -8,7 +8,7 @@ use strongroom_base::{Env, csv};
 use super::columns::{CSV_COLUMNS, Table, csv_row};
 use super::source::{self, Page};
 use crate::customer::Api;
-use crate::export::Destination;
+use crate::export::{Destination, incomplete_row};
 use crate::progress::Meter;
 use crate::{Failed, output};
 
@@ -69,7 +69,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
         true => source::search(&mut customer, &input)?,
         false => source::search_or_list(&mut customer, &input)?,
     };
-    let notes = notes(arguments, &page);
+    let (notes, gap) = (notes(arguments, &page), gap(&page));
     if arguments.count {
         writeln!(
             out,
@@ -106,9 +106,13 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
             )?;
         }
         drop(meter);
-        out.write_all(format.end(written).as_bytes())?;
+        out.write_all(format.end(written, gap.as_deref()).as_bytes())?;
         out.flush()?;
         failure.map_or(Ok(()), Err)?;
+    }
+    let is_plain = arguments.count || !(arguments.csv || arguments.json);
+    if let Some(gap) = gap.filter(|_| is_plain && arguments.destination.path().is_some()) {
+        writeln!(out, "INCOMPLETE: {gap}")?;
     }
     out.finish()?;
     notes.iter().for_each(|note| output::note(note));
@@ -170,12 +174,13 @@ impl Format {
         }
     }
 
-    fn end(&self, rows: u64) -> String {
-        match self {
-            Self::Table(table) => table.render(),
-            Self::Json if rows == 0 => "]\n".to_owned(),
-            Self::Json => "\n]\n".to_owned(),
-            Self::Csv => String::new(),
+    fn end(&mut self, rows: u64, gap: Option<&str>) -> String {
+        match (&*self, gap) {
+            (Self::Table(table), _) => table.render(),
+            (Self::Json, Some(gap)) => self.row(&json!({ "incomplete": gap }), rows) + "\n]\n",
+            (Self::Json, None) if rows == 0 => "]\n".to_owned(),
+            (Self::Json, None) => "\n]\n".to_owned(),
+            (Self::Csv, _) => gap.map(incomplete_row).unwrap_or_default(),
         }
     }
 }
@@ -188,13 +193,17 @@ fn notes(arguments: &Arguments, first: &Page) -> Vec<String> {
     {
         notes.push(format!("strongroom: matching keys: {matched} of {total}"));
     }
-    if let Some(count @ 1..) = first.undetermined {
-        notes.push(format!(
-            "strongroom: {count} more may match, but you cannot read the values that the filters \
-             test; `strongroom key list --csv` names the denied actions"
-        ));
-    }
+    notes.extend(gap(first).map(|gap| format!("strongroom: {gap}")));
     notes
+}
+
+/// Says how many keys the filters could not judge.
+fn gap(first: &Page) -> Option<String> {
+    let count = first.undetermined.filter(|count| *count > 0)?;
+    Some(format!(
+        "{count} more may match, but you cannot read the values that the filters test; \
+         `strongroom key list --csv` names the denied actions"
+    ))
 }
 
 fn filter(text: &str) -> Result<Value, &'static str> {

@@ -35,15 +35,21 @@ export function exportKeys(filters) {
 
 /** An ID never changes, so this order neither skips nor repeats a key. @param {Record<string, string>} filters */
 async function* chunks(filters) {
-  let [written, total] = [0, 0];
-  const source = keyPages({ filters, sort: "id", limit: KEYS_PER_REQUEST }, (matched) => (total = matched));
+  let [written, total, unchecked] = [0, 0, 0];
+  const source = keyPages(
+    { filters, sort: "id", limit: KEYS_PER_REQUEST },
+    (...counts) => ([total, unchecked] = counts),
+  );
   yield { text: csvRow(["KeyId", "Arn", ...COLUMNS.map(([header]) => header), "Denied"]), done: 0 };
   for (;;) {
     const { done, value } = await source.next();
     written += value.length;
     yield { text: value.map(line).join(""), done: written, total };
-    if (done) return;
+    if (done) break;
   }
+  if (unchecked === 0) return;
+  const reason = `${unchecked} more may match, but you cannot read the values that the filters test`;
+  yield { text: csvRow([`INCOMPLETE: ${reason}`]), done: written, total };
 }
 
 /** @param {InventoryKey} row */

@@ -1,6 +1,7 @@
 //! ExplainDenial: the decision that denied a past call, as its audit record keeps it, and the
 //! decision that the same call would get now.
 
+use strongroom_audit::cloudtrail::is_denial;
 use strongroom_aws::cloudtrail::LookupAttributeKey;
 use strongroom_aws::error::KmsException;
 use strongroom_aws::strongroom::{
@@ -44,7 +45,7 @@ impl Operation for ExplainDenial {
         let json: serde_json::Value =
             serde_json::from_str(&event.json).map_err(|_| Cause::Encoding("an audit event"))?;
         let member = |name: &str| json.get(name).and_then(serde_json::Value::as_str);
-        if !member("errorCode").is_some_and(|code| code.contains("AccessDenied")) {
+        if !member("errorCode").is_some_and(is_denial) {
             let text = "The call of this event was not denied.";
             return Err(refuse_with(KmsException::Validation, text));
         }

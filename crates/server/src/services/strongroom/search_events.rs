@@ -1,15 +1,18 @@
 //! SearchEvents, with the current names of resources, whose creation may no longer be in the log.
 
+use std::ops::ControlFlow;
+
 use strongroom_audit::cloudtrail::is_form_of;
 use strongroom_aws::error::Refusal;
 use strongroom_aws::strongroom::{SearchEventsRequest, SearchEventsResponse};
 use strongroom_core::access::authorize::{Authorized, Operation, Target};
 use strongroom_core::call::Call;
 use strongroom_core::failure::Failure;
-use strongroom_core::storage::repository::AliasName;
+use strongroom_core::storage::records::AliasRecord;
+use strongroom_core::storage::scan;
 use strongroom_service_certificates::acm::certificates::names;
 use strongroom_service_cloudtrail::search;
-use strongroom_service_disks::ALIAS_PREFIX;
+use strongroom_store::Cursor;
 
 pub(super) struct SearchEvents;
 
@@ -33,28 +36,24 @@ impl Operation for SearchEvents {
     }
 }
 
+/// Compares names as the search of the log does. A disk's name is a form of its key's alias.
 async fn current_synonyms(call: &Call<'_>, wanted: &str) -> Result<Vec<String>, Failure> {
     let (records, account, region) = (&call.kms.records, call.caller.account, &call.region);
     let prefix = format!("arn:{}:kms:{region}:{account}:", region.partition());
-    let key_of = |name: String| -> Result<Option<String>, Failure> {
-        let alias = records.alias(&AliasName {
-            account,
-            region: region.clone(),
-            name,
-        })?;
-        Ok(alias.map(|alias| format!("{prefix}key/{}", alias.record.target.as_str())))
+    let mut found = names::identifiers(call, wanted).await?;
+    found.extend(strongroom_service_kmip::names::identifiers(call, wanted).await?);
+    let read = |after: Option<&Cursor>, limit| records.list_aliases(&account, region, after, limit);
+    let take = |alias: AliasRecord| {
+        if is_form_of(wanted, &format!("{prefix}{}", alias.name)) {
+            found.push(format!("{prefix}key/{}", alias.target.as_str()));
+        }
+        ControlFlow::Continue(())
     };
-    let name = wanted.strip_prefix(&prefix).unwrap_or(wanted);
-    if name.starts_with("alias/") {
-        return Ok(Vec::from_iter(key_of(name.to_owned())?));
-    }
-    let mut found = names::identifiers(call, name).await?;
-    found.extend(key_of(format!("alias/{name}"))?);
-    found.extend(key_of(format!("{ALIAS_PREFIX}{name}"))?);
+    scan::each(None, read, take).await?;
     let stores = records.key_stores(&account, region)?.into_iter();
     found.extend(
         stores
-            .filter(|store| is_form_of(name, &store.name))
+            .filter(|store| is_form_of(wanted, &store.name))
             .map(|store| store.id),
     );
     Ok(found)

@@ -1,5 +1,22 @@
 //! The reasons for which a search can miss events.
 
+use std::time::Duration;
+
+use strongroom_audit::cloudtrail::{Fact, Filter};
+use strongroom_base::UnixMillis;
+
+/// How long a session can outlast the record of its sign-in.
+const SESSION_MAX: Duration = Duration::from_secs(12 * 60 * 60);
+
+/// Where a search looked for the holders of its names.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Scope {
+    /// In the events of one account, and in the store.
+    Account,
+    /// In the events of all accounts, without the store.
+    Folder,
+}
+
 /// Why a search is incomplete.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Gap {
@@ -11,9 +28,55 @@ pub enum Gap {
     TooManySynonyms,
     /// The search began without all synonyms.
     UnresolvedName,
+    /// Nothing is known of the resource's name.
+    UnknownName,
+    /// The links of an alias are in another account's history.
+    ForeignAlias,
+    /// Links of the resource's name may have been pruned.
+    PrunedName,
+    /// The sign-ins that link a subject to its sessions may have been pruned.
+    PrunedSignIn,
 }
 
 impl Gap {
+    /// Judges the names of a search that begins at `start`, for the API and the command line alike.
+    ///
+    /// A name has a gap unless facts account for its holders. A kind of name that neither the log
+    /// nor the store resolves is therefore reported without being listed here.
+    pub fn of_names(
+        filter: &Filter,
+        scope: Scope,
+        pruned_before: Option<UnixMillis>,
+        start: UnixMillis,
+    ) -> Option<Self> {
+        let has = |fact| filter.synonyms.facts.contains(&fact);
+        if filter.synonyms.is_truncated {
+            return Some(Self::TooManySynonyms);
+        }
+        if filter.resource_label().is_some() {
+            let has_holder = has(Fact::Identifier) || has(Fact::Current) || has(Fact::Created);
+            let has_all_holders = has_holder && (scope == Scope::Account || has(Fact::Unique));
+            if scope == Scope::Account && has(Fact::Foreign) {
+                return Some(Self::ForeignAlias);
+            }
+            if pruned_before.is_some() && !has_all_holders
+                || has(Fact::Moved) && !has(Fact::Created)
+            {
+                return Some(Self::PrunedName);
+            }
+            if !has_holder && !has(Fact::Logged) {
+                return Some(Self::UnknownName);
+            }
+        }
+        let may_be_subject = !has(Fact::Caller)
+            && filter
+                .principal
+                .as_ref()
+                .is_some_and(|name| !name.starts_with("arn:"));
+        (may_be_subject && pruned_before.is_some_and(|time| start < time.plus(SESSION_MAX)))
+            .then_some(Self::PrunedSignIn)
+    }
+
     /// Returns the cause and the remedy.
     pub fn message(self) -> &'static str {
         match self {
@@ -28,6 +91,18 @@ impl Gap {
             }
             Self::UnresolvedName => {
                 "The history of this name could not be followed to its end. Search for one ARN at a time."
+            }
+            Self::UnknownName => {
+                "No event was found with this name. Check its spelling and Region, or search for the resource's ARN. The labels of HSM keys are not logged: search for the key's reference."
+            }
+            Self::ForeignAlias => {
+                "This alias belongs to another account, so your history does not say which keys have had it. Search for the ARN of each key."
+            }
+            Self::PrunedName => {
+                "The log may no longer say which resources have had this name. Search for the ARN of each key or other resource."
+            }
+            Self::PrunedSignIn => {
+                "The log may no longer say which sessions belong to this name. Search for the ARN of the user, role or session, or start 12 hours after the history begins."
             }
         }
     }
