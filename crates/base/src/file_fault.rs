@@ -4,6 +4,7 @@ use std::fmt;
 use std::io;
 use std::path::{Path, PathBuf};
 
+#[cfg(unix)]
 use crate::access;
 use crate::input::is_blank;
 
@@ -40,6 +41,9 @@ impl FileFault {
     /// The file at `path` cannot be opened or read.
     pub fn unreadable(path: &Path, error: &io::Error) -> Self {
         let reason = match (error.raw_os_error(), error.kind()) {
+            #[cfg(windows)]
+            (Some(code), _) => io::Error::from_raw_os_error(code).to_string(),
+            #[cfg(unix)]
             (Some(code), _) => access::explain(path, &io::Error::from_raw_os_error(code)),
             (None, io::ErrorKind::InvalidData) => {
                 "the file is not UTF-8 text; save it as UTF-8".to_owned()
@@ -83,6 +87,8 @@ impl FileFault {
             "this setting or table appears twice; remove one, or merge them"
         } else if line.trim_end().ends_with('=') && line.matches('=').count() == 1 {
             "the setting has no value; enter one, or remove the line"
+        } else if cfg!(windows) && line.contains('\\') {
+            "invalid TOML; put a path with backslashes in single quotes"
         } else {
             "invalid TOML; check the quotes, brackets and line breaks"
         };

@@ -1,6 +1,7 @@
 //! What every other crate is given: secrets, identifiers, limits, and the environment (clock and
 //! randomness). Knows nothing of HTTP, storage or cryptography.
 
+#[cfg(unix)]
 pub mod access;
 mod calendar;
 pub mod csv;
@@ -13,12 +14,15 @@ pub mod history;
 pub mod id;
 pub mod input;
 pub mod join;
+#[cfg(unix)]
 pub mod memory;
+#[cfg(unix)]
 pub mod mounts;
 pub mod network;
 pub mod percent;
 pub mod saved;
 mod secret;
+#[cfg(unix)]
 pub mod service_manager;
 pub mod watch;
 mod wipe;

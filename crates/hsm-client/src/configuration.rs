@@ -13,8 +13,6 @@ use crate::{Identity, files};
 
 /// The environment variable that overrides the path of the configuration file.
 pub const PATH_VARIABLE: &str = "STRONGROOM_PKCS11";
-/// The default path of the configuration file.
-const DEFAULT_PATH: &str = "/etc/strongroom/pkcs11.toml";
 /// The default port, as in AWS CloudHSM.
 const DEFAULT_PORT: u16 = 2223;
 /// The maximum number of clusters in a file.
@@ -189,9 +187,14 @@ impl RawCluster {
             Some(OneOrMore::More(addresses)) => addresses,
         };
         let has_address = !addresses.is_empty();
+        if cfg!(windows) && (self.socket.is_some() || !self.sockets.is_empty()) {
+            let reason = "Windows cannot use `socket` or `sockets`; configure `address` instead";
+            return Err(ConfigurationError::Path(self.name, reason));
+        }
         let sockets = self.socket.into_iter().chain(self.sockets);
         let resolve = |path: &Path| {
-            input::path::configured(folder, path)
+            require_drive(path)
+                .and_then(|()| input::path::configured(folder, path))
                 .map_err(|reason| ConfigurationError::Path(self.name.clone(), reason))
         };
         // A socket's path is limited to 107 bytes, of which `.` components must not take any.
@@ -239,6 +242,31 @@ impl RawCluster {
     }
 }
 
+/// Refuses a Linux path on Windows, where `/etc` means `C:\etc`, which any user can create.
+fn require_drive(path: &Path) -> Result<(), &'static str> {
+    let path = path
+        .to_str()
+        .map_or(path, |text| Path::new(input::trim(text)));
+    if path.has_root() && !path.is_absolute() {
+        return Err("the path has no drive; write the full path, starting with its drive letter");
+    }
+    Ok(())
+}
+
+/// Returns the path of the system-wide file, or an empty one if there is no safe place for it.
+fn system_path() -> PathBuf {
+    if cfg!(unix) {
+        return "/etc/strongroom/pkcs11.toml".into();
+    }
+    // The file decides who receives the PIN. Any user can create a folder in ProgramData, or at the
+    // root of a guessed drive.
+    let programs = std::env::var_os("ProgramFiles").map(PathBuf::from);
+    let programs = programs.filter(|folder| folder.is_absolute());
+    programs.map_or_else(PathBuf::new, |folder| {
+        folder.join(r"Strongroom\pkcs11.toml")
+    })
+}
+
 fn read_ca(path: &Path) -> Result<Arc<[u8]>, FileFault> {
     let certificates = files::certificates(path)?;
     let first = certificates.first().map(AsRef::as_ref);
@@ -253,7 +281,7 @@ impl Configuration {
 
     fn path_from(variable: Option<OsString>) -> PathBuf {
         let named = variable.filter(|path| !path.is_empty());
-        let path = named.map_or_else(|| DEFAULT_PATH.into(), PathBuf::from);
+        let path = named.map_or_else(system_path, PathBuf::from);
         // A path that cannot be resolved is reported when it is opened.
         input::path::configured(Path::new(""), &path).unwrap_or(path)
     }
@@ -264,6 +292,11 @@ impl Configuration {
     /// [`ConfigurationError`] if the file is unreadable or invalid, or a file that it names cannot
     /// be used.
     pub fn read(path: &Path) -> Result<Self, ConfigurationError> {
+        if cfg!(windows) && path.as_os_str().is_empty() {
+            let reason = "ProgramFiles is not set, so set this variable to the configuration file";
+            return Err(FileFault::new(Path::new(PATH_VARIABLE), reason).into());
+        }
+        require_drive(path).map_err(|reason| FileFault::new(path, reason))?;
         Self::parse(path, files::text(path)?.expose())
     }
 

@@ -1,29 +1,16 @@
 //! A connection to an HSM, with one request in flight at a time.
 
-use std::io::{self, ErrorKind, Write};
-use std::net::{TcpStream, ToSocketAddrs};
-use std::os::fd::OwnedFd;
-use std::path::Path;
+use std::io::{self, ErrorKind};
 use std::sync::Arc;
 use std::time::Duration;
 
-use rustix::io::Errno;
-use rustix::net::sockopt::{
-    Timeout, set_socket_keepalive, set_socket_timeout, set_tcp_keepidle, set_tcp_keepintvl,
-    set_tcp_user_timeout, socket_peercred,
-};
-use rustix::net::{
-    AddressFamily, RecvFlags, SendFlags, SocketAddrUnix, SocketFlags, SocketType, connect, recv,
-    send, socket_with,
-};
-use rustix::process::geteuid;
 use rustls::ClientConfig;
-use strongroom_base::watch::Watch;
 use strongroom_base::{Secret, Wipe};
 use strongroom_hsm_api::frame::MESSAGE_LENGTH_MAX;
 
 use crate::channel::Channel;
 use crate::configuration::{Endpoint, Trust};
+use crate::socket::Socket;
 
 /// The timeout for a reply. It is long because an HSM generates RSA keys for all clients in turn.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(180);
@@ -31,8 +18,6 @@ const REPLY_TIMEOUT: Duration = Duration::from_secs(180);
 /// How long a reply may take before the client checks that its server still responds.
 const PROBE_INTERVAL: Duration = Duration::from_secs(3);
 
-/// How long a machine may leave data or keepalive probes unacknowledged.
-const USER_TIMEOUT_MILLIS: u32 = 5000;
 /// The idle time before the first keepalive probe, and the time between probes.
 const KEEPALIVE_IDLE: Duration = Duration::from_secs(2);
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(1);
@@ -40,16 +25,12 @@ const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(1);
 /// The timeout for sending a request.
 const SEND_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The time to poll for a reply before the thread blocks. Most replies take a third of it.
-const SPIN_TIME: Duration = Duration::from_micros(60);
-
 /// A socket and its TLS channel.
 pub(crate) struct Connection {
-    socket: OwnedFd,
+    socket: Socket,
     channel: Channel,
     /// Holds one received message.
     buffer: Vec<u8>,
-    watch: Watch,
     /// How often a wait for a reply is interrupted to probe the server.
     probes_max: u64,
     pub(crate) endpoint: Arc<Endpoint>,
@@ -74,20 +55,10 @@ impl Connection {
         config: &Arc<ClientConfig>,
         timeout: Duration,
     ) -> io::Result<Self> {
-        let socket = match &**endpoint {
-            Endpoint::Socket(path) => connect_unix(path, timeout)?,
-            Endpoint::Address { address, cluster } => {
-                connect_tcp(address, cluster.as_deref(), timeout)?
-            }
-        };
-        if *trust == Trust::SameUser && socket_peercred(&socket)?.uid != geteuid() {
-            return Err(ErrorKind::PermissionDenied.into());
-        }
         let mut connection = Self {
-            socket,
+            socket: Socket::connect(endpoint, trust, timeout)?,
             channel: Channel::new(config).map_err(io::Error::other)?,
             buffer: vec![0; MESSAGE_LENGTH_MAX],
-            watch: Watch::of(SPIN_TIME),
             probes_max: 0,
             endpoint: Arc::clone(endpoint),
         };
@@ -96,21 +67,16 @@ impl Connection {
     }
 
     /// Switches to the timeouts for requests, after the HSM has been authenticated.
-    pub(crate) fn set_request_timeouts(&self) -> io::Result<()> {
-        set_socket_timeout(&self.socket, Timeout::Recv, Some(REPLY_TIMEOUT))?;
-        set_socket_timeout(&self.socket, Timeout::Send, Some(SEND_TIMEOUT))?;
-        Ok(())
+    pub(crate) fn set_request_timeouts(&mut self) -> io::Result<()> {
+        self.socket.set_receive_timeout(REPLY_TIMEOUT)?;
+        self.socket.set_send_timeout(SEND_TIMEOUT)
     }
 
     /// Makes a TCP connection fail within seconds if its machine dies or its server hangs. This
     /// costs the session objects after a short outage, so it is only for clients that can fail over.
     pub(crate) fn detect_failures(&mut self) -> io::Result<()> {
-        set_socket_keepalive(&self.socket, true)?;
-        set_tcp_keepidle(&self.socket, KEEPALIVE_IDLE)?;
-        set_tcp_keepintvl(&self.socket, KEEPALIVE_INTERVAL)?;
-        // tcp(7): with keepalive, this timeout also replaces the count of probes.
-        set_tcp_user_timeout(&self.socket, USER_TIMEOUT_MILLIS)?;
-        set_socket_timeout(&self.socket, Timeout::Recv, Some(PROBE_INTERVAL))?;
+        self.socket.keep_alive(KEEPALIVE_IDLE, KEEPALIVE_INTERVAL)?;
+        self.socket.set_receive_timeout(PROBE_INTERVAL)?;
         self.probes_max = REPLY_TIMEOUT.as_secs() / PROBE_INTERVAL.as_secs() - 1;
         Ok(())
     }
@@ -123,9 +89,7 @@ impl Connection {
     /// Whether the peer has closed this idle TCP connection. A write would still succeed, and leave
     /// the outcome of the command unknown. On a Unix socket the write itself fails.
     pub(crate) fn is_stale(&self) -> bool {
-        let flags = RecvFlags::PEEK | RecvFlags::DONTWAIT;
-        matches!(*self.endpoint, Endpoint::Address { .. })
-            && recv(&self.socket, &mut [0_u8; 1], flags).err() != Some(Errno::AGAIN)
+        matches!(*self.endpoint, Endpoint::Address { .. }) && self.socket.is_readable()
     }
 
     fn handshake(&mut self) -> io::Result<()> {
@@ -178,73 +142,22 @@ impl Connection {
     fn send(&self, message: &[u8]) -> io::Result<()> {
         let mut rest = message;
         while !rest.is_empty() {
-            match send(&self.socket, rest, SendFlags::NOSIGNAL) {
-                Err(Errno::INTR) => {}
-                Ok(0) => return Err(ErrorKind::WriteZero.into()),
-                Ok(sent) => rest = rest.get(sent..).unwrap_or_default(),
-                Err(error) => return Err(error.into()),
+            match self.socket.send(rest)? {
+                0 => return Err(ErrorKind::WriteZero.into()),
+                sent => rest = rest.get(sent..).unwrap_or_default(),
             }
         }
         Ok(())
     }
 
     fn receive(&mut self) -> io::Result<()> {
-        let (socket, buffer) = (&self.socket, self.buffer.as_mut_slice());
-        let mut receive = |flags| match recv(socket, &mut *buffer, flags) {
-            Ok((_, length)) => Some(Ok(length)),
-            Err(Errno::INTR) => None,
-            Err(Errno::AGAIN) if flags == RecvFlags::DONTWAIT => None,
-            Err(error) => Some(Err(error)),
-        };
-        let mut received = self.watch.keep(|| receive(RecvFlags::DONTWAIT));
-        while received.is_none() {
-            received = receive(RecvFlags::empty());
+        let length = self.socket.receive(&mut self.buffer)?;
+        if length == 0 {
+            return Err(ErrorKind::UnexpectedEof.into());
         }
-        let length = match received {
-            None | Some(Ok(0)) => return Err(ErrorKind::UnexpectedEof.into()),
-            Some(length) => length?,
-        };
         let message = self.buffer.get_mut(..length).unwrap_or_default();
         let processed = self.channel.receive(message);
         message.wipe();
         processed
     }
-}
-
-/// Connects to a Unix socket.
-fn connect_unix(path: &Path, timeout: Duration) -> io::Result<OwnedFd> {
-    let (family, kind) = (AddressFamily::UNIX, SocketType::SEQPACKET);
-    let socket = socket_with(family, kind, SocketFlags::CLOEXEC, None)?;
-    set_timeouts(&socket, timeout)?;
-    connect(&socket, &SocketAddrUnix::new(path)?)?;
-    Ok(socket)
-}
-
-/// Connects over TCP, and sends the cluster id on a line of its own if there is one.
-fn connect_tcp(address: &str, cluster: Option<&str>, timeout: Duration) -> io::Result<OwnedFd> {
-    let mut failure = ErrorKind::NotFound.into();
-    for address in address.to_socket_addrs()? {
-        match TcpStream::connect_timeout(&address, timeout) {
-            Ok(mut stream) => {
-                // Each request is a single write, so Nagle's algorithm would only delay it.
-                stream.set_nodelay(true)?;
-                stream.set_write_timeout(Some(timeout))?;
-                if let Some(cluster) = cluster {
-                    stream.write_all(format!("{cluster}\n").as_bytes())?;
-                }
-                let socket = OwnedFd::from(stream);
-                set_timeouts(&socket, timeout)?;
-                return Ok(socket);
-            }
-            Err(error) => failure = error,
-        }
-    }
-    Err(failure)
-}
-
-fn set_timeouts(socket: &OwnedFd, timeout: Duration) -> io::Result<()> {
-    for direction in [Timeout::Recv, Timeout::Send] {
-        set_socket_timeout(socket, direction, Some(timeout))?;
-    }
-    Ok(())
 }

@@ -10,6 +10,8 @@ mod tests;
 
 /// The file extension of sockets.
 const SOCKET: &str = "sock";
+/// Process IDs on Windows are multiples of four, which would not spread clients over two HSMs.
+const PROCESS_ID_STEP: u32 = if cfg!(windows) { 4 } else { 1 };
 
 /// Returns all endpoints, starting with `current`, which holds the session objects. Each process
 /// rotates the others differently, which spreads clients over the HSMs.
@@ -19,7 +21,7 @@ pub(crate) fn in_order(
 ) -> Vec<Arc<Endpoint>> {
     let mut all: Vec<_> = endpoints.iter().flat_map(expand).map(Arc::new).collect();
     let count = all.len().max(1);
-    let start = usize::try_from(std::process::id()).unwrap_or(0) % count;
+    let start = usize::try_from(std::process::id() / PROCESS_ID_STEP).unwrap_or(0) % count;
     all.rotate_left(start);
     if let Some(current) = current {
         all.retain(|endpoint| *endpoint != current);

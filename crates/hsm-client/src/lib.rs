@@ -10,6 +10,7 @@ mod endpoints;
 mod files;
 mod hsm;
 mod identity;
+mod socket;
 
 pub use channel::Channel;
 pub use configuration::{
