@@ -1,6 +1,6 @@
 /*
- * Vendor-defined mechanisms of libstrongroom_pkcs11.so, under the names that programs written for
- * AWS CloudHSM use. Include your PKCS#11 header first.
+ * Vendor-defined mechanisms of Strongroom's PKCS#11 library, under the names that programs written
+ * for AWS CloudHSM use. Include your PKCS#11 header first.
  *
  * SPDX-License-Identifier: Apache-2.0
  */
@@ -48,6 +48,11 @@
 typedef CK_ULONG CK_PRF_DATA_TYPE;
 typedef CK_MECHANISM_TYPE CK_PRF_TYPE;
 
+/* On Windows, all PKCS#11 structures are packed. */
+#ifdef _WIN32
+#pragma pack(push, 1)
+#endif
+
 typedef struct CK_SP800_108_COUNTER_FORMAT {
     CK_ULONG ulWidthInBits; /* 8, 16, 24 or 32; big-endian */
 } CK_SP800_108_COUNTER_FORMAT, *CK_SP800_108_COUNTER_FORMAT_PTR;
@@ -68,6 +73,10 @@ typedef struct CK_SP800_108_KDF_PARAMS {
     CK_ULONG ulNumberOfDataParams;
     CK_PRF_DATA_PARAM *pDataParams;
 } CK_SP800_108_KDF_PARAMS, *CK_SP800_108_KDF_PARAMS_PTR;
+
+#ifdef _WIN32
+#pragma pack(pop)
+#endif
 
 #endif
 

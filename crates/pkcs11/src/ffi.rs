@@ -7,9 +7,12 @@ mod macros;
 
 mod arguments;
 pub(crate) mod exports;
+#[cfg(unix)]
 mod fork;
 mod instance;
 mod interfaces;
 mod iv_buffer;
 mod jni;
 mod parameters;
+#[cfg(windows)]
+mod windows;

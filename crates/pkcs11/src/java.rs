@@ -22,6 +22,7 @@ use strongroom_hsm_client::{Cluster, Configuration};
 
 use self::client::{Client, Function};
 use crate::error::Rv;
+use crate::output::widen;
 use crate::sync::lock;
 
 /// The version of these messages, which the jar must share.
@@ -70,7 +71,7 @@ pub(crate) fn respond(request: &[u8], data: &[u8]) -> Secret<Vec<u8>> {
         Ok(result) => (CKR_OK, result),
         Err(Failure { rv, detail }) => (rv.0, detail.into_bytes().into()),
     };
-    [&rv.to_be_bytes(), body.expose().as_slice()]
+    [&widen(rv).to_be_bytes(), body.expose().as_slice()]
         .concat()
         .into()
 }

@@ -1,4 +1,4 @@
-//! The PKCS#11 library, `libstrongroom_pkcs11.so`.
+//! The PKCS#11 library, `libstrongroom_pkcs11.so` or `strongroom_pkcs11.dll`.
 //!
 //! Sessions, digests, public-key operations, padding and attribute conversion run in the
 //! application's process. Everything that needs a secret or private key runs in the HSM. The
@@ -6,6 +6,11 @@
 //! the Java provider.
 //!
 //! Section numbers refer to PKCS#11 3.1 unless another version is named.
+
+#![cfg_attr(
+    windows,
+    allow(clippy::useless_conversion, reason = "`CK_ULONG` is `u32` only here")
+)]
 
 // Each group of modules uses only the groups after it.
 mod ffi;
@@ -23,6 +28,7 @@ mod public_key;
 mod slot;
 
 mod error;
+mod handles;
 mod mechanism;
 mod output;
 mod sync;

@@ -1,8 +1,7 @@
 //! The slots and sessions that exist between C_Initialize and C_Finalize.
 
 use std::collections::HashMap;
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::{Arc, Mutex, PoisonError, RwLock};
 
 use cryptoki_sys::{
     CK_SESSION_HANDLE, CK_SLOT_ID, CKR_GENERAL_ERROR, CKR_SESSION_COUNT,
@@ -11,8 +10,10 @@ use cryptoki_sys::{
 use strongroom_hsm_client::{Cluster, Configuration};
 
 use crate::error::{Result, Rv};
+use crate::handles;
 use crate::session::Session;
 use crate::slot::Slot;
+use crate::sync::lock;
 
 /// The maximum number of sessions per application.
 pub(crate) const SESSIONS_MAX: usize = 1024;
@@ -21,7 +22,7 @@ pub(crate) const SESSIONS_MAX: usize = 1024;
 pub(crate) struct Library {
     slots: Vec<Arc<Slot>>,
     sessions: RwLock<HashMap<CK_SESSION_HANDLE, Arc<Session>>>,
-    next_session: AtomicU64,
+    last_session: Mutex<CK_SESSION_HANDLE>,
 }
 
 impl Library {
@@ -48,7 +49,7 @@ impl Library {
         Ok(Self {
             slots: slots.collect::<Result<_>>()?,
             sessions: RwLock::default(),
-            next_session: AtomicU64::new(1),
+            last_session: Mutex::default(),
         })
     }
 
@@ -83,7 +84,6 @@ impl Library {
     /// # Errors
     /// `CKR_SESSION_COUNT` if [`SESSIONS_MAX`] sessions are open.
     pub(crate) fn add_session(&self, session: Session) -> Result<CK_SESSION_HANDLE> {
-        let handle = self.next_session.fetch_add(1, Ordering::Relaxed);
         let mut sessions = self
             .sessions
             .write()
@@ -91,6 +91,9 @@ impl Library {
         if sessions.len() >= SESSIONS_MAX {
             return Err(Rv(CKR_SESSION_COUNT));
         }
+        let handle = handles::allocate(&mut lock(&self.last_session), |handle| {
+            sessions.contains_key(handle)
+        });
         sessions.insert(handle, Arc::new(session));
         Ok(handle)
     }

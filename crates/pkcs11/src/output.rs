@@ -5,11 +5,15 @@ use cryptoki_sys::{CK_ULONG, CKR_BUFFER_TOO_SMALL};
 
 use crate::error::{Result, Rv};
 
+/// A caller's variable. On Windows it may be a field of a packed structure, at any address.
+#[repr(C, packed)]
+pub(crate) struct Unaligned<T>(pub(crate) T);
+
 /// A caller's output buffer for bytes.
 pub(crate) struct Output<'o> {
     /// `None` in a length query.
     pub(crate) buffer: Option<&'o mut [u8]>,
-    pub(crate) length: &'o mut CK_ULONG,
+    pub(crate) length: &'o mut Unaligned<CK_ULONG>,
 }
 
 impl Output<'_> {
@@ -18,7 +22,7 @@ impl Output<'_> {
         if self.buffer.is_some() {
             return false;
         }
-        *self.length = ulong(length.max(1));
+        self.length.0 = ulong(length.max(1));
         true
     }
 
@@ -30,11 +34,11 @@ impl Output<'_> {
         let Some(buffer) = &self.buffer else {
             // Never report zero: some callers would then pass a null buffer, which is another
             // length query.
-            *self.length = ulong(length.max(1));
+            self.length.0 = ulong(length.max(1));
             return Ok(false);
         };
         if buffer.len() < length {
-            *self.length = ulong(length);
+            self.length.0 = ulong(length);
             return Err(Rv(CKR_BUFFER_TOO_SMALL));
         }
         Ok(true)
@@ -55,7 +59,7 @@ impl Output<'_> {
         if let Some(target) = target {
             target.copy_from_slice(data);
         }
-        *self.length = ulong(data.len());
+        self.length.0 = ulong(data.len());
         Ok(())
     }
 }
@@ -65,10 +69,16 @@ pub(crate) fn ulong(length: usize) -> CK_ULONG {
     CK_ULONG::try_from(length).unwrap_or(CK_ULONG::MAX)
 }
 
+/// Converts a `CK_ULONG` to the width of the HSM's numbers.
+#[allow(clippy::useless_conversion, reason = "`CK_ULONG` is `u32` on Windows")]
+pub(crate) fn widen(number: CK_ULONG) -> u64 {
+    number.into()
+}
+
 /// A caller's output buffer for a list of `CK_ULONG` values.
 pub(crate) struct ListOutput<'o> {
-    pub(crate) buffer: Option<&'o mut [CK_ULONG]>,
-    pub(crate) count: &'o mut CK_ULONG,
+    pub(crate) buffer: Option<&'o mut [Unaligned<CK_ULONG>]>,
+    pub(crate) count: &'o mut Unaligned<CK_ULONG>,
 }
 
 impl ListOutput<'_> {
@@ -77,13 +87,15 @@ impl ListOutput<'_> {
     /// # Errors
     /// `CKR_BUFFER_TOO_SMALL` if they do not fit.
     pub(crate) fn write(&mut self, values: &[CK_ULONG]) -> Result<()> {
-        *self.count = ulong(values.len());
+        self.count.0 = ulong(values.len());
         let Some(buffer) = &mut self.buffer else {
             return Ok(());
         };
         let target = buffer.get_mut(..values.len());
         let target = target.ok_or(Rv(CKR_BUFFER_TOO_SMALL))?;
-        target.copy_from_slice(values);
+        for (target, value) in target.iter_mut().zip(values) {
+            target.0 = *value;
+        }
         Ok(())
     }
 }

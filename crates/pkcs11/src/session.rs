@@ -3,15 +3,16 @@
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use cryptoki_sys::{
-    CK_FLAGS, CKF_DECRYPT, CKF_DIGEST, CKF_ENCRYPT, CKF_FIND_OBJECTS, CKF_MESSAGE_DECRYPT,
-    CKF_MESSAGE_ENCRYPT, CKF_MESSAGE_SIGN, CKF_MESSAGE_VERIFY, CKF_SIGN, CKF_SIGN_RECOVER,
-    CKF_VERIFY, CKF_VERIFY_RECOVER, CKR_SESSION_READ_ONLY,
+    CK_FLAGS, CK_OBJECT_HANDLE, CKF_DECRYPT, CKF_DIGEST, CKF_ENCRYPT, CKF_FIND_OBJECTS,
+    CKF_MESSAGE_DECRYPT, CKF_MESSAGE_ENCRYPT, CKF_MESSAGE_SIGN, CKF_MESSAGE_VERIFY, CKF_SIGN,
+    CKF_SIGN_RECOVER, CKF_VERIFY, CKF_VERIFY_RECOVER, CKR_SESSION_READ_ONLY,
 };
 use strongroom_base::Secret;
 use strongroom_hsm_api::application as api;
 use strongroom_hsm_api::attribute::{self as cka, Attributes};
 
 use crate::error::{Result, Rv};
+use crate::handles;
 use crate::operation::MaybeOperation;
 use crate::operation::cipher::{CipherOperation, Direction};
 use crate::operation::digest::DigestOperation;
@@ -158,14 +159,14 @@ impl Session {
         Ok(())
     }
 
-    /// Records an object that this session has created, and returns its handle.
-    pub(crate) fn register(&self, object: &api::Object) -> u64 {
+    /// Records an object that this session has created, and returns the caller's handle for it.
+    pub(crate) fn register(&self, object: &api::Object) -> CK_OBJECT_HANDLE {
         self.slot.cache.insert(object);
         // Go by the reply: another key's unwrap or derive template may have set CKA_TOKEN.
         if Attributes::from_encoded(&object.attributes).flag(cka::TOKEN) != Some(true) {
             self.state().objects.push(object.handle);
         }
-        object.handle
+        handles::to_caller(self.slot.id, object.handle)
     }
 
     /// Terminates the operations that `flags` selects. Returns whether one of them was active.
@@ -215,6 +216,7 @@ impl Session {
         let objects = std::mem::take(&mut self.state().objects);
         for object in objects {
             self.slot.cache.remove(object);
+            handles::release(self.slot.id, object);
             // The object may already be gone, or the HSM unreachable.
             let _destroyed = self.slot.call(&api::DestroyObject { object });
         }

@@ -2,14 +2,15 @@
 //! the HSM's portable wire format.
 
 use cryptoki_sys::{
-    CK_ATTRIBUTE_TYPE, CK_ULONG, CKR_ATTRIBUTE_TYPE_INVALID, CKR_ATTRIBUTE_VALUE_INVALID,
-    CKR_DEVICE_MEMORY, CKR_TEMPLATE_INCONSISTENT,
+    CK_ATTRIBUTE_TYPE, CK_ULONG, CK_UNAVAILABLE_INFORMATION, CKR_ATTRIBUTE_TYPE_INVALID,
+    CKR_ATTRIBUTE_VALUE_INVALID, CKR_DEVICE_MEMORY, CKR_TEMPLATE_INCONSISTENT,
 };
 use strongroom_base::Secret;
 use strongroom_hsm_api::application::DATA_LENGTH_MAX;
 use strongroom_hsm_api::attribute::{self as cka, AttributeSet, Attributes, Kind};
 
 use crate::error::{Result, Rv};
+use crate::output::widen;
 
 /// An attribute of a caller's template.
 pub(crate) struct Attribute<'a> {
@@ -80,7 +81,11 @@ fn value(number: u32, value: &Value<'_>) -> Result<Secret<Vec<u8>>> {
 }
 
 fn to_wire(number: [u8; size_of::<CK_ULONG>()]) -> [u8; 8] {
-    CK_ULONG::from_ne_bytes(number).to_be_bytes()
+    let number = match CK_ULONG::from_ne_bytes(number) {
+        CK_UNAVAILABLE_INFORMATION => cka::UNAVAILABLE,
+        number => widen(number),
+    };
+    number.to_be_bytes()
 }
 
 /// An attribute's value in the caller's representation.
@@ -89,7 +94,7 @@ pub(crate) enum NativeValue {
     Template(Vec<(u32, NativeValue)>),
 }
 
-/// Converts a value from the HSM's representation.
+/// Converts a value from the HSM's representation. A number that exceeds `CK_ULONG` is unavailable.
 pub(crate) fn to_native(number: u32, value: &[u8]) -> NativeValue {
     match cka::kind(number) {
         None | Some(Kind::Flag | Kind::Bytes | Kind::Date) => {
@@ -99,7 +104,7 @@ pub(crate) fn to_native(number: u32, value: &[u8]) -> NativeValue {
             let (numbers, _) = value.as_chunks::<8>();
             let numbers = numbers.iter().map(|number| {
                 let number = u64::from_be_bytes(*number);
-                CK_ULONG::try_from(number).unwrap_or(CK_ULONG::MAX)
+                CK_ULONG::try_from(number).unwrap_or(CK_UNAVAILABLE_INFORMATION)
             });
             NativeValue::Bytes(Secret::new(
                 numbers.flat_map(CK_ULONG::to_ne_bytes).collect(),

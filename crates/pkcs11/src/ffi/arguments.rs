@@ -12,7 +12,7 @@ use strongroom_base::Secret;
 use strongroom_hsm_api::attribute::{self as cka, Kind};
 
 use crate::error::{Result, Rv};
-use crate::output::{ListOutput, Output, ulong};
+use crate::output::{ListOutput, Output, Unaligned, ulong};
 use crate::template::{Attribute, NativeValue, Value};
 
 /// The maximum number of attributes in a template.
@@ -58,9 +58,9 @@ pub(crate) unsafe fn slice_mut<'a, T>(start: *mut T, count: CK_ULONG) -> Result<
 ///
 /// # Safety
 /// `pointer` is null or points to a value that nothing else accesses during `'a`.
-pub(crate) unsafe fn value_mut<'a, T>(pointer: *mut T) -> Result<&'a mut T> {
+pub(crate) unsafe fn value_mut<'a, T>(pointer: *mut T) -> Result<&'a mut Unaligned<T>> {
     // SAFETY: the caller guarantees that a non-null pointer is valid.
-    unsafe { pointer.as_mut() }.ok_or(BAD)
+    unsafe { pointer.cast::<Unaligned<T>>().as_mut() }.ok_or(BAD)
 }
 
 /// Borrows an output buffer and its length. A null buffer is a length query (§5.2).
@@ -74,7 +74,7 @@ pub(crate) unsafe fn output<'a>(start: *mut CK_BYTE, length: *mut CK_ULONG) -> R
     let buffer = match start.is_null() {
         true => None,
         // SAFETY: forwards this function's own contract.
-        false => Some(unsafe { slice_mut(start, *length) }?),
+        false => Some(unsafe { slice_mut(start, length.0) }?),
     };
     Ok(Output { buffer, length })
 }
@@ -92,7 +92,7 @@ pub(crate) unsafe fn list_output<'a>(
     let buffer = match start.is_null() {
         true => None,
         // SAFETY: forwards this function's own contract.
-        false => Some(unsafe { slice_mut(start, *count) }?),
+        false => Some(unsafe { slice_mut(start.cast(), count.0) }?),
     };
     Ok(ListOutput { buffer, count })
 }
@@ -164,7 +164,8 @@ pub(crate) unsafe fn write_attribute(
     attribute: &mut CK_ATTRIBUTE,
     value: Result<NativeValue>,
 ) -> Result<()> {
-    let capacity = std::mem::replace(&mut attribute.ulValueLen, CK_UNAVAILABLE_INFORMATION);
+    let capacity = attribute.ulValueLen;
+    attribute.ulValueLen = CK_UNAVAILABLE_INFORMATION;
     // A length that an earlier call marked unavailable means an empty buffer.
     let capacity = if capacity == CK_UNAVAILABLE_INFORMATION {
         0

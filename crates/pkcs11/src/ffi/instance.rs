@@ -9,7 +9,11 @@ use cryptoki_sys::{
 };
 
 use crate::error::{Result, Rv};
+#[cfg(unix)]
 use crate::ffi::fork;
+#[cfg(windows)]
+use crate::ffi::windows;
+use crate::handles;
 use crate::library::Library;
 use crate::session::Session;
 
@@ -22,10 +26,13 @@ static CURRENT: ArcSwapOption<Library> = ArcSwapOption::const_empty();
 /// # Errors
 /// `CKR_CRYPTOKI_ALREADY_INITIALIZED`, or `CKR_GENERAL_ERROR` if the configuration is unusable.
 pub(crate) fn initialize() -> Result<()> {
-    if fork::is_marked_process() && CURRENT.load().is_some() {
+    #[cfg(windows)]
+    windows::pin_library()?;
+    if !is_inherited() && CURRENT.load().is_some() {
         return Err(Rv(CKR_CRYPTOKI_ALREADY_INITIALIZED));
     }
     let library = Library::new()?;
+    #[cfg(unix)]
     fork::mark_process();
     // In a child of fork() this replaces the parent's state, whose connections must not be shared.
     CURRENT.store(Some(Arc::new(library)));
@@ -38,6 +45,7 @@ pub(crate) fn initialize() -> Result<()> {
 /// `CKR_CRYPTOKI_NOT_INITIALIZED`.
 pub(crate) fn finalize() -> Result<()> {
     let library = current()?;
+    handles::release_all();
     CURRENT.store(None);
     for slot in library.slots() {
         slot.disconnect();
@@ -50,8 +58,16 @@ pub(crate) fn finalize() -> Result<()> {
 /// # Errors
 /// `CKR_CRYPTOKI_NOT_INITIALIZED` unless this process has called C_Initialize.
 pub(crate) fn current() -> Result<Arc<Library>> {
-    let library = CURRENT.load_full().filter(|_| fork::is_marked_process());
+    let library = CURRENT.load_full().filter(|_| !is_inherited());
     library.ok_or(Rv(CKR_CRYPTOKI_NOT_INITIALIZED))
+}
+
+/// Returns whether any library state is that of a parent process.
+fn is_inherited() -> bool {
+    #[cfg(unix)]
+    return !fork::is_marked_process();
+    #[cfg(windows)]
+    false
 }
 
 /// Looks up a session of the current library.

@@ -206,7 +206,7 @@ unsafe extern "C" fn get_info<const MAJOR: u8, const MINOR: u8>(info: *mut CK_IN
     if rv == CKR_OK
         && let Ok(info) = from_c!(value_mut(info))
     {
-        info.cryptokiVersion = CK_VERSION {
+        info.0.cryptokiVersion = CK_VERSION {
             major: MAJOR,
             minor: MINOR,
         };

@@ -62,16 +62,31 @@ impl IvBuffer {
     /// # Errors
     /// `CKR_MECHANISM_PARAM_INVALID` if the buffer is in read-only memory.
     pub(super) fn write(self, iv: Iv) -> Result<()> {
-        // The zeros may be a constant. The kernel reports EFAULT where a store would crash.
-        // SAFETY: writes at most the 12 bytes of the buffer.
-        let probed = unsafe { libc::syscall(libc::SYS_getrandom, self.start, GCM_IV_BYTES, 0) };
-        if usize::try_from(probed) != Ok(GCM_IV_BYTES) {
+        // The zeros may be a constant.
+        if !self.probe_writable() {
             return Err(Rv(CKR_MECHANISM_PARAM_INVALID));
         }
         // SAFETY: the buffer has 12 writable bytes.
         unsafe { self.start.write(iv) };
         remember(self.start.addr(), &iv);
         Ok(())
+    }
+
+    /// Lets the kernel overwrite the buffer: it reports EFAULT where a store would crash.
+    #[cfg(unix)]
+    fn probe_writable(&self) -> bool {
+        // SAFETY: writes at most the 12 bytes of the buffer.
+        let probed = unsafe { libc::syscall(libc::SYS_getrandom, self.start, GCM_IV_BYTES, 0) };
+        usize::try_from(probed) == Ok(GCM_IV_BYTES)
+    }
+
+    /// Checks both ends of the buffer, which may span two pages.
+    #[cfg(windows)]
+    fn probe_writable(&self) -> bool {
+        let first = self.start.cast_const().cast::<u8>();
+        [first, first.wrapping_add(GCM_IV_BYTES - 1)]
+            .into_iter()
+            .all(super::windows::is_writable)
     }
 }
 

@@ -21,6 +21,7 @@ use strongroom_hsm_api::wire::encode;
 
 use crate::error::{Result, Rv};
 use crate::ffi::arguments;
+use crate::handles::to_hsm;
 use crate::mechanism::{Mechanism, bounded};
 
 const INVALID: Rv = Rv(CKR_MECHANISM_PARAM_INVALID);
@@ -287,6 +288,7 @@ unsafe fn read_sized<T: Copy>(start: *const CK_BYTE, length: CK_ULONG) -> Result
 
 /// `CK_GCM_PARAMS` without `ulIvBits`, as some headers of version 2.40 define it.
 #[repr(C)]
+#[cfg_attr(windows, repr(packed))]
 #[derive(Clone, Copy)]
 struct LegacyGcmParams {
     iv: *mut CK_BYTE,
@@ -338,7 +340,7 @@ unsafe fn hkdf<'a>(raw: &CK_MECHANISM) -> Result<Parameter<'a>> {
         CKF_HKDF_SALT_NULL => (&[][..], 0),
         // SAFETY: forwards this function's own contract.
         CKF_HKDF_SALT_DATA => (unsafe { bytes(raw.pSalt, raw.ulSaltLen) }?, 0),
-        CKF_HKDF_SALT_KEY if raw.hSaltKey != 0 => (&[][..], raw.hSaltKey),
+        CKF_HKDF_SALT_KEY if raw.hSaltKey != 0 => (&[][..], to_hsm(raw.hSaltKey)),
         // Only the extract step has a salt.
         _ if raw.bExtract == 0 => (&[][..], 0),
         _ => return Err(INVALID),

@@ -73,7 +73,7 @@ pub(crate) fn decrypt(
 ) -> Result<()> {
     companion.check_active(session)?;
     encryption::update(session, Direction::Decrypt, data, out)?;
-    let length = usize::try_from(*out.length).unwrap_or(usize::MAX);
+    let length = usize::try_from(out.length.0).unwrap_or(usize::MAX);
     match &out.buffer {
         None => Ok(()),
         Some(buffer) => companion.update(session, buffer.get(..length).unwrap_or_default()),

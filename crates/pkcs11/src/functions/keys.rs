@@ -6,7 +6,8 @@
 //! token key in a read-only session.
 
 use cryptoki_sys::{
-    CKR_DEVICE_ERROR, CKR_MECHANISM_INVALID, CKR_MECHANISM_PARAM_INVALID, CKR_WRAPPED_KEY_LEN_RANGE,
+    CK_OBJECT_HANDLE, CKR_DEVICE_ERROR, CKR_MECHANISM_INVALID, CKR_MECHANISM_PARAM_INVALID,
+    CKR_WRAPPED_KEY_LEN_RANGE,
 };
 use strongroom_base::Secret;
 use strongroom_crypto::cipher::BLOCK_BYTES;
@@ -17,7 +18,7 @@ use strongroom_hsm_api::mechanism::{Family, Hash, Parameter, uses};
 use crate::error::{Result, Rv};
 use crate::functions::context_login;
 use crate::mechanism::{Iv, Mechanism};
-use crate::output::{Output, ulong};
+use crate::output::{Output, ulong, widen};
 use crate::session::Session;
 use crate::template::{self, Attribute};
 
@@ -44,7 +45,7 @@ pub(crate) fn generate(
     session: &Session,
     mechanism: &Mechanism,
     template: &[Attribute<'_>],
-) -> Result<u64> {
+) -> Result<CK_OBJECT_HANDLE> {
     mechanism.require(uses::GENERATE)?;
     let template = Template::read(session, template)?;
     let created = session.slot.call(&api::GenerateKey {
@@ -61,7 +62,7 @@ pub(crate) fn generate_pair(
     mechanism: &Mechanism,
     public: &[Attribute<'_>],
     private: &[Attribute<'_>],
-) -> Result<(u64, u64)> {
+) -> Result<(CK_OBJECT_HANDLE, CK_OBJECT_HANDLE)> {
     mechanism.require(uses::GENERATE_KEY_PAIR)?;
     let public = Template::read(session, public)?;
     let private = Template::read(session, private)?;
@@ -125,7 +126,7 @@ pub(crate) fn unwrap(
     unwrapping: u64,
     wrapped: &[u8],
     template: &[Attribute<'_>],
-) -> Result<u64> {
+) -> Result<CK_OBJECT_HANDLE> {
     mechanism.require(uses::UNWRAP)?;
     check_wrapped_length(wrapped)?;
     let template = Template::read(session, template)?;
@@ -150,7 +151,7 @@ pub(crate) fn derive(
     mechanism: &Mechanism,
     base: u64,
     template: &[Attribute<'_>],
-) -> Result<u64> {
+) -> Result<CK_OBJECT_HANDLE> {
     mechanism.require(uses::DERIVE)?;
     let template = Template::read(session, template)?;
     if mechanism.counts_segments {
@@ -176,7 +177,7 @@ pub(crate) fn encapsulate(
     public: u64,
     template: &[Attribute<'_>],
     out: &mut Output<'_>,
-) -> Result<Option<u64>> {
+) -> Result<Option<CK_OBJECT_HANDLE>> {
     mechanism.require(uses::ENCAPSULATE)?;
     if mechanism.info.family != Family::MlKem {
         return Err(Rv(CKR_MECHANISM_INVALID));
@@ -212,7 +213,7 @@ pub(crate) fn decapsulate(
     private: u64,
     ciphertext: &[u8],
     template: &[Attribute<'_>],
-) -> Result<u64> {
+) -> Result<CK_OBJECT_HANDLE> {
     mechanism.require(uses::DECAPSULATE)?;
     check_wrapped_length(ciphertext)?;
     let template = Template::read(session, template)?;
@@ -251,7 +252,7 @@ fn check_whole_segments(
             .template(cka::DERIVE_TEMPLATE)
             .number(cka::VALUE_LEN);
     }
-    let segment = ulong(hash.map_or(BLOCK_BYTES, Hash::bytes));
+    let segment = widen(ulong(hash.map_or(BLOCK_BYTES, Hash::bytes)));
     if length.is_some_and(|length| !length.is_multiple_of(segment)) {
         return Err(Rv(CKR_MECHANISM_PARAM_INVALID));
     }

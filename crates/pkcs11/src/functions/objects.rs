@@ -2,7 +2,8 @@
 //! may change them.
 
 use cryptoki_sys::{
-    CK_ULONG, CKR_ATTRIBUTE_SENSITIVE, CKR_ATTRIBUTE_TYPE_INVALID, CKR_KEY_INDIGESTIBLE,
+    CK_OBJECT_HANDLE, CK_ULONG, CKR_ATTRIBUTE_SENSITIVE, CKR_ATTRIBUTE_TYPE_INVALID,
+    CKR_KEY_INDIGESTIBLE,
 };
 use strongroom_base::Secret;
 use strongroom_crypto::der;
@@ -11,6 +12,7 @@ use strongroom_hsm_api::application as api;
 use strongroom_hsm_api::attribute::{self as cka, Attributes, class};
 
 use crate::error::{Result, Rv};
+use crate::handles;
 use crate::output::ulong;
 use crate::session::Session;
 use crate::template::{self, Attribute, NativeValue};
@@ -19,7 +21,7 @@ use crate::template::{self, Attribute, NativeValue};
 ///
 /// # Errors
 /// `CKR_SESSION_READ_ONLY`, or an error of [`template::encode`].
-pub(crate) fn create(session: &Session, template: &[Attribute<'_>]) -> Result<u64> {
+pub(crate) fn create(session: &Session, template: &[Attribute<'_>]) -> Result<CK_OBJECT_HANDLE> {
     let template = template::encode(template)?;
     let template = Attributes::from_encoded(template.expose());
     let is_token = template.flag(cka::TOKEN) == Some(true);
@@ -32,7 +34,11 @@ pub(crate) fn create(session: &Session, template: &[Attribute<'_>]) -> Result<u6
 ///
 /// # Errors
 /// `CKR_OBJECT_HANDLE_INVALID`, `CKR_SESSION_READ_ONLY`, or an error of [`template::encode`].
-pub(crate) fn copy(session: &Session, object: u64, template: &[Attribute<'_>]) -> Result<u64> {
+pub(crate) fn copy(
+    session: &Session,
+    object: u64,
+    template: &[Attribute<'_>],
+) -> Result<CK_OBJECT_HANDLE> {
     let template = template::encode(template)?;
     let template = Attributes::from_encoded(template.expose());
     let original = session.slot.attributes(object)?;
@@ -53,6 +59,7 @@ pub(crate) fn destroy(session: &Session, object: u64) -> Result<()> {
     require_writable(session, object)?;
     session.slot.call(&api::DestroyObject { object })?;
     session.slot.cache.remove(object);
+    handles::release(session.slot.id, object);
     let mut state = session.state();
     state.objects.retain(|handle| *handle != object);
     Ok(())

@@ -2,8 +2,8 @@
 //! restoring one would repeat its nonce, or let it outlive its authorization.
 
 use cryptoki_sys::{
-    CK_INVALID_HANDLE, CKF_FIND_OBJECTS, CKR_KEY_NOT_NEEDED, CKR_OPERATION_NOT_INITIALIZED,
-    CKR_SAVED_STATE_INVALID, CKR_STATE_UNSAVEABLE,
+    CK_INVALID_HANDLE, CK_OBJECT_HANDLE, CKF_FIND_OBJECTS, CKR_KEY_NOT_NEEDED,
+    CKR_OPERATION_NOT_INITIALIZED, CKR_SAVED_STATE_INVALID, CKR_STATE_UNSAVEABLE,
 };
 use strongroom_base::Secret;
 use strongroom_crypto::hash::{Hash, Hasher};
@@ -34,7 +34,7 @@ pub(crate) fn save(session: &Session) -> Result<Secret<Vec<u8>>> {
 /// # Errors
 /// `CKR_SAVED_STATE_INVALID` for a damaged state or one of another release, and
 /// `CKR_KEY_NOT_NEEDED` if `keys` names a key.
-pub(crate) fn restore(session: &Session, saved: &[u8], keys: [u64; 2]) -> Result<()> {
+pub(crate) fn restore(session: &Session, saved: &[u8], keys: [CK_OBJECT_HANDLE; 2]) -> Result<()> {
     let digest = saved
         .split_at_checked(Hash::Sha256.bytes())
         .filter(|(sum, state)| *sum == checksum(state))

@@ -3,7 +3,9 @@
 use cryptoki_sys::{CK_ULONG, CKR_OPERATION_ACTIVE, CKR_OPERATION_NOT_INITIALIZED};
 
 use crate::error::{Result, Rv};
+use crate::handles;
 use crate::operation::search::Search;
+use crate::output::Unaligned;
 use crate::session::Session;
 use crate::template::Attribute;
 
@@ -24,7 +26,7 @@ pub(crate) fn init(session: &Session, template: &[Attribute<'_>]) -> Result<()> 
 ///
 /// # Errors
 /// `CKR_OPERATION_NOT_INITIALIZED`.
-pub(crate) fn next(session: &Session, out: &mut [CK_ULONG]) -> Result<usize> {
+pub(crate) fn next(session: &Session, out: &mut [Unaligned<CK_ULONG>]) -> Result<usize> {
     let mut state = session.state();
     let search = state.search.as_mut();
     let search = search.ok_or(Rv(CKR_OPERATION_NOT_INITIALIZED))?;
@@ -33,7 +35,7 @@ pub(crate) fn next(session: &Session, out: &mut [CK_ULONG]) -> Result<usize> {
         let Some(found) = search.next(&session.slot)? else {
             break;
         };
-        *target = found;
+        target.0 = handles::to_caller(session.slot.id, found);
         count += 1;
     }
     Ok(count)

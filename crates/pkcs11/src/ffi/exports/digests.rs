@@ -7,6 +7,7 @@ use crate::ffi::instance::session;
 use crate::ffi::macros::guarded;
 use crate::ffi::parameters::read_mechanism;
 use crate::functions::{digests, sessions};
+use crate::handles::to_hsm;
 
 export! {
     /// Initializes a digest operation.
@@ -44,7 +45,7 @@ export! {
 
     /// Adds the value of a secret key to a multi-part digest.
     fn C_DigestKey(handle: CK_SESSION_HANDLE, key: CK_OBJECT_HANDLE) {
-        digests::update_with_key(&*session(handle)?, key)
+        digests::update_with_key(&*session(handle)?, to_hsm(key))
     }
 
     /// Finishes a multi-part digest.

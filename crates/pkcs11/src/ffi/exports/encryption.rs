@@ -9,6 +9,7 @@ use crate::ffi::macros::guarded;
 use crate::ffi::parameters::read_mechanism;
 use crate::functions::dual_function::{self, Companion};
 use crate::functions::{encryption, sessions};
+use crate::handles::to_hsm;
 use crate::operation::cipher::Direction;
 
 export! {
@@ -24,6 +25,7 @@ export! {
         }
         let buffer = from_c!(IvBuffer::requested_by(mechanism));
         let mechanism = from_c!(read_mechanism(mechanism))?;
+        let key = to_hsm(key);
         match buffer {
             Some(buffer) => {
                 encryption::init_with_new_iv(&session, mechanism, key, |iv| buffer.write(iv))
@@ -79,7 +81,7 @@ export! {
             return sessions::terminate(&session, CKF_DECRYPT);
         }
         let mechanism = from_c!(read_mechanism(mechanism))?;
-        encryption::init(&session, Direction::Decrypt, mechanism, key)
+        encryption::init(&session, Direction::Decrypt, mechanism, to_hsm(key))
     }
 
     /// Decrypts single-part data.

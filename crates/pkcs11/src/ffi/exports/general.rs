@@ -34,7 +34,7 @@ export! {
     fn C_GetInfo(info: *mut CK_INFO) {
         let info = from_c!(value_mut(info))?;
         current()?;
-        *info = CK_INFO {
+        info.0 = CK_INFO {
             cryptokiVersion: interfaces::VERSION_2_40,
             manufacturerID: padded("Strongroom"),
             flags: 0,
@@ -46,7 +46,7 @@ export! {
 
     /// Returns the function list of version 2.40. Works before C_Initialize.
     fn C_GetFunctionList(list: *mut *mut CK_FUNCTION_LIST) {
-        *from_c!(value_mut(list))? = interfaces::function_list();
+        from_c!(value_mut(list))?.0 = interfaces::function_list();
         Ok(())
     }
 
@@ -54,8 +54,8 @@ export! {
     fn C_GetInterfaceList(list: *mut CK_INTERFACE, count: *mut CK_ULONG) {
         let count = from_c!(value_mut(count))?;
         let all = interfaces::all();
-        let capacity = *count;
-        *count = ulong(all.len());
+        let capacity = count.0;
+        count.0 = ulong(all.len());
         if list.is_null() {
             return Ok(());
         }
@@ -76,7 +76,7 @@ export! {
         let is_standard = name.is_null() || from_c!(interfaces::is_standard_name(name));
         let version = from_c!(version.as_ref());
         let found = interfaces::find(version, flags).filter(|_| is_standard);
-        *interface = found.ok_or(Rv(CKR_ARGUMENTS_BAD))?;
+        interface.0 = found.ok_or(Rv(CKR_ARGUMENTS_BAD))?;
         Ok(())
     }
 
@@ -111,11 +111,12 @@ unsupported! {
 /// Validates the locking arguments (§5.4.1). The library always uses the operating system's locks,
 /// never the caller's.
 fn check_arguments(arguments: &CK_C_INITIALIZE_ARGS) -> Result<()> {
+    // The braces copy each field, which is unaligned on Windows.
     let callbacks = [
-        arguments.CreateMutex.is_some(),
-        arguments.DestroyMutex.is_some(),
-        arguments.LockMutex.is_some(),
-        arguments.UnlockMutex.is_some(),
+        { arguments.CreateMutex }.is_some(),
+        { arguments.DestroyMutex }.is_some(),
+        { arguments.LockMutex }.is_some(),
+        { arguments.UnlockMutex }.is_some(),
     ];
     let has_all = callbacks.iter().all(|is_set| *is_set);
     let has_some = callbacks.iter().any(|is_set| *is_set);

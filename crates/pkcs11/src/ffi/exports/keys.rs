@@ -9,6 +9,7 @@ use crate::ffi::iv_buffer::IvBuffer;
 use crate::ffi::macros::guarded;
 use crate::ffi::parameters::read_mechanism;
 use crate::functions::{keys, random};
+use crate::handles::to_hsm;
 
 export! {
     /// Generates a secret key.
@@ -23,7 +24,7 @@ export! {
         let mechanism = from_c!(read_mechanism(mechanism))?;
         let attributes = from_c!(read_template(attributes, count))?;
         let key = from_c!(value_mut(key))?;
-        *key = keys::generate(&session, &mechanism, &attributes)?;
+        key.0 = keys::generate(&session, &mechanism, &attributes)?;
         Ok(())
     }
 
@@ -44,7 +45,8 @@ export! {
         let private = from_c!(read_template(private, private_count))?;
         let public_key = from_c!(value_mut(public_key))?;
         let private_key = from_c!(value_mut(private_key))?;
-        (*public_key, *private_key) = keys::generate_pair(&session, &mechanism, &public, &private)?;
+        (public_key.0, private_key.0) =
+            keys::generate_pair(&session, &mechanism, &public, &private)?;
         Ok(())
     }
 
@@ -61,6 +63,7 @@ export! {
         let buffer = from_c!(IvBuffer::requested_by(mechanism));
         let mechanism = from_c!(read_mechanism(mechanism))?;
         let mut out = from_c!(output(result, length))?;
+        let (wrapping, key) = (to_hsm(wrapping), to_hsm(key));
         let Some(buffer) = buffer else {
             return out.write(keys::wrap(&session, &mechanism, wrapping, key)?.expose());
         };
@@ -84,7 +87,7 @@ export! {
         let wrapped = from_c!(bytes(wrapped, length))?;
         let attributes = from_c!(read_template(attributes, count))?;
         let key = from_c!(value_mut(key))?;
-        *key = keys::unwrap(&session, &mechanism, unwrapping, wrapped, &attributes)?;
+        key.0 = keys::unwrap(&session, &mechanism, to_hsm(unwrapping), wrapped, &attributes)?;
         Ok(())
     }
 
@@ -101,7 +104,7 @@ export! {
         let mechanism = from_c!(read_mechanism(mechanism))?;
         let attributes = from_c!(read_template(attributes, count))?;
         let key = from_c!(value_mut(key))?;
-        *key = keys::derive(&session, &mechanism, base, &attributes)?;
+        key.0 = keys::derive(&session, &mechanism, to_hsm(base), &attributes)?;
         Ok(())
     }
 
@@ -124,9 +127,10 @@ export! {
         if out.buffer.is_some() && key.is_null() {
             return Err(Rv(CKR_ARGUMENTS_BAD));
         }
+        let public = to_hsm(public);
         let created = keys::encapsulate(&session, &mechanism, public, &attributes, &mut out)?;
         if let Some(created) = created {
-            *from_c!(value_mut(key))? = created;
+            from_c!(value_mut(key))?.0 = created;
         }
         Ok(())
     }
@@ -147,7 +151,7 @@ export! {
         let attributes = from_c!(read_template(attributes, count))?;
         let ciphertext = from_c!(bytes(ciphertext, length))?;
         let key = from_c!(value_mut(key))?;
-        *key = keys::decapsulate(&session, &mechanism, private, ciphertext, &attributes)?;
+        key.0 = keys::decapsulate(&session, &mechanism, to_hsm(private), ciphertext, &attributes)?;
         Ok(())
     }
 

@@ -11,6 +11,7 @@ use crate::ffi::macros::guarded;
 use crate::ffi::parameters::{read_mechanism, read_message_mechanism};
 use crate::functions::message_encryption::{self, Part};
 use crate::functions::{message_signatures, sessions};
+use crate::handles::to_hsm;
 use crate::operation::cipher::Direction;
 use crate::operation::message_cipher::{IvSource, MessageParameters};
 use crate::operation::signature::SignMode;
@@ -27,7 +28,7 @@ export! {
             return sessions::terminate(&session, CKF_MESSAGE_ENCRYPT);
         }
         let mechanism = from_c!(read_message_mechanism(mechanism))?;
-        message_encryption::init(&session, Direction::Encrypt, mechanism, key)
+        message_encryption::init(&session, Direction::Encrypt, mechanism, to_hsm(key))
     }
 
     /// Encrypts a single-part message.
@@ -116,7 +117,7 @@ export! {
             return sessions::terminate(&session, CKF_MESSAGE_DECRYPT);
         }
         let mechanism = from_c!(read_message_mechanism(mechanism))?;
-        message_encryption::init(&session, Direction::Decrypt, mechanism, key)
+        message_encryption::init(&session, Direction::Decrypt, mechanism, to_hsm(key))
     }
 
     /// Decrypts a single-part message.
@@ -205,7 +206,7 @@ export! {
             return sessions::terminate(&session, CKF_MESSAGE_SIGN);
         }
         let mechanism = from_c!(read_mechanism(mechanism))?;
-        message_signatures::init(&session, SignMode::Sign, mechanism, key)
+        message_signatures::init(&session, SignMode::Sign, mechanism, to_hsm(key))
     }
 
     /// Signs a single-part message.
@@ -270,7 +271,7 @@ export! {
             return sessions::terminate(&session, CKF_MESSAGE_VERIFY);
         }
         let mechanism = from_c!(read_mechanism(mechanism))?;
-        message_signatures::init(&session, SignMode::Verify, mechanism, key)
+        message_signatures::init(&session, SignMode::Verify, mechanism, to_hsm(key))
     }
 
     /// Verifies the signature of a single-part message.

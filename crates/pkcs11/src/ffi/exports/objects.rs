@@ -6,6 +6,7 @@ use crate::ffi::arguments::{read_template, slice_mut, value_mut, write_attribute
 use crate::ffi::instance::session;
 use crate::ffi::macros::guarded;
 use crate::functions::{objects, search};
+use crate::handles::to_hsm;
 use crate::output::ulong;
 
 export! {
@@ -18,7 +19,7 @@ export! {
     ) {
         let attributes = from_c!(read_template(attributes, count))?;
         let object = from_c!(value_mut(object))?;
-        *object = objects::create(&*session(handle)?, &attributes)?;
+        object.0 = objects::create(&*session(handle)?, &attributes)?;
         Ok(())
     }
 
@@ -32,19 +33,19 @@ export! {
     ) {
         let attributes = from_c!(read_template(attributes, count))?;
         let object = from_c!(value_mut(object))?;
-        *object = objects::copy(&*session(handle)?, original, &attributes)?;
+        object.0 = objects::copy(&*session(handle)?, to_hsm(original), &attributes)?;
         Ok(())
     }
 
     /// Destroys an object.
     fn C_DestroyObject(handle: CK_SESSION_HANDLE, object: CK_OBJECT_HANDLE) {
-        objects::destroy(&*session(handle)?, object)
+        objects::destroy(&*session(handle)?, to_hsm(object))
     }
 
     /// Returns the approximate size of an object in bytes.
     fn C_GetObjectSize(handle: CK_SESSION_HANDLE, object: CK_OBJECT_HANDLE, size: *mut CK_ULONG) {
         let size = from_c!(value_mut(size))?;
-        *size = objects::size(&*session(handle)?, object)?;
+        size.0 = objects::size(&*session(handle)?, to_hsm(object))?;
         Ok(())
     }
 
@@ -57,7 +58,7 @@ export! {
     ) {
         let attributes = from_c!(slice_mut(attributes, count))?;
         let types = attributes.iter().map(|attribute| attribute.type_);
-        let values = objects::get_attributes(&*session(handle)?, object, types)?;
+        let values = objects::get_attributes(&*session(handle)?, to_hsm(object), types)?;
         let mut result = Ok(());
         for (attribute, value) in attributes.iter_mut().zip(values) {
             result = from_c!(write_attribute(attribute, value)).and(result);
@@ -73,7 +74,7 @@ export! {
         count: CK_ULONG,
     ) {
         let attributes = from_c!(read_template(attributes, count))?;
-        objects::set_attributes(&*session(handle)?, object, &attributes)
+        objects::set_attributes(&*session(handle)?, to_hsm(object), &attributes)
     }
 
     /// Initializes a search for objects that match a template.
@@ -95,11 +96,11 @@ export! {
     ) {
         let count = from_c!(value_mut(count))?;
         if found.is_null() {
-            *count = ulong(search::count(&*session(handle)?, count_max)?);
+            count.0 = ulong(search::count(&*session(handle)?, count_max)?);
             return Ok(());
         }
-        let found = from_c!(slice_mut(found, count_max))?;
-        *count = ulong(search::next(&*session(handle)?, found)?);
+        let found = from_c!(slice_mut(found.cast(), count_max))?;
+        count.0 = ulong(search::next(&*session(handle)?, found)?);
         Ok(())
     }
 

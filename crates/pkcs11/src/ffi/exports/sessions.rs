@@ -19,7 +19,7 @@ export! {
         handle: *mut CK_SESSION_HANDLE,
     ) {
         let handle = from_c!(value_mut(handle))?;
-        *handle = sessions::open(&*current()?, slot, flags)?;
+        handle.0 = sessions::open(&*current()?, slot, flags)?;
         Ok(())
     }
 
@@ -36,7 +36,7 @@ export! {
     /// Returns information about a session.
     fn C_GetSessionInfo(handle: CK_SESSION_HANDLE, info: *mut CK_SESSION_INFO) {
         let info = from_c!(value_mut(info))?;
-        *info = sessions::info(&*session(handle)?);
+        info.0 = sessions::info(&*session(handle)?);
         Ok(())
     }
 

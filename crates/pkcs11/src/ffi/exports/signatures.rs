@@ -7,6 +7,7 @@ use crate::ffi::instance::session;
 use crate::ffi::macros::guarded;
 use crate::ffi::parameters::read_mechanism;
 use crate::functions::{recovery, sessions, signatures, verify_signature};
+use crate::handles::to_hsm;
 use crate::operation::signature::SignMode;
 
 export! {
@@ -17,7 +18,7 @@ export! {
             return sessions::terminate(&session, CKF_SIGN);
         }
         let mechanism = from_c!(read_mechanism(mechanism))?;
-        signatures::init(&session, SignMode::Sign, mechanism, key)
+        signatures::init(&session, SignMode::Sign, mechanism, to_hsm(key))
     }
 
     /// Signs single-part data.
@@ -64,7 +65,7 @@ export! {
             return sessions::terminate(&session, CKF_SIGN_RECOVER);
         }
         let mechanism = from_c!(read_mechanism(mechanism))?;
-        recovery::init(&session, SignMode::Sign, mechanism, key)
+        recovery::init(&session, SignMode::Sign, mechanism, to_hsm(key))
     }
 
     /// Signs data that can be recovered from the signature.
@@ -91,7 +92,7 @@ export! {
             return sessions::terminate(&session, CKF_VERIFY);
         }
         let mechanism = from_c!(read_mechanism(mechanism))?;
-        signatures::init(&session, SignMode::Verify, mechanism, key)
+        signatures::init(&session, SignMode::Verify, mechanism, to_hsm(key))
     }
 
     /// Verifies the signature of single-part data.
@@ -138,7 +139,7 @@ export! {
             return sessions::terminate(&session, CKF_VERIFY_RECOVER);
         }
         let mechanism = from_c!(read_mechanism(mechanism))?;
-        recovery::init(&session, SignMode::Verify, mechanism, key)
+        recovery::init(&session, SignMode::Verify, mechanism, to_hsm(key))
     }
 
     /// Verifies a signature and returns the signed data.
@@ -168,7 +169,7 @@ export! {
         }
         let mechanism = from_c!(read_mechanism(mechanism))?;
         let signature = from_c!(bytes(signature, signature_length))?;
-        verify_signature::init(&session, mechanism, key, signature)
+        verify_signature::init(&session, mechanism, to_hsm(key), signature)
     }
 
     /// Verifies that signature over single-part data (3.2).

@@ -20,7 +20,7 @@ export! {
     /// Returns information about a slot.
     fn C_GetSlotInfo(slot: CK_SLOT_ID, info: *mut CK_SLOT_INFO) {
         let info = from_c!(value_mut(info))?;
-        *info = slots::slot_info(current()?.slot(slot)?);
+        info.0 = slots::slot_info(current()?.slot(slot)?);
         Ok(())
     }
 
@@ -28,7 +28,7 @@ export! {
     fn C_GetTokenInfo(slot: CK_SLOT_ID, info: *mut CK_TOKEN_INFO) {
         let info = from_c!(value_mut(info))?;
         let library = current()?;
-        *info = slots::token_info(&library, library.slot(slot)?)?;
+        info.0 = slots::token_info(&library, library.slot(slot)?)?;
         Ok(())
     }
 
@@ -54,7 +54,7 @@ export! {
         info: *mut CK_MECHANISM_INFO,
     ) {
         let info = from_c!(value_mut(info))?;
-        *info = slots::mechanism_info(current()?.slot(slot)?, mechanism)?;
+        info.0 = slots::mechanism_info(current()?.slot(slot)?, mechanism)?;
         Ok(())
     }
 
