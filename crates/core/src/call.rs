@@ -376,11 +376,9 @@ impl<'c> Call<'c> {
         let record = self.encoded_record(time, &Outcome::Success)?;
         let changes = changes.put_outbox(&self.event_id, &record);
         let (account, overdraft) = (self.caller.account, Overdraft::of(self.op));
-        self.kms.records.charge(account, &changes, overdraft)?;
+        let changes = self.kms.records.charge(account, changes, overdraft)?;
         let changes = self.kms.records.copy_key_material(changes).await?;
         let _guard = guard.await?;
-        // After the guard: the holder of a lock may be waiting for a turn.
-        let _turn = self.kms.queues.commits.assured_turn().await;
         self.kms.records.commit(changes).await?;
         scope::note_commit();
         self.trail().committed = true;

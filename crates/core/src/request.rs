@@ -31,13 +31,14 @@ use crate::storage::records::Strictness;
 use crate::storage::repository::Repository;
 use crate::threads::aside::aside;
 use crate::threads::locks::{LockClass, WriteGuard};
-use crate::threads::queue::{Party, Resource};
-use crate::threads::scope;
+use crate::threads::queue::Party;
+use crate::threads::scope::{self, Wait};
 use crate::usage::last_use::Use;
 use crate::usage::series;
 
 pub use attempts::ATTEMPTS_MAX;
 use attempts::Attempts;
+pub use scheduling::run_change;
 
 /// When a caller is told of a key that may be missing or forbidden, counted from the request's arrival: longer
 /// than either takes to find out.
@@ -53,26 +54,22 @@ pub type Run = for<'r> fn(&'r Call<'r>) -> Running<'r>;
 pub async fn answer(call: &Call<'_>, run: Run) -> Result<Vec<u8>, Failure> {
     // A call that another call makes has already had its turn.
     let party = (scope::party() == Party::Server).then(|| scheduling::party(call));
-    let answering = pin!(run_and_record(call, run, party));
+    let answering = pin!(run_and_record(call, run, party.is_some()));
     match party {
         Some(party) => scope::run(party, answering).await,
         None => answering.await,
     }
 }
 
-async fn run_and_record(
-    call: &Call<'_>,
-    run: Run,
-    party: Option<Party>,
-) -> Result<Vec<u8>, Failure> {
+async fn run_and_record(call: &Call<'_>, run: Run, needs_turn: bool) -> Result<Vec<u8>, Failure> {
     let arrived = Instant::now();
     let _running = call.kms.nodes().map(|nodes| nodes.count_call());
-    let result = match (admit(call), party) {
-        (Ok(()), Some(party)) => match scheduling::start(call, party).await {
-            Ok(_turn) => run(call).await,
+    let result = match (admit(call), needs_turn) {
+        (Ok(()), true) => match scheduling::start(call).await {
+            Ok(_place) => run(call).await,
             Err(throttled) => Err(throttled.into()),
         },
-        (Ok(()), None) => run(call).await,
+        (Ok(()), false) => run(call).await,
         (Err(failure), _) => Err(failure),
     };
     if call.is_dry_run && result.is_ok() {
@@ -256,7 +253,7 @@ pub async fn record(call: &Call<'_>, result: Result<Vec<u8>, Failure>) -> Result
         scope::release();
     }
     let appended =
-        scope::keeping(Resource::Workers, call.kms.audit.append(record, durability)).await;
+        scope::waiting_for(Wait::AuditWrite, call.kms.audit.append(record, durability)).await;
     appended.map_err(|_| Failure::Internal(Cause::Audit))?;
     if result.is_ok() {
         note_use(call, time);

@@ -12,7 +12,6 @@ use std::time::Duration;
 use strongroom_base::id::AccountId;
 use strongroom_base::{Env, UnixMillis};
 use strongroom_store::SealedStore;
-use tokio::sync::{RwLock, RwLockReadGuard};
 
 use crate::failure::Failure;
 use crate::key_process::KeyProcess;
@@ -20,6 +19,7 @@ use crate::metrics::Metrics;
 use crate::nodes::{Lead, Nodes};
 use crate::storage::records::ClockRecord;
 use crate::storage::repository::{Changes, Repository, clock_store_name};
+use crate::threads::in_flight::{Entry, InFlight};
 
 pub use clocks::Clocks;
 use domain_time::{DomainTime, Recorded};
@@ -54,7 +54,7 @@ pub struct State {
     /// The queues in which accounts take turns.
     pub queues: Queues,
     domain_time: Mutex<DomainTime>,
-    making_tokens: RwLock<()>,
+    making_tokens: InFlight,
     hold: hold::Hold,
 }
 
@@ -80,7 +80,7 @@ impl State {
             metrics,
             queues: Queues::default(),
             domain_time: Mutex::new(domain_time),
-            making_tokens: RwLock::new(()),
+            making_tokens: InFlight::default(),
             hold: hold::Hold::default(),
         }
     }
@@ -97,7 +97,7 @@ impl State {
             metrics: Arc::clone(&self.metrics),
             queues: Queues::default(),
             domain_time: Mutex::new(self.domain_clock().clone()),
-            making_tokens: RwLock::new(()),
+            making_tokens: InFlight::default(),
             hold: hold::Hold::default(),
         }
     }
@@ -153,13 +153,13 @@ impl State {
     }
 
     /// Held while a token is made and committed, so that [`State::wait_for_tokens`] sees it.
-    pub async fn making_token(&self) -> RwLockReadGuard<'_, ()> {
-        self.making_tokens.read().await
+    pub fn making_token(&self) -> Entry<'_> {
+        self.making_tokens.enter()
     }
 
     /// Waits until every token that is being made now is committed, or given up.
     pub(crate) async fn wait_for_tokens(&self) {
-        drop(self.making_tokens.write().await);
+        self.making_tokens.wait_for_earlier().await;
     }
 
     /// Domain time, now.

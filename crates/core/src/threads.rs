@@ -3,6 +3,8 @@
 mod abandonment;
 pub mod aside;
 pub mod extensions;
+pub mod in_flight;
+pub mod join;
 pub mod locks;
 pub mod log_limit;
 pub mod queue;

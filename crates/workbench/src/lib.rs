@@ -15,6 +15,7 @@ mod declare;
 pub mod devices;
 pub mod meeting;
 pub mod people;
+pub mod queues;
 mod secrets;
 
 use std::fs::File;

@@ -678,6 +678,11 @@ impl<'r, O: Operation> Authorized<'r, O> {
         self.key_at(0)
     }
 
+    /// The keys of all targets.
+    pub fn keys(&self) -> impl Iterator<Item = &Arc<Key>> {
+        self.resources.iter().filter_map(Resource::key)
+    }
+
     /// The key of the target at `index`; asking for one that is none is a bug and fails the request.
     pub fn key_at(&self, index: usize) -> Result<&Arc<Key>, Failure> {
         let found = self.resources.get(index).and_then(Resource::key);

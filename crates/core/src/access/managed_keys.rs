@@ -25,11 +25,14 @@ use crate::storage::records::{
     AliasRecord, KeyOrigin, KeyRecord, KeySpec, KeyState, KeyUsage, PolicyKind, RotationRecord,
 };
 use crate::storage::repository::AliasName;
+use crate::storage_priority::Overdraft;
 
 /// KMS Developer Guide, "Rotate AWS KMS keys": AWS managed keys rotate every year.
 const ROTATION_DAYS: u32 = 365;
 /// The reply to [`Create`] if the journal refuses the key. To an older node it is a past index.
 const JOURNAL_REFUSED: u64 = 0;
+/// The same if the account has used its share of etcd.
+const SHARE_REFUSED: u64 = 1;
 
 /// Asks the leader to create the key behind an alias. The call that needs it stays on its node,
 /// which alone may know the caller.
@@ -38,7 +41,7 @@ struct Create(#[n(0)] AliasName);
 
 impl Message for Create {
     const KIND: &'static str = "create-managed-key";
-    /// The leader's index afterwards, or [`JOURNAL_REFUSED`].
+    /// The leader's index afterwards, [`JOURNAL_REFUSED`] or [`SHARE_REFUSED`].
     type Reply = Option<u64>;
 }
 
@@ -49,6 +52,7 @@ pub fn register(kms: &Arc<Kms>) {
         match create(&kms, managed_keys::service(&alias.name)?, &alias).await {
             Err(failure) if failure.is_not_leader() => return None,
             Err(failure) if failure.is_journal_refusal() => return Some(JOURNAL_REFUSED),
+            Err(Failure::Internal(Cause::SpaceShare)) => return Some(SHARE_REFUSED),
             Ok(()) => {}
             Err(Failure::Conflict) => kms.nodes()?.settle().await,
             Err(failure) => tracing::warn!(%failure, "an AWS managed key was not created"),
@@ -113,16 +117,18 @@ async fn create_anywhere(kms: &Kms, name: &str, alias: &AliasName) -> Result<(),
     if matches!(index, Ok(JOURNAL_REFUSED)) {
         return kms.records.check_journal().and(Err(Cause::Journal.into()));
     }
+    let is_refused = matches!(index, Ok(SHARE_REFUSED));
     nodes.catch_up(index.unwrap_or(0)).await;
     match kms.records.alias(alias)? {
         Some(_) => Ok(()),
+        None if is_refused => Err(Cause::SpaceShare.into()),
         None => Err(StoreError::Busy.into()),
     }
 }
 
 /// The commit expects the alias to be absent, so there is never a second key behind it.
 async fn create(kms: &Kms, name: &str, alias: &AliasName) -> Result<(), Failure> {
-    let _making = kms.making_token().await;
+    let _making = kms.making_token();
     let mut record = blank_record(kms, name, alias);
     let made = material::generate(kms, &record).await?;
     record.materials.push(made);
@@ -138,6 +144,9 @@ async fn create(kms: &Kms, name: &str, alias: &AliasName) -> Result<(), Failure>
         .put_alias(alias, Expect::Absent, &alias_record)
         .put_key_alias(&key.name, &alias.name)
         .put_outbox(&event.event_id, &encoded(&event)?);
+    let changes = kms
+        .records
+        .charge(alias.account, changes, Overdraft::Refused)?;
     kms.records.commit(changes).await?;
     tracing::info!(key = %key.arn, alias = alias.name, "AWS managed key created");
     Ok(())

@@ -24,8 +24,7 @@ use tokio::time::Instant;
 use super::exit::{Exit, ExitWatch};
 use super::waiting::{Refused, Reply, Waiting};
 use crate::metrics::Metrics;
-use crate::threads::queue::Resource;
-use crate::threads::scope;
+use crate::threads::scope::{self, Wait};
 
 /// A key process that answers none of the calls that wait for so long is given up; the slowest
 /// command takes seconds.
@@ -235,7 +234,7 @@ impl Sent {
             Self::Not(error) => return Poll::Ready(Err(*error)),
         };
         let Poll::Ready(reply) = shared.state().waiting.poll(id, context) else {
-            scope::keep(Resource::Workers);
+            scope::note_wait(Wait::KeyProcess);
             return Poll::Pending;
         };
         let reply = reply.ok_or_else(|| shared.end_cause());

@@ -177,7 +177,7 @@ pub async fn delete(
 
 /// Gives up the material in use whose time is over.
 pub(crate) async fn expire(state: &State, key: &Arc<Key>) -> Result<(), Failure> {
-    let _making = state.making_token().await;
+    let _making = state.making_token();
     let now = state.deletion_time();
     let is_over = |one: &MaterialRecord| !one.is_pending() && one.is_over(now);
     let record = without(state, key, is_over).await?;

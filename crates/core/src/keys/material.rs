@@ -14,8 +14,7 @@ use crate::keys::life_cycle::token_state;
 use crate::state::State;
 use crate::storage::key::KeyName;
 use crate::storage::records::{KeyRecord, KeySpec, KeyState, MaterialRecord};
-use crate::threads::queue::{Queue, QueueTurn, Throttled};
-use crate::threads::scope;
+use crate::threads::queue::Throttled;
 use crate::threads::unbroken::is_abandoned;
 
 /// How long a wrapping key is good that is used at once.
@@ -36,40 +35,49 @@ pub fn attributes<'a>(record: &'a KeyRecord, identity: &'a [u8], origin: Origin)
     }
 }
 
-/// Waits for the turn to have a key of `spec` made, if that takes long: the primes of RSA keys are found in up to seconds, one key
-/// after another. Errors: ThrottlingException when too many are before it, or nobody waits for the key any more.
-pub async fn turn(state: &State, spec: KeySpec) -> Result<Option<QueueTurn>, Failure> {
-    let cost_millis = match spec {
-        KeySpec::Rsa2048 => 100,
-        KeySpec::Rsa3072 => 400,
-        KeySpec::Rsa4096 => 1000,
-        _ => return Ok(None),
-    };
-    turn_in(&state.queues.rsa_generation, cost_millis).await
+/// Waits for the turn to generate a key of `spec`, if the key process does that on its slow worker.
+/// Returns whether the call had to wait. Errors: ThrottlingException.
+pub async fn turn(state: &State, spec: KeySpec) -> Result<bool, Failure> {
+    match generation_cost(spec) {
+        None => Ok(false),
+        cost => Ok(state.queues.rsa_generation.wait(cost).await?),
+    }
 }
 
-/// Waits for the turn to use a private key of `spec`, if the key process does that in its pool.
-/// Errors: ThrottlingException.
-pub async fn private_key_turn(state: &State, spec: KeySpec) -> Result<Option<QueueTurn>, Failure> {
-    let cost_millis = match spec {
+/// As [`turn`], to use a private key of `spec`, if the key process does that in its pool.
+pub async fn private_key_turn(state: &State, spec: KeySpec) -> Result<bool, Failure> {
+    let cost = Duration::from_millis(match spec {
         KeySpec::Rsa2048 | KeySpec::MlDsa44 | KeySpec::MlDsa65 | KeySpec::MlDsa87 => 1,
         KeySpec::Rsa3072 => 3,
         KeySpec::Rsa4096 => 7,
-        _ => return Ok(None),
-    };
-    turn_in(&state.queues.private_keys, cost_millis).await
+        _ => return Ok(false),
+    });
+    Ok(state.queues.private_keys.wait(Some(cost)).await?)
+}
+
+/// As [`turn`], to import a key of `spec`. The slow worker tests the primes of an RSA key. Other
+/// material is only unwrapped.
+pub async fn import_turn(state: &State, spec: KeySpec) -> Result<bool, Failure> {
+    match generation_cost(spec) {
+        Some(_) => turn(state, spec).await,
+        None => private_key_turn(state, KeySpec::Rsa4096).await,
+    }
 }
 
 /// Only the ratios between the costs of one queue matter.
-async fn turn_in(queue: &Queue, cost_millis: u64) -> Result<Option<QueueTurn>, Failure> {
-    let cost = Some(Duration::from_millis(cost_millis));
-    Ok(Some(queue.turn_of(scope::party(), cost).await?))
+fn generation_cost(spec: KeySpec) -> Option<Duration> {
+    Some(Duration::from_millis(match spec {
+        KeySpec::Rsa2048 => 100,
+        KeySpec::Rsa3072 => 400,
+        KeySpec::Rsa4096 => 1000,
+        _ => return None,
+    }))
 }
 
 /// Refuses to keep a key that took long to make when nobody waits for it any more: whoever asked for it asks again. Errors:
 /// ThrottlingException.
-pub fn require_wanted(turn: Option<&QueueTurn>) -> Result<(), Failure> {
-    match turn.is_some() && is_abandoned() {
+pub fn require_wanted(spec: KeySpec) -> Result<(), Failure> {
+    match generation_cost(spec).is_some() && is_abandoned() {
         true => Err(Throttled.into()),
         false => Ok(()),
     }

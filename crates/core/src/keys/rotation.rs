@@ -106,9 +106,12 @@ fn details(key: &Key, kind: RotationKind, current: &MaterialId) -> Value {
 
 /// Rotates a key whose planned date has come.
 pub(crate) async fn rotate_by_plan(state: &State, key: &Arc<Key>) -> Result<(), Failure> {
-    let _making = state.making_token().await;
+    let _making = state.making_token();
     let changes = rotate(state, key, RotationKind::Automatic).await?;
-    state.records.commit(changes).await?;
+    state
+        .records
+        .commit_scheduled(key.name.account, changes)
+        .await?;
     tracing::info!(key = %key.arn, "key rotated");
     Ok(())
 }

@@ -2,6 +2,7 @@
 //! ever called, and redirects are not followed.
 
 use std::collections::BTreeMap;
+use std::pin::pin;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -110,7 +111,15 @@ impl XksEndpoint {
         self: &Arc<Self>,
         request: Request<Full<Bytes>>,
     ) -> Result<Response<Bytes>, Unreachable> {
-        let _turn = self.requests.assured_turn().await;
+        self.requests
+            .run_assured(pin!(self.exchange(request)))
+            .await
+    }
+
+    async fn exchange(
+        self: &Arc<Self>,
+        request: Request<Full<Bytes>>,
+    ) -> Result<Response<Bytes>, Unreachable> {
         if let Some(connection) = self.take_idle() {
             match self.send_on(connection, request.clone()).await {
                 Ok(response) => return Ok(response),

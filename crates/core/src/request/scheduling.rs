@@ -1,9 +1,13 @@
 //! Decides whose share a call spends, and in which queues it waits before it starts.
 
+use std::pin::{Pin, pin};
+
 use crate::call::Call;
+use crate::failure::Failure;
 use crate::operation::{AuditClass, Op};
+use crate::state::State;
 use crate::storage_priority::StoragePriority;
-use crate::threads::queue::{Party, QueueTurn, Throttled};
+use crate::threads::queue::{Party, Place, Throttled};
 use crate::threads::scope;
 
 /// The first words of reads whose cost grows with the account's data.
@@ -33,16 +37,30 @@ pub(super) fn party(call: &Call<'_>) -> Party {
     }
 }
 
-/// Waits until the call may start. Returns the turn, if any, to hold until it ends.
-pub(super) async fn start(call: &Call<'_>, party: Party) -> Result<Option<QueueTurn>, Throttled> {
+/// Waits until the call may start. Returns the place, if any, to hold until it ends.
+pub(super) async fn start(call: &Call<'_>) -> Result<Option<Place>, Throttled> {
     let queues = &call.kms.queues;
-    let turn = match call.op.audit {
-        AuditClass::Mutation => Some(queues.changes.turn_of(party, None).await?),
-        AuditClass::Read if is_long(call.op) => Some(queues.long_reads.turn_of(party, None).await?),
+    let place = match call.op.audit {
+        AuditClass::Mutation => Some(queues.changes.admit().await?),
+        AuditClass::Read if is_long(call.op) => Some(queues.long_reads.admit().await?),
         AuditClass::Read | AuditClass::Cryptographic | AuditClass::Issue => None,
     };
-    scope::hold(queues.workers.here().turn_of(party, None).await?);
-    Ok(turn)
+    queues.workers.here().wait(None).await?;
+    Ok(place)
+}
+
+/// Schedules `work` like a mutating call of `party`. Errors: ThrottlingException.
+pub async fn run_change<F: Future>(
+    state: &State,
+    party: Party,
+    work: Pin<&mut F>,
+) -> Result<F::Output, Failure> {
+    let scheduled = pin!(async {
+        let _place = state.queues.changes.admit().await?;
+        state.queues.workers.here().wait(None).await?;
+        Ok(work.await)
+    });
+    scope::run(party, scheduled).await
 }
 
 fn is_long(op: &Op) -> bool {

@@ -2,17 +2,16 @@
 
 use strongroom_workers::PerWorker;
 
-use crate::threads::queue::{Queue, Resource};
+use crate::threads::queue::{PartyLimit, Queue, Resource};
 
-/// One queue for each [`Resource`] of the core.
+/// The queues of the core. The repository has the one for commits.
 pub struct Queues {
     /// They narrow together, because the workers share the processors.
     pub workers: PerWorker<Queue>,
     pub private_keys: Queue,
     pub rsa_generation: Queue,
-    pub changes: Queue,
-    pub commits: Queue,
-    pub long_reads: Queue,
+    pub(crate) changes: PartyLimit,
+    pub(crate) long_reads: PartyLimit,
 }
 
 impl Default for Queues {
@@ -22,9 +21,8 @@ impl Default for Queues {
             workers: PerWorker::new(|| worker.sibling()),
             private_keys: Queue::new(Resource::PrivateKeys),
             rsa_generation: Queue::new(Resource::RsaGeneration),
-            changes: Queue::new(Resource::Changes),
-            commits: Queue::new(Resource::Commits),
-            long_reads: Queue::new(Resource::LongReads),
+            changes: PartyLimit::new(Resource::Changes),
+            long_reads: PartyLimit::new(Resource::LongReads),
         }
     }
 }

@@ -25,6 +25,7 @@ mod version;
 pub mod views;
 
 use std::hash::Hash;
+use std::pin::pin;
 use std::sync::{Arc, OnceLock, PoisonError, RwLock};
 
 use minicbor::{Decode, Encode};
@@ -54,6 +55,7 @@ use crate::storage::records::{
 use crate::storage::scan::Listed;
 use crate::storage::secrets::{Secret, SecretName};
 use crate::storage::timers::Timers;
+use crate::threads::queue::{Queue, Resource};
 
 pub use audit_keys::AUDIT_KEYS_MAX;
 use changing::Changing;
@@ -69,10 +71,11 @@ pub use mfa_devices::DeviceName;
 pub use policy_uses::PolicyUse;
 use revisions::Revisions;
 pub use series::{OWN_NAMESPACE, Series, Span};
+pub use space_shares::{ROW_BYTES, Reservation};
 pub use trails::{TRAILS_PER_ACCOUNT_MAX, TrailName};
 use views::{AllViews, Changed};
 
-// With those of identities, the caches total 1 GiB, or a quarter of a lower memory limit.
+// With those of identities, the caches total 1 GiB, or at most a quarter of the memory limit.
 const CACHED_KEYS_MIB: usize = 176;
 /// For aliases, material owners and access keys, each.
 const CACHED_NAMES_MIB: usize = 40;
@@ -112,6 +115,8 @@ pub struct Repository {
     /// Whether no commit goes through any more.
     closed: RwLock<bool>,
     changing: Changing,
+    /// The queue in front of the store.
+    pub commits: Queue,
     keys: Cache<KeyName, Key>,
     policies: Cache<KeyName, CompiledPolicy>,
     default_policies: Cache<(&'static str, AccountId), CompiledPolicy>,
@@ -147,6 +152,8 @@ pub struct Changes {
     needs_copy: bool,
     /// Keeps them in the journal until they are committed.
     intent: Option<Intent>,
+    copied_bytes: usize,
+    reservation: Reservation,
 }
 
 /// A cached record that a commit replaces. Other nodes receive it, so never reuse a number.
@@ -195,6 +202,7 @@ impl Repository {
             journal: OnceLock::new(),
             closed: RwLock::default(),
             changing: Changing::default(),
+            commits: Queue::new(Resource::Commits),
             keys: Cache::new(CacheName::Keys, CACHED_KEYS_MIB, metrics),
             policies: Cache::new(CacheName::KeyPolicies, CACHED_POLICIES_MIB, metrics),
             default_policies: Cache::new(
@@ -290,35 +298,39 @@ impl Repository {
 
     /// The policy in force on `key`, compiled.
     pub fn key_policy(&self, key: &Key) -> Result<Arc<CompiledPolicy>, Failure> {
-        let found = match key.record.policy {
-            PolicyKind::Default => {
-                let (partition, account) = (key.name.region.partition(), key.name.account);
-                cached(&self.default_policies, &(partition, account), || {
-                    let document = default_key_policy(partition, &account);
-                    Ok(Some(compile(&document, Grammar::Key)?))
-                })
-            }
-            PolicyKind::AwsManaged => cached(&self.policies, &key.name, || {
+        let read = || {
+            let document = self.key_policy_text(&key.record)?;
+            Ok(Some(compile(&document, Grammar::Key)?))
+        };
+        let found = if key.record.policy == PolicyKind::Default {
+            let owner = (key.name.region.partition(), key.name.account);
+            cached(&self.default_policies, &owner, read)
+        } else {
+            cached(&self.policies, &key.name, read)
+        };
+        found?.ok_or_else(|| Cause::Invariant("a key's policy was not compiled").into())
+    }
+
+    /// Returns the document of the policy in force on a key, bypassing the caches.
+    pub(crate) fn key_policy_text(&self, key: &KeyRecord) -> Result<String, Failure> {
+        let name = KeyName::of(key);
+        Ok(match key.policy {
+            PolicyKind::Default => default_key_policy(name.region.partition(), &name.account),
+            PolicyKind::AwsManaged => {
                 let service = key
-                    .record
                     .managed_for
                     .as_ref()
                     .ok_or(Cause::Inconsistent("an AWS managed key names no service"))?;
-                let document = managed_keys::policy(service, &key.name);
-                Ok(Some(compile(&document, Grammar::Key)?))
-            }),
-            PolicyKind::EquivalentToDefault | PolicyKind::Custom => {
-                cached(&self.policies, &key.name, || {
-                    let Some(stored) = self.policy(&key.name)? else {
-                        return Ok(None);
-                    };
-                    let document = stored.record.document;
-                    Ok(Some(compile(&document, Grammar::Key)?))
-                })
+                managed_keys::policy(service, &name)
             }
-        };
-        // The key's record and its policy are written together.
-        found?.ok_or_else(|| Cause::Inconsistent("a key's policy is missing").into())
+            PolicyKind::EquivalentToDefault | PolicyKind::Custom => {
+                // The key's record and its policy are written together.
+                let stored = self
+                    .policy(&name)?
+                    .ok_or(Cause::Inconsistent("a key's policy is missing"))?;
+                stored.record.document
+            }
+        })
     }
 
     /// The account, unless there is none.
@@ -536,8 +548,13 @@ impl Repository {
         self.check_not_superseded(&changes)?;
         let changes = self.copy_key_material(changes).await?;
         let nodes = self.nodes();
-        self.commit_here(changes.with_outbox(nodes.map(|nodes| nodes.id())))
-            .await?;
+        let committing = pin!(async {
+            // A standby may have taken over during the wait.
+            self.check_not_superseded(&changes)?;
+            self.commit_here(changes.with_outbox(nodes.map(|nodes| nodes.id())))
+                .await
+        });
+        self.commits.run_assured(committing).await?;
         if let Some(nodes) = nodes {
             // Boxed, so that it does not enlarge the future of every change.
             Box::pin(nodes.settle()).await;
@@ -559,6 +576,12 @@ impl Repository {
             Err(_) => CommitResult::Failed,
         };
         self.metrics.note_commit(result, begun.elapsed());
+        if matches!(
+            outcome,
+            Ok(Outcome::Committed { .. }) | Err(StoreError::Uncertain)
+        ) {
+            changes.reservation.spend();
+        }
         if outcome == Err(StoreError::Damaged) {
             self.note_damage_among(deleted);
         }

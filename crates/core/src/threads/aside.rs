@@ -5,8 +5,8 @@ use std::cell::{Cell, OnceCell};
 
 use tokio::runtime::Handle;
 
-use super::queue::{Party, Queue, Resource};
-use super::scope;
+use super::queue::{Queue, Resource};
+use super::scope::{self, Wait};
 
 thread_local! {
     /// Where long work of this thread goes on. Nothing on a thread that keeps it.
@@ -59,11 +59,13 @@ pub async fn aside() {
         std::thread::yield_now();
     }
     let parts = PARTS.with(|parts| parts.get().cloned());
-    if let Some(parts) = parts.filter(|_| scope::party() != Party::Server) {
-        scope::hold(parts.assured_turn().await);
+    if let Some(parts) = parts
+        && let Some(turn) = parts.assured_turn().await
+    {
+        scope::hold(turn);
     }
     // Meanwhile new calls reach the queue, and background jobs run.
-    scope::keeping(Resource::ReadParts, tokio::task::yield_now()).await;
+    scope::waiting_for(Wait::Yield, tokio::task::yield_now()).await;
 }
 
 #[cfg(test)]

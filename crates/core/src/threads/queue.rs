@@ -2,6 +2,8 @@
 //!
 //! It lets a few turns at a time through to the resource, and gives the next one to the party that
 //! has used the least. Waiting is cancel-safe.
+//!
+//! No caller owns a turn at a shared resource, so none can carry it into a wait for something else.
 
 mod resource;
 mod shares;
@@ -13,6 +15,7 @@ use std::sync::{Arc, Mutex};
 use std::task::{Poll, Waker};
 use std::time::Duration;
 
+use tokio::task::{JoinError, spawn_blocking};
 use tokio::time::{Instant, timeout};
 
 use super::abandonment::is_abandoned;
@@ -33,8 +36,17 @@ const NARROW_TIME: Duration = Duration::from_secs(5);
 #[derive(Clone)]
 pub struct Queue(Arc<Inner>);
 
+/// Limits how many calls of each party are under way. Parties share no slots, so a call may wait
+/// for anything while it has a [`Place`].
+pub(crate) struct PartyLimit(Queue);
+
+/// A place within a [`PartyLimit`], until it is dropped.
+pub(crate) struct Place {
+    _turn: QueueTurn,
+}
+
 /// A turn, which ends when it is dropped.
-pub struct QueueTurn {
+pub(super) struct QueueTurn {
     queue: Queue,
     party: Party,
     /// Set until the turn is known to have started.
@@ -81,17 +93,44 @@ impl Queue {
         }))
     }
 
-    /// Waits for a turn of the current call, which costs as much as it lasts.
-    pub async fn turn(&self) -> Result<QueueTurn, Throttled> {
-        self.turn_of(scope::party(), None).await
+    /// Waits for a turn and leaves it to the call's [`scope`], so the work must be the next thing
+    /// awaited. Returns whether the call had to wait, during which records may have changed.
+    ///
+    /// Without a `cost`, a turn costs as much as it lasts.
+    pub async fn wait(&self, cost: Option<Duration>) -> Result<bool, Throttled> {
+        let turn = self.turn_of(scope::party(), cost).await?;
+        let has_waited = turn.has_waited;
+        scope::hold(turn);
+        Ok(has_waited)
     }
 
-    /// Waits for a turn of `party`. Pass `cost` if the turn's duration would include other work.
-    pub async fn turn_of(
+    /// Runs one `exchange` with the resource in a turn. Only the resource's client calls this.
+    pub async fn run<F: Future>(&self, exchange: F) -> Result<F::Output, Throttled> {
+        let _turn = self.turn_of(scope::party(), None).await?;
+        Ok(exchange.await)
+    }
+
+    /// As [`Self::run`], for a step that must not be refused.
+    pub(crate) async fn run_assured<F: Future>(&self, exchange: F) -> F::Output {
+        let _turn = self.assured_turn().await;
+        exchange.await
+    }
+
+    /// Runs `work` on a thread in a turn of `party`, which lasts even if the caller goes away.
+    pub async fn run_blocking<T: Send + 'static>(
         &self,
         party: Party,
-        cost: Option<Duration>,
-    ) -> Result<QueueTurn, Throttled> {
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<Result<T, JoinError>, Throttled> {
+        let turn = self.turn_of(party, None).await?;
+        let running = spawn_blocking(move || {
+            let _turn = turn;
+            work()
+        });
+        Ok(running.await)
+    }
+
+    async fn turn_of(&self, party: Party, cost: Option<Duration>) -> Result<QueueTurn, Throttled> {
         let (mut turn, backlog) = self.enter(party, cost);
         if turn.has_waited {
             // Boxed, so that its timer does not enlarge the future of every call.
@@ -100,11 +139,15 @@ impl Queue {
         Ok(turn)
     }
 
-    /// As [`Self::turn`], for a step of work that must not be refused.
-    pub async fn assured_turn(&self) -> QueueTurn {
-        let (mut turn, _) = self.enter(scope::party(), None);
+    /// Waits for a turn that is never refused. [`Party::Server`] needs none.
+    pub(super) async fn assured_turn(&self) -> Option<QueueTurn> {
+        let party = scope::party();
+        if party == Party::Server {
+            return None;
+        }
+        let (mut turn, _) = self.enter(party, None);
         turn.start(|| false).await;
-        turn
+        Some(turn)
     }
 
     /// Returns a turn that may have to wait, and the number of the party's earlier calls.
@@ -140,6 +183,18 @@ impl Queue {
     }
 }
 
+impl PartyLimit {
+    pub(crate) fn new(resource: Resource) -> Self {
+        Self(Queue::new(resource))
+    }
+
+    /// Waits for a place for the current call.
+    pub(crate) async fn admit(&self) -> Result<Place, Throttled> {
+        let turn = self.0.turn_of(scope::party(), None).await?;
+        Ok(Place { _turn: turn })
+    }
+}
+
 impl Inner {
     fn capacity(&self, now: Instant) -> Capacity {
         let until = self.narrow_until.load(Relaxed);
@@ -152,16 +207,15 @@ impl Inner {
             0 => 0,
             reserve => reserve + self.limits.wide - slots,
         };
-        Capacity { slots, reserve }
+        Capacity {
+            slots,
+            reserve,
+            is_per_party: self.limits.is_per_party,
+        }
     }
 }
 
 impl QueueTurn {
-    /// Returns whether the call had to wait, during which records may have changed.
-    pub fn has_waited(&self) -> bool {
-        self.has_waited
-    }
-
     pub(super) fn resource(&self) -> Resource {
         self.queue.0.resource
     }

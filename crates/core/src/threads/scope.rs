@@ -1,7 +1,7 @@
-//! The party that the current task works for, and its turn on the thread that runs it.
+//! The party that the current task works for, and its turn on a thread or in the key process.
 //!
-//! That turn ends when the call waits for anything, unless the wait asks to keep it. A call that
-//! waits for a lock, a disk or another machine therefore blocks no other call.
+//! A call has one such turn, which ends when the call waits for anything but the turn's resource. A
+//! call that waits for a lock, a queue, a disk or another machine therefore blocks no other call.
 
 use std::cell::Cell;
 use std::future::poll_fn;
@@ -16,9 +16,30 @@ tokio::task_local! {
 struct Scope {
     party: Party,
     turn: Cell<Option<QueueTurn>>,
-    /// The resource whose turn survives the current wait.
-    kept: Cell<Option<Resource>>,
+    /// What the current poll has found the call waiting for.
+    wait: Cell<Option<Wait>>,
     has_committed: Cell<bool>,
+}
+
+/// The only waits that a turn can survive.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Wait {
+    KeyProcess,
+    /// A write to the audit log, without a sync.
+    AuditWrite,
+    /// One round of the tasks on the thread for long reads.
+    Yield,
+}
+
+impl Wait {
+    fn is_part_of(self, resource: Resource) -> bool {
+        use Resource::{PrivateKeys, ReadParts, RsaGeneration, Workers};
+        match self {
+            Self::KeyProcess => matches!(resource, Workers | PrivateKeys | RsaGeneration),
+            Self::AuditWrite => resource == Workers,
+            Self::Yield => resource == ReadParts,
+        }
+    }
 }
 
 /// Runs `work` for `party`. It is pinned by the caller, so that its future is not stored twice.
@@ -26,7 +47,7 @@ pub async fn run<F: Future>(party: Party, mut work: Pin<&mut F>) -> F::Output {
     let scope = Scope {
         party,
         turn: Cell::new(None),
-        kept: Cell::new(None),
+        wait: Cell::new(None),
         has_committed: Cell::new(false),
     };
     let polling = poll_fn(|context| {
@@ -42,23 +63,23 @@ pub fn party() -> Party {
     SCOPE.try_with(|scope| scope.party).unwrap_or(Party::Server)
 }
 
-/// Holds `turn` until the call waits, enters a queue or ends.
-pub fn hold(turn: QueueTurn) {
+/// Holds `turn` until the call waits, enters a queue or ends. Outside a call it ends at once.
+pub(super) fn hold(turn: QueueTurn) {
     drop(SCOPE.try_with(|scope| scope.turn.replace(Some(turn))));
 }
 
-/// Keeps a held turn of `resource` during the wait that follows the current poll.
-pub(crate) fn keep(resource: Resource) {
-    let _ = SCOPE.try_with(|scope| scope.kept.set(Some(resource)));
+/// Names the wait that follows the current poll.
+pub(crate) fn note_wait(wait: Wait) {
+    let _ = SCOPE.try_with(|scope| scope.wait.set(Some(wait)));
 }
 
-/// Awaits `wait` without ending a held turn of `resource`.
-pub(crate) async fn keeping<F: Future>(resource: Resource, wait: F) -> F::Output {
-    let mut wait = pin!(wait);
+/// Awaits `future`, which waits for nothing but `wait`.
+pub(crate) async fn waiting_for<F: Future>(wait: Wait, future: F) -> F::Output {
+    let mut future = pin!(future);
     poll_fn(|context| {
-        let polled = wait.as_mut().poll(context);
+        let polled = future.as_mut().poll(context);
         if polled.is_pending() {
-            keep(resource);
+            note_wait(wait);
         }
         polled
     })
@@ -83,9 +104,9 @@ pub(super) fn has_committed() -> bool {
 
 impl Scope {
     fn take_unkept(&self) -> Option<QueueTurn> {
-        let kept = self.kept.take();
+        let wait = self.wait.take();
         let turn = self.turn.take()?;
-        match kept == Some(turn.resource()) {
+        match wait.is_some_and(|wait| wait.is_part_of(turn.resource())) {
             true => self.turn.replace(Some(turn)),
             false => Some(turn),
         }

@@ -89,7 +89,7 @@ pub fn parse_user_name(text: &str) -> Result<String, &'static str> {
 /// Creates an account and an access key of its root; [`Failure::Conflict`] when it exists.
 pub async fn create(kms: &Kms, id: AccountId) -> Result<NewAccount, Failure> {
     kms.check_room()?;
-    let _making = kms.making_token().await;
+    let _making = kms.making_token();
     let account = NewAccount::draft(&kms.env, &kms.key_process, id).await?;
     insert(kms, &account.drafted()).await?;
     Ok(account)
@@ -112,7 +112,7 @@ pub async fn store(kms: &Kms, account: &NewAccount) -> Result<(), Failure> {
 
 pub(super) async fn store_drafted(kms: &Kms, account: &Drafted) -> Result<(), Failure> {
     kms.check_room()?;
-    let _making = kms.making_token().await;
+    let _making = kms.making_token();
     // The rotation did not see the token, and its epoch may be retired.
     if !has_current_epoch(kms, &account.token).await? {
         return Err(CallError::Refused(Code::TokenRefused).into());

@@ -104,13 +104,9 @@ impl Lookups {
         limit: usize,
     ) -> Result<Page, NotRead> {
         // A search for another node runs outside a call, so the query names the party.
-        let turn = self
-            .turns
-            .turn_of(Party::Account(query.account), None)
-            .await
-            .map_err(|Throttled| NotRead::TooMany)?;
+        let party = Party::Account(query.account);
         let known = Arc::clone(&self.known);
-        let reading = tokio::task::spawn_blocking(move || {
+        let reading = self.turns.run_blocking(party, move || {
             // Nobody else has it: it is this one's turn.
             let mut logs = known.lock().unwrap_or_else(PoisonError::into_inner);
             let index = logs.iter().position(|(other, _)| *other == folder);
@@ -124,12 +120,11 @@ impl Lookups {
                 logs.remove(0);
             }
             logs.push((folder, known));
-            // Whoever asked may be gone; the turn is over only when the reading is.
-            drop(turn);
             page
         });
         let read = reading
             .await
+            .map_err(|Throttled| NotRead::TooMany)?
             .map_err(|_| NotRead::Failed(Cause::Task("searching the audit log")))?;
         read.map_err(|error| NotRead::Failed(Cause::Log(error.kind())))
     }

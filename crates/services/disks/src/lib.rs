@@ -73,7 +73,7 @@ pub async fn answer(
 }
 
 async fn dispatch(kms: &Kms, route: &Route, source: Source, id: &str) -> Result<Document, Failure> {
-    scope::hold(kms.queues.workers.here().turn().await?);
+    kms.queues.workers.here().wait(None).await?;
     let machine = Machine::find(kms, route)?;
     let request = Request {
         kms,

@@ -62,6 +62,7 @@ impl Operation for UseDataKey {
             Cipher::Token(token) => (token, ciphertext),
             Cipher::Store(key) => {
                 plaintext = key.decrypt(&context, ciphertext, &[]).await?;
+                super::turns::confirm(&request)?;
                 (&[][..], plaintext.expose())
             }
         };

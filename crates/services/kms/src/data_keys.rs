@@ -66,6 +66,7 @@ impl Operation for GenerateDataKey {
             }
             Cipher::Store(key) => key.generate_data_key(context, length, recipient).await?,
         };
+        turns::confirm(&request)?;
         would_have_succeeded(input.dry_run)?;
         let shown = audience.show(plaintext);
         Ok(GenerateDataKeyResponse {
@@ -119,6 +120,7 @@ impl Operation for GenerateDataKeyWithoutPlaintext {
             }
             Cipher::Store(key) => key.generate_data_key(context, length, &[]).await?.1,
         };
+        turns::confirm(&request)?;
         would_have_succeeded(input.dry_run)?;
         Ok(GenerateDataKeyWithoutPlaintextResponse {
             ciphertext_blob: Some(CiphertextType(ciphertext)),
@@ -154,7 +156,7 @@ impl Operation for GenerateDataKeyPair {
         mut request: Authorized<'_, Self>,
     ) -> Result<GenerateDataKeyPairResponse, Failure> {
         let input = request.input();
-        let _turn = turns::to_generate(&mut request, key_spec(input.key_pair_spec)).await?;
+        turns::to_generate(&mut request, key_spec(input.key_pair_spec)).await?;
         let audience = Audience::of(request.call(), input.recipient.as_ref())?;
         let sealing = Sealing::begin(&request, input.encryption_context.as_ref())?;
         let command = hsm::GenerateDataKeyPair {
@@ -203,7 +205,7 @@ impl Operation for GenerateDataKeyPairWithoutPlaintext {
         mut request: Authorized<'_, Self>,
     ) -> Result<GenerateDataKeyPairWithoutPlaintextResponse, Failure> {
         let input = request.input();
-        let _turn = turns::to_generate(&mut request, key_spec(input.key_pair_spec)).await?;
+        turns::to_generate(&mut request, key_spec(input.key_pair_spec)).await?;
         let sealing = Sealing::begin(&request, input.encryption_context.as_ref())?;
         let command = hsm::GenerateDataKeyPairWithoutPlaintext {
             token: sealing.token()?,

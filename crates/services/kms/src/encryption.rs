@@ -18,7 +18,6 @@ use strongroom_core::kms::Kms;
 use strongroom_core::storage::key::Key;
 use strongroom_core::storage::records::{KeySpec, KeyUsage};
 use strongroom_core::storage::spec::encryption_scheme;
-use strongroom_core::threads::queue::QueueTurn;
 use strongroom_hsm_api::Code;
 use strongroom_hsm_api::command as hsm;
 use strongroom_hsm_api::key::MaterialId;
@@ -67,6 +66,7 @@ impl Operation for Encrypt {
         let ciphertext = side
             .encrypt(request.kms(), input.plaintext.0.expose())
             .await?;
+        turns::confirm(&request)?;
         would_have_succeeded(input.dry_run)?;
         Ok(EncryptResponse {
             ciphertext_blob: Some(ciphertext),
@@ -99,7 +99,7 @@ impl Operation for Decrypt {
     }
 
     async fn run(mut request: Authorized<'_, Self>) -> Result<DecryptResponse, Failure> {
-        let _turn = turns::to_use_key(&mut request).await?;
+        turns::to_use_key(&mut request).await?;
         let source = Source::from(request.input());
         let decrypted = decrypt(&request, &source).await;
         decrypted.map_err(|failure| unopened(source.context, failure))
@@ -121,6 +121,7 @@ async fn decrypt(
     let plaintext = side
         .decrypt(request.kms(), source.ciphertext(), audience.key())
         .await?;
+    turns::confirm(request)?;
     would_have_succeeded(input.dry_run)?;
     let shown = audience.show(plaintext);
     Ok(DecryptResponse {
@@ -168,9 +169,9 @@ impl Operation for ReEncrypt {
     }
 
     async fn run(mut request: Authorized<'_, Self>) -> Result<ReEncryptResponse, Failure> {
-        let turn = turns::to_use_key(&mut request).await?;
+        turns::to_use_key(&mut request).await?;
         let source = Source::from(request.input());
-        let moved = re_encrypt(&request, &source, turn).await;
+        let moved = re_encrypt(&request, &source).await;
         moved.map_err(|failure| unopened(source.context, failure))
     }
 }
@@ -178,7 +179,6 @@ impl Operation for ReEncrypt {
 async fn re_encrypt(
     request: &Authorized<'_, ReEncrypt>,
     source: &Source<'_>,
-    turn: Option<QueueTurn>,
 ) -> Result<ReEncryptResponse, Failure> {
     let input = request.input();
     let (key, destination) = (request.key_at(0)?, request.key_at(1)?);
@@ -196,7 +196,8 @@ async fn re_encrypt(
     }
     let from = Side::decrypting(request, key, algorithm, source)?;
     request.call().note_sides(from.used(), to.used());
-    let made = moved(request, &from, source.ciphertext(), &to, turn).await?;
+    let made = moved(request, &from, source.ciphertext(), &to).await?;
+    turns::confirm(request)?;
     would_have_succeeded(input.dry_run)?;
     Ok(ReEncryptResponse {
         ciphertext_blob: Some(made),
@@ -214,12 +215,9 @@ async fn moved(
     from: &Side<'_>,
     ciphertext: &[u8],
     to: &Side<'_>,
-    turn: Option<QueueTurn>,
 ) -> Result<CiphertextType, Failure> {
     let (Cipher::Token(source), Cipher::Token(destination)) = (&from.cipher, &to.cipher) else {
         let plaintext = from.decrypt(request.kms(), ciphertext, &[]).await?;
-        // Other accounts' private-key operations must not wait for a custom key store.
-        drop(turn);
         return to.encrypt(request.kms(), plaintext.expose()).await;
     };
     let command = hsm::ReEncrypt {

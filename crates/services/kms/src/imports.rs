@@ -61,12 +61,12 @@ impl Operation for GetParametersForImport {
         key.require_state(CHANGEABLE)?;
         require_imported(key)?;
         let (spec, scheme) = wrapping(key, request.input())?;
-        let _turn = match spec {
+        match spec {
             Spec::Rsa2048 => turns::to_generate(&mut request, KeySpec::Rsa2048).await?,
             Spec::Rsa3072 => turns::to_generate(&mut request, KeySpec::Rsa3072).await?,
             Spec::Rsa4096 => turns::to_generate(&mut request, KeySpec::Rsa4096).await?,
-            _ => None,
-        };
+            _ => {}
+        }
         let (kms, key) = (request.kms(), request.key()?);
         key.require_state(CHANGEABLE)?;
         let valid_to = request.env().clock.now().plus(PARAMETERS_VALID);
@@ -200,14 +200,9 @@ impl Operation for ImportKeyMaterial {
         require_imported(key)?;
         require_fitting(key, input)?;
         let expires = expiry(input, kms.later_time())?;
-        // The slow worker tests the primes of an RSA key. Other material is only unwrapped.
-        let turn = match material::turn(kms, key.record.spec).await? {
-            None => material::private_key_turn(kms, KeySpec::Rsa4096).await?,
-            turn => turn,
-        };
-        let _making = kms.making_token().await;
+        material::import_turn(kms, key.record.spec).await?;
+        let _making = kms.making_token();
         let unwrapped = unwrap(kms, key, input).await?;
-        drop(turn);
         request.call().note_material(key, &unwrapped.material_id);
         let description = input.key_material_description.as_ref();
         let incoming = Incoming {
@@ -329,7 +324,7 @@ impl Operation for DeleteImportedKeyMaterial {
         let id = material_to_delete(key, request.input())?;
         if let Some(id) = &id {
             request.call().note_material(key, id);
-            let _making = kms.making_token().await;
+            let _making = kms.making_token();
             if let Some(changes) = imports::delete(kms, key, id).await? {
                 request.commit(changes).await?;
             }

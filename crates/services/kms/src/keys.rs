@@ -125,20 +125,17 @@ impl Operation for CreateKey {
             KeyOrigin::AwsKms | KeyOrigin::ExternalKeyStore
         ) && chosen.is_none_or(|chosen| chosen.materials.is_empty());
         // Before the token: who waits for all that are being made must not wait for those that are not begun.
-        let turn = match is_made {
-            true => material::turn(request.kms(), record.spec).await?,
-            false => None,
-        };
-        let _making = request.kms().making_token().await;
+        if is_made {
+            material::turn(request.kms(), record.spec).await?;
+        }
+        let _making = request.kms().making_token();
         if let Some(chosen) = chosen.filter(|chosen| !chosen.materials.is_empty()) {
             chosen.provide(request.kms(), &mut record).await?;
         } else if is_made {
             let made = material::generate(request.kms(), &record).await?;
             record.materials.push(made);
-            material::require_wanted(turn.as_ref())?;
+            material::require_wanted(record.spec)?;
         }
-        // Data key pairs share the turn, and must not wait for the journal.
-        drop(turn);
         let key = Key::new(record, 1);
         request.call().note_key(&key);
         let answer = CreateKeyResponse {

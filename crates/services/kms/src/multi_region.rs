@@ -78,7 +78,7 @@ impl Operation for ReplicateKey {
         };
         kms.take_room_for_key(record.account, &record.region)
             .await?;
-        let _making = kms.making_token().await;
+        let _making = kms.making_token();
         record.materials = materials(&request, &record).await?;
         let replica = Key::new(record, 1);
         request.call().note_key(&replica);

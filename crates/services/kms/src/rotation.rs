@@ -186,7 +186,7 @@ impl Operation for RotateKeyOnDemand {
         key.require_state(USABLE)?;
         require_symmetric(key)?;
         require_rotatable_now(key, kms.domain_time())?;
-        let _making = kms.making_token().await;
+        let _making = kms.making_token();
         let changes = rotate(kms, key, RotationKind::OnDemand).await?;
         request.commit(changes).await?;
         Ok(RotateKeyOnDemandResponse {

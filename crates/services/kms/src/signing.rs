@@ -36,7 +36,7 @@ impl Operation for Sign {
     }
 
     async fn run(mut request: Authorized<'_, Self>) -> Result<SignResponse, Failure> {
-        let _turn = turns::to_use_key(&mut request).await?;
+        turns::to_use_key(&mut request).await?;
         let input = request.input();
         let message = input.message.0.expose();
         let signing = Signing::begin(
@@ -59,6 +59,7 @@ impl Operation for Sign {
             }
             Signer::Store(signer) => signer.sign(signing.scheme, signing.input, message).await?,
         };
+        turns::confirm(&request)?;
         would_have_succeeded(input.dry_run)?;
         Ok(SignResponse {
             key_id: Some(key_arn(signing.key)),

@@ -1,45 +1,62 @@
-//! Waits for slow work in the key process. A call that had to wait is authorized again, because its
-//! key or its permissions may have changed.
+//! Authorizes a call again after it has waited for the key process or a custom key store, because
+//! its key or its permissions may have changed.
 
 use strongroom_core::access::authorize::{Authorized, Operation, authorize};
 use strongroom_core::failure::Failure;
 use strongroom_core::keys::material;
 use strongroom_core::storage::records::KeySpec;
-use strongroom_core::threads::queue::QueueTurn;
 
+use crate::cipher::require_usable;
 use crate::key_stores::token_public_key;
 
 /// Waits to generate a key pair of `spec`.
 pub(crate) async fn to_generate<O: Operation>(
     request: &mut Authorized<'_, O>,
     spec: KeySpec,
-) -> Result<Option<QueueTurn>, Failure> {
-    let turn = material::turn(request.call().kms, spec).await?;
-    reauthorize(request, turn)
+) -> Result<(), Failure> {
+    if material::turn(request.call().kms, spec).await? {
+        reauthorize(request)?;
+    }
+    Ok(())
 }
 
 /// Waits to sign or decrypt with the request's first key. A PKCS#11 token has its own queues.
 pub(crate) async fn to_use_key<O: Operation>(
     request: &mut Authorized<'_, O>,
-) -> Result<Option<QueueTurn>, Failure> {
+) -> Result<(), Failure> {
     let spec = match request.key_at(0) {
         Ok(key) if token_public_key(key).is_none() => key.record.spec,
-        _ => return Ok(None),
+        _ => return Ok(()),
     };
-    let turn = material::private_key_turn(request.call().kms, spec).await?;
-    reauthorize(request, turn)
+    if material::private_key_turn(request.call().kms, spec).await? {
+        reauthorize(request)?;
+    }
+    Ok(())
 }
 
-fn reauthorize<O: Operation>(
-    request: &mut Authorized<'_, O>,
-    turn: Option<QueueTurn>,
-) -> Result<Option<QueueTurn>, Failure> {
-    if turn.as_ref().is_some_and(QueueTurn::has_waited) {
-        let (call, input) = (request.call(), request.input());
-        call.begin_attempt();
-        *request = authorize::<O>(call, input, &O::targets(input))?;
+/// Fails if the call has used a custom key store and would now be refused. Call it after the store
+/// has replied, because most of the wait can be inside the store.
+pub(crate) fn confirm<O: Operation>(request: &Authorized<'_, O>) -> Result<(), Failure> {
+    if request.keys().all(|key| key.record.key_store.is_none()) {
+        return Ok(());
     }
-    Ok(turn)
+    let (call, input) = (request.call(), request.input());
+    let current = authorize::<O>(call, input, &O::targets(input))?;
+    for (used, key) in request.keys().zip(current.keys()) {
+        // An alias may have moved.
+        if used.name != key.name {
+            return Err(Failure::Conflict);
+        }
+        require_usable(call.kms, key)?;
+    }
+    Ok(())
+}
+
+fn reauthorize<O: Operation>(request: &mut Authorized<'_, O>) -> Result<(), Failure> {
+    let (call, input) = (request.call(), request.input());
+    call.begin_attempt();
+    *request = authorize::<O>(call, input, &O::targets(input))?;
+    Ok(())
 }
 
 #[cfg(test)]

@@ -147,7 +147,7 @@ async fn create_key(kms: &Kms) -> Result<Vec<u8>, Failure> {
     if let Some(known) = kms.records.service_key(PRINCIPAL)? {
         return Ok(known.record.token);
     }
-    let _making = kms.making_token().await;
+    let _making = kms.making_token();
     let command = GenerateKey {
         attributes: Attributes {
             identity: IDENTITY,

@@ -126,7 +126,7 @@ async fn make(
     signs: AuditKeyUse,
     lost: Option<&Stored<AuditKeyRecord>>,
 ) -> Result<(), Failure> {
-    let _making = state.making_token().await;
+    let _making = state.making_token();
     let record = generate(state, signs).await?;
     let mut changes = Changes::default().put_audit_key(Expect::Absent, &record);
     if let Some(lost) = lost {

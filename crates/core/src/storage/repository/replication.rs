@@ -221,6 +221,7 @@ impl Repository {
             journal: _,
             closed: _,
             changing: _,
+            commits: _,
             damage: _,
             space_shares: _,
             default_policies: _,

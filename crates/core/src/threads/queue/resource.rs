@@ -21,7 +21,7 @@ pub enum Resource {
     RsaGeneration,
     /// Mutating calls, from start to end.
     Changes,
-    /// The commits of calls.
+    /// The commits of calls and HSMs.
     Commits,
     /// Lists, searches and simulations, from start to end.
     LongReads,
@@ -65,6 +65,8 @@ pub(super) struct Limits {
     pub(super) narrow: usize,
     /// Further turns, each for a party that has none.
     pub(super) reserve: usize,
+    /// Whether the numbers apply to each party separately.
+    pub(super) is_per_party: bool,
     pub(super) wait_max: Duration,
 }
 
@@ -123,9 +125,9 @@ impl Resource {
                 ((8 * threads).min(128), threads + threads.div_ceil(2), 0)
             }
             Self::RsaGeneration => (1, 1, 1),
-            Self::Changes => (256, 256, 64),
+            Self::Changes => (256, 256, 0),
             Self::Commits => (256, 8, 64),
-            Self::LongReads => (32, 32, 64),
+            Self::LongReads => (32, 32, 0),
             Self::ReadParts => (1, 1, 0),
             Self::AuditSearches => (1, 1, 0),
             Self::Passwords => (2, 2, 0),
@@ -146,6 +148,7 @@ impl Resource {
             wide,
             narrow,
             reserve,
+            is_per_party: matches!(self, Self::Changes | Self::LongReads),
             wait_max,
         }
     }

@@ -28,6 +28,8 @@ pub(super) struct Capacity {
     pub(super) slots: usize,
     /// Further turns, each for a party that has none.
     pub(super) reserve: usize,
+    /// Whether each party has `slots` of its own.
+    pub(super) is_per_party: bool,
 }
 
 #[derive(Default)]
@@ -68,6 +70,16 @@ impl Party {
             (Account(one) | Revocations(one), Account(other) | Revocations(other)) => one != other,
             (Server, _) | (_, Server) | (Anonymous, Anonymous) => false,
             (Anonymous, _) | (_, Anonymous) => true,
+        }
+    }
+}
+
+impl Capacity {
+    /// Returns whether a slot is free for `share` while `running` turns occupy one.
+    fn has_slot(self, share: &Share, running: usize) -> bool {
+        match self.is_per_party {
+            true => share.running < self.slots,
+            false => running < self.slots,
         }
     }
 }
@@ -117,7 +129,7 @@ impl Shares {
         if share.waiters.is_empty() {
             share.used = share.used.max(self.clock);
         }
-        if self.waiting == 0 && self.running < capacity.slots {
+        if self.waiting == 0 && capacity.has_slot(share, self.running) {
             self.clock = share.used;
             share.used += cost.unwrap_or_default();
             self.running += usize::from(!share.passes());
@@ -175,13 +187,15 @@ impl Shares {
         };
         let of_waiting = least_used(|share| !share.waiters.is_empty())?;
         let of_active = least_used(|share| share.calls() > 0)?;
-        let has_slot = self.running < capacity.slots;
+        let running = self.running;
         let has_reserve = self.running < capacity.slots + capacity.reserve;
         let may_start = |share: &&mut Share| {
             share.waiters.front().is_some_and(|waiter| {
                 // A measured turn is charged only when it ends, so until then usage is not comparable.
                 let is_due = waiter.cost.is_none() || share.used == of_active;
-                has_slot || share.passes() || (share.running == 0 && has_reserve && is_due)
+                capacity.has_slot(share, running)
+                    || share.passes()
+                    || (share.running == 0 && has_reserve && is_due)
             })
         };
         let share = self

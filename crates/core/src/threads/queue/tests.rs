@@ -8,7 +8,7 @@ use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep};
 
 use super::{BACKLOG_MAX, NARROW_TIME, Party, Queue, QueueTurn, Resource, Throttled, WAIT_MAX};
-use crate::threads::scope;
+use crate::threads::scope::{self, Wait};
 use crate::threads::unbroken::Unbroken;
 
 /// A resource with one slot and no reserve.
@@ -29,7 +29,7 @@ fn poll<F: Future>(future: Pin<&mut F>) -> Poll<F::Output> {
 /// Takes every turn that `party` gets without waiting.
 fn take_all(queue: &Queue, party: Party) -> Vec<QueueTurn> {
     let turns = std::iter::repeat_with(|| queue.enter(party, None).0);
-    turns.take_while(|turn| !turn.has_waited()).collect()
+    turns.take_while(|turn| !turn.has_waited).collect()
 }
 
 /// Starts callers that repeat work of `millis`. Returns the total time that they have worked.
@@ -178,7 +178,7 @@ async fn the_call_of_a_departed_client_is_dropped_unless_it_revokes_or_has_commi
                 if has_committed {
                     scope::note_commit();
                 }
-                queue.turn().await.is_ok()
+                queue.wait(None).await.is_ok()
             });
             sender.send(scope::run(party, call).await).unwrap();
         });
@@ -189,15 +189,45 @@ async fn the_call_of_a_departed_client_is_dropped_unless_it_revokes_or_has_commi
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_held_turn_ends_at_a_wait_that_does_not_keep_it() {
-    for (kept, free) in [(SERIAL, 0), (Resource::Workers, 1)] {
-        let queue = Queue::new(SERIAL);
-        let call = pin!(async {
-            scope::hold(queue.assured_turn().await);
-            scope::keeping(kept, pending::<()>()).await;
+async fn a_turn_survives_only_a_wait_for_its_own_resource() {
+    let waits = [
+        Some(Wait::KeyProcess),
+        Some(Wait::AuditWrite),
+        Some(Wait::Yield),
+        None,
+    ];
+    for (resource, expected) in [
+        (Resource::Workers, [1, 1, 0, 0]),
+        (Resource::PrivateKeys, [1, 0, 0, 0]),
+        (Resource::RsaGeneration, [1, 0, 0, 0]),
+        (Resource::ReadParts, [0, 0, 1, 0]),
+    ] {
+        let held = waits.map(|wait| {
+            let queue = Queue::new(resource);
+            let call = pin!(async {
+                queue.wait(None).await.unwrap();
+                match wait {
+                    Some(wait) => scope::waiting_for(wait, pending::<()>()).await,
+                    None => pending().await,
+                }
+            });
+            let mut call = pin!(scope::run(account(1), call));
+            assert!(poll(call.as_mut()).is_pending());
+            resource.limits().wide - take_all(&queue, account(1)).len()
         });
-        let mut call = pin!(scope::run(account(1), call));
-        assert!(poll(call.as_mut()).is_pending());
-        assert_eq!(take_all(&queue, account(2)).len(), free);
+        assert_eq!(held, expected, "{resource:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn stalled_changes_and_reads_take_no_places_from_other_accounts() {
+    for (resource, places) in [(Resource::Changes, 256), (Resource::LongReads, 32)] {
+        let queue = Queue::new(resource);
+        let stalled = take_all(&queue, account(1));
+        let _waiting = queue.enter(account(1), None);
+        assert_eq!(
+            [stalled.len(), take_all(&queue, account(2)).len()],
+            [places; 2]
+        );
     }
 }

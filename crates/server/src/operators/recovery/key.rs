@@ -62,7 +62,7 @@ impl SavedKey {
     ) -> Result<Vec<String>, Unchanged> {
         let name = KeyName::of(&self.record);
         let _guard = kms.locks.write(RECOVERY_LOCK, &name.id).await;
-        let _making = kms.making_token().await;
+        let _making = kms.making_token();
         let mut notes = Vec::new();
         let (changes, record) = match kms.records.replaceable_key(&name)? {
             (Expect::Absent, _) => self.create(kms, audit, &mut notes).await?,

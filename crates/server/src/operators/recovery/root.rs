@@ -44,7 +44,7 @@ pub(super) async fn reset(
 ) -> Result<Reply, Unchanged> {
     let account = record.account;
     let token = hex::decode(&key.token).ok_or_else(|| refused("the drafted key is damaged"))?;
-    let _making = kms.making_token().await;
+    let _making = kms.making_token();
     if !has_current_epoch(kms, &token).await? {
         return Err(refused(
             "the domain key was rotated during the request; try again",

@@ -11,6 +11,7 @@ mod response;
 mod roles;
 mod route;
 
+use std::pin::pin;
 use std::sync::Mutex;
 
 use strongroom_audit::Value;
@@ -24,6 +25,8 @@ use strongroom_core::operation::{Answer, AuditClass, Input, Op, ResourceKind};
 use strongroom_core::request::{self, ATTEMPTS_MAX};
 use strongroom_core::storage::records::Stored;
 use strongroom_core::threads::aside::aside;
+use strongroom_core::threads::queue::Party;
+use strongroom_core::threads::scope;
 use strongroom_core::threads::sharded::locked;
 use strongroom_pki::acme::{Jwk, Jws, Nonces, Problem, ProblemType, Signer};
 
@@ -86,11 +89,14 @@ impl Request<'_> {
 
     /// Returns the renewal information of the certificate with this identifier (RFC 9773 §4).
     pub async fn renewal_info(&self, id: &str) -> Result<Response, Error> {
-        match renewal::info(self, id).await {
-            Err(Error::Failure(Failure::Long)) => aside().await,
-            result => return result,
-        }
-        renewal::info(self, id).await
+        let reading = pin!(async {
+            match renewal::info(self, id).await {
+                Err(Error::Failure(Failure::Long)) => aside().await,
+                result => return result,
+            }
+            renewal::info(self, id).await
+        });
+        scope::run(Party::Anonymous, reading).await
     }
 
     /// Answers a POST of `body` to `path`, which includes any query and leads to `route`.
@@ -104,13 +110,26 @@ impl Request<'_> {
             let detail = format!("The JWS must be signed for the URL {url}.");
             return Err(Problem::unauthorized(detail).into());
         }
-        let payload = jws.verify(&self.signer(&jws)?.0)?;
+        let (key, account) = self.signer(&jws)?;
+        let payload = jws.verify(&key)?;
         if !is_fresh {
             let detail = "The nonce is unknown or was already used. Retry with a new one.";
             return Err(Problem::new(ProblemType::BadNonce, detail).into());
         }
+        // Anyone can sign with a new key, so only a valid account spends the owner's share.
+        let party = match (account.map(|account| account.record.status), route) {
+            (Some(AccountStatus::Valid), Route::Revocation) => {
+                Party::Revocations(self.name().account)
+            }
+            (Some(AccountStatus::Valid), _) => Party::Account(self.name().account),
+            _ => Party::Anonymous,
+        };
+        request::run_change(self.kms, party, pin!(self.run(route, &jws, payload))).await?
+    }
+
+    async fn run(&self, route: Route<'_>, jws: &Jws, payload: &[u8]) -> Result<Response, Error> {
         for _ in 0..ATTEMPTS_MAX {
-            match self.attempt(route, &jws, payload).await {
+            match self.attempt(route, jws, payload).await {
                 Err(Error::Failure(Failure::Long)) => aside().await,
                 Err(error) if error.is_transient() => {}
                 result => return result,

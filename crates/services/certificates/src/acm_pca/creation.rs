@@ -1,6 +1,5 @@
 //! CreateCertificateAuthority.
 
-use std::pin::pin;
 use std::time::Duration;
 
 use strongroom_aws::acm_pca::{
@@ -24,8 +23,6 @@ use strongroom_core::storage::records::KeySpec;
 use strongroom_core::storage::repository::Changes;
 use strongroom_core::storage::scan;
 use strongroom_core::threads::locks::LockClass;
-use strongroom_core::threads::queue::Party;
-use strongroom_core::threads::scope;
 use strongroom_crypto::digest::sha256;
 use strongroom_pki::Csr;
 use strongroom_store::{Cursor, Expect};
@@ -181,16 +178,13 @@ async fn with_generated_key(
     kms.take_room_for_key(record.name.account, &record.name.region)
         .await?;
     let mut key = keys::blank_record(&record, spec);
-    let turn = material::turn(kms, spec).await?;
-    let _making = kms.making_token().await;
+    material::turn(kms, spec).await?;
+    let _making = kms.making_token();
     let generated = material::generate(kms, &key).await?;
     key.materials.push(generated);
-    material::require_wanted(turn.as_ref())?;
-    // Data key pairs share the turn, and must not wait for the journal.
-    drop(turn);
+    material::require_wanted(spec)?;
     let changes = creation(&key, None);
-    // The signature must not wait behind imports, which hold a turn while they wait for `making_token`.
-    commit(request, record, &Key::new(key, 1), changes, Party::Server).await
+    commit(request, record, &Key::new(key, 1), changes).await
 }
 
 async fn with_adopted_key(
@@ -208,16 +202,16 @@ async fn with_adopted_key(
     let mut reserved = key.record.clone();
     reserved.certificate_authority = Some(record.name.id.clone());
     let changes = Changes::default().put_key(Expect::At(key.version), &reserved);
-    commit(request, record, key, changes, scope::party()).await
+    keys::wait_to_sign(request.kms(), key).await?;
+    commit(request, record, key, changes).await
 }
 
-/// Signs the CA's CSR in a turn of `party`, and commits the CA with the `changes` of its key.
+/// Signs the CA's CSR in the call's turn, and commits the CA with the `changes` of its key.
 async fn commit(
     request: &Request<'_>,
     mut record: AuthorityRecord,
     key: &Key,
     changes: Changes,
-    party: Party,
 ) -> Result<CreateCertificateAuthorityResponse, Failure> {
     let (kms, configuration) = (
         request.kms(),
@@ -225,7 +219,7 @@ async fn commit(
     );
     let public_key = keys::public_key(kms, key).await?;
     let csr = Csr::draft(configuration, &public_key, record.default_algorithm()?)?;
-    record.csr = scope::run(party, pin!(keys::sign(kms, key, &csr))).await?;
+    record.csr = keys::sign(kms, key, &csr).await?;
     // An imported RSA key may have an exponent that no CSR is accepted with.
     Csr::from_der(&record.csr).map_err(|error| invalid_args(error.to_string()))?;
     let response = respond(request, &record);

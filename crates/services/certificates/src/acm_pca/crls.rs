@@ -2,6 +2,7 @@
 //! records, and keeps it until a revocation, a change of the CA, or half of its lifetime.
 
 use std::collections::HashMap;
+use std::pin::pin;
 use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
@@ -14,6 +15,8 @@ use strongroom_aws::error::Refusal;
 use strongroom_base::UnixMillis;
 use strongroom_core::failure::{Cause, Failure};
 use strongroom_core::kms::Kms;
+use strongroom_core::threads::queue::Party;
+use strongroom_core::threads::scope;
 use strongroom_core::threads::sharded::locked;
 use strongroom_pki::crl;
 use strongroom_pki::validity::{BACKDATING_SECONDS, Period};
@@ -118,10 +121,13 @@ pub async fn of_id(kms: &Kms, id: &str) -> Result<Option<Crl>, Failure> {
     let Some(name) = kms.records.authority_name(id)? else {
         return Ok(None);
     };
-    match authority::read(kms, &name)? {
-        Some(authority) => current(kms, &authority, SameSecond::Wait).await,
-        None => Ok(None),
-    }
+    let Some(authority) = authority::read(kms, &name)? else {
+        return Ok(None);
+    };
+    // Anyone may ask, but only the CA's account and time make a CRL outdated. As a revocation, the
+    // build does not keep its slot locked behind the account's ordinary calls.
+    let building = pin!(current(kms, &authority, SameSecond::Wait));
+    scope::run(Party::Revocations(name.account), building).await
 }
 
 /// Returns the CRL of `authority`, if it publishes one. While its key is unusable, the last CRL is
@@ -225,6 +231,7 @@ async fn build(
     let encoded = encoding.await.map_err(|_| Cause::Task("encoding a CRL"))?;
     let (digest, unsigned, returned) = encoded.ok_or(Cause::Encoding("a CRL"))?;
     *entries = returned;
+    keys::wait_to_sign(kms, &key).await?;
     let signature = keys::sign_digest(kms, &key, algorithm, &digest).await?;
     let der = unsigned.with_signature(&signature);
     Ok(Crl {

@@ -149,6 +149,7 @@ pub(crate) async fn issue(
         false => record.active_issuer(kms).await?,
     };
     let unsigned = request.draft(&issuer, serial, crls::url(record).as_deref())?;
+    keys::wait_to_sign(kms, &key).await?;
     let certificate = CertificateRecord {
         authority: record.name.id.clone(),
         serial: serial.0,

@@ -153,7 +153,15 @@ pub(super) async fn public_key(kms: &Kms, key: &Key) -> Result<Vec<u8>, Failure>
         .der)
 }
 
-/// Has the key process or the key's PKCS#11 token sign `digest`.
+/// Waits for a turn in the key process. A PKCS#11 token has its own queues.
+pub(super) async fn wait_to_sign(kms: &Kms, key: &Key) -> Result<(), Failure> {
+    if token_public_key(key).is_none() {
+        private_key_turn(kms, key.record.spec).await?;
+    }
+    Ok(())
+}
+
+/// Has the key process or the key's PKCS#11 token sign `digest`, after [`wait_to_sign`].
 pub(super) async fn sign_digest(
     kms: &Kms,
     key: &Key,
@@ -171,7 +179,6 @@ pub(super) async fn sign_digest(
         let signature = signer.sign(scheme, SignatureInput::Digest, &digest).await;
         return signature.map_err(token_failure);
     }
-    let _turn = private_key_turn(kms, key.record.spec).await?;
     let command = hsm::Sign {
         token: key.material_in_use()?.1,
         scheme,

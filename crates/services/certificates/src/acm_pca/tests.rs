@@ -9,6 +9,7 @@ use strongroom_core::threads::queue::Party;
 use strongroom_pki::Serial;
 use strongroom_pki::validity::BACKDATING_SECONDS;
 use strongroom_workbench::DAY;
+use strongroom_workbench::queues::{fill, occupy};
 use tokio::time::timeout;
 
 use super::{SERVICE, crls, timers};
@@ -37,6 +38,7 @@ async fn create(bench: &Bench, name: &str) -> Value {
 async fn issue(bench: &Bench, issuer: &Value, subject: &Value, days: u32) -> Value {
     let input = json!({"CertificateAuthorityArn": subject});
     let csr = call(bench, "GetCertificateAuthorityCsr", input).await;
+    let configuration = &describe(bench, issuer).await["CertificateAuthorityConfiguration"];
     let template = match issuer == subject {
         true => "RootCACertificate",
         false => "SubordinateCACertificate_PathLen0",
@@ -44,7 +46,7 @@ async fn issue(bench: &Bench, issuer: &Value, subject: &Value, days: u32) -> Val
     let input = json!({
         "CertificateAuthorityArn": issuer,
         "Csr": STANDARD.encode(csr["Csr"].as_str().unwrap()),
-        "SigningAlgorithm": "SHA256WITHECDSA",
+        "SigningAlgorithm": configuration["SigningAlgorithm"],
         "TemplateArn": format!("arn:aws:acm-pca:::template/{template}/V1"),
         "Validity": {"Type": "DAYS", "Value": days},
         "ReturnValues": "CERTIFICATE",
@@ -133,16 +135,13 @@ async fn an_unrecorded_revocation_outlasts_the_certificate_of_its_authority() {
     assert!(der.windows(16).any(|bytes| bytes == serial.0));
 }
 
-/// It would deadlock with imports and a rotation of the domain key.
+/// A rotation of the domain key waits for the new key, and a background job for the CRL's slot.
 #[tokio::test]
-async fn a_ca_with_a_new_key_does_not_wait_for_the_turns_of_accounts() {
+async fn a_new_ca_key_and_a_crl_wait_neither_for_ordinary_calls_nor_in_the_share_of_operators() {
     let bench = Bench::new().await;
     let queue = &bench.kms.queues.private_keys;
-    let busy = Party::Account("999999999999".parse().unwrap());
-    let mut turns = Vec::new();
-    while let Ok(turn) = timeout(Duration::ZERO, queue.turn_of(busy, None)).await {
-        turns.push(turn.unwrap());
-    }
+    let block = || (fill(queue), occupy(queue, Party::Server).unwrap());
+    let turns = block();
     let input = json!({
         "CertificateAuthorityType": "ROOT",
         "CertificateAuthorityConfiguration": {
@@ -150,8 +149,13 @@ async fn a_ca_with_a_new_key_does_not_wait_for_the_turns_of_accounts() {
             "SigningAlgorithm": "SHA256WITHRSA",
             "Subject": {"CommonName": "root"},
         },
+        "RevocationConfiguration": {"CrlConfiguration": {"Enabled": true, "CustomCname": "a.test"}},
     });
+    let deadline = Duration::from_secs(100);
     let creating = call(&bench, "CreateCertificateAuthority", input);
-    timeout(Duration::from_secs(100), creating).await.unwrap();
+    let root = &timeout(deadline, creating).await.unwrap()["CertificateAuthorityArn"];
     drop(turns);
+    certify(&bench, root, 30).await;
+    let _turns = block();
+    timeout(deadline, crl(&bench, root)).await.unwrap();
 }

@@ -207,7 +207,7 @@ async fn purge(kms: &Kms, authority: &Authority) -> Result<(), Failure> {
         resources: vec![Resource::new(&arn)],
         ..server_events::event(&kms.env, SERVICE.name, operation, &name.account, region)
     };
-    let _making = kms.making_token().await;
+    let _making = kms.making_token();
     let changes = keys::retire(kms, &authority.record).await?;
     let index = index.ok_or(Cause::Inconsistent("a CA is missing from the index of ids"))?;
     let changes = changes.remove(authority).remove(&index);

@@ -8,12 +8,21 @@ use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::Stored;
 use strongroom_core::storage::repository::Changes;
 use strongroom_core::storage_priority::Overdraft;
+use strongroom_core::threads::queue::Party;
 use strongroom_hsm_api::control::{Changes as HsmChanges, creates_object};
 use strongroom_store::{Expect, StoreError};
 
 use super::events;
-use crate::queries::HsmWrites;
+use crate::queries::{HsmWrites, ResourceName};
 use crate::records::{HsmClusterRecord, HsmHeadRecord, HsmJournalRecord, HsmRecord};
+
+/// Returns the party in whose turn `changes` are committed.
+pub(super) fn party(cluster: &ResourceName, changes: &HsmChanges) -> Party {
+    match changes.is_zeroized {
+        true => Party::Revocations(cluster.account),
+        false => Party::Account(cluster.account),
+    }
+}
 
 /// The stored versions of a cluster's head and records, which each commit must match.
 #[derive(Default)]
@@ -94,8 +103,7 @@ impl RecordVersions {
             let record = events::of_hsm(&kms.env, (cluster, hsm), event)?;
             commit = commit.put_outbox(&record.event_id, &encoded(&record)?);
         }
-        kms.records.charge(cluster.account, &commit, overdraft)?;
-        Ok(commit)
+        kms.records.charge(cluster.account, commit, overdraft)
     }
 
     /// Advances the versions after `changes` were committed.

@@ -5,6 +5,7 @@
 //! dropped: by then its HSM has applied the changes it missed, and it proposes again.
 
 use std::collections::BTreeMap;
+use std::pin::pin;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -12,6 +13,7 @@ use strongroom_core::failure::Failure;
 use strongroom_core::key_process::Client;
 use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::Stored;
+use strongroom_core::threads::scope;
 use strongroom_hsm_api::control::{
     Abandon, Apply, Changes as HsmChanges, Confirm, LoadRecords, RECORDS_LENGTH_MAX, Serve,
     StoredRecord,
@@ -22,7 +24,7 @@ use tokio::task::JoinSet;
 use tokio::time::timeout;
 
 use super::HsmError;
-use super::commits::{RecordVersions, is_known_uncommitted, log_unstored};
+use super::commits::{RecordVersions, is_known_uncommitted, log_unstored, party};
 use super::lifecycle::{cluster, commit, mark_zeroized, may_run};
 use crate::queries::HsmQueries;
 use crate::queries::ResourceName;
@@ -173,7 +175,9 @@ impl Replicator {
             return Ok(CommitOutcome::Running);
         }
         let sequence = changes.sequence;
-        match self.store(&kms, &state, hsm, &changes).await {
+        let party = party(&self.name, &changes);
+        let stored = scope::run(party, pin!(self.store(&kms, &state, hsm, &changes))).await;
+        match stored {
             Ok(()) => {}
             Err(failure) if is_known_uncommitted(&failure) => {
                 log_unstored(&failure, hsm);

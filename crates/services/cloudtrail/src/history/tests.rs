@@ -494,7 +494,7 @@ async fn a_lookup_that_waits_too_long_behind_its_account_is_throttled() {
     let lookups = Lookups::default();
     let read = || lookups.read(log.path().to_owned(), everything(), None, 1);
     let party = Party::Account(everything().account);
-    let turn = lookups.turns.turn_of(party, None).await.unwrap();
+    let turn = strongroom_workbench::queues::occupy(&lookups.turns, party).unwrap();
     assert_eq!(read().await, Err(NotRead::TooMany));
     drop(turn);
     assert_eq!(names(&read().await.unwrap()), ["Op9"]);

@@ -7,6 +7,7 @@ use strongroom_aws::text::iam::credentials as text;
 use strongroom_base::{Env, Secret};
 use strongroom_core::failure::{Cause, Failure, Unreadable};
 use strongroom_core::threads::queue::{Queue, Resource};
+use strongroom_core::threads::scope;
 use strongroom_crypto::kdf::{Argon2Block, Argon2Costs, Argon2Error, argon2id};
 
 use crate::records::{PasswordHashRecord, PasswordPolicyRecord};
@@ -153,14 +154,8 @@ async fn hashing<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, Argon2Error> + Send + 'static,
 ) -> Result<T, Failure> {
     static TURNS: LazyLock<Queue> = LazyLock::new(|| Queue::new(Resource::Passwords));
-    let turn = TURNS.turn().await?;
-    let done = tokio::task::spawn_blocking(move || {
-        let done = work();
-        // Whoever asked may be gone; the turn is over only when the work is.
-        drop(turn);
-        done
-    });
-    let done = done.await.map_err(|_| Cause::Task("hashing a password"))?;
+    let done = TURNS.run_blocking(scope::party(), work).await?;
+    let done = done.map_err(|_| Cause::Task("hashing a password"))?;
     // Only a stored hash can have costs that are out of bounds.
     done.map_err(|_| Unreadable.into())
 }

@@ -96,7 +96,7 @@ pub(super) async fn begin<O: Operation>(
     token_size_min: Option<MinimumSessionTokenSizeType>,
 ) -> Result<Credentials, Failure> {
     let (kms, input) = (request.kms(), request.input());
-    let _making = kms.making_token().await;
+    let _making = kms.making_token();
     let access_key_id = access_key_ids::generate(&kms.env, TEMPORARY_PREFIX, &session.account);
     let made = new_secret(&kms.key_process, &session.account, &access_key_id).await?;
     let issued = kms.env.clock.now();

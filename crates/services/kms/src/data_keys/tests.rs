@@ -3,7 +3,7 @@ use std::pin::pin;
 
 use serde_json::{Value, json};
 use strongroom_aws::error::{KmsException, Refusal};
-use strongroom_core::threads::queue::Party;
+use strongroom_workbench::queues::fill;
 
 use crate::workbench::Bench;
 
@@ -33,12 +33,7 @@ async fn whoever_waited_for_a_pair_is_decided_on_again() {
     let bench = Bench::new().await;
     let made = bench.call("CreateKey", &json!({})).await.unwrap();
     let key = &made["KeyMetadata"]["KeyId"];
-    let queue = &bench.kms.queues.rsa_generation;
-    let other = Party::Account("999999999999".parse().unwrap());
-    let turns = [
-        queue.turn_of(Party::Anonymous, None).await.unwrap(),
-        queue.turn_of(other, None).await.unwrap(),
-    ];
+    let turns = fill(&bench.kms.queues.rsa_generation);
     let input = json!({"KeyId": key, "KeyPairSpec": "RSA_2048"});
     let mut pair = pin!(bench.call("GenerateDataKeyPair", &input));
     tokio::select! {

@@ -116,11 +116,11 @@ impl Token {
         let label = arn.as_bytes();
         let request = encode(&api::GenerateKey { key, spec, label });
         let exchange = async {
-            let _turn = self.generation_turns.turn().await?;
             let mut link = Link::open(&self.socket).await?;
             link.send(request.expose()).await?;
             link.receive().await
         };
+        let exchange = in_turn(&self.generation_turns, Box::pin(exchange));
         self.finish(timeout(GENERATION_TIME_MAX, exchange).await.ok())
     }
 
@@ -287,10 +287,7 @@ impl Token {
 
 /// Sends a command in its account's turn. Checks and clean-up need none, so they are never refused.
 fn in_turn<'t, R: 't>(turns: &'t Turns, call: Reply<'t, R>) -> Reply<'t, R> {
-    Box::pin(async move {
-        let _turn = turns.turn().await?;
-        call.await
-    })
+    Box::pin(async move { turns.run(call).await? })
 }
 
 /// A plaintext is the last field of its command, so the growing buffer leaves no copy of it behind.

@@ -2,8 +2,8 @@ use std::future::ready;
 use std::sync::Arc;
 
 use serde_json::{Value, json};
-use strongroom_core::threads::queue::Party;
 use strongroom_core::threads::unbroken::Unbroken;
+use strongroom_workbench::queues::fill;
 use tokio::sync::oneshot;
 
 use crate::workbench::Bench;
@@ -11,12 +11,7 @@ use crate::workbench::Bench;
 #[tokio::test]
 async fn no_key_that_takes_long_is_made_for_who_has_gone() {
     let bench = Arc::new(Bench::new().await);
-    let queue = &bench.kms.queues.rsa_generation;
-    let other = Party::Account("999999999999".parse().unwrap());
-    let turns = [
-        queue.turn_of(Party::Anonymous, None).await.unwrap(),
-        queue.turn_of(other, None).await.unwrap(),
-    ];
+    let turns = fill(&bench.kms.queues.rsa_generation);
     let (told, is_told) = oneshot::channel();
     let calling = Arc::clone(&bench);
     let mut call = Unbroken::new(async move {

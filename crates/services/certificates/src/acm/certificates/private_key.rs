@@ -10,6 +10,7 @@ use strongroom_aws::pem;
 use strongroom_base::{Env, Secret};
 use strongroom_core::failure::{Cause, Failure};
 use strongroom_core::threads::queue::{Queue, Resource};
+use strongroom_core::threads::scope;
 use strongroom_crypto::pkcs8::{self, KeyPair, Unusable};
 use strongroom_crypto::signature::{Curve, EcKeyPair, RsaKeyPair, RsaKeySize};
 
@@ -66,13 +67,8 @@ async fn in_turn<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, Failure> {
     static TURNS: LazyLock<Queue> = LazyLock::new(|| Queue::new(Resource::CertificateKeys));
-    let turn = TURNS.turn().await?;
-    let done = tokio::task::spawn_blocking(move || {
-        // The turn ends with the work, even if the caller is gone.
-        let _turn = turn;
-        work()
-    });
-    done.await.map_err(|_| Cause::Task(task).into())
+    let done = TURNS.run_blocking(scope::party(), work).await?;
+    done.map_err(|_| Cause::Task(task).into())
 }
 
 fn rsa(size: RsaKeySize) -> KeyPair {

@@ -5,6 +5,7 @@
 //! within it, so a delayed duplicate cannot store what its HSM has abandoned.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::pin::pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -14,13 +15,14 @@ use strongroom_core::kms::Kms;
 use strongroom_core::nodes::{LinkError, Message, NodeId, Nodes};
 use strongroom_core::storage::repository::Changes;
 use strongroom_core::threads::locks::{LockClass, WriteGuard};
+use strongroom_core::threads::scope;
 use strongroom_hsm_api::control::Changes as HsmChanges;
 use strongroom_hsm_api::wire::decode;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::journal;
-use crate::hsm_hosting::commits::{RecordVersions, is_known_uncommitted, log_unstored};
+use crate::hsm_hosting::commits::{RecordVersions, is_known_uncommitted, log_unstored, party};
 use crate::hsm_hosting::lifecycle::{cluster, commit, mark_zeroized, may_run};
 use crate::placement;
 use crate::queries::HsmQueries;
@@ -140,7 +142,8 @@ async fn decide(kms: &Kms, from: NodeId, proposal: &Propose) -> Option<Verdict> 
     if refusals.contains(&digest) {
         return Some(Verdict::Refused);
     }
-    let result = store(kms, (name, hsm, from), &changes).await;
+    let storing = pin!(store(kms, (name, hsm, from), &changes));
+    let result = scope::run(party(name, &changes), storing).await;
     queues.end_turn(name, hsm);
     match result {
         Ok(Order::Stored) => Some(Verdict::Decided),

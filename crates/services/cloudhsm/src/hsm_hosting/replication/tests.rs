@@ -1,9 +1,11 @@
 use rustix::net::{AddressFamily, SocketFlags, SocketType, socketpair};
+use strongroom_core::metrics::CommitResult;
 use strongroom_core::metrics::Metrics;
 use strongroom_hsm_api::Code;
 use strongroom_hsm_api::control::Command;
 use strongroom_hsm_api::frame::{RequestFrame, append_reply};
 use strongroom_hsm_api::wire::decode;
+use strongroom_workbench::queues::{fill, waits};
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 
 use super::*;
@@ -67,6 +69,27 @@ async fn a_commit_reaches_the_other_hsms_even_if_its_own_is_deleted() {
     assert_eq!(commands.recv().await, Some(Serve::NUMBER));
     let next = timeout(Duration::from_secs(60), commands.recv()).await;
     assert_eq!(next, Ok(Some(Apply::NUMBER)));
+}
+
+#[tokio::test]
+async fn a_commit_waits_for_the_turn_of_its_account() {
+    let bench = Bench::new().await;
+    let replicator = Replicator::new(store_cluster(&bench, &["hsm-a"]).await);
+    let (kms_handle, evicted) = (Arc::downgrade(&bench.kms), Arc::default());
+    let (hsm, _commands) = mock_hsm();
+    replicator
+        .join(&kms_handle, "hsm-a", &hsm, &evicted)
+        .await
+        .unwrap();
+    let commits = || bench.kms.metrics.commits(CommitResult::Committed);
+    let (before, turns) = (commits(), fill(&bench.kms.records.commits));
+    let mut committing =
+        Box::pin(replicator.replicate(&kms_handle, "hsm-a", &hsm, first_changes()));
+    assert!(waits(committing.as_mut()));
+    assert_eq!(commits(), before);
+    drop(turns);
+    committing.await.unwrap();
+    assert_eq!(commits(), before + 1);
 }
 
 #[tokio::test]
