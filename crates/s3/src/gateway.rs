@@ -109,6 +109,9 @@ impl Gateway {
         };
         let admitted = self.service.admit(&message).await?;
         request.progress.record_admission(&admitted);
+        if let Some(permit) = &request.permit {
+            permit.charge(admitted.caller.account.clone())?;
+        }
         self.check_binding(request, &admitted).await?;
         Ok(admitted)
     }

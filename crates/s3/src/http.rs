@@ -22,11 +22,11 @@ use hyper_util::rt::{TokioIo, TokioTimer};
 use strongroom_aws::s3::Code;
 use strongroom_aws::s3::admission::TlsVersion;
 use strongroom_aws::unsupported::https_required;
-use strongroom_workers::connections::{Connections, Established, Slot};
+use strongroom_workers::connections::{Connections, Slot, SlotHandle};
 use strongroom_workers::{BoxFuture, Workers, cleartext};
 use tokio::io::{AsyncRead, AsyncWrite, BufReader};
 use tokio::net::{TcpListener, TcpStream, UnixListener, UnixStream};
-use tokio::sync::{Semaphore, watch};
+use tokio::sync::watch;
 use tokio::time::timeout;
 use tokio_rustls::rustls::ProtocolVersion;
 
@@ -34,14 +34,13 @@ use self::bodies::{PermitBody, TrackedBody};
 use self::write_timeout::WriteTimeout;
 use crate::cors;
 use crate::gateway::Gateway;
+use crate::permits::Permits;
 use crate::reply::{self, Reply};
 use crate::request::{Ids, PEER_HEADER, Peer};
 pub use tokio_rustls::TlsAcceptor;
 
 /// Maximum number of open connections.
 pub const CONNECTIONS_MAX: usize = 4096;
-/// Maximum number of requests in flight. Each uses at most one megabyte of memory.
-pub const REQUESTS_MAX: usize = 512;
 const HEADERS_MAX: usize = 100;
 /// Maximum size of a connection's read buffer, and of its write buffer.
 const BUFFER_BYTES_MAX: usize = 128 << 10;
@@ -75,7 +74,7 @@ pub enum Listener {
 struct Shared {
     gateway: Arc<Gateway>,
     connections: Connections,
-    requests: Arc<Semaphore>,
+    requests: Arc<Permits>,
 }
 
 /// Serves `listener` on `workers` until `stop` completes, then shuts down gracefully.
@@ -98,7 +97,7 @@ async fn accept_until(
     let shared = Arc::new(Shared {
         gateway,
         connections: Connections::new(CONNECTIONS_MAX),
-        requests: Arc::new(Semaphore::new(REQUESTS_MAX)),
+        requests: Permits::new(),
     });
     // Every connection holds a receiver, so the channel closes when the last connection ends.
     let (stopping, _) = watch::channel(());
@@ -130,7 +129,7 @@ async fn accept(
             let (stream, _) = listener.accept().await?;
             let stream = stream.into_std()?;
             // With a single address, no connection is evicted.
-            let Some(slot) = shared.connections.admit(Ipv4Addr::LOCALHOST.into()).await else {
+            let Some(slot) = shared.connections.admit(Ipv4Addr::LOCALHOST.into()) else {
                 return Ok(());
             };
             let connection = Connection::new(shared, None, &slot, stopping);
@@ -150,7 +149,7 @@ async fn accept(
                     && from.ip().to_canonical().is_loopback(),
                 tls_version: None,
             });
-            let Some(slot) = shared.connections.admit(from.ip()).await else {
+            let Some(slot) = shared.connections.admit(from.ip()) else {
                 return Ok(());
             };
             let connection = Connection::new(shared, peer, &slot, stopping);
@@ -188,7 +187,7 @@ struct Connection {
     /// `None` behind a front end, which identifies the client in each request.
     peer: Option<Peer>,
     stopped: watch::Receiver<()>,
-    established: Established,
+    slot: SlotHandle,
 }
 
 impl Connection {
@@ -202,7 +201,7 @@ impl Connection {
             shared: Arc::clone(shared),
             peer,
             stopped: stopping.subscribe(),
-            established: slot.established(),
+            slot: slot.handle(),
         }
     }
 
@@ -220,11 +219,11 @@ impl Connection {
     }
 
     async fn serve<S: AsyncRead + AsyncWrite + Unpin>(mut self, stream: S) {
-        let (shared, peer, established) = (&self.shared, self.peer, &self.established);
+        let (shared, peer, slot) = (&self.shared, self.peer, &self.slot);
         let respond = service_fn(move |request| async move {
             let response = respond_to_completion(shared, request, peer).await;
             if response.status().is_success() {
-                established.set();
+                slot.establish();
             }
             Ok::<_, std::convert::Infallible>(response)
         });
@@ -238,12 +237,14 @@ impl Connection {
                 .serve_connection(stream, respond)
         );
         tokio::select! {
+            biased;
             // Connection errors concern only the client.
             _ = connection.as_mut() => return,
+            () = slot.evicted() => {}
             _ = self.stopped.changed() => {}
         }
         connection.as_mut().graceful_shutdown();
-        // `serve` bounds this wait with `SHUTDOWN_TIMEOUT`.
+        // At shutdown, `serve` bounds this wait with `SHUTDOWN_TIMEOUT`.
         let _ = connection.await;
     }
 }
@@ -274,16 +275,17 @@ async fn respond(
     request: Request<Incoming>,
     peer: Option<Peer>,
 ) -> Response<PermitBody> {
-    let permit = Arc::clone(&shared.requests).try_acquire_owned().ok();
+    let permit = shared.requests.acquire().await;
     let peer = peer.or_else(|| forwarded_peer(request.headers()));
     let is_read = Arc::new(AtomicBool::new(request.body().is_end_stream()));
     let mut reply = match (&permit, peer) {
-        (Some(_), Some(peer)) => {
+        (Some(permit), Some(peer)) => {
             let is_complete = Arc::clone(&is_read);
-            let request = request.map(|body| {
+            let mut request = request.map(|body| {
                 let body = TrackedBody { body, is_complete };
                 body.map_err(Into::into).boxed_unsync()
             });
+            request.extensions_mut().insert(Arc::clone(permit));
             cors::handle(&shared.gateway, request, peer).await
         }
         (None, _) => reject(Code::SlowDown, &request),

@@ -18,6 +18,7 @@ mod locks;
 pub mod object;
 mod operations;
 mod outcome;
+mod permits;
 mod reader;
 mod reply;
 mod request;

@@ -16,6 +16,7 @@ use strongroom_aws::s3::{self, Code, Error, Form, latin1};
 
 use crate::object::ObjectName;
 use crate::outcome::Progress;
+use crate::permits::Permit;
 
 /// S3 User Guide, "Naming objects".
 pub(crate) const KEY_BYTES_MAX: usize = 1024;
@@ -48,6 +49,7 @@ pub(crate) struct Ids {
 pub(crate) struct Request {
     pub(crate) ids: Ids,
     pub(crate) progress: Arc<Progress>,
+    pub(crate) permit: Option<Arc<Permit>>,
     /// The raw request, which the service authenticates.
     pub(crate) head: Head,
     pub(crate) route: &'static Route,
@@ -89,7 +91,7 @@ impl Request {
             form: None,
             host_bucket,
         };
-        Self::from_head(head, ids, Arc::default())
+        Self::from_head(head, ids, Arc::default(), parts.extensions.get().cloned())
     }
 
     /// Returns this PostObject request completed with the fields of its form.
@@ -98,10 +100,20 @@ impl Request {
             form: Some(fields),
             ..self.head.clone()
         };
-        Self::from_head(head, &self.ids, Arc::clone(&self.progress))
+        Self::from_head(
+            head,
+            &self.ids,
+            Arc::clone(&self.progress),
+            self.permit.clone(),
+        )
     }
 
-    fn from_head(head: Head, ids: &Ids, progress: Arc<Progress>) -> Result<Self, Error> {
+    fn from_head(
+        head: Head,
+        ids: &Ids,
+        progress: Arc<Progress>,
+        permit: Option<Arc<Permit>>,
+    ) -> Result<Self, Error> {
         let parsed = s3::Request::parse(&head)?;
         let bucket = parsed.address.bucket.clone().unwrap_or_default();
         let key = parsed.address.key.clone().unwrap_or_default();
@@ -112,6 +124,7 @@ impl Request {
         Ok(Self {
             ids: ids.clone(),
             progress,
+            permit,
             head,
             route: parsed.route,
             bucket,

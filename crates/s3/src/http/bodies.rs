@@ -8,8 +8,8 @@ use std::task::{Context, Poll, ready};
 use bytes::Bytes;
 use http_body::{Body, Frame, SizeHint};
 use hyper::body::Incoming;
-use tokio::sync::OwnedSemaphorePermit;
 
+use crate::permits::Permit;
 use crate::reply::{ResponseBody, StreamAborted};
 
 /// A request body that records whether it was read to the end.
@@ -45,7 +45,7 @@ impl Body for TrackedBody {
 /// A response body that holds its request's permit until it has been sent.
 pub(super) struct PermitBody {
     pub(super) body: ResponseBody,
-    pub(super) _permit: Option<OwnedSemaphorePermit>,
+    pub(super) _permit: Option<Arc<Permit>>,
 }
 
 impl Body for PermitBody {

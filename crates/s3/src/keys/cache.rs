@@ -1,25 +1,23 @@
 //! A cache of wrapping keys, which saves a call to the service for most objects.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use strongroom_base::memory;
 use strongroom_base::{Clock, Instant};
 
+use crate::locks::Locks;
+
 const TTL: Duration = Duration::from_secs(5 * 60);
 /// Maximum number of entries. The oldest is evicted first.
 const CAPACITY: usize = 10_000;
-
-/// The number of locks for cache misses. Unrelated keys that share a lock wait for each other.
-const LOAD_LOCKS: usize = 64;
 
 /// A bounded cache whose entries expire after [`TTL`].
 pub(super) struct KeyCache<T> {
     clock: Arc<dyn Clock>,
     entries: Mutex<Entries<T>>,
-    load_locks: [tokio::sync::Mutex<()>; LOAD_LOCKS],
+    load_locks: Locks,
 }
 
 struct Entries<T> {
@@ -37,7 +35,7 @@ impl<T: Clone> KeyCache<T> {
         Self {
             clock,
             entries,
-            load_locks: std::array::from_fn(|_| tokio::sync::Mutex::default()),
+            load_locks: Locks::default(),
         }
     }
 
@@ -51,13 +49,7 @@ impl<T: Clone> KeyCache<T> {
         if let Some(cached) = self.get(&key) {
             return Ok(cached);
         }
-        let mut hasher = DefaultHasher::new();
-        key.hash(&mut hasher);
-        let lock = usize::try_from(hasher.finish() % LOAD_LOCKS as u64).unwrap_or_default();
-        let _guard = match self.load_locks.get(lock) {
-            Some(lock) => Some(lock.lock().await),
-            None => None,
-        };
+        let _guard = self.load_locks.exclusive(&key).await;
         if let Some(cached) = self.get(&key) {
             return Ok(cached);
         }

@@ -13,8 +13,9 @@ use tokio::time::Instant;
 
 /// Connections of everybody, unless another number is given.
 pub const CONNECTIONS_MAX: usize = 4096;
-/// The connections of each service to its own socket.
-pub(crate) const SERVICE_CONNECTIONS_MAX: usize = 256;
+/// The connections of each service to its own socket. The S3 gateway needs one for each request that
+/// waits for KMS.
+pub(crate) const SERVICE_CONNECTIONS_MAX: usize = 1024;
 /// The connections of the CRL listener, and those of the ACME listener.
 pub(super) const PKI_CONNECTIONS_MAX: usize = 1024;
 /// What the server needs itself: files of the store and the log, sockets of the key process, operators, backups and deliveries.
@@ -40,8 +41,8 @@ impl Places {
     }
 
     /// Admits a connection from `address`, and counts any that is refused or evicted.
-    pub(super) async fn take(&self, address: IpAddr) -> Option<Slot> {
-        let slot = self.connections.admit(address).await;
+    pub(super) fn take(&self, address: IpAddr) -> Option<Slot> {
+        let slot = self.connections.admit(address);
         if slot.as_ref().is_none_or(Slot::has_evicted) {
             self.metrics.note_refused_connection();
             self.tell();

@@ -28,6 +28,7 @@ use strongroom_core::nodes;
 use strongroom_core::operation::{AuditClass, Input};
 use strongroom_core::request;
 use strongroom_core::storage::buckets::Bucket;
+use strongroom_core::threads::join::join_all;
 use strongroom_crypto::digest::sha256;
 use strongroom_store::StoreError;
 use zeroize::Zeroize;
@@ -132,10 +133,8 @@ async fn claim_store(kms: &Kms, store: Option<&str>, body: &[u8]) -> Result<Vec<
 
 async fn admit_all(kms: &Kms, body: &[u8]) -> Result<Vec<u8>, Error> {
     let AdmitAll(batch) = decode(body)?;
-    let mut results = Vec::with_capacity(batch.len());
-    for admission in &batch {
-        results.push(admit(kms, admission).await);
-    }
+    // A batch mixes accounts, so the waits of refusals for the audit log must not add up.
+    let results = join_all(batch.iter().map(|admission| admit(kms, admission))).await;
     encode::<AdmitAll>(&results)
 }
 
