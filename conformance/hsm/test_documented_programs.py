@@ -68,7 +68,10 @@ def test_ssh_logs_in(programs: Programs) -> None:
     options = f"-F none -o ConnectionAttempts=9 -o IdentityFile=none {known}"
     login = programs.ssh.replace("ssh -I", f"ssh {options} -p {port} -I").replace("server.example", "127.0.0.1 echo in")
     assert login.count("127.0.0.1") == 1
-    serve = "ssh-keygen -q -t ed25519 -N '' -f host; /usr/sbin/sshd -D -e -f sshd.conf &"
+    # An unpacked sshd lacks the user that its package creates.
+    (folder / "passwd").write_text("root:*:0:0::/:/bin/sh\nsshd:*:65534:65534::/run/sshd:/bin/false\n")
+    users = f"LD_PRELOAD=libnss_wrapper.so NSS_WRAPPER_PASSWD={folder}/passwd NSS_WRAPPER_GROUP=/etc/group"
+    serve = f"ssh-keygen -q -t ed25519 -N '' -f host; {users} /usr/sbin/sshd -D -e -f sshd.conf &"
     ask = f"export SSH_ASKPASS={folder}/ask SSH_ASKPASS_REQUIRE=force"
     assert "in" in programs.run(serve, ask, login).splitlines()
     # Without the key nobody gets in.

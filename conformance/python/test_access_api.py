@@ -92,7 +92,7 @@ def test_the_deciding_statements_and_missing_keys_are_named(own: Account) -> Non
 
 
 def test_the_documented_request_works(own: Account) -> None:
-    variables = {"AWS_ENDPOINT_URL": own.endpoint, "AWS_REGION": "us-east-1", "PATH": os.environ["PATH"]}
+    variables = os.environ | {"AWS_ENDPOINT_URL": own.endpoint, "AWS_REGION": "us-east-1"}
     variables |= {"AWS_ACCESS_KEY_ID": own.id, "AWS_SECRET_ACCESS_KEY": "test"}
     printed = subprocess.check_output(["sh", "-c", block("docs/reference/explain.md", "curl")], env=variables)
     [root] = json.loads(printed)["Principals"]

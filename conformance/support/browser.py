@@ -10,6 +10,8 @@ import tempfile
 import threading
 from typing import Any, Self
 
+import pytest
+
 SECONDS_MAX = 120
 # Chromium resolves only the tests' own names, so it cannot reach the network.
 RESOLVER_RULES = "MAP *.test 127.0.0.1, MAP *localhost 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"
@@ -46,6 +48,8 @@ class Page(http.server.ThreadingHTTPServer):
     """A web page. `host` is localhost or a name that ends in .test."""
 
     def __init__(self, host: str) -> None:
+        if subprocess.run("chromium-headless-shell --version", shell=True, capture_output=True, check=False).returncode:
+            pytest.skip("chromium-headless-shell is not installed")
         super().__init__(("127.0.0.1", 0), Handler)
         self.origin = f"http://{host}:{self.server_port}"
         self.requests = ""

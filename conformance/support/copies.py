@@ -6,6 +6,7 @@ from typing import Any
 
 import dev_server
 from audited_server import AuditedServer
+from watched import MACHINE_CONDITIONS
 
 
 class CopiedServer(AuditedServer):
@@ -37,7 +38,7 @@ class CopiedServer(AuditedServer):
         assert "strongroom resume" in self.command("anchor", "accept", "--backup", made)
 
     def conditions(self) -> set[str]:
-        return {finding["name"] for finding in self.status()["conditions"]}
+        return {finding["name"] for finding in self.status()["conditions"]} - MACHINE_CONDITIONS
 
     def held_work(self, option: str = "--dry-run") -> dict[str, set[str]]:
         groups = json.loads(self.command("resume", option, "--json"))["work"]

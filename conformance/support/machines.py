@@ -192,10 +192,14 @@ class Network(contextlib.ExitStack):
         shutil.rmtree(machine.folder)
 
 
-def package_under_test(folder: pathlib.Path) -> pathlib.Path:
-    """Packages the program under test, unless `STRONGROOM_PACKAGE` names a package."""
+def require_image() -> None:
     if os.geteuid() != 0 or IMAGE not in os.environ:
         pytest.skip(f"booting systemd needs root, and the folder of systemd/build-image in {IMAGE}")
+
+
+def package_under_test(folder: pathlib.Path) -> pathlib.Path:
+    """Packages the program under test, unless `STRONGROOM_PACKAGE` names a package."""
+    require_image()
     if given := os.environ.get("STRONGROOM_PACKAGE"):
         return pathlib.Path(shutil.copy(given, folder))
     return build_package(ROOT, os.environ["STRONGROOM"], folder)

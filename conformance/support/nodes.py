@@ -239,6 +239,7 @@ class Nodes(contextlib.ExitStack):
         self.set_secret("\n".join(re.findall(r"srshare1-\S+", printed)))
 
     def set_secret(self, secret: str) -> None:
+        (self.folder / "secret").unlink(missing_ok=True)
         (self.folder / "secret").write_text(secret)
         (self.folder / "secret").chmod(0o400)
 

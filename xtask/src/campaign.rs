@@ -47,10 +47,12 @@ const CAMPAIGNS: &[(&str, &str)] = &[
 ];
 /// How long one runs when nobody says, in minutes.
 const MINUTES: u64 = 2;
-/// The campaigns that every change must pass.
-const FOR_A_CHANGE: &[&str] = &["kill", "crash"];
-/// How long each runs for a change.
-const CHANGE_TIME: Duration = Duration::from_secs(30);
+/// The campaigns that every change must pass, and for how long. `kill` needs that time to attack the
+/// server in every state.
+const FOR_A_CHANGE: &[(&str, Duration)] = &[
+    ("kill", Duration::from_secs(30)),
+    ("crash", Duration::from_secs(10)),
+];
 /// How long each runs when everything is proven.
 const PROOF_TIME: Duration = Duration::from_secs(60);
 /// What both draw their chance from: whether a change fails must not be chance. Soaks draw anew.
@@ -98,8 +100,10 @@ pub(crate) fn soak(words: &[&str]) -> Outcome<()> {
 
 /// Returns a job for each campaign that every change must pass.
 pub(crate) fn jobs_for_a_change() -> impl Iterator<Item = Job<'static>> {
-    let chosen = CAMPAIGNS.iter().filter(|(name, _)| is_for_a_change(name));
-    chosen.map(|(name, test)| job(name, || run_one(test, CHANGE_TIME, Some(SEED), run_beside)))
+    CAMPAIGNS.iter().filter_map(|(name, test)| {
+        let (_, time) = FOR_A_CHANGE.iter().find(|(chosen, _)| chosen == name)?;
+        Some(job(name, || run_one(test, *time, Some(SEED), run_beside)))
+    })
 }
 
 /// Runs every campaign, longer than for a change.
@@ -113,7 +117,7 @@ pub(crate) fn run_all() -> Outcome<Proof> {
 
 /// Whether every change must pass the campaign of this name.
 pub(crate) fn is_for_a_change(name: &str) -> bool {
-    FOR_A_CHANGE.contains(&name)
+    FOR_A_CHANGE.iter().any(|(chosen, _)| *chosen == name)
 }
 
 /// The tests that campaigns are.

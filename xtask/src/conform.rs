@@ -16,9 +16,7 @@ use crate::parts;
 use crate::previous;
 use crate::python::{environment, install};
 use crate::queue::{self, Job};
-use crate::run::{
-    cargo, exists, output, root, run, run_and_keep, run_beside, run_buffered, target,
-};
+use crate::run::{cargo, output, root, run, run_and_keep, run_beside, run_buffered, target};
 use crate::server::{Server, build, build_tools};
 use crate::silence;
 use crate::tools;
@@ -77,13 +75,14 @@ const LONG: &[(&str, &str)] = &[
     ("disks-long", "disks/long"),
     ("explanations", "python/test_access_agreement.py"),
     ("prowler", "prowler"),
+    ("packages", "packages"),
     ("table", "python/table"),
     ("vectors", "python/vectors"),
     ("programs", "programs"),
 ];
 
-/// Leaves a single test to `prove`. It stands directly above the function.
-pub(crate) const LONG_MARK: &str = "@pytest.mark.long";
+/// Leaves a single test to `prove`. It stands directly above the function, or marks a parameter.
+pub(crate) const LONG_MARK: &str = "pytest.mark.long";
 
 /// Races of HSMs against a real server, which `cloudhsm` runs for a few rounds only.
 const RACES: (&str, Client) = ("cloudhsm-races", Client::Races);
@@ -161,9 +160,12 @@ pub(crate) fn conform(name: &str) -> Outcome<()> {
         .copied()
         .chain(long)
         .chain([RACES, OTHER_ETCD]);
-    if name.starts_with("nodes") {
+    if name == "all" || SUITES.iter().any(|(known, _)| *known == name) {
+        tools::restart_for_tests(&[])?;
+    } else if name.starts_with("nodes") {
         tools::install_for_nodes()?;
     }
+    tools::require(&tools::for_suite(name))?;
     let total = match suites.find(|(known, _)| *known == name) {
         Some((name, client)) => run_suite(name, client, BY_HAND, &(BY_HAND.build)()?),
         None if name == "all" => queue::run_tests(jobs_for_a_change()?)?.tests,
@@ -243,13 +245,18 @@ fn build_release() -> Outcome<PathBuf> {
 }
 
 /// The same programs as they lie beside the Rust tests: nothing is compiled after those have run.
-fn build_debug() -> Outcome<PathBuf> {
+pub(crate) fn build_debug() -> Outcome<PathBuf> {
     run(cargo().args(["test", "--workspace", "--locked", "--no-run", "--quiet"]))?;
-    Ok(target()?.join("debug"))
+    let chosen = std::env::var_os("CARGO_TARGET_DIR").map(|folder| root().join(folder));
+    Ok(chosen.map_or_else(target, Ok)?.join("debug"))
 }
 
 fn run_suite(name: &str, client: Client, way: Way, programs: &Path) -> Count {
     println!("--- {name}");
+    if let Err(reason) = tools::require(&tools::for_suite(name)) {
+        println!("{name}: skipped, {reason}");
+        return Count::of_skipped_suite(name, &reason);
+    }
     let (proof, line) = parts::timed(name, || {
         let result = silence::at_most(SILENCE_MAX, || run_client(name, client, way, programs));
         Ok(match result {
@@ -269,6 +276,11 @@ fn run_client(name: &str, client: Client, way: Way, programs: &Path) -> Outcome<
     }
     if let Client::Python("nodes/long" | "systemd/long" | "helm/long") = client {
         command.env(previous::VARIABLE, previous::program()?);
+    }
+    if matches!(client, Client::Python("hsm")) && way.marks != FOR_A_CHANGE.marks {
+        let mut sources = Command::new(python()?);
+        sources.arg(folder_of("support/suites.py"));
+        run_buffered(sources.args(["python-pkcs11", "PyKCS11"]))?;
     }
     if matches!(client, Client::Twin) {
         command.env("STRONGROOM_DECIDE", programs.join(DECIDE));
@@ -319,20 +331,19 @@ fn command(client: Client) -> Outcome<Command> {
             command.env("STRONGROOM_TEST_BUILD", build_debug()?.join("strongroom"));
             Ok(command)
         }
-        Client::Python(folder @ ("hardware" | "hardware/long")) => {
+        Client::Python("python") => {
+            tools::provide_node(&python()?)?;
+            pytest("python")
+        }
+        Client::Python("hardware/long") => {
             tools::install_for_hardware()?;
-            if folder == "hardware/long" {
-                tools::install_tpm2_pkcs11()?;
-            }
-            pytest(folder)
+            tools::install_tpm2_pkcs11()?;
+            pytest("hardware/long")
         }
         Client::Python("systemd") => pytest_with_systemd("systemd", &[]),
         Client::Python("systemd/long") => pytest_with_systemd("systemd/long", &["--archive"]),
         Client::Python("hsm") => {
             download_crates(root())?;
-            let mut sources = Command::new(python()?);
-            sources.arg(folder_of("support/suites.py"));
-            run_buffered(sources.args(["python-pkcs11", "PyKCS11"]))?;
             pytest("hsm")
         }
         Client::Python("openssl") => {
@@ -351,10 +362,7 @@ fn command(client: Client) -> Outcome<Command> {
         }
         Client::Python(folder @ ("terraform" | "terraform/long")) => {
             let mut command = pytest(folder)?;
-            // Without the variable, the tests that run OpenTofu count as skipped.
-            if folder == "terraform/long" || tools::has_micromamba() {
-                command.env("OPENTOFU_PREFIX", tools::install_opentofu()?);
-            }
+            command.env("OPENTOFU_PREFIX", tools::install_opentofu()?);
             Ok(command)
         }
         Client::Python(folder @ ("unattended" | "unattended/long")) => {
@@ -365,10 +373,7 @@ fn command(client: Client) -> Outcome<Command> {
         }
         Client::Python("helm") => {
             let mut command = pytest("helm")?;
-            // Without the variable, the tests that run Helm count as skipped.
-            if tools::has_micromamba() {
-                command.env("HELM", tools::install_helm()?.join("helm"));
-            }
+            command.env("HELM", tools::install_helm()?.join("helm"));
             Ok(command)
         }
         Client::Python("helm/long") => {
@@ -379,10 +384,6 @@ fn command(client: Client) -> Outcome<Command> {
             command.env("KUBE_APISERVER", kubernetes.join("kube-apiserver"));
             Ok(command)
         }
-        Client::Python("java") => {
-            tools::install_jdk()?;
-            pytest("java")
-        }
         Client::Python("java/long") => {
             let mut command = pytest("java/long")?;
             command.env(
@@ -392,13 +393,7 @@ fn command(client: Client) -> Outcome<Command> {
             command.env("STRONGROOM_TEST_BUILD", build_debug()?.join("strongroom"));
             Ok(command)
         }
-        Client::Python("secrets") => {
-            tools::install_databases()?;
-            pytest("secrets")
-        }
         Client::Python("restore") => {
-            tools::install_databases()?;
-            tools::install_for_nodes()?;
             let mut command = pytest("restore")?;
             // Without SeaweedFS, the tests with a bucket count as skipped.
             if tools::has_micromamba() {
@@ -415,7 +410,6 @@ fn command(client: Client) -> Outcome<Command> {
             Ok(command)
         }
         Client::Python("certificates") => {
-            tools::install_certificate_clients()?;
             let mut command = pytest("certificates")?;
             command.env("STRONGROOM_TEST_BUILD", build_debug()?.join("strongroom"));
             Ok(command)
@@ -428,10 +422,7 @@ fn command(client: Client) -> Outcome<Command> {
             command.env("STRONGROOM_TEST_BUILD", build_debug()?.join("strongroom"));
             Ok(command)
         }
-        Client::Python("disks") => {
-            tools::install_for_disks()?;
-            pytest("disks")
-        }
+        Client::Python("packages") => pytest_with_systemd("packages", &["--archive"]),
         Client::Python("disks/long") => {
             tools::install_for_booting()?;
             let image = target()?.join("boot-image");
@@ -441,7 +432,6 @@ fn command(client: Client) -> Outcome<Command> {
             Ok(command)
         }
         Client::Python("console") => {
-            tools::install_browser()?;
             console::install_packages()?;
             pytest("console")
         }
@@ -550,14 +540,9 @@ pub(crate) fn install_node_packages() -> Outcome<()> {
 
 /// Installs the packages of the lock file in `folder`.
 pub(crate) fn replace_node_packages(folder: &Path) -> Outcome<()> {
-    let enough = "process.exit(Number(process.versions.node.split('.')[0]) >= 20 ? 0 : 1)";
-    if !exists(Command::new("node").args(["-e", enough]))
-        || !exists(Command::new("npm").arg("--version"))
-    {
-        return Err("Node is missing: install nodejs 20 or newer and npm".to_owned());
-    }
+    tools::provide_node(&python()?)?;
     run_buffered(
-        Command::new("npm")
+        tools::npm()?
             .args(["ci", "--no-audit", "--no-fund"])
             .current_dir(folder),
     )

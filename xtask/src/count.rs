@@ -12,6 +12,8 @@ pub(crate) struct Count {
     pub(crate) failed: u64,
     /// Tests that could not run. Those that a filter excludes are not counted.
     pub(crate) skipped: u64,
+    /// The suites that could not run at all, each with what it needs.
+    pub(crate) skipped_suites: Vec<String>,
     /// What the runners said of those that failed.
     pub(crate) failures: Vec<String>,
 }
@@ -26,10 +28,29 @@ impl Count {
         }
     }
 
+    /// The count of a suite that could not run. Its tests are unknown, so it counts as one.
+    pub(crate) fn of_skipped_suite(name: &str, reason: &str) -> Self {
+        Self {
+            skipped: 1,
+            skipped_suites: vec![format!("{name}: {reason}")],
+            ..Self::default()
+        }
+    }
+
+    /// Counts each skipped suite as a failure.
+    pub(crate) fn fail_skipped_suites(&mut self) {
+        for suite in self.skipped_suites.drain(..) {
+            self.skipped -= 1;
+            self.failed += 1;
+            self.failures.push(suite);
+        }
+    }
+
     pub(crate) fn add(&mut self, other: Self) {
         self.passed += other.passed;
         self.failed += other.failed;
         self.skipped += other.skipped;
+        self.skipped_suites.extend(other.skipped_suites);
         self.failures.extend(other.failures);
     }
 
@@ -168,6 +189,16 @@ mod tests {
             total.add(Count::of_suite(output, true).with_skipped(report));
             assert_eq!(total.to_string(), expected, "{output}");
         }
+    }
+
+    #[test]
+    fn a_skipped_suite_can_be_made_a_failure_but_a_skipped_test_cannot() {
+        let mut total = Count::of_suite("3 passed, 2 skipped in 1s", true);
+        total.add(Count::of_skipped_suite("java", "needs a JDK"));
+        assert_eq!(total.to_string(), "3 passed, 0 failed, 3 skipped");
+        total.fail_skipped_suites();
+        assert_eq!(total.to_string(), "3 passed, 1 failed, 2 skipped");
+        assert_eq!(total.failures, ["java: needs a JDK"]);
     }
 
     #[test]

@@ -12,6 +12,10 @@ use crate::server::descendants;
 /// When the commands of the part that runs now must have ended. Commands that people run by hand have no such time.
 static STOP: Mutex<Option<Instant>> = Mutex::new(None);
 
+/// Held by tests that run commands: [`STOP`] is global, and `cargo test` runs tests in one process.
+#[cfg(test)]
+pub(crate) static SERIAL: Mutex<()> = Mutex::new(());
+
 /// Runs `part`, whose commands are ended at `stop`.
 pub(crate) fn until<T>(stop: Instant, part: impl FnOnce() -> T) -> T {
     let outer = lock().replace(stop);
@@ -71,14 +75,10 @@ pub(crate) fn end(process: u32) {
 #[cfg(test)]
 mod tests {
     use std::process::Command;
-    use std::sync::Mutex;
     use std::time::{Duration, Instant};
 
-    use super::until;
+    use super::{SERIAL, until};
     use crate::run::{OVERDUE, run_and_keep};
-
-    /// The deadline is global, and `cargo test` runs tests in one process.
-    static SERIAL: Mutex<()> = Mutex::new(());
 
     #[test]
     fn a_command_that_hangs_is_ended_with_all_that_it_started() {

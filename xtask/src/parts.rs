@@ -1,11 +1,17 @@
 //! The parts of a long run: each may have a limit, tells its seconds when it ends, and fails alone. The last line counts all tests.
 
 use std::time::{Duration, Instant};
+use std::{env, fs};
 
 use crate::Outcome;
 use crate::count::Count;
 use crate::counts::Proof;
 use crate::limit;
+
+/// If this variable is set, a skipped suite fails the run.
+const ALL_SUITES_VARIABLE: &str = "STRONGROOM_REQUIRE_ALL_SUITES";
+/// The unit of the times in `/proc`, which does not depend on the kernel's configuration.
+const TICKS_PER_SECOND: u64 = 100;
 
 /// A part of a run.
 #[derive(Clone, Copy)]
@@ -27,12 +33,28 @@ pub(crate) fn run_all(parts: &[Part], minutes: Option<u64>) -> Outcome<()> {
     let (mut all, mut summary) = (Proof::default(), Vec::new());
     for part in parts {
         println!("=== {}", part.name);
+        let before = cpu_seconds()?;
         let (proof, line) = run(part, stop);
+        let line = format!("{line}, {} s of CPU", cpu_seconds()? - before);
         println!("=== {line}");
         summary.push(line);
         all.add(proof);
     }
+    if env::var_os(ALL_SUITES_VARIABLE).is_some() {
+        all.tests.fail_skipped_suites();
+    }
+    summary.push(format!("total CPU time: {} s", cpu_seconds()?));
     close(&summary, &all)
+}
+
+/// Returns the user and system time of this process and of the descendants that were waited for.
+fn cpu_seconds() -> Outcome<u64> {
+    let path = "/proc/self/stat";
+    let status = fs::read_to_string(path).map_err(|error| format!("{path}: {error}"))?;
+    // proc(5): fields 14 to 17. The second, the name, may contain any character.
+    let fields = status.rsplit(") ").next().unwrap_or_default().split(' ');
+    let ticks: Result<u64, _> = fields.skip(11).take(4).map(str::parse::<u64>).sum();
+    Ok(ticks.map_err(|error| format!("{path}: {error}"))? / TICKS_PER_SECOND)
 }
 
 /// Runs `work`, and returns its result with a line that gives its totals and duration. An error
@@ -75,6 +97,9 @@ fn close(summary: &[String], all: &Proof) -> Outcome<()> {
     if !counts.is_empty() {
         println!("{counts}");
     }
+    for suite in &tests.skipped_suites {
+        println!("skipped suite {suite}");
+    }
     for failure in &tests.failures {
         println!("  {failure}");
     }
@@ -108,6 +133,7 @@ mod tests {
 
     #[test]
     fn a_part_that_breaks_or_finds_no_time_is_a_failure_with_its_name() {
+        let _serial = crate::limit::SERIAL.lock();
         let later = Instant::now() + Duration::from_secs(60);
         for (part, stop, passed, failures) in [
             (PASSES, later, 3, vec![]),
@@ -129,6 +155,7 @@ mod tests {
 
     #[test]
     fn a_run_fails_with_any_of_its_parts() {
+        let _serial = crate::limit::SERIAL.lock();
         assert!(run_all(&[PASSES, PASSES], None).is_ok());
         assert!(run_all(&[BREAKS, PASSES], Some(1)).is_err());
         assert!(run_all(&[PASSES], Some(0)).is_err());

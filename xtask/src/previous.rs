@@ -83,6 +83,7 @@ mod tests {
 
     #[test]
     fn a_commit_is_built_once_without_the_working_tree() -> Outcome<()> {
+        let _serial = crate::limit::SERIAL.lock();
         let folder = std::env::temp_dir().join(format!("previous-release-{}", std::process::id()));
         let cache = folder.join("target/previous-release");
         empty(&folder)?;

@@ -19,7 +19,9 @@ pub(crate) fn environment(folder: &Path, list: &Path, pythons: &[&str]) -> Outco
     let wanted =
         fs::read_to_string(list).map_err(|error| format!("{}: {error}", list.display()))?;
     let (stamp, programs) = (folder.join("installed"), folder.join("bin"));
-    if fs::read_to_string(&stamp).is_ok_and(|installed| installed == wanted) {
+    // The interpreter is a link, possibly to an unpacked package that is no longer in use.
+    let is_current = fs::read_to_string(&stamp).is_ok_and(|installed| installed == wanted);
+    if is_current && programs.join("python").exists() {
         return Ok(programs);
     }
     let known = pythons.iter().find(|python| {

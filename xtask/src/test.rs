@@ -1,6 +1,7 @@
 //! The lints and tests that every change must pass. `.ci/run` runs them; `prove` has the slow ones.
 
-use std::fs;
+use std::path::PathBuf;
+use std::{env, fs};
 
 use crate::Outcome;
 use crate::campaign;
@@ -46,13 +47,33 @@ const MEASURING_TIME: &[&str] = &[
 /// Names the file to which `testkit::skip` appends the Rust tests that cannot run.
 const SKIPPED_VARIABLE: &str = "STRONGROOM_SKIPPED_TESTS";
 
+/// Makes AWS-LC seed from the kernel alone.
+const NO_JITTER_VARIABLE: &str = "AWS_LC_SYS_NO_JITTER_ENTROPY";
+
 /// A named step that runs no tests.
 type Step = (&'static str, fn() -> Outcome<()>);
 
 /// Runs all of it, for as long as it takes unless `--minutes N` sets a limit.
 pub(crate) fn test(words: &[&str]) -> Outcome<()> {
     let options = Options::read(words, &["--minutes"])?;
-    run_all(PARTS, options.number("--minutes")?)
+    let minutes = options.number("--minutes")?;
+    tools::restart_for_tests(&build_settings()?)?;
+    run_all(PARTS, minutes)
+}
+
+/// Tests start thousands of processes, and seeding each from CPU jitter takes up to a third of a
+/// suite's time. A build without it gets its own folder, or it would replace that of `cargo run`.
+/// A caller who sets the variable has made that choice for all builds, and keeps one folder.
+fn build_settings() -> Outcome<Vec<(&'static str, PathBuf)>> {
+    if env::var_os(NO_JITTER_VARIABLE).is_some() {
+        return Ok(Vec::new());
+    }
+    Ok(vec![
+        (NO_JITTER_VARIABLE, "1".into()),
+        ("CARGO_TARGET_DIR", target()?.join("test")),
+        // Keeping the incremental state takes a seventh of the first build.
+        ("CARGO_INCREMENTAL", "0".into()),
+    ])
 }
 
 /// Installs packages and checks Python code while the compiler works.
@@ -63,7 +84,6 @@ fn prepare() -> Outcome<Proof> {
             ("Rust build", build_tests),
         ]),
         in_order(&[
-            ("system packages", tools::install_for_tests),
             ("Python packages", || conform::python_programs().map(drop)),
             (
                 "Python lints",
@@ -115,7 +135,9 @@ fn run_rust_tests(filter: &[&str]) -> Outcome<Proof> {
         command.args(["nextest", "run"]);
         command.args(["--test-threads", &queue::concurrency().to_string()]);
     } else {
-        command.arg("test");
+        // Like nextest, leave out rustdoc, and keep tests from sharing a process at the same time.
+        command.args(["test", "--tests"]);
+        command.env("RUST_TEST_THREADS", "1");
     }
     command.args(["--workspace", "--locked", "--no-fail-fast", "--"]);
     command.args(filter);

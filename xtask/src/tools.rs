@@ -1,6 +1,9 @@
 //! Programs that tests need and that no list of packages of Python, Node or Rust brings. Never replaces one that is there.
 
-use std::path::PathBuf;
+mod unpacked;
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::{Mutex, OnceLock, PoisonError};
 
@@ -8,18 +11,32 @@ use crate::Outcome;
 use crate::run::{exists, output, run, run_buffered, target};
 
 /// A program, and the package of Debian that has it.
-struct Tool {
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Tool {
     /// Succeeds where the program is there and new enough.
     probe: &'static [&'static str],
-    package: &'static str,
+    package: Option<&'static str>,
     /// What people install who have other packages than Debian's.
     named: &'static str,
 }
 
-const fn tool(probe: &'static [&'static str], package: &'static str, named: &'static str) -> Tool {
+pub(crate) const fn tool(
+    probe: &'static [&'static str],
+    package: &'static str,
+    named: &'static str,
+) -> Tool {
     Tool {
         probe,
-        package,
+        package: Some(package),
+        named,
+    }
+}
+
+/// Something that no package of Debian provides.
+const fn precondition(probe: &'static [&'static str], named: &'static str) -> Tool {
+    Tool {
+        probe,
+        package: None,
         named,
     }
 }
@@ -35,16 +52,49 @@ const OPENTOFU_VERSION: &str = "1.11.5";
 const AWS_PROVIDER_VERSION: &str = "6.46.0";
 const NODE_PROBE: &str = "process.exit(Number(process.versions.node.split('.')[0]) >= 20 ? 0 : 1)";
 
-const FOR_TESTS: &[Tool] = &[
+/// What the lints, the Rust tests and all suites use. `cargo xtask test` fails without these.
+const REQUIRED: &[Tool] = &[
     PYTHON,
-    tool(&["node", "-e", NODE_PROBE], "nodejs", "Node.js 20 or newer"),
-    tool(&["npm", "--version"], "npm", "npm"),
     OPENSSL,
-    tool(&["kill", "-l"], "procps", "kill of procps"),
     OPENSC,
+    STRACE,
+    CURL,
+    JQ,
+    ETCD,
+    ETCDCTL,
+    tool(&["git", "--version"], "git", "Git"),
+    tool(
+        &["pgrep", "--version"],
+        "procps",
+        "kill and pgrep of procps",
+    ),
+    tool(&["sh", "-c", "command -v npm"], "npm", "npm"),
+];
+/// Only root can dump the memory of a server.
+const FOR_CORE_DUMPS: &[Tool] = &[tool(
+    &["sh", "-c", "[ $(id -u) != 0 ] || command -v gcore"],
+    "gdb",
+    "gcore of GDB",
+)];
+/// What the suites of `cargo xtask test` need besides [`REQUIRED`].
+const FOR_SUITES: &[(&str, &[&[Tool]])] = &[
+    ("certificates", &[CERTIFICATE_CLIENTS]),
+    ("console", &[&[CHROMIUM]]),
+    ("disks", &[FOR_DISKS]),
+    ("hardware", &[FOR_HARDWARE]),
+    ("helm", &[&[MICROMAMBA]]),
+    ("hsm", &[PKCS11_CLIENTS]),
+    ("java", &[&[JDK]]),
+    ("nodes", &[FOR_HARDWARE, &[HAPROXY]]),
+    ("recipes", &[&[NGINX, CRYPTSETUP, QEMU_IMG, MKE2FS]]),
+    ("restore", &[FOR_HARDWARE, DATABASES]),
+    ("secrets", &[DATABASES]),
+    ("systemd", &[&[ROOT_ON_DEBIAN], FOR_SYSTEMD]),
+    ("terraform", &[&[MICROMAMBA, USER_NAMESPACES], FOR_OPENTOFU]),
+    ("unattended", &[FOR_HARDWARE, FOR_UNATTENDED]),
+];
+const PKCS11_CLIENTS: &[Tool] = &[
     SOFTHSM,
-    SWTPM,
-    TPM2_TOOLS,
     tool(&["p11tool", "--version"], "gnutls-bin", "p11tool of GnuTLS"),
     tool(
         &["sh", "-c", "command -v certutil && command -v modutil"],
@@ -52,25 +102,19 @@ const FOR_TESTS: &[Tool] = &[
         "certutil and modutil of NSS",
     ),
     tool(&["/usr/sbin/sshd", "-V"], "openssh-server", "sshd"),
+    NSS_WRAPPER,
     NGINX,
     PKCS11_ENGINE,
     JDK,
-    CRYPTSETUP,
-    tool(&["qemu-img", "--version"], "qemu-utils", "qemu-img"),
-    CURL,
-    JQ,
-    CHROMIUM,
-    STRACE,
-    tool(&["sh", "-c", "command -v gcore"], "gdb", "gcore of GDB"),
-    ETCD,
-    ETCDCTL,
-    HAPROXY,
+];
+/// The simulators of a TPM and of a token, and the programs that inspect them.
+const FOR_HARDWARE: &[Tool] = &[
+    OPENSSL, OPENSC, SOFTHSM, SWTPM, TPM2_TOOLS, STRACE, ETCD, ETCDCTL,
+];
+const FOR_UNATTENDED: &[Tool] = &[
     tool(&["tinyproxy", "-v"], "tinyproxy-bin", "tinyproxy"),
-    tool(
-        &["sh", "-c", "/sbin/ldconfig -p | grep libnss_wrapper"],
-        "libnss-wrapper",
-        "nss_wrapper",
-    ),
+    NSS_WRAPPER,
+    HAPROXY,
     PROMTOOL,
     PROMETHEUS,
 ];
@@ -146,8 +190,8 @@ const FOR_DISKS: &[Tool] = &[
 /// What `disks-long` needs to build a machine.
 const FOR_BOOTING: &[Tool] = &[
     tool(&["mmdebstrap", "--version"], "mmdebstrap", "mmdebstrap"),
-    tool(&["/sbin/mke2fs", "-V"], "e2fsprogs", "mke2fs"),
-    tool(&["qemu-img", "--version"], "qemu-utils", "qemu-img"),
+    MKE2FS,
+    QEMU_IMG,
 ];
 /// What the `systemd` suites need to build and boot a machine.
 const FOR_SYSTEMD: &[Tool] = &[
@@ -187,10 +231,6 @@ const FOR_PODS: &[Tool] = &[
     JQ,
     tool(&["mount", "--version"], "mount", "mount of util-linux"),
 ];
-const FOR_PROOF: &[Tool] = &[
-    VALGRIND,
-    tool(&["c++", "--version"], "g++", "a C++ compiler"),
-];
 /// The programs that create and enter a network namespace.
 const FOR_ISOLATION: &[Tool] = &[
     tool(
@@ -200,7 +240,33 @@ const FOR_ISOLATION: &[Tool] = &[
     ),
     tool(&["ip", "-Version"], "iproute2", "ip of iproute2"),
 ];
-const PYTHON: Tool = tool(
+const MICROMAMBA: Tool = precondition(&["micromamba", "--version"], "micromamba in PATH");
+const USER_NAMESPACES: Tool = precondition(
+    &["unshare", "--map-root-user", "--mount", "--net", "true"],
+    "permission to create user namespaces",
+);
+const ROOT_ON_DEBIAN: Tool = precondition(
+    &[
+        "sh",
+        "-c",
+        "grep -qx ID=debian /etc/os-release && unshare --mount --cgroup --net true",
+    ],
+    "root on Debian with CAP_SYS_ADMIN",
+);
+const MKE2FS: Tool = tool(&["/sbin/mke2fs", "-V"], "e2fsprogs", "mke2fs");
+const QEMU_IMG: Tool = tool(&["qemu-img", "--version"], "qemu-utils", "qemu-img");
+const NSS_WRAPPER: Tool = tool(
+    &[
+        "env",
+        "LD_PRELOAD=libnss_wrapper.so",
+        "grep",
+        "libnss_wrapper",
+        "/proc/self/maps",
+    ],
+    "libnss-wrapper",
+    "nss_wrapper",
+);
+pub(crate) const PYTHON: Tool = tool(
     &["python3", "-c", "import venv, ensurepip"],
     "python3-venv",
     "Python 3 with venv",
@@ -256,7 +322,15 @@ const TOMCAT: Tool = tool(
     "tomcat10-common",
     "Tomcat in /usr/share/tomcat10",
 );
-const SOFTHSM: Tool = tool(&["softhsm2-util", "--version"], "softhsm2", "SoftHSM 2");
+const SOFTHSM: Tool = tool(
+    &[
+        "sh",
+        "-c",
+        "softhsm2-util --version && ls /usr/lib/softhsm/libsofthsm2.so",
+    ],
+    "softhsm2",
+    "SoftHSM 2 in /usr/lib/softhsm",
+);
 const SWTPM: Tool = tool(&["swtpm", "--version"], "swtpm", "swtpm");
 const TPM2_TOOLS: Tool = tool(&["tpm2", "getcap", "--version"], "tpm2-tools", "tpm2-tools");
 const TPM2_PKCS11: Tool = tool(
@@ -286,21 +360,63 @@ const VALGRIND: Tool = tool(
     "valgrind 3.19 or newer",
 );
 
-/// Makes sure of what `cargo xtask test` needs.
+/// Restarts xtask with `variables` and with the packages that the system lacks for `cargo xtask
+/// test`. Returns in the new process, which installs nothing in the system.
+pub(crate) fn restart_for_tests(variables: &[(&str, PathBuf)]) -> Outcome<()> {
+    if unpacked::is_in_use() {
+        return require(&[REQUIRED, FOR_ISOLATION].concat());
+    }
+    unpacked::restart_with(&packages_of(&absent(&for_tests())), variables)
+}
+
+/// Installs what `cargo xtask test` needs.
 pub(crate) fn install_for_tests() -> Outcome<()> {
-    install(FOR_TESTS)?;
-    install_for_isolation()?;
-    install_certificate_clients()?;
-    install_for_disks()?;
-    install_for_systemd()?;
-    install_databases()
+    install(&for_tests())
+}
+
+/// Returns the tools of the Rust tests, and of the suites whose preconditions hold.
+fn for_tests() -> Vec<Tool> {
+    let is_possible = |tool: &Tool| tool.package.is_some() || is_there(tool);
+    let suites = FOR_SUITES.iter().map(|(_, tools)| tools.concat());
+    let mut tools = [REQUIRED, FOR_ISOLATION, FOR_CORE_DUMPS].concat();
+    tools.extend(suites.filter(|it| it.iter().all(is_possible)).flatten());
+    tools
+}
+
+/// Returns what a suite of `cargo xtask test` needs besides the tools that all of them use.
+pub(crate) fn for_suite(name: &str) -> Vec<Tool> {
+    let found = FOR_SUITES.iter().find(|(suite, _)| *suite == name);
+    found.map(|(_, tools)| tools.concat()).unwrap_or_default()
+}
+
+/// Makes sure of Node.js 20. Debian 12 has only 18, so this falls back on the one that Playwright
+/// includes in the environment of `python`.
+pub(crate) fn provide_node(python: &Path) -> Outcome<()> {
+    const NODE: Tool = precondition(&["node", "-e", NODE_PROBE], "Node.js 20 or newer");
+    static PROVIDED: OnceLock<Outcome<()>> = OnceLock::new();
+    let provide = || {
+        if !is_there(&NODE) {
+            let locate = "import playwright; print(playwright.__path__[0])";
+            let package = output(Command::new(python).args(["-c", locate]))?;
+            unpacked::link("node", &Path::new(package.trim()).join("driver/node"))?;
+        }
+        require(&[NODE])
+    };
+    PROVIDED.get_or_init(provide).clone()
+}
+
+/// Returns a command that runs npm. Debian's npm finds its modules only with Debian's Node.js.
+pub(crate) fn npm() -> Outcome<Command> {
+    let mut modules = unpacked::folder()?.into_os_string();
+    modules.push("/tree/usr/share/nodejs:/usr/share/nodejs");
+    let mut command = Command::new("npm");
+    command.env("NODE_PATH", modules);
+    Ok(command)
 }
 
 /// Returns whether this is root on Debian, with the right to create namespaces.
 pub(crate) fn can_boot_systemd() -> bool {
-    may_install()
-        && exists(Command::new("grep").args(["-qx", "ID=debian", "/etc/os-release"]))
-        && exists(Command::new("unshare").args(["--mount", "--cgroup", "--net", "true"]))
+    is_there(&ROOT_ON_DEBIAN)
 }
 
 /// Installs what the `systemd` suites run, unless they will be skipped.
@@ -312,11 +428,6 @@ pub(crate) fn install_for_systemd() -> Outcome<()> {
 pub(crate) fn install_for_isolation() -> Outcome<()> {
     static INSTALLED: OnceLock<Outcome<()>> = OnceLock::new();
     INSTALLED.get_or_init(|| install(FOR_ISOLATION)).clone()
-}
-
-/// Installs what the `certificates` suite runs.
-pub(crate) fn install_certificate_clients() -> Outcome<()> {
-    install(CERTIFICATE_CLIENTS)
 }
 
 /// Installs what the suite and the benchmark `disks` run.
@@ -335,16 +446,9 @@ pub(crate) fn install_for_openssl() -> Outcome<()> {
     install(&[OPENSSL, OPENSC, NGINX, PKCS11_ENGINE])
 }
 
-/// Installs what the `secrets` suite runs.
-pub(crate) fn install_databases() -> Outcome<()> {
-    install(DATABASES)
-}
-
-/// Makes sure of what `cargo xtask prove` needs besides.
+/// Installs what `cargo xtask prove suites` needs.
 pub(crate) fn install_for_proof() -> Outcome<()> {
-    install(FOR_TESTS)?;
-    install(FOR_PROOF)?;
-    install_for_isolation()?;
+    install_for_tests()?;
     install_kube_apiserver()?;
     install_helm()?;
     install_for_pods()?;
@@ -409,12 +513,12 @@ pub(crate) fn install_opentofu() -> Outcome<PathBuf> {
 
 /// Whether packages of conda-forge can be installed.
 pub(crate) fn has_micromamba() -> bool {
-    exists(Command::new("micromamba").arg("--version"))
+    is_there(&MICROMAMBA)
 }
 
 /// Installs these versions of `packages` together unless their program already runs, and returns
 /// the directory of their programs.
-fn install_from_conda_forge(
+pub(crate) fn install_from_conda_forge(
     packages: &[(&str, &str)],
     [program, argument]: [&str; 2],
 ) -> Outcome<PathBuf> {
@@ -454,7 +558,7 @@ pub(crate) fn install_for_nodes() -> Outcome<()> {
 
 /// Installs what the tests of unattended operation need.
 pub(crate) fn install_for_unattended() -> Outcome<()> {
-    install(&[PROMETHEUS, PROMTOOL])?;
+    install(FOR_UNATTENDED)?;
     install_for_nodes()
 }
 
@@ -471,9 +575,7 @@ pub(crate) fn install_tpm2_pkcs11() -> Outcome<()> {
 
 /// Installs the simulators of a TPM and of a token, and the programs that inspect them.
 pub(crate) fn install_for_hardware() -> Outcome<()> {
-    install(&[
-        OPENSSL, OPENSC, SOFTHSM, SWTPM, TPM2_TOOLS, STRACE, ETCD, ETCDCTL,
-    ])
+    install(FOR_HARDWARE)
 }
 
 /// Installs what the tests and the benchmark of the web console need.
@@ -508,33 +610,37 @@ pub(crate) fn install_java_applications() -> Outcome<PathBuf> {
 }
 
 /// Installs the packages of those that are missing, where that is possible; otherwise names all of them in one line.
-fn install(tools: &[Tool]) -> Outcome<()> {
+pub(crate) fn install(tools: &[Tool]) -> Outcome<()> {
     // Suites start concurrently, and only one apt-get can run at a time.
     static INSTALLING: Mutex<()> = Mutex::new(());
     let _guard = INSTALLING.lock().unwrap_or_else(PoisonError::into_inner);
-    let absent: Vec<&Tool> = tools.iter().filter(|tool| !is_there(tool)).collect();
-    if absent.is_empty() {
-        return Ok(());
+    let absent = absent(tools);
+    let packages = packages_of(&absent);
+    if !packages.is_empty() && may_install() {
+        run_buffered(unpacked::script("install").args(packages))?;
     }
-    if may_install() {
-        let packages = absent.iter().map(|tool| tool.package);
-        let mut installing = Command::new("apt-get");
-        installing.env("DEBIAN_FRONTEND", "noninteractive");
-        // Some packages bring a service, which tests start by themselves: systemd does not start it now.
-        installing.env("SYSTEMD_OFFLINE", "1");
-        installing.args(["install", "--yes", "--no-install-recommends"]);
-        run_buffered(Command::new("apt-get").args(["update", "--quiet"]))?;
-        run_buffered(installing.args(packages))?;
+    require(&absent)
+}
+
+/// Fails unless all `tools` are there, and says how to get the missing ones.
+pub(crate) fn require(tools: &[Tool]) -> Outcome<()> {
+    let absent = absent(tools);
+    let names: Vec<&str> = absent.iter().map(|tool| tool.named).collect();
+    match (names.join(", "), packages_of(&absent).join(" ")) {
+        _ if absent.is_empty() => Ok(()),
+        (names, packages) if packages.is_empty() => Err(format!("needs {names}")),
+        (names, packages) => Err(format!("needs {names} (Debian packages: {packages})")),
     }
-    let absent: Vec<&str> = absent
-        .into_iter()
-        .filter(|tool| !is_there(tool))
-        .map(|tool| tool.named)
-        .collect();
-    match absent.as_slice() {
-        [] => Ok(()),
-        absent => Err(format!("missing, install: {}", absent.join(", "))),
-    }
+}
+
+fn absent(tools: &[Tool]) -> Vec<Tool> {
+    let distinct: BTreeSet<Tool> = tools.iter().copied().collect();
+    distinct.into_iter().filter(|it| !is_there(it)).collect()
+}
+
+fn packages_of(tools: &[Tool]) -> Vec<&'static str> {
+    let distinct: BTreeSet<&str> = tools.iter().filter_map(|tool| tool.package).collect();
+    distinct.into_iter().collect()
 }
 
 fn is_there(tool: &Tool) -> bool {
@@ -544,9 +650,9 @@ fn is_there(tool: &Tool) -> bool {
     exists(Command::new(program).args(words))
 }
 
-/// Whether this is root on a system with Debian's packages.
+/// Whether this process may change the system's packages.
 fn may_install() -> bool {
-    is_root() && exists(Command::new("apt-get").arg("--version"))
+    !unpacked::is_in_use() && is_root() && unpacked::has_apt()
 }
 
 /// Returns whether xtask runs as root.

@@ -8,6 +8,7 @@ use crate::silence;
 
 #[test]
 fn a_failed_command_leaves_no_process_behind() {
+    let _serial = crate::limit::SERIAL.lock();
     for run in [run_and_keep, run_beside] {
         // The output is read until the orphan ends, so a survivor would add its line.
         let script = "(sleep 60; echo survived) & echo failed; exit 1";
@@ -18,6 +19,7 @@ fn a_failed_command_leaves_no_process_behind() {
 
 #[test]
 fn a_silent_command_is_killed() {
+    let _serial = crate::limit::SERIAL.lock();
     for run in [run_and_keep, run_beside] {
         let hang = || run(Command::new("sleep").arg("60"));
         let (text, succeeded) = silence::at_most(Duration::ZERO, hang).unwrap();

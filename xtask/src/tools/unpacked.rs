@@ -1,0 +1,58 @@
+//! Debian's packages, unpacked below the target folder by `xtask/debian-packages`. Only a process
+//! that this script starts can see them, so xtask restarts itself through it.
+
+use std::os::unix::fs::symlink;
+use std::os::unix::process::CommandExt;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::{env, fs};
+
+use crate::Outcome;
+use crate::run::{exists, root, run, target};
+
+/// Set after the restart.
+const RESTARTED_VARIABLE: &str = "STRONGROOM_UNPACKED";
+
+/// Returns whether this process uses unpacked packages. If so, it must install none in the system.
+pub(super) fn is_in_use() -> bool {
+    env::var_os(RESTARTED_VARIABLE).is_some()
+}
+
+/// Unpacks `packages`, and replaces this process with one that has them and `variables`.
+pub(super) fn restart_with(packages: &[&str], variables: &[(&str, PathBuf)]) -> Outcome<()> {
+    if has_apt()
+        && let Err(reason) = run(script("unpack").arg(folder()?).args(packages))
+    {
+        eprintln!("WARNING: {reason}");
+    }
+    let program = env::current_exe().map_err(|error| format!("own path: {error}"))?;
+    let mut command = script("run");
+    command.arg(folder()?).arg(program);
+    command.args(env::args_os().skip(1));
+    command.envs(variables.iter().cloned());
+    let error = command.env(RESTARTED_VARIABLE, "1").exec();
+    Err(format!("xtask/debian-packages cannot be run: {error}"))
+}
+
+/// Makes `program` the first `name` in the search path of a restarted process.
+pub(super) fn link(name: &str, program: &Path) -> Outcome<()> {
+    let programs = folder()?.join("bin");
+    let link = programs.join(name);
+    let _absent = fs::remove_file(&link);
+    let linked = fs::create_dir_all(&programs).and_then(|()| symlink(program, &link));
+    linked.map_err(|error| format!("{}: {error}", link.display()))
+}
+
+pub(super) fn has_apt() -> bool {
+    exists(Command::new("apt-get").arg("--version"))
+}
+
+pub(super) fn script(action: &str) -> Command {
+    let mut command = Command::new(root().join("xtask/debian-packages"));
+    command.arg(action);
+    command
+}
+
+pub(super) fn folder() -> Outcome<PathBuf> {
+    Ok(target()?.join("packages"))
+}
