@@ -194,6 +194,7 @@ class Trial:
 @pytest.mark.parametrize(
     ("of_authority", "of_leaf"), [(name_constraints, names), (mappings, policies), (inhibitions, policies)]
 )
+@pytest.mark.long
 def test_decisions_match_openssl(pca: Client, tmp_path: Path, seed: int, of_authority: Draw, of_leaf: Draw) -> None:
     trial = Trial(pca, tmp_path, Random(seed), of_authority, of_leaf)
     for _ in range(CHAINS):

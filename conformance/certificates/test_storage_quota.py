@@ -5,6 +5,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
+import pytest
 from authorities import Authority, Endpoint, refused
 from botocore.exceptions import ClientError
 from cluster import until
@@ -53,6 +54,7 @@ def with_one_mib(folder: Path) -> Iterator[str]:
         yield endpoint
 
 
+@pytest.mark.long
 def test_orders_count_towards_the_quota(tmp_path: Path) -> None:
     with with_one_mib(tmp_path) as api:
         acm, iam, pca = (client(api, it, "111111111111") for it in ("acm", "iam", "acm-pca"))

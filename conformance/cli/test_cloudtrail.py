@@ -91,6 +91,7 @@ def test_attributes_select(root, created, attribute, value, expected):
 @pytest.mark.parametrize("attribute", [
     "EventId", "EventName", "ReadOnly", "Username", "ResourceType", "ResourceName", "EventSource", "AccessKeyId",
 ])
+@pytest.mark.long
 def test_every_attribute_finds_the_event_it_is_of(root, created, attribute):
     resource = created["Resources"][0]
     value = resource[attribute] if attribute in resource else created[attribute]

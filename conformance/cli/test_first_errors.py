@@ -187,6 +187,7 @@ def site() -> Iterator[Site]:
     ("listener", "command"),
     [("api", "kms list-keys"), ("api", "sts get-caller-identity"), ("s3", "s3api list-buckets")],
 )
+@pytest.mark.long
 def test_the_aws_cli_is_told_to_use_https(site: Site, listener: str, command: str) -> None:
     printed = aws_cli.fails("HttpsRequired", *command.split(), "--endpoint-url", site.url(listener, "http"))
     assert "Replace http:// with https://" in printed
@@ -223,6 +224,7 @@ def test_a_browser_learns_what_a_port_serves(site: Site) -> None:
         ("s3", "https", "", ["serves only S3"]),
     ],
 )
+@pytest.mark.long
 def test_a_wrong_url_is_explained(site: Site, listener: str, scheme: str, path: str, parts: list[str]) -> None:
     printed = site.machine.fails(site.list_keys(site.url(listener, scheme) + path), *parts)
     assert "strongroom dev" not in printed and "--ca" not in printed
@@ -252,6 +254,7 @@ def test_an_untrusted_certificate_is_explained(site: Site) -> None:
         ({"days": (2, 9)}, ["not valid before 20", "correct the clock"]),
     ],
 )
+@pytest.mark.long
 def test_an_unsuitable_certificate_is_explained(site: Site, certificate: dict[str, Any], parts: list[str]) -> None:
     site.machine.issue("bad", **certificate)
     gateway = "s3 --service absent.sock --folder others --listen 0 --certificate bad.pem --key bad.key"
@@ -271,6 +274,7 @@ def test_an_unsuitable_certificate_is_explained(site: Site, certificate: dict[st
         ("AWS_REGION", "local", "such as us-east-1"),
     ],
 )
+@pytest.mark.long
 def test_a_wrong_variable_is_named(site: Site, variable: str, value: str, part: str) -> None:
     printed = site.machine.fails(site.list_keys(site.url("api")), part, **{variable: value})
     assert "strongroom dev" not in printed
@@ -344,6 +348,7 @@ def test_wrong_files_and_addresses_of_a_server_are_named(site: Site, initialized
     initialized.fails("backup absent/file --config server.toml", "the folder absent does not exist")
 
 
+@pytest.mark.long
 def test_mistakes_with_the_gateway_are_named(site: Site) -> None:
     machine, gateway = site.machine, "s3 --listen 0 --service {} --folder {}".format
     machine.fails(gateway("data/admin.sock", "others"), "data/admin.sock is the operators' socket")

@@ -38,6 +38,7 @@ def run(aws: pathlib.Path, script: str, folder: pathlib.Path) -> tuple[int, str,
 
 
 @pytest.mark.parametrize(("script", "expected"), SCRIPTS)
+@pytest.mark.long
 def test_both_give_the_same_result(forked: pathlib.Path, tmp_path: pathlib.Path, script: str, expected: str) -> None:
     status, output, errors = run(forked, script, tmp_path / "forked")
     assert expected in output + errors

@@ -86,6 +86,7 @@ def test_an_outdated_roster_revives_no_zeroized_hsm(server: Production) -> None:
     until(server.hsm_processes, lambda found: len(found) == 1)
 
 
+@pytest.mark.long
 def test_while_the_other_kms_hangs_or_is_down(server: Production, tmp_path_factory: pytest.TempPathFactory) -> None:
     cluster = server.active_cluster()
     other = Owner(tmp_path_factory.mktemp("kms"))
@@ -111,6 +112,7 @@ def test_while_the_other_kms_hangs_or_is_down(server: Production, tmp_path_facto
             assert_serving(server, cluster)
 
 
+@pytest.mark.long
 def test_configured_and_typed_shares_add_up(server: Production) -> None:
     cluster = server.active_cluster()
     (server.folder / "secret").write_text(server.shares[0])

@@ -3,6 +3,7 @@
 import base64
 import time
 
+import pytest
 from clients import refused
 from console_example import MARKUP
 from console_page import Console, tab_to
@@ -100,6 +101,7 @@ def test_a_group_s_inline_policy_is_validated_and_not_overwritten_unseen(console
     assert account.iam.list_group_policies(GroupName="readers")["PolicyNames"] == []
 
 
+@pytest.mark.long
 def test_a_role_and_a_managed_policy_at_its_version_limit(console: Console, account: Account) -> None:
     iam, arn = account.iam, f"arn:aws:iam::{account.id}:policy/signing"
     console.sign_in(account.root, "policies?create")
@@ -135,6 +137,7 @@ def test_a_role_and_a_managed_policy_at_its_version_limit(console: Console, acco
     expect(console.dialog).to_contain_text("kms:Sign")
 
 
+@pytest.mark.long
 def test_an_mfa_device_is_registered_after_an_abandoned_attempt(console: Console, account: Account) -> None:
     account.user("bob")
     console.sign_in(account.root, "users/bob?tab=credentials")
@@ -158,6 +161,7 @@ def test_an_mfa_device_is_registered_after_an_abandoned_attempt(console: Console
     assert account.iam.list_mfa_devices(UserName="bob")["MFADevices"] == []
 
 
+@pytest.mark.long
 def test_a_reader_learns_the_missing_permission_and_keeps_the_input(console: Console, account: Account) -> None:
     user = account.user("alice", allow("iam:Get*", "iam:List*"))
     key, credentials = user["AccessKeyId"], "users/alice?tab=credentials"

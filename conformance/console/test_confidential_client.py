@@ -82,6 +82,7 @@ def hours_left(home: Path) -> int:
     return round((end - datetime.datetime.now(datetime.UTC)) / datetime.timedelta(hours=1))
 
 
+@pytest.mark.long
 def test_login_gets_the_hours_of_the_role_and_names_a_missing_claim(
     browser: Browser, server: ConsoleServer, tmp_path: Path
 ) -> None:

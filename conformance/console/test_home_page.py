@@ -5,6 +5,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import alarms
 import importing
+import pytest
 from authorities import Authority, csr, days
 from console_example import MARKUP
 from console_page import Console, tab_to
@@ -81,6 +82,7 @@ def test_an_unreadable_section_is_never_all_clear(console: Console, account: Acc
     check_accessible(console)
 
 
+@pytest.mark.long
 def test_a_partial_search_says_so(console: Console, account: Account) -> None:
     with ThreadPoolExecutor(4) as pool:
         list(pool.map(lambda _: account.kms.create_key(), range(KEYS_MAX)))

@@ -19,6 +19,7 @@ from playwright.sync_api import expect
 KEYS = "Customer managed keys"
 
 
+@pytest.mark.long
 def test_search_and_pages(console: Console, account: Account) -> None:
     keys = [account.key(f"app-{number:02}") for number in range(22)]
     account.kms.tag_resource(KeyId=keys[7], Tags=[{"TagKey": "team", "TagValue": "a=b"}])
@@ -40,6 +41,7 @@ def test_search_and_pages(console: Console, account: Account) -> None:
     assert console.page.url.endswith("#/us-east-1/keys?search=team%3Da%3Db&by=tag")
 
 
+@pytest.mark.long
 def test_go_to_needs_no_permission_to_list(console: Console, account: Account) -> None:
     key = account.key("orders")
     elsewhere = account.client("kms", region="eu-west-1").create_key()["KeyMetadata"]
@@ -91,6 +93,7 @@ def test_disable_shows_the_last_use_and_enable_undoes_it(console: Console, accou
     assert account.describe(key)["KeyState"] == "Enabled"
 
 
+@pytest.mark.long
 def test_an_aws_managed_key_has_no_changes(console: Console, example: Example) -> None:
     console.sign_in(example.root, "managed-keys")
     console.link("aws/secretsmanager").click()

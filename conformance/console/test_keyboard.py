@@ -1,5 +1,6 @@
 """The console without a pointer."""
 
+import pytest
 from console_page import Console, tab_to
 from console_server import Account
 from playwright.sync_api import expect
@@ -51,6 +52,7 @@ def test_sign_in_create_a_key_and_schedule_its_deletion(console: Console, accoun
     assert account.describe("alias/tokens")["KeyState"] == "PendingDeletion"
 
 
+@pytest.mark.long
 def test_the_navigation_of_a_narrow_window(console: Console, account: Account) -> None:
     console.page.set_viewport_size({"width": 360, "height": 700})
     console.sign_in(account.root)

@@ -2,6 +2,7 @@
 
 import datetime
 
+import pytest
 from clients import refused
 from console_example import MARKUP, Example
 from console_page import Console
@@ -53,6 +54,7 @@ def test_a_denied_call_links_to_its_explanation(console: Console, example: Examp
     expect(console.field("Principal")).to_have_value("dave")
 
 
+@pytest.mark.long
 def test_an_explanation_says_first_if_it_is_outdated_or_not_recorded(console: Console, account: Account) -> None:
     refused(account.client("kms", account.user("bob")).list_keys, "AccessDeniedException")
     account.iam.put_user_policy(UserName="bob", PolicyName="p", PolicyDocument=policy(allow("kms:ListKeys")))
@@ -69,6 +71,7 @@ def test_an_explanation_says_first_if_it_is_outdated_or_not_recorded(console: Co
         expect(console.main.locator(".notice.success")).to_have_count(0)
 
 
+@pytest.mark.long
 def test_the_history_hides_only_the_console_s_own_reads(console: Console, account: Account) -> None:
     key = account.key("orders")
     refused(account.client("kms", account.user("bob")).list_keys, "AccessDeniedException")
@@ -87,6 +90,7 @@ def test_the_history_hides_only_the_console_s_own_reads(console: Console, accoun
     expect(console.main).to_contain_text("No events")
 
 
+@pytest.mark.long
 def test_the_history_combines_its_filters_on_the_server(console: Console, account: Account) -> None:
     orders, other = account.key("orders"), account.key("other")
     bob = account.client("kms", account.user("bob"))

@@ -52,6 +52,7 @@ def test_an_auditor_reads_exports_and_prints_the_report(console: Console, accoun
     expect(page.get_by_text("This report is incomplete")).to_be_in_viewport()
 
 
+@pytest.mark.long
 def test_findings_of_keys_and_credentials_are_sorted_together(console: Console, account: Account) -> None:
     account.key("orders")
     account.iam.create_access_key()

@@ -5,6 +5,7 @@ import json
 from pathlib import Path
 
 import console_server
+import pytest
 from botocore.exceptions import ClientError
 from console_example import MARKUP
 from console_page import Console, opened, tab_to
@@ -150,6 +151,7 @@ def test_roll_back_delete_and_restore(console: Console, account: Account) -> Non
     assert value(secrets, "database") == "first"
 
 
+@pytest.mark.long
 def test_with_too_few_permissions_the_missing_one_is_named(console: Console, account: Account) -> None:
     secrets = account.client("secretsmanager")
     first = secrets.create_secret(Name="database", SecretString="first")["VersionId"]
@@ -189,6 +191,7 @@ def test_with_too_few_permissions_the_missing_one_is_named(console: Console, acc
     assert value(secrets, "database") == "{SSHA}unread"
 
 
+@pytest.mark.long
 def test_rotation_and_its_last_failure(browser: Browser, tmp_path: Path) -> None:
     lambda_arn = f"arn:aws:lambda:us-east-1:{console_server.DEVELOPMENT_ACCOUNT}:function:rotate"
     with (

@@ -8,6 +8,7 @@ from pathlib import Path
 
 import console_server
 import identity_provider
+import pytest
 from cluster import until
 from console_page import Console, opened
 from console_server import Account, Json, allow, deny, policy
@@ -171,6 +172,7 @@ def test_an_openid_connect_token_signs_in(console: Console, account: Account) ->
     expect(console.alert.first).to_contain_text("assumed-role/staff/user-1 is not authorized")
 
 
+@pytest.mark.long
 def test_a_skewed_clock_is_named(console: Console, account: Account) -> None:
     console.shift_worker_clock(-20)
     console.submit_credentials(account.root)
@@ -208,6 +210,7 @@ def test_an_expired_session_keeps_the_input(console: Console, account: Account) 
     assert account.describe(key)["Description"] == "typed before the end"
 
 
+@pytest.mark.long
 def test_an_expired_session_keeps_the_input_until_its_role_is_resumed(console: Console, account: Account) -> None:
     key, role = account.key("orders"), account.role("editor", allow("kms:*"))
     user = account.user("alice", allow("sts:AssumeRole"))
@@ -245,6 +248,7 @@ def test_another_identity_does_not_inherit_the_input(console: Console, account: 
     assert console.dialog.count() == 0
 
 
+@pytest.mark.long
 def test_a_session_without_mfa_survives_the_calls_that_reject_it(console: Console, account: Account) -> None:
     key = account.key("orders")
     session = account.client("sts", account.user("alice", allow("*"))).get_session_token()["Credentials"]
@@ -255,6 +259,7 @@ def test_a_session_without_mfa_survives_the_calls_that_reject_it(console: Consol
     expect(console.heading).to_have_text("orders")
 
 
+@pytest.mark.long
 def test_a_sealed_server_is_named(browser: Browser, tmp_path: Path) -> None:
     server, [port] = Production(tmp_path), free_ports(1)
     server.configure(f'[console]\nlisten = "127.0.0.1:{port}"\n')
@@ -274,6 +279,7 @@ def test_a_sealed_server_is_named(browser: Browser, tmp_path: Path) -> None:
         server.stop()
 
 
+@pytest.mark.long
 def test_an_unreachable_server_is_named(browser: Browser, tmp_path: Path) -> None:
     # The browser logs the failed requests, so this test does not use `opened`.
     with browser.new_context() as context:

@@ -12,6 +12,8 @@ from console_views import VIEWS
 from pages import ROOT
 from playwright.sync_api import Browser, expect
 
+# A table, a form, an editor and charts.
+TYPICAL = {"keys", "create-key", "edit-policy-json", "dashboard"}
 every_view = pytest.mark.parametrize("name", VIEWS)
 
 
@@ -45,6 +47,13 @@ def test_an_administrator_sees_everything_and_markup_stays_text(
     assert administrator.alert.all_inner_texts() == []
     assert administrator.page.locator(".unknown, main img, .injected, [href^='javascript:']").count() == 0
     assert administrator.page.title() == f"{administrator.heading.inner_text()} · Strongroom"
+
+
+@pytest.mark.parametrize(
+    "name", [pytest.param(name, marks=() if name in TYPICAL else pytest.mark.long) for name in VIEWS]
+)
+def test_a_view_is_accessible(administrator: Console, example: Example, name: str) -> None:
+    administrator.open(VIEWS[name].of(example))
     check_accessible_in_light_and_dark_and_narrow(administrator)
 
 
@@ -55,6 +64,7 @@ def check_denials(console: Console, needs: str | None) -> None:
 
 
 @every_view
+@pytest.mark.long
 def test_a_user_with_few_permissions_sees_the_rest(reader: Console, example: Example, name: str) -> None:
     view = VIEWS[name]
     reader.open(view.of(example))
@@ -71,6 +81,7 @@ def test_a_user_without_permissions_learns_which_one_is_missing(nobody: Console,
     assert view.needs is None or view.shown not in nobody.main.inner_text()
 
 
+@pytest.mark.long
 def test_the_policy_in_the_guide_opens_every_view(console: Console, example: Example) -> None:
     [policy] = re.findall(r"```json\n(.*?)```", (ROOT / "docs/operations/console.md").read_text(), re.DOTALL)
     console.sign_in(example.user("viewer", json.loads(policy)["Statement"]))
@@ -79,6 +90,7 @@ def test_the_policy_in_the_guide_opens_every_view(console: Console, example: Exa
         assert console.page.locator(".unknown, .notice[role=alert]").all_inner_texts() == [], name
 
 
+@pytest.mark.long
 def test_denials_are_accessible(reader: Console, example: Example) -> None:
     for name in ("keys", "deletion"):
         reader.open(VIEWS[name].of(example))
@@ -92,6 +104,7 @@ def test_the_views_cover_every_route(example: Example) -> None:
     assert {re.sub(r"^([^/]+)/[^/]+", r"\1/*", path) for path in paths} == patterns
 
 
+@pytest.mark.long
 def test_empty_lists_say_so(console: Console, account: Account) -> None:
     console.sign_in(account.root)
     for section, title in {
@@ -118,6 +131,7 @@ def test_empty_lists_say_so(console: Console, account: Account) -> None:
     assert console.accessibility_findings() == []
 
 
+@pytest.mark.long
 def test_a_missing_resource_is_named(console: Console, account: Account) -> None:
     console.sign_in(account.root)
     for section in ("keys", "secrets", "buckets", "users", "roles", "dashboards", "alarms"):

@@ -2,6 +2,7 @@
 
 import json
 
+import pytest
 from clients import refused
 from console_example import MARKUP, Example
 from console_page import Console
@@ -56,6 +57,7 @@ def test_users_can_use_the_key_and_administrators_can_manage_it(console: Console
     manages.disable_key(KeyId=key["KeyId"])
 
 
+@pytest.mark.long
 def test_the_users_of_a_signing_key_can_sign(console: Console, account: Account) -> None:
     user = account.user("bob")
     start(console, account.root)
@@ -73,6 +75,7 @@ def test_the_users_of_a_signing_key_can_sign(console: Console, account: Account)
     account.client("kms", user).sign(KeyId=key["KeyId"], Message=b"x", SigningAlgorithm="ECDSA_SHA_384")
 
 
+@pytest.mark.long
 def test_a_key_in_a_custom_key_store(console: Console, example: Example) -> None:
     start(console, example.root)
     console.field("CloudHSM key store").check()
@@ -82,6 +85,7 @@ def test_a_key_in_a_custom_key_store(console: Console, example: Example) -> None
     assert example.describe("alias/vaulted")["CustomKeyStoreId"] == example.store.id
 
 
+@pytest.mark.long
 def test_a_taken_or_malformed_alias_stops_the_second_step(console: Console, account: Account) -> None:
     account.key("orders")
     start(console, account.root)
@@ -107,6 +111,7 @@ def test_a_denied_alias_leaves_one_key_and_offers_only_the_alias(console: Consol
     assert account.key_count() == 1
 
 
+@pytest.mark.long
 def test_an_invalid_policy_is_explained_and_kept(console: Console, account: Account) -> None:
     start(console, account.root)
     to_review(console, "orders")
@@ -153,6 +158,7 @@ def test_a_double_click_creates_one_key(console: Console, account: Account) -> N
     assert account.key_count() == 1
 
 
+@pytest.mark.long
 def test_going_back_asks_before_it_discards_the_input(console: Console, account: Account) -> None:
     console.sign_in(account.root)
     console.open("keys?create")
@@ -165,6 +171,7 @@ def test_going_back_asks_before_it_discards_the_input(console: Console, account:
     expect(console.heading).to_have_text("Customer managed keys")
 
 
+@pytest.mark.long
 def test_go_to_asks_before_it_discards_the_input(console: Console, account: Account) -> None:
     start(console, account.root)
     to_review(console, "orders")

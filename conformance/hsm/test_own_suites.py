@@ -61,12 +61,14 @@ def hsm(tmp_path: pathlib.Path) -> Iterator[Hsm]:
     hsm.stop()
 
 
+@pytest.mark.long
 def test_python_pkcs11(hsm: Hsm) -> None:
     token = {"PKCS11_TOKEN_LABEL": "development", "PKCS11_TOKEN_PIN": "1234", "PKCS11_TOKEN_SO_PIN": "1234"}
     environment = hsm.environment() | token | {"PKCS11_MODULE": hsm.module}
     print(PYTHON_PKCS11.run(hsm.folder / "suite", environment))
 
 
+@pytest.mark.long
 def test_pykcs11(hsm: Hsm) -> None:
     officer = ["pkcs11-tool", "--module", hsm.module, "--login", "--login-type", "so", "--so-pin", "1234"]
     hsm.run(*officer, "--change-pin", "--new-pin", "123456")

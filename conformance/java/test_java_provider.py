@@ -79,6 +79,7 @@ def test_each_provider_has_its_own_cluster_and_login(
     hsm.run(*java, "Logins", remote.id, host, port, str(operator.folder / "customerCA.crt"), PASSWORD)
 
 
+@pytest.mark.long
 def test_threads_keep_working_while_hsms_are_killed(local: Cluster, java: list[str]) -> None:
     command = [*java, "Failover", f"alice:{PASSWORD}"]
     pipe = subprocess.PIPE

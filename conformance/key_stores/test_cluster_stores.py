@@ -168,7 +168,7 @@ def test_a_lockout_ends_all_access(server: KeyStoreServer, setup: Setup) -> None
     check_revocation(all_calls(server, store), lambda: lock_kmsuser(cluster), restore)
 
 
-@pytest.mark.parametrize("fault", [signal.SIGKILL, signal.SIGSTOP])
+@pytest.mark.parametrize("fault", [signal.SIGKILL, pytest.param(signal.SIGSTOP, marks=pytest.mark.long)])
 def test_calls_fail_over_to_the_other_hsm(server: KeyStoreServer, setup: Setup, fault: signal.Signals) -> None:
     cluster, store = setup
     calls = kms_reads(store.kms, store.create_key())
@@ -202,6 +202,7 @@ def test_deleting_a_key_destroys_its_material(server: KeyStoreServer, setup: Set
     assert {kept, deleted} & hsm_keys(cluster, store).keys() == {kept}
 
 
+@pytest.mark.long
 def test_failed_logins_are_reported_and_a_rename_keeps_the_login(server: KeyStoreServer, setup: Setup) -> None:
     cluster, store = setup
     decrypt, _ = kms_reads(store.kms, store.create_key())
@@ -227,6 +228,7 @@ def test_a_key_whose_material_was_destroyed(server: KeyStoreServer, setup: Setup
     wait_for_log(server, f"deleted key is not in this cluster.*{key[-36:]}")
 
 
+@pytest.mark.long
 def test_the_requirements_on_a_cluster(server: KeyStoreServer, setup: Setup) -> None:
     kms, (first, first_store) = server.kms, setup
     create = kms.create_custom_key_store

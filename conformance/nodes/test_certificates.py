@@ -73,6 +73,7 @@ def test_every_node_lists_a_certificate_when_the_call_returns(nodes: Nodes) -> N
     assert (counts("ISSUED"), counts("REVOKED")) == ([0] * 3, [1] * 3)
 
 
+@pytest.mark.long
 def test_different_crls_have_different_times(nodes: Nodes) -> None:
     root = Authority.root(nodes.leader().connect("acm-pca"))
     leaves = [root.issue() for _ in nodes]
@@ -83,6 +84,7 @@ def test_different_crls_have_different_times(nodes: Nodes) -> None:
     assert len({crl.last_update_utc for crl in found}) == len(found)
 
 
+@pytest.mark.long
 def test_acme_through_a_follower_survives_the_leader(nodes: Nodes) -> None:
     leader, (follower, other) = nodes.leader(), nodes.followers()
     root = Authority.root(follower.connect("acm-pca"))

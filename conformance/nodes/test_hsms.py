@@ -212,6 +212,7 @@ def test_a_backup_restores_a_cluster_in_other_zones(nodes: Nodes, zones: Zones) 
     assert len(nodes.all[2].hsm_processes()) == 1
 
 
+@pytest.mark.long
 def test_backups_of_an_unchanged_cluster_share_their_content(nodes: Nodes, zones: Zones) -> None:
     node, size = nodes.all[0], 100_000
     with zones.remote().session("alice") as session:

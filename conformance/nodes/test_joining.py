@@ -46,6 +46,7 @@ def test_a_new_node_joins_and_a_wiped_one_replaces_itself(nodes: Joiners) -> Non
     assert nodes.credential not in audit + a.log() + b.log()
 
 
+@pytest.mark.long
 def test_bad_settings_are_refused_before_any_node_is_asked(nodes: Joiners) -> None:
     a, b, c = nodes
     a.set_credential("x" * 31)
@@ -100,6 +101,7 @@ def test_a_node_does_not_replace_its_running_namesake(nodes: Joiners) -> None:
     b.start()
 
 
+@pytest.mark.long
 def test_empty_namesakes_wait_until_one_is_gone(nodes: Joiners) -> None:
     a, b, c = nodes
     nodes.initialize(a)
@@ -114,6 +116,7 @@ def test_empty_namesakes_wait_until_one_is_gone(nodes: Joiners) -> None:
     b.wait_until_ready()
 
 
+@pytest.mark.long
 def test_both_kinds_of_invitation_bring_the_secret_for_another_kms(nodes: Joiners) -> None:
     a, b, c = nodes
     key = new_kms_key()
@@ -156,6 +159,7 @@ def test_of_three_nodes_that_initialize_together_only_the_first_does(nodes: Join
     assert (a.folder / "data/hsm.seal").read_bytes() == seal
 
 
+@pytest.mark.long
 def test_unseal_succeeds_whenever_auto_unseal_is_faster(nodes: Joiners) -> None:
     a, *_ = nodes
     nodes.initialize(a)

@@ -101,6 +101,7 @@ def test_access_to_a_proxy_ends_on_every_node(site: Site) -> None:
     check_revocation(calls, site.proxy.stop, site.proxy.start)
 
 
+@pytest.mark.long
 def test_the_store_outlives_a_node_with_an_hsm(site: Site) -> None:
     first, *others = site.nodes
     key = site.store.create_key()

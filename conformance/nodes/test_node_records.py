@@ -120,6 +120,7 @@ def test_a_stopped_trail_resumes_in_the_log_of_an_invited_node(nodes: Nodes) -> 
     until(lambda: delivered(nodes.folder / "trails")[request], lambda count: count == 1)
 
 
+@pytest.mark.long
 def test_metrics_survive_restarts_and_moves_and_are_listed_once(nodes: Nodes) -> None:
     [first] = nodes
     keys = [first.connect("kms").create_key()["KeyMetadata"]["Arn"] for _ in range(2)]
@@ -169,6 +170,7 @@ def test_a_removed_leader_delivers_its_log_and_its_removal_is_audited(nodes: Nod
     assert "are running" in other.command("move", "--to", "sqlite", "--abandon-etcd", status=1)
 
 
+@pytest.mark.long
 def test_removing_a_stopped_node_warns_of_undelivered_events(nodes: Nodes) -> None:
     grow(nodes)
     leader, [stopped, _] = nodes.leader(), nodes.followers()

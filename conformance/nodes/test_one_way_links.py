@@ -50,6 +50,7 @@ def test_only_the_node_without_outgoing_links_stops(nodes: Nodes, outgoing: Outg
     assert faulty.connect("kms").create_key()["KeyMetadata"]["Enabled"]
 
 
+@pytest.mark.long
 def test_a_change_that_cannot_be_forwarded_closes_its_connection(nodes: Nodes, outgoing: Outgoing) -> None:
     """The client's retry then reaches another node, even through a load balancer that passes TCP through."""
     nodes.wait_until_ready()

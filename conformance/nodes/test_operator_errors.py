@@ -31,6 +31,7 @@ def nodes(etcd: Etcd, folder: pathlib.Path) -> Iterator[Nodes]:
         yield nodes
 
 
+@pytest.mark.long
 def test_init_can_be_repeated_after_each_wrong_address(nodes: Nodes) -> None:
     node, [closed] = nodes.add("a"), free_ports(1)
     init_fails(node, f"etcd://127.0.0.1:{closed}/keys", says=f"127.0.0.1:{closed} is unreachable")
@@ -57,6 +58,7 @@ def test_a_used_prefix_is_refused_and_left_alone(nodes: Nodes) -> None:
     assert nodes.etcd.control("get", "--prefix", "/registry/") == "/registry/pods/web\nof another program\n"
 
 
+@pytest.mark.long
 def test_a_repeated_move_says_that_it_is_done(nodes: Nodes) -> None:
     node = nodes.add("a")
     nodes.initialize(node)
@@ -65,6 +67,7 @@ def test_a_repeated_move_says_that_it_is_done(nodes: Nodes) -> None:
     assert decrypts(node, encrypt(node))
 
 
+@pytest.mark.long
 def test_an_expired_certificate_is_named_and_can_be_renewed_without_a_restart(nodes: Nodes) -> None:
     authority, node = nodes.etcd.authority, nodes.add("a")
     assert authority
@@ -130,6 +133,7 @@ def test_seal_all_succeeds_only_if_every_node_is_sealed(nodes: Nodes) -> None:
     fails(first, "seal", "--all", says="may still be serving: b")
 
 
+@pytest.mark.long
 def test_a_silent_node_is_not_reported_as_throttling(nodes: Nodes) -> None:
     # A silent node counts as present for two fifths of the lease.
     for node in map(nodes.add, "ab"):
@@ -155,6 +159,7 @@ def test_a_removed_node_stops_serving_for_good(nodes: Nodes) -> None:
     assert [node["name"] for node in first.status("--all")["nodes"]] == ["a"]
 
 
+@pytest.mark.long
 def test_altered_records_are_still_announced_after_their_repair(nodes: Nodes) -> None:
     nodes.grow("a")
     [node], stray = nodes, f"/{nodes.prefix}/r/stray"

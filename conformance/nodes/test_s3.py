@@ -165,6 +165,7 @@ def test_a_folder_allows_one_gateway(site: Site) -> None:
     assert read(site.gateway(second, ["--folder", "objects"]), bucket, "k") == b"x"
 
 
+@pytest.mark.long
 def test_a_gateway_that_started_before_its_node_is_refused(site: Site) -> None:
     first, late, _ = site.nodes
     s3 = site.gateway(first, site.store(site.new_store()))
@@ -177,6 +178,7 @@ def test_a_gateway_that_started_before_its_node_is_refused(site: Site) -> None:
     assert "refusing the requests of an S3 gateway" in late.log()
 
 
+@pytest.mark.long
 def test_one_url_must_lead_to_the_same_buckets(site: Site) -> None:
     """As if each node had a store of its own at localhost."""
     first, second, _ = site.nodes
@@ -204,6 +206,7 @@ def test_one_url_must_lead_to_the_same_buckets(site: Site) -> None:
     refused(started_early.delete_bucket, 503, "ServiceUnavailable", Bucket=bucket)
 
 
+@pytest.mark.long
 def test_a_bucket_that_never_reached_the_store_blocks_nothing(site: Site) -> None:
     """A bucket that is adopted and then removed from the store is like one whose creation was interrupted."""
     first, second, _ = site.nodes

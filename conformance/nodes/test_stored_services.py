@@ -44,6 +44,7 @@ def test_a_folder_keeps_its_content_and_page_tokens(name: str, unpack: Callable[
 
 
 @pytest.mark.parametrize("name", ["15d55315-etcd"])
+@pytest.mark.long
 def test_an_etcd_snapshot_serves_its_node_and_a_new_one(name: str, unpack: Callable[[str], Stored]) -> None:
     stored = unpack(name)
     nodes = stored.nodes

@@ -20,7 +20,7 @@ SEED = os.environ.get("STRONGROOM_TWIN_SEED", "strongroom-1")
 WORKERS = 2
 BATCH_DECISIONS = 10_000
 BATCH_SECONDS_MAX = 120
-NEARLY_VALUES = 20_000
+NEARLY_VALUES = min(DECISIONS // 5, 20_000)
 
 # The least share of the decisions that each category must have.
 SHARES_MIN = {

@@ -250,6 +250,7 @@ def own() -> Account:
     return Account()
 
 
+@pytest.mark.long
 def test_a_repetition_has_every_condition_key_of_the_call(own: Account) -> None:
     """The keys are not those that any policy tested at the time."""
     for call in calls(own):

@@ -127,8 +127,14 @@ def key(kms):
 
 # Finding large primes takes seconds, so the longer wrapping keys carry these alone.
 CARRIED_BY_LONG_KEYS = ["SYMMETRIC_DEFAULT", "ECC_NIST_P521", "RSA_4096"]
+# Every change tries each spec, algorithm and wrapping key, and `prove` their combinations.
 COMBINATIONS = [
     (spec, algorithm, wrapping)
+    if (algorithm, wrapping) == (AES[1], "RSA_2048")
+    or (spec == "SYMMETRIC_DEFAULT" and (wrapping == "RSA_2048" or algorithm == OAEP[1]))
+    or (spec, wrapping) == ("ECC_NIST_P256", "RSA_2048")
+    or not fits(spec, algorithm, wrapping)
+    else pytest.param(spec, algorithm, wrapping, marks=pytest.mark.long)
     for spec in [
         "SYMMETRIC_DEFAULT", *HMACS, *CURVES, "ECC_NIST_EDWARDS25519", "RSA_2048", "RSA_3072", "RSA_4096",
     ]

@@ -161,6 +161,7 @@ def test_a_replica_reads_what_the_primary_wrote(cluster: Cluster) -> None:
         assert plugin.decrypt(stored) == SEED
 
 
+@pytest.mark.long
 def test_kms_may_start_later_and_restart(folder: Path) -> None:
     [port] = free_ports(1)
     with dev_server.running(folder, port=port) as endpoint:

@@ -7,6 +7,7 @@ import time
 import alarms
 import dev_server
 import importing
+import pytest
 from alarms import Account, refused, state, topic
 from deployment import eventually
 from pages import Shell, blocks
@@ -51,6 +52,7 @@ def test_three_alarms(tmp_path: pathlib.Path) -> None:
         assert [line.split()[0] for line in printed] == [*NAMES, doomed]
 
 
+@pytest.mark.long
 def test_the_examples_of_the_guide(tmp_path: pathlib.Path) -> None:
     latency, custom, dashboard = blocks("docs/operations/alarms.md")
     encrypt = 'aws kms encrypt --plaintext QUJD --key-id "$(aws kms create-key --query KeyMetadata.Arn --output text)"'

@@ -5,6 +5,7 @@ import pathlib
 
 import boto3
 import clients
+import pytest
 import yaml
 from authorities import policy
 from mongodb import Database
@@ -24,6 +25,7 @@ def test_the_first_screen(tmp_path: pathlib.Path) -> None:
     assert "Secret Key Object; AES length 32" in printed
 
 
+@pytest.mark.long
 def test_coming_from_aws_emulator(tmp_path: pathlib.Path) -> None:
     test, missing = blocks("recipes/coming-from.md", "python")
     *before, last = test.splitlines(keepends=True)
@@ -48,6 +50,7 @@ def test_sops(tmp_path: pathlib.Path) -> None:
     assert user["KEY"] not in (tmp_path / ".sops.yaml").read_text()
 
 
+@pytest.mark.long
 def test_sops_with_a_role(tmp_path: pathlib.Path) -> None:
     shell = Shell(tmp_path)
     create, encrypt, _, assume, name_role = blocks("recipes/sops.md")

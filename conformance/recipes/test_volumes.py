@@ -514,6 +514,7 @@ def test_a_link_that_moves_does_not_redirect_a_copy(machine: Machine) -> None:
 
 
 @needs_root
+@pytest.mark.long
 def test_a_source_with_one_damaged_header_is_copied_unchanged(machine: Machine) -> None:
     machine.encrypted("volume")
     machine.run(f"dd if=/dev/zero of=volume bs={METADATA} seek=1 count=1 conv=notrunc")
@@ -525,6 +526,7 @@ def test_a_source_with_one_damaged_header_is_copied_unchanged(machine: Machine) 
 
 
 @needs_root
+@pytest.mark.long
 def test_a_volume_stays_usable_during_reencryption(machine: Machine) -> None:
     machine.encrypted("volume")
     machine.blank("target")
@@ -612,6 +614,7 @@ def test_closed_standard_descriptors_do_not_replace_a_device(machine: Machine, c
     assert (machine.folder / "volume").stat().st_size == before
 
 
+@pytest.mark.long
 def test_a_hangup_cleans_up_unless_it_is_ignored(machine: Machine) -> None:
     machine.blank("volume")
     machine.intercept("qemu-img", '$real "$@" && kill -HUP $PPID')
@@ -629,11 +632,13 @@ def test_a_header_without_data_is_not_copied(machine: Machine) -> None:
     assert "only a header" in machine.fails('copy volume target --key "$KEY"')
 
 
+@pytest.mark.long
 def test_messages_never_reach_standard_output(machine: Machine) -> None:
     machine.fails("check absent > printed 2>&-")
     assert not (machine.folder / "printed").read_bytes()
 
 
+@pytest.mark.long
 def test_readers_report_a_locked_image(machine: Machine) -> None:
     for command in ("show", "check"):
         assert "is locked" in machine.run(f"! flock plain strongroom-volume {command} plain")
@@ -645,7 +650,8 @@ def test_a_failed_key_change_does_not_claim_the_old_key(machine: Machine, failur
     new = machine.kms.create_key()["KeyMetadata"]["Arn"]
     machine.intercept("cryptsetup", f'$real "$@" || exit\n[[ $2 != token ]] || {failure}')
     assert "either key" in machine.fails(f"change-key volume --key {new}")
-    assert json.loads(machine.run("strongroom-volume show volume"))["key"] == new
+    # Without root, it also warns that it cannot lock memory.
+    assert json.loads(machine.run("strongroom-volume show volume 2> warnings"))["key"] == new
 
 
 @pytest.mark.parametrize("kind", ["qcow2", "vmdk", "vpc", "vhdx", "vdi"])

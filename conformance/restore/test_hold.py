@@ -157,6 +157,7 @@ def test_a_copied_data_folder_is_held(pair: Pair, has_anchor: bool) -> None:
     assert copy.held_work()["postponed-deletion"] == {key}
 
 
+@pytest.mark.long
 def test_the_aws_cli_validates_the_chains_before_and_after_a_restore(pair: Pair, tmp_path: pathlib.Path) -> None:
     original, copy = pair
     start = datetime.datetime.now(datetime.UTC) - datetime.timedelta(minutes=1)

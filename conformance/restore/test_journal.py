@@ -32,7 +32,7 @@ def pass_a_second(node: Node) -> str:
     return moment.strftime("%Y-%m-%dT%H:%M:%SZ")
 
 
-@pytest.mark.parametrize("site", ["folder", "bucket"], indirect=True)
+@pytest.mark.parametrize("site", ["folder", pytest.param("bucket", marks=pytest.mark.long)], indirect=True)
 def test_a_restore_reaches_a_time_or_the_end(site: Site) -> None:
     main = site.begin(site.single("a"))
     first, kms = new_key(main), main.connect("kms")

@@ -309,6 +309,7 @@ def test_abandoned_uploads_leave_nothing(site: Site, s3: Client, name: str) -> N
     assert not stored_keys(s3, name)
 
 
+@pytest.mark.long
 def test_a_random_history_matches_the_model(site: Site, s3: Client, name: str) -> None:
     histories.run([site.s3] * 4, name, seed=2, phases=["", "Enabled", "Suspended"], rounds=4)
     assert stored_keys(s3, name) <= set(histories.KEYS)

@@ -75,7 +75,9 @@ def test_alternating_users_rotate_without_a_failed_login(site: Site, database: D
 
 
 @pytest.mark.parametrize("victim", ["server", "runner"])
-@pytest.mark.parametrize("step", STEPS)
+@pytest.mark.parametrize(
+    "step", [pytest.param(step, marks=() if step == "setSecret" else pytest.mark.long) for step in STEPS]
+)
 def test_a_kill_at_each_step_leaves_a_usable_secret(
     site: Site, postgresql: Database, mariadb: Database, step: str, victim: str
 ) -> None:
@@ -142,6 +144,7 @@ def test_a_wrong_password_changes_no_user(site: Site, database: Database, method
     ],
     ids=str,
 )
+@pytest.mark.long
 def test_a_rotation_finishes_with_the_corrected_fields(
     site: Site, database: Database, method: str, wrong: Secret, right: Secret
 ) -> None:
@@ -181,6 +184,7 @@ def test_a_rotation_does_not_undo_a_reset_of_the_password(site: Site, database: 
 
 
 @pytest.mark.parametrize(("dbname", "is_valid"), [("postgres", True), ("absent", False)])
+@pytest.mark.long
 def test_a_pending_version_written_by_hand_is_used_if_its_fields_work(
     site: Site, postgresql: Database, dbname: str, is_valid: bool
 ) -> None:
@@ -276,6 +280,7 @@ def test_tls_has_no_fallback(site: Site, database: Database) -> None:
     ],
     ids=str,
 )
+@pytest.mark.long
 def test_an_invalid_secret_is_explained(site: Site, postgresql: Database, fields: Secret, message: str) -> None:
     secret = postgresql.create_user(token(), FIRST_PASSWORD)
     assert message in site.failure(postgresql, ALTERNATING, site.store({**secret, **fields}))
@@ -367,6 +372,7 @@ def test_a_password_that_the_policy_rejects_can_be_discarded(site: Site, mariadb
 
 
 @pytest.mark.parametrize("method", METHODS)
+@pytest.mark.long
 def test_mariadb_with_password_validation(site: Site, mariadb: Database, method: str) -> None:
     arn = site.enroll(mariadb)
     rules = [f"--simple-password-check-{rule}=0" for rule in ["digits", "letters-same-case", "other-characters"]]

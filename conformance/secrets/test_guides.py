@@ -117,6 +117,7 @@ def writing(database: Database) -> Iterator[list[float]]:
             writer.result()
 
 
+@pytest.mark.long
 def test_mariadb_keeps_writing_while_the_server_is_sealed_or_the_key_disabled(server: SecretServer) -> None:
     guide = EncryptionGuide(server)
     with MariaDb.running() as database:

@@ -341,6 +341,7 @@ def test_a_deny_on_the_primary_lasts_until_the_promoted_policy_is_replaced(
     assert value(client(user, "ap-south-1"), "app") == "first"
 
 
+@pytest.mark.long
 def test_an_oversized_replica_fails_alone(secrets: Client, remote: Client, account: str, key: str) -> None:
     wide = "\N{MATHEMATICAL BOLD CAPITAL A}"
     arn = secrets.create_secret(Name="app", SecretString="first", KmsKeyId=key, Description=wide * 2048)["ARN"]

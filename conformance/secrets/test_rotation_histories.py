@@ -214,6 +214,7 @@ def site(tmp_path_factory: pytest.TempPathFactory, postgresql: Database, mariadb
 
 
 @pytest.mark.parametrize("seed", range(FIRST_SEED, LAST_SEED + 1))
+@pytest.mark.long
 def test_awscurrent_logs_in_after_every_failure_and_remedy(
     site: Site, postgresql: Database, mariadb: Database, seed: int
 ) -> None:

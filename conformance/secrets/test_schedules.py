@@ -182,7 +182,7 @@ def test_a_schedule_rotates_until_it_is_cancelled_or_the_secret_deleted(own_serv
     assert secrets.describe_secret(SecretId=cancelled)["RotationEnabled"] is False
 
 
-@pytest.mark.parametrize("start", ["schedule", "call"])
+@pytest.mark.parametrize("start", ["schedule", pytest.param("call", marks=pytest.mark.long)])
 def test_a_failed_rotation_stays_overdue_until_one_succeeds(own_server: Server, start: str) -> None:
     secrets, behaviours, arn = own_server.secrets, own_server.function.behaviours, own_server.create_secret()
     own_server.rotate(arn, AutomaticallyAfterDays=30)
@@ -206,6 +206,7 @@ def test_a_failed_rotation_stays_overdue_until_one_succeeds(own_server: Server, 
     eventually(lambda: own_server.overdue_in_prometheus() == ["0"])
 
 
+@pytest.mark.long
 def test_a_rotation_without_a_schedule_is_overdue_until_it_is_cancelled(own_server: Server) -> None:
     secrets, arn = own_server.secrets, own_server.create_secret()
     own_server.function.behaviours[arn] = lambda _name, _event: Response(status=500)

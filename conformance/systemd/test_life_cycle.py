@@ -31,6 +31,7 @@ print(json.dumps({name: use.get("KmsRequestId") for name, use in uses.items()}))
 """
 
 
+@pytest.mark.long
 def test_install_restart_under_load_and_restore_elsewhere(network: Network, machine: Machine) -> None:
     answers = {"Host name": ["kms.example.com"], "copy of the passphrase": ["yes"]}
     assert "strongroom unseal" not in follow_setup(machine, block(INSTALLING, "apt install"), answers)

@@ -316,6 +316,7 @@ def test_only_the_leader_makes_backups(nodes: Nodes) -> None:
     assert stored(maker.folder / "backups") == [1]
 
 
+@pytest.mark.long
 def test_development_backups_follow_the_development_clock(folder: pathlib.Path) -> None:
     backups = folder / "backups"
     options = ("--backup-folder", backups, "--backup-interval", "1w", "--backup-keep", "2")

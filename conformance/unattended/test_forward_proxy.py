@@ -117,6 +117,7 @@ def test_a_server_unseals_backs_up_and_restores(site: Deployment, remote: Remote
     assert PASSWORD not in (site.folder / "log").read_text()
 
 
+@pytest.mark.long
 def test_the_gateway_reaches_its_store(site: Deployment, remote: Remote) -> None:
     site.dev()
     store = [*site.store_options(remote.url, ("test", "test")), "--store-ca", str(remote.ca), *remote.options]
@@ -127,6 +128,7 @@ def test_the_gateway_reaches_its_store(site: Deployment, remote: Remote) -> None
     assert "objects" in site.run("s3", "buckets", "--data", "data", *store)
 
 
+@pytest.mark.long
 def test_the_kubernetes_plugin_reaches_kms(site: Deployment, remote: Remote) -> None:
     key = remote.create_key(site)
     api = ["--endpoint-url", remote.url, "--ca", str(remote.ca), *remote.options]
@@ -134,6 +136,7 @@ def test_the_kubernetes_plugin_reaches_kms(site: Deployment, remote: Remote) -> 
     eventually(lambda: "proxied" in site.run("audit", "list", "--json", "--data", remote.ca.parent))
 
 
+@pytest.mark.long
 def test_an_alarm_reaches_its_webhook(site: Deployment, remote: Remote, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("SSL_CERT_FILE", str(remote.ca))
     tls, topic = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER), alarms.topic("000000000000")

@@ -83,6 +83,7 @@ def test_an_account_sees_only_its_own_resources_and_no_paths(folder: pathlib.Pat
         refused(AccessApi(server.endpoint, user).describe_health, "AccessDeniedException")
 
 
+@pytest.mark.long
 def test_many_occurrences_are_counted_but_not_all_listed(folder: pathlib.Path) -> None:
     with DevServer(folder).running() as server:
         client = server.connect("acm-pca")
@@ -94,6 +95,7 @@ def test_many_occurrences_are_counted_but_not_all_listed(folder: pathlib.Path) -
         assert [one["name"] for one in server.status()["conditions"]].count("ca_expiring") == 21
 
 
+@pytest.mark.long
 def test_check_with_all_covers_every_node_and_refusals_name_the_lease(folder: pathlib.Path) -> None:
     with nodes.running(folder, "ab") as cluster:
         first, second = cluster.all

@@ -131,6 +131,7 @@ def test_a_certificate_authority_and_its_crl(server: DevServer) -> None:
     server.watch.wait_for_absence("ca_expired")
 
 
+@pytest.mark.long
 def test_the_certificates_and_backups_of_an_hsm_cluster(folder: pathlib.Path, clock: MovedClock) -> None:
     server = DevServer(folder)
     server.program = clock.program
@@ -157,6 +158,7 @@ def test_the_certificates_and_backups_of_an_hsm_cluster(folder: pathlib.Path, cl
         server.watch.wait_for_absence("hsm_backup_overdue")
 
 
+@pytest.mark.long
 def test_a_key_store_that_is_disconnected_or_whose_proxy_is_gone(folder: pathlib.Path) -> None:
     [port], (certificate, key) = free_ports(1), self_signed(folder, "proxy", HOST)
     options = ["--xks-ca", str(certificate), "--xks-endpoint", f"https://{HOST}=127.0.0.1:{port}"]
@@ -197,6 +199,7 @@ def test_a_failed_rotation_of_a_secret(folder: pathlib.Path) -> None:
         server.watch.wait_for_absence("secret_rotation_overdue")
 
 
+@pytest.mark.long
 def test_a_failed_replica_of_a_secret(server: DevServer) -> None:
     secrets, regions = server.connect("secretsmanager"), [{"Region": "eu-west-1"}]
     abroad = dev_server.client(server.endpoint, "secretsmanager", ACCOUNT, region="eu-west-1")
@@ -211,6 +214,7 @@ def test_a_failed_replica_of_a_secret(server: DevServer) -> None:
     server.watch.wait_for_absence("secret_replica_failed")
 
 
+@pytest.mark.long
 def test_a_trail_without_a_destination(server: DevServer) -> None:
     trails = server.connect("cloudtrail")
     objects = [{"DataResources": [{"Type": "AWS::S3::Object", "Values": ["arn:aws:s3"]}]}]
@@ -224,6 +228,7 @@ def test_a_trail_without_a_destination(server: DevServer) -> None:
     server.watch.wait_for_absence("trail_delivery_failing")
 
 
+@pytest.mark.long
 def test_deliveries_that_keep_failing(folder: pathlib.Path) -> None:
     topic, syslog = alarms.topic(ACCOUNT), folder / "syslog.sock"
     (folder / "delivered").mkdir()

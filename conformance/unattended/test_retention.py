@@ -253,6 +253,7 @@ def test_the_size_limit_keeps_a_rewritten_segment(server: AuditedServer) -> None
     server.verify(status=1)
 
 
+@pytest.mark.long
 def test_a_log_verifies_wherever_a_kill_interrupts_pruning(server: AuditedServer) -> None:
     *_, last = write_segments(server, 3)
     removed = {segment: segment.read_bytes() for segment in server.segments()[:3]}
@@ -272,6 +273,7 @@ def test_a_log_verifies_wherever_a_kill_interrupts_pruning(server: AuditedServer
     server.verify()
 
 
+@pytest.mark.long
 def test_the_size_limit_holds_while_calls_and_readers_continue(server: AuditedServer) -> None:
     server.start("--audit-max-bytes", str(BYTES_MIN))
     key = create_key(server)
@@ -360,6 +362,7 @@ def test_a_retention_that_keeps_nothing_is_refused(production: Node, server: Aud
     assert "at least 1s" in server.command("dev", "--audit-max-age", "0s", status=2)
 
 
+@pytest.mark.long
 def test_each_node_prunes_its_own_log(nodes: Nodes) -> None:
     nodes.grow("ab")
     leader, [follower] = nodes.leader(), nodes.followers()
@@ -457,6 +460,7 @@ def test_a_filling_disk_is_announced_and_a_full_one_can_be_pruned(folder: pathli
 
 
 @pytest.mark.parametrize("name", ["80dc7dd-dev", "2b3add1-80dc7dd"])
+@pytest.mark.long
 def test_the_log_of_an_earlier_version_can_be_pruned(server: AuditedServer, name: str) -> None:
     archive = ROOT / f"crates/cli/tests/data-folders/{name}.tar.gz"
     with tarfile.open(archive) as contents:

@@ -80,6 +80,7 @@ def test_the_certificate_in_use_is_announced_30_days_ahead(server: Server, folde
     assert "expiry_notice_hours must be at least 1" in node.command("serve", status=1)
 
 
+@pytest.mark.long
 def test_the_certificates_of_other_listeners_and_peers_are_announced(server: Server, folder: pathlib.Path) -> None:
     node, watch, authority = server.node, Watch.of(server.node), Authority(folder)
     names = ("proxy", "clients", "peers", "identity")
@@ -164,6 +165,7 @@ def test_each_device_is_checked_although_another_source_works(server: Server, fo
         watch.wait_for_absence("auto_unseal_failing")
 
 
+@pytest.mark.long
 def test_processes_that_keep_failing(folder: pathlib.Path) -> None:
     with DevServer(folder).running() as server:
 
@@ -223,6 +225,7 @@ def test_a_damaged_segment_and_public_keys_that_cannot_be_written(folder: pathli
         server.watch.wait_for_absence("audit_damaged")
 
 
+@pytest.mark.long
 def test_an_object_folder_that_fills(folder: pathlib.Path) -> None:
     disk = folder / "disk"
     disk.mkdir()
@@ -241,6 +244,7 @@ def test_an_object_folder_that_fills(folder: pathlib.Path) -> None:
         server.watch.wait_for_absence("object_store_failing")
 
 
+@pytest.mark.long
 def test_a_remote_object_store_that_is_away(folder: pathlib.Path) -> None:
     (folder / "store").mkdir()
     store = DevServer(folder / "store")

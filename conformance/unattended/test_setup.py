@@ -107,6 +107,7 @@ def test_four_options_give_a_healthy_server_with_an_administrator(server: NewSer
     assert "a user name has 1 to 64" in invalid.stderr
 
 
+@pytest.mark.long
 def test_the_questions_are_asked_again_until_their_answers_are_valid(server: NewServer) -> None:
     issue(server)
     answers = {
@@ -153,6 +154,7 @@ def test_an_odd_folder_and_a_lax_umask_give_a_working_server(server: NewServer) 
     eventually(lambda: any((server.home / 'b"#\\').iterdir()))
 
 
+@pytest.mark.long
 def test_a_file_system_that_only_has_plain_renames_works(server: NewServer) -> None:
     fault = ["-e", "trace=renameat2", "-e", "inject=renameat2:error=EINVAL"]
     server.run("strace", "-o", "/dev/null", *fault, *server.command(*SHARES))

@@ -113,6 +113,7 @@ def test_a_renewal_that_cannot_work_changes_nothing(server: Supervised) -> None:
     server.operate("tls", "renew", "--if-due")
 
 
+@pytest.mark.long
 def test_a_ca_whose_key_is_lost_is_replaced_without_an_outage(server: Supervised) -> None:
     process, first = server.serve(), stored(server)
     assert "the CA has a key" in server.failure("tls", "replace-ca")
@@ -168,6 +169,7 @@ def test_a_certificate_that_no_client_accepts_replaces_none_that_works(server: S
     assert shown(server, ca) == stored(server)
 
 
+@pytest.mark.long
 def test_a_certificate_that_some_clients_reject_is_reported(server: Supervised) -> None:
     process, fewer_names = server.serve(), issue(server, ["*.kms.example.com", NAME])
     for chain, cause in [

@@ -165,6 +165,7 @@ def test_the_proxy_follows_seals_and_the_loss_of_an_hsm(server: ProxyServer) -> 
     assert client.decrypt(key, encrypted) == b"data" and client.ping() == 200
 
 
+@pytest.mark.long
 def test_the_proxy_leaves_an_hsm_that_hangs(server: ProxyServer) -> None:
     clients = [start(server, "patient"), *(server.connect("patient") for _ in range(3))]
     server.cluster.wait("ACTIVE", 2)
@@ -179,6 +180,7 @@ def test_the_proxy_leaves_an_hsm_that_hangs(server: ProxyServer) -> None:
             os.kill(process, signal.SIGCONT)
 
 
+@pytest.mark.long
 def test_a_touched_password_file_keeps_the_login(server: ProxyServer) -> None:
     client, file = start(server, "touched"), server.folder / "touched.credentials"
     assert not any(log_in(server, "touched", "wrong password") for _ in range(4))

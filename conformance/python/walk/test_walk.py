@@ -81,6 +81,7 @@ def test_other_operations_fail_by_name_with_a_final_error(server: Server, title:
 
 
 @pytest.mark.parametrize(("title", "operation"), [(title, name) for title in SERVICES for name in served(title)])
+@pytest.mark.long
 def test_only_harmless_members_are_ignored(server: Server, title: str, operation: str) -> None:
     walk = Walk(server, SERVICES[title], operation)
     assert walk.ignored() == walk.harmless()
