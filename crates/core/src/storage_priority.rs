@@ -88,7 +88,7 @@ pub enum Overdraft {
     Policy,
     /// It only adds history, which compaction frees. It is throttled, unless it deletes a record.
     Throttled,
-    /// It cancels a deletion, or completes a change that was already admitted.
+    /// It cancels a deletion, or is work that was scheduled earlier.
     Allowed,
 }
 

@@ -16,7 +16,7 @@ use strongroom_core::failure::Failure;
 use strongroom_core::kms::Kms;
 use strongroom_core::request::lock_and_reauthorize;
 use strongroom_core::storage::records::{Sample, Stored};
-use strongroom_core::storage::repository::{Changes, Series};
+use strongroom_core::storage::repository::{Changes, ROW_BYTES, Series};
 use strongroom_core::storage_priority::Overdraft;
 use strongroom_core::threads::aside::aside;
 use strongroom_core::threads::locks::LockClass;
@@ -106,10 +106,14 @@ impl Operation for PutMetricData {
         )?;
         let samples = batch.samples.values().flat_map(BTreeMap::values);
         let bytes = samples.map(stored_bytes).sum();
-        kms.records
-            .charge_bytes(account, bytes, Overdraft::Refused)?;
+        // Samples stay on this node, so only the registry takes etcd's space.
+        let rows = registrations.iter().map(|write| write.bytes + ROW_BYTES);
+        let space = kms
+            .records
+            .reserve(account, rows.sum(), Overdraft::Refused)?;
         spend(kms, account, bytes)?;
         register(kms, account, registrations).await?;
+        space.spend();
         series::store_directly(kms, &kms.measurements, batch.samples).await?;
         Ok(NoOutput)
     }

@@ -62,7 +62,7 @@ pub(super) async fn save<O: Operation>(
     if draft.record.to_bytes().len() > RECORD_BYTES_MAX {
         return Err(limit_exceeded(text::METADATA_TOO_LARGE));
     }
-    replication::charge(request.call(), &draft.record)?;
+    let copies = replication::copied_bytes(kms, &draft)?;
     // A restored server updates replicas from this commit. Those updates also carry revocations, so
     // they do not wait for the journal themselves.
     if draft.new_version.is_some() || !draft.new_replicas.is_empty() {
@@ -72,7 +72,7 @@ pub(super) async fn save<O: Operation>(
     let changes = kms
         .records
         .change_secret(draft.changes, old, Some(&record))?;
-    request.commit(changes).await?;
+    request.commit(changes.causing_copies(copies)).await?;
     // The call has succeeded. If this fails, the secret's timer repeats it.
     if !record.replicas.is_empty()
         && let Err(failure) = replication::synchronize(kms, &record.full_name()).await
@@ -87,7 +87,10 @@ pub(super) async fn save_for_timer(kms: &Kms, mut draft: Draft) -> Result<(), Fa
     for replica in &mut draft.record.replicas {
         replica.is_behind = true;
     }
+    let copies = replication::copied_bytes(kms, &draft)?;
     let (old, new) = (draft.old.as_deref(), Some(&draft.record));
     let changes = kms.records.change_secret(draft.changes, old, new)?;
-    kms.records.commit(changes).await
+    kms.records
+        .commit_scheduled(draft.record.account, changes.causing_copies(copies))
+        .await
 }

@@ -31,6 +31,7 @@ pub(super) struct NewVersion {
     pub data_key: DataKey,
     /// The ARN of its KMS key.
     pub key_arn: String,
+    pub value_bytes: usize,
 }
 
 impl Draft {
@@ -64,12 +65,14 @@ impl Draft {
         let (value, data_key) = Keyring { call, arn }.encrypt(key_id, id, plaintext).await?;
         let key_arn = value.keys.first().map(|key| key.key_arn.clone());
         let key_arn = key_arn.ok_or(Cause::Invariant("a new value has no data key"))?;
+        let value_bytes = value.size();
         let value = self.add_value(&call.kms.env, &value);
         versions::add(&mut self.record, id, value, call.kms.later_time().into());
         self.new_version = Some(NewVersion {
             id: id.to_owned(),
             data_key,
             key_arn,
+            value_bytes,
         });
         Ok(())
     }

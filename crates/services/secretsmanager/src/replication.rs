@@ -9,7 +9,7 @@ use std::sync::Arc;
 use strongroom_aws::text::secretsmanager as text;
 use strongroom_core::access::authorize::require_on_secret;
 use strongroom_core::call::Call;
-use strongroom_core::failure::{Cause, Failure};
+use strongroom_core::failure::{Cause, Failure, skip_damage};
 use strongroom_core::identity::Identity;
 use strongroom_core::kms::Kms;
 use strongroom_core::request::ATTEMPTS_MAX;
@@ -17,9 +17,8 @@ use strongroom_core::storage::records::secrets::{
     PendingKeyRecord, ReplicaRecord, SecretRecord, SecretValueRecord, ValueId, VersionRecord,
 };
 use strongroom_core::storage::records::{Record, Stored};
-use strongroom_core::storage::repository::{Changes, Repository};
+use strongroom_core::storage::repository::{Changes, ROW_BYTES, Repository};
 use strongroom_core::storage::secrets::{CURRENT, PENDING, PREVIOUS, Secret, SecretName};
-use strongroom_core::storage_priority::Overdraft;
 
 use super::change::RECORD_BYTES_MAX;
 use super::draft::Draft;
@@ -264,16 +263,29 @@ pub(super) fn status_message(error: KeyError) -> Result<String, Failure> {
     }
 }
 
-/// Counts the metadata that [`synchronize`] will write towards the caller's share of etcd, while
-/// the change can still be refused.
-pub(super) fn charge(call: &Call<'_>, record: &SecretRecord) -> Result<(), Failure> {
-    if record.replicas.is_empty() {
-        return Ok(());
+/// Estimates how much of etcd's space [`synchronize`] will take after `draft` is committed.
+pub(super) fn copied_bytes(kms: &Kms, draft: &Draft) -> Result<usize, Failure> {
+    if draft.record.replicas.is_empty() || kms.nodes().is_none() {
+        return Ok(0);
     }
-    // The commit for each replica also writes the primary.
-    let bytes = 2 * record.replicas.len() * record.to_bytes().len();
-    let records = &call.kms.records;
-    records.charge_bytes(call.caller.account, bytes, Overdraft::of(call.op))
+    // Each commit writes the records of a replica and of the primary.
+    let commit_bytes = 2 * (draft.record.to_bytes().len() + ROW_BYTES);
+    let mut bytes = 0;
+    for replica in &draft.record.replicas {
+        bytes += replica.keys.len().div_ceil(COPIED_VALUES_MAX).max(1) * commit_bytes;
+        for key in &replica.keys {
+            let value_bytes = match (&draft.new_version, &draft.old) {
+                (Some(new), _) if new.id == key.version_id => new.value_bytes,
+                // A damaged value must not block a change that ends access.
+                (_, Some(old)) => skip_damage(value_of(&kms.records, old, &key.version_id))?
+                    .flatten()
+                    .map_or(0, |value| value.size()),
+                (_, None) => 0,
+            };
+            bytes += value_bytes + ROW_BYTES;
+        }
+    }
+    Ok(bytes)
 }
 
 /// Updates every replica of the secret that is behind. The secret must be locked.
@@ -382,9 +394,6 @@ fn advance(kms: &Kms, primary: &Secret, replica: &mut ReplicaRecord) -> Result<C
             keys,
             ..Arc::unwrap_or_clone(value)
         };
-        let (account, bytes) = (primary.record.account, value.to_bytes().len());
-        kms.records
-            .charge_bytes(account, bytes, Overdraft::Allowed)?;
         changes = changes.put_secret_value(id, &value);
         copy.versions.retain(|known| known.id != version.id);
         copy.versions.push(VersionRecord {

@@ -3,11 +3,10 @@
 use strongroom_policy::{Grammar, Policy, PolicyType, default_key_policy, statement_places};
 
 use super::{Requester, Thing, roles};
-use crate::failure::{Cause, Failure, Unreadable};
+use crate::failure::{Failure, Unreadable};
 use crate::identity::{Document, Holder, Identity, PolicyName, documents_of, show};
 use crate::kms::Kms;
 use crate::storage::key::{Key, KeyName};
-use crate::storage::managed_keys;
 use crate::storage::records::PolicyKind;
 
 /// A policy as its owner would read it.
@@ -112,26 +111,12 @@ impl Requester<'_> {
 
 /// The policy of `key` as GetKeyPolicy shows it.
 pub fn key_policy_document(kms: &Kms, key: &Key) -> Result<String, Failure> {
-    let stored = match key.record.policy {
-        PolicyKind::Default | PolicyKind::AwsManaged => None,
-        PolicyKind::EquivalentToDefault | PolicyKind::Custom => kms.records.policy(&key.name)?,
-    };
-    match (stored, key.record.policy) {
-        (Some(stored), _) => {
-            let policy = Policy::parse_kept(&stored.record.document, Grammar::Key);
-            let policy = policy.map_err(|_| Unreadable)?;
+    let document = kms.records.key_policy_text(&key.record)?;
+    match key.record.policy {
+        PolicyKind::Default | PolicyKind::AwsManaged => Ok(document),
+        PolicyKind::EquivalentToDefault | PolicyKind::Custom => {
+            let policy = Policy::parse_kept(&document, Grammar::Key).map_err(|_| Unreadable)?;
             Ok(show(&kms.records, &policy, key.name.region.partition())?.to_pretty())
-        }
-        (None, PolicyKind::Default) => Ok(default_key_policy_document(&key.name)),
-        (None, PolicyKind::AwsManaged) => {
-            let service = key.record.managed_for.as_ref();
-            let service =
-                service.ok_or(Cause::Inconsistent("an AWS managed key names no service"))?;
-            Ok(managed_keys::policy(service, &key.name))
-        }
-        // The key's record and its policy are written together.
-        (None, PolicyKind::EquivalentToDefault | PolicyKind::Custom) => {
-            Err(Cause::Inconsistent("a key's policy is missing").into())
         }
     }
 }

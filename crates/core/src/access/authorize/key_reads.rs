@@ -8,16 +8,15 @@ use std::sync::Arc;
 use strongroom_base::id::KeyId;
 use strongroom_policy::{
     Classifier, Context, Excerpt, Grammar, Outcome, Policy, ResourcePolicy, Signature,
-    StatementPool, Undetermined, Values, decide, default_key_policy,
+    StatementPool, Undetermined, Values, decide,
 };
 
 use super::conditions::{KeyTraits, Keys};
 use super::decision::{Requester, Thing, Verdict};
 use crate::access::grants;
-use crate::failure::{Cause, Failure, Unreadable};
+use crate::failure::{Failure, Unreadable};
 use crate::storage::key::{Key, KeyName};
-use crate::storage::managed_keys;
-use crate::storage::records::{GrantOperation, GrantParty, KeyRecord, PolicyKind, TagRecord};
+use crate::storage::records::{GrantOperation, GrantParty, KeyRecord, TagRecord};
 use crate::storage::repository::Repository;
 use crate::usage::quotas::ALIASES_PER_KEY_MAX;
 
@@ -114,17 +113,7 @@ impl KeyFacts {
         pool: &mut StatementPool,
     ) -> Result<(Self, usize), Failure> {
         let name = KeyName::of(record);
-        let document = match record.policy {
-            PolicyKind::Default => Some(default_key_policy(name.region.partition(), &name.account)),
-            PolicyKind::AwsManaged => record
-                .managed_for
-                .as_ref()
-                .map(|service| managed_keys::policy(service, &name)),
-            PolicyKind::EquivalentToDefault | PolicyKind::Custom => {
-                records.policy(&name)?.map(|stored| stored.record.document)
-            }
-        };
-        let document = document.ok_or(Cause::Inconsistent("a key's policy is missing"))?;
+        let document = records.key_policy_text(record)?;
         let policy = Policy::parse_kept(&document, Grammar::Key).map_err(|_| Unreadable)?;
         let (policy, policy_bytes) = pool.excerpt(&policy, &ACTIONS);
         let grants = records.list_grants(&name, None, GRANTS_MAX)?;

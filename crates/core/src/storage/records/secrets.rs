@@ -248,6 +248,15 @@ pub struct SecretValueRecord {
 }
 
 impl SecretValueRecord {
+    /// Returns its approximate size in bytes, in memory or encoded.
+    pub fn size(&self) -> usize {
+        let keys = self
+            .keys
+            .iter()
+            .map(|key| size_of_val(key) + key.key_arn.len() + key.ciphertext.len());
+        size_of::<Self>() + self.version_id.len() + self.ciphertext.len() + keys.sum::<usize>()
+    }
+
     /// Returns whether the KMS key `key_arn` can decrypt the value.
     pub fn is_under(&self, key_arn: &str) -> bool {
         self.keys.iter().any(|key| key.key_arn == key_arn)

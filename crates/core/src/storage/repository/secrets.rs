@@ -8,8 +8,8 @@ use strongroom_store::{Cursor, Expect, Name, Table};
 use super::damage::FromRow;
 use super::{Changes, Listed, Repository, Touched, cached};
 use crate::failure::{Failure, Unreadable};
+use crate::storage::records::Stored;
 use crate::storage::records::secrets::{SecretRecord, SecretValueRecord};
-use crate::storage::records::{Record, Stored};
 use crate::storage::secrets::{Place, Secret, SecretName};
 
 impl FromRow for Secret {
@@ -27,8 +27,7 @@ impl Repository {
     /// Keeps the encrypted value of the current version with the cached `secret`.
     pub fn cache_current_value(&self, secret: &Secret, value: &Arc<SecretValueRecord>) {
         if secret.current.set(Arc::clone(value)).is_ok() {
-            let bytes = size_of::<SecretValueRecord>() + value.to_bytes().len();
-            self.secrets.grow(&secret.record.full_name(), bytes);
+            self.secrets.grow(&secret.record.full_name(), value.size());
         }
     }
 

@@ -1,9 +1,12 @@
 //! Keeps one account from taking the last of etcd's space. The leader counts in memory, and stores
 //! the counts for its successor.
+//!
+//! INVARIANT: work for an account reserves all its space, including later copies, before its first
+//! commit. It is therefore refused as a whole, and work that fails costs nothing.
 
 mod ledger;
 
-use std::sync::{Mutex, MutexGuard};
+use std::sync::{Arc, Mutex, MutexGuard};
 
 use strongroom_base::id::AccountId;
 use strongroom_store::{Expect, Name, Table};
@@ -14,49 +17,100 @@ use crate::failure::Failure;
 use crate::storage::records::SpaceSharesRecord;
 use crate::storage_priority::Overdraft;
 use crate::threads::sharded::locked;
-use ledger::Ledger;
+use ledger::{Charge, Ledger};
 
 /// The space of a row besides its record: its key, its encryption and etcd's metadata.
-const ROW_BYTES: usize = 256;
+pub const ROW_BYTES: usize = 256;
 
 /// The ledger, and the term in which it was loaded.
+#[derive(Clone, Default)]
+pub(super) struct SpaceShares(Arc<Mutex<(Option<u64>, Ledger)>>);
+
+/// A part of an account's share. Dropping it without [`Self::spend`] gives it back.
 #[derive(Default)]
-pub(super) struct SpaceShares(Mutex<(Option<u64>, Ledger)>);
+#[must_use]
+pub struct Reservation(Option<Box<(SpaceShares, Option<u64>, Charge)>>);
+
+impl Reservation {
+    /// Records that the space was written, or may have been.
+    pub fn spend(mut self) {
+        self.settle(true);
+    }
+
+    fn settle(&mut self, is_written: bool) {
+        let Some(reserved) = self.0.take() else {
+            return;
+        };
+        let (shares, charged_term, charge) = *reserved;
+        let (term, ledger) = &mut *locked(&shares.0);
+        if *term == charged_term {
+            ledger.settle(&charge, is_written);
+        }
+    }
+}
+
+impl Drop for Reservation {
+    fn drop(&mut self) {
+        self.settle(false);
+    }
+}
+
+impl Changes {
+    /// Has [`Repository::charge`] include the `bytes` that later commits write because of this one.
+    pub fn causing_copies(mut self, bytes: usize) -> Self {
+        self.copied_bytes += bytes;
+        self
+    }
+}
 
 impl Repository {
-    /// Counts `changes` towards the share of `account`. Fails if they must not be committed.
+    /// Reserves the space of `changes` in the share of `account`. Their commit spends it.
     pub fn charge(
         &self,
         account: AccountId,
-        changes: &Changes,
+        mut changes: Changes,
         overdraft: Overdraft,
-    ) -> Result<(), Failure> {
+    ) -> Result<Changes, Failure> {
         let sizes = || changes.transaction.sizes();
         if overdraft == Overdraft::Throttled && sizes().any(|size| size.is_none()) {
-            return Ok(());
+            return Ok(changes);
         }
         let events = changes.outbox.iter().map(|(_, event)| event.len());
-        let rows = sizes().flatten().chain(events);
-        self.charge_bytes(
-            account,
-            rows.map(|bytes| bytes + ROW_BYTES).sum(),
-            overdraft,
-        )
+        let bytes: usize = sizes()
+            .flatten()
+            .chain(events)
+            .map(|bytes| bytes + ROW_BYTES)
+            .sum();
+        changes.reservation = self.reserve(account, bytes + changes.copied_bytes, overdraft)?;
+        Ok(changes)
     }
 
-    /// As [`Self::charge`], for changes of about this size.
-    pub fn charge_bytes(
+    /// Commits work that `account` has scheduled. It counts towards the share, but is not refused.
+    pub async fn commit_scheduled(
+        &self,
+        account: AccountId,
+        changes: Changes,
+    ) -> Result<(), Failure> {
+        self.commit(self.charge(account, changes, Overdraft::Allowed)?)
+            .await
+    }
+
+    /// Reserves `bytes` in the share of `account`, for work that takes several commits.
+    pub fn reserve(
         &self,
         account: AccountId,
         bytes: usize,
         overdraft: Overdraft,
-    ) -> Result<(), Failure> {
+    ) -> Result<Reservation, Failure> {
         let Some(mut guard) = self.current_ledger() else {
-            return Ok(());
+            return Ok(Reservation::default());
         };
-        let (_, ledger) = &mut *guard;
-        let charged = ledger.charge(account, bytes as u64, overdraft, Instant::now());
-        Ok(charged.inspect_err(|_| self.metrics.note_space_refusal())?)
+        let (term, ledger) = &mut *guard;
+        let charge = ledger
+            .charge(account, bytes as u64, overdraft, Instant::now())
+            .inspect_err(|_| self.metrics.note_space_refusal())?;
+        let shares = self.space_shares.clone();
+        Ok(Reservation(Some(Box::new((shares, *term, charge)))))
     }
 
     /// Stores the counts if this node leads and they have changed.

@@ -4,6 +4,7 @@
 //! open. Clusters are backed up daily, and before an HSM is added or deleted.
 
 use std::collections::BTreeMap;
+use std::ops::ControlFlow;
 use std::time::Duration;
 
 use strongroom_base::UnixMillis;
@@ -11,10 +12,12 @@ use strongroom_core::audit::server_events::encoded;
 use strongroom_core::failure::{Cause, Failure, skip_damage};
 use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::Stored;
-use strongroom_core::storage::repository::Changes;
+use strongroom_core::storage::repository::{Changes, ROW_BYTES};
+use strongroom_core::storage::scan;
 use strongroom_core::storage_priority::Overdraft;
+use strongroom_core::threads::aside::aside;
 use strongroom_crypto::digest::sha256;
-use strongroom_store::Expect;
+use strongroom_store::{Cursor, Expect};
 
 use super::events;
 use super::lifecycle::{cluster, commit};
@@ -45,15 +48,37 @@ pub(super) fn is_due(kms: &Kms, cluster: &HsmClusterRecord) -> bool {
     cluster.stage == ClusterStage::Available && age >= BACKUP_INTERVAL
 }
 
-/// Like [`create`], but does nothing if the last backup is still current and not deleted.
+/// Like [`create_within_share`], but does nothing if the last backup is current and not deleted.
 pub(super) async fn create_if_changed(kms: &Kms, name: &ResourceName) -> Result<(), Failure> {
     let Some(found) = cluster(kms, name)? else {
         return Ok(());
     };
     match current_content(kms, &found.record)? {
         Some(_) => Ok(()),
-        None => create(kms, name).await.map(drop),
+        None => create_within_share(kms, &found.record).await,
     }
+}
+
+/// Like [`create`], but fails if the copy does not fit the account's share of etcd.
+pub(super) async fn create_within_share(
+    kms: &Kms,
+    cluster: &HsmClusterRecord,
+) -> Result<(), Failure> {
+    let (records, mut bytes) = (&kms.records, 0);
+    if kms.nodes().is_some() && current_content(kms, cluster)?.is_none() {
+        let read = |after: Option<&Cursor>, limit| {
+            records.list_hsm_records(&cluster.storage_id, after, limit)
+        };
+        let add = |stored: Stored<HsmRecord>| {
+            bytes += stored.record.value.len();
+            ControlFlow::Continue(())
+        };
+        scan::each(None, read, add).await?;
+    }
+    let space = records.reserve(cluster.account, bytes, Overdraft::Refused)?;
+    create(kms, &ResourceName::of_cluster(cluster)).await?;
+    space.spend();
+    Ok(())
 }
 
 /// Returns the content of a cluster's last backup, if it is still current and not deleted.
@@ -196,8 +221,6 @@ async fn copy_records(
             .records
             .list_hsm_records(&cluster.storage_id, after.as_ref(), PAGE_SIZE)?;
         for Stored { record, .. } in page.records {
-            kms.records
-                .charge_bytes(cluster.account, record.value.len(), Overdraft::Allowed)?;
             bytes += record.value.len();
             records.push(record);
             if bytes >= PART_BYTES_MIN {
@@ -228,24 +251,43 @@ async fn put_part(
     kms.records.commit(changes).await
 }
 
+fn read_part(
+    kms: &Kms,
+    content: &BackupContentRecord,
+    part: u32,
+) -> Result<Vec<HsmRecord>, Failure> {
+    let stored = kms.records.hsm_backup_part(&content.id, part)?;
+    let stored = stored.ok_or(Cause::Inconsistent("a part of an HSM backup is missing"))?;
+    Ok(stored.record.records)
+}
+
 /// Copies a backup into a new cluster, after deleting the records of any interrupted attempt.
 pub(super) async fn restore(kms: &Kms, record: &HsmClusterRecord) -> Result<(), Failure> {
     let Some(content) = &record.restoring else {
         return Err(Cause::Invariant("a cluster without a source backup is restored").into());
     };
     delete_records(kms, &record.storage_id).await?;
+    let mut bytes = 0;
+    if kms.nodes().is_some() {
+        for part in 0..content.parts {
+            aside().await;
+            for entry in read_part(kms, content, part)? {
+                bytes += entry.value.len() + ROW_BYTES;
+            }
+        }
+    }
+    let space = kms
+        .records
+        .reserve(record.account, bytes, Overdraft::Refused)?;
     for part in 0..content.parts {
-        let stored = kms.records.hsm_backup_part(&content.id, part)?;
-        let stored = stored.ok_or(Cause::Inconsistent("a part of an HSM backup is missing"))?;
-        for batch in stored.record.records.chunks(PAGE_SIZE) {
+        for batch in read_part(kms, content, part)?.chunks(PAGE_SIZE) {
             let changes = batch.iter().fold(Changes::default(), |changes, entry| {
                 changes.put_hsm_record(&record.storage_id, Expect::Absent, entry)
             });
-            kms.records
-                .charge(record.account, &changes, Overdraft::Allowed)?;
             kms.records.commit(changes).await?;
         }
     }
+    space.spend();
     let name = ResourceName::of_cluster(record);
     commit(kms, || {
         // The owner may have deleted the cluster in the meantime.

@@ -189,6 +189,8 @@ async fn record_attempt(
         (Next::Retry, Some(error)) => journal.postpone(stored, error)?,
         (_, error) => journal.dequeue(&stored, error)?,
     };
-    kms.records.commit(journal.finish()).await?;
+    kms.records
+        .commit_scheduled(sent.alarm.account, journal.finish())
+        .await?;
     Ok(next)
 }

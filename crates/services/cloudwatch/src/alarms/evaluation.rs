@@ -163,7 +163,9 @@ async fn commit(
     let journal = Journal::open(kms, evaluated.key.account)?;
     let changes = journal.transition(stored, state, end)?.finish();
     let changes = changes.put_outbox(&event.event_id, &server_events::encoded(&event)?);
-    kms.records.commit(changes).await
+    kms.records
+        .commit_scheduled(evaluated.key.account, changes)
+        .await
 }
 
 fn audit_event(kms: &Kms, alarm: &AlarmRecord, state: &StateRecord) -> Record {

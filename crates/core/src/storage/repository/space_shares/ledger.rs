@@ -20,8 +20,6 @@ use crate::storage_priority::Overdraft;
 const STORED_ACCOUNTS_MAX: usize = 256;
 /// Stored counts are rounded down to this, so that few changes cause a second commit.
 const STORED_UNIT_BYTES: u64 = 16 << 10;
-/// A write can take this many times its size, because etcd's pages are only partly filled.
-const EXPANSION: u64 = 2;
 /// The period in which throttled changes may write one percent of the quota.
 const THROTTLING_PERIOD: Duration = Duration::from_secs(60);
 
@@ -43,6 +41,23 @@ struct Share {
     throttled: u64,
     throttled_until: Option<Instant>,
     is_logged: bool,
+    /// The number of charges that are not settled. Their writes are missing from measurements.
+    unsettled: usize,
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Counter {
+    Written,
+    Policies,
+    Throttled,
+}
+
+/// The amounts that one write has added to a ledger.
+#[derive(Debug)]
+pub(super) struct Charge {
+    measured: u64,
+    growth: u64,
+    rationed: Option<(AccountId, Counter, u64)>,
 }
 
 impl Ledger {
@@ -84,61 +99,94 @@ impl Ledger {
         if usage.used_bytes != self.measured {
             (self.measured, self.unmeasured) = (usage.used_bytes, 0);
         }
-        if self.rationed_space().is_none() {
-            self.accounts.clear();
+        if self.used() < self.percent * RATIONED_PERCENT {
+            self.accounts.retain(|_, share| share.unsettled > 0);
         }
     }
 
-    /// Counts a write, unless it is refused.
+    /// Counts a write, unless it is refused. Pass the result to [`Self::settle`].
     pub(super) fn charge(
         &mut self,
         account: AccountId,
         bytes: u64,
         overdraft: Overdraft,
         now: Instant,
-    ) -> Result<(), Cause> {
-        if let Some(free) = self.rationed_space() {
+    ) -> Result<Charge, Cause> {
+        let end = self.used().saturating_add(bytes);
+        let counted = bytes.min(end.saturating_sub(self.percent * RATIONED_PERCENT));
+        let mut rationed = None;
+        if counted > 0 {
+            let free = (self.percent * USED_PERCENT_MAX).saturating_sub(end);
             let share = self.accounts.entry(account).or_default();
-            if share.written + bytes <= free {
-                share.written += bytes;
+            let counter = if share.written + counted <= free {
+                Counter::Written
             } else {
                 if !std::mem::replace(&mut share.is_logged, true) {
                     tracing::warn!(%account, "an account has used its share of etcd; delete resources or raise etcd's quota");
                 }
-                share.overdraw(bytes, overdraft, self.percent, now)?;
-            }
+                share.overdraw(overdraft, self.percent, now)?
+            };
+            *share.count(counter) += counted;
+            share.unsettled += 1;
+            rationed = Some((account, counter, counted));
         }
-        self.unmeasured += bytes * EXPANSION;
-        Ok(())
+        // A small write can take twice its size, because etcd's pages are only partly filled.
+        let growth = bytes + bytes.min(self.percent);
+        self.unmeasured += growth;
+        Ok(Charge {
+            measured: self.measured,
+            growth,
+            rationed,
+        })
     }
 
-    /// Returns the space that is left for ordinary changes, if it is rationed.
-    fn rationed_space(&self) -> Option<u64> {
-        let used = self.measured.saturating_add(self.unmeasured);
-        (used >= self.percent * RATIONED_PERCENT)
-            .then(|| (self.percent * USED_PERCENT_MAX).saturating_sub(used))
+    /// Makes a charge final if its write has happened, and otherwise refunds it.
+    pub(super) fn settle(&mut self, charge: &Charge, is_written: bool) {
+        if !is_written && charge.measured == self.measured {
+            self.unmeasured = self.unmeasured.saturating_sub(charge.growth);
+        }
+        if let Some((account, counter, bytes)) = charge.rationed
+            && let Some(share) = self.accounts.get_mut(&account)
+        {
+            share.unsettled = share.unsettled.saturating_sub(1);
+            if !is_written {
+                let count = share.count(counter);
+                *count = count.saturating_sub(bytes);
+            }
+        }
+    }
+
+    fn used(&self) -> u64 {
+        self.measured.saturating_add(self.unmeasured)
     }
 }
 
 impl Share {
+    /// Returns the counter for a write that exceeds the share, unless it is refused.
     fn overdraw(
         &mut self,
-        bytes: u64,
         overdraft: Overdraft,
         allowance: u64,
         now: Instant,
-    ) -> Result<(), Cause> {
+    ) -> Result<Counter, Cause> {
         if self.throttled_until.is_none_or(|until| now >= until) {
             (self.throttled, self.throttled_until) = (0, Some(now + THROTTLING_PERIOD));
         }
         match overdraft {
-            Overdraft::Allowed => self.written += bytes,
-            Overdraft::Policy if self.policies < allowance => self.policies += bytes,
-            Overdraft::Throttled if self.throttled < allowance => self.throttled += bytes,
-            Overdraft::Throttled => return Err(Cause::Store(StoreError::Busy)),
-            Overdraft::Refused | Overdraft::Policy => return Err(Cause::SpaceShare),
+            Overdraft::Allowed => Ok(Counter::Written),
+            Overdraft::Policy if self.policies < allowance => Ok(Counter::Policies),
+            Overdraft::Throttled if self.throttled < allowance => Ok(Counter::Throttled),
+            Overdraft::Throttled => Err(Cause::Store(StoreError::Busy)),
+            Overdraft::Refused | Overdraft::Policy => Err(Cause::SpaceShare),
         }
-        Ok(())
+    }
+
+    fn count(&mut self, counter: Counter) -> &mut u64 {
+        match counter {
+            Counter::Written => &mut self.written,
+            Counter::Policies => &mut self.policies,
+            Counter::Throttled => &mut self.throttled,
+        }
     }
 }
 

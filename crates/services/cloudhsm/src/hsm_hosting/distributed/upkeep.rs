@@ -330,7 +330,7 @@ async fn back_up_if_due(
     if needs_space && (*skipped > 0 || backups::stored_bytes(kms)? >= limit) {
         *skipped += 1;
     } else {
-        backups::create(kms, name).await?;
+        backups::create_within_share(kms, &record).await?;
     }
     Ok(())
 }

@@ -21,10 +21,8 @@ fn observe(ledger: &mut Ledger, used_bytes: u64) {
 
 /// Writes until the first refusal, with a measurement after each write. Returns the MiB in use.
 fn fill(ledger: &mut Ledger, number: u8, overdraft: Overdraft, now: Instant) -> u64 {
-    while ledger
-        .charge(account(number), WRITE_BYTES, overdraft, now)
-        .is_ok()
-    {
+    while let Ok(charge) = ledger.charge(account(number), WRITE_BYTES, overdraft, now) {
+        ledger.settle(&charge, true);
         observe(ledger, ledger.measured + WRITE_BYTES);
         assert!(ledger.measured < 100 * MIB);
     }
@@ -58,7 +56,9 @@ fn changes_that_end_access_have_bounded_allowances() {
     assert_eq!(fill(&mut ledger, 1, Overdraft::Policy, later), 78);
     assert_eq!(fill(&mut ledger, 1, Overdraft::Throttled, later), 79);
     assert_eq!(
-        ledger.charge(account(1), 1, Overdraft::Allowed, later),
+        ledger
+            .charge(account(1), 1, Overdraft::Allowed, later)
+            .map(drop),
         Ok(())
     );
 }
@@ -67,7 +67,11 @@ fn changes_that_end_access_have_bounded_allowances() {
 fn a_burst_between_two_measurements_leaves_room() {
     let (mut ledger, now) = (Ledger::default(), Instant::now());
     observe(&mut ledger, 60 * MIB);
-    let mut write = |number| ledger.charge(account(number), WRITE_BYTES, Overdraft::Refused, now);
+    let mut write = |number| {
+        ledger
+            .charge(account(number), WRITE_BYTES, Overdraft::Refused, now)
+            .map(drop)
+    };
     assert!((0..16 * MIB / WRITE_BYTES).any(|_| write(1) == Err(Cause::SpaceShare)));
     assert_eq!(write(2), Ok(()));
 }
@@ -83,4 +87,35 @@ fn a_new_leader_continues_the_counts() {
     let mut ledger = Ledger::from_record(SpaceSharesRecord::from_bytes(&bytes).unwrap());
     observe(&mut ledger, 76 * MIB);
     assert_eq!(fill(&mut ledger, 1, Overdraft::Refused, now), 76);
+}
+
+#[test]
+fn failed_writes_use_up_nothing() {
+    let now = Instant::now();
+    for (number, overdraft, end) in [
+        (2, Overdraft::Refused, 78),
+        (1, Overdraft::Policy, 77),
+        (1, Overdraft::Throttled, 77),
+    ] {
+        let mut ledger = filled(now);
+        for _ in 0..100 {
+            let charge = ledger.charge(account(number), MIB, overdraft, now).unwrap();
+            ledger.settle(&charge, false);
+        }
+        assert_eq!(fill(&mut ledger, number, overdraft, now), end);
+    }
+}
+
+#[test]
+fn one_large_copy_stops_where_many_small_writes_do() {
+    let (mut ledger, now) = (Ledger::default(), Instant::now());
+    observe(&mut ledger, 50 * MIB);
+    let mut copy = |mib| ledger.charge(account(1), mib * MIB, Overdraft::Refused, now);
+    assert_eq!(copy(27).err(), Some(Cause::SpaceShare));
+    let charge = copy(26).unwrap();
+    observe(&mut ledger, 60 * MIB);
+    observe(&mut ledger, 76 * MIB);
+    ledger.settle(&charge, true);
+    assert_eq!(fill(&mut ledger, 1, Overdraft::Refused, now), 76);
+    assert_eq!(fill(&mut ledger, 2, Overdraft::Refused, now), 78);
 }
