@@ -17,6 +17,8 @@ from cluster import until
 from etcd import Etcd
 from nodes import ACCOUNT, Client, Node, Nodes, credentials_in
 from pages import free_ports
+from pkcs11 import Attribute
+from zones import Zones
 
 QUOTA_BYTES = 20_000_000
 API_CONNECTIONS = 40
@@ -65,6 +67,29 @@ def test_a_newcomer_gets_into_a_full_listener(node: Node) -> None:
         until(partial(admits_by_eviction, node, *listener), bool)
 
 
+def test_a_replaced_connection_finishes_its_request(node: Node) -> None:
+    port = int(node.endpoint.rpartition(":")[2])
+    head = b"POST / HTTP/1.1\r\nHost: a\r\nX-Amz-Target: TrentService.ListKeys\r\nContent-Length: 2\r\n"
+    with contextlib.ExitStack() as stack:
+
+        def begin_request(source: tuple[str, int]) -> socket.socket:
+            connection = stack.enter_context(socket.create_connection(("127.0.0.1", port), 60, source))
+            connection.sendall(head + b"Expect: 100-continue\r\n\r\n")
+            assert connection.recv(100) == b"HTTP/1.1 100 Continue\r\n\r\n"
+            return connection
+
+        running = [begin_request(("127.0.1.1", 0)) for _ in range(API_CONNECTIONS - 4)]
+        running += [begin_request(NEWCOMER) for _ in range(8)]
+        closed = 0
+        for connection in running:
+            connection.sendall(b"{}")
+            with http.client.HTTPResponse(connection) as response:
+                response.begin()
+                assert b"MissingAuthenticationToken" in response.read()
+                closed += response.will_close
+        assert closed > 0
+
+
 def repeat_until_refused(change: Callable[[], object]) -> int:
     """Returns how often `change` succeeded."""
     for count in range(1000):
@@ -90,6 +115,13 @@ def fill_with_secrets(node: Node) -> None:
 
     until(fill, lambda ratio: ratio >= 0.73)
     fill()
+
+
+def free_space(node: Node) -> None:
+    secrets = node.connect("secretsmanager")
+    for secret in secrets.get_paginator("list_secrets").paginate().build_full_result()["SecretList"][:120]:
+        secrets.delete_secret(SecretId=secret["ARN"], ForceDeleteWithoutRecovery=True)
+    until(lambda: metric(node, "cluster_store_used_ratio"), lambda ratio: ratio < 0.7)
 
 
 def policy(principal: str, padding: int = 1) -> str:
@@ -127,7 +159,34 @@ def test_one_account_cannot_fill_etcd(node: Node) -> None:
     assert repeat_until_refused(partial(create_secret, secrets)) <= 5
 
     secrets.remove_regions_from_replication(SecretId="replicated", RemoveReplicaRegions=REPLICA_REGIONS)
-    for secret in secrets.get_paginator("list_secrets").paginate().build_full_result()["SecretList"][:120]:
-        secrets.delete_secret(SecretId=secret["ARN"], ForceDeleteWithoutRecovery=True)
-    until(lambda: metric(node, "cluster_store_used_ratio"), lambda ratio: ratio < 0.7)
+    free_space(node)
     create_secret(secrets)
+
+
+@pytest.mark.long
+def test_copies_must_fit_the_share(node: Node) -> None:
+    """No share exceeds 800 kB. The replicas and the backup each need 900 kB."""
+    other = node.connect("secretsmanager", credentials_in(node.command("account", "create", "--id", "444455556666")))
+    other.create_secret(Name="large", SecretBinary=bytes(65_000))
+    other.put_secret_value(SecretId="large", SecretBinary=bytes(65_001))
+    cluster = Zones(node.nodes)
+    cluster.begin_everywhere()
+    with cluster.remote().session("alice") as session:
+        for _ in range(90):
+            session.new("CreateObject", {Attribute.CLASS: 0, Attribute.TOKEN: True, Attribute.VALUE: bytes(10_000)})
+    backups = len(node.client.describe_backups()["Backups"])
+    fill_with_secrets(node)
+
+    replicas = [{"Region": region} for region in REPLICA_REGIONS]
+    with pytest.raises(ClientError, match="full for this account"):
+        other.replicate_secret_to_regions(SecretId="large", AddReplicaRegions=replicas)
+    assert not other.describe_secret(SecretId="large").get("ReplicationStatus")
+    create_secret(other)
+
+    [hsm] = node.client.describe_clusters()["Clusters"][0]["Hsms"]
+    node.client.delete_hsm(ClusterId=cluster.id, HsmId=hsm["HsmId"])
+    until(lambda: re.search("cannot maintain the HSM clusters.*share of etcd", node.log()), bool)
+    assert len(node.client.describe_backups()["Backups"]) == backups
+    free_space(node)
+    cluster.wait("ACTIVE", 0)
+    assert len(node.client.describe_backups()["Backups"]) == backups + 1

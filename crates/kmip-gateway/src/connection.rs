@@ -11,7 +11,7 @@ use strongroom_base::{Clock, hex};
 use strongroom_crypto::digest::sha256;
 use strongroom_kmip::ttlv::Writer;
 use strongroom_kmip::{Batch, Failure, Rejection};
-use strongroom_workers::connections::Established;
+use strongroom_workers::connections::SlotHandle;
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
 use tokio::sync::RwLock;
@@ -42,7 +42,7 @@ pub(crate) struct Gateway {
 struct Session<'g> {
     gateway: &'g Gateway,
     client: Client,
-    established: Established,
+    slot: SlotHandle,
     idle_timeout: Duration,
 }
 
@@ -50,7 +50,7 @@ pub(crate) async fn serve(
     gateway: &Gateway,
     stream: std::net::TcpStream,
     address: IpAddr,
-    established: Established,
+    slot: SlotHandle,
 ) -> io::Result<()> {
     let stream = TcpStream::from_std(stream)?;
     let handshake = within(TRANSFER_TIMEOUT, "TLS handshake", async {
@@ -76,7 +76,7 @@ pub(crate) async fn serve(
     let mut session = Session {
         gateway,
         client,
-        established,
+        slot,
         idle_timeout: ANONYMOUS_IDLE_TIMEOUT,
     };
     let result = session.run(&mut stream).await;
@@ -89,13 +89,14 @@ impl Session<'_> {
     async fn run(&mut self, stream: &mut TlsStream<TcpStream>) -> io::Result<()> {
         let gateway = self.gateway;
         loop {
-            let request = match framing::read(stream, self.idle_timeout).await? {
-                Frame::Request(request) => request,
-                Frame::Rejected(rejection) => {
-                    return framing::write(stream, self.reject(&rejection).as_bytes()).await;
-                }
-                Frame::End => return Ok(()),
-            };
+            let request =
+                match framing::read(stream, self.idle_timeout, self.slot.evicted()).await? {
+                    Frame::Request(request) => request,
+                    Frame::Rejected(rejection) => {
+                        return framing::write(stream, self.reject(&rejection).as_bytes()).await;
+                    }
+                    Frame::End => return Ok(()),
+                };
             let is_stopped = gateway.is_stopped.read().await;
             if *is_stopped {
                 return Ok(());
@@ -116,7 +117,7 @@ impl Session<'_> {
             let output = service.call(&self.client, batch.version(), &call).await?;
             has_called = true;
             if output.is_ok() {
-                self.established.set();
+                self.slot.establish();
                 self.idle_timeout = IDLE_TIMEOUT;
             }
             batch.complete(call, output.as_deref().map_err(Failure::clone));

@@ -20,11 +20,18 @@ pub(crate) enum Frame {
     End,
 }
 
+/// Reads the next request, unless `evicted` completes before it begins.
 pub(crate) async fn read(
     stream: &mut (impl AsyncRead + Unpin),
     idle_timeout: Duration,
+    evicted: impl Future<Output = ()>,
 ) -> io::Result<Frame> {
-    let first = match within(idle_timeout, "waiting for a request", stream.read_u8()).await {
+    let first = tokio::select! {
+        biased;
+        first = within(idle_timeout, "waiting for a request", stream.read_u8()) => first,
+        () = evicted => return Err(io::Error::other("evicted at the connection limit")),
+    };
+    let first = match first {
         // Many clients close without a close_notify alert.
         Err(error)
             if matches!(

@@ -76,7 +76,7 @@ async fn accept(
 ) -> io::Result<()> {
     let (stream, peer) = listener.accept().await?;
     let client = peer.ip().to_canonical();
-    let Some(slot) = connections.admit(client).await else {
+    let Some(slot) = connections.admit(client) else {
         if gateway.log.take() {
             tracing::warn!(%client, "refused a KMIP connection: the connection limit is reached");
         }
@@ -85,17 +85,12 @@ async fn accept(
     let (gateway, stream) = (Arc::clone(gateway), stream.into_std()?);
     workers.spawn(async move {
         let cause = match slot
-            .hold(connection::serve(
-                &gateway,
-                stream,
-                client,
-                slot.established(),
-            ))
+            .hold(connection::serve(&gateway, stream, client, slot.handle()))
             .await
         {
             Some(Ok(())) => return,
             Some(Err(error)) => error.to_string(),
-            None => "evicted at the connection limit".to_owned(),
+            None => "cut off at the connection limit".to_owned(),
         };
         if gateway.log.take() {
             tracing::warn!(%client, cause, "closed a KMIP connection");

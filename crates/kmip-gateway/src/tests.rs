@@ -52,7 +52,7 @@ async fn a_certificate_is_useless_without_its_key() {
 async fn idle_trickling_and_stalled_clients_time_out() {
     let idle_timeout = Duration::from_secs(60);
     let (mut client, mut server) = duplex(64);
-    let idle = framing::read(&mut server, idle_timeout)
+    let idle = framing::read(&mut server, idle_timeout, std::future::pending())
         .await
         .err()
         .unwrap();
@@ -64,7 +64,7 @@ async fn idle_trickling_and_stalled_clients_time_out() {
         }
     });
     let start = Instant::now();
-    let trickling = framing::read(&mut server, idle_timeout)
+    let trickling = framing::read(&mut server, idle_timeout, std::future::pending())
         .await
         .err()
         .unwrap();

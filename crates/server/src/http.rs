@@ -34,7 +34,7 @@ use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::server::conn::auto::Builder;
 use strongroom_aws::unsupported::https_required;
 use strongroom_core::threads::unbroken::{Panicked, Unbroken};
-use strongroom_workers::connections::{Established, Slot};
+use strongroom_workers::connections::{SPARE_DESCRIPTORS, Slot, SlotHandle};
 use strongroom_workers::{BoxFuture, cleartext};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream, UnixStream};
@@ -80,7 +80,7 @@ const SHUTDOWN_TIME_MAX: Duration = Duration::from_secs(10);
 /// What all connections share.
 struct Shared {
     server: Arc<Server>,
-    bodies: Bodies,
+    bodies: Arc<Bodies>,
     origins: AllowedOrigins,
     gateway: Option<Arc<dyn Gateway>>,
     /// What the listener of the connections serves.
@@ -174,16 +174,20 @@ async fn accept_until(server: Arc<Server>, listeners: Listeners, mut stop: BoxFu
     let of_xks_proxy = xks_proxy.as_ref().map_or(0, |_| xks::CONNECTIONS_MAX);
     let of_pki = [&pki.crl, &pki.acme].into_iter().flatten().count() * PKI_CONNECTIONS_MAX;
     let of_disks = disks.as_ref().map_or(0, |_| disks::CONNECTIONS_MAX);
-    let reserved = of_services.saturating_add(of_xks_proxy + of_pki + of_disks);
+    let reserved = of_services.saturating_add(of_xks_proxy + of_pki + of_disks + SPARE_DESCRIPTORS);
     let all = with_descriptors(connections_max.saturating_add(reserved));
     let metrics = server.metrics();
     let places = Places::new(connections_max, &all, &metrics);
     let [crl_places, acme_places] =
         [PKI_CONNECTIONS_MAX; 2].map(|count| Places::new(count, &all, &metrics));
+    let bodies = Arc::new(Bodies::for_api());
     let only = |api| {
         Arc::new(Shared {
             server: Arc::clone(&server),
-            bodies: Bodies::default(),
+            bodies: match api {
+                Api::Aws | Api::Vault => Arc::clone(&bodies),
+                Api::Crl | Api::Acme => Arc::new(Bodies::for_pki()),
+            },
             origins: AllowedOrigins::Listed(Vec::new()),
             gateway: None,
             api,
@@ -196,7 +200,7 @@ async fn accept_until(server: Arc<Server>, listeners: Listeners, mut stop: BoxFu
     let (console_listener, console) = console.unzip();
     let for_console = Arc::new(Shared {
         server: Arc::clone(&server),
-        bodies: Bodies::default(),
+        bodies: Arc::clone(&bodies),
         origins: AllowedOrigins::Listed(Vec::new()),
         gateway: None,
         api: Api::Aws,
@@ -207,7 +211,7 @@ async fn accept_until(server: Arc<Server>, listeners: Listeners, mut stop: BoxFu
     let shared = Arc::new(Shared {
         unlocks_disks: disks.is_none() && server.hooks().is_some(),
         server,
-        bodies: Bodies::default(),
+        bodies,
         origins,
         gateway,
         api: Api::Aws,
@@ -248,7 +252,7 @@ async fn accept_until(server: Arc<Server>, listeners: Listeners, mut stop: BoxFu
                     Api::Acme => &acme_places,
                     Api::Aws | Api::Vault => &places,
                 };
-                if let Some(place) = places.take(from.ip()).await {
+                if let Some(place) = places.take(from.ip()) {
                     accept(
                         shared,
                         stream,
@@ -298,7 +302,7 @@ async fn serve_socket(
                     shared.server.gateway_health.record_connection();
                 }
                 // With a single address, no connection is evicted.
-                let Some(place) = places.take(Ipv4Addr::LOCALHOST.into()).await else {
+                let Some(place) = places.take(Ipv4Addr::LOCALHOST.into()) else {
                     continue;
                 };
                 let peer = Peer {
@@ -309,7 +313,7 @@ async fn serve_socket(
                 let connected = shared.server.metrics().connection();
                 shared.server.workers.spawn(async move {
                     if let Ok(stream) = UnixStream::from_std(stream) {
-                        serve_connection(for_all, stream, peer, place.established(), stopped).await;
+                        serve_connection(for_all, stream, peer, place.handle(), stopped).await;
                     }
                     drop((connected, place));
                 });
@@ -341,7 +345,7 @@ fn accept(
     let peer = move |channel| Peer { address, channel };
     let connected = shared.server.metrics().connection();
     let workers = Arc::clone(&shared);
-    let established = place.established();
+    let slot = place.handle();
     let serving = async move {
         let _held = connected;
         // Latency matters more than packets: replies are small.
@@ -351,7 +355,7 @@ fn accept(
         };
         match tls {
             None => {
-                serve_connection(shared, stream, peer(Channel::Clear), established, stopped).await;
+                serve_connection(shared, stream, peer(Channel::Clear), slot, stopped).await;
             }
             Some(acceptor) => {
                 let handshake = async move {
@@ -361,14 +365,8 @@ fn accept(
                 if let Ok(Some(stream)) = tokio::time::timeout(HANDSHAKE_TIME_MAX, handshake).await
                 {
                     let spoken = Arc::new(spoken(&stream));
-                    serve_connection(
-                        shared,
-                        stream,
-                        peer(Channel::Tls(spoken)),
-                        established,
-                        stopped,
-                    )
-                    .await;
+                    serve_connection(shared, stream, peer(Channel::Tls(spoken)), slot, stopped)
+                        .await;
                 }
             }
         }
@@ -383,7 +381,7 @@ async fn serve_connection<S>(
     shared: Arc<Shared>,
     stream: S,
     peer: Peer,
-    established: Established,
+    slot: SlotHandle,
     mut stopped: watch::Receiver<()>,
 ) where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
@@ -406,7 +404,7 @@ async fn serve_connection<S>(
         .max_concurrent_streams(STREAMS_PER_CONNECTION_MAX)
         .keep_alive_interval(RECEIVE_TIME_MAX);
     let requests = Arc::new(Requests {
-        established: Some(established),
+        slot: Some(slot.clone()),
         ..Requests::default()
     });
     let counted = Arc::clone(&requests);
@@ -470,8 +468,17 @@ async fn serve_connection<S>(
     });
     let mut connection = pin!(builder.serve_connection(TokioIo::new(stream), respond));
     tokio::select! {
+        biased;
         // What ends a connection early is the client's affair.
         _ = connection.as_mut() => return,
+        () = slot.evicted() => {
+            connection.as_mut().graceful_shutdown();
+            // A running request can take longer than the time below.
+            tokio::select! {
+                _ = connection.as_mut() => return,
+                () = requests.cease() => {}
+            }
+        }
         () = requests.cease() => {}
         _ = stopped.changed() => {}
     }
@@ -485,7 +492,7 @@ async fn serve_connection<S>(
 struct Requests {
     begun: AtomicU64,
     ended: AtomicU64,
-    established: Option<Established>,
+    slot: Option<SlotHandle>,
 }
 
 impl Requests {
@@ -510,8 +517,8 @@ struct UnderWay(Arc<Requests>);
 
 impl UnderWay {
     fn note_success(&self) {
-        if let Some(established) = &self.0.established {
-            established.set();
+        if let Some(slot) = &self.0.slot {
+            slot.establish();
         }
     }
 

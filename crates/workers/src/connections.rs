@@ -1,23 +1,33 @@
 //! Shares the connections of a listener between client addresses. One address may take them all,
 //! but once they are taken, a newcomer replaces a connection of the address that has the most.
+//!
+//! The newcomer starts at once in a spare slot, while the evicted connection finishes its requests.
+//! Only when such connections fill the spare slots can one of them be cut off.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv6Addr};
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
-use tokio::time::timeout;
+use tokio::time::Instant;
 
-/// How long a newcomer waits for an evicted connection to close.
-const EVICTION_TIMEOUT: Duration = Duration::from_secs(1);
-/// While this fraction of the connections is not [`Established`], only those are evicted.
+/// The shared descriptors that are kept for replacing connections, if there are enough.
+pub const SPARE_DESCRIPTORS: usize = 256;
+/// The most evicted connections of a listener that are still finishing their requests.
+const DRAINING_MAX: usize = 64;
+/// An address with fewer connections is admitted even if that cuts off a request.
+const ASSURED_CONNECTIONS: usize = 4;
+/// After this time, an evicted connection is cut off for any newcomer that needs its slot.
+const DRAIN_TIME: Duration = Duration::from_secs(60);
+/// While this fraction of the connections is not established, only those are evicted.
 const UNPROVEN_DIVISOR: usize = 4;
 
 /// The address of a connection, and its number in the order of arrival.
 type Id = (IpAddr, u64);
+type States = BTreeMap<Id, Arc<State>>;
 
 /// The open connections of a listener.
 #[derive(Clone)]
@@ -32,20 +42,32 @@ pub struct Slot {
     _permits: [OwnedSemaphorePermit; 2],
 }
 
-/// Marks a connection that has proved useful, for example by authenticating.
+/// The side of a [`Slot`] that the connection's protocol uses.
 #[derive(Clone)]
-pub struct Established(Arc<State>);
+pub struct SlotHandle(Arc<State>);
 
 struct Table {
-    free: Arc<Semaphore>,
+    serving_max: usize,
+    draining_max: usize,
+    spare_descriptors: usize,
+    /// Also limits the connections that were cut off, but whose tasks have not ended yet.
+    slots: Arc<Semaphore>,
     descriptors: Arc<Semaphore>,
-    open: Mutex<BTreeMap<Id, Arc<State>>>,
-    arrivals: AtomicU64,
+    open: Mutex<Open>,
+}
+
+#[derive(Default)]
+struct Open {
+    serving: States,
+    draining: States,
+    arrivals: u64,
 }
 
 #[derive(Default)]
 struct State {
     evicted: Notify,
+    evicted_at: OnceLock<Instant>,
+    cut_off: Notify,
     is_established: AtomicBool,
 }
 
@@ -57,33 +79,37 @@ impl Connections {
 
     /// Allows `count` connections, each of which also takes one of the shared `descriptors`.
     pub fn within(count: usize, descriptors: Arc<Semaphore>) -> Self {
+        let spare_descriptors = SPARE_DESCRIPTORS.min(descriptors.available_permits() / 8);
+        let draining_max = (count / 4)
+            .min(spare_descriptors / 2)
+            .clamp(1, DRAINING_MAX);
+        let slots = count.saturating_add(2 * draining_max);
         Self(Arc::new(Table {
-            free: Arc::new(Semaphore::new(count.min(Semaphore::MAX_PERMITS))),
+            serving_max: count,
+            draining_max,
+            spare_descriptors,
+            slots: Arc::new(Semaphore::new(slots.min(Semaphore::MAX_PERMITS))),
             descriptors,
             open: Mutex::default(),
-            arrivals: AtomicU64::new(0),
         }))
     }
 
     /// Admits a connection, unless the listener is full and `address` already has its share.
-    pub async fn admit(&self, address: IpAddr) -> Option<Slot> {
+    pub fn admit(&self, address: IpAddr) -> Option<Slot> {
         let (table, address) = (&self.0, address.to_canonical());
-        let is_full =
-            table.free.available_permits() == 0 || table.descriptors.available_permits() == 0;
+        let permits = [
+            Arc::clone(&table.slots).try_acquire_owned().ok()?,
+            Arc::clone(&table.descriptors).try_acquire_owned().ok()?,
+        ];
+        let mut open = table.open();
+        let is_full = open.serving.len() >= table.serving_max
+            || table.descriptors.available_permits() < table.spare_descriptors;
         if is_full {
-            table.evict_for(address)?;
+            open.evict_for(address, table.draining_max)?;
         }
-        let acquire = async {
-            let own = Arc::clone(&table.free).acquire_owned().await.ok()?;
-            Some([
-                own,
-                Arc::clone(&table.descriptors).acquire_owned().await.ok()?,
-            ])
-        };
-        let permits = timeout(EVICTION_TIMEOUT, acquire).await.ok()??;
-        let id = (address, table.arrivals.fetch_add(1, Ordering::Relaxed));
-        let state = Arc::<State>::default();
-        table.open().insert(id, Arc::clone(&state));
+        open.arrivals += 1;
+        let (id, state) = ((address, open.arrivals), Arc::<State>::default());
+        open.serving.insert(id, Arc::clone(&state));
         Some(Slot {
             table: Arc::clone(table),
             id,
@@ -93,32 +119,28 @@ impl Connections {
         })
     }
 
-    /// Returns the number of connections from `address`.
+    /// Returns the number of connections from `address`, without the evicted ones.
     pub fn count(&self, address: IpAddr) -> usize {
-        let address = address.to_canonical();
-        self.0
-            .open()
-            .range((address, 0)..=(address, u64::MAX))
-            .count()
+        self.0.open().count(address.to_canonical())
     }
 }
 
 impl Slot {
-    /// Runs `serving`, or drops it and returns `None` on eviction. Drop the slot afterwards.
+    /// Runs `serving`, or drops it and returns `None` if it is cut off. Drop the slot afterwards.
     pub async fn hold<T>(&self, serving: impl Future<Output = T>) -> Option<T> {
         tokio::select! {
             biased;
-            () = self.state.evicted.notified() => None,
+            () = self.state.cut_off.notified() => None,
             result = serving => Some(result),
         }
     }
 
-    /// Returns the handle that marks this connection as established.
-    pub fn established(&self) -> Established {
-        Established(Arc::clone(&self.state))
+    /// Returns the handle for the code that serves the connection.
+    pub fn handle(&self) -> SlotHandle {
+        SlotHandle(Arc::clone(&self.state))
     }
 
-    /// Returns whether another connection was closed for this one.
+    /// Returns whether another connection was evicted for this one.
     pub fn has_evicted(&self) -> bool {
         self.has_evicted
     }
@@ -126,34 +148,72 @@ impl Slot {
 
 impl Drop for Slot {
     fn drop(&mut self) {
-        self.table.open().remove(&self.id);
+        let mut open = self.table.open();
+        open.serving.remove(&self.id);
+        open.draining.remove(&self.id);
     }
 }
 
-impl Established {
-    /// Protects the connection from a flood of connections that never get this far.
-    pub fn set(&self) {
+impl SlotHandle {
+    /// Marks a connection that has proved useful, for example by authenticating. That protects it
+    /// from a flood of connections that never get this far.
+    pub fn establish(&self) {
         self.0.is_established.store(true, Ordering::Relaxed);
+    }
+
+    /// Completes once, when the connection should finish its requests and close.
+    pub async fn evicted(&self) {
+        self.0.evicted.notified().await;
     }
 }
 
 impl Table {
-    fn open(&self) -> MutexGuard<'_, BTreeMap<Id, Arc<State>>> {
+    fn open(&self) -> MutexGuard<'_, Open> {
         self.open.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
 
-    fn evict_for(&self, newcomer: IpAddr) -> Option<()> {
-        let mut open = self.open();
-        let unproven = open
-            .iter()
-            .filter(|(_, state)| !state.is_established.load(Ordering::Relaxed));
-        let mut candidates: Vec<Id> = unproven.map(|(id, _)| *id).collect();
-        if candidates.len() * UNPROVEN_DIVISOR < open.len() {
-            candidates = open.keys().copied().collect();
+impl Open {
+    fn count(&self, address: IpAddr) -> usize {
+        self.serving
+            .range((address, 0)..=(address, u64::MAX))
+            .count()
+    }
+
+    fn evict_for(&mut self, newcomer: IpAddr, draining_max: usize) -> Option<()> {
+        let victim = choose_victim(&candidates(&self.serving), newcomer)?;
+        if self.draining.len() >= draining_max {
+            let laggard = self.choose_laggard(newcomer)?;
+            self.draining.remove(&laggard)?.cut_off.notify_one();
         }
-        let victim = choose_victim(&candidates, newcomer)?;
-        open.remove(&victim)?.evicted.notify_one();
+        let state = self.serving.remove(&victim)?;
+        state.evicted_at.get_or_init(Instant::now);
+        state.evicted.notify_one();
+        self.draining.insert(victim, state);
         Some(())
+    }
+
+    /// Returns the evicted connection to cut off, unless refusing the newcomer does less harm.
+    fn choose_laggard(&self, newcomer: IpAddr) -> Option<Id> {
+        if self.count(newcomer) < ASSURED_CONNECTIONS {
+            return choose_victim(&candidates(&self.draining), newcomer);
+        }
+        self.draining.iter().find_map(|(id, state)| {
+            (state.evicted_at.get()?.elapsed() >= DRAIN_TIME).then_some(*id)
+        })
+    }
+}
+
+/// Returns the connections that are not established if there are many, and otherwise all.
+fn candidates(states: &States) -> Vec<Id> {
+    let unproven: Vec<Id> = states
+        .iter()
+        .filter(|(_, state)| !state.is_established.load(Ordering::Relaxed))
+        .map(|(id, _)| *id)
+        .collect();
+    match unproven.len() * UNPROVEN_DIVISOR < states.len() {
+        true => states.keys().copied().collect(),
+        false => unproven,
     }
 }
 

@@ -9,17 +9,22 @@ use std::time::Duration;
 use bytes::{Bytes, BytesMut};
 use http_body_util::BodyExt;
 use hyper::body::Body;
+use strongroom_base::memory;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
 
 use super::BODY_BYTES_MAX;
 use super::faults::Fault;
 
-/// What the bodies of all requests under way may take together.
+/// What the bodies of all requests under way may take together. A memory limit reduces all three sizes.
 pub(crate) const BODY_ROOM_BYTES: usize = 256 << 20;
 /// What of that is for the parts of bodies beyond [`LONG_BODY_BYTES`]. Nobody who sends less waits for it.
 pub(crate) const LONG_BODY_ROOM_BYTES: usize = 64 << 20;
 const LONG_BODY_BYTES: usize = 64 << 10;
+/// An Encrypt of 4 KiB is never long.
+const LONG_BODY_BYTES_MIN: usize = 8 << 10;
+/// The CRL and ACME listeners each have this fraction of the room, as they have of the connections.
+const PKI_DIVISOR: usize = 4;
 const ROOM_UNIT_BYTES: usize = 1 << 10;
 /// What a long body must grow by in a second while others wait for room.
 const PACE_BYTES: usize = 64 << 10;
@@ -34,6 +39,8 @@ pub(super) struct Bodies {
     /// One body at a time may be received without room: else those that have come half could all wait for each other.
     last: Arc<Semaphore>,
     waiting: AtomicUsize,
+    /// The length beyond which a body is long.
+    long_from: usize,
 }
 
 /// The room that a body takes, while this lives.
@@ -44,13 +51,25 @@ pub(super) struct Held {
     last: Option<OwnedSemaphorePermit>,
 }
 
-impl Default for Bodies {
-    fn default() -> Self {
-        Self::with(BODY_ROOM_BYTES - LONG_BODY_ROOM_BYTES, LONG_BODY_ROOM_BYTES)
-    }
-}
-
 impl Bodies {
+    pub(super) fn for_api() -> Self {
+        Self::scaled(1)
+    }
+
+    pub(super) fn for_pki() -> Self {
+        Self::scaled(PKI_DIVISOR)
+    }
+
+    /// Beginnings shrink with their room, so that it takes as many stalled bodies to fill it.
+    fn scaled(divisor: usize) -> Self {
+        let [all, long] =
+            [BODY_ROOM_BYTES, LONG_BODY_ROOM_BYTES].map(|bytes| memory::scale(bytes) / divisor);
+        Self {
+            long_from: memory::scale(LONG_BODY_BYTES).max(LONG_BODY_BYTES_MIN),
+            ..Self::with(all - long, long)
+        }
+    }
+
     fn with(begun_bytes: usize, long_bytes: usize) -> Self {
         let room = |bytes: usize| Arc::new(Semaphore::new(bytes / ROOM_UNIT_BYTES));
         Self {
@@ -58,6 +77,7 @@ impl Bodies {
             long: room(long_bytes),
             last: Arc::new(Semaphore::new(1)),
             waiting: AtomicUsize::new(0),
+            long_from: LONG_BODY_BYTES,
         }
     }
 
@@ -95,7 +115,7 @@ impl Bodies {
             } else {
                 more.extend_from_slice(&data);
             }
-            if length > LONG_BODY_BYTES {
+            if length > self.long_from {
                 pace.get_or_insert_with(|| Pace::from(length));
             }
         }
@@ -107,7 +127,7 @@ impl Bodies {
 
     /// Has `held` be enough for a body of `length` bytes.
     async fn make_room(&self, held: &mut Held, length: usize) -> Result<(), Fault> {
-        let begun = length.min(LONG_BODY_BYTES);
+        let begun = length.min(self.long_from);
         let parts = [
             (&self.begun, &mut held.begun, begun),
             (&self.long, &mut held.long, length - begun),

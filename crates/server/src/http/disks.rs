@@ -43,7 +43,7 @@ struct Client {
 }
 
 impl Client {
-    async fn admit(server: &Arc<Server>, places: &Places, address: IpAddr) -> Option<Self> {
+    fn admit(server: &Arc<Server>, places: &Places, address: IpAddr) -> Option<Self> {
         if places.connections.count(address) >= ADDRESS_CONNECTIONS_MAX {
             server.metrics().note_refused_connection();
             return None;
@@ -51,7 +51,7 @@ impl Client {
         Some(Self {
             server: Arc::clone(server),
             address,
-            slot: places.take(address).await?,
+            slot: places.take(address)?,
         })
     }
 }
@@ -71,7 +71,7 @@ pub(super) async fn serve(
         match accepted.and_then(|(stream, from)| Ok((stream.into_std()?, from))) {
             Ok((stream, from)) => {
                 let address = from.ip().to_canonical();
-                if let Some(client) = Client::admit(&server, &places, address).await {
+                if let Some(client) = Client::admit(&server, &places, address) {
                     let serving = serve_connection(Arc::new(client), stream, stopped.clone());
                     server.workers.spawn(serving);
                 }

@@ -83,7 +83,7 @@ const REQUESTS: &[Limit] = &[
         "RequestEntityTooLargeException",
     ),
     Limit(
-        "total size of the bodies of all active requests",
+        "total size of the bodies of all active requests (at most 1/16 of the memory limit)",
         Most::Bytes(BODY_ROOM_BYTES),
         "large bodies wait; RequestTimeoutException for the slowest",
     ),

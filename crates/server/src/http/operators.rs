@@ -47,7 +47,7 @@ async fn accept_all(server: Arc<Server>, listener: TcpListener) {
             tokio::time::sleep(ACCEPT_PAUSE).await;
             continue;
         };
-        let slot = connections.admit(from.ip()).await;
+        let slot = connections.admit(from.ip());
         if slot.as_ref().is_none_or(Slot::has_evicted) {
             server.metrics().note_refused_connection();
         }

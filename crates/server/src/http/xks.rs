@@ -23,7 +23,7 @@ use strongroom_base::id::uuid;
 use strongroom_core::metrics::Rejection;
 use strongroom_core::threads::log_limit::LogLimit;
 use strongroom_core::threads::unbroken::{Panicked, Unbroken};
-use strongroom_workers::connections::Established;
+use strongroom_workers::connections::SlotHandle;
 use strongroom_xks::{self as xks, ErrorName, ErrorResponse, Invalid};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
@@ -75,7 +75,7 @@ struct Connection {
     shared: Arc<Shared>,
     address: IpAddr,
     admission: Admission,
-    established: Established,
+    slot: SlotHandle,
 }
 
 /// Accepts connections until `stopped` changes.
@@ -106,7 +106,7 @@ pub(super) async fn serve(
                 continue;
             }
         };
-        let Some(place) = places.take(from.ip()).await else {
+        let Some(place) = places.take(from.ip()) else {
             continue;
         };
         let address = from.ip().to_canonical();
@@ -114,7 +114,7 @@ pub(super) async fn serve(
             shared: Arc::clone(&shared),
             address,
             admission: unauthenticated.admit(address),
-            established: place.established(),
+            slot: place.handle(),
         });
         let (counted, stopped) = (shared.server.metrics().connection(), stopped.clone());
         shared.server.workers.spawn(async move {
@@ -152,7 +152,9 @@ impl Connection {
             .serve_connection(TokioIo::new(stream), service);
         let mut serving = pin!(serving);
         tokio::select! {
+            biased;
             _ = serving.as_mut() => return,
+            () = self.slot.evicted() => {}
             () = self.admission.idle(IDLE_TIMEOUT) => {}
             _ = stopped.changed() => {}
         }
@@ -193,7 +195,7 @@ impl Connection {
             Err(Rejected::Error(error)) => return closing(response(Err(error))),
         };
         self.admission.note_authenticated_request();
-        self.established.set();
+        self.slot.establish();
         let server = Arc::clone(server);
         // A request that has started is finished and audited, even if the client disconnects.
         let answered = Unbroken::new(async move {

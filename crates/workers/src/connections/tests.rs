@@ -1,6 +1,6 @@
 //! The choice of the connection that makes room.
 
-use std::future::pending;
+use std::future::ready;
 
 use super::*;
 
@@ -34,27 +34,58 @@ fn the_busiest_address_yields_to_one_with_fewer_connections() {
     }
 }
 
+fn fill(connections: &Connections) -> Vec<Slot> {
+    let slots: Vec<_> = std::iter::from_fn(|| connections.admit(address("1"))).collect();
+    for slot in &slots {
+        slot.handle().establish();
+    }
+    slots
+}
+
+/// Drops the connections that were cut off, and returns their number.
+async fn close_cut_off(slots: &mut Vec<Slot>) -> usize {
+    let before = slots.len();
+    for slot in std::mem::take(slots) {
+        if slot.hold(ready(())).await.is_some() {
+            slots.push(slot);
+        }
+    }
+    before - slots.len()
+}
+
 #[tokio::test]
 async fn strangers_take_at_most_a_quarter_from_established_connections() {
-    let by_descriptors = Connections::within(100, Arc::new(Semaphore::new(16)));
+    let by_descriptors = Connections::within(100, Arc::new(Semaphore::new(18)));
     for connections in [Connections::new(16), by_descriptors] {
-        let serve = |slot: Slot| tokio::spawn(async move { slot.hold(pending::<()>()).await });
-        for _ in 0..16 {
-            let slot = connections.admit(address("1")).await.unwrap();
-            slot.established().set();
-            serve(slot);
-        }
-        assert!(
-            connections
-                .admit(address("::ffff:192.0.2.1"))
-                .await
-                .is_none()
-        );
+        let mut slots = fill(&connections);
+        assert_eq!(slots.len(), 16);
+        assert!(connections.admit(address("::ffff:192.0.2.1")).is_none());
         for host in 2..100 {
-            let slot = connections.admit([192, 0, 2, host].into()).await.unwrap();
+            let slot = connections.admit([192, 0, 2, host].into()).unwrap();
             assert!(slot.has_evicted());
-            serve(slot);
+            slots.push(slot);
+            close_cut_off(&mut slots).await;
         }
         assert_eq!(connections.count(address("1")), 12);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_request_is_cut_off_only_if_it_is_overdue_or_locks_an_address_out() {
+    let connections = Connections::new(32);
+    let mut slots = fill(&connections);
+    while let Some(slot) = connections.admit(address("2")) {
+        slot.handle().establish();
+        slots.push(slot);
+    }
+    assert_eq!(connections.count(address("2")), 8);
+    assert_eq!(close_cut_off(&mut slots).await, 0);
+
+    slots.push(connections.admit(address("3")).unwrap());
+    assert_eq!(close_cut_off(&mut slots).await, 1);
+
+    assert!(connections.admit(address("2")).is_none());
+    tokio::time::advance(DRAIN_TIME).await;
+    slots.push(connections.admit(address("2")).unwrap());
+    assert_eq!(close_cut_off(&mut slots).await, 1);
 }

@@ -19,21 +19,18 @@ fn descriptors_are_kept_for_the_server_itself() {
     }
 }
 
-#[tokio::test]
-async fn whoever_finds_no_place_is_refused_and_counted() {
+#[test]
+fn whoever_finds_no_place_is_refused_and_counted() {
     let address = [192, 0, 2, 1].into();
     let (all, metrics) = (Arc::new(Semaphore::new(3)), Arc::new(Metrics::default()));
     let few = Places::new(2, &all, &metrics);
     let others = Places::new(2, &all, &metrics);
-    let mut taken = vec![
-        few.take(address).await.unwrap(),
-        few.take(address).await.unwrap(),
-    ];
-    assert!(few.take(address).await.is_none());
-    taken.push(others.take(address).await.unwrap());
+    let mut taken = vec![few.take(address).unwrap(), few.take(address).unwrap()];
+    assert!(few.take(address).is_none());
+    taken.push(others.take(address).unwrap());
     // The listener has one left, the process has none.
-    assert!(others.take(address).await.is_none());
+    assert!(others.take(address).is_none());
     assert_eq!(metrics.refused_connections(), 2);
     taken.clear();
-    assert!(few.take(address).await.is_some() && others.take(address).await.is_some());
+    assert!(few.take(address).is_some() && others.take(address).is_some());
 }

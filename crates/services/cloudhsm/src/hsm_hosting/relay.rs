@@ -12,10 +12,11 @@ use std::time::Duration;
 
 use rustix::net::sockopt::{set_socket_keepalive, set_tcp_keepidle};
 use strongroom_core::kms::Kms;
-use strongroom_workers::connections::{Connections, Established, Slot};
+use strongroom_workers::connections::{Connections, Slot, SlotHandle};
 use tokio::io::{AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::tcp::OwnedReadHalf;
 use tokio::net::{TcpListener, TcpStream, UnixDatagram};
+use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
@@ -31,6 +32,8 @@ const CONNECTIONS_MAX: usize = 1024;
 const PREAMBLE_TIMEOUT: Duration = Duration::from_secs(10);
 /// The relay cannot see a login, but by this age an HSM has closed surplus idle strangers.
 const ESTABLISHED_AGE: Duration = Duration::from_secs(12);
+/// An evicted connection is closed when nothing has followed a reply for this long.
+const QUIET_TIME: Duration = Duration::from_millis(100);
 /// How long a client may leave a reply unread.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(60);
 /// The idle time before TCP sends keepalive probes.
@@ -65,7 +68,7 @@ pub(super) async fn run(
             tokio::time::sleep(ACCEPT_RETRY_DELAY).await;
             continue;
         };
-        let slot = slots.admit(peer.ip()).await;
+        let slot = slots.admit(peer.ip());
         if slot.as_ref().is_none_or(Slot::has_evicted)
             && let Some(kms) = kms_handle.upgrade()
         {
@@ -77,7 +80,7 @@ pub(super) async fn run(
         let (kms_handle, folder) = (kms_handle.clone(), folder.clone());
         connections.spawn(async move {
             // Closing the connection is the only way to report an error outside of TLS.
-            let serving = serve(&kms_handle, &folder, stream, peer.ip(), slot.established());
+            let serving = serve(&kms_handle, &folder, stream, peer.ip(), slot.handle());
             let _ = slot.hold(serving).await;
         });
     }
@@ -96,7 +99,7 @@ async fn serve(
     folder: &Path,
     stream: TcpStream,
     peer: IpAddr,
-    established: Established,
+    slot: SlotHandle,
 ) -> io::Result<()> {
     stream.set_nodelay(true)?;
     set_socket_keepalive(&stream, true)?;
@@ -107,13 +110,20 @@ async fn serve(
     hsm.send(&preamble.data).await?;
     let establish = async {
         tokio::time::sleep(ESTABLISHED_AGE).await;
-        established.set();
+        slot.establish();
         std::future::pending().await
     };
+    let (awaits_reply, mut traffic) = watch::channel(true);
+    let drain = async {
+        slot.evicted().await;
+        while timeout(QUIET_TIME, traffic.changed()).await.is_ok() || *awaits_reply.borrow() {}
+    };
     tokio::select! {
-        result = forward_to_hsm(incoming, &hsm) => result,
-        result = forward_to_client(&hsm, outgoing) => result,
+        biased;
+        result = forward_to_client(&hsm, outgoing, &awaits_reply) => result,
+        result = forward_to_hsm(incoming, &hsm, &awaits_reply) => result,
         result = establish => result,
+        () = drain => Ok(()),
     }
 }
 
@@ -204,10 +214,15 @@ fn candidates(kms: &Kms, named: Option<&str>) -> io::Result<Vec<HsmClusterRecord
     Ok(clusters)
 }
 
-async fn forward_to_hsm(mut incoming: OwnedReadHalf, hsm: &UnixDatagram) -> io::Result<()> {
+async fn forward_to_hsm(
+    mut incoming: OwnedReadHalf,
+    hsm: &UnixDatagram,
+    awaits_reply: &watch::Sender<bool>,
+) -> io::Result<()> {
     let mut buffer = vec![0; BUFFER_BYTES];
     loop {
         let length = incoming.read(&mut buffer).await?;
+        awaits_reply.send_replace(true);
         match buffer.get(..length) {
             Some([]) | None => return Ok(()),
             Some(data) => hsm.send(data).await?,
@@ -218,6 +233,7 @@ async fn forward_to_hsm(mut incoming: OwnedReadHalf, hsm: &UnixDatagram) -> io::
 async fn forward_to_client(
     hsm: &UnixDatagram,
     mut outgoing: impl AsyncWrite + Unpin,
+    awaits_reply: &watch::Sender<bool>,
 ) -> io::Result<()> {
     let mut message = vec![0; strongroom_hsm_api::frame::MESSAGE_LENGTH_MAX];
     loop {
@@ -226,6 +242,7 @@ async fn forward_to_client(
             Some([]) | None => return Ok(()),
             Some(data) => timeout(WRITE_TIMEOUT, outgoing.write_all(data)).await??,
         }
+        awaits_reply.send_replace(false);
     }
 }
 
@@ -243,7 +260,9 @@ mod tests {
         hsm.send(b"reply").await.unwrap();
         relay.readable().await.unwrap();
         tokio::time::pause();
-        let result = timeout(2 * WRITE_TIMEOUT, forward_to_client(&relay, outgoing)).await;
+        let awaits_reply = watch::Sender::new(true);
+        let forwarding = forward_to_client(&relay, outgoing, &awaits_reply);
+        let result = timeout(2 * WRITE_TIMEOUT, forwarding).await;
         assert_eq!(result.unwrap().unwrap_err().kind(), ErrorKind::TimedOut);
     }
 
