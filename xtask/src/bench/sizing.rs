@@ -23,6 +23,8 @@ const COPY: &str = "sizing";
 const CRASHES: usize = 3;
 const GROWTH: Goal = Goal::AtMost(11.0);
 const LIMIT_MIB: u64 = 512;
+/// A quarter of the limit stays free for bursts, the kernel and the page cache.
+const LIMITED_PEAK: Goal = Goal::AtMost(0.75 * LIMIT_MIB as f64);
 const LIMITED_KEYS_MAX: u64 = 100_000;
 /// The limited server works for this many times `--seconds`, so that it also stores its metrics.
 const LIMITED_RUNS: u64 = 30;
@@ -50,25 +52,31 @@ pub(crate) fn measure(lab: &mut Lab) -> Outcome<Vec<Finding>> {
 pub(crate) fn measure_limited(lab: &mut Lab) -> Outcome<Vec<Finding>> {
     let keys = lab.plan().keys.min(LIMITED_KEYS_MAX);
     let (folder, program) = (lab.folder().join(COPY), lab.program("strongroom-load"));
-    let (_cgroup, server) = start_limited(lab, keys)?;
-    Load::new("GetResources", 1)
-        .with("--walk", "GetResources")
-        .run(&program, &server, 0)?;
-    encrypt().with("--calls", keys).prepare(&program, &server)?;
+    let (cgroup, server) = start_limited(lab, keys)?;
+    let member = *server
+        .processes
+        .first()
+        .ok_or("the server has no process")?;
     let seconds = LIMITED_RUNS * lab.plan().seconds;
-    let run = encrypt()
-        .with("--prepared", keys)
-        .run(&program, &server, seconds)?;
+    let (run, peak) = cgroup.peak_during(member, || {
+        Load::new("GetResources", 1)
+            .with("--walk", "GetResources")
+            .run(&program, &server, 0)?;
+        encrypt().with("--calls", keys).prepare(&program, &server)?;
+        encrypt()
+            .with("--prepared", keys)
+            .run(&program, &server, seconds)
+    })?;
     lab.keep("limited", 0, run.line());
-    let peak = peak_kib(&server.processes)? / 1024.0;
+    let resident = peak_kib(&server.processes)? / 1024.0;
     drop(server);
     empty(&folder)?;
     Ok(vec![Finding::new(
-        format!("peak MiB with {keys} keys in use, limited to {LIMIT_MIB}"),
-        peak,
-        Goal::NeverAbove(LIMIT_MIB as f64),
+        format!("peak unreclaimable MiB with {keys} keys in use, limited to {LIMIT_MIB}"),
+        peak as f64 / MIB,
+        LIMITED_PEAK,
         format!(
-            "{} Encrypts per second for {seconds} s",
+            "{} Encrypts per second for {seconds} s; {resident:.0} MiB with mapped files",
             shown(run.number(RATE)?)
         ),
     )])

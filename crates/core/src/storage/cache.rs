@@ -35,6 +35,8 @@ const ENTRY_BYTES: usize = 192;
 const TYPICAL_BYTES: usize = 1024;
 /// A record must fit its shard, so a smaller cache could not hold large policies.
 const CAPACITY_BYTES_MIN: usize = 2 << 20;
+/// Below this memory limit, the fixed needs of a server leave room for only half the capacity.
+const SMALL_LIMIT_BYTES: usize = 1 << 30;
 
 #[derive(Clone)]
 struct ByEntry;
@@ -54,7 +56,12 @@ pub(crate) struct Fill {
 impl<K: Hash + Eq, V> Cache<K, V> {
     /// Creates a cache of `mib` MiB, or less under a memory limit. `metrics` counts its look-ups.
     pub(crate) fn new(name: CacheName, mib: usize, metrics: &Arc<Metrics>) -> Self {
-        let bytes = memory::scale(mib << 20).max(CAPACITY_BYTES_MIN) / SHARDS;
+        let divisor = if memory::limit() < SMALL_LIMIT_BYTES {
+            2
+        } else {
+            1
+        };
+        let bytes = memory::scale((mib << 20) / divisor).max(CAPACITY_BYTES_MIN) / SHARDS;
         let shard = || Shard {
             entries: Entries::with_weighter(bytes / TYPICAL_BYTES, bytes as u64, ByEntry),
             generation: 0,

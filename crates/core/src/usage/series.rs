@@ -10,7 +10,7 @@ use std::sync::{Mutex, MutexGuard};
 
 use strongroom_aws::kms::KeyLastUsageTrackingOperation as Operation;
 use strongroom_base::id::{AccountId, Region};
-use strongroom_base::{Instant, UnixMillis};
+use strongroom_base::{Instant, UnixMillis, memory};
 use strongroom_store::Cursor;
 use tokio::sync::{RwLock, RwLockReadGuard, RwLockWriteGuard};
 
@@ -124,7 +124,7 @@ impl Measurements {
         self.noted
             .shard(series)
             .get(series)
-            .cloned()
+            .map(|minutes| minutes.iter().cloned().collect())
             .unwrap_or_default()
     }
 
@@ -153,7 +153,7 @@ impl Measurements {
 
     fn note_request(&self, request: Request, minute: Minute) {
         let mut shard = self.requests.shard(&request);
-        let is_full = shard.len() >= REQUESTS_MAX / SHARDS;
+        let is_full = shard.len() >= memory::scale(REQUESTS_MAX / SHARDS);
         let begun = Count {
             minute,
             requests: 1,
@@ -205,10 +205,15 @@ impl Measurements {
             return self.count_dropped(sample.count);
         }
         let minutes = shard.entry(series).or_default();
-        if minutes.len() >= MINUTES_MAX && !minutes.contains_key(&minute) {
-            return self.count_dropped(sample.count);
+        let at = minutes.partition_point(|(known, _)| *known < minute);
+        if let Some((_, sum)) = minutes.get_mut(at).filter(|(known, _)| *known == minute) {
+            sum.merge(&sample);
+        } else if minutes.len() < MINUTES_MAX {
+            minutes.reserve_exact(1);
+            minutes.insert(at, (minute, sample));
+        } else {
+            self.count_dropped(sample.count);
         }
-        add(minutes, minute, sample);
     }
 
     fn count_dropped(&self, count: u64) {
@@ -221,10 +226,15 @@ impl Measurements {
         let Some(minutes) = shard.get_mut(series) else {
             return;
         };
-        for (minute, stored) in stored {
-            let left = minutes.remove(minute).and_then(|all| all.without(stored));
-            minutes.extend(left.map(|left| (*minute, left)));
-        }
+        let unstored = |(minute, all): (Minute, Sample)| match stored.get(&minute) {
+            Some(stored) => Some((minute, all.without(stored)?)),
+            None => Some((minute, all)),
+        };
+        *minutes = std::mem::take(minutes)
+            .into_iter()
+            .filter_map(unstored)
+            .collect();
+        minutes.shrink_to_fit();
         if minutes.is_empty() {
             shard.remove(series);
         }

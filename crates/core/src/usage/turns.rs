@@ -13,12 +13,14 @@ pub const FLUSH_ENTRIES_MIN: usize = 2_048;
 /// A shard with more entries is stored out of turn, which leaves room for new ones.
 pub const SHARD_ENTRIES_DEFERRED_MAX: usize = 8_192;
 
-/// The memory of a buffered series with up to eleven minutes of samples.
-const ENTRY_BYTES: usize = 1024;
+/// The memory of a buffered series that is stored each minute.
+const ENTRY_BYTES: usize = 512;
+/// A series that waits for its turn grows to at most this many times that size.
+const DEFERRED_GROWTH: usize = 4;
 
-/// Returns the size of a shard at which its buffer takes a quarter of the memory limit.
+/// Returns the size of a shard at which its buffer takes an eighth of the memory limit.
 pub(super) fn shard_entries_in_limit() -> usize {
-    memory::limit() / 4 / ENTRY_BYTES / SHARDS
+    memory::limit() / 8 / ENTRY_BYTES / SHARDS
 }
 
 /// The time after which a flush starts no further commit. By default there is none.
@@ -50,8 +52,9 @@ impl Turns {
                 entries += size;
                 self.next = (self.next + 1) % SHARDS;
             }
-            *is_due =
-                has_turn || size > SHARD_ENTRIES_DEFERRED_MAX.min(shard_entries_in_limit() / 2);
+            *is_due = has_turn
+                || size
+                    > SHARD_ENTRIES_DEFERRED_MAX.min(shard_entries_in_limit() / DEFERRED_GROWTH);
         }
         due
     }

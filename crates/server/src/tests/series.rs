@@ -10,7 +10,7 @@ use strongroom_core::storage::records::{MetricDimension, MetricKind};
 use strongroom_core::storage::repository::{Changes, Series, Span};
 use strongroom_core::threads::sharded::SHARDS;
 use strongroom_core::usage::series::flushing::{FLUSH_SECONDS_MAX, SERIES_PER_COMMIT};
-use strongroom_core::usage::series::noted::{Place, Samples};
+use strongroom_core::usage::series::noted::{Buffered, Place};
 use strongroom_core::usage::series::time::{HOUR_MINUTES, Minute, Minutes};
 use strongroom_core::usage::series::{
     MINUTES_MAX, Measurements, SERIES_MAX, flush, measured, note_request, note_sample, retention,
@@ -66,7 +66,7 @@ fn note(bench: &Bench, key: &KeyName, minute: i64, times: usize) {
 /// The series that the store does not have all of.
 fn unstored(measurements: &Measurements) -> Vec<Series> {
     measurements.settle_all();
-    let copy = |series: &Series, _: &Samples| series.clone();
+    let copy = |series: &Series, _: &Buffered| series.clone();
     let (all, next) = (measurements.noted).page(&Place::default(), usize::MAX, None, copy);
     assert_eq!(next, None);
     all
@@ -331,7 +331,7 @@ fn a_list_in_parts_looks_at_each_series_once() {
     measurements.settle_all();
     let home = key("111111111111", 0);
     let looks = Cell::new(0);
-    let show = |series: &Series, _: &Samples| {
+    let show = |series: &Series, _: &Buffered| {
         looks.set(looks.get() + 1);
         series.clone()
     };

@@ -109,6 +109,27 @@ impl Repository {
         views.current(self, scope).await
     }
 
+    /// Has `trim` free memory in the views of the selected scopes that are not being read.
+    pub fn trim_views<V: View>(
+        &self,
+        is_selected: impl Fn(&V::Scope) -> bool,
+        mut trim: impl FnMut(&mut V),
+    ) {
+        let views = self.views.of_type::<V>();
+        let slots: Vec<_> = locked(&views.0)
+            .iter()
+            .filter(|(scope, _)| is_selected(scope))
+            .map(|(_, slot)| Arc::clone(slot))
+            .collect();
+        for slot in slots {
+            if let Ok(mut guard) = slot.view.try_lock()
+                && let Some(view) = guard.as_mut()
+            {
+                trim(view);
+            }
+        }
+    }
+
     /// Drops the view of `scope`, so that its next use builds it again.
     pub fn drop_view<V: View>(&self, scope: &V::Scope) {
         let views = self.views.of_type::<V>();

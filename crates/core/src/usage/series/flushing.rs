@@ -6,7 +6,7 @@ use std::time::Duration;
 use strongroom_base::Instant;
 use strongroom_store::{COMMIT_WRITES_MAX, Expect};
 
-use super::noted::Samples;
+use super::noted::{Buffered, Samples};
 use super::time::{Minute, day_of_hour};
 use super::{Measurements, retention, stored};
 use crate::failure::Failure;
@@ -15,7 +15,7 @@ use crate::storage::records::{MetricKind, SeriesRecord, Stored};
 use crate::storage::repository::{Changes, Series, Span};
 use crate::threads::aside::aside;
 use crate::threads::sharded::SHARDS;
-use crate::usage::turns::Deadline;
+use crate::usage::turns::{Deadline, FLUSH_ENTRIES_MIN};
 
 /// The time between two flushes.
 pub const FLUSH_SECONDS_MAX: Duration = Duration::from_secs(60);
@@ -95,12 +95,31 @@ async fn flush_shards(
     deadline: Deadline,
 ) -> Result<(), Failure> {
     let (mut result, mut due) = (Ok(()), Vec::new());
-    for (index, has_turn) in shards.into_iter().enumerate() {
-        aside().await;
-        let is_due = |series: &Series| has_turn || !is_per_key(series.metric);
-        due.extend(measurements.noted.in_shard(index, is_due));
+    for of_keys in [false, true] {
+        for (index, has_turn) in shards.into_iter().enumerate() {
+            if of_keys && !has_turn {
+                continue;
+            }
+            aside().await;
+            let is_due = |series: &Series| is_per_key(series.metric) == of_keys;
+            due.extend(measurements.noted.in_shard(index, is_due));
+            // The names of all series would take nearly as much memory as the buffer.
+            if due.len() > FLUSH_ENTRIES_MIN {
+                result = result.and(store_all(state, measurements, &due, deadline).await);
+                due.clear();
+            }
+        }
     }
-    due.sort_by_key(|series| is_per_key(series.metric));
+    result.and(store_all(state, measurements, &due, deadline).await)
+}
+
+async fn store_all(
+    state: &State,
+    measurements: &Measurements,
+    due: &[Series],
+    deadline: Deadline,
+) -> Result<(), Failure> {
+    let mut result = Ok(());
     let pages = due.chunks(SERIES_PER_COMMIT);
     for page in pages.take_while(|_| !deadline.has_passed()) {
         aside().await;
@@ -186,7 +205,7 @@ async fn store(state: &State, measurements: &Measurements, page: &[Series]) -> R
     Ok(())
 }
 
-fn first_hours(noted: &Samples) -> BTreeMap<i64, Samples> {
+fn first_hours(noted: &Buffered) -> BTreeMap<i64, Samples> {
     let mut hours: BTreeMap<i64, Samples> = BTreeMap::new();
     for (minute, sample) in noted {
         if hours.len() >= HOURS_PER_FLUSH && !hours.contains_key(&minute.hour()) {

@@ -12,9 +12,11 @@ use crate::storage::repository::Series;
 use crate::threads::sharded::{SHARDS, Shards};
 
 pub type Samples = BTreeMap<Minute, Sample>;
+/// Samples in order of time. Most series have one or two, for which a map would take a kilobyte.
+pub type Buffered = Vec<(Minute, Sample)>;
 
 #[derive(Default)]
-pub struct Noted(Shards<BTreeMap<Series, Samples>>);
+pub struct Noted(Shards<BTreeMap<Series, Buffered>>);
 
 /// A place in the list of noted series; by default its beginning.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -47,7 +49,7 @@ impl Place {
 
 impl Noted {
     /// The shard of `series`.
-    pub(super) fn shard(&self, series: &Series) -> MutexGuard<'_, BTreeMap<Series, Samples>> {
+    pub(super) fn shard(&self, series: &Series) -> MutexGuard<'_, BTreeMap<Series, Buffered>> {
         self.0.of(series)
     }
 
@@ -74,7 +76,7 @@ impl Noted {
         from: &Place,
         limit: usize,
         home: Option<(&AccountId, &Region)>,
-        show: impl Fn(&Series, &Samples) -> T,
+        show: impl Fn(&Series, &Buffered) -> T,
     ) -> (Vec<T>, Option<Place>) {
         let least = home.map(|(account, region)| least(account, region));
         let is_theirs = |one: &Series| home.is_none_or(|home| home == (&one.account, &one.region));

@@ -3,6 +3,7 @@
 //! INVARIANT: the response depends only on what the caller could read through the KMS API. That
 //! includes its counts, its order and its marker. See docs/design/key-inventory.md.
 
+mod budget;
 mod filter;
 mod index;
 mod order;

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use strongroom_base::id::KeyId;
+use strongroom_base::id::{AccountId, KeyId};
 use strongroom_core::failure::{Failure, skip_damage};
 use strongroom_core::storage::key::KeyName;
 use strongroom_core::storage::records::{AliasRecord, KeyRecord, Millis};
@@ -15,6 +15,7 @@ use strongroom_core::storage::secrets::Place;
 use strongroom_policy::StatementPool;
 use strongroom_store::Cursor;
 
+use super::budget::{Budget, STEP_BYTES};
 use super::summary::Summary;
 
 /// Every key, with its summary once a search has needed it.
@@ -44,6 +45,26 @@ pub(super) fn key_name((account, region): &Place, id: &KeyId) -> KeyName {
         region: region.clone(),
         id: id.clone(),
     }
+}
+
+/// Drops summaries of an account that has more than `account`. Returns whether that made room.
+pub(super) fn reclaim(records: &Repository, budget: &Budget, account: AccountId) -> bool {
+    let Some(donor) = budget.donor_for(account) else {
+        return false;
+    };
+    let mut freed = 0;
+    let trim = |keys: &mut Keys| {
+        let mut slots = keys.outdated.iter_mut().chain(keys.summaries.values_mut());
+        while freed < STEP_BYTES
+            && let Some(slot) = slots.next()
+        {
+            freed += slot.take().map_or(0, |summary| summary.bytes);
+        }
+        // The pool would keep the statements of the dropped summaries.
+        keys.statements = StatementPool::default();
+    };
+    records.trim_views::<Keys>(|(owner, _)| *owner == donor, trim);
+    !budget.is_exceeded()
 }
 
 impl View for Keys {

@@ -17,8 +17,9 @@ use strongroom_core::storage::secrets::Place;
 use strongroom_core::threads::aside::aside;
 use strongroom_store::StoreVersion;
 
+use super::budget::Budget;
 use super::filter::Filter;
-use super::index::{Aliases, Keys, Uses, key_name};
+use super::index::{Aliases, Keys, Uses, key_name, reclaim};
 use super::order::{Order, Position};
 use super::row::may_list_aliases;
 use super::summary::Summary;
@@ -101,6 +102,7 @@ pub(super) async fn select(
     } = &mut *keys;
     outdated.clear();
     let mut page = Page::default();
+    let (budget, mut can_reclaim) = (kms.extensions.get::<Budget>(), true);
     let range = (start, Unbounded);
     let mut aliases = aliases
         .as_ref()
@@ -142,7 +144,10 @@ pub(super) async fn select(
             query,
             &Visible::new(id, names.filter(|_| sees_aliases), details),
         );
-        slot.take_if(|summary| is_loading && summary.exceeds_budget());
+        if is_loading && budget.is_exceeded() {
+            can_reclaim = can_reclaim && reclaim(records, &budget, place.0);
+            slot.take_if(|_| !can_reclaim);
+        }
         if resumed.is_some() && page.positions.len() == query.limit {
             break;
         }

@@ -1,10 +1,9 @@
 //! The part of a key that searches keep in memory, within one budget for all accounts.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
 
 use strongroom_aws::kms as wire;
-use strongroom_base::memory;
+use strongroom_base::id::AccountId;
 use strongroom_core::access::authorize::key_reads::KeyFacts;
 use strongroom_core::failure::Failure;
 use strongroom_core::kms::Kms;
@@ -14,13 +13,7 @@ use strongroom_core::storage::records::{KeyRecord, KeyState, Millis};
 use strongroom_core::storage::repository::{KeyStoreName, Repository};
 use strongroom_policy::StatementPool;
 
-/// Summaries take this fraction of the memory limit. A key that does not fit is read again by each
-/// search.
-const LIMIT_DIVISOR: usize = 8;
-
-/// The estimated size of all summaries of a server.
-#[derive(Default)]
-pub(super) struct UsedBytes(pub AtomicUsize);
+use super::budget::Budget;
 
 pub(super) struct Summary {
     pub facts: KeyFacts,
@@ -33,8 +26,9 @@ pub(super) struct Summary {
     state: KeyState,
     expires: Option<Millis>,
     store: Option<Box<KeyStoreName>>,
-    bytes: usize,
-    used: Arc<UsedBytes>,
+    pub bytes: usize,
+    account: AccountId,
+    budget: Arc<Budget>,
 }
 
 impl Summary {
@@ -65,14 +59,11 @@ impl Summary {
                 .as_ref()
                 .map(|link| Box::new(KeyStoreName::of_key(&record, link))),
             bytes: bytes + size_of::<Self>() + record.description.len(),
-            used: kms.extensions.get(),
+            account: name.account,
+            budget: kms.extensions.get(),
         };
-        summary.used.0.fetch_add(summary.bytes, Ordering::Relaxed);
+        summary.budget.add(name.account, summary.bytes);
         Ok(Some(Box::new(summary)))
-    }
-
-    pub(super) fn exceeds_budget(&self) -> bool {
-        self.used.0.load(Ordering::Relaxed) > memory::limit() / LIMIT_DIVISOR
     }
 
     /// Returns the state that DescribeKey shows, which can change without a change of the key.
@@ -99,7 +90,7 @@ impl Summary {
 
 impl Drop for Summary {
     fn drop(&mut self) {
-        self.used.0.fetch_sub(self.bytes, Ordering::Relaxed);
+        self.budget.remove(self.account, self.bytes);
     }
 }
 

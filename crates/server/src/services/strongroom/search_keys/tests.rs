@@ -1,4 +1,3 @@
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use serde_json::{Value, json};
@@ -6,7 +5,8 @@ use strongroom_core::identity::Caller;
 use strongroom_core::usage::last_use;
 use strongroom_core::usage::turns::Deadline;
 
-use super::summary::UsedBytes;
+use super::budget::Budget;
+use super::index::reclaim;
 use crate::services::strongroom::SERVICE;
 use crate::workbench::Bench;
 
@@ -147,8 +147,22 @@ async fn a_tag_key_can_contain_an_equals_sign() {
 async fn keys_beyond_the_memory_budget_are_found_but_not_kept() {
     let bench = Bench::new().await;
     let key = create(&bench, "a", json!({"Description": "Orders"})).await;
-    let used = bench.kms.extensions.get::<UsedBytes>();
-    used.0.store(usize::MAX / 2, Ordering::Relaxed);
+    let (budget, account) = (bench.kms.extensions.get::<Budget>(), bench.root().account);
+    budget.add(account, Budget::capacity());
     check(&bench, &bench.root(), "description=order", "id", &[&key]).await;
-    assert_eq!(used.0.load(Ordering::Relaxed), usize::MAX / 2);
+    assert_eq!(budget.used_by(account), Budget::capacity());
+}
+
+#[tokio::test]
+async fn the_account_with_the_most_summaries_makes_room_for_another() {
+    let bench = Bench::new().await;
+    let key = create(&bench, "a", json!({"Description": "Orders"})).await;
+    check(&bench, &bench.root(), "description=order", "id", &[&key]).await;
+    let (budget, account) = (bench.kms.extensions.get::<Budget>(), bench.root().account);
+    let other = "999999999999".parse().unwrap();
+    budget.add(account, Budget::capacity() - budget.used_by(account));
+    budget.add(other, 1);
+    assert!(!reclaim(&bench.kms.records, &budget, account));
+    assert!(reclaim(&bench.kms.records, &budget, other));
+    check(&bench, &bench.root(), "description=order", "id", &[&key]).await;
 }
