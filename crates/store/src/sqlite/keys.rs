@@ -127,6 +127,10 @@ impl KeySet {
         self.known.insert(key, known);
     }
 
+    pub(super) fn extend(&mut self, keys: impl IntoIterator<Item = (KeyHash, Known)>) {
+        self.known.extend(keys);
+    }
+
     pub(super) fn remove(&mut self, key: KeyHash) {
         self.known.remove(&key);
     }

@@ -105,9 +105,15 @@ fn read_table(
     expected: usize,
     readers: usize,
 ) -> (KeySet, (u64, bool)) {
+    const BATCH_ROWS: usize = 1024;
     let (mut keys, mut rows) = (KeySet::with_capacity(expected), 0);
+    // In a large set, each insertion misses the processor's caches. Consecutive misses overlap.
+    let mut batch = Vec::with_capacity(BATCH_ROWS);
     let mut take = |key, identity| {
-        keys.insert(key, Known::Row(identity));
+        batch.push((key, Known::Row(identity)));
+        if batch.len() == BATCH_ROWS {
+            keys.extend(batch.drain(..));
+        }
         rows += 1;
     };
     // Where the end of the table is damaged, one reader comes as far as that.
@@ -130,6 +136,7 @@ fn read_table(
         }
         are_listed
     });
+    keys.extend(batch);
     (keys, (rows, are_listed))
 }
 

@@ -22,15 +22,18 @@ fn parts_have_every_row_once() {
 
 #[test]
 fn several_readers_find_what_one_finds() {
-    const ROWS: u8 = 100;
+    // Two batches, and part of a third.
+    const ROWS: u16 = 2_500;
     let folder = tempfile::tempdir().unwrap();
     let path = store_path(folder.path());
     let connection = open(folder.path()).unwrap().connection;
+    connection.execute_batch("BEGIN").unwrap();
     for key in 0..ROWS {
-        let row = params![[key], key, [key; 40]];
+        let row = params![key.to_be_bytes(), key, key.to_be_bytes().repeat(20)];
         let insert = "INSERT INTO kv(key, version, value) VALUES(?1, ?2, ?3)";
         connection.execute(insert, row).unwrap();
     }
+    connection.execute_batch("COMMIT").unwrap();
     let found = |readers| {
         let (keys, listed) = read_table(&path, &connection, 0, readers);
         assert_eq!(listed, (u64::from(ROWS), true), "{readers}");
