@@ -13,6 +13,7 @@ use std::cell::Cell;
 use std::hint::black_box;
 use std::os::fd::{AsFd, BorrowedFd};
 
+use strongroom_base::env::{Clock, SystemClock};
 use strongroom_hsm::arena::{Arena, Heap, Scratch, Source};
 use strongroom_hsm::jail::{self, Confined, Contacts};
 use strongroom_hsm::threads;
@@ -159,9 +160,9 @@ fn ordinary_work(mut scratch: Scratch) -> String {
     drop(scratch);
     let mut random = [0; 32];
     rustix::rand::getrandom(&mut random, rustix::rand::GetRandomFlags::empty()).unwrap();
-    let time = rustix::time::clock_gettime(rustix::time::ClockId::Boottime);
+    let time = SystemClock.monotonic().0;
     threads::wipe_registers();
-    assert!(time.tv_sec > 0 && vectors.iter().all(|vector| HEAP.contains(vector.as_ptr())));
+    assert!(!time.is_zero() && vectors.iter().all(|vector| HEAP.contains(vector.as_ptr())));
     format!("scratch of {blocks} blocks")
 }
 
@@ -265,7 +266,32 @@ mod registers {
     }
 }
 
-#[cfg(not(target_arch = "x86_64"))]
+#[cfg(target_arch = "aarch64")]
+mod registers {
+    use std::arch::asm;
+
+    /// Leaves `bytes` in vector registers.
+    pub(crate) fn load(bytes: &[u8; 32]) {
+        // SAFETY: reads 32 bytes into registers that are declared as clobbered.
+        unsafe {
+            asm!("ldp q6, q7, [{0}]", "ldp q22, q23, [{0}]", in(reg) bytes, options(nostack),
+                out("v6") _, out("v7") _, out("v22") _, out("v23") _);
+        }
+    }
+
+    /// Blocks in read(0, …, 1) with `bytes` in vector registers.
+    pub(crate) fn load_and_wait(bytes: &[u8; 32]) {
+        let mut byte = [0_u8; 1];
+        // SAFETY: reads 32 bytes into registers, and at most one byte of the channel into `byte`.
+        unsafe {
+            asm!("ldp q6, q7, [{0}]", "svc #0", in(reg) bytes, in("x8") libc::SYS_read,
+                inout("x0") 0_usize => _, in("x1") byte.as_mut_ptr(), in("x2") 1_usize,
+                out("v6") _, out("v7") _, options(nostack));
+        }
+    }
+}
+
+#[cfg(not(any(target_arch = "x86_64", target_arch = "aarch64")))]
 mod registers {
     pub(crate) fn load(_bytes: &[u8; 32]) {}
     pub(crate) fn load_and_wait(_bytes: &[u8; 32]) {}
