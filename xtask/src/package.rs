@@ -12,7 +12,7 @@ use crate::conform::python_programs;
 use crate::java::build_jar;
 use crate::licenses::{PACKAGE, write_notices};
 use crate::manual;
-use crate::release::refuse_test_hooks;
+use crate::release::{Programs, refuse_test_hooks};
 use crate::run::{host, output, root, run, target};
 use crate::server::{LIBRARY, TOKEN, build_token, build_tools, empty, library_of};
 use crate::tools;
@@ -34,10 +34,13 @@ pub(crate) fn package_binary(built: &Path) -> Outcome<()> {
     let token = token.map_or_else(build_token, Ok)?;
     let folder = target()?.join("package");
     empty(&folder)?;
-    let documents = folder.join("documents");
-    write_documents(&host()?, &documents)?;
-    let arguments = [folder, library, token, build_jar()?, documents];
-    let told = output(script("build").arg(built).args(arguments))?;
+    let programs = Programs {
+        triple: host()?,
+        server: built.to_owned(),
+        library,
+        token,
+    };
+    let told = output(&mut build_command(&programs, &folder)?)?;
     let package = told.trim();
     run(script("check").arg(package).env("PATH", path_with_aws()?))?;
     warn_of_other_sources(built)?;
@@ -62,10 +65,21 @@ fn warn_of_other_sources(built: &Path) -> Outcome<()> {
     Ok(())
 }
 
-/// Writes the manual, the notices and the SBOM of the package for `triple` into `folder`.
-pub(crate) fn write_documents(triple: &str, folder: &Path) -> Outcome<()> {
-    write_notices(&PACKAGE, triple, folder)?;
-    manual::build(&folder.join("manual"))
+/// Builds the jar and the documents. Returns a command that writes the package into `folder`, and
+/// prints its path.
+pub(crate) fn build_command(programs: &Programs, folder: &Path) -> Outcome<Command> {
+    let documents = folder.join("documents");
+    write_notices(&PACKAGE, &programs.triple, &documents)?;
+    manual::build(&documents.join("manual"))?;
+    let mut command = script("build");
+    command.arg(&programs.server).arg(folder);
+    command.args([
+        &programs.library,
+        &programs.token,
+        &build_jar()?,
+        &documents,
+    ]);
+    Ok(command)
 }
 
 fn build_library() -> Outcome<PathBuf> {

@@ -26,6 +26,14 @@ const FOLDERS: [&str; 2] = ["data", "tmp"];
 const NOTICES: &str = "notices";
 const TOKEN_NOTICES: &str = "token-notices";
 
+/// The compiled files that are shipped for one platform.
+pub(crate) struct Programs {
+    pub(crate) triple: String,
+    pub(crate) server: PathBuf,
+    pub(crate) library: PathBuf,
+    pub(crate) token: PathBuf,
+}
+
 /// Builds the binary, runs it as a container would, and tells how large it is. What it did there is in no container that is made
 /// afterwards.
 pub(crate) fn release() -> Outcome<()> {
@@ -43,24 +51,30 @@ fn try_and_lay_out(built: &Path) -> Outcome<()> {
     let target = target()?;
     let figures = try_alone(built, &target.join("alone"))?;
     let container = target.join("container");
-    let binary = lay_out(built, &container)?;
-    roots::write_bundle(&container)?;
-    write_image_notices(&host()?, &container)?;
-    let library = library_of(built).ok_or("the build produced no PKCS#11 library")?;
-    let copied = fs::copy(&library, binary.with_file_name(LIBRARY));
-    copied.map_err(|error| format!("{}: {error}", library.display()))?;
-    let (built_token, token) = (build_token()?, binary.with_file_name(TOKEN));
-    fs::copy(built_token, &token).map_err(|error| format!("{}: {error}", token.display()))?;
-    output(Command::new(token).arg("--version"))?;
+    let programs = Programs {
+        triple: host()?,
+        server: built.to_owned(),
+        library: library_of(built).ok_or("the build produced no PKCS#11 library")?,
+        token: build_token()?,
+    };
+    let binary = write_context(&programs, &container)?;
+    output(Command::new(container.join(TOKEN)).arg("--version"))?;
     let size = fs::metadata(&binary).map_err(|error| format!("{}: {error}", binary.display()))?;
     println!("{}: {} KiB; {figures}", binary.display(), size.len() / 1024);
     Ok(())
 }
 
-/// Adds the notices and SBOMs of both images for `triple` to their build context.
-pub(crate) fn write_image_notices(triple: &str, context: &Path) -> Outcome<()> {
-    write_notices(&IMAGE, triple, &context.join(NOTICES))?;
-    write_notices(&TOKEN_IMAGE, triple, &context.join(TOKEN_NOTICES))
+/// Replaces `context` with the build context of both images, and returns the server's path in it.
+pub(crate) fn write_context(programs: &Programs, context: &Path) -> Outcome<PathBuf> {
+    let binary = lay_out(&programs.server, context)?;
+    for (built, name) in [(&programs.library, LIBRARY), (&programs.token, TOKEN)] {
+        let copied = fs::copy(built, context.join(name));
+        copied.map_err(|error| format!("{}: {error}", built.display()))?;
+    }
+    roots::write_bundle(context)?;
+    write_notices(&IMAGE, &programs.triple, &context.join(NOTICES))?;
+    write_notices(&TOKEN_IMAGE, &programs.triple, &context.join(TOKEN_NOTICES))?;
+    Ok(binary)
 }
 
 /// Refuses a binary that was built with debug assertions, which has the symbols of the movable clock.

@@ -28,6 +28,9 @@ const SHIPPED: &[&str] = &[
     "-Ctarget-feature=+crt-static",
     // Each process reads them all when it starts, and keeps them in memory: 10 KiB instead of 700.
     "-Clink-arg=-Wl,-z,pack-relative-relocs",
+    // Relative to the workspace, where cargo runs rustc.
+    #[cfg(target_arch = "aarch64")]
+    "-Clinker=packaging/arm64/link-static-pie",
 ];
 
 /// A running server; ends with this value.
