@@ -16,6 +16,8 @@ use crate::specification;
 const UNSAFE_ALLOWED: &[&str] = &[
     // A clock for tests, which no build that is shipped has.
     "crates/base/src/env/moved_clock.rs",
+    // One call that reads a clock.
+    "crates/base/src/env/system.rs",
     // One call that keeps the C library of a static binary to itself.
     "crates/cli/src/name_lookups.rs",
     // One call that asks the kernel whether it has secret memory.

@@ -7,8 +7,7 @@ use strongroom_core::usage::latency_cost;
 
 use crate::Outcome;
 
-/// Reads the time through the standard library, because Valgrind hides the vDSO that the service's
-/// clock uses. The result stays within one minute, so that every run does the same work.
+/// Reads the time, but stays within one minute, so that every run does the same work.
 struct OneMinute;
 
 impl Clock for OneMinute {

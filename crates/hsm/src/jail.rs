@@ -142,9 +142,8 @@ impl Confined {
     }
 }
 
-/// The libraries find out on first use where the vDSO and which vector registers there are, with
+/// The libraries find out on first use which vector registers there are, with
 /// system calls that are not allowed later.
 fn ask_the_kernel_once() {
-    let _now = rustix::time::clock_gettime(rustix::time::ClockId::Boottime);
     crate::threads::wipe_registers();
 }

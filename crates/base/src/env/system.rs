@@ -4,7 +4,6 @@ use std::cell::RefCell;
 use std::time::Duration;
 
 use rustix::rand::{GetRandomFlags, getrandom};
-use rustix::time::{ClockId, clock_gettime};
 use zeroize::Zeroize;
 
 use super::{Clock, Instant, Random, UnixMillis};
@@ -14,17 +13,32 @@ pub struct SystemClock;
 
 impl Clock for SystemClock {
     fn now(&self) -> UnixMillis {
-        let time = clock_gettime(ClockId::Realtime);
+        let time = clock_gettime(libc::CLOCK_REALTIME);
         let millis = time.tv_sec.saturating_mul(1000);
         moved(millis.saturating_add(time.tv_nsec / 1_000_000))
     }
 
     fn monotonic(&self) -> Instant {
-        let time = clock_gettime(ClockId::Boottime);
+        let time = clock_gettime(libc::CLOCK_BOOTTIME);
         let seconds = u64::try_from(time.tv_sec).unwrap_or(0);
         let nanos = u32::try_from(time.tv_nsec).unwrap_or(0);
         Instant(Duration::new(seconds, nanos))
     }
+}
+
+/// Reads a clock through the C library. rustix looks for the vDSO itself, which crashes under
+/// Valgrind on Linux 6.4 and later, and with it any application that loads the PKCS#11 library.
+fn clock_gettime(clock: libc::clockid_t) -> libc::timespec {
+    let mut time = libc::timespec {
+        tv_sec: 0,
+        tv_nsec: 0,
+    };
+    // SAFETY: `time` is valid for writes for the duration of the call.
+    if unsafe { libc::clock_gettime(clock, &raw mut time) } != 0 {
+        // Without a clock, nothing would expire.
+        std::process::abort();
+    }
+    time
 }
 
 /// The wall clock's time as it is told, which is as it is.
