@@ -7,6 +7,7 @@
     reason = "a command-line tool of the developers, outside the Env door"
 )]
 
+mod arm64;
 mod bench;
 mod bugs;
 mod campaign;
@@ -14,12 +15,16 @@ mod conform;
 mod console;
 mod count;
 mod counts;
+mod cross;
 mod failures;
 mod fuzz;
 mod group;
 mod java;
 mod lanes;
+mod licenses;
 mod limit;
+mod manual;
+mod memcheck;
 mod network;
 mod options;
 mod package;
@@ -31,6 +36,7 @@ mod queue;
 mod release;
 mod roots;
 mod run;
+mod rust_tools;
 mod server;
 mod silence;
 mod sim;
@@ -38,6 +44,7 @@ mod specification;
 mod test;
 mod tidy;
 mod tools;
+mod windows;
 
 use std::path::Path;
 use std::process::ExitCode;
@@ -45,15 +52,21 @@ use std::process::ExitCode;
 const USAGE: &str = "\
 cargo xtask test [--minutes N]
                             what every change must pass; installs what it needs; stops after N minutes if given
-cargo xtask prove [PART...] the slow tests, all or those named: release, package, instructions, growth, evaluators, suites,
-                            corruption, campaigns, sim, hsm-sim, fuzz, bugs
+cargo xtask prove [PART...] the slow tests, all or those named: licenses, manual, release, package, arm64, windows, memcheck,
+                            instructions, growth, evaluators, suites, corruption, campaigns, sim, hsm-sim, fuzz, bugs
 cargo xtask tidy            dependency table, file headers, where unsafety may stand, what SPECIFICATION.md names
+cargo xtask licenses        checks the licences and sources of all dependencies against deny.toml
+cargo xtask manual          builds the manual, target/manual/index.html, and checks its links
 cargo xtask java            the Java provider, target/java/strongroom-jce.jar
 cargo xtask release [--profiled]
                             the binary as it is shipped, run where there is nothing else; its size, and its memory at rest;
                             a profiled one was compiled for what servers do, which takes two whole builds
 cargo xtask package [BINARY]
                             a package for Debian, installed and tried in a folder of its own; of the profiled binary, or of BINARY
+                            and the library and strongroom-token beside it
+cargo xtask arm64 [--profile NAME]
+                            cross-compiles the package and the image for ARM64, and tests them in qemu
+cargo xtask windows         cross-compiles the PKCS#11 library as a DLL, and prints its path
 cargo xtask previous        builds the previous release for the tests of upgrades, and prints its path
 cargo xtask conform SUITE   policy (two evaluators), or clients against a server: cli, boto3, javascript, encryption-sdk,
                             recipes; table (every operation, state and kind of key), vectors, programs; or all but these three
@@ -81,11 +94,15 @@ fn main() -> ExitCode {
         ["test", options @ ..] => test::test(options),
         ["prove", parts @ ..] => prove::prove(parts),
         ["tidy"] => tidy::tidy(),
+        ["licenses"] => licenses::check(),
+        ["manual"] => manual::manual(),
         ["java"] => java::java(),
         ["release"] => release::release(),
         ["release", "--profiled"] => release::release_profiled(),
         ["package"] => package::package(),
         ["package", binary] => package::package_binary(Path::new(binary)),
+        ["arm64", options @ ..] => arm64::arm64(options),
+        ["windows"] => windows::windows(),
         ["previous"] => previous::program().map(|path| println!("{}", path.display())),
         ["conform", suite] => conform::conform(suite),
         ["campaign", name, options @ ..] => campaign::campaign(name, options),

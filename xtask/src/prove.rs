@@ -3,6 +3,7 @@
 //! campaigns, the simulator, every fuzz target, and the planted faults.
 
 use crate::Outcome;
+use crate::arm64;
 use crate::bench;
 use crate::bugs;
 use crate::campaign;
@@ -10,12 +11,16 @@ use crate::conform;
 use crate::count::Count;
 use crate::counts::Proof;
 use crate::fuzz;
+use crate::licenses;
+use crate::manual;
+use crate::memcheck;
 use crate::package;
 use crate::parts::{Part, run_all};
 use crate::release;
 use crate::run::{cargo, run_and_keep};
 use crate::sim;
-use crate::tools;
+use crate::tools::{self, Tool, tool};
+use crate::windows;
 
 /// Tests that try only a sample of their cases unless `STRONGROOM_EXHAUSTIVE` is set.
 const SAMPLED_TESTS: &[&str] = &[
@@ -23,14 +28,28 @@ const SAMPLED_TESTS: &[&str] = &[
     "damage::a_changed_byte_of_the_file_is_noticed_or_changes_no_answer",
 ];
 
+const KILL: Tool = tool(&["kill", "-l"], "procps", "kill of procps");
+const CXX: Tool = tool(&["c++", "--version"], "g++", "a C++ compiler");
+
+/// Installs what enforces the timeouts. Each part installs its own tools.
 const INSTALL: Part = Part {
     name: "install",
     minutes_max: Some(10),
-    run: || tools::install_for_proof().map(|()| Proof::default()),
+    run: || tools::install(&[KILL]).map(|()| Proof::default()),
 };
 
 /// The timeouts allow for a part that runs alone on two slow cores, and must first compile.
 const PARTS: &[Part] = &[
+    Part {
+        name: "licenses",
+        minutes_max: Some(20),
+        run: || licenses::check().map(|()| Proof::default()),
+    },
+    Part {
+        name: "manual",
+        minutes_max: Some(30),
+        run: || manual::manual().map(|()| Proof::default()),
+    },
     Part {
         name: "release",
         minutes_max: Some(60),
@@ -40,6 +59,21 @@ const PARTS: &[Part] = &[
         name: "package",
         minutes_max: Some(150),
         run: || package::package().map(|()| Proof::default()),
+    },
+    Part {
+        name: "arm64",
+        minutes_max: Some(90),
+        run: arm64::prove,
+    },
+    Part {
+        name: "windows",
+        minutes_max: Some(40),
+        run: windows::prove,
+    },
+    Part {
+        name: "memcheck",
+        minutes_max: Some(90),
+        run: memcheck::prove,
     },
     Part {
         name: "instructions",
@@ -57,12 +91,18 @@ const PARTS: &[Part] = &[
     Part {
         name: "evaluators",
         minutes_max: Some(90),
-        run: || conform::compare_evaluators().map(Proof::from),
+        run: || {
+            tools::install(&[tools::PYTHON])?;
+            conform::compare_evaluators().map(Proof::from)
+        },
     },
     Part {
         name: "suites",
         minutes_max: Some(200),
-        run: || conform::run_long().map(Proof::from),
+        run: || {
+            tools::install_for_proof()?;
+            conform::run_long().map(Proof::from)
+        },
     },
     Part {
         name: "corruption",
@@ -87,12 +127,12 @@ const PARTS: &[Part] = &[
     Part {
         name: "fuzz",
         minutes_max: Some(60),
-        run: fuzz::run_all,
+        run: || tools::install(&[CXX]).and_then(|()| fuzz::run_all()),
     },
     Part {
         name: "bugs",
         minutes_max: Some(150),
-        run: || bugs::plant(None),
+        run: || tools::install_for_tests().and_then(|()| bugs::plant(None)),
     },
 ];
 

@@ -1,7 +1,7 @@
 //! The installed allocator really is where the back end keeps keys. One test, because nothing else
 //! may have called the back end before.
 
-use std::alloc::{Layout, alloc, dealloc};
+use std::alloc::{Layout, alloc_zeroed, dealloc};
 use std::ffi::{c_char, c_int, c_void};
 use std::ptr::null_mut;
 use std::sync::Mutex;
@@ -34,7 +34,7 @@ fn layout(size: usize) -> Layout {
 unsafe extern "C" fn counted_malloc(size: usize, _: *const c_char, _: c_int) -> *mut c_void {
     ALLOCATIONS.fetch_add(1, Ordering::SeqCst);
     // SAFETY: the layout is never empty.
-    let block = unsafe { alloc(layout(size)) };
+    let block = unsafe { alloc_zeroed(layout(size)) };
     if block.is_null() {
         return null_mut();
     }
@@ -68,8 +68,7 @@ unsafe extern "C" fn counted_free(data: *mut c_void, _: *const c_char, _: c_int)
     FREES.fetch_add(1, Ordering::SeqCst);
     // SAFETY: `data` came from `counted_malloc`.
     let size = unsafe { size_of_block(data) };
-    // SAFETY: the block is `size` bytes long, was zeroed or written by its user or is merely read as
-    // bytes that the compiler cannot know, and nobody else has it.
+    // SAFETY: the block is `size` bytes long, was zeroed when allocated, and nobody else has it.
     let content = unsafe { std::slice::from_raw_parts(data.cast::<u8>(), size) };
     watch(content);
     // SAFETY: the header lies before the data.
