@@ -37,6 +37,10 @@ pub(crate) const TOKEN_IMAGE: Artifact = Artifact {
     name: "strongroom-token-image",
     parts: &[TOKEN],
 };
+pub(crate) const DLL: Artifact = Artifact {
+    name: "strongroom-pkcs11-dll",
+    parts: &["strongroom-pkcs11"],
+};
 
 /// Checks the dependencies against `deny.toml`.
 pub(crate) fn check() -> Outcome<()> {

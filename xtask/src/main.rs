@@ -1,4 +1,4 @@
-//! `cargo xtask COMMAND`: everything CI runs, and nothing it needs beyond Rust, a C compiler, Python and Node.
+//! `cargo xtask COMMAND`: everything CI runs, and nothing it needs beyond Rust and a C compiler.
 
 #![allow(
     clippy::print_stdout,

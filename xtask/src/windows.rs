@@ -7,7 +7,7 @@ use crate::count::Count;
 use crate::counts::Proof;
 use crate::run::{cargo, output, root, run, run_and_keep, target};
 use crate::tools::{PYTHON, Tool, install, tool};
-use crate::{Outcome, conform, cross};
+use crate::{Outcome, conform, cross, licenses};
 
 const TRIPLE: &str = "x86_64-pc-windows-gnu";
 const SELECTION: [&str; 3] = ["--release", "--package", "strongroom-pkcs11"];
@@ -23,9 +23,12 @@ const FOR_TESTS: &[Tool] = &[
     tool(&["openssl", "version"], "openssl", "openssl 3 or newer"),
 ];
 
-/// Builds the DLL, and prints its path.
+/// Builds the DLL and its licence notices, and prints their paths.
 pub(crate) fn windows() -> Outcome<()> {
-    println!("{}", build()?.display());
+    let library = build()?;
+    let notices = library.with_file_name("notices");
+    licenses::write_notices(&licenses::DLL, TRIPLE, &notices)?;
+    println!("{}\n{}", library.display(), notices.display());
     Ok(())
 }
 
