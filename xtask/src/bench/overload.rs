@@ -26,27 +26,34 @@ pub(crate) fn measure(lab: &mut Lab) -> Outcome<Vec<Finding>> {
     Ok(findings)
 }
 
-fn compare(lab: &mut Lab, operation: &str, warm_up: u64) -> Outcome<[Finding; 2]> {
+fn compare(lab: &mut Lab, operation: &str, warm_up: u64) -> Outcome<[Finding; 3]> {
     let server = Rc::new(lab.start("overload", &[])?);
     let keys = lab.folder().join("overload/keys");
     let load = Load::new(operation, SATURATING_CONNECTIONS).with("--keys-file", keys.display());
-    let (mut saturated, mut overloaded) = (Vec::new(), Vec::new());
+    let (mut saturated, mut crowded, mut overloaded) = (Vec::new(), Vec::new(), Vec::new());
     for round in 0..lab.plan().rounds {
         // This call waits behind any abandoned work, which would understate the capacity.
         load.clone()
             .with("--calls", 1)
             .prepare(&lab.program("strongroom-load"), &server)?;
         let capacity = lab.run(&Variant::new("capacity", &server, load.clone()), round)?;
-        let excess = load
-            .clone()
-            .with_connections(OVERLOADING_CONNECTIONS)
-            .with("--rate", OVERLOAD * capacity.number(RATE)?)
-            .with("--warm-up", warm_up)
-            .overloading();
+        let rate = capacity.number(RATE)?;
+        let offering = |multiple: f64, warm_up| {
+            load.clone()
+                .with_connections(OVERLOADING_CONNECTIONS)
+                .with("--rate", multiple * rate)
+                .with("--warm-up", warm_up)
+                .overloading()
+        };
+        let (full, excess) = (offering(1.0, 1), offering(OVERLOAD, warm_up));
         saturated.push(capacity);
+        crowded.push(lab.run(&Variant::new("same connections", &server, full), round)?);
         overloaded.push(lab.run(&Variant::new("overload", &server, excess), round)?);
     }
     let what = format!("{operation}: successes at {OVERLOAD} times the capacity / at capacity");
+    // This separates the cost of the excess calls from that of many connections.
+    let same = format!("{what} on the same connections");
+    let same = of_base(same, &overloaded, &crowded, RATE, Goal::AtLeast(0.9))?;
     let mut successes = of_base(what, &overloaded, &saturated, RATE, Goal::AtLeast(0.9))?;
     successes.basis += &format!(
         "; per round, {} throttled and {} without a free connection",
@@ -61,5 +68,5 @@ fn compare(lab: &mut Lab, operation: &str, warm_up: u64) -> Outcome<[Finding; 2]
         Goal::AtMost(1.1),
         format!("{} of {} MiB", shown(late / 1024.0), shown(early / 1024.0)),
     );
-    Ok([successes, memory])
+    Ok([successes, same, memory])
 }
