@@ -15,7 +15,6 @@ from pages import block
 pytestmark = pytest.mark.timeout(900)
 
 INSTALLING, RECOVERY = "docs/operations/installing.md", "docs/operations/recovery.md"
-RESTARTS = 20
 BUSY_KEYS = [f"alias/busy{number}" for number in range(4)]
 # Records the state of the log after each stop, before the next start can sign it.
 VERIFY_AFTER_STOP = """[Service]
@@ -31,15 +30,15 @@ print(json.dumps({name: use.get("KmsRequestId") for name, use in uses.items()}))
 """
 
 
-@pytest.mark.long
-def test_install_restart_under_load_and_restore_elsewhere(network: Network, machine: Machine) -> None:
+@pytest.mark.parametrize("restarts", [2, pytest.param(20, marks=pytest.mark.long)])
+def test_install_restart_under_load_and_restore_elsewhere(network: Network, machine: Machine, restarts: int) -> None:
     answers = {"Host name": ["kms.example.com"], "copy of the passphrase": ["yes"]}
     assert "strongroom unseal" not in follow_setup(machine, block(INSTALLING, "apt install"), answers)
     machine.run(AS_ADMINISTRATOR + block(INSTALLING, "--sse aws:kms"))
     encrypt = "aws kms encrypt --key-id alias/first --plaintext fileb://note --query CiphertextBlob --output text"
     machine.run(f"{AS_ADMINISTRATOR}{encrypt} | base64 -d > note.kms")
 
-    last_uses = restart_under_load(machine)
+    last_uses = restart_under_load(machine, restarts)
     assert machine.run("curl --silent --output /dev/null --write-out '%{http_code}' 127.0.0.1:9000") == "403"
     assert "aws:kms" in machine.run(f"{AS_ADMINISTRATOR}aws s3api get-object --bucket orders --key note copy")
     machine.run("cmp note copy")
@@ -63,7 +62,7 @@ def test_install_restart_under_load_and_restore_elsewhere(network: Network, mach
     assert re.findall(r"unsigned +(\d+)", new.run("systemctl stop strongroom\nstrongroom audit verify")) == ["0"]
 
 
-def restart_under_load(machine: Machine) -> dict[str, str]:
+def restart_under_load(machine: Machine, restarts: int) -> dict[str, str]:
     """Returns the ID of the last request of each key."""
     machine.edit("strongroom", VERIFY_AFTER_STOP)
     for key in BUSY_KEYS:
@@ -75,7 +74,7 @@ def restart_under_load(machine: Machine) -> dict[str, str]:
         subprocess.Popen([*machine.enter, "sh", "-c", script], stdin=subprocess.PIPE) as load,
         machine.path("answers").open() as recent,
     ):
-        for number in range(RESTARTS):
+        for number in range(restarts):
             recent.read()
             eventually(lambda: '"status": 200' in recent.read())
             # This key's only use comes just before the stop.
@@ -89,15 +88,15 @@ def restart_under_load(machine: Machine) -> dict[str, str]:
     # Clients retry the 503 of a server that is not unsealed yet.
     assert not [it for it in answers if it["status"] != 200 and (it["status"] != 503 or "sealed" not in it["Message"])]
     succeeded = [answer for answer in answers if answer["status"] == 200]
-    print(f"\n{RESTARTS} restarts: {len(succeeded)} calls succeeded, {len(answers) - len(succeeded)} found it sealed")
+    print(f"\n{restarts} restarts: {len(succeeded)} calls succeeded, {len(answers) - len(succeeded)} found it sealed")
     log = machine.log()
-    assert "ERROR" not in log and re.findall(r"^result=(.*)", log, re.MULTILINE) == ["success"] * (RESTARTS + 1), log
+    assert "ERROR" not in log and re.findall(r"^result=(.*)", log, re.MULTILINE) == ["success"] * (restarts + 1), log
     verified = machine.path("/var/lib/strongroom/verified").read_text()
-    assert re.findall(r"unsigned +(\d+)", verified) == ["0"] * (RESTARTS + 1)
+    assert re.findall(r"unsigned +(\d+)", verified) == ["0"] * (restarts + 1)
     recorded = machine.run("strongroom audit list --json --operation Encrypt | jq -r .requestID").split()
     assert {answer["id"] for answer in succeeded} <= set(recorded)
     last_uses = read_last_uses(machine)
-    assert len(last_uses) == 1 + len(BUSY_KEYS) + RESTARTS and all(last_uses.values()), last_uses
+    assert len(last_uses) == 1 + len(BUSY_KEYS) + restarts and all(last_uses.values()), last_uses
     assert {key: last_uses[key] for key in BUSY_KEYS} == {answer["key"]: answer["id"] for answer in succeeded}
     return last_uses
 
