@@ -1,6 +1,7 @@
 //! Buffers request bodies that hold a document rather than object content. All documents share one
 //! memory budget, which is charged as their bytes arrive.
 
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -60,7 +61,8 @@ pub(crate) async fn read(
         return Err(Code::MaxMessageLengthExceeded.into());
     }
     let content = Content::from_request(body, declared, &gateway.service)?;
-    let received = timeout(DOCUMENT_TIMEOUT, receive(gateway, content)).await;
+    let receiving = pin!(receive(gateway, content));
+    let received = timeout(DOCUMENT_TIMEOUT, request.receive(receiving)).await;
     received.map_err(|_| Code::RequestTimeout)?
 }
 

@@ -2,6 +2,7 @@
 //! client likes, so an account's excess is refused instead of queued.
 
 use std::collections::HashMap;
+use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -15,17 +16,25 @@ const COMMON: usize = 512;
 const RESERVE: usize = 128;
 /// How long a request waits while those before it are admitted or refused.
 const WAIT_MAX: Duration = Duration::from_secs(10);
+/// How long a request may wait for its client without being counted for any share.
+const GRACE: Duration = Duration::from_millis(250);
 
-/// An account ID, or `None` for all anonymous requests.
-type Account = Option<String>;
+/// What a request is counted for.
+#[derive(Clone, PartialEq, Eq, Hash)]
+enum Share {
+    /// An account ID, or `None` for all anonymous requests.
+    Account(Option<String>),
+    /// All requests that are slow to send what their authorization needs.
+    Slow,
+}
 
 /// The permits of one listener.
 pub(crate) struct Permits {
     free: Arc<Semaphore>,
-    charged: Mutex<HashMap<Account, usize>>,
+    charged: Mutex<HashMap<Share, usize>>,
 }
 
-/// The permit of one request, until it is dropped or refused.
+/// The permit of one request, until it is dropped or released.
 pub(crate) struct Permit {
     permits: Arc<Permits>,
     state: Mutex<State>,
@@ -33,7 +42,7 @@ pub(crate) struct Permit {
 
 struct State {
     slot: Option<OwnedSemaphorePermit>,
-    charged: Option<Account>,
+    charged: Option<Share>,
 }
 
 impl Permits {
@@ -60,34 +69,60 @@ impl Permits {
 
 impl Permit {
     /// Counts the request, once, for its authenticated account. Fails with SlowDown.
-    pub(crate) fn charge(&self, account: Account) -> Result<(), Error> {
+    pub(crate) fn charge(&self, account: Option<String>) -> Result<(), Error> {
+        self.move_to(Share::Account(account))
+    }
+
+    /// Awaits input that precedes authorization. Fails with SlowDown if too many clients are slow.
+    pub(crate) async fn receive<T>(
+        &self,
+        mut input: Pin<&mut impl Future<Output = Result<T, Error>>>,
+    ) -> Result<T, Error> {
+        if let Ok(received) = timeout(GRACE, input.as_mut()).await {
+            return received;
+        }
+        self.move_to(Share::Slow)?;
+        input.await
+    }
+
+    /// Frees the request's place.
+    pub(crate) fn release(&self) {
         let mut state = lock(&self.state);
-        if state.charged.is_some() {
+        self.discharge(&mut state);
+        state.slot = None;
+    }
+
+    fn move_to(&self, share: Share) -> Result<(), Error> {
+        let mut state = lock(&self.state);
+        if matches!(state.charged, Some(Share::Account(_))) {
             return Ok(());
         }
+        self.discharge(&mut state);
         let mut charged = lock(&self.permits.charged);
         let total: usize = charged.values().sum();
-        let own = charged.get(&account).copied().unwrap_or(0);
+        let own = charged.get(&share).copied().unwrap_or(0);
         if state.slot.is_none() || (total >= COMMON && total + own >= COMMON + RESERVE) {
-            // Draining the body of a refused upload must not occupy the reserve.
-            state.slot = None;
             return Err(Code::SlowDown.into());
         }
-        charged.insert(account.clone(), own + 1);
-        state.charged = Some(account);
+        charged.insert(share.clone(), own + 1);
+        state.charged = Some(share);
         Ok(())
+    }
+
+    fn discharge(&self, state: &mut State) {
+        let Some(share) = state.charged.take() else {
+            return;
+        };
+        let mut charged = lock(&self.permits.charged);
+        if let Some(count @ 2..) = charged.remove(&share) {
+            charged.insert(share, count - 1);
+        }
     }
 }
 
 impl Drop for Permit {
     fn drop(&mut self) {
-        let Some(account) = lock(&self.state).charged.take() else {
-            return;
-        };
-        let mut charged = lock(&self.permits.charged);
-        if let Some(count @ 2..) = charged.remove(&account) {
-            charged.insert(account, count - 1);
-        }
+        self.release();
     }
 }
 
@@ -109,7 +144,10 @@ mod tests {
                 for _ in 0..1000 {
                     let permit = permits.acquire().await.unwrap();
                     let is_admitted = || permit.charge(Some(account.to_owned())).is_ok();
-                    admitted += usize::from(is_admitted() && is_admitted());
+                    match is_admitted() && is_admitted() {
+                        true => admitted += 1,
+                        false => permit.release(),
+                    }
                     held.push(permit);
                 }
                 assert_eq!(admitted, expected, "{account}");

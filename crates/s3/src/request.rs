@@ -4,6 +4,7 @@ mod store_errors;
 
 use std::borrow::Cow;
 use std::net::IpAddr;
+use std::pin::Pin;
 use std::sync::Arc;
 
 use http::HeaderMap;
@@ -131,6 +132,17 @@ impl Request {
             key,
             parsed,
         })
+    }
+
+    /// Awaits input that precedes authorization, as [`Permit::receive`] does.
+    pub(crate) async fn receive<T>(
+        &self,
+        input: Pin<&mut impl Future<Output = Result<T, Error>>>,
+    ) -> Result<T, Error> {
+        match &self.permit {
+            Some(permit) => permit.receive(input).await,
+            None => input.await,
+        }
     }
 
     /// Returns the typed inputs, which are those that the service authorizes.
