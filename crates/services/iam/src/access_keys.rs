@@ -145,9 +145,8 @@ impl Operation for CreateAccessKey {
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<CreateAccessKeyResponse, Failure> {
-        // Before the turn: who makes a key holds this, too, and waits for the account's changes to commit it.
-        let _making = request.kms().making_token();
         let (_turn, request) = in_turn(request).await?;
+        let _making = request.kms().making_token();
         let call = request.call();
         let owner = Owner::find(call, request.input().user_name.as_ref())?;
         if owner.keys(call).await?.len() >= ACCESS_KEYS_MAX {

@@ -50,9 +50,8 @@ impl Operation for CreateVirtualMFADevice {
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<CreateVirtualMFADeviceResponse, Failure> {
-        // Before the turn: who makes a key holds this, too, and waits for the account's changes to commit it.
-        let _making = request.kms().making_token();
         let (_turn, request) = in_turn(request).await?;
+        let _making = request.kms().making_token();
         let (call, input) = (request.call(), request.input());
         let (account, short_name) = (call.caller.account, input.virtual_mfa_device_name.as_str());
         let name = format!("{}{short_name}", path(input));
