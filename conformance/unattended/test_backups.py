@@ -13,6 +13,7 @@ from typing import Any
 
 import dev_server
 import pytest
+from access_api import AccessApi
 from aws_cli import AWS
 from cluster import until
 from deployment import Deployment, eventually
@@ -170,6 +171,17 @@ def test_a_backup_without_the_log_restores_and_delivery_continues(server: Node) 
     assert "a backup without the earlier log was restored" in verified and verified.endswith("intact\n")
     [restore] = events(server, "RestoreServerBackup")
     assert restore["serviceEventDetails"]["omittedLastSegment"] == str(last_segment)
+
+
+def test_searches_report_the_log_that_a_restore_omitted(server: Node) -> None:
+    server.start()
+    server.command("backup", "small", "--omit-audit-log")
+    server.command("audit", "list", "--output=before")
+    set_aside(server)
+    stopped = datetime.datetime.now(datetime.UTC).timestamp()
+    accept(server, server.command("restore", "small"))
+    assert AccessApi(server.endpoint, server.nodes.root).search_events()["HistoryStart"] >= int(stopped)
+    assert "were not searched" in server.command("audit", "list", "--output=after", status=1)
 
 
 def test_the_log_is_included_or_omitted_on_request(server: Node) -> None:

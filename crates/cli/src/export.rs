@@ -24,6 +24,7 @@ pub(crate) struct Destination {
 /// An export in progress. Dropping it removes its temporary file.
 pub(crate) struct Export {
     output: Output,
+    path: Option<PathBuf>,
     /// Removes the temporary file when a signal ends the program.
     _signals: Option<Runtime>,
 }
@@ -41,6 +42,7 @@ impl Destination {
         let Some(path) = self.path() else {
             return Ok(Export {
                 output: Output::standard()?,
+                path: None,
                 _signals: None,
             });
         };
@@ -51,6 +53,7 @@ impl Destination {
             .build()?;
         Ok(Export {
             output: files::make(path, Readers::Owner, self.force.into(), runtime.handle())?,
+            path: Some(path.to_owned()),
             _signals: Some(runtime),
         })
     }
@@ -69,15 +72,23 @@ impl Export {
     pub(crate) fn finish(self) -> Result<(), Failed> {
         self.output.finish()
     }
+
+    /// Adds the file's name, so that a full disk is not taken for the server's.
+    fn named(&self, error: io::Error) -> io::Error {
+        match &self.path {
+            Some(path) => io::Error::new(error.kind(), format!("{}: {error}", path.display())),
+            None => error,
+        }
+    }
 }
 
 impl Write for Export {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.output.write(bytes)
+        self.output.write(bytes).map_err(|error| self.named(error))
     }
 
     fn flush(&mut self) -> io::Result<()> {
-        self.output.flush()
+        self.output.flush().map_err(|error| self.named(error))
     }
 }
 

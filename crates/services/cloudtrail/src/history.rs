@@ -28,7 +28,7 @@ pub use index::summary_path;
 use known::Known;
 use rate::Rates;
 pub use rate::{CALLS_OF_ACCOUNT_PER_SECOND_MAX, CALLS_PER_SECOND_MAX};
-pub use scan::{Found, Page};
+pub use scan::{Found, Page, missing_before};
 
 /// The most logs whose segments are remembered: this server's, and copies.
 const LOGS_MAX: usize = 8;

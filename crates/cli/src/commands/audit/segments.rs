@@ -4,10 +4,11 @@ use std::fs::File;
 use std::io::{BufReader, ErrorKind};
 use std::path::{Path, PathBuf};
 
-use strongroom_audit::{Header, LogError, LogReader, Record};
+use strongroom_audit::{LogError, LogReader, Record};
 use strongroom_base::UnixMillis;
 use strongroom_core::audit::audit_folder;
 use strongroom_core::audit::log::segments;
+use strongroom_service_cloudtrail::history;
 
 use crate::Failed;
 
@@ -52,10 +53,7 @@ pub(super) fn pruned_before(listed: &[(u64, PathBuf)]) -> Result<Option<UnixMill
     let Some((_, path)) = listed.first() else {
         return Ok(None);
     };
-    let frame = LogReader::new(open(path)?).next().and_then(Result::ok);
-    let header = frame.and_then(|frame| Header::from_bytes(&frame.payload));
-    let header = header.filter(|header| header.sequence > 0);
-    Ok(header.map(|header| UnixMillis(header.time)))
+    Ok(history::missing_before(open(path)?.into_inner()).filter(|time| time.0 > 0))
 }
 
 /// These files, which are named as segments are.

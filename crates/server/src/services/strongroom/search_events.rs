@@ -1,18 +1,19 @@
 //! SearchEvents, with the current names of resources, whose creation may no longer be in the log.
 
-use std::ops::ControlFlow;
-
 use strongroom_audit::cloudtrail::is_form_of;
 use strongroom_aws::error::Refusal;
 use strongroom_aws::strongroom::{SearchEventsRequest, SearchEventsResponse};
 use strongroom_core::access::authorize::{Authorized, Operation, Target};
 use strongroom_core::call::Call;
 use strongroom_core::failure::Failure;
-use strongroom_core::storage::records::AliasRecord;
-use strongroom_core::storage::scan;
+use strongroom_core::threads::aside::aside;
 use strongroom_service_certificates::acm::certificates::names;
 use strongroom_service_cloudtrail::search;
-use strongroom_store::Cursor;
+
+use super::search_keys::Aliases;
+
+/// The aliases that are compared before other work gets its turn.
+const ALIASES_PER_TURN: usize = 512;
 
 pub(super) struct SearchEvents;
 
@@ -42,14 +43,19 @@ async fn current_synonyms(call: &Call<'_>, wanted: &str) -> Result<Vec<String>, 
     let prefix = format!("arn:{}:kms:{region}:{account}:", region.partition());
     let mut found = names::identifiers(call, wanted).await?;
     found.extend(strongroom_service_kmip::names::identifiers(call, wanted).await?);
-    let read = |after: Option<&Cursor>, limit| records.list_aliases(&account, region, after, limit);
-    let take = |alias: AliasRecord| {
-        if is_form_of(wanted, &format!("{prefix}{}", alias.name)) {
-            found.push(format!("{prefix}key/{}", alias.target.as_str()));
+    let aliases = records.view::<Aliases>(&(account, region.clone())).await?;
+    let mut arn = prefix.clone();
+    for (index, (name, key)) in aliases.targets.iter().enumerate() {
+        if index % ALIASES_PER_TURN == 0 {
+            aside().await;
         }
-        ControlFlow::Continue(())
-    };
-    scan::each(None, read, take).await?;
+        arn.truncate(prefix.len());
+        arn.push_str(name);
+        if is_form_of(wanted, &arn) {
+            found.push(format!("{prefix}key/{}", key.as_str()));
+        }
+    }
+    drop(aliases);
     let stores = records.key_stores(&account, region)?.into_iter();
     found.extend(
         stores

@@ -22,6 +22,7 @@ use strongroom_core::page_tokens;
 use strongroom_core::threads::aside::aside;
 
 use filter::Filter;
+pub(super) use index::Aliases;
 use order::Order;
 pub(super) use row::entry;
 use selection::Query;

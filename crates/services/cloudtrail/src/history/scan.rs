@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use minicbor::{Decode, Encode};
 use strongroom_audit::cloudtrail::{Event, Synonyms, events};
-use strongroom_audit::log::SegmentLimits;
+use strongroom_audit::log::{RESTORE_EVENT, SegmentLimits};
 use strongroom_audit::{Header, LogError, LogReader, Record};
 use strongroom_base::UnixMillis;
 use strongroom_core::audit::log::segments;
@@ -105,7 +105,7 @@ pub struct Page {
     /// The number of a damaged segment that may hide events of this page.
     #[n(2)]
     pub damaged: Option<u64>,
-    /// The time before which the log was pruned, or the epoch. Version 0.3.0, which knows no
+    /// The time before which the log lacks records, or the epoch. Version 0.3.0, which knows no
     /// synonyms, omits it.
     #[n(3)]
     pub pruned_before: Option<Millis>,
@@ -134,7 +134,9 @@ pub(super) fn page_within(
 ) -> io::Result<Page> {
     let before = cursor.map(|cursor| cursor.before);
     let mut segments = segments(folder)?;
-    let pruned_before = segments.iter().find_map(|(_, path)| pruned_before(path));
+    let pruned_before = segments
+        .iter()
+        .find_map(|(_, path)| missing_before(File::open(path).ok()?));
     let mut scan = Scan {
         known,
         query,
@@ -177,18 +179,22 @@ pub(super) fn page_within(
         found,
         next,
         damaged: scan.damaged,
-        pruned_before: Some(pruned_before.unwrap_or(Millis(0))),
+        pruned_before: Some(pruned_before.map_or(Millis(0), Millis::from)),
     })
 }
 
-/// Returns the time before which a log that starts with this segment lacks records. The scan
-/// reports an unreadable segment.
-fn pruned_before(path: &Path) -> Option<Millis> {
-    let frame = LogReader::new(BufReader::new(File::open(path).ok()?))
-        .next()?
-        .ok()?;
-    let header = Header::from_bytes(&frame.payload).filter(|header| header.sequence > 0);
-    Some(Millis(header.map_or(0, |header| header.time)))
+/// Returns the time before which a log that starts with this segment lacks records, because they
+/// were pruned or a restored backup omitted them. That is the epoch for a whole log, and `None` if
+/// the segment is unreadable.
+pub fn missing_before(segment: File) -> Option<UnixMillis> {
+    let mut frames = LogReader::new(BufReader::new(segment)).map_while(Result::ok);
+    let header = Header::from_bytes(&frames.next()?.payload);
+    let is_restored = frames
+        .next()
+        .and_then(|frame| Record::decode(&frame.payload).ok())
+        .is_some_and(|record| record.operation == RESTORE_EVENT);
+    let header = header.filter(|header| header.sequence > 0 || is_restored);
+    Some(UnixMillis(header.map_or(0, |header| header.time)))
 }
 
 /// What follows a segment: all of it is still to be read.

@@ -56,7 +56,8 @@ pub(super) async fn read(
         let last_use = key.last_use.as_ref().map(|used| used.time.into());
         let idle = scope
             .idleness(last_use, key.created.into())
-            .map(|detail| UNUSED_CREDENTIAL.with(detail));
+            .map(|detail| UNUSED_CREDENTIAL.with(detail))
+            .or_else(|| scope.future_date(last_use, key.created.into()));
         entries.push(CredentialEntry {
             last_used: Some(date_or_never(last_use)),
             ..entry("access key", "iam:ListAccessKeys", key, idle)?
@@ -65,7 +66,8 @@ pub(super) async fn read(
     for certificate in &credentials.certificates {
         let idle = scope
             .idleness(None, certificate.created.into())
-            .map(|_| UNDETERMINED.with("The last use of a signing certificate is not recorded."));
+            .map(|_| UNDETERMINED.with("The last use of a signing certificate is not recorded."))
+            .or_else(|| scope.future_date(None, certificate.created.into()));
         entries.push(entry(
             "signing certificate",
             "iam:ListSigningCertificates",

@@ -53,10 +53,10 @@ pub(super) async fn assess(
         .iter()
         .any(|action| action.as_str() == "kms:GetKeyLastUsage")
     {
-        let idleness = scope.idleness(
-            row.last_used_date.map(|date| date.0),
-            key.record.created.into(),
-        );
+        let last_use = row.last_used_date.map(|date| date.0);
+        let created = key.record.created.into();
+        findings.extend(scope.future_date(last_use, created));
+        let idleness = scope.idleness(last_use, created);
         findings.extend(idleness.map(|detail| UNUSED_KEY.with(detail)));
     }
     Ok(findings)

@@ -30,9 +30,9 @@ pub(super) struct Keys {
 
 /// The aliases of each key, in alphabetical order.
 #[derive(Default)]
-pub(super) struct Aliases {
+pub(crate) struct Aliases {
     pub by_key: BTreeMap<KeyId, Vec<Arc<str>>>,
-    targets: BTreeMap<Arc<str>, KeyId>,
+    pub targets: BTreeMap<Arc<str>, KeyId>,
 }
 
 /// The stored last use of each key that has one, or `None` if its record is damaged.
