@@ -248,20 +248,24 @@ async fn maintain_cluster(kms: &Kms, stored: &Stored<HsmClusterRecord>) -> Resul
     // The lock waits for a transaction in progress, and later ones of deleted HSMs are refused. A
     // backup therefore contains every key that they acknowledged.
     let _records = lock_records(kms, &name).await;
+    let mut restored = Ok(());
     match record.stage {
         ClusterStage::Zeroized if record.identity.is_none() => {
             backups::erase_cluster(kms, record).await?;
         }
         ClusterStage::Available | ClusterStage::Zeroized => {}
-        ClusterStage::Restoring => backups::restore(kms, record).await?,
+        ClusterStage::Restoring => restored = backups::restore(kms, record).await,
         ClusterStage::Deleting => return retention::delete_cluster(kms, stored).await,
     }
     for hsm in (record.hsms.iter()).filter(|hsm| hsm.stage == HsmStage::Deleting) {
-        backups::create_if_changed(kms, &name).await?;
+        // A cluster whose restore fails has nothing to back up, and must remain deletable.
+        if restored.is_ok() {
+            backups::create_if_changed(kms, &name).await?;
+        }
         remove_hsm(kms, &name, &hsm.id).await?;
         tracing::info!(hsm = hsm.id, cluster = name.id, "an HSM was deleted");
     }
-    Ok(())
+    restored
 }
 
 /// Records the node of each HSM that a single machine created. An HSM whose node was removed goes
