@@ -18,8 +18,9 @@ use strongroom_hsm_api::frame::{CHANNELS_MAX, MESSAGE_LENGTH_MAX};
 
 use super::Ended;
 
-/// The most applications that are connected at once.
-pub const CONNECTIONS_MAX: usize = 1024;
+/// The most applications that are connected at once: the relay's 1,024, and the 128 that it may
+/// have replaced but not yet closed.
+pub const CONNECTIONS_MAX: usize = 1024 + 128;
 /// File descriptors are given out from the lowest on: none is as great as this.
 const DESCRIPTORS_MAX: usize = CONNECTIONS_MAX + CHANNELS_MAX + 8;
 /// How long a lane looks for more to do, from the application that has its answer and then from all, before it sleeps: they often ask
@@ -38,7 +39,7 @@ const SWEEP_INTERVAL: Timespec = Timespec {
 };
 /// The most evictable connections that a sweep leaves open. The relay's connection limit is shared
 /// by several HSMs, so it can be reached before this process is full.
-const EVICTABLE_MAX: usize = CONNECTIONS_MAX / 4;
+const EVICTABLE_MAX: usize = 256;
 /// What the listener is known by among file descriptors.
 const LISTENER: u64 = u64::MAX;
 

@@ -26,7 +26,7 @@ use crate::queries::HsmQueries;
 use crate::records::HsmClusterRecord;
 use crate::registry::{HsmRegistry, RunState};
 
-/// The maximum number of concurrent connections, which equals the capacity of one HSM.
+/// The maximum number of concurrent connections. One HSM has room for these and the evicted ones.
 const CONNECTIONS_MAX: usize = 1024;
 /// How long a client may take to send its preamble.
 const PREAMBLE_TIMEOUT: Duration = Duration::from_secs(10);
