@@ -310,6 +310,17 @@ static void reload(void) {
     print(iv, sizeof iv);
 }
 
+/* Prints a handle, and then the result of using the one that it reads. */
+static void foreign_handle(void) {
+    CK_OBJECT_HANDLE key = import(CKK_AES, 'k');
+    print((CK_BYTE *)&key, sizeof key);
+    if (read_input()) {
+        memcpy(&key, input, sizeof key);
+        CK_RV result = p11->C_SignInit(session, &(CK_MECHANISM){CKM_AES_CMAC, NULL, 0}, key);
+        print((CK_BYTE *)&result, sizeof result);
+    }
+}
+
 /* Counts the password's last 12 bytes in writable memory. */
 static CK_ULONG count_passwords(void) {
     const CK_BYTE *inverted = inverted_pin + pin_length - 12;
@@ -368,6 +379,7 @@ int main(int count, char **arguments) {
         {"threads", threads},
         {"read-only-iv", read_only_iv},
         {"reload", reload},
+        {"foreign-handle", foreign_handle},
         {"memory", memory},
         {"service", service},
     };

@@ -126,6 +126,16 @@ def test_reloading_repeats_no_iv_and_no_handle(wine: Wine) -> None:
         assert len({bytes(12), client.read(), client.read()}) == 3
 
 
+def test_a_handle_of_another_process_selects_no_key(wine: Wine) -> None:
+    key_handle_invalid = struct.pack("<I", 0x60)
+    with wine.client("foreign-handle") as client:
+        stored = client.read()
+        assert client.ask(stored) == bytes(4)
+    with wine.client("foreign-handle") as client:
+        client.read()
+        assert client.ask(stored) == key_handle_invalid
+
+
 def test_a_wrong_password_is_refused(wine: Wine) -> None:
     (wine.folder / "pin").write_text("alice:another password")
     assert re.search(r"C_Login.* is 0xa0,", wine.run("information", status=1))

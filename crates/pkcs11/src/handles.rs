@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 use std::sync::Mutex;
 
 use cryptoki_sys::{CK_INVALID_HANDLE, CK_OBJECT_HANDLE, CK_SLOT_ID, CK_ULONG};
+use strongroom_base::Random as _;
+use strongroom_base::env::SystemRandom;
 
 use crate::output::widen;
 use crate::sync::lock;
@@ -17,7 +19,7 @@ const UNKNOWN: u64 = u64::MAX;
 static ALIASES: Mutex<Aliases> = Mutex::new(Aliases {
     objects: BTreeMap::new(),
     aliases: BTreeMap::new(),
-    last: CK_INVALID_HANDLE,
+    last: None,
 });
 
 struct Aliases {
@@ -25,7 +27,7 @@ struct Aliases {
     /// Keyed by slot too, because a cluster restored from another's backup has the same handles.
     aliases: BTreeMap<(CK_SLOT_ID, u64), CK_OBJECT_HANDLE>,
     /// Outlives C_Finalize, so that a stale alias does not select another key.
-    last: CK_OBJECT_HANDLE,
+    last: Option<CK_OBJECT_HANDLE>,
 }
 
 /// Converts a caller's object handle to the HSM's.
@@ -53,10 +55,19 @@ pub(crate) fn to_caller(slot: CK_SLOT_ID, object: u64) -> CK_OBJECT_HANDLE {
         last,
     } = &mut *lock(&ALIASES);
     *aliases.entry((slot, object)).or_insert_with(|| {
+        let last = last.get_or_insert_with(random_start);
         let alias = allocate(last, |alias| objects.contains_key(alias));
         objects.insert(alias, object);
         alias
     })
+}
+
+/// Returns where the aliases begin, so that one from another process is unlikely to select a key.
+/// It has 30 bits, because some applications keep handles in signed integers.
+fn random_start() -> CK_OBJECT_HANDLE {
+    let mut bytes = [0; 4];
+    SystemRandom.fill(&mut bytes);
+    (u32::from_ne_bytes(bytes) >> 2).into()
 }
 
 /// Releases the alias of a destroyed object.
