@@ -6,6 +6,7 @@ import json
 import pathlib
 import re
 import resource
+import select
 import socket
 import uuid
 from collections.abc import Callable, Iterator
@@ -90,6 +91,27 @@ def test_a_replaced_connection_finishes_its_request(node: Node) -> None:
         assert closed > 0
 
 
+@pytest.mark.long
+def test_an_hsm_has_room_for_a_newcomer_beside_replaced_connections(node: Node) -> None:
+    _, files_max = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (files_max, files_max))
+    cluster = Zones(node.nodes)
+    cluster.begin_everywhere()
+
+    def closed_before_login() -> int:
+        """Counts the stalled handshakes that had ended by the time that a newcomer was logged in."""
+        stalled = select.poll()
+        with contextlib.ExitStack() as stack:
+            for source in [("127.0.1.1", 0)] * 1024 + [NEWCOMER] * 60:
+                connection = stack.enter_context(socket.create_connection(("127.0.0.1", node.hsm_port), 60, source))
+                connection.sendall(b"\x16")
+                stalled.register(connection, select.POLLIN)
+            with cluster.remote().session("alice"):
+                return len(stalled.poll(0))
+
+    until(closed_before_login, lambda closed: closed == 0)
+
+
 def repeat_until_refused(change: Callable[[], object]) -> int:
     """Returns how often `change` succeeded."""
     for count in range(1000):
@@ -105,9 +127,8 @@ def create_secret(secrets: Client) -> None:
     secrets.create_secret(Name=str(uuid.uuid4()), SecretBinary=bytes(20_000))
 
 
-def fill_with_secrets(node: Node) -> None:
+def fill_with_secrets(node: Node, secrets: Client) -> None:
     """A burst is refused early, until etcd has been measured again."""
-    secrets = node.connect("secretsmanager")
 
     def fill() -> float:
         repeat_until_refused(partial(create_secret, secrets))
@@ -134,7 +155,7 @@ def test_one_account_cannot_fill_etcd(node: Node) -> None:
     kms, secrets = node.connect("kms"), node.connect("secretsmanager")
     key = kms.create_key()["KeyMetadata"]["KeyId"]
     secrets.create_secret(Name="replicated", AddReplicaRegions=[{"Region": region} for region in REPLICA_REGIONS])
-    fill_with_secrets(node)
+    fill_with_secrets(node, secrets)
     assert metric(node, "store_share_refusals_total") > 0
     assert re.search(f"share of etcd.*{ACCOUNT}", node.log())
     # Policies can end access, but are no way around the share.
@@ -163,19 +184,24 @@ def test_one_account_cannot_fill_etcd(node: Node) -> None:
     create_secret(secrets)
 
 
+def create_large_cluster(node: Node, objects: int) -> Zones:
+    cluster = Zones(node.nodes)
+    cluster.begin_everywhere()
+    with cluster.remote().session("alice") as session:
+        for _ in range(objects):
+            session.new("CreateObject", {Attribute.CLASS: 0, Attribute.TOKEN: True, Attribute.VALUE: bytes(10_000)})
+    return cluster
+
+
 @pytest.mark.long
 def test_copies_must_fit_the_share(node: Node) -> None:
     """No share exceeds 800 kB. The replicas and the backup each need 900 kB."""
     other = node.connect("secretsmanager", credentials_in(node.command("account", "create", "--id", "444455556666")))
     other.create_secret(Name="large", SecretBinary=bytes(65_000))
     other.put_secret_value(SecretId="large", SecretBinary=bytes(65_001))
-    cluster = Zones(node.nodes)
-    cluster.begin_everywhere()
-    with cluster.remote().session("alice") as session:
-        for _ in range(90):
-            session.new("CreateObject", {Attribute.CLASS: 0, Attribute.TOKEN: True, Attribute.VALUE: bytes(10_000)})
+    cluster = create_large_cluster(node, 90)
     backups = len(node.client.describe_backups()["Backups"])
-    fill_with_secrets(node)
+    fill_with_secrets(node, node.connect("secretsmanager"))
 
     replicas = [{"Region": region} for region in REPLICA_REGIONS]
     with pytest.raises(ClientError, match="full for this account"):
@@ -190,3 +216,21 @@ def test_copies_must_fit_the_share(node: Node) -> None:
     free_space(node)
     cluster.wait("ACTIVE", 0)
     assert len(node.client.describe_backups()["Backups"]) == backups + 1
+
+
+@pytest.mark.long
+def test_a_cluster_whose_restore_does_not_fit_can_be_deleted(node: Node) -> None:
+    other = node.connect("secretsmanager", credentials_in(node.command("account", "create", "--id", "444455556666")))
+    # 15% of the quota, which no compaction makes room for.
+    source = create_large_cluster(node, 300)
+    node.client.delete_hsm(ClusterId=source.id, HsmId=source.shown()["Hsms"][0]["HsmId"])
+    source.wait("ACTIVE", 0)
+    backups = node.client.describe_backups()["Backups"]
+    fill_with_secrets(node, other)
+
+    copy = Zones(node.nodes, SourceBackupId=max(backups, key=lambda backup: backup["CreateTimestamp"])["BackupId"])
+    until(lambda: re.search("cannot maintain the HSM clusters.*share of etcd", node.log()), bool)
+    node.client.delete_hsm(ClusterId=copy.id, HsmId=copy.add_hsm("us-east-1a"))
+    copy.wait("CREATE_IN_PROGRESS", 0)
+    copy.delete()
+    assert node.client.describe_backups()["Backups"] == backups
