@@ -80,7 +80,7 @@ def test_the_console_finds_and_exports_a_key_and_a_person(
     expect(rows.locator("[data-label=Principal]")).to_have_text(principals)
 
     console.open("audit?resource=orders&period=custom&start=1000000000")
-    expect(console.main.locator(".notice.warning")).to_contain_text("were not searched")
+    expect(console.main.locator(".notice.warning")).to_contain_text("too old, pruned")
     check_accessible_in_light_and_dark_and_narrow(console)
     assert download(console, "Export CSV").splitlines()[-1].startswith("INCOMPLETE")
     server.run(*command, "--from=2001-01-01", "--output=old.csv", status=1, AWS_ACCESS_KEY_ID=events.account.id)
@@ -189,7 +189,7 @@ def prune(events: NamedEvents) -> str:
 
     until(attempt, lambda listed: events.account.id not in listed)
     start = now()
-    assert "were not searched" in events.export()[1] and "were not searched" in events.export(LOCAL)[1]
+    assert "too old, pruned" in events.export()[1] and "too old, pruned" in events.export(LOCAL)[1]
     return f"--from={start}"
 
 

@@ -173,15 +173,18 @@ def test_a_backup_without_the_log_restores_and_delivery_continues(server: Node) 
     assert restore["serviceEventDetails"]["omittedLastSegment"] == str(last_segment)
 
 
-def test_searches_report_the_log_that_a_restore_omitted(server: Node) -> None:
+@pytest.mark.parametrize("options", [[], ["--omit-audit-log"]])
+def test_searches_report_the_events_that_a_restore_lost(server: Node, options: list[str]) -> None:
     server.start()
-    server.command("backup", "small", "--omit-audit-log")
+    server.command("backup", "small", *options)
     server.command("audit", "list", "--output=before")
     set_aside(server)
     stopped = datetime.datetime.now(datetime.UTC).timestamp()
     accept(server, server.command("restore", "small"))
     assert AccessApi(server.endpoint, server.nodes.root).search_events()["HistoryStart"] >= int(stopped)
-    assert "were not searched" in server.command("audit", "list", "--output=after", status=1)
+    assert "lost in a restore" in server.command("audit", "list", "--output=after", status=1)
+    later = datetime.datetime.now(datetime.UTC) + datetime.timedelta(seconds=1)
+    server.command("audit", "list", "--output=after", f"--from={later:%Y-%m-%dT%H:%M:%SZ}")
 
 
 def test_the_log_is_included_or_omitted_on_request(server: Node) -> None:

@@ -11,7 +11,7 @@ use strongroom_health::OCCURRENCES_MAX;
 use strongroom_store::{Expect, Table};
 
 use crate::access::guardrails::Unchanged;
-use crate::audit::server_events::{encoded, of_server};
+use crate::audit::server_events::{RESUMPTION_EVENT, encoded, of_server};
 use crate::failure::Failure;
 use crate::held_work::{HeldWork, Intent, Kind};
 use crate::kms::Kms;
@@ -151,7 +151,7 @@ async fn end_hold(
             ("historyId", history.to_string().as_str()),
             ("postponedDeletions", postponed.to_string().as_str()),
         ])),
-        ..of_server(&kms.env, "ResumeServer")?
+        ..of_server(&kms.env, RESUMPTION_EVENT)?
     };
     let changes = Changes::default()
         .put(RestoreRecord::name(), expect, &record)

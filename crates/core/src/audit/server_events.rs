@@ -14,6 +14,18 @@ use crate::storage::repository::Changes;
 const HOME_REGION: &str = "us-east-1";
 /// The service that operators talk to.
 const OPERATORS: &str = "strongroom";
+const ROLLBACK_EVENT: &str = "AcceptRollback";
+/// The operation that opens a standby's store.
+pub const PROMOTION_EVENT: &str = "PromoteStandby";
+pub(crate) const RESUMPTION_EVENT: &str = "ResumeServer";
+
+/// Returns whether `record` puts a copy of a server into service. The log lacks the calls that the
+/// original served after the copy was made.
+pub fn ends_restore(record: &Record) -> bool {
+    record.service == OPERATORS
+        && matches!(record.outcome, Outcome::Success)
+        && [ROLLBACK_EVENT, PROMOTION_EVENT, RESUMPTION_EVENT].contains(&record.operation.as_str())
+}
 
 /// The bytes of a record, for the log or its outbox.
 pub fn encoded(record: &Record) -> Result<Vec<u8>, Failure> {
@@ -74,7 +86,7 @@ pub fn of_rollback(env: &Env, mismatch: &Mismatch, reason: &str) -> Result<Recor
     ]);
     Ok(Record {
         details: Some(details),
-        ..of_server(env, "AcceptRollback")?
+        ..of_server(env, ROLLBACK_EVENT)?
     })
 }
 

@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use strongroom_base::UnixMillis;
 use strongroom_base::history::HistoryId;
 use strongroom_store::{Marker, folder_of, replace_file};
 
@@ -61,6 +62,16 @@ impl State {
         let restore = self.last_restore()?.map(|stored| stored.record);
         let held = restore.filter(|restore| restore.history.is_none());
         Ok(held.map(|restore| restore.time))
+    }
+
+    /// Returns when the store was last restored, rolled back or promoted. While that is not recorded,
+    /// or the record is unreadable, it returns the present time.
+    pub fn restore_time(&self) -> Option<UnixMillis> {
+        let is_recorded = locked(&self.hold.marker).is_none();
+        match self.last_restore() {
+            Ok(restore) if is_recorded => restore.map(|stored| stored.record.time.into()),
+            _ => Some(self.env.clock.now()),
+        }
     }
 
     /// Returns the history whose files this server writes when it is not on hold. `None` is that of

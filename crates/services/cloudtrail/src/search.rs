@@ -305,6 +305,7 @@ impl Search<'_> {
             )),
             history_start: self
                 .pruned_before
+                .max(self.call.kms.restore_time())
                 .max(Some(oldest_event_time(self.call)))
                 .map(EventTime),
         }

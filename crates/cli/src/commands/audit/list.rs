@@ -254,9 +254,9 @@ impl Arguments {
             let time = iso8601(start);
             match remote.map(Customer::current_region) {
                 Some(region) => note(&format!(
-                    "searched your account's history in {region}, which begins at {time}; IAM events are in us-east-1"
+                    "searched your account's history in {region}, which is continuous since {time}; IAM events are in us-east-1"
                 )),
-                None if self.has_names() => note(&format!("the log begins at {time}")),
+                None if self.has_names() => note(&format!("the log is continuous since {time}")),
                 None => {}
             }
             let asks_for_earlier = match (self.from, self.to, remote) {
@@ -267,7 +267,7 @@ impl Arguments {
             };
             if asks_for_earlier {
                 coverage.gaps.insert(format!(
-                    "Events before {time} were not searched. Pass --from with a later time, or read a trail."
+                    "Events before {time} may be too old, pruned or lost in a restore. Pass --from with a later time, or read a trail."
                 ));
             }
         }

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use strongroom_audit::Record;
 use strongroom_audit::cloudtrail::{self, Event, Filter};
 use strongroom_base::UnixMillis;
+use strongroom_core::audit::server_events::ends_restore;
 use strongroom_service_cloudtrail::copies::registry::EXPIRED;
 use strongroom_service_cloudtrail::search::{Gap, Scope};
 
@@ -83,8 +84,10 @@ pub(super) fn search(
     }
     // Versions before the chain could write a record twice after a crash.
     let mut seen = HashSet::new();
+    let mut restored = None;
     for (_, path) in listed {
         segments::read(&path, &mut |record| {
+            restored = restored.max(ends_restore(record).then_some(record.time));
             if seen.len() >= SEEN_MAX {
                 seen.clear();
             }
@@ -103,6 +106,7 @@ pub(super) fn search(
     coverage.start = coverage.start.max(segments::missing_before(data)?);
     coverage.synonyms = filter.synonyms.names().cloned().collect();
     let pruned_before = pruned_before.max(coverage.start);
+    coverage.start = coverage.start.max(restored);
     let gap = Gap::of_names(&filter, Scope::Folder, pruned_before, *period.start());
     coverage
         .gaps

@@ -20,7 +20,8 @@ const HISTORY_SECONDS = 90 * DAY_SECONDS - 3600;
 export function gapsOf(search, { start, gaps }) {
   const earliest = search.start ?? Math.min(search.end ?? Infinity, nowSeconds() - HISTORY_SECONDS);
   if (earliest >= start) return gaps;
-  return [...gaps, `Events before ${new Date(start * 1000).toISOString().slice(0, 19)}Z were not searched.`];
+  const time = `${new Date(start * 1000).toISOString().slice(0, 19)}Z`;
+  return [...gaps, `Events before ${time} may be too old, pruned or lost in a restore.`];
 }
 
 /**
@@ -37,7 +38,7 @@ export function coverageNotes(search, coverage) {
       "p",
       { class: "description" },
       shown.length > 0 && ["Also searched for ", shown, hidden > 0 && ` and ${hidden} more`, ". "],
-      start > 0 && ["The history begins on ", timestamp(start), "."],
+      start > 0 && ["The history is continuous since ", timestamp(start), "."],
     ),
   ];
 }

@@ -10,7 +10,7 @@ use strongroom_audit::{Record, Value};
 use strongroom_aws::time::iso8601;
 use strongroom_base::UnixMillis;
 use strongroom_base::history::HistoryId;
-use strongroom_core::audit::server_events::of_server;
+use strongroom_core::audit::server_events::{PROMOTION_EVENT, of_server};
 use strongroom_core::failure::Failure;
 use strongroom_core::storage::records::restores::JournalRecord;
 use strongroom_health::{Condition, Finding};
@@ -270,7 +270,7 @@ impl Standby {
             details: Some(Value::texts(
                 details.map(|(name, text)| (name, text.as_str())),
             )),
-            ..of_server(&server.env, "PromoteStandby").map_err(|error| error.to_string())?
+            ..of_server(&server.env, PROMOTION_EVENT).map_err(|error| error.to_string())?
         };
         let left = server.leave_standby(&event).await;
         left.map_err(|error| {
