@@ -2,16 +2,15 @@
 //! memory budget, which is charged as their bytes arrive.
 
 use std::pin::pin;
-use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use strongroom_aws::s3::{Code, Error};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
 
 use crate::body::{Content, Declared, Framing, Incoming, Sender};
 use crate::checksum::Algorithm;
+use crate::document_budget::Reservation;
 use crate::gateway::Gateway;
 use crate::request::Request;
 
@@ -26,7 +25,7 @@ const DOCUMENT_TIMEOUT: Duration = Duration::from_secs(60);
 /// A buffered document with its share of the memory budget.
 pub(crate) struct Document {
     pub(crate) bytes: Bytes,
-    _permit: Option<OwnedSemaphorePermit>,
+    _reservation: Option<Reservation>,
 }
 
 /// Reads the request body into memory and verifies its digests.
@@ -46,7 +45,7 @@ pub(crate) async fn read(
         }
         return Ok(Document {
             bytes: Bytes::new(),
-            _permit: None,
+            _reservation: None,
         });
     }
     let declared = Declared {
@@ -61,42 +60,22 @@ pub(crate) async fn read(
         return Err(Code::MaxMessageLengthExceeded.into());
     }
     let content = Content::from_request(body, declared, &gateway.service)?;
-    let receiving = pin!(receive(gateway, content));
+    let access_key = request.claimed_access_key(&gateway.env);
+    let receiving = pin!(receive(content, gateway.documents.reservation(access_key)));
     let received = timeout(DOCUMENT_TIMEOUT, request.receive(receiving)).await;
     received.map_err(|_| Code::RequestTimeout)?
 }
 
-async fn receive(gateway: &Gateway, mut content: Content) -> Result<Document, Error> {
-    let (mut bytes, mut permit) = (BytesMut::new(), None);
+async fn receive(mut content: Content, mut reservation: Reservation) -> Result<Document, Error> {
+    let mut bytes = BytesMut::new();
     while let Some(part) = content.next().await? {
-        reserve(
-            &gateway.documents,
-            &mut permit,
-            bytes.len().saturating_add(part.len()),
-        )?;
+        let length = bytes.len().saturating_add(part.len());
+        reservation.grow_to(length.saturating_sub(UNCHARGED_BYTES))?;
         bytes.extend_from_slice(&part);
     }
     content.finish()?;
     Ok(Document {
         bytes: bytes.freeze(),
-        _permit: permit,
+        _reservation: Some(reservation),
     })
-}
-
-/// Grows `permit` to cover a document of `bytes`. Fails with SlowDown if the budget is exhausted.
-fn reserve(
-    budget: &Arc<Semaphore>,
-    permit: &mut Option<OwnedSemaphorePermit>,
-    bytes: usize,
-) -> Result<(), Error> {
-    let needed = bytes.saturating_sub(UNCHARGED_BYTES).div_ceil(1024);
-    let held = permit.as_ref().map_or(0, OwnedSemaphorePermit::num_permits);
-    let more = u32::try_from(needed.saturating_sub(held)).unwrap_or(u32::MAX);
-    let more = Arc::clone(budget).try_acquire_many_owned(more);
-    let more = more.map_err(|_| Error::from(Code::SlowDown))?;
-    match permit {
-        Some(permit) => permit.merge(more),
-        None => *permit = Some(more),
-    }
-    Ok(())
 }

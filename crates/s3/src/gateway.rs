@@ -6,17 +6,14 @@ use std::sync::Arc;
 use strongroom_aws::s3::admission::{Admit, Admitted, Details, KmsKey, ObjectState};
 use strongroom_aws::s3::{Code, Error};
 use strongroom_base::Env;
-use tokio::sync::Semaphore;
 
+use crate::document_budget::DocumentBudget;
 use crate::keys::{CustomerKey, KeyAccess, Keys, kms_key};
 use crate::locks::Locks;
 use crate::object::{ContentKey, Envelope, ObjectName, Wrapped};
 use crate::request::Request;
 use crate::service::Service;
 use crate::store::{Attributes, Store};
-
-/// The memory budget that all buffered documents share.
-const DOCUMENT_BUDGET_KIBIBYTES: usize = 64 << 10;
 
 /// The dependencies and settings of a [`Gateway`].
 pub struct Options {
@@ -38,8 +35,8 @@ pub struct Gateway {
     pub(crate) keys: Keys,
     /// Serializes bucket changes that involve both the service and the store.
     pub(crate) bucket_changes: Locks,
-    /// The memory budget for buffered documents, in KiB.
-    pub(crate) documents: Arc<Semaphore>,
+    /// The memory budget for buffered documents.
+    pub(crate) documents: Arc<DocumentBudget>,
     pub(crate) domains: Vec<String>,
     pub(crate) allows_loopback_sse: bool,
 }
@@ -54,7 +51,7 @@ impl Gateway {
             service,
             store: options.store,
             bucket_changes: Locks::default(),
-            documents: Arc::new(Semaphore::new(DOCUMENT_BUDGET_KIBIBYTES)),
+            documents: Arc::default(),
             domains: options.domains,
             allows_loopback_sse: false,
         }

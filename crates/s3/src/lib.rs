@@ -6,6 +6,7 @@ mod body;
 pub mod checksum;
 mod cors;
 mod dispatch;
+mod document_budget;
 mod documents;
 mod drain;
 #[cfg(debug_assertions)]

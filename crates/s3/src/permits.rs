@@ -14,6 +14,8 @@ use tokio::time::timeout;
 const COMMON: usize = 512;
 /// Further requests, for accounts that have fewer than are left.
 const RESERVE: usize = 128;
+/// The most bucket operations of all access keys together, since a client can name any key.
+const BUCKET_OPERATIONS_MAX: usize = COMMON + RESERVE / 2;
 /// How long a request waits while those before it are admitted or refused.
 const WAIT_MAX: Duration = Duration::from_secs(10);
 /// How long a request may wait for its client without being counted for any share.
@@ -24,6 +26,8 @@ const GRACE: Duration = Duration::from_millis(250);
 enum Share {
     /// An account ID, or `None` for all anonymous requests.
     Account(Option<String>),
+    /// The bucket operations that name one access key. Only the service learns their account.
+    Buckets(Option<String>),
     /// All requests that are slow to send what their authorization needs.
     Slow,
 }
@@ -73,6 +77,11 @@ impl Permit {
         self.move_to(Share::Account(account))
     }
 
+    /// Counts a bucket operation for the access key that it names. Fails with SlowDown.
+    pub(crate) fn charge_bucket_operation(&self, access_key: Option<String>) -> Result<(), Error> {
+        self.move_to(Share::Buckets(access_key))
+    }
+
     /// Awaits input that precedes authorization. Fails with SlowDown if too many clients are slow.
     pub(crate) async fn receive<T>(
         &self,
@@ -102,6 +111,13 @@ impl Permit {
         let total: usize = charged.values().sum();
         let own = charged.get(&share).copied().unwrap_or(0);
         if state.slot.is_none() || (total >= COMMON && total + own >= COMMON + RESERVE) {
+            return Err(Code::SlowDown.into());
+        }
+        let bucket_operations = (charged.iter())
+            .filter_map(|(share, count)| matches!(share, Share::Buckets(_)).then_some(count));
+        if matches!(share, Share::Buckets(_))
+            && bucket_operations.sum::<usize>() >= BUCKET_OPERATIONS_MAX
+        {
             return Err(Code::SlowDown.into());
         }
         charged.insert(share.clone(), own + 1);

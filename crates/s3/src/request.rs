@@ -14,6 +14,8 @@ use strongroom_aws::s3::admission::{Head, TlsVersion};
 use strongroom_aws::s3::input::Input;
 use strongroom_aws::s3::operation::Route;
 use strongroom_aws::s3::{self, Code, Error, Form, latin1};
+use strongroom_aws::sigv4::{self, s3::Signature};
+use strongroom_base::Env;
 
 use crate::object::ObjectName;
 use crate::outcome::Progress;
@@ -142,6 +144,15 @@ impl Request {
         match &self.permit {
             Some(permit) => permit.receive(input).await,
             None => input.await,
+        }
+    }
+
+    /// Returns the access key ID in a well-formed signature, which is not verified.
+    pub(crate) fn claimed_access_key(&self, env: &Env) -> Option<String> {
+        match sigv4::s3::read(&self.parsed, env.clock.now().seconds()).ok()? {
+            Signature::None => None,
+            Signature::Version4(claim) => Some(claim.access_key_id.to_owned()),
+            Signature::Version2(claim) => Some(claim.access_key_id.to_owned()),
         }
     }
 
