@@ -2,8 +2,10 @@
 
 import json
 import shutil
+import time
 
 import pytest
+from access_api import AccessApi
 from botocore.exceptions import ClientError
 from cluster import Cluster
 from copies import contents
@@ -93,5 +95,16 @@ def test_a_standby_stops_at_a_bad_file_and_only_force_promotes_it(site: Site) ->
     assert journal(standby)["file"] == last_good
     assert "--force" in standby.command("promote", "--yes", status=1)
     assert not standby.is_ready()
+    before_promotion = int(time.time())
     standby.command("promote", "--yes", "--force")
     assert keys(standby) == {key}
+
+    start = AccessApi(standby.endpoint, site.root).search_events()["HistoryStart"]
+    assert before_promotion <= start <= time.time()
+    later = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(time.time() + 1))
+    standby.stop()
+    standby.start()
+    assert AccessApi(standby.endpoint, site.root).search_events()["HistoryStart"] == start
+    assert "lost in a restore" in standby.command("audit", "list", "--output=events", status=1)
+    assert not (standby.folder / "events").exists()
+    standby.command("audit", "list", "--output=events", f"--from={later}")
