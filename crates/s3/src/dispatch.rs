@@ -17,7 +17,6 @@ use crate::drain::ReclaimableBody;
 use crate::gateway::Gateway;
 use crate::operations;
 use crate::outcome::OutcomeGuard;
-use crate::permits::Permit;
 use crate::reply::{self, Reply};
 use crate::request::{Ids, PEER_HEADER, Peer, Request};
 
@@ -40,7 +39,6 @@ pub(crate) async fn handle(
     if let Some(rejection) = reject_other_service(&parts, &ids) {
         // Dropping the body hands it to `drainer`.
         drop(body);
-        release_permit(&parts);
         if !expects_continue {
             drainer.drain().await;
         }
@@ -53,8 +51,11 @@ pub(crate) async fn handle(
             Err(error)
         }
     };
-    let has_failed = reply.is_err();
+    // A client that does not wait for 100 Continue reads no response until it has sent its body.
     let has_timed_out = matches!(&reply, Err(error) if error.code == Code::RequestTimeout);
+    if !expects_continue && !has_timed_out {
+        drainer.drain().await;
+    }
     let header_names = parts.headers.keys().map(HeaderName::as_str);
     let is_for_control = control::is_request(parts.uri.path(), header_names);
     let mut reply = match reply {
@@ -76,21 +77,7 @@ pub(crate) async fn handle(
             reply.headers_mut().entry(name).or_insert(id);
         }
     }
-    if has_failed {
-        release_permit(&parts);
-    }
-    // A client that does not wait for 100 Continue reads no response until it has sent its body.
-    if !expects_continue && !has_timed_out {
-        drainer.drain().await;
-    }
     reply
-}
-
-/// A refused request may have no share, so it must not occupy a place while its body is drained.
-fn release_permit(parts: &http::request::Parts) {
-    if let Some(permit) = parts.extensions.get::<Arc<Permit>>() {
-        permit.release();
-    }
 }
 
 /// Adds the bucket's Region to an error that occurred before admission.

@@ -1,7 +1,6 @@
 //! Buffers request bodies that hold a document rather than object content. All documents share one
 //! memory budget, which is charged as their bytes arrive.
 
-use std::pin::pin;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
@@ -9,8 +8,8 @@ use strongroom_aws::s3::{Code, Error};
 use tokio::time::timeout;
 
 use crate::body::{Content, Declared, Framing, Incoming, Sender};
+use crate::budget::{Owner, Reservation};
 use crate::checksum::Algorithm;
-use crate::document_budget::Reservation;
 use crate::gateway::Gateway;
 use crate::request::Request;
 
@@ -60,17 +59,18 @@ pub(crate) async fn read(
         return Err(Code::MaxMessageLengthExceeded.into());
     }
     let content = Content::from_request(body, declared, &gateway.service)?;
-    let access_key = request.claimed_access_key(&gateway.env);
-    let receiving = pin!(receive(content, gateway.documents.reservation(access_key)));
-    let received = timeout(DOCUMENT_TIMEOUT, request.receive(receiving)).await;
+    let permit = request.permit.as_deref();
+    let owner = permit.map_or(Owner::Anonymous, Reservation::owner);
+    let reservation = gateway.documents.take(owner, 0)?;
+    let received = timeout(DOCUMENT_TIMEOUT, receive(content, reservation)).await;
     received.map_err(|_| Code::RequestTimeout)?
 }
 
-async fn receive(mut content: Content, mut reservation: Reservation) -> Result<Document, Error> {
+async fn receive(mut content: Content, reservation: Reservation) -> Result<Document, Error> {
     let mut bytes = BytesMut::new();
     while let Some(part) = content.next().await? {
         let length = bytes.len().saturating_add(part.len());
-        reservation.grow_to(length.saturating_sub(UNCHARGED_BYTES))?;
+        reservation.set(reservation.owner(), length.saturating_sub(UNCHARGED_BYTES))?;
         bytes.extend_from_slice(&part);
     }
     content.finish()?;

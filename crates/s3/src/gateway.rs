@@ -7,13 +7,17 @@ use strongroom_aws::s3::admission::{Admit, Admitted, Details, KmsKey, ObjectStat
 use strongroom_aws::s3::{Code, Error};
 use strongroom_base::Env;
 
-use crate::document_budget::DocumentBudget;
+use crate::budget::{Budget, Owner};
 use crate::keys::{CustomerKey, KeyAccess, Keys, kms_key};
 use crate::locks::Locks;
 use crate::object::{ContentKey, Envelope, ObjectName, Wrapped};
 use crate::request::Request;
 use crate::service::Service;
 use crate::store::{Attributes, Store};
+
+/// The [`Budget`] of memory for buffered documents.
+const COMMON_DOCUMENT_BYTES: usize = 64 << 20;
+const RESERVED_DOCUMENT_BYTES: usize = 16 << 20;
 
 /// The dependencies and settings of a [`Gateway`].
 pub struct Options {
@@ -36,7 +40,7 @@ pub struct Gateway {
     /// Serializes bucket changes that involve both the service and the store.
     pub(crate) bucket_changes: Locks,
     /// The memory budget for buffered documents.
-    pub(crate) documents: Arc<DocumentBudget>,
+    pub(crate) documents: Arc<Budget>,
     pub(crate) domains: Vec<String>,
     pub(crate) allows_loopback_sse: bool,
 }
@@ -51,7 +55,7 @@ impl Gateway {
             service,
             store: options.store,
             bucket_changes: Locks::default(),
-            documents: Arc::default(),
+            documents: Budget::new(COMMON_DOCUMENT_BYTES, RESERVED_DOCUMENT_BYTES),
             domains: options.domains,
             allows_loopback_sse: false,
         }
@@ -107,7 +111,8 @@ impl Gateway {
         let admitted = self.service.admit(&message).await?;
         request.progress.record_admission(&admitted);
         if let Some(permit) = &request.permit {
-            permit.charge(admitted.caller.account.clone())?;
+            let account = admitted.caller.account.clone();
+            permit.set(account.map_or(Owner::Anonymous, Owner::Account), 1)?;
         }
         self.check_binding(request, &admitted).await?;
         Ok(admitted)

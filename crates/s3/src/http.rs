@@ -32,15 +32,18 @@ use tokio_rustls::rustls::ProtocolVersion;
 
 use self::bodies::{PermitBody, TrackedBody};
 use self::write_timeout::WriteTimeout;
+use crate::budget::{Budget, Owner};
 use crate::cors;
 use crate::gateway::Gateway;
-use crate::permits::Permits;
 use crate::reply::{self, Reply};
 use crate::request::{Ids, PEER_HEADER, Peer};
 pub use tokio_rustls::TlsAcceptor;
 
 /// Maximum number of open connections.
 pub const CONNECTIONS_MAX: usize = 4096;
+/// The [`Budget`] of requests in flight. Each uses at most one megabyte of memory.
+const COMMON_REQUESTS: usize = 512;
+const RESERVED_REQUESTS: usize = 128;
 const HEADERS_MAX: usize = 100;
 /// Maximum size of a connection's read buffer, and of its write buffer.
 const BUFFER_BYTES_MAX: usize = 128 << 10;
@@ -74,7 +77,7 @@ pub enum Listener {
 struct Shared {
     gateway: Arc<Gateway>,
     connections: Connections,
-    requests: Arc<Permits>,
+    requests: Arc<Budget>,
 }
 
 /// Serves `listener` on `workers` until `stop` completes, then shuts down gracefully.
@@ -97,7 +100,7 @@ async fn accept_until(
     let shared = Arc::new(Shared {
         gateway,
         connections: Connections::new(CONNECTIONS_MAX),
-        requests: Permits::new(),
+        requests: Budget::new(COMMON_REQUESTS, RESERVED_REQUESTS),
     });
     // Every connection holds a receiver, so the channel closes when the last connection ends.
     let (stopping, _) = watch::channel(());
@@ -275,7 +278,8 @@ async fn respond(
     request: Request<Incoming>,
     peer: Option<Peer>,
 ) -> Response<PermitBody> {
-    let permit = shared.requests.acquire().await;
+    let owner = Owner::claimed_by(&request);
+    let permit = shared.requests.take(owner, 1).ok().map(Arc::new);
     let peer = peer.or_else(|| forwarded_peer(request.headers()));
     let is_read = Arc::new(AtomicBool::new(request.body().is_end_stream()));
     let mut reply = match (&permit, peer) {

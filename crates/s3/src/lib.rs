@@ -3,10 +3,10 @@
 //! caller's behalf.
 
 mod body;
+mod budget;
 pub mod checksum;
 mod cors;
 mod dispatch;
-mod document_budget;
 mod documents;
 mod drain;
 #[cfg(debug_assertions)]
@@ -19,7 +19,6 @@ mod locks;
 pub mod object;
 mod operations;
 mod outcome;
-mod permits;
 mod reader;
 mod reply;
 mod request;

@@ -4,7 +4,6 @@ mod store_errors;
 
 use std::borrow::Cow;
 use std::net::IpAddr;
-use std::pin::Pin;
 use std::sync::Arc;
 
 use http::HeaderMap;
@@ -14,12 +13,10 @@ use strongroom_aws::s3::admission::{Head, TlsVersion};
 use strongroom_aws::s3::input::Input;
 use strongroom_aws::s3::operation::Route;
 use strongroom_aws::s3::{self, Code, Error, Form, latin1};
-use strongroom_aws::sigv4::{self, s3::Signature};
-use strongroom_base::Env;
 
+use crate::budget::Reservation;
 use crate::object::ObjectName;
 use crate::outcome::Progress;
-use crate::permits::Permit;
 
 /// S3 User Guide, "Naming objects".
 pub(crate) const KEY_BYTES_MAX: usize = 1024;
@@ -52,7 +49,7 @@ pub(crate) struct Ids {
 pub(crate) struct Request {
     pub(crate) ids: Ids,
     pub(crate) progress: Arc<Progress>,
-    pub(crate) permit: Option<Arc<Permit>>,
+    pub(crate) permit: Option<Arc<Reservation>>,
     /// The raw request, which the service authenticates.
     pub(crate) head: Head,
     pub(crate) route: &'static Route,
@@ -115,7 +112,7 @@ impl Request {
         head: Head,
         ids: &Ids,
         progress: Arc<Progress>,
-        permit: Option<Arc<Permit>>,
+        permit: Option<Arc<Reservation>>,
     ) -> Result<Self, Error> {
         let parsed = s3::Request::parse(&head)?;
         let bucket = parsed.address.bucket.clone().unwrap_or_default();
@@ -134,26 +131,6 @@ impl Request {
             key,
             parsed,
         })
-    }
-
-    /// Awaits input that precedes authorization, as [`Permit::receive`] does.
-    pub(crate) async fn receive<T>(
-        &self,
-        input: Pin<&mut impl Future<Output = Result<T, Error>>>,
-    ) -> Result<T, Error> {
-        match &self.permit {
-            Some(permit) => permit.receive(input).await,
-            None => input.await,
-        }
-    }
-
-    /// Returns the access key ID in a well-formed signature, which is not verified.
-    pub(crate) fn claimed_access_key(&self, env: &Env) -> Option<String> {
-        match sigv4::s3::read(&self.parsed, env.clock.now().seconds()).ok()? {
-            Signature::None => None,
-            Signature::Version4(claim) => Some(claim.access_key_id.to_owned()),
-            Signature::Version2(claim) => Some(claim.access_key_id.to_owned()),
-        }
     }
 
     /// Returns the typed inputs, which are those that the service authorizes.

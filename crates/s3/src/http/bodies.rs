@@ -9,7 +9,7 @@ use bytes::Bytes;
 use http_body::{Body, Frame, SizeHint};
 use hyper::body::Incoming;
 
-use crate::permits::Permit;
+use crate::budget::Reservation;
 use crate::reply::{ResponseBody, StreamAborted};
 
 /// A request body that records whether it was read to the end.
@@ -45,7 +45,7 @@ impl Body for TrackedBody {
 /// A response body that holds its request's permit until it has been sent.
 pub(super) struct PermitBody {
     pub(super) body: ResponseBody,
-    pub(super) _permit: Option<Arc<Permit>>,
+    pub(super) _permit: Option<Arc<Reservation>>,
 }
 
 impl Body for PermitBody {

@@ -26,9 +26,6 @@ pub(crate) async fn forward(
     body: Incoming,
 ) -> Result<Reply, Error> {
     let document = documents::read(gateway, request, body, DOCUMENT_BYTES_MAX).await?;
-    if let Some(permit) = &request.permit {
-        permit.charge_bucket_operation(request.claimed_access_key(&gateway.env))?;
-    }
     let message = BucketRequest {
         head: request.head.clone(),
         body: document.bytes.to_vec(),

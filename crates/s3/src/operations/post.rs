@@ -1,7 +1,6 @@
 //! PostObject: uploads from HTML forms. The fields are authorized before the file is read.
 
 use std::ops::RangeInclusive;
-use std::pin::pin;
 use std::sync::Arc;
 
 use http::{StatusCode, Uri};
@@ -27,8 +26,7 @@ pub(super) async fn post(
         &content_type,
         BodyStream::new(body, Sender::Unauthenticated),
     )?;
-    let fields = request.receive(pin!(data.fields())).await?;
-    let request = &request.with_form(fields)?;
+    let request = &request.with_form(data.fields().await?)?;
     let form = request.form().ok_or(Code::InternalError)?;
     gateway.check_key(request)?;
     let prepared = Prepared::new(gateway, request).await?;
