@@ -155,6 +155,7 @@ def test_a_copied_data_folder_is_held(pair: Pair, has_anchor: bool) -> None:
         copy.command("anchor", "accept", "--store", sequence, "--reason", "snapshot")
     copy.advance(10)
     assert copy.held_work()["postponed-deletion"] == {key}
+    eventually(lambda: "lost in a restore" in copy.command("audit", "list", "--format=csv"))
 
 
 @pytest.mark.long

@@ -173,16 +173,29 @@ def test_a_backup_without_the_log_restores_and_delivery_continues(server: Node) 
     assert restore["serviceEventDetails"]["omittedLastSegment"] == str(last_segment)
 
 
+def report_text(server: Node) -> str:
+    api = AccessApi(server.endpoint, server.nodes.root)
+    pages = [api.get_key_report(Format="json")]
+    while marker := pages[-1].get("NextMarker"):
+        pages.append(api.get_key_report(Format="json", Marker=marker))
+    return "".join(page["Content"] for page in pages)
+
+
 @pytest.mark.parametrize("options", [[], ["--omit-audit-log"]])
 def test_searches_report_the_events_that_a_restore_lost(server: Node, options: list[str]) -> None:
     server.start()
+    kms = server.client("kms")
+    kms.schedule_key_deletion(KeyId=kms.create_key()["KeyMetadata"]["KeyId"])
     server.command("backup", "small", *options)
     server.command("audit", "list", "--output=before")
+    assert "before the restore" not in report_text(server)
     set_aside(server)
     stopped = datetime.datetime.now(datetime.UTC).timestamp()
     accept(server, server.command("restore", "small"))
     assert AccessApi(server.endpoint, server.nodes.root).search_events()["HistoryStart"] >= int(stopped)
     assert "lost in a restore" in server.command("audit", "list", "--output=after", status=1)
+    report = report_text(server)
+    assert "Uses of keys and credentials before the restore" in report and "Calls before the restore" in report
     later = datetime.datetime.now(datetime.UTC) + datetime.timedelta(seconds=1)
     server.command("audit", "list", "--output=after", f"--from={later:%Y-%m-%dT%H:%M:%SZ}")
 

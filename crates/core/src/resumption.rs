@@ -11,7 +11,7 @@ use strongroom_health::OCCURRENCES_MAX;
 use strongroom_store::{Expect, Table};
 
 use crate::access::guardrails::Unchanged;
-use crate::audit::server_events::{RESUMPTION_EVENT, encoded, of_server};
+use crate::audit::server_events::{encoded, of_server, put_hold};
 use crate::failure::Failure;
 use crate::held_work::{HeldWork, Intent, Kind};
 use crate::kms::Kms;
@@ -31,7 +31,7 @@ struct Turn(tokio::sync::Mutex<()>);
 pub async fn review(kms: &Kms, intent: Intent) -> Result<Option<HeldWork>, Unchanged> {
     let turn = kms.extensions.get::<Turn>();
     let _turn = turn.0.lock().await;
-    kms.store_hold().await?;
+    kms.store_hold(put_hold).await?;
     let (expect, stored) = kms.records.read_replaceable(&RestoreRecord::name())?;
     // A damaged record may have been that of a hold.
     let restore = stored.unwrap_or(RestoreRecord {
@@ -151,7 +151,7 @@ async fn end_hold(
             ("historyId", history.to_string().as_str()),
             ("postponedDeletions", postponed.to_string().as_str()),
         ])),
-        ..of_server(&kms.env, RESUMPTION_EVENT)?
+        ..of_server(&kms.env, "ResumeServer")?
     };
     let changes = Changes::default()
         .put(RestoreRecord::name(), expect, &record)

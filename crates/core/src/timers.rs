@@ -89,7 +89,11 @@ async fn tick(kms: &Arc<Kms>, ticks: &mut u32) {
         return;
     }
     kms.records.wait_for_journal_check().await;
-    note_outcome(kms, "the restore hold", kms.store_hold().await);
+    note_outcome(
+        kms,
+        "the restore hold",
+        kms.store_hold(server_events::put_hold).await,
+    );
     match kms.lead() {
         Some(_lead) => {
             let deadline = tokio::time::Instant::now() + DUE_KEYS_TIME_MAX;

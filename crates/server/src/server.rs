@@ -800,7 +800,7 @@ impl Server {
             tracing::warn!(%failure, "cannot initialize the stored version; see `strongroom status`");
         }
         // The marker holds the server meanwhile, and the timers retry.
-        if let Err(failure) = kms.store_hold().await {
+        if let Err(failure) = kms.store_hold(server_events::put_hold).await {
             tracing::warn!(%failure, "cannot record the restore hold; retrying");
         }
         let indexed = kms.records.index_grantees().await;

@@ -17,14 +17,14 @@ const OPERATORS: &str = "strongroom";
 const ROLLBACK_EVENT: &str = "AcceptRollback";
 /// The operation that opens a standby's store.
 pub const PROMOTION_EVENT: &str = "PromoteStandby";
-pub(crate) const RESUMPTION_EVENT: &str = "ResumeServer";
+const HOLD_EVENT: &str = "HoldServer";
 
 /// Returns whether `record` puts a copy of a server into service. The log lacks the calls that the
 /// original served after the copy was made.
 pub fn ends_restore(record: &Record) -> bool {
     record.service == OPERATORS
         && matches!(record.outcome, Outcome::Success)
-        && [ROLLBACK_EVENT, PROMOTION_EVENT, RESUMPTION_EVENT].contains(&record.operation.as_str())
+        && [ROLLBACK_EVENT, PROMOTION_EVENT, HOLD_EVENT].contains(&record.operation.as_str())
 }
 
 /// The bytes of a record, for the log or its outbox.
@@ -53,6 +53,12 @@ pub(crate) fn of_key_with(env: &Env, operation: &str, key: &Key, details: Value)
 /// "SynchronizeMultiRegionKey").
 pub fn put_synchronized(env: &Env, changes: Changes, key: &Key) -> Result<Changes, Failure> {
     let record = of_key(env, "SynchronizeMultiRegionKey", key);
+    Ok(changes.put_outbox(&record.event_id, &encoded(&record)?))
+}
+
+/// Adds the record that a restored server was put on hold.
+pub fn put_hold(env: &Env, changes: Changes) -> Result<Changes, Failure> {
+    let record = of_server(env, HOLD_EVENT)?;
     Ok(changes.put_outbox(&record.event_id, &encoded(&record)?))
 }
 

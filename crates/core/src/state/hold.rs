@@ -9,14 +9,15 @@ use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use strongroom_base::UnixMillis;
 use strongroom_base::history::HistoryId;
+use strongroom_base::{Env, UnixMillis};
 use strongroom_store::{Marker, folder_of, replace_file};
 
 use super::State;
 use crate::failure::{Cause, Failure};
 use crate::storage::records::restores::{JournalRecord, RestoreRecord};
 use crate::storage::records::{Millis, Stored};
+use crate::storage::repository::Changes;
 use crate::threads::sharded::locked;
 
 /// The marker in the data folder. It is empty.
@@ -81,8 +82,11 @@ impl State {
         Ok(restore.and_then(|stored| stored.record.history.map(HistoryId)))
     }
 
-    /// Replaces the marker file, if there is one, with a record.
-    pub async fn store_hold(&self) -> Result<(), Failure> {
+    /// Replaces the marker file, if there is one, with a record. `put_event` adds its audit record.
+    pub async fn store_hold(
+        &self,
+        put_event: fn(&Env, Changes) -> Result<Changes, Failure>,
+    ) -> Result<(), Failure> {
         let _storing = self.hold.storing.lock().await;
         let Some(marker) = locked(&self.hold.marker).clone() else {
             return Ok(());
@@ -106,6 +110,7 @@ impl State {
             ..JournalRecord::default()
         };
         let changes = changes.put(JournalRecord::name(), expect, &journal);
+        let changes = put_event(&self.env, changes)?;
         self.records.commit(changes).await?;
         remove_durably(&marker).map_err(|error| Cause::File(MARKER_FILE, error.kind()))?;
         *locked(&self.hold.marker) = None;

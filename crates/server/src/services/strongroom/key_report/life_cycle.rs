@@ -40,7 +40,10 @@ pub(super) async fn assess(
         key.state(),
         KeyState::PendingDeletion | KeyState::PendingReplicaDeletion
     ) {
-        return Ok(Vec::from_iter(calls_while_pending(call, scope, key).await?));
+        let finding = calls_while_pending(call, scope, key)
+            .await?
+            .or_else(|| scope.recent_restore("Calls", PENDING_DAYS_MAX.unsigned_abs()));
+        return Ok(Vec::from_iter(finding));
     }
     let mut findings = Vec::from_iter(overdue(scope, row));
     if can_enable_rotation(&key.record) && row.rotation_enabled.is_some_and(|enabled| !enabled.0) {

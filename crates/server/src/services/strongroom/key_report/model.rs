@@ -53,6 +53,8 @@ pub(super) struct Scope {
     pub rotation_days: u64,
     #[serde(skip)]
     pub now: UnixMillis,
+    #[serde(skip)]
+    restored: Option<UnixMillis>,
 }
 
 #[derive(Default, Serialize)]
@@ -129,6 +131,7 @@ impl Scope {
             unused_days: days(input.unused_days, UNUSED_DAYS_DEFAULT),
             rotation_days: days(input.rotation_days, ROTATION_DAYS_DEFAULT),
             now,
+            restored: call.kms.restore_time(),
         }
     }
 
@@ -165,6 +168,15 @@ impl Scope {
                 iso8601(latest)
             ))
         })
+    }
+
+    /// Reports that a restore or promotion in the last `days` may have lost some of `what`.
+    pub(super) fn recent_restore(&self, what: &str, days: u64) -> Option<Finding> {
+        let time = self.restored.filter(|time| self.days_since(*time) < days)?;
+        Some(UNDETERMINED.with(format!(
+            "{what} before the restore or promotion at {} may be missing. Read a trail for that period.",
+            iso8601(time)
+        )))
     }
 
     pub(super) fn properties(&self) -> [(&'static str, String); 6] {

@@ -106,7 +106,8 @@ impl<'p> Page<'p> {
     }
 
     pub(super) fn end(&mut self) {
-        let (scope, gaps) = (self.scope, self.summary.gaps());
+        let (scope, mut gaps) = (self.scope, self.summary.gaps());
+        gaps.extend(scope.recent_restore("Uses of keys and credentials", scope.unused_days));
         self.add_findings(&scope.account, "This account", &gaps);
         self.content.extend(
             self.format
