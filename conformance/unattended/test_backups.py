@@ -184,7 +184,7 @@ def report_text(server: Node) -> str:
 @pytest.mark.parametrize("options", [[], ["--omit-audit-log"]])
 def test_searches_report_the_events_that_a_restore_lost(server: Node, options: list[str]) -> None:
     server.start()
-    kms = server.client("kms")
+    kms = server.connect("kms")
     kms.schedule_key_deletion(KeyId=kms.create_key()["KeyMetadata"]["KeyId"])
     server.command("backup", "small", *options)
     server.command("audit", "list", "--output=before")
