@@ -7,7 +7,7 @@
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use http::header::AUTHORIZATION;
+use http::header::{AUTHORIZATION, HOST};
 use strongroom_aws::s3::{Code, Error};
 
 /// What precedes the access key ID in a signature of version 4 or 2, in a header or a query.
@@ -22,7 +22,9 @@ pub(crate) enum Owner {
     AccessKey(String),
     /// The account of an authorized request.
     Account(String),
-    /// All requests without either.
+    /// The host and first path segment of a request that names no key, such as a form.
+    Bucket(String),
+    /// All requests that were authorized without an account.
     Anonymous,
 }
 
@@ -56,7 +58,12 @@ impl Owner {
                 let id = rest.chars().take_while(|char| !"/%&:".contains(*char));
                 Self::AccessKey(id.take(ACCESS_KEY_CHARS_MAX).collect())
             }
-            None => Self::Anonymous,
+            None => {
+                let host = request.headers().get(HOST);
+                let host = host.and_then(|value| value.to_str().ok());
+                let segment = request.uri().path().split('/').nth(1);
+                Self::Bucket([host, segment].map(Option::unwrap_or_default).join("/"))
+            }
         }
     }
 }
@@ -115,12 +122,17 @@ impl Reservation {
         (*held_by, *held) = (owner, amount);
         Ok(())
     }
+
+    /// Returns the amount to the budget.
+    pub(crate) fn release(&self) {
+        let (owner, amount) = &mut *lock(&self.held);
+        lock(&self.budget.usage).subtract(owner, std::mem::take(amount));
+    }
 }
 
 impl Drop for Reservation {
     fn drop(&mut self) {
-        let (owner, amount) = &*lock(&self.held);
-        lock(&self.budget.usage).subtract(owner, *amount);
+        self.release();
     }
 }
 

@@ -13,6 +13,7 @@ use strongroom_aws::{sigv4, unsupported};
 use strongroom_base::hex;
 
 use crate::body::Incoming;
+use crate::budget::Reservation;
 use crate::drain::ReclaimableBody;
 use crate::gateway::Gateway;
 use crate::operations;
@@ -39,6 +40,7 @@ pub(crate) async fn handle(
     if let Some(rejection) = reject_other_service(&parts, &ids) {
         // Dropping the body hands it to `drainer`.
         drop(body);
+        release_permit(&parts);
         if !expects_continue {
             drainer.drain().await;
         }
@@ -51,11 +53,8 @@ pub(crate) async fn handle(
             Err(error)
         }
     };
-    // A client that does not wait for 100 Continue reads no response until it has sent its body.
+    let has_failed = reply.is_err();
     let has_timed_out = matches!(&reply, Err(error) if error.code == Code::RequestTimeout);
-    if !expects_continue && !has_timed_out {
-        drainer.drain().await;
-    }
     let header_names = parts.headers.keys().map(HeaderName::as_str);
     let is_for_control = control::is_request(parts.uri.path(), header_names);
     let mut reply = match reply {
@@ -77,7 +76,21 @@ pub(crate) async fn handle(
             reply.headers_mut().entry(name).or_insert(id);
         }
     }
+    if has_failed {
+        release_permit(&parts);
+    }
+    // A client that does not wait for 100 Continue reads no response until it has sent its body.
+    if !expects_continue && !has_timed_out {
+        drainer.drain().await;
+    }
     reply
+}
+
+/// Frees the place of a refused request, which may never have been counted for its account.
+fn release_permit(parts: &http::request::Parts) {
+    if let Some(permit) = parts.extensions.get::<Arc<Reservation>>() {
+        permit.release();
+    }
 }
 
 /// Adds the bucket's Region to an error that occurred before admission.

@@ -35,16 +35,27 @@ fn the_authorized_requests_of_many_keys_have_one_share() {
 }
 
 #[test]
-fn every_kind_of_signature_names_its_key() {
+fn a_place_is_released_once() {
+    let budget = Budget::new(512, 128);
+    let [_kept, refused] = ["a", "a"].map(|id| budget.take(key(id), 1).unwrap());
+    refused.release();
+    assert_eq!(lock(&budget.usage).total, 1);
+    drop(refused);
+    assert_eq!(lock(&budget.usage).total, 1);
+}
+
+#[test]
+fn a_request_belongs_to_its_access_key_or_else_its_bucket() {
+    let bucket = |name: &str| Owner::Bucket(name.to_owned());
     for (target, header, expected) in [
         ("/", Some("AWS4-HMAC-SHA256 Credential=K1/2026"), key("K1")),
         ("/?Credential=other", Some("AWS K2:c2ln"), key("K2")),
         ("/?a=b&X-Amz-Credential=K3%2F2026", None, key("K3")),
         ("/?AWSAccessKeyId=K4&Expires=1", None, key("K4")),
-        ("/?delete", None, Owner::Anonymous),
-        ("/", Some("Bearer token"), Owner::Anonymous),
+        ("/orders/key?acl", None, bucket("s3/orders")),
+        ("/", Some("Bearer token"), bucket("s3/")),
     ] {
-        let mut request = http::Request::get(target);
+        let mut request = http::Request::get(target).header("host", "s3");
         if let Some(header) = header {
             request = request.header("authorization", header);
         }
