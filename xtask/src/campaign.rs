@@ -6,13 +6,14 @@ use std::time::{Duration, Instant};
 
 use crate::Outcome;
 use crate::count::Count;
+use crate::count::Count;
 use crate::counts::Proof;
 use crate::options::Options;
 use crate::queue::{Job, job};
 use crate::run::{cargo, run, run_and_keep, run_beside};
 use crate::server::SERVER;
 use crate::silence::{self, RUST_TEST_MAX};
-use crate::tools::install_strace;
+use crate::tools::{install_strace, is_root};
 
 /// The campaigns, and the test that each is.
 const CAMPAIGNS: &[(&str, &str)] = &[
@@ -45,6 +46,8 @@ const CAMPAIGNS: &[(&str, &str)] = &[
         "campaign::rot::whatever_rots_is_noticed_or_changes_no_answer",
     ),
 ];
+/// The campaigns that run the server under strace.
+const TRACED: [&str; 2] = ["crash", "io"];
 /// How long one runs when nobody says, in minutes.
 const MINUTES: u64 = 2;
 /// The campaigns that every change must pass, and for how long. `kill` needs that time to attack the
@@ -136,6 +139,10 @@ fn run_one(
     seed: Option<u64>,
     runner: fn(&mut Command) -> Outcome<(String, bool)>,
 ) -> Outcome<Proof> {
+    let traced = |(name, its_test): &&(&str, &str)| *its_test == test && TRACED.contains(name);
+    if let Some((name, _)) = CAMPAIGNS.iter().find(traced).filter(|_| !is_root()) {
+        return Ok(Count::of_skipped_suite(name, "needs root, to trace the server").into());
+    }
     install_strace()?;
     run(cargo().args(TEST_BINARY).arg("--no-run"))?;
     let mut command = command(test, time);
@@ -150,6 +157,9 @@ fn run_one(
 
 fn closing(done: &Proof) -> Outcome<()> {
     println!("{}", done.counts);
+    if let Some(skipped) = done.tests.skipped_suites.first() {
+        return Err(skipped.clone());
+    }
     match done.tests.failed {
         0 => Ok(()),
         failed => Err(format!("{failed} campaigns failed")),

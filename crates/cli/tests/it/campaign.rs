@@ -89,3 +89,12 @@ impl Dice {
         mixed ^ (mixed >> 31)
     }
 }
+
+/// Returns whether strace can read the server's calls, and otherwise skips the test.
+fn may_trace() -> bool {
+    let is_root = rustix::process::geteuid().is_root();
+    if !is_root {
+        strongroom_testkit::skip("only root may trace the server, which is not dumpable");
+    }
+    is_root
+}

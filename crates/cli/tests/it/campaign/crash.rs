@@ -434,6 +434,9 @@ fn fingerprint(image: &Image, everything: bool, before: usize) -> [u8; 32] {
 
 #[test]
 fn every_state_that_a_crash_can_leave_opens_with_all_that_was_answered() {
+    if !super::may_trace() {
+        return;
+    }
     let plan = Plan::of_environment();
     println!("campaign crash: seed {} for {:?}", plan.seed, plan.time);
     let (start, mut counts, mut round) = (now(), Counts::default(), 0);
@@ -509,6 +512,9 @@ const LIES: &[(&str, &Obeys)] = &[
 
 #[test]
 fn a_disk_that_lies_is_found_out() {
+    if !super::may_trace() {
+        return;
+    }
     let (scratch, _) = scratch_in_memory();
     let mut replay = Replay::new(record(7, TURNS_BRIEFLY), scratch.path(), 7);
     for (what, obeys) in LIES {

@@ -252,6 +252,9 @@ fn kind(fault: &Fault, data: &Path) -> String {
 
 #[test]
 fn a_write_or_sync_that_fails_loses_nothing() {
+    if !super::may_trace() {
+        return;
+    }
     let plan = Plan::of_environment();
     println!("campaign io: seed {} for {:?}", plan.seed, plan.time);
     let (_scratch, data) = scratch_in_memory();
