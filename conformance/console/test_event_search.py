@@ -82,7 +82,8 @@ def test_the_console_finds_and_exports_a_key_and_a_person(
     console.open("audit?resource=orders&period=custom&start=1000000000")
     expect(console.main.locator(".notice.warning")).to_contain_text("too old, pruned")
     check_accessible_in_light_and_dark_and_narrow(console)
-    assert download(console, "Export CSV").splitlines()[-1].startswith("INCOMPLETE")
+    *_, last_row = csv.reader(download(console, "Export CSV").splitlines())
+    assert last_row[0].startswith("INCOMPLETE")
     server.run(*command, "--from=2001-01-01", "--output=old.csv", status=1, AWS_ACCESS_KEY_ID=events.account.id)
     assert not list(server.folder.glob("*old.csv*"))
 

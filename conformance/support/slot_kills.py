@@ -30,8 +30,6 @@ def killed_after(node: Node, count: int, file: str) -> Iterator[threading.Event]
     The first step is the first on a path that contains `file`, since the audit log syncs at other times too.
     strace counts calls for each thread, so it only stops the process after each step, and this function counts.
     """
-    if os.geteuid() != 0:
-        pytest.skip("only root can trace the server")
     command = ["strace", "-f", "-y", "-s", "256", "-e", f"trace={STEPS}", "-e", f"inject={STEPS}:signal=STOP"]
     tracer = subprocess.Popen([*command, "-p", str(node.process.pid)], stderr=subprocess.PIPE, text=True)
     lines, reached = tracer.stderr, threading.Event()
@@ -68,6 +66,8 @@ def interrupt(servers: list[Server], victim: Node, change: str, count: int, file
 
     Returns whether the change is in effect, or None if it ended in fewer steps.
     """
+    if os.geteuid() != 0:
+        pytest.skip("only root can trace the server")
     server, name = servers[0], f"slot-{next(_numbers)}"
     arguments = ["slot", change, name, "--config", "server.toml", "--secret-file"]
     if change == "add":

@@ -6,7 +6,6 @@ use std::time::{Duration, Instant};
 
 use crate::Outcome;
 use crate::count::Count;
-use crate::count::Count;
 use crate::counts::Proof;
 use crate::options::Options;
 use crate::queue::{Job, job};

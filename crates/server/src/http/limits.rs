@@ -25,13 +25,11 @@ This page is generated from the constants of the server. Do not edit it:
 `cargo run -p strongroom-server --example limits_reference > docs/reference/limits.md`
 ";
 
+const REPLACED: &str = "the server [replaces a connection](../operations/sizing.md#connections), or closes the new one";
+
 /// What is the same for all services.
 const REQUESTS: &[Limit] = &[
-    Limit(
-        "connections",
-        Most::Count(&CONNECTIONS_MAX),
-        "the server closes the connection",
-    ),
+    Limit("connections", Most::Count(&CONNECTIONS_MAX), REPLACED),
     Limit(
         "connections per service socket",
         Most::Count(&SERVICE_CONNECTIONS_MAX),
@@ -40,7 +38,7 @@ const REQUESTS: &[Limit] = &[
     Limit(
         "connections to the CRL listener, and to the ACME listener",
         Most::Count(&PKI_CONNECTIONS_MAX),
-        "the server closes the connection",
+        REPLACED,
     ),
     Limit(
         "concurrent requests per HTTP/2 connection",
