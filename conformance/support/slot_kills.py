@@ -23,6 +23,11 @@ OPERATIONS = {"add": "AddSlot", "test": "TestSlot", "remove": "RemoveSlot"}
 _numbers = itertools.count()
 
 
+def require_root() -> None:
+    if os.geteuid() != 0:
+        pytest.skip("only root can trace the server")
+
+
 @contextlib.contextmanager
 def killed_after(node: Node, count: int, file: str) -> Iterator[threading.Event]:
     """Kills the service after `count` steps and sets the event, or else kills it when the block ends.
@@ -30,6 +35,7 @@ def killed_after(node: Node, count: int, file: str) -> Iterator[threading.Event]
     The first step is the first on a path that contains `file`, since the audit log syncs at other times too.
     strace counts calls for each thread, so it only stops the process after each step, and this function counts.
     """
+    require_root()
     command = ["strace", "-f", "-y", "-s", "256", "-e", f"trace={STEPS}", "-e", f"inject={STEPS}:signal=STOP"]
     tracer = subprocess.Popen([*command, "-p", str(node.process.pid)], stderr=subprocess.PIPE, text=True)
     lines, reached = tracer.stderr, threading.Event()
@@ -66,8 +72,7 @@ def interrupt(servers: list[Server], victim: Node, change: str, count: int, file
 
     Returns whether the change is in effect, or None if it ended in fewer steps.
     """
-    if os.geteuid() != 0:
-        pytest.skip("only root can trace the server")
+    require_root()
     server, name = servers[0], f"slot-{next(_numbers)}"
     arguments = ["slot", change, name, "--config", "server.toml", "--secret-file"]
     if change == "add":
