@@ -28,7 +28,7 @@ import java.util.Map;
 import javax.crypto.Cipher;
 import javax.crypto.SecretKey;
 
-/** EdDSA and ML-DSA, compared with the JDK. It has ML-DSA from version 24 on. */
+/** EdDSA and ML-DSA, compared with the JDK. Only recent releases and updates have ML-DSA. */
 final class NamedKeys {
     /** Longer than one command to the HSM. */
     private static final byte[] MESSAGE = Fixtures.random(70_000);
@@ -69,7 +69,8 @@ final class NamedKeys {
         Security.removeProvider(hsm.getName());
         Security.insertProviderAt(hsm, 1);
         for (String name : List.of("EdDSA", "Ed25519", "Ed448", "ML-DSA")) {
-            boolean isInJdk = name.startsWith("Ed") || Runtime.version().feature() >= 24;
+            boolean isInJdk = name.startsWith("Ed")
+                    || Security.getProvider("SUN").getService("Signature", name) != null;
             KeyPair pair = KeyPairGenerator.getInstance(name).generateKeyPair();
             Check.that(isInJdk == (pair.getPrivate().getEncoded() != null), "a software key");
             KeyFactory factory = KeyFactory.getInstance(name);
