@@ -148,6 +148,8 @@ def declared_component(name: str, entry: Json, parent: Component, target: str) -
         add_debian_package(component, Path(output(compiler, f"-print-file-name={entry['archive']}")))
     elif "path" in entry:
         add_debian_package(component, Path(entry["path"]))
+    elif "text" in entry:
+        component.license_files = [HERE / entry["text"]]
     return component
 
 
