@@ -4,6 +4,7 @@ import csv
 import io
 import json
 import pathlib
+import re
 from collections.abc import Iterator
 
 import console_server
@@ -159,6 +160,34 @@ def test_a_name_that_is_not_logged_differs_from_one_without_matching_events(even
         assert events.export(*source, "--key=db/main", "--outcome=denied") == (set(), "")
 
 
+def test_a_principal_without_calls_differs_from_one_without_matching_events(events: NamedEvents) -> None:
+    for source in ([], [LOCAL]):
+        for name in ("anie", f"arn:aws:iam::{events.account.id}:user/anie"):
+            assert "No call was made" in events.export(*source, "--principal", name)[1]
+        assert "No call has used" in events.export(*source, f"--key=arn:aws:iam::{events.account.id}:user/anie")[1]
+        for name in ("ann", "annie", SUBJECT):
+            assert events.export(*source, "--principal", name, "--operation=Sign") == (set(), "")
+
+
+def test_a_foreign_caller_is_found_by_its_account(server: ConsoleServer, account: Account) -> None:
+    events, bob = NamedEvents(Account(server)), account.user("bob", allow("kms:Encrypt"))
+    owner = events.account
+    key = owner.key("lent", Policy=policy(allow("kms:*", Principal={"AWS": [owner.id, bob["Arn"]]})))
+    events.client("kms", bob).encrypt(KeyId=owner.describe(key)["Arn"], Plaintext=b"a")
+    for name in (bob["Arn"], "bob", f"arn:aws:iam::{account.id}:root"):
+        assert "that account's ID" in events.export("--principal", name)[1]
+    for options in (["--principal", account.id], [LOCAL, "--principal", bob["Arn"]]):
+        assert events.export(*options) == (set(events.requests), "")
+
+
+def test_a_period_includes_the_second_that_an_event_shows(server: ConsoleServer, account: Account) -> None:
+    events = NamedEvents(account)
+    events.client("kms").list_aliases()
+    (event,) = events.listed("--operation=ListAliases")
+    for source in ([], [LOCAL]):
+        assert events.export(*source, "--from", event["eventTime"], "--to", event["eventTime"])[0] == {*events.requests}
+
+
 def test_only_the_data_folder_knows_the_history_of_a_foreign_alias(server: ConsoleServer, account: Account) -> None:
     events = NamedEvents(Account(server))
     account.key("shared", Policy=policy(allow("kms:*", Principal={"AWS": [account.id, events.account.id]})))
@@ -206,9 +235,10 @@ def test_after_pruning_every_name_finds_its_events_or_has_a_gap(tmp_path: pathli
             events.client("kms").describe_key(KeyId=old)
             account.kms.update_alias(AliasName="alias/rotated", TargetKeyId=account.key("next"))
 
-        unused = {name for (_, name), calls in events.expected.items() if not calls and not name.startswith("arn:")}
+        unused = {name for (_, name), calls in events.expected.items() if not calls and ":mfa/" not in name}
         deleted = {name for _, name in events.expected if name.endswith("orders")}
-        assert events.names_with_gaps(period) == unused | deleted | {"rotated", "nightly", "ann", SUBJECT}
+        ids = {name for member, name in events.expected if member == "Resource" and re.match("A[A-Z]{2}A", name)}
+        assert events.names_with_gaps(period) == unused | deleted | ids | {"rotated", "nightly", "ann", SUBJECT}
         local = events.names_with_gaps(period, LOCAL)
         assert {TENANT, "db-1", "Root"} <= local
         assert not local & {EMAIL, events.authority.id, account.describe("alias/disks/db-1")["KeyId"]}

@@ -125,11 +125,11 @@ class NamedEvents:
 
     def rename_user(self) -> None:
         user, iam = self.account.user("ann", allow("kms:ListKeys")), self.client("iam")
-        kms = self.client("kms", user)
+        kms, user_id = self.client("kms", user), self.account.iam.get_user(UserName="ann")["User"]["UserId"]
         for old, new in [("ann", "anna"), ("anna", "anne"), ("anne", "annie")]:
             with self.named("Principal", "ann", "user/team/annie", user["AccessKeyId"]):
                 self.repeatably(kms.list_keys)
-            with self.named("Resource", user["Arn"], "annie"):
+            with self.named("Resource", user["Arn"], "annie", user_id):
                 iam.update_user(UserName=old, NewUserName=new, NewPath="/team/")
 
     def use_storage(self) -> None:
@@ -146,13 +146,20 @@ class NamedEvents:
     def use_iam(self) -> None:
         iam = self.client("iam")
         with self.named("Resource", "admins") as names:
-            names.append(iam.create_group(GroupName="admins")["Group"]["Arn"])
+            group = iam.create_group(GroupName="admins")["Group"]
+            names += [group["Arn"], group["GroupId"]]
             self.repeatably(partial(iam.get_group, GroupName="admins"))
-        with self.named("Resource", "readers"):
-            arn = iam.create_policy(PolicyName="readers", PolicyDocument=policy(allow("kms:List*")))["Policy"]["Arn"]
-            self.repeatably(partial(iam.get_policy, PolicyArn=arn))
-        with self.named("Resource", "deployer", self.account.role("deployer")):
+        with self.named("Resource", "readers") as names:
+            created = iam.create_policy(PolicyName="readers", PolicyDocument=policy(allow("kms:List*")))["Policy"]
+            self.repeatably(partial(iam.get_policy, PolicyArn=created["Arn"]))
+            names.append(created["PolicyId"])
+        with self.named("Resource", "deployer", self.account.role("deployer")) as names:
             self.repeatably(partial(iam.get_role, RoleName="deployer"))
+            names.append(self.account.iam.get_role(RoleName="deployer")["Role"]["RoleId"])
+        with self.named("Resource", "builders") as names:
+            profile = iam.create_instance_profile(InstanceProfileName="builders")["InstanceProfile"]
+            self.repeatably(partial(iam.get_instance_profile, InstanceProfileName="builders"))
+            names.append(profile["InstanceProfileId"])
         with self.named("Resource", "phone") as names:
             serial = iam.create_virtual_mfa_device(VirtualMFADeviceName="phone")["VirtualMFADevice"]["SerialNumber"]
             iam.delete_virtual_mfa_device(SerialNumber=serial)

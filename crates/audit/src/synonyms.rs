@@ -10,7 +10,7 @@ use crate::name::{Name, after_slash};
 use crate::record::{Outcome, Record, Value};
 
 /// The operations whose links the index of the log lists.
-pub(crate) const LINKING_OPERATIONS: [&str; 21] = [
+pub(crate) const LINKING_OPERATIONS: [&str; 27] = [
     "AddAttribute",
     "AssumeRoleWithWebIdentity",
     "Create",
@@ -18,7 +18,13 @@ pub(crate) const LINKING_OPERATIONS: [&str; 21] = [
     "CreateCertificateAuthority",
     "CreateCustomKeyStore",
     "CreateGrant",
+    "CreateGroup",
+    "CreateInstanceProfile",
     "CreateKey",
+    "CreatePolicy",
+    "CreateRole",
+    "CreateServiceLinkedRole",
+    "CreateUser",
     "DeleteAlias",
     "DeleteKey",
     "ImportCertificate",
@@ -135,6 +141,7 @@ impl Link {
             ),
             ("iam", "UpdateUser") => renaming(record, "user", &["userName", "newUserName"]),
             ("iam", "UpdateGroup") => renaming(record, "group", &["groupName", "newGroupName"]),
+            ("iam", operation) if operation.starts_with("Create") => unique_id(record)?,
             ("sts", "AssumeRoleWithWebIdentity") => (
                 vec![record.identity.principal_id.clone()],
                 texts(record.response.as_ref()?.get("assumedRoleUser"), &["arn"]),
@@ -200,6 +207,19 @@ fn renaming(record: &Record, kind: &str, members: &[&str]) -> (Vec<String>, Vec<
         .map(|name| format!("arn:{partition}:iam::{account}:{kind}/{name}"))
         .collect();
     (arns.clone(), arns)
+}
+
+/// Links the unique ID of a new IAM entity to its ARN.
+fn unique_id(record: &Record) -> Option<(Vec<String>, Vec<String>)> {
+    let response = record.response.as_ref()?;
+    let kinds = ["group", "instanceProfile", "policy", "role", "user"];
+    kinds.into_iter().find_map(|kind| {
+        let entity = Some(response.get(kind)?);
+        Some((
+            texts(entity, &[&format!("{kind}Id")]),
+            texts(entity, &["arn"]),
+        ))
+    })
 }
 
 fn resources(record: &Record, kind: &str) -> Vec<String> {

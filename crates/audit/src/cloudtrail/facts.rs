@@ -18,11 +18,11 @@ const KINDS_WITH_RANDOM_IDS: [&str; 6] = [
     "object",
 ];
 
-/// Something that is known of a searched name. All but `Caller` concern the resource.
+/// Something that is known of a searched name. All but the last two concern the resource.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
 #[cbor(index_only)]
 pub enum Fact {
-    /// An event has the name.
+    /// A call used the name, or a record links it to another.
     #[n(0)]
     Logged,
     /// Events identify a resource by the name itself, so it needs no link.
@@ -46,6 +46,9 @@ pub enum Fact {
     /// Calls other than sign-ins have the principal's name, so it needs no link.
     #[n(7)]
     Caller,
+    /// A call, a sign-in or a renaming has the principal's name.
+    #[n(8)]
+    Principal,
 }
 
 impl Filter {
@@ -59,17 +62,20 @@ impl Filter {
                 .chain(&spelling)
                 .any(|wanted| name.matches(wanted))
         };
-        if self.principal.is_some()
-            && event.record.identity.kind != IdentityKind::WebIdentityUser
-            && event.has_principal(&is_wanted)
-        {
+        let is_caller = self.principal.is_some() && event.has_principal(&is_wanted);
+        let is_renamed = event.record.operation == "UpdateUser"
+            && labels.iter().any(|label| is_wanted(Name::of(label)));
+        if is_caller || is_renamed {
+            facts.insert(Fact::Principal);
+        }
+        if is_caller && event.record.identity.kind != IdentityKind::WebIdentityUser {
             facts.insert(Fact::Caller);
         }
         &facts - &self.synonyms.facts
     }
 
     fn resource_facts(&self, event: &Event<'_>, labels: &[String]) -> BTreeSet<Fact> {
-        let Some(wanted) = self.resource_label() else {
+        let Some(wanted) = self.resource_label().or(self.renamable_resource()) else {
             return BTreeSet::new();
         };
         let spelling = self.handle_spelling();
@@ -80,7 +86,7 @@ impl Filter {
                 .any(|wanted| name.matches(wanted))
         };
         let has = |test: &dyn Fn(Name<'_>) -> bool| {
-            event.has_resource(&|name| test(name) && is_wanted(name))
+            event.addresses(&|name| test(name) && is_wanted(name))
         };
         let is_label = labels.iter().any(|label| is_wanted(Name::of(label)));
         if !is_label && !has(&|_| true) {

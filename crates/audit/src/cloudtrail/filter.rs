@@ -108,10 +108,16 @@ impl Filter {
 
     /// Returns whether the log must be searched for synonyms.
     pub fn needs_synonyms(&self) -> bool {
-        let is_renamable = |name: &str| matches!(Name::of(name).kind, "group" | "user");
         self.principal.is_some()
             || self.resource_label().is_some()
-            || self.resource.as_deref().is_some_and(is_renamable)
+            || self.renamable_resource().is_some()
+    }
+
+    /// Returns the resource, if it is an ARN that a renaming changes.
+    pub fn renamable_resource(&self) -> Option<&str> {
+        self.resource
+            .as_deref()
+            .filter(|name| matches!(Name::of(name).kind, "group" | "user"))
     }
 
     /// Returns the resource's name, if its events may identify it otherwise. Even a UUID can be an

@@ -6,6 +6,21 @@ use crate::record::{IdentityKind, Outcome, Value};
 
 /// A condition on a name.
 type Test<'t> = &'t dyn Fn(Name<'_>) -> bool;
+/// A condition on a member's name and text.
+type TextTest<'t> = &'t dyn Fn(&str, &str) -> bool;
+
+/// The members of responses, besides ARNs, by whose values later calls name a resource.
+const REUSED_MEMBERS: [&str; 9] = [
+    "accessKeyId",
+    "auditReportId",
+    "backupId",
+    "certificateId",
+    "clusterId",
+    "customKeyStoreId",
+    "grantId",
+    "hsmId",
+    "versionId",
+];
 
 impl Event<'_> {
     /// Tests the names of the caller. The owner of a resource knows only those that its event shows.
@@ -58,34 +73,37 @@ impl Event<'_> {
 
     /// Tests the names of the resources that the call used, requested or created.
     pub(super) fn has_resource(&self, test: Test<'_>) -> bool {
+        self.has_resource_where(&|_, _| true, test)
+    }
+
+    /// Tests only the names by which calls refer to a resource. A response can also have an ID that
+    /// no other event of the resource has.
+    pub(super) fn addresses(&self, test: Test<'_>) -> bool {
+        let is_reused =
+            |member: &str, text: &str| text.starts_with("arn:") || REUSED_MEMBERS.contains(&member);
+        self.has_resource_where(&is_reused, test)
+    }
+
+    /// `in_response` selects the members of the response.
+    fn has_resource_where(&self, in_response: TextTest<'_>, test: Test<'_>) -> bool {
         let record = self.record;
         let denied = match &record.outcome {
             Outcome::Success => None,
             Outcome::Exception { message, .. } => denied_resource(message),
         };
         let arns = self.resources().map(|(_, resource)| resource.arn.as_str());
-        let values = [
-            &record.parameters,
-            &record.response,
-            &record.additional,
-            &record.details,
-        ];
+        let is_named = |member: &str, text: &str| self.name_in(member, text).is_some_and(test);
+        let values = [&record.parameters, &record.additional, &record.details];
         arns.chain(denied).map(Name::of).any(test)
             || values
                 .into_iter()
                 .flatten()
-                .any(|value| self.mentions("", value, test))
-    }
-
-    fn mentions(&self, member: &str, value: &Value, test: Test<'_>) -> bool {
-        match value {
-            Value::Text(text) => self.name_in(member, text).is_some_and(test),
-            Value::List(items) => items.iter().any(|item| self.mentions(member, item, test)),
-            Value::Object(members) => members.iter().any(|(member, value)| {
-                !is_unsearched(member) && self.mentions(member, value, test)
-            }),
-            Value::Bool(_) | Value::Integer(_) => false,
-        }
+                .any(|value| has_text("", value, &is_named))
+            || record.response.iter().any(|value| {
+                has_text("", value, &|member, text| {
+                    in_response(member, text) && is_named(member, text)
+                })
+            })
     }
 
     /// A name that is no ARN refers to the caller's account and the Region of the call.
@@ -103,6 +121,17 @@ impl Event<'_> {
             name.account = self.record.account.as_str();
             Some(name)
         })
+    }
+}
+
+fn has_text(member: &str, value: &Value, test: TextTest<'_>) -> bool {
+    match value {
+        Value::Text(text) => test(member, text),
+        Value::List(items) => items.iter().any(|item| has_text(member, item, test)),
+        Value::Object(members) => members
+            .iter()
+            .any(|(member, value)| !is_unsearched(member) && has_text(member, value, test)),
+        Value::Bool(_) | Value::Integer(_) => false,
     }
 }
 

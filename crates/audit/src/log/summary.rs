@@ -17,7 +17,7 @@ use crate::record::{DEPTH_MAX, is_failure, split, word};
 use crate::synonyms::{LINKING_OPERATIONS, Link};
 
 /// The first byte of a stored summary. Another layout or hash takes another byte.
-const FORMAT: u8 = 2;
+const FORMAT: u8 = 3;
 /// A summary with more names claims to have all.
 const NAMES_MAX: usize = 1 << 16;
 /// The size of the largest stored summary.

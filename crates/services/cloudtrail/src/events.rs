@@ -159,12 +159,12 @@ pub(crate) fn check_attribute(attribute: Option<&LookupAttribute>) -> Result<(),
 }
 
 /// Returns the first millisecond of the second that contains `time`.
-fn start_of_second(time: UnixMillis) -> UnixMillis {
+pub fn start_of_second(time: UnixMillis) -> UnixMillis {
     UnixMillis(time.seconds().saturating_mul(1000))
 }
 
 /// Returns the last millisecond of the second that contains `time`.
-fn end_of_second(time: UnixMillis) -> UnixMillis {
+pub fn end_of_second(time: UnixMillis) -> UnixMillis {
     UnixMillis(start_of_second(time).0.saturating_add(999))
 }
 

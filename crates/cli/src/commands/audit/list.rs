@@ -12,6 +12,7 @@ use strongroom_aws::strongroom::{
 };
 use strongroom_aws::time::{iso8601, typed};
 use strongroom_base::{Env, UnixMillis, csv, input};
+use strongroom_service_cloudtrail::events::{end_of_second, start_of_second};
 
 use super::local_search::{self, OtherNodes};
 use super::row;
@@ -122,8 +123,10 @@ impl Arguments {
         }
     }
 
+    /// Events show whole seconds, so it includes the whole second at each end.
     fn period(&self) -> RangeInclusive<UnixMillis> {
-        self.from.unwrap_or(UnixMillis(i64::MIN))..=self.to.unwrap_or(UnixMillis(i64::MAX))
+        let start = self.from.map_or(UnixMillis(i64::MIN), start_of_second);
+        start..=self.to.map_or(UnixMillis(i64::MAX), end_of_second)
     }
 
     fn format(&self) -> Format {

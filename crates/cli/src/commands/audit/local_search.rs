@@ -6,8 +6,9 @@ use std::path::{Path, PathBuf};
 
 use strongroom_audit::Record;
 use strongroom_audit::cloudtrail::{self, Event, Filter};
-use strongroom_base::UnixMillis;
+use strongroom_base::{Env, UnixMillis};
 use strongroom_core::audit::server_events::ends_restore;
+use strongroom_core::state::hold::MARKER_FILE;
 use strongroom_service_cloudtrail::copies::registry::EXPIRED;
 use strongroom_service_cloudtrail::search::{Gap, Scope};
 
@@ -84,7 +85,9 @@ pub(super) fn search(
     }
     // Versions before the chain could write a record twice after a crash.
     let mut seen = HashSet::new();
-    let mut restored = None;
+    // A restore that no server has recorded yet may have lost any event until now.
+    let is_unrecorded = data.join(MARKER_FILE).exists();
+    let mut restored = is_unrecorded.then(|| Env::system().clock.now());
     for (_, path) in listed {
         segments::read(&path, &mut |record| {
             restored = restored.max(ends_restore(record).then_some(record.time));

@@ -30,6 +30,8 @@ pub enum Gap {
     UnresolvedName,
     /// Nothing is known of the resource's name.
     UnknownName,
+    /// No call has the principal's name.
+    UnknownPrincipal,
     /// The links of an alias are in another account's history.
     ForeignAlias,
     /// Links of the resource's name may have been pruned.
@@ -68,6 +70,12 @@ impl Gap {
                 return Some(Self::UnknownName);
             }
         }
+        if filter.renamable_resource().is_some() && !has(Fact::Logged) {
+            return Some(Self::UnknownName);
+        }
+        if filter.principal.is_some() && !has(Fact::Principal) {
+            return Some(Self::UnknownPrincipal);
+        }
         let may_be_subject = !has(Fact::Caller)
             && filter
                 .principal
@@ -93,7 +101,10 @@ impl Gap {
                 "The history of this name could not be followed to its end. Search for one ARN at a time."
             }
             Self::UnknownName => {
-                "No event was found with this name. Check its spelling and Region, or search for the resource's ARN. The labels of HSM keys are not logged: search for the key's reference."
+                "No call has used this name. Check its spelling and Region, or search for the resource's current ARN. The labels of HSM keys are not logged: search for the key's reference."
+            }
+            Self::UnknownPrincipal => {
+                "No call was made under this name, but its holder may appear under another. Check its spelling and Region. For a renamed user, search for the current name; for another account's user or role, search for that account's ID."
             }
             Self::ForeignAlias => {
                 "This alias belongs to another account, so your history does not say which keys have had it. Search for the ARN of each key."
