@@ -219,3 +219,6 @@ async fn add_credentials(
         }
     }
 }
+
+#[cfg(test)]
+mod tests;

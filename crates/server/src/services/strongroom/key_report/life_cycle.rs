@@ -50,16 +50,16 @@ pub(super) async fn assess(
         findings
             .push(ROTATION_OFF.with("The key supports automatic rotation, which is not enabled."));
     }
+    let (last_use, created) = (row.last_used_date, key.record.created.into());
+    let dates = last_use.iter().chain(&row.material_date);
+    findings.extend(scope.future_date(dates.map(|date| date.0).max(), created));
     if !row
         .denied
         .0
         .iter()
         .any(|action| action.as_str() == "kms:GetKeyLastUsage")
     {
-        let last_use = row.last_used_date.map(|date| date.0);
-        let created = key.record.created.into();
-        findings.extend(scope.future_date(last_use, created));
-        let idleness = scope.idleness(last_use, created);
+        let idleness = scope.idleness(last_use.map(|date| date.0), created);
         findings.extend(idleness.map(|detail| UNUSED_KEY.with(detail)));
     }
     Ok(findings)

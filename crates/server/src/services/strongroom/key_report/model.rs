@@ -155,13 +155,13 @@ impl Scope {
         })
     }
 
-    /// Reports a date that a wrong clock left in the future, where it hides all later uses.
+    /// Reports a date that a wrong clock left in the future, where it hides later uses or rotations.
     pub(super) fn future_date(
         &self,
-        last_use: Option<UnixMillis>,
+        last_event: Option<UnixMillis>,
         created: UnixMillis,
     ) -> Option<Finding> {
-        let latest = last_use.unwrap_or(created).max(created);
+        let latest = last_event.unwrap_or(created).max(created);
         (latest.since(self.now).as_secs() >= DAY_SECONDS).then(|| {
             UNDETERMINED.with(format!(
                 "Its age or last use is unknown: {} is in the future, so the clock is or was wrong.",
