@@ -26,12 +26,13 @@ CALLS = 140
 class Signer:
     """An account with a key that signs in the pool of the key process."""
 
-    def __init__(self, address: str, account: str) -> None:
+    def __init__(self, address: str, account: str, body_bytes: int = 0) -> None:
         self.address = address
         url = f"http://{address}/"
         kms = boto3.Session(account, "test", region_name=REGION).client("kms", endpoint_url=url)
         key = kms.create_key(KeySpec="ML_DSA_44", KeyUsage="SIGN_VERIFY")["KeyMetadata"]["KeyId"]
         self.body = json.dumps({"KeyId": key, "Message": "AA==", "SigningAlgorithm": "ML_DSA_SHAKE_256"})
+        self.body = self.body.ljust(body_bytes)
         headers = {"X-Amz-Target": "TrentService.Sign", "Content-Type": "application/x-amz-json-1.1"}
         request = AWSRequest("POST", url, headers, self.body)
         SigV4Auth(Credentials(account, "test"), "kms", REGION).add_auth(request)
@@ -71,18 +72,38 @@ def paused_key_process(server: int) -> Iterator[None]:
         os.kill(int(child), signal.SIGCONT)
 
 
-def test_only_the_busy_account_is_throttled_and_a_departed_call_is_dropped(tmp_path: Path) -> None:
+@contextlib.contextmanager
+def serving(folder: Path) -> Iterator[tuple[int, str, str]]:
+    """Yields the process ID of a server, and the addresses of its API and its metrics."""
     api, metrics = (f"127.0.0.1:{port}" for port in free_ports(2))
-    command = [os.environ["STRONGROOM"], "dev", "--json", "--no-console", "--data", str(tmp_path / "data")]
+    command = [os.environ["STRONGROOM"], "dev", "--json", "--no-console", "--data", str(folder / "data")]
     command += ["--listen", api, "--metrics", metrics]
-    waiting = 'queue_waiting{queue="private_keys"}'
-    refusals = 'queue_refusals_total{queue="private_keys",reason="%s"}'
     with subprocess.Popen(command, stdout=subprocess.PIPE) as server, contextlib.ExitStack() as stack:
         stack.callback(server.terminate)
         assert server.stdout
         server.stdout.readline()
+        yield server.pid, api, metrics
+
+
+def test_large_waiting_calls_leave_room_for_another_account(tmp_path: Path) -> None:
+    with serving(tmp_path) as (server, api, metrics):
+        busy, quiet = (Signer(api, digit * 12, 1 << 20) for digit in "12")
+        with paused_key_process(server):
+            # They exceed the memory for the bodies of calls.
+            calls = [busy.send() for _ in range(200)]
+            wait_for(metrics, 'queue_refusals_total{queue="workers",reason="throttled"}', 1)
+            patient = quiet.send()
+        assert outcome(patient) == "signed"
+        assert {outcome(call) for call in calls} == {"signed", "ThrottlingException"}
+        assert outcome(busy.send()) == "signed"
+
+
+def test_only_the_busy_account_is_throttled_and_a_departed_call_is_dropped(tmp_path: Path) -> None:
+    waiting = 'queue_waiting{queue="private_keys"}'
+    refusals = 'queue_refusals_total{queue="private_keys",reason="%s"}'
+    with serving(tmp_path) as (server, api, metrics):
         busy, quiet, departing = (Signer(api, digit * 12) for digit in "123")
-        with paused_key_process(server.pid):
+        with paused_key_process(server):
             calls = [busy.send() for _ in range(CALLS)]
             wait_for(metrics, waiting, 1)
             patient, departed = quiet.send(), departing.send()

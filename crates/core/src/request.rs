@@ -31,7 +31,7 @@ use crate::storage::records::Strictness;
 use crate::storage::repository::Repository;
 use crate::threads::aside::aside;
 use crate::threads::locks::{LockClass, WriteGuard};
-use crate::threads::queue::Party;
+use crate::threads::queue::{Party, Throttled, body};
 use crate::threads::scope::{self, Wait};
 use crate::usage::last_use::Use;
 use crate::usage::series;
@@ -85,6 +85,18 @@ async fn run_and_record(call: &Call<'_>, run: Run, needs_turn: bool) -> Result<V
     count(call, CallResult::from(&result), took);
     measurements::note(call, result.as_ref().err(), took);
     result
+}
+
+/// Counts the body of `call` for its account while the call waits on the leader. If the account has
+/// used up its share, the call is refused and recorded here.
+pub async fn prepare_forwarding(call: &Call<'_>) -> Result<(), Failure> {
+    match body::assign(scheduling::party(call)) {
+        Ok(()) => Ok(()),
+        Err(Throttled) => {
+            let refuse: Run = |_| Box::pin(async { Err(Throttled.into()) });
+            answer(call, refuse).await.map(drop)
+        }
+    }
 }
 
 /// Returns whether `call` had no effect because this node does not lead. The leader then runs and

@@ -13,11 +13,11 @@ use strongroom_aws::{sigv4, unsupported};
 use strongroom_base::hex;
 
 use crate::body::Incoming;
-use crate::budget::Reservation;
 use crate::drain::ReclaimableBody;
 use crate::gateway::Gateway;
 use crate::operations;
 use crate::outcome::OutcomeGuard;
+use crate::owner::Reservation;
 use crate::reply::{self, Reply};
 use crate::request::{Ids, PEER_HEADER, Peer, Request};
 

@@ -8,9 +8,9 @@ use strongroom_aws::s3::{Code, Error};
 use tokio::time::timeout;
 
 use crate::body::{Content, Declared, Framing, Incoming, Sender};
-use crate::budget::{Owner, Reservation};
 use crate::checksum::Algorithm;
 use crate::gateway::Gateway;
+use crate::owner::{Owner, Reservation, slow_down};
 use crate::request::Request;
 
 /// Maximum size of a document. A list of 10,000 parts with checksums takes 1.5 MB.
@@ -61,7 +61,7 @@ pub(crate) async fn read(
     let content = Content::from_request(body, declared, &gateway.service)?;
     let permit = request.permit.as_deref();
     let owner = permit.map_or(Owner::Anonymous, Reservation::owner);
-    let reservation = gateway.documents.take(owner, 0)?;
+    let reservation = gateway.documents.take(owner, 0).map_err(slow_down)?;
     let received = timeout(DOCUMENT_TIMEOUT, receive(content, reservation)).await;
     received.map_err(|_| Code::RequestTimeout)?
 }
@@ -70,7 +70,9 @@ async fn receive(mut content: Content, reservation: Reservation) -> Result<Docum
     let mut bytes = BytesMut::new();
     while let Some(part) = content.next().await? {
         let length = bytes.len().saturating_add(part.len());
-        reservation.set(reservation.owner(), length.saturating_sub(UNCHARGED_BYTES))?;
+        reservation
+            .set(reservation.owner(), length.saturating_sub(UNCHARGED_BYTES))
+            .map_err(slow_down)?;
         bytes.extend_from_slice(&part);
     }
     content.finish()?;

@@ -7,10 +7,10 @@ use strongroom_aws::s3::admission::{Admit, Admitted, Details, KmsKey, ObjectStat
 use strongroom_aws::s3::{Code, Error};
 use strongroom_base::Env;
 
-use crate::budget::{Budget, Owner};
 use crate::keys::{CustomerKey, KeyAccess, Keys, kms_key};
 use crate::locks::Locks;
 use crate::object::{ContentKey, Envelope, ObjectName, Wrapped};
+use crate::owner::{Budget, Owner, slow_down};
 use crate::request::Request;
 use crate::service::Service;
 use crate::store::{Attributes, Store};
@@ -112,7 +112,9 @@ impl Gateway {
         request.progress.record_admission(&admitted);
         if let Some(permit) = &request.permit {
             let account = admitted.caller.account.clone();
-            permit.set(account.map_or(Owner::Anonymous, Owner::Account), 1)?;
+            permit
+                .set(account.map_or(Owner::Anonymous, Owner::Account), 1)
+                .map_err(slow_down)?;
         }
         self.check_binding(request, &admitted).await?;
         Ok(admitted)

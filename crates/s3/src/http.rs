@@ -32,9 +32,9 @@ use tokio_rustls::rustls::ProtocolVersion;
 
 use self::bodies::{PermitBody, TrackedBody};
 use self::write_timeout::WriteTimeout;
-use crate::budget::{Budget, Owner};
 use crate::cors;
 use crate::gateway::Gateway;
+use crate::owner::{Budget, Owner};
 use crate::reply::{self, Reply};
 use crate::request::{Ids, PEER_HEADER, Peer};
 pub use tokio_rustls::TlsAcceptor;

@@ -3,7 +3,6 @@
 //! caller's behalf.
 
 mod body;
-mod budget;
 pub mod checksum;
 mod cors;
 mod dispatch;
@@ -19,6 +18,7 @@ mod locks;
 pub mod object;
 mod operations;
 mod outcome;
+mod owner;
 mod reader;
 mod reply;
 mod request;

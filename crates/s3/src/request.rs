@@ -14,9 +14,9 @@ use strongroom_aws::s3::input::Input;
 use strongroom_aws::s3::operation::Route;
 use strongroom_aws::s3::{self, Code, Error, Form, latin1};
 
-use crate::budget::Reservation;
 use crate::object::ObjectName;
 use crate::outcome::Progress;
+use crate::owner::Reservation;
 
 /// S3 User Guide, "Naming objects".
 pub(crate) const KEY_BYTES_MAX: usize = 1024;

@@ -33,6 +33,7 @@ use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::server::conn::auto::Builder;
 use strongroom_aws::unsupported::https_required;
+use strongroom_core::threads::queue::body::{self, BodyMemory};
 use strongroom_core::threads::unbroken::{Panicked, Unbroken};
 use strongroom_workers::connections::{SPARE_DESCRIPTORS, Slot, SlotHandle};
 use strongroom_workers::{BoxFuture, cleartext};
@@ -42,7 +43,7 @@ use tokio::sync::watch;
 use tokio_rustls::TlsAcceptor;
 
 use crate::development::controls;
-use crate::http::bodies::{Bodies, Held};
+use crate::http::bodies::Bodies;
 use crate::http::console::{Console, Route};
 use crate::http::cors::AllowedOrigins;
 use crate::http::faults::{Fault, refusal, response};
@@ -568,14 +569,14 @@ async fn respond(
         let _ = Box::pin(discarding).await;
         return Ok(rejection);
     }
-    let (request, room) = match receive(&shared, request, peer).await {
+    let (request, memory) = match receive(&shared, request, peer).await {
         Ok(received) => received,
         Err(fault) => return Ok(refusal(&shared.server, fault)),
     };
     let server = Arc::clone(&shared.server);
     // What was begun is finished and audited even if the client goes away.
-    let answered = Unbroken::new(async move {
-        let reply = if api == Api::Vault {
+    let answered = Unbroken::new(body::holding(memory, async move {
+        if api == Api::Vault {
             // Boxed, so that it does not enlarge the future of every API call.
             Box::pin(protocol::vault::answer(&server, &request)).await
         } else if api == Api::Acme {
@@ -584,10 +585,8 @@ async fn respond(
             reply
         } else {
             protocol::answer(&server, request).await
-        };
-        drop(room);
-        reply
-    });
+        }
+    }));
     Ok(match answered.await {
         Ok(reply) if reply.is_lost => return Err(Lost),
         Ok(reply) => response(reply),
@@ -634,16 +633,14 @@ where
     B: Into<Bytes>,
     F: Future<Output = Response<B>> + Send + 'static,
 {
-    let (request, room) = match receive(shared, request, peer).await {
+    let (request, memory) = match receive(shared, request, peer).await {
         Ok(received) => received,
         Err(fault) => return refusal(&shared.server, fault),
     };
     let answering = answer(Arc::clone(&shared.server), request);
-    let answered = Unbroken::new(async move {
-        let response = answering.await;
-        drop(room);
-        response.map(|body| Full::new(body.into()))
-    });
+    let answered = Unbroken::new(body::holding(memory, async move {
+        answering.await.map(|body| Full::new(body.into()))
+    }));
     (answered.await).unwrap_or_else(|Panicked| refusal(&shared.server, Fault::Bug))
 }
 
@@ -657,7 +654,7 @@ async fn receive(
     shared: &Shared,
     request: http::Request<Incoming>,
     peer: Peer,
-) -> Result<(Request, Held), Fault> {
+) -> Result<(Request, Option<BodyMemory>), Fault> {
     let (parts, body) = request.into_parts();
     // RFC 9112 §6.3: a body framed in two ways is an attempt at request smuggling, and hyper forgets the
     // Content-Length when both stand there. Signed requests have a length, so chunks are refused altogether.
@@ -670,6 +667,7 @@ async fn receive(
     }
     let received = tokio::time::timeout(RECEIVE_TIME_MAX, shared.bodies.receive(body));
     let (body, room) = received.await.unwrap_or(Err(Fault::Slow))?;
+    let memory = shared.bodies.memory(room, body.len());
     let request = Request {
         method: parts.method,
         uri: parts.uri,
@@ -677,7 +675,7 @@ async fn receive(
         body,
         peer,
     };
-    Ok((request, room))
+    Ok((request, memory))
 }
 
 fn check_headers(headers: &HeaderMap) -> Result<(), Fault> {

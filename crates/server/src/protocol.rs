@@ -474,7 +474,6 @@ async fn answer_open(
     // Before the caller is read, and reported only to a caller who is known.
     let lead = row.map_or(Ok(None), |row| forwarding::lead_for(kms, &row.op));
     let (caller, region) = sent.caller(kms).await?;
-    let lead = lead?;
     let Some(Row { op, run }) = row else {
         return Err(parsed.into_unknown());
     };
@@ -485,6 +484,12 @@ async fn answer_open(
     };
     let source = source(request)?;
     let call = Call::new(kms, op, caller, region, request_id, source, input);
+    if lead.is_err() {
+        // Boxed, so that it does not enlarge the future of every API call.
+        let prepared = Box::pin(request::prepare_forwarding(&call)).await;
+        prepared.map_err(|failure| Unanswered::CallRefused(failure.refusal()))?;
+    }
+    let lead = lead?;
     let run = request_tokens::check(&call, &request.headers).unwrap_or(*run);
     let answered = request::answer(&call, run).await;
     drop(lead);

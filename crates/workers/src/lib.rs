@@ -1,6 +1,7 @@
 //! The threads that serve connections, each with a runtime of its own: a request stays on one thread from its first
 //! byte to its last, and what requests of one turn ask of others leaves in one message.
 
+pub mod budget;
 pub mod cleartext;
 pub mod connections;
 pub mod pool;

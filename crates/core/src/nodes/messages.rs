@@ -12,6 +12,7 @@ use tokio::time::{Instant, sleep, timeout};
 use super::duplicates::Probe;
 use super::link::LinkKey;
 use super::{LinkError, Member, MemberState, NodeId, Nodes};
+use crate::threads::queue::{Party, body};
 use crate::threads::sharded::locked;
 
 /// How long a message waits for a leader, and how often it looks for one.
@@ -90,6 +91,11 @@ impl Nodes {
         M: Message<Reply = Option<R>>,
         R: for<'b> Decode<'b, ()>,
     {
+        // The current request's body stays here during the wait, even if only the leader can tell whose it is.
+        if body::assign(Party::Anonymous).is_err() {
+            let cause = "too many requests wait for the leader";
+            return Err(LinkError::NotSent(cause.to_owned()));
+        }
         let deadline = Instant::now() + self.scaled(LEADER_WAIT_MAX);
         loop {
             let mut cause = "no node is the leader".to_owned();

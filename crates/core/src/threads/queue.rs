@@ -5,6 +5,7 @@
 //!
 //! No caller owns a turn at a shared resource, so none can carry it into a wait for something else.
 
+pub mod body;
 mod resource;
 mod shares;
 
@@ -131,6 +132,10 @@ impl Queue {
     }
 
     async fn turn_of(&self, party: Party, cost: Option<Duration>) -> Result<QueueTurn, Throttled> {
+        if body::assign(party).is_err() && may_refuse(party) {
+            self.0.resource.counters().throttled.fetch_add(1, Relaxed);
+            return Err(Throttled);
+        }
         let (mut turn, backlog) = self.enter(party, cost);
         if turn.has_waited {
             // Boxed, so that its timer does not enlarge the future of every call.
@@ -222,7 +227,7 @@ impl QueueTurn {
 
     async fn start_or_refuse(&mut self, backlog: usize) -> Result<(), Throttled> {
         let (limits, counters) = (self.queue.0.limits, self.resource().counters());
-        let may_refuse = self.party != Party::Server && !scope::has_committed();
+        let may_refuse = may_refuse(self.party);
         let may_drop = may_refuse && !self.party.is_urgent();
         let starting = self.start(move || may_drop && is_abandoned());
         // INVARIANT: a call is throttled only if its own party's calls would fill every slot.
@@ -289,6 +294,10 @@ impl Drop for QueueTurn {
         drop(shares);
         wakers.into_iter().for_each(Waker::wake);
     }
+}
+
+fn may_refuse(party: Party) -> bool {
+    party != Party::Server && !scope::has_committed()
 }
 
 fn micros(duration: Duration) -> u64 {

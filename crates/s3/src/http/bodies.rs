@@ -9,7 +9,7 @@ use bytes::Bytes;
 use http_body::{Body, Frame, SizeHint};
 use hyper::body::Incoming;
 
-use crate::budget::Reservation;
+use crate::owner::Reservation;
 use crate::reply::{ResponseBody, StreamAborted};
 
 /// A request body that records whether it was read to the end.

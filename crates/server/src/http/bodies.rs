@@ -10,13 +10,16 @@ use bytes::{Bytes, BytesMut};
 use http_body_util::BodyExt;
 use hyper::body::Body;
 use strongroom_base::memory;
+use strongroom_core::threads::queue::Party;
+use strongroom_core::threads::queue::body::BodyMemory;
+use strongroom_workers::budget::Budget;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
 
 use super::BODY_BYTES_MAX;
 use super::faults::Fault;
 
-/// What the bodies of all requests under way may take together. A memory limit reduces all three sizes.
+/// What the bodies that arrive may take together, and what those of calls may. A memory limit reduces all three sizes.
 pub(crate) const BODY_ROOM_BYTES: usize = 256 << 20;
 /// What of that is for the parts of bodies beyond [`LONG_BODY_BYTES`]. Nobody who sends less waits for it.
 pub(crate) const LONG_BODY_ROOM_BYTES: usize = 64 << 20;
@@ -26,6 +29,8 @@ const LONG_BODY_BYTES_MIN: usize = 8 << 10;
 /// The CRL and ACME listeners each have this fraction of the room, as they have of the connections.
 const PKI_DIVISOR: usize = 4;
 const ROOM_UNIT_BYTES: usize = 1 << 10;
+/// This fraction of the memory for the bodies of calls is for accounts that hold little of it.
+const RESERVE_DIVISOR: usize = 4;
 /// What a long body must grow by in a second while others wait for room.
 const PACE_BYTES: usize = 64 << 10;
 const PACE_TIME: Duration = Duration::from_secs(1);
@@ -41,6 +46,8 @@ pub(super) struct Bodies {
     waiting: AtomicUsize,
     /// The length beyond which a body is long.
     long_from: usize,
+    /// For the bodies of calls, whose senders are known.
+    of_calls: Arc<Budget<Party>>,
 }
 
 /// The room that a body takes, while this lives.
@@ -72,7 +79,9 @@ impl Bodies {
 
     fn with(begun_bytes: usize, long_bytes: usize) -> Self {
         let room = |bytes: usize| Arc::new(Semaphore::new(bytes / ROOM_UNIT_BYTES));
+        let reserve = (begun_bytes + long_bytes) / RESERVE_DIVISOR;
         Self {
+            of_calls: Budget::new(begun_bytes + long_bytes - reserve, reserve),
             begun: room(begun_bytes),
             long: room(long_bytes),
             last: Arc::new(Semaphore::new(1)),
@@ -123,6 +132,12 @@ impl Bodies {
             return Ok((first, held));
         }
         Ok(([first, more.freeze()].concat().into(), held))
+    }
+
+    /// Passes the room of a complete body on to its call. A short body needs none, because the
+    /// rest of a request is larger.
+    pub(super) fn memory(&self, held: Held, length: usize) -> Option<BodyMemory> {
+        (length > ROOM_UNIT_BYTES).then(|| BodyMemory::new(held, length, &self.of_calls))
     }
 
     /// Has `held` be enough for a body of `length` bytes.

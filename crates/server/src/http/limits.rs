@@ -81,9 +81,14 @@ const REQUESTS: &[Limit] = &[
         "RequestEntityTooLargeException",
     ),
     Limit(
-        "total size of the bodies of all active requests (at most 1/16 of the memory limit)",
+        "total size of the bodies that are arriving (at most 1/16 of the memory limit)",
         Most::Bytes(BODY_ROOM_BYTES),
-        "large bodies wait; RequestTimeoutException for the slowest",
+        "further bodies wait; RequestTimeoutException for the slowest",
+    ),
+    Limit(
+        "total size of the bodies over 1 KiB of all active calls (likewise)",
+        Most::Bytes(BODY_ROOM_BYTES),
+        "ThrottlingException for the accounts that [hold the most](../design/fairness.md#request-bodies)",
     ),
     Limit(
         "wait behind the account's other calls",

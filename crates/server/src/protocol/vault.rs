@@ -20,6 +20,7 @@ use strongroom_base::id::uuid;
 use strongroom_core::failure::Failure;
 use strongroom_core::kms::Kms;
 use strongroom_core::metrics::Rejection;
+use strongroom_core::threads::queue::{Party, body};
 use strongroom_store::StoreError;
 
 use super::{Reply, Request, header, source};
@@ -118,6 +119,7 @@ async fn answer_open(kms: &Kms, request: &Request, request_id: &str) -> Result<V
         Route::Read { name, version } => reading::read(&client, &name, version).await,
         Route::List { prefix } => reading::list(&client, &prefix).await,
         Route::Write { name } => {
+            body::assign(Party::Account(client.caller.account)).map_err(Failure::from)?;
             let _lead = lead.flatten().ok_or(Failure::from(StoreError::NotLeader))?;
             writing::write(&client, &name, &request.body).await
         }

@@ -10,7 +10,7 @@ use strongroom_base::id::AccountId;
 const REMEMBERED_MAX: usize = 256;
 
 /// The owner of a share.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Party {
     /// The ordinary calls of an account.
     Account(AccountId),

@@ -1,9 +1,13 @@
 use std::convert::Infallible;
+use std::future::pending;
+use std::iter::from_fn;
 use std::pin::{Pin, pin};
 use std::task::{Context, Poll, Waker};
 
 use bytes::Bytes;
 use hyper::body::{Body, Frame};
+use strongroom_core::threads::queue::{Party, Queue, Resource, Throttled, body};
+use strongroom_core::threads::scope;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 
 use super::{Bodies, Fault, Held};
@@ -82,6 +86,35 @@ async fn those_that_came_half_do_not_wait_for_each_other() {
     drop(held);
     let (bytes, _) = now(other).expect("then the other does").unwrap();
     assert_eq!(bytes.len(), 600 * KIB);
+}
+
+/// Receives a body, and starts a call of `party` that then waits for ever.
+fn call(bodies: &Bodies, party: Party, bytes: usize) -> Result<impl Sized + use<>, Throttled> {
+    let (_, arriving) = sent(bytes);
+    let received = now(pin!(bodies.receive(arriving))).expect("there is room");
+    let memory = bodies.memory(received.unwrap().1, bytes);
+    let mut call = Box::pin(body::holding(memory, async move {
+        let queue = Queue::new(Resource::Workers);
+        scope::run(party, pin!(queue.run(pending::<Infallible>()))).await
+    }));
+    match call.as_mut().poll(&mut Context::from_waker(Waker::noop())) {
+        Poll::Ready(Err(throttled)) => Err(throttled),
+        Poll::Pending => Ok(call),
+    }
+}
+
+#[tokio::test]
+async fn waiting_calls_leave_room_for_other_accounts_and_revocations() {
+    let [busy, quiet] = ["111122223333", "444455556666"].map(|id| id.parse().unwrap());
+    let bodies = Bodies::with(3 * MIB, MIB);
+    for bytes in [8 * KIB, 64 * KIB, 512 * KIB] {
+        let calls = Vec::from_iter(from_fn(|| call(&bodies, Party::Account(busy), bytes).ok()));
+        assert_eq!(calls.len() * bytes, 3 * MIB);
+        assert!(call(&bodies, Party::Account(busy), KIB).is_ok());
+        for party in [Party::Account(quiet), Party::Revocations(busy)] {
+            assert!(call(&bodies, party, 512 * KIB).is_ok());
+        }
+    }
 }
 
 #[tokio::test]
