@@ -12,11 +12,13 @@ import kmip_service
 import pytest
 from access_api import AccessApi
 from audited_server import now
+from authorities import Authority
 from botocore.exceptions import ClientError
 from cluster import ZONES, Cluster, until
 from console_page import Console, check_accessible_in_light_and_dark_and_narrow
 from console_server import DEVELOPMENT_ACCOUNT, Account, ConsoleServer, allow, deny, policy
 from key_stores import Store, add_kmsuser, cluster_settings
+from managed import Managed
 from named_events import EMAIL, LOCAL, SESSION, SUBJECT, TENANT, NamedEvents, search
 from pages import ROOT
 from playwright.sync_api import expect
@@ -164,7 +166,8 @@ def test_a_principal_without_calls_differs_from_one_without_matching_events(even
     for source in ([], [LOCAL]):
         for name in ("anie", f"arn:aws:iam::{events.account.id}:user/anie"):
             assert "No call was made" in events.export(*source, "--principal", name)[1]
-        assert "No call has used" in events.export(*source, f"--key=arn:aws:iam::{events.account.id}:user/anie")[1]
+        for name in ("user/anie", "role/stafff"):
+            assert "has used this name" in events.export(*source, f"--key=arn:aws:iam::{events.account.id}:{name}")[1]
         for name in ("ann", "annie", SUBJECT):
             assert events.export(*source, "--principal", name, "--operation=Sign") == (set(), "")
 
@@ -178,6 +181,16 @@ def test_a_foreign_caller_is_found_by_its_account(server: ConsoleServer, account
         assert "that account's ID" in events.export("--principal", name)[1]
     for options in (["--principal", account.id], [LOCAL, "--principal", bob["Arn"]]):
         assert events.export(*options) == (set(events.requests), "")
+
+
+def test_a_certificate_of_acm_finds_its_revocation(account: Account) -> None:
+    events = NamedEvents(account)
+    authority = Authority.root(events.client("acm-pca"))
+    managed = Managed.request(account.client("acm"), authority)
+    authority.revoke(managed.certificate())
+    for source in ([], [LOCAL]):
+        for name in (managed.arn, managed.arn.split("/")[-1]):
+            assert events.export(*source, "--key", name, "--operation=RevokeCertificate") == ({events.requests[-1]}, "")
 
 
 def test_a_period_includes_the_second_that_an_event_shows(server: ConsoleServer, account: Account) -> None:
@@ -235,10 +248,11 @@ def test_after_pruning_every_name_finds_its_events_or_has_a_gap(tmp_path: pathli
             events.client("kms").describe_key(KeyId=old)
             account.kms.update_alias(AliasName="alias/rotated", TargetKeyId=account.key("next"))
 
-        unused = {name for (_, name), calls in events.expected.items() if not calls and ":mfa/" not in name}
+        unused = {name for (_, name), calls in events.expected.items() if not calls}
         deleted = {name for _, name in events.expected if name.endswith("orders")}
+        subjects = {name for _, name in events.expected if name.endswith(SUBJECT)}
         ids = {name for member, name in events.expected if member == "Resource" and re.match("A[A-Z]{2}A", name)}
-        assert events.names_with_gaps(period) == unused | deleted | ids | {"rotated", "nightly", "ann", SUBJECT}
+        assert events.names_with_gaps(period) == unused | deleted | ids | subjects | {"rotated", "nightly", "ann"}
         local = events.names_with_gaps(period, LOCAL)
         assert {TENANT, "db-1", "Root"} <= local
         assert not local & {EMAIL, events.authority.id, account.describe("alias/disks/db-1")["KeyId"]}

@@ -116,7 +116,8 @@ class NamedEvents:
         assume = self.client("sts").assume_role_with_web_identity
         assume(RoleArn=role["Arn"], RoleSessionName="other", WebIdentityToken=identity_provider.token())
         request = {"RoleSessionName": SESSION, "WebIdentityToken": identity_provider.token(SUBJECT)}
-        with self.named("Principal", EMAIL, SESSION.upper(), SUBJECT):
+        shown = f"{provider['Federated']}:{identity_provider.AUDIENCE}:{SUBJECT}"
+        with self.named("Principal", EMAIL, SESSION.upper(), SUBJECT, shown):
             refused(assume, "AccessDenied", RoleArn=self.account.role("closed"), **request)
             with self.named("Principal", f"assumed-role/staff/{SESSION}"):
                 session = assume(RoleArn=role["Arn"], **request)["Credentials"]
@@ -131,6 +132,16 @@ class NamedEvents:
                 self.repeatably(kms.list_keys)
             with self.named("Resource", user["Arn"], "annie", user_id):
                 iam.update_user(UserName=old, NewUserName=new, NewPath="/team/")
+
+    def rotate_own_key(self) -> None:
+        user = self.account.user("sam", allow("iam:GetUser", "iam:*AccessKey*"))
+        iam = self.client("iam", user)
+        with self.named("Resource", "sam", user["Arn"]):
+            key = iam.create_access_key()["AccessKey"]["AccessKeyId"]
+            iam.update_access_key(AccessKeyId=key, Status="Inactive")
+            iam.delete_access_key(AccessKeyId=key)
+            refused(iam.list_signing_certificates, "AccessDenied")
+            self.repeatably(iam.get_user)
 
     def use_storage(self) -> None:
         secrets, s3 = self.client("secretsmanager"), self.client("s3")
@@ -198,6 +209,7 @@ class NamedEvents:
             self.use_keys,
             self.sign_in,
             self.rename_user,
+            self.rotate_own_key,
             self.use_storage,
             self.use_iam,
             self.use_monitoring,

@@ -143,7 +143,10 @@ impl Link {
             ("iam", "UpdateGroup") => renaming(record, "group", &["groupName", "newGroupName"]),
             ("iam", operation) if operation.starts_with("Create") => unique_id(record)?,
             ("sts", "AssumeRoleWithWebIdentity") => (
-                vec![record.identity.principal_id.clone()],
+                vec![
+                    record.identity.principal_id.clone(),
+                    record.identity.arn.clone(),
+                ],
                 texts(record.response.as_ref()?.get("assumedRoleUser"), &["arn"]),
             ),
             ("acm-pca", "CreateCertificateAuthority") => {
@@ -167,15 +170,15 @@ impl Link {
                     resources(record, "certificate"),
                 ];
                 let ids = arns.iter().flatten().map(|arn| after_slash(arn).to_owned());
-                (
-                    additional(&[
-                        "subject",
-                        "subjectAlternativeNames",
-                        "serialNumber",
-                        "issuedCertificateArn",
-                    ]),
-                    ids.collect(),
-                )
+                let mut labels = additional(&[
+                    "subject",
+                    "subjectAlternativeNames",
+                    "serialNumber",
+                    "issuedCertificateArn",
+                ]);
+                let is_of_acm = |arn: &&String| Name::of(arn).kind == "certificate";
+                labels.extend(arns.iter().flatten().filter(is_of_acm).cloned());
+                (labels, ids.collect())
             }
             _ => return None,
         };

@@ -75,7 +75,7 @@ impl Filter {
     }
 
     fn resource_facts(&self, event: &Event<'_>, labels: &[String]) -> BTreeSet<Fact> {
-        let Some(wanted) = self.resource_label().or(self.renamable_resource()) else {
+        let Some(wanted) = self.resource.as_deref() else {
             return BTreeSet::new();
         };
         let spelling = self.handle_spelling();

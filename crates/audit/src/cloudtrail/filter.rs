@@ -106,26 +106,17 @@ impl Filter {
         }
     }
 
-    /// Returns whether the log must be searched for synonyms.
+    /// Returns whether it has names, for which the log must be searched for synonyms and facts.
     pub fn needs_synonyms(&self) -> bool {
-        self.principal.is_some()
-            || self.resource_label().is_some()
-            || self.renamable_resource().is_some()
-    }
-
-    /// Returns the resource, if it is an ARN that a renaming changes.
-    pub fn renamable_resource(&self) -> Option<&str> {
-        self.resource
-            .as_deref()
-            .filter(|name| matches!(Name::of(name).kind, "group" | "user"))
+        self.principal.is_some() || self.resource.is_some()
     }
 
     /// Returns the resource's name, if its events may identify it otherwise. Even a UUID can be an
-    /// alias.
+    /// alias, and Private CA knows a certificate of ACM only by its serial number.
     pub fn resource_label(&self) -> Option<&str> {
         self.resource
             .as_deref()
-            .filter(|name| matches!(Name::of(name).kind, "" | "alias"))
+            .filter(|name| matches!(Name::of(name).kind, "" | "alias" | "certificate"))
     }
 
     /// Adds the spellings in which the log has an email address and the reference of an HSM key.

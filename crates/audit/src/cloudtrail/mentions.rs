@@ -22,6 +22,25 @@ const REUSED_MEMBERS: [&str; 9] = [
     "versionId",
 ];
 
+/// IAM API: the operations that concern the caller unless they have a UserName.
+const OPERATIONS_ON_CALLER: [&str; 15] = [
+    "ChangePassword",
+    "CreateAccessKey",
+    "CreateLoginProfile",
+    "DeactivateMFADevice",
+    "DeleteAccessKey",
+    "DeleteLoginProfile",
+    "DeleteSigningCertificate",
+    "GetLoginProfile",
+    "GetUser",
+    "ListAccessKeys",
+    "ListMFADevices",
+    "ListSigningCertificates",
+    "UpdateAccessKey",
+    "UpdateSigningCertificate",
+    "UploadSigningCertificate",
+];
+
 impl Event<'_> {
     /// Tests the names of the caller. The owner of a resource knows only those that its event shows.
     pub(super) fn has_principal(&self, test: Test<'_>) -> bool {
@@ -94,7 +113,9 @@ impl Event<'_> {
         let arns = self.resources().map(|(_, resource)| resource.arn.as_str());
         let is_named = |member: &str, text: &str| self.name_in(member, text).is_some_and(test);
         let values = [&record.parameters, &record.additional, &record.details];
-        arns.chain(denied).map(Name::of).any(test)
+        arns.chain(denied.or_else(|| self.implied_user()))
+            .map(Name::of)
+            .any(test)
             || values
                 .into_iter()
                 .flatten()
@@ -104,6 +125,18 @@ impl Event<'_> {
                     in_response(member, text) && is_named(member, text)
                 })
             })
+    }
+
+    /// Returns the caller's ARN if the call concerns the caller without naming it.
+    fn implied_user(&self) -> Option<&str> {
+        let record = self.record;
+        let is_implied = record.service == "iam"
+            && OPERATIONS_ON_CALLER.contains(&record.operation.as_str())
+            && record
+                .parameters
+                .iter()
+                .all(|it| it.get("userName").is_none());
+        is_implied.then_some(record.identity.arn.as_str())
     }
 
     /// A name that is no ARN refers to the caller's account and the Region of the call.

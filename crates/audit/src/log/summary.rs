@@ -286,7 +286,7 @@ mod tests {
         let bytes = summary.to_bytes(b"one");
         assert_eq!(
             hex::encode(&bytes[..bytes.len() - 32]),
-            "020000000000000000010000000000000002e40c292c"
+            "030000000000000000010000000000000002e40c292c"
         );
         assert_eq!(Summary::from_bytes(&bytes, b"one"), Some(summary));
         assert_eq!(Summary::from_bytes(&bytes, b"two"), None);

@@ -189,10 +189,14 @@ impl Search<'_> {
             };
             if alone.needs_synonyms() && gap(self).is_some() {
                 alone.add_spellings();
-                let (mut found, _) = self
+                let (mut found, next) = self
                     .read(self.whole_history(alone), None, RESOLVING_PAGE_SIZE)
                     .await?;
                 self.learn(&mut found);
+                // A page can end before it has reached the first event with the name.
+                if found.is_empty() && next.is_some() {
+                    self.gaps.insert(Gap::UnresolvedName);
+                }
             }
         }
         // Another gap can be the cause of missing facts, and has the better remedy.

@@ -66,21 +66,14 @@ impl Gap {
             {
                 return Some(Self::PrunedName);
             }
-            if !has_holder && !has(Fact::Logged) {
-                return Some(Self::UnknownName);
-            }
         }
-        if filter.renamable_resource().is_some() && !has(Fact::Logged) {
+        if filter.resource.is_some() && !has(Fact::Logged) && !has(Fact::Current) {
             return Some(Self::UnknownName);
         }
         if filter.principal.is_some() && !has(Fact::Principal) {
             return Some(Self::UnknownPrincipal);
         }
-        let may_be_subject = !has(Fact::Caller)
-            && filter
-                .principal
-                .as_ref()
-                .is_some_and(|name| !name.starts_with("arn:"));
+        let may_be_subject = filter.principal.is_some() && !has(Fact::Caller);
         (may_be_subject && pruned_before.is_some_and(|time| start < time.plus(SESSION_MAX)))
             .then_some(Self::PrunedSignIn)
     }
@@ -101,10 +94,10 @@ impl Gap {
                 "The history of this name could not be followed to its end. Search for one ARN at a time."
             }
             Self::UnknownName => {
-                "No call has used this name. Check its spelling and Region, or search for the resource's current ARN. The labels of HSM keys are not logged: search for the key's reference."
+                "No call in this log has used this name. Check its spelling and Region, and search for the resource's current ARN if this is not it. The labels of HSM keys are not logged: search for the key's reference."
             }
             Self::UnknownPrincipal => {
-                "No call was made under this name, but its holder may appear under another. Check its spelling and Region. For a renamed user, search for the current name; for another account's user or role, search for that account's ID."
+                "No call was made under this name in this log. Check its spelling and Region. For a renamed user, search for the current name; for another account's user or role, search for that account's ID. Otherwise, it has made no such call."
             }
             Self::ForeignAlias => {
                 "This alias belongs to another account, so your history does not say which keys have had it. Search for the ARN of each key."
@@ -113,7 +106,7 @@ impl Gap {
                 "The log may no longer say which resources have had this name. Search for the ARN of each key or other resource."
             }
             Self::PrunedSignIn => {
-                "The log may no longer say which sessions belong to this name. Search for the ARN of the user, role or session, or start 12 hours after the history begins."
+                "The log may no longer say which sessions belong to this name. Search for the role or the session's name, or start 12 hours after the history begins."
             }
         }
     }

@@ -10,42 +10,49 @@ use strongroom_core::storage::scan;
 use strongroom_store::Cursor;
 
 use super::records::ManagedRecord;
+use super::store;
 use crate::acm_pca::queries::{CertificateQueries, Keyed, scope};
 use crate::acm_pca::records::AuthorityRecord;
 
 /// Returns the ARNs of the caller's CAs, and the IDs of its certificates, that are named `wanted`.
+/// A certificate from Private CA also has its serial number, by which it is revoked.
 pub async fn identifiers(call: &Call<'_>, wanted: &str) -> Result<Vec<String>, Failure> {
     let authorities = select(call, |record: AuthorityRecord| {
         let subject = record.configuration()?.subject;
         let name = subject.common_name.as_ref().map(|name| name.as_str());
         let name = name.or(subject.organization.as_ref().map(|name| name.as_str()));
-        Ok(name
-            .is_some_and(|name| is_form_of(wanted, name))
-            .then(|| record.arn()))
+        let is_named = name.is_some_and(|name| is_form_of(wanted, name));
+        Ok(Vec::from_iter(is_named.then(|| record.arn())))
     });
     let certificates = select(call, |record: ManagedRecord| {
         let details = record.details()?;
-        let others = [details.subject_text.as_str(), details.serial.as_str()];
+        let arn = store::arn(&record.name);
+        let others = [details.subject_text.as_str(), details.serial.as_str(), &arn];
         let is_named = details
             .hosts()
             .chain(details.common_name())
             .chain(others)
             .any(|name| is_form_of(wanted, name));
-        Ok(is_named.then_some(record.name.id))
+        let serial = record.requested.as_ref().map(|_| details.serial.clone());
+        let identifiers = [Some(record.name.id), serial].into_iter().flatten();
+        Ok(identifiers.filter(|_| is_named).collect())
     });
     Ok([authorities.await?, certificates.await?].concat())
 }
 
 async fn select<R: Keyed>(
     call: &Call<'_>,
-    identify: impl Fn(R) -> Result<Option<String>, Failure>,
+    identify: impl Fn(R) -> Result<Vec<String>, Failure>,
 ) -> Result<Vec<String>, Failure> {
     let leading = scope(&call.caller.account, &call.region);
     let read =
         |after: Option<&Cursor>, limit| call.kms.records.list_keyed::<R>(&leading, after, limit);
     let mut found = Vec::new();
     let take = |stored: Stored<R>| {
-        found.extend(identify(stored.record).transpose());
+        match identify(stored.record) {
+            Ok(identifiers) => found.extend(identifiers.into_iter().map(Ok)),
+            Err(failure) => found.push(Err(failure)),
+        }
         ControlFlow::Continue(())
     };
     scan::each(None, read, take).await?;
