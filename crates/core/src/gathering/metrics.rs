@@ -72,7 +72,7 @@ impl Part {
 impl List {
     /// Returns the part that this node has measured.
     async fn own(&self, kms: &Kms) -> Result<Part, Failure> {
-        let _reading = kms.measurements.reading().await;
+        let _reading = kms.measurements.reading(&self.account).await;
         let mut all = self.stored(kms.local_records()).await?;
         let last = kms.env.clock.now().into();
         let start = Place::default();
@@ -184,6 +184,6 @@ async fn own_samples(
     series: &Series,
     minutes: &Minutes,
 ) -> Result<(BTreeMap<Minute, Sample>, usize), Failure> {
-    let _reading = kms.measurements.reading().await;
+    let _reading = kms.measurements.reading(&series.account).await;
     series::measured(kms, &kms.measurements, series, minutes)
 }

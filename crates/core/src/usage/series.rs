@@ -12,13 +12,14 @@ use strongroom_aws::kms::KeyLastUsageTrackingOperation as Operation;
 use strongroom_base::id::{AccountId, Region};
 use strongroom_base::{Instant, UnixMillis, memory};
 use strongroom_store::Cursor;
-use tokio::sync::{RwLock, RwLockReadGuard, RwLockWriteGuard};
+use tokio::sync::{RwLock, RwLockWriteGuard};
 
 use crate::failure::Failure;
 use crate::state::State;
 use crate::storage::key::KeyName;
 use crate::storage::records::{DimensionRecord, MetricDimension, MetricKind, Sample};
 use crate::storage::repository::Series;
+use crate::threads::locks::{LockClass, LockTable, WriteGuard};
 use crate::threads::sharded::{SHARDS, Sharded, locked};
 use crate::usage::turns::{SHARD_ENTRIES_DEFERRED_MAX, Turns, shard_entries_in_limit};
 
@@ -37,6 +38,8 @@ pub use noted::Place;
 pub use sample::Detail;
 pub use time::{Minute, Minutes};
 
+/// Each account has its own, because a call holds it while its commit waits for a turn.
+const ACCOUNT_LOCK: LockClass = LockClass("stored series");
 /// The most series that are in memory only; what more measure is dropped.
 pub const SERIES_MAX: usize = SHARDS * SHARD_ENTRIES_DEFERRED_MAX + 65_536;
 /// The most kinds of requests whose present minute is counted apart.
@@ -95,6 +98,8 @@ pub struct Measurements {
     dropped: AtomicU64,
     /// Held while measurements move to the store: who reads meanwhile would find them in both places.
     moving: RwLock<()>,
+    /// Has the [`ACCOUNT_LOCK`], which comes before `moving`.
+    locks: LockTable,
     schedule: Mutex<Schedule>,
 }
 
@@ -142,9 +147,15 @@ impl Measurements {
         self.noted.page(from, limit, home, |one, _| one.clone())
     }
 
-    /// Held while series are read: nothing moves to the store meanwhile.
-    pub async fn reading(&self) -> RwLockReadGuard<'_, ()> {
-        self.moving.read().await
+    /// Held while the series of `account` are read: none of them changes in the store meanwhile.
+    pub async fn reading(&self, account: &AccountId) -> impl Sized + use<'_> {
+        let own = self.locks.read(ACCOUNT_LOCK, account).await;
+        (own, self.moving.read().await)
+    }
+
+    /// Held while stored series of `account` are changed without the buffer.
+    async fn changing(&self, account: &AccountId) -> WriteGuard {
+        self.locks.write(ACCOUNT_LOCK, account).await
     }
 
     async fn moving(&self) -> RwLockWriteGuard<'_, ()> {

@@ -114,7 +114,7 @@ impl Operation for PutMetricData {
         spend(kms, account, bytes)?;
         register(kms, account, registrations).await?;
         space.spend();
-        series::store_directly(kms, &kms.measurements, batch.samples).await?;
+        series::store_directly(kms, &kms.measurements, &account, batch.samples).await?;
         Ok(NoOutput)
     }
 }

@@ -135,7 +135,8 @@ async fn gathered(
 
 /// A page of the series of a single server.
 async fn own(request: &Authorized<'_, ListMetrics>, from: Place) -> Result<Page, Failure> {
-    let _reading = request.kms().measurements.reading().await;
+    let account = &request.caller().account;
+    let _reading = request.kms().measurements.reading(account).await;
     match from {
         Place::Stored(after) => stored(request, after).await,
         Place::Noted(from) => noted(request, &from).await,

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use strongroom_base::Instant;
+use strongroom_base::id::AccountId;
 use strongroom_store::{COMMIT_WRITES_MAX, Expect};
 
 use super::noted::{Buffered, Samples};
@@ -141,11 +142,12 @@ fn is_per_key(metric: MetricKind) -> bool {
     )
 }
 
-/// Stores `samples` before it returns, bypassing the buffer and its limits. Many series take
-/// several commits, and a failure does not undo the earlier ones.
+/// Stores `samples` before it returns. They belong to custom metrics of `account`, which are never in
+/// the buffer. Many series take several commits, and a failure does not undo the earlier ones.
 pub async fn store_directly(
     state: &State,
     measurements: &Measurements,
+    account: &AccountId,
     samples: BTreeMap<Series, Samples>,
 ) -> Result<(), Failure> {
     let mut parts = Vec::new();
@@ -167,7 +169,7 @@ pub async fn store_directly(
     let mut parts = parts.iter().peekable();
     while parts.peek().is_some() {
         aside().await;
-        let _moving = measurements.moving().await;
+        let _changing = measurements.changing(account).await;
         let (mut changes, mut writes) = (Changes::default(), 0);
         while let Some((series, hours)) =
             parts.next_if(|(_, hours)| writes + hours.len() < COMMIT_WRITES_MAX)

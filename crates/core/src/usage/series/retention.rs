@@ -64,8 +64,9 @@ async fn forget(
     old: &Stored<SeriesRecord>,
     day: i64,
 ) -> Result<(), Failure> {
-    let _moving = measurements.moving().await;
     let series = Series::of(&old.record);
+    let _changing = measurements.changing(&series.account).await;
+    let _moving = measurements.moving().await;
     let span = Span::Day(day);
     let mut changes = Changes::default();
     if let Some(samples) = state.local_records().samples(&series, span)? {
@@ -88,8 +89,9 @@ async fn roll(
     old: &Stored<SeriesRecord>,
     day: i64,
 ) -> Result<(), Failure> {
-    let _moving = measurements.moving().await;
     let series = Series::of(&old.record);
+    let _changing = measurements.changing(&series.account).await;
+    let _moving = measurements.moving().await;
     let mut changes = Changes::default();
     let mut by_hour = BTreeMap::<u8, Sample>::new();
     for (at, hour) in (0_u8..).zip(hours_of_day(day)) {
