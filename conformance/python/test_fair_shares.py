@@ -13,6 +13,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import boto3
+import pytest
 from botocore.auth import SigV4Auth
 from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
@@ -26,13 +27,13 @@ CALLS = 140
 class Signer:
     """An account with a key that signs in the pool of the key process."""
 
-    def __init__(self, address: str, account: str, body_bytes: int = 0) -> None:
+    def __init__(self, address: str, account: str, padding: str = "") -> None:
         self.address = address
         url = f"http://{address}/"
         kms = boto3.Session(account, "test", region_name=REGION).client("kms", endpoint_url=url)
         key = kms.create_key(KeySpec="ML_DSA_44", KeyUsage="SIGN_VERIFY")["KeyMetadata"]["KeyId"]
         self.body = json.dumps({"KeyId": key, "Message": "AA==", "SigningAlgorithm": "ML_DSA_SHAKE_256"})
-        self.body = self.body.ljust(body_bytes)
+        self.body = f"{{{padding}{self.body[1:]}"
         headers = {"X-Amz-Target": "TrentService.Sign", "Content-Type": "application/x-amz-json-1.1"}
         request = AWSRequest("POST", url, headers, self.body)
         SigV4Auth(Credentials(account, "test"), "kms", REGION).add_auth(request)
@@ -85,9 +86,10 @@ def serving(folder: Path) -> Iterator[tuple[int, str, str]]:
         yield server.pid, api, metrics
 
 
-def test_large_waiting_calls_leave_room_for_another_account(tmp_path: Path) -> None:
+@pytest.mark.parametrize("padding", [" " * 1_040_000, f'"Ignored":[{"[0]," * 30_000}0],'], ids=["long", "many values"])
+def test_large_waiting_calls_leave_room_for_another_account(tmp_path: Path, padding: str) -> None:
     with serving(tmp_path) as (server, api, metrics):
-        busy, quiet = (Signer(api, digit * 12, 1 << 20) for digit in "12")
+        busy, quiet = (Signer(api, digit * 12, padding) for digit in "12")
         with paused_key_process(server):
             # They exceed the memory for the bodies of calls.
             calls = [busy.send() for _ in range(200)]

@@ -654,7 +654,7 @@ async fn receive(
     shared: &Shared,
     request: http::Request<Incoming>,
     peer: Peer,
-) -> Result<(Request, Option<BodyMemory>), Fault> {
+) -> Result<(Request, BodyMemory), Fault> {
     let (parts, body) = request.into_parts();
     // RFC 9112 §6.3: a body framed in two ways is an attempt at request smuggling, and hyper forgets the
     // Content-Length when both stand there. Signed requests have a length, so chunks are refused altogether.

@@ -33,6 +33,7 @@ use strongroom_aws::sigv4::{AuthFailure, CommonError};
 use strongroom_aws::text;
 use strongroom_aws::xml::{self, QueryError};
 use strongroom_base::id::uuid;
+use strongroom_base::memory;
 use strongroom_core::call::{Call, Source};
 use strongroom_core::catalog::Row;
 use strongroom_core::failure::{Failure, log_failure};
@@ -40,6 +41,7 @@ use strongroom_core::kms::Kms;
 use strongroom_core::metrics::Rejection;
 use strongroom_core::operation::{ErrorForm, Input, Service as AwsService};
 use strongroom_core::request;
+use strongroom_core::threads::queue::body;
 use strongroom_service_s3::messages;
 
 use crate::server::Server;
@@ -321,7 +323,8 @@ async fn answer_with(
             Err(error) => return (compression::reply_form(protocol), Err(error)),
         }
     }
-    let parsed = parse(request, decompressed.as_deref(), protocol);
+    let (parsed, growth) = memory::measure(|| parse(request, decompressed.as_deref(), protocol));
+    body::grow(growth.max(0).unsigned_abs() + decompressed.as_ref().map_or(0, Vec::capacity));
     let service = parsed
         .as_ref()
         .map_or(protocol.usual_service(), Parsed::service);
@@ -496,7 +499,9 @@ async fn answer_open(
     if request::is_left_to_leader(&call, &answered) {
         return Err(Unanswered::ForLeader);
     }
-    if let Some(nodes) = kms.nodes().filter(|_| !op.audit.is_read_only()) {
+    // A throttled call has done nothing, and may still hold the listener's memory.
+    let has_run = !answered.as_ref().is_err_and(Failure::is_backlog);
+    if let Some(nodes) = kms.nodes().filter(|_| has_run && !op.audit.is_read_only()) {
         Box::pin(forwarding::settle(nodes, op)).await;
     }
     if call.is_answer_lost() {

@@ -134,10 +134,9 @@ impl Bodies {
         Ok(([first, more.freeze()].concat().into(), held))
     }
 
-    /// Passes the room of a complete body on to its call. A short body needs none, because the
-    /// rest of a request is larger.
-    pub(super) fn memory(&self, held: Held, length: usize) -> Option<BodyMemory> {
-        (length > ROOM_UNIT_BYTES).then(|| BodyMemory::new(held, length, &self.of_calls))
+    /// Passes the room of a complete body on to its call.
+    pub(super) fn memory(&self, held: Held, length: usize) -> BodyMemory {
+        BodyMemory::new(held, length, &self.of_calls)
     }
 
     /// Has `held` be enough for a body of `length` bytes.

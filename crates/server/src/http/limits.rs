@@ -86,7 +86,7 @@ const REQUESTS: &[Limit] = &[
         "further bodies wait; RequestTimeoutException for the slowest",
     ),
     Limit(
-        "total size of the bodies over 1 KiB of all active calls (likewise)",
+        "total size of the bodies of all active calls, with their parsed forms (likewise)",
         Most::Bytes(BODY_ROOM_BYTES),
         "ThrottlingException for the accounts that [hold the most](../design/fairness.md#request-bodies)",
     ),

@@ -1,10 +1,16 @@
 //! Request compression (Smithy 2.0, "requestCompression"), which SDKs apply to large PutMetricData
 //! requests. The signature covers the compressed body.
 
+use std::pin::pin;
+
 use http::header::CONTENT_ENCODING;
 use strongroom_audit::gzip;
 use strongroom_aws::unsupported;
+use strongroom_core::failure::Failure;
 use strongroom_core::kms::Kms;
+use strongroom_core::threads::aside::aside;
+use strongroom_core::threads::queue::{Party, body};
+use strongroom_core::threads::scope;
 use strongroom_service_cloudwatch::SERVICE;
 
 use super::callers::authenticate;
@@ -29,14 +35,21 @@ pub(super) fn reply_form(protocol: Protocol) -> ReplyForm {
     }
 }
 
-/// Verifies the signature, and only then expands the body. A damaged or oversized body stays
-/// compressed, so the parser rejects it.
+/// Verifies the signature, and only then expands the body, in the account's turn for long work. A
+/// damaged or oversized body stays compressed, so the parser rejects it.
 pub(super) async fn decompress(
     kms: Option<&Kms>,
     request: &Request,
 ) -> Result<Option<Vec<u8>>, Unanswered> {
-    authenticate(kms.ok_or_else(sealed)?, request, &SERVICE).await?;
-    let mut content = Vec::new();
-    let result = gzip::decompress(&*request.body, BYTES_MAX, |piece| content.extend(piece));
-    Ok(result.is_ok().then_some(content))
+    let (caller, _) = authenticate(kms.ok_or_else(sealed)?, request, &SERVICE).await?;
+    let party = Party::Account(caller.account);
+    body::assign(party)
+        .map_err(|throttled| Unanswered::CallRefused(Failure::from(throttled).refusal()))?;
+    let expanding = pin!(async {
+        aside().await;
+        let mut content = Vec::new();
+        let result = gzip::decompress(&*request.body, BYTES_MAX, |piece| content.extend(piece));
+        result.is_ok().then_some(content)
+    });
+    Ok(scope::run(party, expanding).await)
 }

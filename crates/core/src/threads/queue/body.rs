@@ -10,52 +10,56 @@ use strongroom_workers::budget::{Budget, Reservation};
 
 use super::{Party, Throttled};
 
+/// A smaller body is not counted, because the rest of its request is larger.
+const UNCOUNTED_BYTES_MAX: usize = 4 << 10;
+
 tokio::task_local! {
-    static BODY: RefCell<Option<BodyMemory>>;
+    static BODY: RefCell<BodyMemory>;
 }
 
 /// The memory that a request's body takes.
-pub struct BodyMemory(Holder);
-
-enum Holder {
-    Listener {
-        _room: Box<dyn Send>,
-        bytes: usize,
-        budget: Arc<Budget<Party>>,
-    },
-    Party {
-        _reservation: Reservation<Party>,
-    },
+pub struct BodyMemory {
+    /// The listener's memory, until the body has an owner.
+    room: Option<Box<dyn Send>>,
+    uncounted_bytes: usize,
+    budget: Arc<Budget<Party>>,
+    reservations: Vec<Reservation<Party>>,
 }
 
 impl BodyMemory {
     /// Keeps the listener's `room` until the `bytes` are counted in `budget`.
     pub fn new(room: impl Send + 'static, bytes: usize, budget: &Arc<Budget<Party>>) -> Self {
-        Self(Holder::Listener {
-            _room: Box::new(room),
-            bytes,
+        Self {
+            room: Some(Box::new(room)),
+            uncounted_bytes: bytes,
             budget: Arc::clone(budget),
-        })
+            reservations: Vec::new(),
+        }
+    }
+
+    fn assign(&mut self, party: Party) -> Result<(), Throttled> {
+        if self.uncounted_bytes > UNCOUNTED_BYTES_MAX {
+            let reservation = self.budget.take(party, self.uncounted_bytes);
+            self.reservations.push(reservation.map_err(|_| Throttled)?);
+            self.uncounted_bytes = 0;
+        }
+        self.room = None;
+        Ok(())
     }
 }
 
 /// Runs `work`, which answers a request, and frees the memory of its body afterwards.
-pub fn holding<F: Future>(memory: Option<BodyMemory>, work: F) -> impl Future<Output = F::Output> {
+pub fn holding<F: Future>(memory: BodyMemory, work: F) -> impl Future<Output = F::Output> {
     BODY.scope(RefCell::new(memory), work)
 }
 
-/// Counts the current request's body for `party`, unless it has an owner. Every queue does this.
+/// Adds the size of the body's expanded or parsed form. The next [`assign`] counts it.
+pub fn grow(bytes: usize) {
+    let _ = BODY.try_with(|memory| memory.borrow_mut().uncounted_bytes += bytes);
+}
+
+/// Counts for `party` the part of the current request's body that has no owner. Every queue does this.
 pub fn assign(party: Party) -> Result<(), Throttled> {
-    let assigned = BODY.try_with(|memory| {
-        if let Some(BodyMemory(holder)) = &mut *memory.borrow_mut()
-            && let Holder::Listener { bytes, budget, .. } = holder
-        {
-            let reservation = budget.take(party, *bytes).map_err(|_| Throttled)?;
-            *holder = Holder::Party {
-                _reservation: reservation,
-            };
-        }
-        Ok(())
-    });
-    assigned.unwrap_or(Ok(()))
+    BODY.try_with(|memory| memory.borrow_mut().assign(party))
+        .unwrap_or(Ok(()))
 }
