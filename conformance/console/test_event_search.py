@@ -12,11 +12,12 @@ import kmip_service
 import pytest
 from access_api import AccessApi
 from audited_server import now
-from authorities import Authority
+from authorities import Authority, csr, new_key, pem
 from botocore.exceptions import ClientError
 from cluster import ZONES, Cluster, until
 from console_page import Console, check_accessible_in_light_and_dark_and_narrow
 from console_server import DEVELOPMENT_ACCOUNT, Account, ConsoleServer, allow, deny, policy
+from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 from key_stores import Store, add_kmsuser, cluster_settings
 from managed import Managed
 from named_events import EMAIL, LOCAL, SESSION, SUBJECT, TENANT, NamedEvents, search
@@ -183,14 +184,26 @@ def test_a_foreign_caller_is_found_by_its_account(server: ConsoleServer, account
         assert events.export(*options) == (set(events.requests), "")
 
 
-def test_a_certificate_of_acm_finds_its_revocation(account: Account) -> None:
-    events = NamedEvents(account)
+def test_a_revocation_is_found_by_its_serial_and_its_certificate_only(account: Account) -> None:
+    events, acm, key = NamedEvents(account), account.client("acm"), new_key()
     authority = Authority.root(events.client("acm-pca"))
-    managed = Managed.request(account.client("acm"), authority)
-    authority.revoke(managed.certificate())
+    managed = Managed.request(acm, authority)
+    managed.export()
+    issued = [managed.certificate()]
+    for _ in range(2):
+        managed.call("renew_certificate")
+        issued.append(until(managed.certificate, lambda renewed: renewed not in issued))
+    issued.append(authority.issue(csr(names=("mail.example.com",), subject="CN=Mail", key=key)))
+    private = key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption())
+    imported = acm.import_certificate(Certificate=pem(issued[3]), PrivateKey=private)["CertificateArn"]
+    serials = [certificate.serial_number.to_bytes(16).hex(":") for certificate in issued]
+    expected: dict[str, set[str]] = {serial: set() for serial in serials}
+    for index, arn in [(1, managed.arn), (3, imported)]:
+        authority.revoke(issued[index])
+        expected |= {name: {events.requests[-1]} for name in (serials[index], arn, arn.split("/")[-1])}
     for source in ([], [LOCAL]):
-        for name in (managed.arn, managed.arn.split("/")[-1]):
-            assert events.export(*source, "--key", name, "--operation=RevokeCertificate") == ({events.requests[-1]}, "")
+        for name, requests in expected.items():
+            assert events.export(*source, "--key", name, "--operation=RevokeCertificate") == (requests, ""), name
 
 
 def test_a_period_includes_the_second_that_an_event_shows(server: ConsoleServer, account: Account) -> None:

@@ -142,6 +142,7 @@ class NamedEvents:
             iam.delete_access_key(AccessKeyId=key)
             refused(iam.list_signing_certificates, "AccessDenied")
             self.repeatably(iam.get_user)
+        refused(iam.update_access_key, "ValidationError", UserName="other", AccessKeyId=key, Status="Neither")
 
     def use_storage(self) -> None:
         secrets, s3 = self.client("secretsmanager"), self.client("s3")

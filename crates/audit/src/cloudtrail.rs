@@ -23,7 +23,7 @@ pub use facts::Fact;
 pub use filter::{Filter, InvalidFilter, OutcomeFilter, is_denial, is_form_of};
 pub use lookup::Named;
 
-pub use crate::name::session_name;
+pub use crate::name::{is_long_serial, session_name};
 pub use crate::synonyms::Synonyms;
 
 /// The errorCode of every refusal for want of permission, whatever the service calls it (CloudTrail User Guide,

@@ -165,6 +165,11 @@ fn certificate_name(text: &str) -> Option<&str> {
     value.or_else(|| text.split(',').find_map(|part| part.strip_prefix("CN=")))
 }
 
+/// Returns whether `text` is as long as Private CA's serial numbers. Shorter ones are not unique.
+pub fn is_long_serial(text: &str) -> bool {
+    serial(text).is_some()
+}
+
 /// Reads the serial number at the end of `text`, with or without colons.
 fn serial(text: &str) -> Option<u128> {
     let digits = text.chars().rev().take_while(|digit| *digit != '/');

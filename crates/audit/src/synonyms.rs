@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use minicbor::{Decode, Encode};
 
 use crate::cloudtrail::Fact;
-use crate::name::{Name, after_slash};
+use crate::name::{Name, after_slash, is_long_serial};
 use crate::record::{Outcome, Record, Value};
 
 /// The operations whose links the index of the log lists.
@@ -74,9 +74,7 @@ impl Synonyms {
 
     /// Counts the names of users and groups, which can lead to further ones by another renaming.
     pub fn renamings(&self) -> usize {
-        self.names()
-            .filter(|name| matches!(Name::of(name).kind, "user" | "group"))
-            .count()
+        self.names().filter(|name| is_renamable(name)).count()
     }
 
     /// Adds the facts of `other`, and its names that are new and fit.
@@ -178,11 +176,40 @@ impl Link {
                 ]);
                 let is_of_acm = |arn: &&String| Name::of(arn).kind == "certificate";
                 labels.extend(arns.iter().flatten().filter(is_of_acm).cloned());
-                (labels, ids.collect())
+                let mut serials = additional(&["serialNumber"]);
+                serials.retain(|serial| is_long_serial(serial));
+                (labels, ids.chain(serials).collect())
             }
             _ => return None,
         };
         Some(Self { labels, targets })
+    }
+
+    /// Returns the targets that it adds to the `known` synonyms of `wanted`. Only renamings lead from
+    /// one synonym to the next, or a serial number would find all others of its certificate.
+    pub(crate) fn reveals(&self, wanted: Option<&String>, known: &[String]) -> Vec<String> {
+        let renamed = known.iter().filter(|name| is_renamable(name));
+        let mut followed = wanted.into_iter().chain(renamed);
+        if !followed.any(|name| self.labels.iter().any(|label| is_label(label, name))) {
+            return Vec::new();
+        }
+        let is_new = |target: &&String| {
+            let mut names = wanted.into_iter().chain(known);
+            !names.any(|name| Name::of(target).matches(name))
+        };
+        self.targets.iter().filter(is_new).cloned().collect()
+    }
+}
+
+fn is_renamable(name: &str) -> bool {
+    matches!(Name::of(name).kind, "user" | "group")
+}
+
+/// The ARN of a sign-in ends with a subject, whose last part is not a name of its sessions.
+fn is_label(label: &str, wanted: &str) -> bool {
+    match Name::of(label) {
+        name if name.kind == "oidc-provider" => label.eq_ignore_ascii_case(wanted),
+        name => name.matches(wanted),
     }
 }
 

@@ -147,15 +147,6 @@ impl Filter {
             return Synonyms::default();
         }
         let link = Link::of(event.record).unwrap_or_default();
-        let revealed = |is_wanted: fn(&Self, Name<'_>) -> bool| -> Vec<String> {
-            let is_known = |name: &String| is_wanted(self, Name::of(name));
-            let is_linked = link.labels.iter().any(is_known);
-            link.targets
-                .iter()
-                .filter(|name| is_linked && !is_known(name))
-                .cloned()
-                .collect()
-        };
         let mut synonyms = Synonyms {
             facts: self.facts_in(event, &link.labels),
             ..Synonyms::default()
@@ -164,10 +155,10 @@ impl Filter {
             event.record.operation.as_str(),
             "AssumeRoleWithWebIdentity" | "UpdateUser"
         ) {
-            synonyms.principals = revealed(Self::is_principal);
+            synonyms.principals = link.reveals(self.principal.as_ref(), &self.synonyms.principals);
         }
         if event.record.service != "sts" {
-            synonyms.resources = revealed(Self::is_resource);
+            synonyms.resources = link.reveals(self.resource.as_ref(), &self.synonyms.resources);
         }
         synonyms
     }

@@ -130,7 +130,11 @@ impl Event<'_> {
     /// Returns the caller's ARN if the call concerns the caller without naming it.
     fn implied_user(&self) -> Option<&str> {
         let record = self.record;
+        // An invalid request is logged without its parameters.
+        let is_invalid = record.parameters.is_none()
+            && matches!(&record.outcome, Outcome::Exception { code, .. } if code == "ValidationError");
         let is_implied = record.service == "iam"
+            && !is_invalid
             && OPERATIONS_ON_CALLER.contains(&record.operation.as_str())
             && record
                 .parameters

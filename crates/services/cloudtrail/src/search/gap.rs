@@ -94,7 +94,7 @@ impl Gap {
                 "The history of this name could not be followed to its end. Search for one ARN at a time."
             }
             Self::UnknownName => {
-                "No call in this log has used this name. Check its spelling and Region, and search for the resource's current ARN if this is not it. The labels of HSM keys are not logged: search for the key's reference."
+                "No call in this log has used this name. Check its spelling and Region, or search for the resource's current ARN. If this is that ARN, the log has no call on the resource. The labels of HSM keys are not logged: search for the key's reference."
             }
             Self::UnknownPrincipal => {
                 "No call was made under this name in this log. Check its spelling and Region. For a renamed user, search for the current name; for another account's user or role, search for that account's ID. Otherwise, it has made no such call."

@@ -2,7 +2,7 @@
 
 use std::ops::ControlFlow;
 
-use strongroom_audit::cloudtrail::is_form_of;
+use strongroom_audit::cloudtrail::{is_form_of, is_long_serial};
 use strongroom_core::call::Call;
 use strongroom_core::failure::Failure;
 use strongroom_core::storage::records::Stored;
@@ -33,7 +33,7 @@ pub async fn identifiers(call: &Call<'_>, wanted: &str) -> Result<Vec<String>, F
             .chain(details.common_name())
             .chain(others)
             .any(|name| is_form_of(wanted, name));
-        let serial = record.requested.as_ref().map(|_| details.serial.clone());
+        let serial = Some(details.serial.clone()).filter(|serial| is_long_serial(serial));
         let identifiers = [Some(record.name.id), serial].into_iter().flatten();
         Ok(identifiers.filter(|_| is_named).collect())
     });
