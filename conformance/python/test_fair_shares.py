@@ -13,7 +13,6 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import boto3
-import pytest
 from botocore.auth import SigV4Auth
 from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
@@ -63,6 +62,11 @@ def wait_for(address: str, series: str, least: int) -> None:
         time.sleep(0.5)
 
 
+def anonymous_mib(process: int) -> int:
+    (kib,) = re.findall(r"RssAnon:\s+(\d+)", Path(f"/proc/{process}/status").read_text())
+    return int(kib) >> 10
+
+
 @contextlib.contextmanager
 def paused_key_process(server: int) -> Iterator[None]:
     (child,) = subprocess.check_output(["pgrep", "-P", str(server), "-f", "hsm .* keys"]).split()
@@ -86,15 +90,18 @@ def serving(folder: Path) -> Iterator[tuple[int, str, str]]:
         yield server.pid, api, metrics
 
 
-@pytest.mark.parametrize("padding", [" " * 1_040_000, f'"Ignored":[{"[0]," * 30_000}0],'], ids=["long", "many values"])
-def test_large_waiting_calls_leave_room_for_another_account(tmp_path: Path, padding: str) -> None:
+def test_large_waiting_calls_leave_room_for_another_account(tmp_path: Path) -> None:
+    padding = f'"Ignored":[{"[0]," * 30_000}0],'
     with serving(tmp_path) as (server, api, metrics):
         busy, quiet = (Signer(api, digit * 12, padding) for digit in "12")
         with paused_key_process(server):
-            # They exceed the memory for the bodies of calls.
+            # Their parsed forms exceed the memory for the bodies of calls.
             calls = [busy.send() for _ in range(200)]
             wait_for(metrics, 'queue_refusals_total{queue="workers",reason="throttled"}', 1)
             patient = quiet.send()
+            assert outcome(busy.send()) == "ThrottlingException"
+            # Without the budget, they would take a gigabyte.
+            assert anonymous_mib(server) < 512
         assert outcome(patient) == "signed"
         assert {outcome(call) for call in calls} == {"signed", "ThrottlingException"}
         assert outcome(busy.send()) == "signed"

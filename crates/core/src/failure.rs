@@ -81,11 +81,6 @@ impl Failure {
         matches!(self, Self::Internal(Cause::Store(StoreError::NotLeader)))
     }
 
-    /// Returns whether a queue refused the call, which it does only before the call's first commit.
-    pub fn is_backlog(&self) -> bool {
-        matches!(self, Self::Internal(Cause::Backlog))
-    }
-
     /// Returns whether the backup journal refused the change. Nothing was changed, and a health
     /// condition reports the cause.
     pub fn is_journal_refusal(&self) -> bool {

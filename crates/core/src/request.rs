@@ -87,16 +87,9 @@ async fn run_and_record(call: &Call<'_>, run: Run, needs_turn: bool) -> Result<V
     result
 }
 
-/// Counts the body of `call` for its account while the call waits on the leader. If the account has
-/// used up its share, the call is refused and recorded here.
-pub async fn prepare_forwarding(call: &Call<'_>) -> Result<(), Failure> {
-    match body::assign(scheduling::party(call)) {
-        Ok(()) => Ok(()),
-        Err(Throttled) => {
-            let refuse: Run = |_| Box::pin(async { Err(Throttled.into()) });
-            answer(call, refuse).await.map(drop)
-        }
-    }
+/// Counts the body of the current request for the party of `call`.
+pub fn assign_body(call: &Call<'_>) -> Result<(), Throttled> {
+    body::assign(scheduling::party(call))
 }
 
 /// Returns whether `call` had no effect because this node does not lead. The leader then runs and

@@ -41,7 +41,7 @@ use strongroom_core::kms::Kms;
 use strongroom_core::metrics::Rejection;
 use strongroom_core::operation::{ErrorForm, Input, Service as AwsService};
 use strongroom_core::request;
-use strongroom_core::threads::queue::body;
+use strongroom_core::threads::queue::{Throttled, body};
 use strongroom_service_s3::messages;
 
 use crate::server::Server;
@@ -324,12 +324,14 @@ async fn answer_with(
         }
     }
     let (parsed, growth) = memory::measure(|| parse(request, decompressed.as_deref(), protocol));
-    body::grow(growth.max(0).unsigned_abs() + decompressed.as_ref().map_or(0, Vec::capacity));
     let service = parsed
         .as_ref()
         .map_or(protocol.usual_service(), Parsed::service);
     let answer = match (kms, parsed) {
-        (Some(kms), Ok(parsed)) => answer_open(kms, request, parsed, request_id).await,
+        (Some(kms), Ok(parsed)) => match body::grow(growth.max(0).unsigned_abs()) {
+            Ok(()) => answer_open(kms, request, parsed, request_id).await,
+            Err(throttled) => Err(throttled.into()),
+        },
         (Some(_), Err(unreadable)) => Err(unreadable),
         (None, _) => Err(sealed()),
     };
@@ -445,6 +447,13 @@ fn note(server: &Server, unanswered: &Unanswered, request_id: &str) {
     }
 }
 
+/// A request without room for its body is not audited, because it would keep that body meanwhile.
+impl From<Throttled> for Unanswered {
+    fn from(throttled: Throttled) -> Self {
+        Self::CallRefused(Failure::from(throttled).refusal())
+    }
+}
+
 impl From<AuthFailure> for Unanswered {
     fn from(failure: AuthFailure) -> Self {
         Self::Unauthenticated(failure)
@@ -487,11 +496,7 @@ async fn answer_open(
     };
     let source = source(request)?;
     let call = Call::new(kms, op, caller, region, request_id, source, input);
-    if lead.is_err() {
-        // Boxed, so that it does not enlarge the future of every API call.
-        let prepared = Box::pin(request::prepare_forwarding(&call)).await;
-        prepared.map_err(|failure| Unanswered::CallRefused(failure.refusal()))?;
-    }
+    request::assign_body(&call)?;
     let lead = lead?;
     let run = request_tokens::check(&call, &request.headers).unwrap_or(*run);
     let answered = request::answer(&call, run).await;
@@ -499,9 +504,7 @@ async fn answer_open(
     if request::is_left_to_leader(&call, &answered) {
         return Err(Unanswered::ForLeader);
     }
-    // A throttled call has done nothing, and may still hold the listener's memory.
-    let has_run = !answered.as_ref().is_err_and(Failure::is_backlog);
-    if let Some(nodes) = kms.nodes().filter(|_| has_run && !op.audit.is_read_only()) {
+    if let Some(nodes) = kms.nodes().filter(|_| !op.audit.is_read_only()) {
         Box::pin(forwarding::settle(nodes, op)).await;
     }
     if call.is_answer_lost() {

@@ -133,7 +133,6 @@ impl Queue {
 
     async fn turn_of(&self, party: Party, cost: Option<Duration>) -> Result<QueueTurn, Throttled> {
         if body::assign(party).is_err() && may_refuse(party) {
-            self.0.resource.counters().throttled.fetch_add(1, Relaxed);
             return Err(Throttled);
         }
         let (mut turn, backlog) = self.enter(party, cost);

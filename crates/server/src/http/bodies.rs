@@ -10,9 +10,7 @@ use bytes::{Bytes, BytesMut};
 use http_body_util::BodyExt;
 use hyper::body::Body;
 use strongroom_base::memory;
-use strongroom_core::threads::queue::Party;
-use strongroom_core::threads::queue::body::BodyMemory;
-use strongroom_workers::budget::Budget;
+use strongroom_core::threads::queue::body::{BodyBudget, BodyMemory};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
 
@@ -47,7 +45,7 @@ pub(super) struct Bodies {
     /// The length beyond which a body is long.
     long_from: usize,
     /// For the bodies of calls, whose senders are known.
-    of_calls: Arc<Budget<Party>>,
+    of_calls: Arc<BodyBudget>,
 }
 
 /// The room that a body takes, while this lives.
@@ -81,7 +79,7 @@ impl Bodies {
         let room = |bytes: usize| Arc::new(Semaphore::new(bytes / ROOM_UNIT_BYTES));
         let reserve = (begun_bytes + long_bytes) / RESERVE_DIVISOR;
         Self {
-            of_calls: Budget::new(begun_bytes + long_bytes - reserve, reserve),
+            of_calls: BodyBudget::new(begun_bytes + long_bytes - reserve, reserve),
             begun: room(begun_bytes),
             long: room(long_bytes),
             last: Arc::new(Semaphore::new(1)),

@@ -6,7 +6,6 @@ use std::pin::pin;
 use http::header::CONTENT_ENCODING;
 use strongroom_audit::gzip;
 use strongroom_aws::unsupported;
-use strongroom_core::failure::Failure;
 use strongroom_core::kms::Kms;
 use strongroom_core::threads::aside::aside;
 use strongroom_core::threads::queue::{Party, body};
@@ -17,7 +16,7 @@ use super::callers::authenticate;
 use super::{Protocol, ReplyForm, Request, Unanswered, sealed};
 
 /// The same limit as for a body that is not compressed.
-const BYTES_MAX: u64 = 1 << 20;
+const BYTES_MAX: usize = 1 << 20;
 const GZIP_MAGIC: &[u8] = &[0x1f, 0x8b];
 
 /// Returns whether this is a gzip-compressed request to CloudWatch.
@@ -43,12 +42,15 @@ pub(super) async fn decompress(
 ) -> Result<Option<Vec<u8>>, Unanswered> {
     let (caller, _) = authenticate(kms.ok_or_else(sealed)?, request, &SERVICE).await?;
     let party = Party::Account(caller.account);
-    body::assign(party)
-        .map_err(|throttled| Unanswered::CallRefused(Failure::from(throttled).refusal()))?;
+    // Counting the largest content first also limits how many bodies wait to be expanded.
+    body::grow(BYTES_MAX)?;
+    body::assign(party)?;
     let expanding = pin!(async {
         aside().await;
         let mut content = Vec::new();
-        let result = gzip::decompress(&*request.body, BYTES_MAX, |piece| content.extend(piece));
+        let result = gzip::decompress(&*request.body, BYTES_MAX as u64, |piece| {
+            content.extend(piece)
+        });
         result.is_ok().then_some(content)
     });
     Ok(scope::run(party, expanding).await)

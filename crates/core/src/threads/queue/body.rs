@@ -5,10 +5,11 @@
 
 use std::cell::RefCell;
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 
 use strongroom_workers::budget::{Budget, Reservation};
 
-use super::{Party, Throttled};
+use super::{Party, Resource, Throttled};
 
 /// A smaller body is not counted, because the rest of its request is larger.
 const UNCOUNTED_BYTES_MAX: usize = 4 << 10;
@@ -17,34 +18,56 @@ tokio::task_local! {
     static BODY: RefCell<BodyMemory>;
 }
 
+/// The memory for the bodies of calls. `None` owns what was parsed before its sender is verified.
+pub type BodyBudget = Budget<Option<Party>>;
+
 /// The memory that a request's body takes.
 pub struct BodyMemory {
     /// The listener's memory, until the body has an owner.
     room: Option<Box<dyn Send>>,
-    uncounted_bytes: usize,
-    budget: Arc<Budget<Party>>,
-    reservations: Vec<Reservation<Party>>,
+    /// The size of what has no party yet.
+    unowned_bytes: usize,
+    budget: Arc<BodyBudget>,
+    unverified: Option<Reservation<Option<Party>>>,
+    owned: Vec<Reservation<Option<Party>>>,
 }
 
 impl BodyMemory {
     /// Keeps the listener's `room` until the `bytes` are counted in `budget`.
-    pub fn new(room: impl Send + 'static, bytes: usize, budget: &Arc<Budget<Party>>) -> Self {
+    pub fn new(room: impl Send + 'static, bytes: usize, budget: &Arc<BodyBudget>) -> Self {
         Self {
             room: Some(Box::new(room)),
-            uncounted_bytes: bytes,
+            unowned_bytes: bytes,
             budget: Arc::clone(budget),
-            reservations: Vec::new(),
+            unverified: None,
+            owned: Vec::new(),
         }
     }
 
-    fn assign(&mut self, party: Party) -> Result<(), Throttled> {
-        if self.uncounted_bytes > UNCOUNTED_BYTES_MAX {
-            let reservation = self.budget.take(party, self.uncounted_bytes);
-            self.reservations.push(reservation.map_err(|_| Throttled)?);
-            self.uncounted_bytes = 0;
-        }
-        self.room = None;
+    fn grow(&mut self, bytes: usize) -> Result<(), Throttled> {
+        self.unverified = self.take(None, bytes)?;
+        self.unowned_bytes += bytes;
         Ok(())
+    }
+
+    fn assign(&mut self, party: Party) -> Result<(), Throttled> {
+        self.unverified = None;
+        let reservation = self.take(Some(party), self.unowned_bytes)?;
+        self.owned.extend(reservation);
+        (self.room, self.unowned_bytes) = (None, 0);
+        Ok(())
+    }
+
+    fn take(
+        &self,
+        owner: Option<Party>,
+        bytes: usize,
+    ) -> Result<Option<Reservation<Option<Party>>>, Throttled> {
+        let taken = (bytes > UNCOUNTED_BYTES_MAX).then(|| self.budget.take(owner, bytes));
+        taken.transpose().map_err(|_| {
+            Resource::Workers.counters().throttled.fetch_add(1, Relaxed);
+            Throttled
+        })
     }
 }
 
@@ -53,12 +76,15 @@ pub fn holding<F: Future>(memory: BodyMemory, work: F) -> impl Future<Output = F
     BODY.scope(RefCell::new(memory), work)
 }
 
-/// Adds the size of the body's expanded or parsed form. The next [`assign`] counts it.
-pub fn grow(bytes: usize) {
-    let _ = BODY.try_with(|memory| memory.borrow_mut().uncounted_bytes += bytes);
+/// Counts the body's expanded or parsed form, without a party until the next [`assign`].
+///
+/// After a refusal, drop that form without waiting for anything: nothing else limits it.
+pub fn grow(bytes: usize) -> Result<(), Throttled> {
+    BODY.try_with(|memory| memory.borrow_mut().grow(bytes))
+        .unwrap_or(Ok(()))
 }
 
-/// Counts for `party` the part of the current request's body that has no owner. Every queue does this.
+/// Counts for `party` the part of the current request's body that has none. Every queue does this.
 pub fn assign(party: Party) -> Result<(), Throttled> {
     BODY.try_with(|memory| memory.borrow_mut().assign(party))
         .unwrap_or(Ok(()))
