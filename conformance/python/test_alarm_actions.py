@@ -118,7 +118,9 @@ def test_a_redirect_is_a_failure_and_the_newest_notifications_wait_in_order(owne
     eventually(lambda: webhook.posts)
     webhook.status = 200
     eventually(lambda: history(owner.cloudwatch, "manual", "Action").count(DELIVERED) == 32)
-    assert webhook.states("manual") == ["ALARM", "OK"] * 16
+    # A notification can be displaced while it is on its way, and then arrives first.
+    states = webhook.states("manual")
+    assert states[-32:] == ["ALARM", "OK"] * 16 and len(states) <= 33
     assert sum("discarded" in item for item in history(owner.cloudwatch, "manual", "Action")) == 8
     assert {post.path for post in webhook.posts} == {"/page?key=s3cret"}
 

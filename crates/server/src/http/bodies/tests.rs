@@ -9,6 +9,7 @@ use hyper::body::{Body, Frame};
 use strongroom_core::threads::queue::{Party, Queue, Resource, Throttled, body};
 use strongroom_core::threads::scope;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
+use tokio::task::unconstrained;
 
 use super::{Bodies, Fault, Held};
 
@@ -91,7 +92,8 @@ async fn those_that_came_half_do_not_wait_for_each_other() {
 /// Receives a body, and starts a call of `party` that then waits for ever.
 fn call(bodies: &Bodies, party: Party, bytes: usize) -> Result<impl Sized + use<>, Throttled> {
     let (_, arriving) = sent(bytes);
-    let received = now(pin!(bodies.receive(arriving))).expect("there is room");
+    // Otherwise, the runtime makes the test yield after some bodies.
+    let received = now(pin!(unconstrained(bodies.receive(arriving)))).expect("there is room");
     let memory = bodies.memory(received.unwrap().1, bytes);
     let mut call = Box::pin(body::holding(memory, async move {
         let queue = Queue::new(Resource::Workers);
