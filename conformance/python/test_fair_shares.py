@@ -1,6 +1,7 @@
 """Two accounts sign while the key process is paused, so that the queue's content is known."""
 
 import contextlib
+import copy
 import http.client
 import json
 import os
@@ -21,6 +22,8 @@ from pages import free_ports
 REGION = "us-east-1"
 # More than the queue's slots on any machine.
 CALLS = 140
+# Parsed, they take about 5 MB.
+MANY_VALUES = f'"Ignored":[{"[0]," * 30_000}0],'
 
 
 class Signer:
@@ -91,9 +94,8 @@ def serving(folder: Path) -> Iterator[tuple[int, str, str]]:
 
 
 def test_large_waiting_calls_leave_room_for_another_account(tmp_path: Path) -> None:
-    padding = f'"Ignored":[{"[0]," * 30_000}0],'
     with serving(tmp_path) as (server, api, metrics):
-        busy, quiet = (Signer(api, digit * 12, padding) for digit in "12")
+        busy, quiet = (Signer(api, digit * 12, MANY_VALUES) for digit in "12")
         with paused_key_process(server):
             # Their parsed forms exceed the memory for the bodies of calls.
             calls = [busy.send() for _ in range(200)]
@@ -105,6 +107,22 @@ def test_large_waiting_calls_leave_room_for_another_account(tmp_path: Path) -> N
         assert outcome(patient) == "signed"
         assert {outcome(call) for call in calls} == {"signed", "ThrottlingException"}
         assert outcome(busy.send()) == "signed"
+
+
+def test_wrong_signatures_keep_no_parsed_body_and_throttle_nobody(tmp_path: Path) -> None:
+    with serving(tmp_path) as (server, api, _):
+        signer = Signer(api, "1" * 12, MANY_VALUES)
+        iam = boto3.Session("1" * 12, "test", region_name=REGION).client("iam", endpoint_url=f"http://{api}/")
+        iam.create_user(UserName="app")
+        key_id = iam.create_access_key(UserName="app")["AccessKey"]["AccessKeyId"]
+        forger = copy.copy(signer)
+        authorization = signer.headers["Authorization"].replace("1" * 12, key_id)
+        forger.headers = signer.headers | {"Authorization": authorization}
+        with paused_key_process(server):
+            calls = [forger.send() for _ in range(60)]
+            patient = signer.send()
+        assert outcome(patient) == "signed"
+        assert {outcome(call) for call in calls} == {"InvalidSignatureException"}
 
 
 def test_only_the_busy_account_is_throttled_and_a_departed_call_is_dropped(tmp_path: Path) -> None:

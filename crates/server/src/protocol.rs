@@ -327,15 +327,48 @@ async fn answer_with(
     let service = parsed
         .as_ref()
         .map_or(protocol.usual_service(), Parsed::service);
+    let growth = growth.max(0).unsigned_abs();
+    body::grow(growth);
     let answer = match (kms, parsed) {
-        (Some(kms), Ok(parsed)) => match body::grow(growth.max(0).unsigned_abs()) {
-            Ok(()) => answer_open(kms, request, parsed, request_id).await,
-            Err(throttled) => Err(throttled.into()),
-        },
+        (Some(kms), Ok(parsed)) if growth > body::UNCOUNTED_BYTES_MAX && decompressed.is_none() => {
+            // Boxed, so that it does not enlarge the future of every API call.
+            Box::pin(answer_large(kms, request, parsed, growth, request_id)).await
+        }
+        (Some(kms), Ok(parsed)) => answer_open(kms, request, parsed, request_id).await,
         (Some(_), Err(unreadable)) => Err(unreadable),
         (None, _) => Err(sealed()),
     };
     (ReplyForm { protocol, service }, answer)
+}
+
+/// Answers a request whose parsed form takes `bytes`. Verifying a signature can wait for the key
+/// process, until one correct signature has cached its key. Only the body is kept during that wait.
+async fn answer_large(
+    kms: &Kms,
+    request: &Request,
+    parsed: Parsed<'_>,
+    bytes: usize,
+    request_id: &str,
+) -> Result<Vec<u8>, Unanswered> {
+    let sent = Sent {
+        request,
+        json: None,
+        form: None,
+        service: parsed.service(),
+        op: parsed.row().map(|row| &row.op),
+    };
+    let needs_no_signature = sent.op.is_some_and(callers::is_unsigned);
+    if needs_no_signature || matches!(request.peer.channel, Channel::Service(_)) {
+        return answer_open(kms, request, parsed, request_id).await;
+    }
+    if !request.headers.contains_key(http::header::AUTHORIZATION) {
+        body::hold_unverified(bytes)?;
+        return answer_open(kms, request, parsed, request_id).await;
+    }
+    drop(parsed);
+    sent.caller(kms).await?;
+    let parsed = parse(request, None, Protocol::of(request))?;
+    answer_open(kms, request, parsed, request_id).await
 }
 
 /// The answer of a server whose domain is sealed.

@@ -38,6 +38,11 @@ pub(crate) async fn authenticate(
     sent.authenticate(kms).await
 }
 
+/// Returns whether `op` is called without a signature.
+pub(super) fn is_unsigned(op: &Op) -> bool {
+    op.resource == ResourceKind::RoleForToken
+}
+
 /// What S3's gateway may ask of KMS for others.
 const FORWARDED: &[&str] = &["Decrypt", "DescribeKey", "GenerateDataKey"];
 
@@ -57,10 +62,7 @@ impl<'r> Sent<'r> {
     /// Who calls, and the Region that is called.
     pub(super) async fn caller(&self, kms: &Kms) -> Result<(Caller, Region), Unanswered> {
         match (self.form, self.op) {
-            (Some(form), Some(op))
-                if op.resource == ResourceKind::RoleForToken
-                    && kmip::account(self.request).is_none() =>
-            {
+            (Some(form), Some(op)) if is_unsigned(op) && kmip::account(self.request).is_none() => {
                 self.unsigned(form, kms.env.clock.now())
             }
             _ => self.authenticate(kms).await,

@@ -17,6 +17,8 @@ use super::{Protocol, ReplyForm, Request, Unanswered, sealed};
 
 /// The same limit as for a body that is not compressed.
 const BYTES_MAX: usize = 1 << 20;
+/// Counting at least this much limits how many bodies wait to be expanded.
+const COUNTED_BYTES_MIN: usize = 64 << 10;
 const GZIP_MAGIC: &[u8] = &[0x1f, 0x8b];
 
 /// Returns whether this is a gzip-compressed request to CloudWatch.
@@ -42,16 +44,20 @@ pub(super) async fn decompress(
 ) -> Result<Option<Vec<u8>>, Unanswered> {
     let (caller, _) = authenticate(kms.ok_or_else(sealed)?, request, &SERVICE).await?;
     let party = Party::Account(caller.account);
-    // Counting the largest content first also limits how many bodies wait to be expanded.
-    body::grow(BYTES_MAX)?;
+    let length = stated_length(&request.body).min(BYTES_MAX);
+    body::grow(length.max(COUNTED_BYTES_MIN));
     body::assign(party)?;
     let expanding = pin!(async {
         aside().await;
-        let mut content = Vec::new();
-        let result = gzip::decompress(&*request.body, BYTES_MAX as u64, |piece| {
-            content.extend(piece)
-        });
+        let mut content = Vec::with_capacity(length);
+        let result = gzip::decompress(&*request.body, length as u64, |piece| content.extend(piece));
         result.is_ok().then_some(content)
     });
     Ok(scope::run(party, expanding).await)
+}
+
+/// RFC 1952 §2.3.1: a gzip file ends with the length of its content.
+fn stated_length(file: &[u8]) -> usize {
+    let length = file.last_chunk().copied().map_or(0, u32::from_le_bytes);
+    usize::try_from(length).unwrap_or(usize::MAX)
 }

@@ -12,13 +12,13 @@ use strongroom_workers::budget::{Budget, Reservation};
 use super::{Party, Resource, Throttled};
 
 /// A smaller body is not counted, because the rest of its request is larger.
-const UNCOUNTED_BYTES_MAX: usize = 4 << 10;
+pub const UNCOUNTED_BYTES_MAX: usize = 4 << 10;
 
 tokio::task_local! {
     static BODY: RefCell<BodyMemory>;
 }
 
-/// The memory for the bodies of calls. `None` owns what was parsed before its sender is verified.
+/// The memory for the bodies of calls. `None` owns what must be parsed before it can be verified.
 pub type BodyBudget = Budget<Option<Party>>;
 
 /// The memory that a request's body takes.
@@ -44,9 +44,8 @@ impl BodyMemory {
         }
     }
 
-    fn grow(&mut self, bytes: usize) -> Result<(), Throttled> {
+    fn hold_unverified(&mut self, bytes: usize) -> Result<(), Throttled> {
         self.unverified = self.take(None, bytes)?;
-        self.unowned_bytes += bytes;
         Ok(())
     }
 
@@ -76,11 +75,16 @@ pub fn holding<F: Future>(memory: BodyMemory, work: F) -> impl Future<Output = F
     BODY.scope(RefCell::new(memory), work)
 }
 
-/// Counts the body's expanded or parsed form, without a party until the next [`assign`].
+/// Adds the size of the body's expanded or parsed form, which the next [`assign`] counts.
 ///
-/// After a refusal, drop that form without waiting for anything: nothing else limits it.
-pub fn grow(bytes: usize) -> Result<(), Throttled> {
-    BODY.try_with(|memory| memory.borrow_mut().grow(bytes))
+/// Wait for nothing before that, or after a refusal: nothing else limits that form.
+pub fn grow(bytes: usize) {
+    let _ = BODY.try_with(|memory| memory.borrow_mut().unowned_bytes += bytes);
+}
+
+/// Counts a parsed form that contains its own signature, until the next [`assign`].
+pub fn hold_unverified(bytes: usize) -> Result<(), Throttled> {
+    BODY.try_with(|memory| memory.borrow_mut().hold_unverified(bytes))
         .unwrap_or(Ok(()))
 }
 
