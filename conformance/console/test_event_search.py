@@ -187,6 +187,8 @@ def test_a_foreign_caller_is_found_by_its_account(server: ConsoleServer, account
 def test_a_revocation_is_found_by_its_serial_and_its_certificate_only(account: Account) -> None:
     events, acm, key = NamedEvents(account), account.client("acm"), new_key()
     authority = Authority.root(events.client("acm-pca"))
+    actions = ["IssueCertificate", "GetCertificate", "ListPermissions"]
+    authority.call("create_permission", Principal="acm.amazonaws.com", Actions=actions)
     managed = Managed.request(acm, authority)
     managed.export()
     issued = [managed.certificate()]
