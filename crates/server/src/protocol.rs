@@ -178,6 +178,12 @@ impl Parsed<'_> {
         services::find(service, name)
     }
 
+    /// Returns its operation, if that is served with the method and target of `request`.
+    fn served_row(&self, request: &Request) -> Option<&'static Row> {
+        self.row()
+            .filter(|_| self.is_made_by(&request.method, request.uri.path()))
+    }
+
     /// Returns the error for a request that is not served. It names an operation that is missing.
     fn into_unknown(self) -> Unanswered {
         let (service, is_missing) = (self.service(), self.row().is_none());
@@ -355,7 +361,7 @@ async fn answer_large(
         json: None,
         form: None,
         service: parsed.service(),
-        op: parsed.row().map(|row| &row.op),
+        op: parsed.served_row(request).map(|row| &row.op),
     };
     let needs_no_signature = sent.op.is_some_and(callers::is_unsigned);
     if needs_no_signature || matches!(request.peer.channel, Channel::Service(_)) {
@@ -499,9 +505,7 @@ async fn answer_open(
     parsed: Parsed<'_>,
     request_id: &str,
 ) -> Result<Vec<u8>, Unanswered> {
-    let row = parsed
-        .row()
-        .filter(|_| parsed.is_made_by(&request.method, request.uri.path()));
+    let row = parsed.served_row(request);
     if row.is_none()
         && parsed
             .form()
