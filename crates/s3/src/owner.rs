@@ -7,7 +7,7 @@ use http::header::{AUTHORIZATION, HOST};
 use strongroom_aws::s3::{Code, Error};
 use strongroom_workers::budget::{self, Exhausted};
 
-/// What precedes the access key ID in a signature of version 4 or 2, in a header or a query.
+/// The prefixes of the access key ID in a signature of version 4 or 2, in a header or a query.
 const ACCESS_KEY_MARKERS: [&str; 3] = ["Credential=", "AWSAccessKeyId=", "AWS "];
 /// IAM API, AccessKey.
 const ACCESS_KEY_CHARS_MAX: usize = 128;
