@@ -12,6 +12,7 @@ mod key_process;
 mod machine;
 mod run;
 mod shrink;
+mod threads;
 
 pub use disk::{CrashAt, Fault, Flaw};
 pub use history::{Draft, History, Step};

@@ -327,8 +327,10 @@ impl Shared {
     /// however much there is to send.
     async fn serve(&self, socket: &UnixDatagram, silence_max: Option<Duration>) {
         tokio::select! {
-            () = self.send_all(socket) => {}
+            // A random order would make the simulator's runs differ.
+            biased;
             () = self.receive_all(socket) => {}
+            () = self.send_all(socket) => {}
             () = self.watch(silence_max) => {
                 self.exit.get_or_init(|| Exit::Unresponsive);
                 return;

@@ -6,6 +6,8 @@ use std::time::Duration;
 use strongroom_base::env::SystemClock;
 use strongroom_base::{Clock, Instant, UnixMillis};
 
+use super::threads::Gate;
+
 /// The wall clock and the monotonic clock of a simulated machine.
 pub(super) struct SimClock(Mutex<(UnixMillis, Duration)>);
 
@@ -48,8 +50,8 @@ const WRITER: &str = "audit";
 /// syncs in real time, as simulated time does not go by while it waits. No reply depends on when it syncs.
 pub(super) struct WriterClock {
     pub(super) clock: Arc<SimClock>,
-    /// While this is held, the writer waits, and answers nobody: it asks for the time before it does.
-    pub(super) gate: Arc<Mutex<()>>,
+    /// The thread passes it before each of its actions, because it first reads the time.
+    pub(super) gate: Arc<Gate>,
 }
 
 impl Clock for WriterClock {
@@ -59,7 +61,7 @@ impl Clock for WriterClock {
 
     fn monotonic(&self) -> Instant {
         if std::thread::current().name() == Some(WRITER) {
-            drop(self.gate.lock().unwrap_or_else(PoisonError::into_inner));
+            self.gate.pass();
         }
         SystemClock.monotonic()
     }

@@ -1,9 +1,9 @@
 //! A simulated machine: what outlives a crash, and one life of the service on it. Everything runs on one thread in
-//! an order of its own but the audit log's writer, for whom every step waits.
+//! an order of its own, or in lockstep with it ([`threads`](super::threads)).
 
 use std::pin::Pin;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError, mpsc};
 use std::task::{Context, Poll, Wake, Waker};
 use std::time::Duration;
 
@@ -23,12 +23,13 @@ use strongroom_server::server::tamper::TamperOptions;
 use strongroom_server::server::{Parts, Server, Unsealing};
 use strongroom_store::{Folder, Kind};
 use tempfile::TempDir;
-use tokio::runtime::{Builder, Runtime};
+use tokio::runtime::Runtime;
 
 use super::chance::{Chance, Seeded};
 use super::clock::{SimClock, WriterClock};
 use super::disk::{Disk, Flaw, keep_syncing};
 use super::key_process::{Fuse, SimKeyProcesses};
+use super::threads::{AuditThread, BlockingPool, Gate, runtime};
 
 const START: UnixMillis = UnixMillis(1_800_000_000_000);
 const UNSEAL_KEY: [u8; 32] = [7; 32];
@@ -37,7 +38,9 @@ const AUDIT: AuditOptions = AuditOptions {
 };
 /// A turn of the runtime after another in which nothing happened: then nothing will.
 const QUIET_TURNS: usize = 12;
-const TURNS_MAX: usize = 20_000_000;
+/// After so many turns, unfinished work may be waiting for another thread.
+const BUSY_TURNS: usize = 64;
+const TURNS_MAX: usize = 1_000_000;
 /// As long as that goes on, something is stuck.
 const ROUNDS_MAX: usize = 400;
 /// What a reply may wait for: the time in which keys that may be missing are looked up, then a key process.
@@ -57,7 +60,6 @@ pub(super) struct Machine {
     /// The end of the key process.
     pub(super) fuse: Arc<Fuse>,
     launched: Arc<AtomicU64>,
-    gate: Arc<Mutex<()>>,
     random: Arc<Seeded>,
     key_process_random: Arc<Seeded>,
 }
@@ -65,14 +67,11 @@ pub(super) struct Machine {
 /// The service from a start to its end. Dropping it is a crash, but for the audit log: what was given to its writer is
 /// written, as the operating system would.
 pub(super) struct Life {
-    /// While it is there, the runtime's clock stands still unless it is moved.
-    _still: mpsc::Sender<()>,
+    pool: BlockingPool,
+    audit: AuditThread,
     service: Arc<Server>,
-    audit: Arc<AuditLog>,
     disk: Arc<Disk>,
     launched: Arc<AtomicU64>,
-    /// Held while a request goes on: the audit log's writer, who is quick or slow as it pleases, waits.
-    gate: Arc<Mutex<()>>,
     runtime: Runtime,
 }
 
@@ -85,11 +84,10 @@ impl Machine {
             clock: Arc::new(SimClock::new(START)),
             fuse: Arc::default(),
             launched: Arc::default(),
-            gate: Arc::default(),
             random: Arc::new(Seeded::new(chance.apart(1))),
             key_process_random: Arc::new(Seeded::new(chance.apart(2))),
         };
-        let (runtime, _still) = runtime();
+        let (runtime, _pool) = runtime();
         runtime.block_on(machine.make_domain());
         machine
     }
@@ -98,15 +96,17 @@ impl Machine {
     pub(super) fn start(&self) -> Life {
         // Of those before, some may not have come as far as the anchor.
         self.launched.store(self.disk.fastened(), Ordering::SeqCst);
-        let (runtime, still) = runtime();
-        let (service, audit) = runtime.block_on(self.assemble());
+        let (runtime, pool) = runtime();
+        let gate = Arc::<Gate>::default();
+        let log = self.open_audit_log(&gate);
+        let audit = AuditThread::hold(Arc::clone(&log), gate);
+        let service = runtime.block_on(with_threads(&pool, &audit, self.assemble(log)));
         let life = Life {
-            _still: still,
+            pool,
             service,
             audit,
             disk: Arc::clone(&self.disk),
             launched: Arc::clone(&self.launched),
-            gate: Arc::clone(&self.gate),
             runtime,
         };
         life.runtime.block_on(life.settle());
@@ -130,18 +130,21 @@ impl Machine {
         serving.abort();
     }
 
-    async fn assemble(&self) -> (Arc<Server>, Arc<AuditLog>) {
-        tokio::spawn(keep_syncing(Arc::clone(&self.disk)));
-        let clock = Arc::clone(&self.clock);
+    fn open_audit_log(&self, gate: &Arc<Gate>) -> Arc<AuditLog> {
         let writer = Env {
             clock: Arc::new(WriterClock {
-                clock: Arc::clone(&clock),
-                gate: Arc::clone(&self.gate),
+                clock: Arc::clone(&self.clock),
+                gate: Arc::clone(gate),
             }),
             random: self.random.clone(),
         };
         let log = AuditLog::open(&self.audit_folder(), &writer, AUDIT).expect("an audit log");
-        let audit = Arc::new(log);
+        Arc::new(log)
+    }
+
+    async fn assemble(&self, audit: Arc<AuditLog>) -> Arc<Server> {
+        tokio::spawn(keep_syncing(Arc::clone(&self.disk)));
+        let clock = Arc::clone(&self.clock);
         let parts = Parts {
             env: Env {
                 clock,
@@ -150,7 +153,7 @@ impl Machine {
             settings: Settings::new(AccountRule::Created),
             folder: Folder::open(&self.data(), Kind::Dev).expect("the data folder"),
             engine: self.disk.clone(),
-            audit: Arc::clone(&audit),
+            audit,
             key_processes: Box::new(self.key_processes()),
             unsealing: Unsealing::Automatic(Secret::new(UNSEAL_KEY)),
             delivery: None,
@@ -161,7 +164,7 @@ impl Machine {
             anchor: self.anchor(),
         };
         let service = Server::assemble(parts).await;
-        (service.unwrap_or_else(|error| panic!("{error}")), audit)
+        service.unwrap_or_else(|error| panic!("{error}"))
     }
 
     fn key_processes(&self) -> SimKeyProcesses {
@@ -192,7 +195,9 @@ impl Life {
             .spawn(async move { accounts::create(&kms, id).await });
         let made = self.runtime.block_on(async {
             self.settle().await;
-            making.await.expect("the task of the account")
+            with_threads(&self.pool, &self.audit, making)
+                .await
+                .expect("the task of the account")
         });
         let made = made.unwrap_or_else(|failure| panic!("{failure:?}"));
         (
@@ -226,12 +231,13 @@ impl Life {
         let closing = self.runtime.spawn(async move { service.close().await });
         self.runtime.block_on(async {
             self.settle().await;
-            closing.await.expect("closing");
+            with_threads(&self.pool, &self.audit, closing)
+                .await
+                .expect("closing");
         });
     }
 
-    /// A request goes on only while everything else rests: what the audit log's writer does meanwhile, in time of its
-    /// own, makes no difference.
+    /// A request goes on only while everything else rests.
     async fn wait_for(&self, asked: &mut [Asked], chance: &mut Chance) {
         let mut pauses = PATIENCE
             .iter()
@@ -246,7 +252,6 @@ impl Life {
             for (index, one) in able.into_iter().enumerate() {
                 // One of them, or all.
                 if turn == index || turn > index && chance.one_in(2) || !one.has_begun {
-                    let _waiting = self.gate.lock().unwrap_or_else(PoisonError::into_inner);
                     one.go_on();
                 }
             }
@@ -258,11 +263,10 @@ impl Life {
     async fn settle(&self) {
         for _ in 0..ROUNDS_MAX {
             let before = self.disk.durable();
-            self.be_quiet().await;
-            // Of what the writer takes at one time, this may be answered first; what comes after it is taken later.
-            let _ = self.audit.settle().await;
-            let _ = self.audit.settle().await;
-            self.be_quiet().await;
+            with_threads(&self.pool, &self.audit, self.be_quiet()).await;
+            self.pool.run();
+            self.audit.run();
+            with_threads(&self.pool, &self.audit, self.be_quiet()).await;
             if self.disk.durable() == before || self.disk.has_crashed() {
                 return;
             }
@@ -272,14 +276,10 @@ impl Life {
 
     async fn be_quiet(&self) {
         let mut quiet = 0;
-        for _ in 0..TURNS_MAX {
+        while quiet < QUIET_TURNS {
             tokio::task::yield_now().await;
             quiet = if self.is_busy() { 0 } else { quiet + 1 };
-            if quiet == QUIET_TURNS {
-                return;
-            }
         }
-        panic!("the service is busy for ever");
     }
 
     fn is_busy(&self) -> bool {
@@ -334,18 +334,22 @@ impl Asked {
     }
 }
 
-/// A runtime of one thread whose clock stands still, for as long as what comes with it lives.
-fn runtime() -> (Runtime, mpsc::Sender<()>) {
-    let mut builder = Builder::new_current_thread();
-    let runtime = builder.enable_all().start_paused(true).build();
-    let runtime = runtime.expect("a runtime");
-    let (still, over) = mpsc::channel::<()>();
-    // Of a runtime that stands still with nothing to do, time goes on by itself to the next timer; not while
-    // something blocks.
-    runtime.spawn_blocking(move || {
-        let _ = over.recv();
-    });
-    (runtime, still)
+/// Awaits `work`, and lets the other threads run at fixed turns meanwhile.
+async fn with_threads<F: Future>(pool: &BlockingPool, audit: &AuditThread, work: F) -> F::Output {
+    let others = async {
+        for turn in 1..TURNS_MAX {
+            tokio::task::yield_now().await;
+            if turn.is_multiple_of(BUSY_TURNS) {
+                pool.run();
+                audit.run();
+            }
+        }
+    };
+    tokio::select! {
+        biased;
+        output = work => output,
+        () = others => panic!("the service is busy for ever"),
+    }
 }
 
 /// A folder in memory where there is one: its syncs take no time.
