@@ -194,6 +194,9 @@ impl<'a> Drive<'a> {
     fn send_due(&mut self, now: Instant) -> Outcome<()> {
         for index in 0..self.groups.len() {
             while let Some((lane, due)) = self.take_due(index, now) {
+                if self.lanes.get(lane).is_some_and(Lane::is_stale) {
+                    self.connect_again(lane)?;
+                }
                 self.send(lane, due)?;
             }
         }
@@ -277,7 +280,7 @@ impl<'a> Drive<'a> {
         }
         self.under_way -= 1;
         if let Some(lane) = self.lanes.get_mut(index) {
-            lane.forget(&answer);
+            lane.forget(&answer, now);
         }
         if !answer.stays_open {
             self.connect_again(index)?;

@@ -2,7 +2,7 @@
 
 use std::io::{self, Read, Write};
 use std::os::fd::OwnedFd;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use rustix::event::epoll::{self, EventData, EventFlags};
 
@@ -11,6 +11,8 @@ use crate::stream::{Endpoint, Stream, would_block};
 
 /// Most replies fit; the buffer grows for those that do not.
 const RECEIVED_BYTES: usize = 16 << 10;
+/// The server closes a connection after five idle seconds, and a request could cross that.
+const IDLE_TIME_MAX: Duration = Duration::from_secs(4);
 
 /// A connection.
 pub(super) struct Lane {
@@ -19,6 +21,7 @@ pub(super) struct Lane {
     stream: Stream,
     /// When the request under way was due.
     due: Option<Instant>,
+    idle_since: Instant,
     unsent: Vec<u8>,
     watched_for_room: bool,
     received: Vec<u8>,
@@ -42,6 +45,7 @@ impl Lane {
             group,
             stream,
             due: None,
+            idle_since: Instant::now(),
             unsent: Vec::new(),
             watched_for_room: false,
             received: vec![0; RECEIVED_BYTES],
@@ -69,6 +73,11 @@ impl Lane {
 
     pub(super) fn is_busy(&self) -> bool {
         self.due.is_some()
+    }
+
+    /// Returns whether the server may be about to close this idle connection.
+    pub(super) fn is_stale(&self) -> bool {
+        self.idle_since.elapsed() > IDLE_TIME_MAX
     }
 
     pub(super) fn has_unsent(&self) -> bool {
@@ -150,10 +159,11 @@ impl Lane {
     }
 
     /// Makes room for the next answer.
-    pub(super) fn forget(&mut self, answer: &Answer) {
+    pub(super) fn forget(&mut self, answer: &Answer, now: Instant) {
         self.received.copy_within(answer.length..self.filled, 0);
         self.filled -= answer.length;
         self.due = None;
+        self.idle_since = now;
     }
 }
 
