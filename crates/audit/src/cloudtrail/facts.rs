@@ -18,7 +18,7 @@ const KINDS_WITH_RANDOM_IDS: [&str; 6] = [
     "object",
 ];
 
-/// Something that is known of a searched name. All but the last two concern the resource.
+/// Something that is known of a searched name. All but `Caller` and `Principal` concern the resource.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
 #[cbor(index_only)]
 pub enum Fact {

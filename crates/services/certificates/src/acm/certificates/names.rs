@@ -15,7 +15,7 @@ use crate::acm_pca::queries::{CertificateQueries, Keyed, scope};
 use crate::acm_pca::records::AuthorityRecord;
 
 /// Returns the ARNs of the caller's CAs, and the IDs of its certificates, that are named `wanted`.
-/// A certificate from Private CA also has its serial number, by which it is revoked.
+/// A long serial number is an identifier too, because a revocation names nothing else.
 pub async fn identifiers(call: &Call<'_>, wanted: &str) -> Result<Vec<String>, Failure> {
     let authorities = select(call, |record: AuthorityRecord| {
         let subject = record.configuration()?.subject;
@@ -33,9 +33,11 @@ pub async fn identifiers(call: &Call<'_>, wanted: &str) -> Result<Vec<String>, F
             .chain(details.common_name())
             .chain(others)
             .any(|name| is_form_of(wanted, name));
+        if !is_named {
+            return Ok(Vec::new());
+        }
         let serial = Some(details.serial.clone()).filter(|serial| is_long_serial(serial));
-        let identifiers = [Some(record.name.id), serial].into_iter().flatten();
-        Ok(identifiers.filter(|_| is_named).collect())
+        Ok([record.name.id].into_iter().chain(serial).collect())
     });
     Ok([authorities.await?, certificates.await?].concat())
 }
