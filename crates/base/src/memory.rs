@@ -50,19 +50,17 @@ pub fn measure<T>(work: impl FnOnce() -> T) -> (T, isize) {
 /// Counts an allocation for [`measure`].
 #[inline]
 pub fn note_allocated(bytes: usize) {
-    BALANCE.set(
-        BALANCE
-            .get()
-            .wrapping_add(bytes.wrapping_add(ALLOCATION_OVERHEAD_BYTES)),
-    );
+    add_to_balance(bytes.wrapping_add(ALLOCATION_OVERHEAD_BYTES));
 }
 
 /// Counts a deallocation for [`measure`].
 #[inline]
 pub fn note_freed(bytes: usize) {
-    BALANCE.set(
-        BALANCE
-            .get()
-            .wrapping_sub(bytes.wrapping_add(ALLOCATION_OVERHEAD_BYTES)),
-    );
+    add_to_balance(bytes.wrapping_add(ALLOCATION_OVERHEAD_BYTES).wrapping_neg());
+}
+
+/// Looks up the thread's balance only once, because every allocation pays for it.
+#[inline]
+fn add_to_balance(bytes: usize) {
+    BALANCE.with(|balance| balance.set(balance.get().wrapping_add(bytes)));
 }
