@@ -4,19 +4,23 @@ use std::process::Stdio;
 use std::thread;
 use std::time::Duration;
 
-use super::finding::{Finding, Goal, shown};
+use super::finding::{Finding, Goal, median, shown};
 use super::lab::{Lab, Subject};
-use super::load::{Load, RATE, Run};
+use super::load::{Load, RATE, Run, middle};
 use super::{certificates, secrets};
 use crate::Outcome;
 
 const BUSY_ACCOUNT: &str = "111111111111";
 const QUIET_ACCOUNT: &str = "222222222222";
 /// The busy account starts this much earlier and ends this much later.
-const MARGIN_SECONDS: u64 = 1;
+const MARGIN_SECONDS: f64 = 0.5;
+/// A round is this part of `--seconds`, so that its runs meet the same noise.
+const ROUND_FRACTION: f64 = 0.2;
+const WARM_UP_SECONDS: f64 = 0.1;
 /// The keys or secrets of an account: one full page of a list.
 const RESOURCES: u64 = 100;
 const IDLE_MULTIPLE_MAX: f64 = 5.0;
+const MEDIAN: &str = "p50_us";
 
 #[derive(Clone, Copy)]
 enum Work {
@@ -32,8 +36,8 @@ struct Case {
     busy: Work,
     callers: u64,
     quiet: Work,
-    /// Multiplies the durations, for operations that take seconds.
-    stretch: u64,
+    /// An operation that takes seconds gets one long round.
+    is_slow: bool,
 }
 
 const CASES: &[Case] = &[
@@ -42,7 +46,7 @@ const CASES: &[Case] = &[
         busy: Work::Kms("GenerateDataKeyPair-RSA_4096"),
         callers: 32,
         quiet: Work::Kms("GenerateDataKeyPair-RSA_2048"),
-        stretch: 5,
+        is_slow: true,
     },
     Case::new(Work::Kms("Encrypt"), Work::Kms("Encrypt")),
     Case::new(Work::CreateKey, Work::CreateKey),
@@ -69,7 +73,7 @@ impl Case {
             busy,
             callers: 256,
             quiet,
-            stretch: 1,
+            is_slow: false,
         }
     }
 
@@ -78,30 +82,44 @@ impl Case {
         let busy = self.busy.prepare(lab, &server, BUSY_ACCOUNT)?;
         let quiet = self.quiet.prepare(lab, &server, QUIET_ACCOUNT)?;
         let program = lab.program("strongroom-load");
-        let seconds = lab.plan().seconds * self.stretch;
-        let idle = quiet.run(&program, &server, seconds)?;
-        let single = busy.run(&program, &server, seconds)?;
-        let busy = busy.with_connections(self.callers).overloading();
-        let (crowd, beside) = run_together(lab, &server, busy, quiet, 2 * seconds)?;
-        for (name, run) in [
-            ("idle", &idle),
-            ("one busy caller", &single),
-            ("busy", &crowd),
-            ("quiet", &beside),
-        ] {
-            lab.keep(name, 0, run.line());
+        let plan = lab.plan();
+        let (rounds, seconds) = match self.is_slow {
+            true => (1, (plan.rounds * plan.seconds) as f64),
+            false => (plan.rounds, ROUND_FRACTION * plan.seconds as f64),
+        };
+        let alone = |load: &Load| {
+            let load = load.clone().with("--warm-up", WARM_UP_SECONDS);
+            load.run(&program, &server, seconds)
+        };
+        let (mut series, mut multiples) = (<[Vec<Run>; 4]>::default(), Vec::new());
+        for round in 0..rounds {
+            let (single, idle) = (alone(&busy)?, alone(&quiet)?);
+            let many = busy.clone().with_connections(self.callers).overloading();
+            let (crowd, beside) = run_together(lab, &server, many, quiet.clone(), 2.0 * seconds)?;
+            multiples
+                .push((beside.number(MEDIAN)? - single.number(MEDIAN)?) / idle.number(MEDIAN)?);
+            let named = [
+                ("idle", idle),
+                ("one busy caller", single),
+                ("busy", crowd),
+                ("quiet", beside),
+            ];
+            for (runs, (name, run)) in series.iter_mut().zip(named) {
+                lab.keep(name, round, run.line());
+                runs.push(run);
+            }
         }
-        let median = |run: &Run| run.number("p50_us");
+        let [idle, single, crowd, beside] = &series;
         let basis = format!(
-            "({} - {}) / {} us; longest {} us; busy: {} a second, {} throttled",
-            shown(median(&beside)?),
-            shown(median(&single)?),
-            shown(median(&idle)?),
-            shown(beside.number("max_us")?),
-            shown(crowd.number(RATE)?),
-            crowd.number("throttled")?,
+            "({} - {}) / {} us; rounds {multiples:.1?}; longest {} us; busy: {} a second, {} throttled",
+            shown(middle(beside, MEDIAN)?),
+            shown(middle(single, MEDIAN)?),
+            shown(middle(idle, MEDIAN)?),
+            shown(middle(beside, "max_us")?),
+            shown(middle(crowd, RATE)?),
+            middle(crowd, "throttled")?,
         );
-        let multiple = (median(&beside)? - median(&single)?) / median(&idle)?;
+        let multiple = median(multiples).ok_or("no round was measured")?;
         Ok(Finding::new(
             what,
             multiple,
@@ -118,7 +136,7 @@ fn run_together(
     server: &Subject,
     busy: Load,
     quiet: Load,
-    seconds: u64,
+    seconds: f64,
 ) -> Outcome<(Run, Run)> {
     let program = lab.program("strongroom-load");
     let fault = |error| format!("the busy account's load: {error}");
@@ -130,7 +148,7 @@ fn run_together(
         .stdout(Stdio::piped())
         .spawn()
         .map_err(fault)?;
-    thread::sleep(Duration::from_secs(MARGIN_SECONDS));
+    thread::sleep(Duration::from_secs_f64(MARGIN_SECONDS));
     let beside = quiet.with("--warm-up", 0).run(&program, server, seconds);
     let output = child.wait_with_output().map_err(fault)?;
     let crowd = Run::new(&String::from_utf8_lossy(&output.stdout));
