@@ -119,7 +119,7 @@ impl Resource {
 
     pub(super) fn limits(self) -> Limits {
         let (wide, narrow, reserve) = match self {
-            Self::Workers => (256, 4, 64),
+            Self::Workers => (256, 3, 64),
             Self::PrivateKeys => {
                 let threads = strongroom_workers::processors().min(CHANNELS_MAX);
                 ((8 * threads).min(128), threads + threads.div_ceil(2), 0)
