@@ -20,7 +20,6 @@ pub(super) use seeding::seeded;
 
 /// The folder of the copy that is measured. The seeded folder stays unchanged.
 const COPY: &str = "sizing";
-const CRASHES: usize = 3;
 const GROWTH: Goal = Goal::AtMost(11.0);
 const LIMIT_MIB: u64 = 512;
 /// A quarter of the limit stays free for bursts, the kernel and the page cache.
@@ -30,12 +29,26 @@ const LIMITED_KEYS_MAX: u64 = 100_000;
 const LIMITED_RUNS: u64 = 30;
 const MIB: f64 = 1024.0 * 1024.0;
 
+/// A running copy of a seeded server.
+struct Sample {
+    name: String,
+    server: Subject,
+    store_mib: f64,
+    /// The seconds from each crash to the first Encrypt.
+    starts: Vec<f64>,
+}
+
 /// Compares a server with `--keys` keys to one with a tenth of them.
 pub(crate) fn measure(lab: &mut Lab) -> Outcome<Vec<Finding>> {
     crate::tools::install_for_nodes()?;
     let many = lab.plan().keys;
     let few = many.div_ceil(10);
-    let pairs = figures(lab, few)?.into_iter().zip(figures(lab, many)?);
+    let (mut small, mut large) = (Sample::start(lab, few)?, Sample::start(lab, many)?);
+    for _ in 0..lab.plan().rounds {
+        (small, large) = (small.crash(lab)?, large.crash(lab)?);
+    }
+    println!("starts: {:.2?} s and {:.2?} s", small.starts, large.starts);
+    let pairs = small.figures(lab)?.into_iter().zip(large.figures(lab)?);
     let findings = pairs.map(|((name, small, goal), (_, large, _))| {
         let basis = format!("{} of {}", shown(large), shown(small));
         Finding::new(
@@ -102,36 +115,54 @@ pub(super) fn start_limited(lab: &Lab, keys: u64) -> Outcome<(Cgroup, Subject)> 
     Ok((cgroup, server))
 }
 
-fn figures(lab: &Lab, keys: u64) -> Outcome<Vec<(&'static str, f64, Goal)>> {
-    let (folder, program) = (lab.folder().join(COPY), lab.program("strongroom-load"));
-    seeding::copy(&lab.folder().join(seeded(lab, keys)?), &folder)?;
-    let store = disk_mib(&folder.join("data/store.db"))?;
-    let mut server = lab.resume(COPY, "127.0.0.1:0")?;
-    let mut starts = Vec::new();
-    for _ in 0..CRASHES {
+impl Sample {
+    fn start(lab: &Lab, keys: u64) -> Outcome<Self> {
+        let name = format!("{COPY}-{keys}");
+        let folder = lab.folder().join(&name);
+        seeding::copy(&lab.folder().join(seeded(lab, keys)?), &folder)?;
+        let store_mib = disk_mib(&folder.join("data/store.db"))?;
+        let server = lab.resume(&name, "127.0.0.1:0")?;
+        lab.wait_for_survey(&name)?;
+        Ok(Self {
+            name,
+            server,
+            store_mib,
+            starts: Vec::new(),
+        })
+    }
+
+    fn crash(mut self, lab: &Lab) -> Outcome<Self> {
+        let program = lab.program("strongroom-load");
         // A change outdates the manifest that an orderly stop leaves for the next start.
         Load::new("CreateKey", 1)
             .with("--calls", 1)
-            .prepare(&program, &server)?;
+            .prepare(&program, &self.server)?;
         // This sends SIGKILL.
-        drop(server);
+        drop(self.server);
         let start = Instant::now();
-        server = lab.resume(COPY, "127.0.0.1:0")?;
-        encrypt().with("--calls", 1).prepare(&program, &server)?;
-        starts.push(start.elapsed().as_secs_f64());
+        self.server = lab.resume(&self.name, "127.0.0.1:0")?;
+        encrypt()
+            .with("--calls", 1)
+            .prepare(&program, &self.server)?;
+        self.starts.push(start.elapsed().as_secs_f64());
+        lab.wait_for_survey(&self.name)?;
+        Ok(self)
     }
-    let start = median(starts).ok_or("nothing was started")?;
-    lab.wait_for_survey(COPY)?;
-    let peak = peak_kib(&server.processes)? / 1024.0;
-    server.stop()?;
-    let etcd = etcd_mib(lab, &folder)?;
-    empty(&folder)?;
-    Ok(vec![
-        ("peak MiB of memory after a crash", peak, GROWTH),
-        ("seconds from a crash to the first Encrypt", start, GROWTH),
-        ("MiB of store.db", store, Goal::Nothing),
-        ("MiB in etcd", etcd, Goal::Nothing),
-    ])
+
+    fn figures(self, lab: &Lab) -> Outcome<Vec<(&'static str, f64, Goal)>> {
+        let folder = lab.folder().join(&self.name);
+        let start = median(self.starts).ok_or("nothing was started")?;
+        let peak = peak_kib(&self.server.processes)? / 1024.0;
+        self.server.stop()?;
+        let etcd = etcd_mib(lab, &folder)?;
+        empty(&folder)?;
+        Ok(vec![
+            ("peak MiB of memory after a crash", peak, GROWTH),
+            ("seconds from a crash to the first Encrypt", start, GROWTH),
+            ("MiB of store.db", self.store_mib, Goal::Nothing),
+            ("MiB in etcd", etcd, Goal::Nothing),
+        ])
+    }
 }
 
 /// Encrypts with one key after another, each named by its alias.
