@@ -92,12 +92,15 @@ impl Case {
             load.run(&program, &server, seconds)
         };
         let (mut series, mut multiples) = (<[Vec<Run>; 4]>::default(), Vec::new());
+        let (mut longest, mut throttled) = (0.0, 0.0);
         for round in 0..rounds {
             let (single, idle) = (alone(&busy)?, alone(&quiet)?);
             let many = busy.clone().with_connections(self.callers).overloading();
             let (crowd, beside) = run_together(lab, &server, many, quiet.clone(), 2.0 * seconds)?;
             multiples
                 .push((beside.number(MEDIAN)? - single.number(MEDIAN)?) / idle.number(MEDIAN)?);
+            longest = beside.number("max_us")?.max(longest);
+            throttled += crowd.number("throttled")?;
             let named = [
                 ("idle", idle),
                 ("one busy caller", single),
@@ -111,13 +114,12 @@ impl Case {
         }
         let [idle, single, crowd, beside] = &series;
         let basis = format!(
-            "({} - {}) / {} us; rounds {multiples:.1?}; longest {} us; busy: {} a second, {} throttled",
+            "({} - {}) / {} us; rounds {multiples:.1?}; longest {} us; busy: {} a second, {throttled} throttled",
             shown(middle(beside, MEDIAN)?),
             shown(middle(single, MEDIAN)?),
             shown(middle(idle, MEDIAN)?),
-            shown(middle(beside, "max_us")?),
+            shown(longest),
             shown(middle(crowd, RATE)?),
-            middle(crowd, "throttled")?,
         );
         let multiple = median(multiples).ok_or("no round was measured")?;
         Ok(Finding::new(
