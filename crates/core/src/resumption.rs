@@ -71,8 +71,9 @@ pub async fn unless_held<F: Future<Output = ()>>(kms: &Weak<Kms>, task: impl Fn(
             }
         };
         tokio::select! {
-            () = task() => return,
+            biased;
             () = held => {}
+            () = task() => return,
         }
     }
 }

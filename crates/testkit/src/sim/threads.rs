@@ -4,12 +4,16 @@
 
 use std::pin::pin;
 use std::sync::{Arc, Condvar, Mutex, mpsc};
-use std::task::{Context, Wake, Waker};
+use std::task::{Context, Poll, Wake, Waker};
 use std::thread::{self, Thread};
+use std::time::Duration;
 
 use strongroom_core::audit::log::AuditLog;
 use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::task::unconstrained;
+
+/// A thread that has not reached its gate by then has ended or is stuck.
+const ARRIVAL_TIME_MAX: Duration = Duration::from_secs(120);
 
 /// Occupies the only blocking thread of a runtime. That also keeps its paused clock from advancing
 /// to the next timer.
@@ -84,11 +88,14 @@ impl AuditThread {
         let waker = Waker::from(Arc::new(Unpark(thread::current())));
         let mut context = Context::from_waker(&waker);
         let mut settling = pin!(unconstrained(self.log.settle()));
-        while settling.as_mut().poll(&mut context).is_pending() {
+        loop {
+            if let Poll::Ready(settled) = settling.as_mut().poll(&mut context) {
+                settled.expect("the audit log");
+                return self.stop();
+            }
             self.gate.set(GateState::Open);
             thread::park();
         }
-        self.stop();
     }
 
     fn stop(&self) {
@@ -122,10 +129,13 @@ impl Gate {
     }
 
     fn wait_until_reached(&self) {
-        let mut state = self.state.lock().expect("the gate");
-        while *state != GateState::Reached {
-            state = self.changed.wait(state).expect("the gate");
-        }
+        let state = self.state.lock().expect("the gate");
+        let is_absent = |state: &mut GateState| *state != GateState::Reached;
+        let waited = self
+            .changed
+            .wait_timeout_while(state, ARRIVAL_TIME_MAX, is_absent);
+        let timeout = waited.expect("the gate").1;
+        assert!(!timeout.timed_out(), "the thread has not reached its gate");
     }
 }
 
