@@ -85,6 +85,8 @@ impl AuditThread {
 
     /// Syncs every appended record, and stops the thread again.
     pub(super) fn run(&self) {
+        // The simulator has no signing keys, and the refusal would need the waiting runtime.
+        self.log.clear_signer();
         let waker = Waker::from(Arc::new(Unpark(thread::current())));
         let mut context = Context::from_waker(&waker);
         let mut settling = pin!(unconstrained(self.log.settle()));
