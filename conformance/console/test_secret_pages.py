@@ -1,12 +1,10 @@
 """Creating and changing secrets. boto3 checks each result."""
 
-import contextlib
 import json
 from pathlib import Path
 
 import console_server
 import pytest
-from botocore.exceptions import ClientError
 from console_example import MARKUP
 from console_page import Console, opened, tab_to
 from console_page import check_accessible_in_light_and_dark_and_narrow as check_accessible
@@ -207,10 +205,7 @@ def test_rotation_and_its_last_failure(browser: Browser, tmp_path: Path) -> None
         def is_recorded(name: str, advance: str) -> bool:
             server.control("POST", "clock", {"advance": advance})
             lookup = [{"AttributeKey": "EventName", "AttributeValue": name}]
-            # LookupEvents allows two calls per second.
-            with contextlib.suppress(ClientError):
-                return bool(trail.lookup_events(LookupAttributes=lookup)["Events"])
-            return False
+            return bool(trail.lookup_events(LookupAttributes=lookup)["Events"])
 
         console.sign_in(account.root, "secrets/database?tab=rotation")
         console.click("Turn on rotation")

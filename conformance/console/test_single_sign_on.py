@@ -1,6 +1,5 @@
 """Single sign-on against a real provider with a key file, in the console and with `strongroom login`."""
 
-import contextlib
 import json
 from collections.abc import Iterator
 from pathlib import Path
@@ -8,7 +7,6 @@ from pathlib import Path
 import console_server
 import pytest
 import sso_provider
-from botocore.exceptions import ClientError
 from cluster import until
 from console_page import Console, check_accessible_in_light_and_dark_and_narrow, tab_to
 from console_server import DEVELOPMENT_ACCOUNT, Account, ConsoleServer
@@ -70,11 +68,8 @@ def test_a_session_survives_a_reload_and_ends_in_all_tabs(console: Console, serv
     attributes = [{"AttributeKey": "EventName", "AttributeValue": "CreateKey"}]
 
     def callers() -> set[str]:
-        # LookupEvents allows two calls per second.
-        with contextlib.suppress(ClientError):
-            events = trail.lookup_events(LookupAttributes=attributes)["Events"]
-            return {json.loads(event["CloudTrailEvent"])["userIdentity"]["arn"] for event in events}
-        return set()
+        events = trail.lookup_events(LookupAttributes=attributes)["Events"]
+        return {json.loads(event["CloudTrailEvent"])["userIdentity"]["arn"] for event in events}
 
     until(callers, lambda arns: ALICE in arns)
 

@@ -4,7 +4,6 @@ import functools
 import itertools
 import json
 import random
-import time
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from typing import Any
@@ -76,14 +75,8 @@ class Account:
     def events(self, name: str | None = None) -> Iterator[Json]:
         """Yields the denied events, newest first."""
         request: Json = {"LookupAttributes": [{"AttributeKey": "EventName", "AttributeValue": name}]} if name else {}
-        deadline = time.monotonic() + 120
         while True:
-            try:
-                page = self.client("cloudtrail").lookup_events(**request)
-            except ClientError as error:
-                assert error.response["Error"]["Code"] == "ThrottlingException" and time.monotonic() < deadline
-                time.sleep(0.2)
-                continue
+            page = self.client("cloudtrail").lookup_events(**request)
             for event in page["Events"]:
                 event["record"] = json.loads(event["CloudTrailEvent"])
                 if "AccessDenied" in event["record"].get("errorCode", ""):

@@ -19,6 +19,16 @@ Client = Any
 _SESSION = botocore.session.get_session()
 
 
+def delay_if_throttled(response: tuple[object, dict[str, Any]] | None, attempts: int, **_: object) -> float | None:
+    """Handles botocore's `needs-retry`: waits up to two minutes for a rate limit."""
+    is_throttled = response and response[1].get("Error", {}).get("Code") == "ThrottlingException"
+    return 0.2 if is_throttled and attempts < 600 else None
+
+
+# LookupEvents allows two calls per second, as on AWS, and tests poll faster.
+_SESSION.register("needs-retry.cloudtrail.LookupEvents", delay_if_throttled)
+
+
 @contextlib.contextmanager
 def running(folder: Path, *options: str | Path, port: int = 0) -> Iterator[str]:
     """Runs a server with its data and log in `folder`, and yields its endpoint."""
@@ -35,7 +45,10 @@ def running(folder: Path, *options: str | Path, port: int = 0) -> Iterator[str]:
 
 
 def client(endpoint: str, service: str, caller: str | dict[str, str], region: str = "us-east-1") -> Client:
-    """Returns a client that never retries. `caller` is an account ID, or credentials from IAM or STS."""
+    """Returns a client that retries only a throttled LookupEvents.
+
+    `caller` is an account ID, or credentials from IAM or STS.
+    """
     credentials = {"AccessKeyId": caller, "SecretAccessKey": "test"} if isinstance(caller, str) else caller
     return _SESSION.create_client(
         service,

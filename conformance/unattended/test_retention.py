@@ -287,10 +287,7 @@ def test_the_size_limit_holds_while_calls_and_readers_continue(server: AuditedSe
             server.events()
             server.command("audit", "checkpoint")
             server.command("usage")
-            try:
-                cloudtrail.lookup_events()
-            except ClientError as error:
-                assert error.response["Error"]["Code"] == "ThrottlingException"
+            cloudtrail.lookup_events()
 
     with concurrent.futures.ThreadPoolExecutor() as pool:
         reading = pool.submit(read)

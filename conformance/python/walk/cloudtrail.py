@@ -4,6 +4,7 @@ from datetime import UTC, datetime, timedelta
 from functools import cached_property
 
 from cluster import until
+from dev_server import delay_if_throttled
 
 from .engine import Account, Case, Fails, Json, Service, Value, reading
 from .kms import key_policy
@@ -39,11 +40,6 @@ class Trails(Account):
         # LookupEvents is rate-limited, as on AWS.
         self.caller = self.own_client()
         self.caller.meta.events.register("needs-retry", delay_if_throttled)
-
-
-def delay_if_throttled(response: tuple[object, Json] | None, **_: object) -> float | None:
-    is_throttled = response and response[1].get("Error", {}).get("Code") == "ThrottlingException"
-    return 0.2 if is_throttled else None
 
 
 def stored(account: Trails, _: Json, response: Json) -> object:
