@@ -54,6 +54,8 @@ pub struct State {
     /// The queues in which accounts take turns.
     pub queues: Queues,
     domain_time: Mutex<DomainTime>,
+    /// Serializes the writers of the record of domain time.
+    recording_time: tokio::sync::Mutex<()>,
     making_tokens: InFlight,
     hold: hold::Hold,
 }
@@ -80,6 +82,7 @@ impl State {
             metrics,
             queues: Queues::default(),
             domain_time: Mutex::new(domain_time),
+            recording_time: tokio::sync::Mutex::default(),
             making_tokens: InFlight::default(),
             hold: hold::Hold::default(),
         }
@@ -97,6 +100,7 @@ impl State {
             metrics: Arc::clone(&self.metrics),
             queues: Queues::default(),
             domain_time: Mutex::new(self.domain_clock().clone()),
+            recording_time: tokio::sync::Mutex::default(),
             making_tokens: InFlight::default(),
             hold: hold::Hold::default(),
         }
@@ -199,8 +203,9 @@ impl State {
 
     /// Records domain time.
     pub(crate) async fn record_domain_time(&self) -> Result<(), Failure> {
+        let _recording = self.recording_time.lock().await;
         match self.record_domain_time_once().await {
-            // A tick and the end of the server may both record it, and the one that lost may know the later time.
+            // A cancelled writer releases the lock before its commit ends.
             Err(Failure::Conflict) => self.record_domain_time_once().await,
             recorded => recorded,
         }

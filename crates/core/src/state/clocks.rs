@@ -107,11 +107,11 @@ impl State {
 
     /// Sets domain time to the system clock, in either direction, and commits `changes` with it.
     pub async fn adopt_system_clock(&self, changes: Changes) -> Result<(), Failure> {
+        let _recording = self.recording_time.lock().await;
         let clock = &self.env.clock;
         let (recorded, read_at) = (Recorded::at(clock.now()), clock.monotonic());
         self.commit_clock(recorded, changes).await?;
         *self.domain_clock() = DomainTime::follow(recorded, read_at);
-        // A tick may have recorded the old time in between.
-        self.record_domain_time().await
+        Ok(())
     }
 }

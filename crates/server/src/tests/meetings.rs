@@ -1,6 +1,7 @@
 //! Changes that meet, every one with every other and at every step: each pair has to end as if one had come after the
 //! other, for its callers, for whoever looks in between, and in the store.
 
+mod clock;
 mod keys;
 mod people;
 mod sessions;
