@@ -40,7 +40,7 @@ pub(super) async fn review(
 ) -> Result<Option<Vec<WorkGroup>>, Unchanged> {
     let reviewed = resumption::review(kms, intent).await;
     if matches!(reviewed, Err(Unchanged::Failed(Failure::Conflict))) {
-        let reason = "the server stays on hold, because a caller changed a listed resource \
+        let reason = "the server stays on hold, because a listed resource changed \
             meanwhile; repeat the command";
         return Err(Unchanged::Refused(reason.to_owned()));
     }
