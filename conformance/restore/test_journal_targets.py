@@ -74,3 +74,20 @@ def test_a_store_that_ignores_conditional_writes_is_refused(site: Site) -> None:
         main.reports("journal_failing", "If-None-Match")
         assert_refuses_keys(main)
         main.kill()
+
+
+@pytest.mark.long
+def test_a_new_leader_does_not_write_into_an_empty_mount_point(site: Site) -> None:
+    disk = site.enter_context(SmallDisk(site.target, 8))
+    site.etcd.start()
+    first, second = site.node("a"), site.node("b")
+    first.program = second.program = disk.program
+    site.begin(first)
+    site.admit(second)
+    wait(second, (second.data / "backup.mount").exists)
+    assert site.leader() is first
+    disk.unmount()
+    first.stop()
+    second.reports("journal_failing", "no disk is mounted")
+    assert_refuses_keys(second)
+    assert list(site.target.iterdir()) == []

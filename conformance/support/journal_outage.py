@@ -38,7 +38,7 @@ def outage(site: Site) -> Iterator[None]:
 
 def begin(site: Site, node: Node) -> Node:
     """Starts the first server. The target is a link, so that `outage` can replace it atomically."""
-    (site.folder / "disk").mkdir(mode=0o700)
+    site.target.with_name("disk").mkdir(mode=0o700)
     site.target.symlink_to("disk")
     return site.begin(node)
 

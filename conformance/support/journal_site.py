@@ -26,7 +26,9 @@ class Site(Nodes):
     def __init__(self, folder: pathlib.Path) -> None:
         super().__init__(folder, Etcd(folder / "etcd", flags=FAST_ELECTION))
         self.callback(self.etcd.close)
-        self.target = folder / "target"
+        self._disk = folder / "backup-disk"
+        self._disk.mkdir()
+        self.target = self._disk / "target"
         self.tables: dict[str, dict[str, object]] = {"backup": {"folder": str(self.target)}}
         self._away = folder / "away"
         self._uplink: Relay | None = None
@@ -67,7 +69,8 @@ class Site(Nodes):
             if self._uplink:
                 stack.enter_context(partition([self._uplink]))
             else:
-                stack.callback(self.target.rename(self._away).rename, self.target)
+                # With its parent, or a server that is just starting would create it.
+                stack.callback(self._disk.rename(self._away).rename, self._disk)
             yield
 
     def restore(self, node: Node, *options: str) -> str:
@@ -75,7 +78,8 @@ class Site(Nodes):
         direct = {"endpoint": f"http://127.0.0.1:{self._uplink.target}"} if self._uplink else {}
         with mock.patch.dict(node.settings.get("backup.s3", {}), direct):
             node.configure()
-            printed = node.command("restore", *([str(self._away)] if self._away.exists() else []), *options)
+            moved = self._away / self.target.name
+            printed = node.command("restore", *([str(moved)] if moved.exists() else []), *options)
         node.configure()
         return printed
 

@@ -32,6 +32,10 @@ class SmallDisk(contextlib.ExitStack):
         wrapper.write_text(f'#!/bin/sh\nexec {enter} {shlex.quote(os.environ["STRONGROOM"])} "$@"\n')
         wrapper.chmod(0o700)
         self.program = str(wrapper)
+        self._unmount = ["nsenter", "--mount", f"--target={holder.pid}", "umount", "--lazy", str(folder)]
+
+    def unmount(self) -> None:
+        subprocess.run(self._unmount, check=True)
 
     def fill(self, left_bytes: int = 0) -> None:
         """Takes all free space but `left_bytes`."""

@@ -67,6 +67,7 @@ impl FolderTarget {
                 check_listed(&names)?;
             }
         }
+        self.has_existed.store(true, Ordering::Relaxed);
         Ok(names)
     }
 
@@ -87,9 +88,7 @@ impl Target for FolderTarget {
         if !self.has_existed.load(Ordering::Relaxed) {
             make_folder(&self.path)?;
         }
-        let names = self.find(series, "")?;
-        self.has_existed.store(true, Ordering::Relaxed);
-        Ok(names)
+        self.find(series, "")
     }
 
     fn store(&self, name: &Name, source: &Source) -> Result<(), NotMade> {
@@ -128,6 +127,10 @@ impl Target for FolderTarget {
     }
 
     fn sweep(&self, series: &Series) {
+        // A follower only sweeps, and must know the disk before it takes over.
+        if self.check_disk().is_err() {
+            return;
+        }
         for name in self.find(series, PARTIAL).unwrap_or_default() {
             let path = self.partial(&name);
             if !is_locked(&path)

@@ -210,3 +210,12 @@ fn only_the_backups_and_leftovers_of_this_schedule_are_removed() {
     expected.sort();
     assert_eq!(site.files(), expected);
 }
+
+#[test]
+fn a_new_leader_does_not_create_a_folder_that_disappeared_while_it_followed() {
+    let site = Site::new();
+    site.sweep(&SERIES);
+    fs::remove_dir(site.stored.path()).unwrap();
+    assert!(site.produce(0, NOON).is_err());
+    assert!(!site.stored.path().exists());
+}
