@@ -58,3 +58,10 @@ def test_the_remedies_of_the_check_let_the_unit_use_a_folder_and_a_port(server: 
     server.edit("strongroom", "\n".join(["[Service]", *settings, ""]))
     assert "the unit may not" not in server.run("strongroom config check 2>&1")
     server.run(f"systemctl restart strongroom\n{READ_BACK}\ncp before {CONFIG}")
+
+
+def test_a_restore_says_that_it_cannot_reach_its_folder(server: Machine) -> None:
+    refused = server.attempt("""install -d -m 700 /srv/private /srv/private/copy
+        cd /tmp
+        runuser -u strongroom -- strongroom restore /srv/private/copy --until end --data restored""")
+    assert "/srv/private/copy: Permission denied" in refused.stderr

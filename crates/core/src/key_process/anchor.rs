@@ -109,7 +109,7 @@ impl std::fmt::Display for AnchorError {
         match self {
             Self::Mismatch(mismatch) => write!(
                 out,
-                "{mismatch}: restore the matching files, or see `strongroom anchor show`; after a restore, run `strongroom anchor accept`"
+                "{mismatch}: restore the matching files, or after a restore, run the `anchor accept` command that `strongroom anchor show` prints"
             ),
             Self::Fits => out.write_str("the store matches its anchor; there is nothing to accept"),
             Self::Elsewhere { store } => write!(

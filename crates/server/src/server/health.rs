@@ -80,8 +80,8 @@ impl Server {
                 "run `strongroom unseal`; if the server stays sealed, see its log",
             )];
         };
-        let next_step = "restore the matching files, or see `strongroom anchor show`; after a \
-            restore, run `strongroom anchor accept`";
+        let next_step = "restore the matching files, or after a restore, run the `anchor accept` \
+            command that `strongroom anchor show` prints";
         vec![
             Condition::Sealed.found("the store does not match its anchor", next_step),
             Condition::AnchorMismatch.found(mismatch.to_string(), next_step),

@@ -1,5 +1,6 @@
 //! Restores a point of a backup journal.
 
+use std::io::ErrorKind;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -65,9 +66,12 @@ impl JournalPoint {
 
 fn target(server: &Server, folder: Option<&Path>, env: &Env) -> Result<Arc<dyn Target>, Failed> {
     if let Some(folder) = folder {
-        return match folder.is_dir() {
-            true => Ok(Arc::new(FolderTarget::new(folder.to_owned()))),
-            false => Err(format!(
+        return match folder.metadata() {
+            Ok(found) if found.is_dir() => Ok(Arc::new(FolderTarget::new(folder.to_owned()))),
+            Err(error) if error.kind() == ErrorKind::PermissionDenied => Err(format!(
+                "{}: {error}\n  move the folder to a place that the server's user can read",
+                folder.display()).into()),
+            _ => Err(format!(
                 "{} is not a folder\n  name the folder of the scheduled backups, or omit it to use the \
                  configuration's [backup] table", folder.display()).into()),
         };
