@@ -34,11 +34,19 @@ pub(crate) fn environment(folder: &Path, list: &Path, pythons: &[&str]) -> Outco
         .arg(folder))?;
     install(&programs, list)?;
     // Each client starts many times, and Python may be set not to cache bytecode.
-    run(Command::new(programs.join("python"))
-        .args(["-m", "compileall", "-q", "-j", "0", "-x", RARELY_IMPORTED])
-        .arg(folder.join("lib")))?;
+    compile(&programs.join("python"), &folder.join("lib"))?;
     fs::write(&stamp, wanted).map_err(|error| format!("{}: {error}", stamp.display()))?;
     Ok(programs)
+}
+
+/// Compiles `folder` to bytecode. Like pip, it skips files with errors, because some packages
+/// include modules for other versions of Python.
+fn compile(python: &Path, folder: &Path) -> Outcome<()> {
+    const SCRIPT: &str = "import compileall, re, sys; \
+        compileall.compile_dir(sys.argv[2], rx=re.compile(sys.argv[1]), quiet=2, workers=0)";
+    run(Command::new(python)
+        .args(["-c", SCRIPT, RARELY_IMPORTED])
+        .arg(folder))
 }
 
 /// Adds the packages of `list` to the environment whose programs are in `programs`.
@@ -71,4 +79,21 @@ pub(crate) fn lint(environment: &Path) -> Outcome<()> {
         run_buffered(checking.current_dir(root()))?;
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_module_for_python_2_is_skipped() -> Result<(), Box<dyn std::error::Error>> {
+        let _serial = crate::limit::SERIAL.lock();
+        let folder = std::env::temp_dir().join(format!("bytecode-{}", std::process::id()));
+        crate::server::empty(&folder)?;
+        fs::write(folder.join("old.py"), "print 1")?;
+        fs::write(folder.join("new.py"), "print(1)")?;
+        compile(Path::new("python3"), &folder)?;
+        assert_eq!(fs::read_dir(folder.join("__pycache__"))?.count(), 1);
+        Ok(fs::remove_dir_all(folder)?)
+    }
 }
