@@ -98,6 +98,8 @@ def test_mariadb_encryption(machine: Machine) -> None:
     machine.run("mariadb shop", block(page, "ENCRYPTED", "sql") + "INSERT INTO cards VALUES ('4000-0566');")
     enable = disable.replace("disable", "enable")
     for commands, is_readable in [(rotate, True), (disable, False), (enable, True), (revoke, False)]:
+        # systemd allows only five starts in ten seconds.
+        machine.run("systemctl reset-failed mariadb")
         machine.run(f"{AS_ADMINISTRATOR}. ./shell\n{commands}systemctl restart mariadb")
         assert ("4000-0566" in machine.attempt("mariadb shop -e 'SELECT * FROM cards'").stdout) == is_readable
     assert b"4000-0566" not in machine.path("/var/lib/mysql/shop/cards.ibd").read_bytes()
