@@ -91,3 +91,17 @@ def test_a_new_leader_does_not_write_into_an_empty_mount_point(site: Site) -> No
     second.reports("journal_failing", "no disk is mounted")
     assert_refuses_keys(second)
     assert list(site.target.iterdir()) == []
+
+
+@pytest.mark.long
+def test_a_resumed_server_does_not_write_into_an_empty_mount_point(site: Site) -> None:
+    disk = site.enter_context(SmallDisk(site.target, 8))
+    main, copy = site.single("a"), site.single("b")
+    main.program = copy.program = disk.program
+    site.begin(main).stop()
+    accept(copy, site.restore(copy, "--until", "end"))
+    wait(copy, (copy.data / "backup.mount").exists)
+    disk.unmount()
+    copy.command("resume", "--yes")
+    copy.reports("journal_failing", "no disk is mounted")
+    assert_refuses_keys(copy)

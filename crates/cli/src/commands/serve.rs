@@ -3,6 +3,7 @@
 mod certificates;
 pub(super) mod listeners;
 pub(super) mod loading;
+mod mounts;
 pub(super) mod node;
 mod self_renewal;
 
@@ -87,10 +88,11 @@ async fn start(path: &Path, config: Config) -> Result<(), Failed> {
         audit: AuditOptions::SERVER,
         retention: loaded.retention,
         delivery: loaded.delivery,
-        anchor: config.anchor.file,
+        anchor: config.anchor.file.clone(),
         workers: threads.workers(),
         tamper,
     };
+    mounts::watch(&config)?;
     if let Some(folder) = loaded.trail_folder {
         // A disk that hangs must delay neither the start nor the stop.
         std::thread::Builder::new().spawn(move || folder.prepare())?;

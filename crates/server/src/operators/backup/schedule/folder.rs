@@ -127,10 +127,6 @@ impl Target for FolderTarget {
     }
 
     fn sweep(&self, series: &Series) {
-        // A follower only sweeps, and must know the disk before it takes over.
-        if self.check_disk().is_err() {
-            return;
-        }
         for name in self.find(series, PARTIAL).unwrap_or_default() {
             let path = self.partial(&name);
             if !is_locked(&path)
