@@ -1,5 +1,7 @@
 """A full, shared or unsuitable target is reported, and costs no acknowledged key."""
 
+import os
+
 import pytest
 import s3
 from botocore.exceptions import ClientError
@@ -105,3 +107,25 @@ def test_a_resumed_server_does_not_write_into_an_empty_mount_point(site: Site) -
     copy.command("resume", "--yes")
     copy.reports("journal_failing", "no disk is mounted")
     assert_refuses_keys(copy)
+
+
+@pytest.mark.skipif(os.geteuid() != 0 or not os.path.exists("/dev/fuse"), reason="a hanging disk needs root and FUSE")
+@pytest.mark.long
+def test_a_server_starts_and_stops_while_its_output_disk_hangs(site: Site) -> None:
+    site.tables["delivery"] = {"folder": str(site.target.with_name("trails"))}
+    main = site.begin(site.single("a"))
+    key = new_key(main)
+    main.stop()
+    # Nothing reads the FUSE device, so every access to the disk waits.
+    mount = f"mount -i -t fuse -o fd=9,rootmode=40000,user_id=0,group_id=0 none {site.target.parent}"
+    wrapper = site.folder / "hanging"
+    wrapper.write_text(
+        f'#!/usr/bin/env -S unshare --mount sh -e\nexec 9<>/dev/fuse\n{mount}\nexec {main.program} "$@"\n'
+    )
+    wrapper.chmod(0o700)
+    main.program = str(wrapper)
+    main.start()
+    kms = main.connect("kms")
+    blob = kms.encrypt(KeyId=key, Plaintext=b"a")["CiphertextBlob"]
+    assert kms.decrypt(CiphertextBlob=blob)["Plaintext"] == b"a"
+    main.stop()

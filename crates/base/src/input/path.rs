@@ -6,7 +6,10 @@ use super::is_blank;
 
 /// Resolves a path from a configuration file in `folder`, ignoring surrounding white space.
 pub fn configured(folder: &Path, path: &Path) -> Result<PathBuf, &'static str> {
-    let text = path.to_str().filter(|_| is_absent(&folder.join(path)));
+    // An ordinary path is not looked up, because its disk may hang.
+    let text = path
+        .to_str()
+        .filter(|text| text.trim_matches(is_blank) == *text || is_absent(&folder.join(path)));
     match text.map(|text| text.trim_matches(is_blank)) {
         Some("") if !path.as_os_str().is_empty() => Err("the path is blank; enter a path"),
         Some(trimmed) => expand(folder, Path::new(trimmed)),
