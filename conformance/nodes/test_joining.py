@@ -148,6 +148,7 @@ def test_of_three_nodes_that_initialize_together_only_the_first_does(nodes: Join
     until(start_those_that_have_finished, bool)
     nodes.wait_until_ready()
     assert "was initialized" in a.log() and all("stays empty" in node.log() for node in others)
+    assert [node.status()["upgrade"]["state"] for node in nodes] == ["finalized"] * 3
     nodes.create_account(others[0])
     ciphertext = encrypt(others[1])
     assert all(decrypts(node, ciphertext) for node in nodes)

@@ -230,7 +230,11 @@ impl Nodes {
             // Revocations outlast a move to another prefix.
             revoked: Roster::read(self.replica.records()).map_or(None, |it| it.revoked),
         };
-        let first = roster.replacement(self.replica.records())?;
+        let mut first = roster.replacement(self.replica.records())?;
+        // After `init --unattended`, this is also the first commit of the store.
+        if let Some(initial) = self.replica.records().initial_commit()? {
+            first.writes.extend(initial.writes);
+        }
         self.replica.begin_history(first).await.map(drop)
     }
 
