@@ -165,6 +165,24 @@ def test_a_machine_keeps_its_key_and_a_tag_exposes_no_other(server: Server) -> N
     assert send(url, new_point())[0] == 200
 
 
+def test_a_machine_without_its_alias_gets_no_second_key_by_accident(server: Server) -> None:
+    kms, machine = server.client_of("kms"), server.add("lost")
+    url, key = recovery_url(machine["Clevis"]["url"]), machine["KeyArn"].split("/")[1]
+    kms.delete_alias(AliasName="alias/disks/lost")
+    keys = kms.list_keys()["Keys"]
+    assert f"repeat with --key {key};" in server.disk("add", "lost", "--allow", "127.0.0.1", status=1)
+    assert kms.list_keys()["Keys"] == keys
+    server.add("lost", "--key", key)
+    assert send(url, new_point())[0] == 200
+
+    kms.delete_alias(AliasName="alias/disks/lost")
+    kms.untag_resource(KeyId=key, TagKeys=["strongroom:disk"])
+    second = server.add("lost")["KeyArn"]
+    kms.delete_alias(AliasName="alias/disks/lost")
+    kms.schedule_key_deletion(KeyId=second)
+    assert len({machine["KeyArn"], second, server.add("lost")["KeyArn"]}) == 3
+
+
 def test_a_flood_fills_neither_the_audit_log_nor_a_quota_nor_the_listener(server: Server) -> None:
     url, point = recovery_url(server.add("flooded")["Clevis"]["url"]), new_point()
     sources = [STRANGER, "127.0.0.1"] * 50

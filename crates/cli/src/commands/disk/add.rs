@@ -1,15 +1,19 @@
 //! `strongroom disk add`. It never replaces a machine's key, which would lock its disks.
 
 use serde_json::{Value, json};
+use strongroom_client::{NotDone, Service};
 use strongroom_service_disks::{ALIAS_PREFIX, NAME_TAG, NETWORKS_TAG, PRINCIPAL, SIGNING_ALIAS};
 
 use super::machine::{describe, tag, tags, text};
 use crate::commands::alias;
 use crate::customer::{Asked, Customer};
+use crate::table::printable;
 use crate::{Failed, output};
 
 const SPEC: &str = "ECC_NIST_P521";
 const USAGE: &str = "KEY_AGREEMENT";
+const SEARCH: &str = "SearchKeys";
+const TEMPORARY_ERRORS: [&str; 2] = ["InternalServiceException", "ThrottlingException"];
 
 /// Makes a new key, or `existing`, the key of the machine `name`.
 pub(super) fn add(
@@ -26,6 +30,9 @@ pub(super) fn add(
         return Err(format!("the machine {name} already exists; {remedy}").into());
     }
     let existing = existing.map(|key| adopt(customer, name, key)).transpose()?;
+    if existing.is_none() {
+        refuse_second_key(customer, name)?;
+    }
     if !exists(SIGNING_ALIAS) {
         create_signing_key(customer)?;
     }
@@ -41,6 +48,61 @@ pub(super) fn add(
         .and_then(|()| customer.call(&Asked::about("TagResource", &key), &input))
         .and_then(|_| alias::create(customer, &alias, &key))
         .map_err(|error| format!("{name} was not added (repeat with --key {key}): {error}").into())
+}
+
+/// Fails if the machine `name` has lost its alias, but still has a key.
+fn refuse_second_key(customer: &mut Customer, name: &str) -> Result<(), Failed> {
+    let mut kept = Vec::new();
+    for key in tagged_keys(customer, name)? {
+        let id = printable(text(&key, "KeyId"));
+        match key.pointer("/Metadata/KeyState").and_then(Value::as_str) {
+            Some("PendingDeletion" | "PendingReplicaDeletion") => output::note(&format!(
+                "strongroom: warning: the former key {id} of {name} is scheduled for deletion; \
+                 bind its disks again"
+            )),
+            _ => kept.push(id),
+        }
+    }
+    let key = match kept.as_slice() {
+        [] => return Ok(()),
+        [key] => key,
+        _ => {
+            output::note(&format!(
+                "strongroom: to see which key was in use, run `strongroom key list --filter tag={NAME_TAG}={name}`"
+            ));
+            "KEY"
+        }
+    };
+    Err(format!(
+        "{name} has lost its alias, but its disks still need the key {}\n  repeat with --key {key}; \
+         for a new key, which opens none of them, first run \
+         `aws kms untag-resource --key-id {key} --tag-keys {NAME_TAG} --region {}`",
+        kept.join(" or "),
+        customer.current_region()
+    )
+    .into())
+}
+
+/// Returns the keys whose tag names the machine. The caller need not be allowed to search, and an
+/// older server cannot, so an incomplete result only causes a warning.
+fn tagged_keys(customer: &mut Customer, name: &str) -> Result<Vec<Value>, Failed> {
+    let filter = format!("{NAME_TAG}={name}");
+    customer.switch_to(Service::STRONGROOM)?;
+    let input = json!({ "Filters": [{ "Name": "tag", "Value": filter }], "Limit": 1000 });
+    let found = match customer.try_call(SEARCH, &input) {
+        Ok(found) => found,
+        Err(NotDone::Refused { code, .. }) if !TEMPORARY_ERRORS.contains(&&*code) => Value::Null,
+        Err(error) => return Err(customer.explained(&error, &Asked::of(SEARCH))),
+    };
+    customer.switch_to(Service::KMS)?;
+    if found.is_null() || found.get("Undetermined").and_then(Value::as_u64) > Some(0) {
+        output::note(&format!(
+            "strongroom: warning: not all keys could be searched for the tag {filter}; a new key \
+             opens no disk that was bound to an earlier {name}"
+        ));
+    }
+    let keys = found.get("Keys").and_then(Value::as_array);
+    Ok(keys.cloned().unwrap_or_default())
 }
 
 /// Of several commands that run at once, all use the key that gets the alias first.
