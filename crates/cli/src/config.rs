@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use serde::Deserialize;
 use strongroom_base::FileFault;
+use strongroom_base::mounts::MountGuard;
 use strongroom_core::key_process::Program;
 use strongroom_health::EXPIRY_NOTICE;
 use strongroom_server::development::faults;
@@ -19,8 +20,8 @@ use crate::identity_provider::IdentityProvider;
 use crate::input::fields;
 use crate::server::LogFormat;
 use crate::{
-    Failed, cluster, documents, forward_proxy, package, rotation_functions, secret_source, tokens,
-    webhooks, xks_endpoints, xks_proxy,
+    Failed, backup_schedule, cluster, delivery, documents, forward_proxy, package,
+    rotation_functions, secret_source, tokens, webhooks, xks_endpoints, xks_proxy,
 };
 
 const CONFIG_BYTES_MAX: u64 = 64 * 1024;
@@ -71,7 +72,7 @@ pub(crate) struct Config {
     /// Where the audit log is delivered to; nowhere without it.
     pub(crate) delivery: Option<Configured>,
     /// The backups that the server makes by itself; none without it.
-    pub(crate) backup: Option<crate::backup_schedule::Configured>,
+    pub(crate) backup: Option<backup_schedule::Configured>,
     /// How often accounts may call, and how much they may have; without it only IAM has quotas, AWS's own.
     pub(crate) quotas: Option<quotas::Written>,
     /// Where HSMs for applications are reached.
@@ -121,6 +122,19 @@ impl Config {
         Ok(secret_source::Sources {
             proxy: self.proxy.clone(),
             ..sources
+        })
+    }
+
+    /// Returns the folders for backups and trails, each with its setting and the guard of its disk.
+    pub(crate) fn output_folders(&self) -> impl Iterator<Item = (&'static str, &Path, MountGuard)> {
+        let backups = self.backup.as_ref().and_then(|it| it.folder.as_deref());
+        let trails = self.delivery.as_ref().and_then(|it| it.folder.as_deref());
+        let folders = [
+            ("[backup] folder", backups, backup_schedule::MOUNT_RECORD),
+            ("[delivery] folder", trails, delivery::MOUNT_RECORD),
+        ];
+        folders.into_iter().filter_map(|(setting, folder, record)| {
+            folder.map(|folder| (setting, folder, MountGuard::new(folder, &self.data, record)))
         })
     }
 

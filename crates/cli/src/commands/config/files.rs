@@ -5,7 +5,6 @@ use std::path::Path;
 
 use rustix::fs::Access;
 use strongroom_base::access;
-use strongroom_base::mounts::MountGuard;
 use strongroom_core::audit::audit_folder;
 use strongroom_core::domain::{DomainError, SEAL_FILE};
 use strongroom_core::key_process::anchor::ANCHOR_FILE;
@@ -14,7 +13,7 @@ use strongroom_store::{Folder, Kind, folder_of};
 
 use crate::config::Config;
 use crate::secret_source::Sources;
-use crate::{Failed, backup_schedule, data_folder, delivery, ownership};
+use crate::{Failed, data_folder, ownership};
 
 /// Any other unreadable file, such as a copy that root has made, only causes a warning.
 const OPENED_AT_START: [&str; 6] = [
@@ -59,30 +58,12 @@ pub(super) fn warnings(config: &Config, sources: &Sources) -> Vec<String> {
             warnings.push(format!("{setting} {}: {cause}", path.display()));
         }
     };
-    let on_disk = |name: &'static str| {
-        move |folder: &Path| {
-            MountGuard::new(folder, &config.data, name).check()?;
+    for (setting, folder, guard) in config.output_folders() {
+        check(setting, Some(folder), &|folder| {
+            guard.check()?;
             check_writable(folder)
-        }
-    };
-    let backups = config
-        .backup
-        .as_ref()
-        .and_then(|table| table.folder.as_deref());
-    check(
-        "[backup] folder",
-        backups,
-        &on_disk(backup_schedule::MOUNT_RECORD),
-    );
-    let trails = config
-        .delivery
-        .as_ref()
-        .and_then(|table| table.folder.as_deref());
-    check(
-        "[delivery] folder",
-        trails,
-        &on_disk(delivery::MOUNT_RECORD),
-    );
+        });
+    }
     check(
         "[anchor] file",
         config.anchor.file.as_deref(),

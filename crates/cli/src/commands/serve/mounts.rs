@@ -7,22 +7,13 @@ use std::{io, thread};
 use strongroom_base::mounts::MountGuard;
 
 use crate::config::Config;
-use crate::{backup_schedule, delivery};
 
 const INTERVAL: Duration = Duration::from_secs(2);
 
 /// Starts one thread for each folder, because its disk may hang. The data folder must be open.
 pub(super) fn watch(config: &Config) -> io::Result<()> {
-    let backups = config.backup.as_ref().map(|table| &table.folder);
-    let trails = config.delivery.as_ref().map(|table| &table.folder);
-    for (folder, record) in [
-        (backups, backup_schedule::MOUNT_RECORD),
-        (trails, delivery::MOUNT_RECORD),
-    ] {
-        if let Some(Some(folder)) = folder {
-            let guard = MountGuard::new(folder, &config.data, record);
-            thread::Builder::new().spawn(move || poll(&guard))?;
-        }
+    for (_, _, guard) in config.output_folders() {
+        thread::Builder::new().spawn(move || poll(&guard))?;
     }
     Ok(())
 }
