@@ -186,6 +186,16 @@ impl Server {
             (Err(FolderError::Missing | FolderError::NoFormat), Some(path)) if is_node(path) => {
                 "this node has not joined a cluster; if it is running, its log says why".into()
             }
+            (Err(FolderError::Missing | FolderError::NoFormat), Some(path))
+                if package::has_unit_for(path) =>
+            {
+                format!(
+                    "this is not a data folder; after a new installation, run `strongroom setup`; with \
+                 your own settings, check `data` in {}, or run `{}`",
+                    path.display(),
+                    self.command("init")
+                )
+            }
             (Err(FolderError::Missing | FolderError::NoFormat), Some(path)) => format!(
                 "this is not a data folder; check `data` in {}, or run `{}`",
                 path.display(),
