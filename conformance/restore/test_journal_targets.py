@@ -5,6 +5,7 @@ import os
 import pytest
 import s3
 from botocore.exceptions import ClientError
+from deployment import Deployment, client
 from journal_site import (
     BUCKET,
     Site,
@@ -65,6 +66,20 @@ def test_a_second_server_cannot_write_the_journal(site: Site) -> None:
     copy.reports("journal_failing", "another server")
     new_key(main)
     assert keys(site.restored("b")) == keys(main)
+
+
+@pytest.mark.long
+def test_the_gateway_of_another_server_stores_a_journal(site: Site) -> None:
+    with Deployment(site.folder) as other:
+        other.dev()
+        _, endpoint = other.gateway("--folder", "objects")
+        client(endpoint).create_bucket(Bucket=BUCKET)
+        site.use_bucket(int(endpoint.rsplit(":", 1)[1]), ("test", "test"))
+        main = site.begin(site.single("a"))
+        assert "journal_failing" not in main.command("status")
+        key = new_key(main)
+        destroy(main)
+        assert keys(site.restored("b")) == {key}
 
 
 def test_a_store_that_ignores_conditional_writes_is_refused(site: Site) -> None:

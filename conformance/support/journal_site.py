@@ -33,10 +33,10 @@ class Site(Nodes):
         self._away = folder / "away"
         self._uplink: Relay | None = None
 
-    def use_bucket(self, port: int) -> None:
+    def use_bucket(self, port: int, keys: tuple[str, str] = STORE_KEYS) -> None:
         self._uplink = self.enter_context(Relay(port))
         store: dict[str, object] = {"endpoint": f"http://127.0.0.1:{self._uplink.port}", "region": "us-east-1"}
-        for setting, key in zip(("access_key_id_file", "secret_access_key_file"), STORE_KEYS, strict=True):
+        for setting, key in zip(("access_key_id_file", "secret_access_key_file"), keys, strict=True):
             (self.folder / setting).write_text(key)
             store[setting] = str(self.folder / setting)
         self.tables = {"backup": {"bucket": BUCKET, "prefix": self.folder.name}, "backup.s3": store}

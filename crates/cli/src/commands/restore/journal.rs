@@ -3,9 +3,10 @@
 use std::io::ErrorKind;
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 
 use strongroom_aws::time::typed;
-use strongroom_base::{Env, input};
+use strongroom_base::{Env, access, input};
 use strongroom_server::operators::backup::Summary;
 use strongroom_server::operators::backup::journal::{self, Request, Restored, Until};
 use strongroom_server::operators::backup::schedule::{FolderTarget, Target};
@@ -13,7 +14,10 @@ use strongroom_store::FolderDraft;
 
 use crate::operator::Server;
 use crate::owner::Owner;
-use crate::{Failed, config, data_folder};
+use crate::{Failed, config, data_folder, output};
+
+/// A server writes a journal file every minute, so an older end needs an explanation.
+const END_AGE_MAX: Duration = Duration::from_mins(5);
 
 /// The options that name a point of a journal.
 #[derive(clap::Args)]
@@ -56,21 +60,43 @@ impl JournalPoint {
             until: self.until.unwrap_or(Until::End),
             is_standby,
         };
-        Owner::of_new(data).run(|| {
+        let start = env.clock.now();
+        let restored = Owner::of_new(data).run(|| {
             let draft =
                 FolderDraft::begin(data).map_err(|error| data_folder::explain(data, &error))?;
             Ok(journal::restore(&env, &request, draft)?)
-        })
+        })?;
+        if restored.is_at_end {
+            warn_if_old(start.since(restored.summary.made));
+        }
+        Ok(restored)
     }
+}
+
+/// Warns of a journal that ended long ago. Only the operator can tell a server that has stopped
+/// from an outdated target or copy.
+pub(crate) fn warn_if_old(age: Duration) {
+    if age <= END_AGE_MAX {
+        return;
+    }
+    let age = match age.as_secs() / 60 {
+        minutes @ ..120 => format!("{minutes} minutes"),
+        minutes @ ..2880 => format!("{} hours", minutes / 60),
+        minutes => format!("{} days", minutes / 1440),
+    };
+    output::note(&format!(
+        "strongroom: warning: the journal ended {age} ago; if the server has run \
+         since, its newer keys are missing\n  look for a newer copy, or for a later [backup] target"
+    ));
 }
 
 fn target(server: &Server, folder: Option<&Path>, env: &Env) -> Result<Arc<dyn Target>, Failed> {
     if let Some(folder) = folder {
         return match folder.metadata() {
             Ok(found) if found.is_dir() => Ok(Arc::new(FolderTarget::new(folder.to_owned()))),
-            Err(error) if error.kind() == ErrorKind::PermissionDenied => Err(format!(
-                "{}: {error}\n  move the folder to a place that the server's user can read",
-                folder.display()).into()),
+            Err(error) if error.kind() == ErrorKind::PermissionDenied => {
+                Err(format!("{}: {}", folder.display(), access::explain(folder, &error)).into())
+            }
             _ => Err(format!(
                 "{} is not a folder\n  name the folder of the scheduled backups, or omit it to use the \
                  configuration's [backup] table", folder.display()).into()),

@@ -38,6 +38,9 @@ pub struct JournalRecord {
     /// The history that the last promotion of this store has replaced; zeros for the first one.
     #[cbor(n(2), with = "minicbor::bytes")]
     pub replaced: Option<[u8; 8]>,
+    /// The folder or bucket of the last writer.
+    #[n(3)]
+    pub target: Option<String>,
 }
 
 impl JournalRecord {
@@ -62,10 +65,11 @@ mod tests {
             writers: vec![(1, Some(3)), (2, None)],
             ended: Some(Millis(7)),
             replaced: Some([9; 8]),
+            target: Some("/b".to_owned()),
         };
         assert_eq!(
             hex::encode(&record.to_bytes()),
-            "0183828201038202f607480909090909090909"
+            "0184828201038202f607480909090909090909622f62"
         );
     }
 

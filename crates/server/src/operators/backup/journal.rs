@@ -7,6 +7,7 @@ mod fault;
 mod file;
 mod follower;
 mod ownership;
+pub(super) mod relocation;
 mod restoring;
 pub mod standby;
 pub(super) mod writer;

@@ -6,7 +6,7 @@
 
 mod bucket;
 mod fault;
-mod folder;
+pub(super) mod folder;
 pub(super) mod name;
 mod series;
 mod source;
@@ -35,7 +35,7 @@ pub use target::{Journals, Target};
 
 use super::detached::detach;
 use super::journal::archive::Archive;
-use super::journal::{standby, writer};
+use super::journal::{relocation, standby, writer};
 use super::link::SnapshotRequest;
 use super::making::{LogChoice, read_domain};
 use crate::server::Server;
@@ -77,6 +77,8 @@ struct Due {
     last_number: u64,
     /// Its name, if it belongs to the series.
     last_name: Option<Name>,
+    /// Its target, if it belongs to the series.
+    last_target: Option<String>,
     series: Series,
     now: Clocks,
     kind: Kind,
@@ -180,6 +182,7 @@ impl Runner<'_> {
         // Only a sound backup may displace those from before the damage.
         let last_name =
             last_name.filter(|_| last.as_ref().is_some_and(|last| last.has_damage.is_none()));
+        let last_target = last.as_ref().map(|last| last.target.clone());
         let is_due = last.is_none_or(|last| self.plan.is_due(&last, node_name(&kms), now));
         backups.set_waiting(is_due.then_some(last_number), monotonic);
         let kind = match kms.hooks() {
@@ -189,6 +192,7 @@ impl Runner<'_> {
         Ok((is_due && lead.is_some()).then_some(Due {
             last_number,
             last_name,
+            last_target,
             series,
             now,
             kind,
@@ -199,6 +203,7 @@ impl Runner<'_> {
         let Due {
             last_number,
             last_name,
+            last_target,
             series,
             now,
             kind,
@@ -225,6 +230,10 @@ impl Runner<'_> {
             )
         };
         let name = self.run_on_thread(produce).await?;
+        // The journal's writer does this sooner, but the journal may have been turned off.
+        if let Some(former) = last_target {
+            relocation::mark(&Archive::new(&self.schedule.target, series), &former).await;
+        }
         if let Err(failure) = self.record(&name, now).await {
             // A full data disk refuses every record, and its reserve is for revocations. The backup
             // is verified, so it replaces older ones, or else they would fill the target too.

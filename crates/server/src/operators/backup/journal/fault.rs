@@ -20,6 +20,8 @@ pub(super) enum Fault {
     OtherWriter,
     /// The main server has gone on in the journal or backup with this name.
     Abandoned(String),
+    /// The main server has changed to this target.
+    Relocated(String),
     /// The journal does not end where the writer left it, or the writer no longer leads. On a standby,
     /// a command has taken over from the background task.
     Overtaken,
@@ -75,6 +77,7 @@ impl Fault {
             Self::Abandoned(_) => {
                 "make sure that the main server's journal works, and create the standby again; if a test copy wrote it, remove it"
             }
+            Self::Relocated(_) => "name that target in [backup], and create the standby again",
             Self::Local(_) => "check the data folder and the free space on its disk",
         }
     }
@@ -97,6 +100,10 @@ impl fmt::Display for Fault {
             }
             Self::Overtaken => out.write_str("another server keeps writing to it"),
             Self::Abandoned(name) => write!(out, "{name} is newer"),
+            Self::Relocated(target) => write!(
+                out,
+                "the main server has changed its backup target to {target}"
+            ),
             Self::Local(cause) => out.write_str(cause),
         }
     }

@@ -16,6 +16,7 @@ use strongroom_store::replica::Relation;
 use super::archive::Archive;
 use super::fault::Fault;
 use super::file::JournalFile;
+use super::relocation;
 use crate::operators::backup::link::Content;
 use crate::server::Server;
 
@@ -102,7 +103,15 @@ pub(super) async fn claim(
         })
         .await?;
     let kms = records_in(server, term)?;
-    let (writer, replaced) = register(&kms, last.as_ref(), own_sequence).await?;
+    let Registration {
+        writer,
+        replaced,
+        former_target,
+    } = register(&kms, &archive, last.as_ref(), own_sequence).await?;
+    drop(kms);
+    if let Some(former) = former_target {
+        relocation::mark(&archive, &former).await;
+    }
     let next = extent.next();
     let has_gap = !last
         .as_ref()
@@ -118,12 +127,19 @@ pub(super) async fn claim(
     })
 }
 
-/// Returns the new writer ID, and the history that the store has replaced.
+/// A new writer ID, and what the store knew before it.
+struct Registration {
+    writer: u64,
+    replaced: Option<[u8; 8]>,
+    former_target: Option<String>,
+}
+
 async fn register(
     kms: &Kms,
+    archive: &Archive,
     last: Option<&JournalFile>,
     own_sequence: u64,
-) -> Result<(u64, Option<[u8; 8]>), Fault> {
+) -> Result<Registration, Fault> {
     let (expect, record) = kms
         .records
         .read_replaceable::<JournalRecord>(&JournalRecord::name())?;
@@ -150,8 +166,13 @@ async fn register(
     record
         .writers
         .drain(..record.writers.len().saturating_sub(WRITERS_MAX));
+    let former_target = record.target.replace(archive.target.to_string());
     kms.records.put_journal_record(expect, &record).await?;
-    Ok((writer, record.replaced))
+    Ok(Registration {
+        writer,
+        replaced: record.replaced,
+        former_target,
+    })
 }
 
 /// Looks for later histories in the target. A promotion supersedes the server even if its end was

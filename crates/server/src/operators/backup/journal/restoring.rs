@@ -19,6 +19,7 @@ use super::clock;
 use super::fault::Fault;
 use super::file::{JournalFile, peek};
 use super::follower::{Follower, Stop, Until};
+use super::relocation;
 use crate::operators::backup::link::Content;
 use crate::operators::backup::schedule::name::Series;
 use crate::operators::backup::schedule::target::{JOURNAL_PREFIX, Target};
@@ -154,6 +155,17 @@ fn check_complete(
         Until::End => UnixMillis(i64::MAX),
     };
     let failed = |error| unreadable(&*archive.target, &error);
+    if let Some(target) = relocation::new_target(archive, number).map_err(failed)? {
+        let alternative = match request.is_standby {
+            true => String::new(),
+            false => format!(", or pass --until {number} to omit those changes"),
+        };
+        return Err(format!(
+            "{} lacks the changes after {time}, because the server then changed its backup target \
+             to {target}\n  restore from that target{alternative}",
+            archive.target
+        ));
+    }
     match archive
         .backup_after(file.summary.made, limit)
         .map_err(failed)?

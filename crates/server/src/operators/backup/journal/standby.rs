@@ -22,6 +22,7 @@ use super::archive::Archive;
 use super::draft::Draft;
 use super::fault::Fault;
 use super::follower::{Follower, Stop, Until};
+use super::relocation;
 use crate::operators::backup::link::{Content, Link};
 use crate::operators::backup::making::read_domain;
 use crate::operators::backup::schedule::name::Series;
@@ -212,7 +213,7 @@ impl Standby {
             let mut pass = follower.pass(Until::End, Some(&keys));
             let stop = if lists { pass.run() } else { pass.advance() }?;
             if lists && stop == Stop::Exhausted {
-                check_not_abandoned(archive, follower.position().1)?;
+                check_not_abandoned(archive, follower.position())?;
             }
             Ok(stop)
         };
@@ -319,6 +320,12 @@ impl Standby {
     }
 
     async fn end_after_gap(&self, server: &Server) -> Result<(), Fault> {
+        // The main server would never find an end in a folder that it has left.
+        let (number, _) = self.follower.position();
+        self.follower
+            .archive
+            .run(move |it| check_not_relocated(it, number))
+            .await?;
         for _ in 0..ATTEMPTS_MAX {
             let extent = self
                 .follower
@@ -386,8 +393,9 @@ async fn record_replaced(server: &Server, history: [u8; 8]) -> Result<(), Failur
     kms.records.put_journal_record(expect, &record).await
 }
 
-/// Fails if the main server was restored, or has made backups without a journal after `time`.
-fn check_not_abandoned(archive: &Archive, time: UnixMillis) -> Result<(), Fault> {
+/// Fails if the main server was restored, or has gone on elsewhere or without a journal after this file.
+fn check_not_abandoned(archive: &Archive, (number, time): (u64, UnixMillis)) -> Result<(), Fault> {
+    check_not_relocated(archive, number)?;
     let backup = archive
         .backup_after(time, UnixMillis(i64::MAX))
         .map_err(Fault::Target)?;
@@ -398,6 +406,11 @@ fn check_not_abandoned(archive: &Archive, time: UnixMillis) -> Result<(), Fault>
         .map(|it| it.name);
     let newer = journal.or(backup.map(|name| name.as_str().to_owned()));
     newer.map_or(Ok(()), |name| Err(Fault::Abandoned(name)))
+}
+
+fn check_not_relocated(archive: &Archive, number: u64) -> Result<(), Fault> {
+    let target = relocation::new_target(archive, number).map_err(Fault::Target)?;
+    target.map_or(Ok(()), |target| Err(Fault::Relocated(target)))
 }
 
 async fn keys_of(server: &Server) -> Result<SealedStore, Fault> {

@@ -1,0 +1,78 @@
+"""A journal that its server has left does not pass for a complete one."""
+
+import re
+
+import pytest
+from journal_site import Site, accept, keys, new_key, wait
+from moved_clock import MovedClock
+from nodes import Node
+from standbys import create_standby
+
+
+def restart_with(node: Node, **backup: str) -> None:
+    node.stop()
+    node.settings["backup"] |= backup
+    node.configure()
+    node.start()
+    wait(node, lambda: node.status()["backup"]["last"]["target"] == backup["folder"])
+
+
+@pytest.mark.parametrize("mode", ["required", pytest.param("off", marks=pytest.mark.long)])
+def test_the_former_folder_names_the_new_one_until_the_server_returns(site: Site, mode: str) -> None:
+    main, new = site.begin(site.single("a")), str(site.folder / "new é")
+    earlier = new_key(main)
+    standby = create_standby(site.single("standby"))
+    restart_with(main, folder=new, journal=mode)
+    later = new_key(main)
+
+    copy = site.single("b")
+    for point in (["--standby"], ["--until", "2999-01-01T00:00:00Z"], ["--until", "end"]):
+        refusal = copy.command("restore", *point, status=1)
+        assert f"changed its backup target to {new}" in refusal
+    assert f"changed its backup target to {new}" in standby.command("promote", "--yes", status=1)
+    [number] = re.findall(r"--until (\d+)", refusal)
+    accept(copy, copy.command("restore", "--until", number))
+    assert keys(copy) == {earlier}
+
+    restart_with(main, folder=str(site.target), journal="required")
+    assert keys(site.restored("c")) == {earlier, later}
+
+
+@pytest.mark.long
+def test_a_forced_promotion_in_the_former_folder_says_that_the_main_server_goes_on(site: Site) -> None:
+    main = site.begin(site.single("a"))
+    standby = create_standby(site.single("b"))
+    restart_with(main, folder=str(site.folder / "new"))
+    assert "stop the former main server" in standby.command("promote", "--yes", "--force")
+
+
+@pytest.mark.long
+def test_another_name_of_the_same_folder_is_no_change(site: Site) -> None:
+    main, link = site.begin(site.single("a")), site.folder / "link"
+    link.symlink_to(site.target)
+    restart_with(main, folder=str(link))
+    main.kill()
+    assert not list(site.target.glob("journal-*/moved"))
+    assert "the end of the journal" in site.restore(site.single("b"), "--until", "end")
+
+
+@pytest.mark.long
+def test_a_new_leader_marks_the_folder_of_the_former_one(site: Site) -> None:
+    site.etcd.start()
+    first, second = site.begin(site.node("a")), site.node("b", folder=str(site.folder / "new"))
+    site.admit(second)
+    first.stop()
+    wait(second, second.is_leader)
+    new_key(second)
+    assert "changed its backup target" in site.single("c").command("restore", "--until", "end", status=1)
+
+
+@pytest.mark.long
+def test_a_restore_warns_if_the_journal_ended_long_ago(site: Site) -> None:
+    site.begin(site.single("a")).stop()
+    assert "newer keys are missing" not in site.restore(site.single("b"), "--until", "end")
+    late = site.single("c")
+    clock = MovedClock(late.folder)
+    clock.set_ahead(3 * 24 * 3600)
+    late.program = clock.program
+    assert "ended 3 days ago" in site.restore(late, "--until", "end")
