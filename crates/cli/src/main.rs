@@ -1,5 +1,6 @@
 //! The `strongroom` binary: one file per command in `commands/`. The key process is the same file,
 //! executed again as `strongroom hsm`.
+mod admin_env;
 mod backup_schedule;
 mod base_url;
 mod certificate_files;

@@ -8,9 +8,9 @@ use strongroom_server::operators::backup::Origin;
 
 use super::resume;
 use super::unseal::hsms;
-use crate::Failed;
 use crate::operator::{Server, unexpected};
 use crate::output::Standard;
+use crate::{Failed, admin_env};
 
 #[derive(clap::Args)]
 pub(crate) struct Arguments {
@@ -74,6 +74,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
                 store: store.unwrap_or_default(),
                 reason: reason.clone().unwrap_or_default(),
             })?;
+            admin_env::remind();
             writeln!(
                 Standard,
                 "The store was accepted in its current state. The server is open."
@@ -94,6 +95,7 @@ fn go_back(server: &Server, backup: &str) -> Result<(), Failed> {
     let Answer::WentBack { changes } = server.ask(&question)? else {
         return Err(unexpected());
     };
+    admin_env::point_at(server);
     writeln!(Standard, "The server is open, as it was at {backup}.")?;
     if let Some(changes) = changes {
         writeln!(Standard, "Changes discarded since then: {changes}")?;

@@ -1,14 +1,15 @@
 //! `strongroom promote`: makes a standby the main server.
 
 use std::io::Write;
+use std::time::Duration;
 
 use strongroom_server::operators::admin::{Answer, Question};
 
-use super::{resume, unseal};
-use crate::Failed;
+use super::{restore, resume, unseal};
 use crate::confirmation::Confirmation;
 use crate::operator::{Server, unexpected};
 use crate::output::{self, Standard};
+use crate::{Failed, admin_env};
 
 const CONFIRMATION: Confirmation = Confirmation {
     warning: "A promotion cannot be undone, so never use it as a drill. If the main server is \
@@ -51,6 +52,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
             force: arguments.force,
         },
     )?;
+    admin_env::point_at(server);
     let work = resume::ask(server, &Question::Resume).map_err(|error| {
         let resume = server.command("resume");
         format!("the standby is promoted and serves calls, but {error}\n  then run `{resume}`")
@@ -77,7 +79,10 @@ fn ask_and_show(server: &Server, question: &Question) -> Result<bool, Failed> {
         Some(cause) => output::note(&format!(
             "strongroom: warning: later changes may be missing: {cause}"
         )),
-        None => writeln!(Standard, "That is the end of the journal.")?,
+        None => {
+            writeln!(Standard, "That is the end of the journal.")?;
+            restore::warn_if_old(Duration::from_secs(lag.seconds));
+        }
     }
     if let Some(cause) = &lag.not_ended {
         output::note(&format!(

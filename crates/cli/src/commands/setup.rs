@@ -16,9 +16,10 @@ use std::path::Path;
 use strongroom_base::Env;
 use strongroom_base::id::AccountId;
 
+use crate::admin_env::{ADMIN_FILE, CONFIG_FILE};
 use crate::secret_source::UNSEAL_FILE;
 use crate::{Failed, output, server, terminal};
-use plan::{ADMIN_FILE, CONFIG_FILE, Layout, PACKAGE_FOLDER, Plan};
+use plan::{Layout, PACKAGE_FOLDER, Plan};
 use staging::{Access, Staging};
 use store::{Seal, TpmSlot};
 

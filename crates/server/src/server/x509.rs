@@ -116,7 +116,7 @@ impl Parsed {
     }
 
     /// Returns whether it lists `name`, or a wildcard for it.
-    pub(super) fn covers(&self, name: &str) -> bool {
+    pub fn covers(&self, name: &str) -> bool {
         match (
             EndEntityCert::try_from(&self.der),
             ServerName::try_from(name),

@@ -7,15 +7,14 @@ use std::path::{Path, PathBuf};
 use strongroom_server::operators::admin::socket_path;
 
 use super::arguments::Arguments;
+use crate::admin_env::CONFIG_FILE;
 use crate::backup_schedule::normalize;
 use crate::owner::Owner;
 use crate::{Failed, config, documents, operator, ports};
 
 pub(super) const PACKAGE_FOLDER: &str = "/etc/strongroom";
-pub(super) const CONFIG_FILE: &str = "strongroom.toml";
 /// The packaged configuration, after setup has written its own.
 pub(super) const ORIGINAL_FILE: &str = "strongroom.toml.orig";
-pub(super) const ADMIN_FILE: &str = "admin.env";
 pub(super) const CHAIN_FILE: &str = "server.pem";
 pub(super) const KEY_FILE: &str = "server.key";
 pub(super) const TPM_DEVICE: &str = "/dev/tpmrm0";

@@ -16,7 +16,8 @@ use rustix::process::geteuid;
 use serde::{Deserialize, Serialize};
 use strongroom_store::{folder_of, make_folder};
 
-use super::plan::{self, ADMIN_FILE, CONFIG_FILE, Layout, ORIGINAL_FILE, exists};
+use super::plan::{self, Layout, ORIGINAL_FILE, exists};
+use crate::admin_env::{ADMIN_FILE, CONFIG_FILE};
 use crate::operator::quoted;
 use crate::owner::Owner;
 use crate::{Failed, output};

@@ -9,11 +9,11 @@ use strongroom_core::key_process::secret_memory;
 use strongroom_server::server::tls_review::CA_FILE;
 
 use super::plan::{
-    ADMIN_FILE, CHAIN_FILE, CONFIG_FILE, KEY_FILE, ORIGINAL_FILE, Plan, UNIT_BACKUP_FOLDER,
-    UNPRIVILEGED_PORT_MIN,
+    CHAIN_FILE, KEY_FILE, ORIGINAL_FILE, Plan, UNIT_BACKUP_FOLDER, UNPRIVILEGED_PORT_MIN,
 };
 use super::store::{ADMINISTRATOR, Account};
 use crate::Failed;
+use crate::admin_env::{ADMIN_FILE, CONFIG_FILE};
 use crate::local_ca::CA_KEY_FILE;
 use crate::operator::{command, quoted};
 use crate::secret_source::UNSEAL_FILE;
