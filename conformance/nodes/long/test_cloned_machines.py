@@ -51,7 +51,7 @@ def test_a_lone_node_that_was_replaced_while_cut_off_learns_of_it_without_etcd(f
             with partition(original.link_relays):
                 copy.start()
             original.reports("node_duplicated", "another process already runs")
-            assert copy.is_ready() and not original.is_ready()
+            assert copy.is_ready() and not original.is_ready(), copy.log()
 
 
 def test_another_node_alone_exposes_a_copy(folder: pathlib.Path) -> None:

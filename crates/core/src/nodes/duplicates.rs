@@ -73,7 +73,8 @@ pub(super) async fn run(nodes: Arc<Nodes>) {
     let (started, instance) = (nodes.now(), nodes.link.instance);
     let recorded = nodes.roster().member(nodes.id()).cloned();
     loop {
-        let is_owner = nodes.is_owner();
+        // A claim can succeed after this process has yielded, and must not stop the other one too.
+        let is_owner = nodes.is_owner() && !nodes.is_duplicate();
         let probe = Probe { instance, is_owner };
         let roster = nodes.roster();
         let own = roster.member(nodes.id()).filter(|own| own.has_joined());
@@ -84,7 +85,8 @@ pub(super) async fn run(nodes: Arc<Nodes>) {
         if let Some(own) = if is_owner { former } else { own }
             && nodes.ask_member(own, &probe, COMPARE_TIMEOUT).await == Ok(true)
         {
-            match is_owner {
+            // It may have become the owner while it waited. Its next probe then stops the other process.
+            match is_owner || (former.is_some() && nodes.is_owner()) {
                 true => nodes.note_duplicate(nodes.id()),
                 false => nodes.become_duplicate(),
             }
