@@ -64,3 +64,9 @@ def test_made_up_credentials_are_told_what_works(key: str, token: str) -> None:
     ]:
         with pytest.raises(ClientError, match=f"{code}.* access key ID test with the secret key test"):
             getattr(client(clients.ENDPOINT, service, credentials), operation)()
+
+
+def test_the_test_key_is_told_how_to_assume_a_role() -> None:
+    sts = client(clients.ENDPOINT, "sts", {"AccessKeyId": "test", "SecretAccessKey": "test"})
+    with pytest.raises(ClientError, match=r"by root accounts\. Development credentials .* create-access-key\)\."):
+        sts.assume_role(RoleArn="arn:aws:iam::111122223333:role/Reader", RoleSessionName="reader")

@@ -95,7 +95,7 @@ def test_who_may_not_assume_is_told_no_more_than_that(account, dave, reader, iam
     closed = f"arn:aws:iam::{account}:role/Closed"
     text = f"User: {arn} is not authorized to perform: sts:AssumeRole on resource: {closed}"
     refused(lambda: assume(sts, closed), "AccessDenied", text)
-    roots = re.compile(r"Roles may not be assumed by root accounts\. Development credentials .* create-access-key\)\.")
+    roots = re.compile(r"Roles may not be assumed by root accounts\.( Development credentials .*)?")
     refused(lambda: assume(clients.sts(account), reader), "AccessDenied", roots)
     too_long = "The requested DurationSeconds exceeds the MaxSessionDuration set for this role."
     refused(lambda: assume(sts, reader, DurationSeconds=3601), "ValidationError", too_long)

@@ -121,10 +121,13 @@ class History:
         return {found[request] for request in self.requests}
 
     def wait_until_listed(self, node: Node, *options: str) -> None:
-        until(
-            lambda: self.counts(node.command("audit", "list", "--json", *options).splitlines()),
-            lambda counts: counts == {1},
-        )
+        """Ignores warnings, because the listing is incomplete until the node has its copies."""
+
+        def listed() -> list[str]:
+            lines = node.command("audit", "list", "--json", *options).splitlines()
+            return [line for line in lines if not line.startswith("strongroom: ")]
+
+        until(listed, lambda events: self.counts(events) == {1})
 
     def check_trail(self, node: Node) -> None:
         # A change of the trail makes every node deliver.

@@ -41,6 +41,8 @@ class NamedEvents:
         self.requests: list[str] = []
         self.expected: dict[tuple[str, str], set[str]] = collections.defaultdict(set)
         self.repeatable: list[tuple[str, Callable[[], object]]] = []
+        # The requests that have only the ARN of an imported certificate.
+        self.unnamed: set[str] = set()
 
     def client(self, service: str, caller: Json | None = None) -> Client:
         def note(parsed: dict[str, Any], **_: object) -> None:
@@ -204,6 +206,7 @@ class NamedEvents:
             private = key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption())
             imported = acm.import_certificate(Certificate=pem(certificate), PrivateKey=private)["CertificateArn"]
             self.repeatably(partial(acm.describe_certificate, CertificateArn=imported))
+            self.unnamed.add(self.requests[-1])
 
     def use_everything(self) -> None:
         for use in (

@@ -29,6 +29,7 @@ OMITTED = {
     "python/test_faults.py": OWN_SERVER,
     "python/test_raised_quotas.py": OWN_SERVER,
     "python/test_terminal_input.py": OWN_SERVER,
+    "cli/test_development.py": OWN_SERVER,
     "cli/test_validate_logs.py": OWN_SERVER,
     "python/test_request_signing.py": NO_SERVER,
     "python/test_s3_shapes.py": NO_SERVER,

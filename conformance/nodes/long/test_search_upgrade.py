@@ -7,7 +7,7 @@ import console_server
 import nodes
 import pytest
 from access_api import AccessApi
-from named_events import NamedEvents, search
+from named_events import LOCAL, NamedEvents, search
 from pages import ROOT
 from previous_release import old_program
 from release_checks import switch
@@ -27,7 +27,10 @@ def test_every_name_finds_the_events_of_the_previous_release(folder: pathlib.Pat
         server.stop()
         server.program = NEW
         server.start()
-        events.check()
+        assert not events.names_with_gaps()
+        # That release did not log the names of an imported certificate, which only the server knows.
+        events.expected["Resource", "mail.example.com"] -= events.unnamed
+        assert not events.names_with_gaps(LOCAL)
 
 
 def test_a_search_by_name_is_incomplete_until_all_nodes_are_upgraded(folder: pathlib.Path) -> None:
