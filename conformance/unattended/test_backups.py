@@ -7,6 +7,7 @@ import json
 import os
 import pathlib
 import re
+import shutil
 import subprocess
 from collections.abc import Iterator
 from typing import Any
@@ -129,6 +130,27 @@ def test_a_weekly_backup_outlasts_restarts_and_wrong_clocks(server: Node, clock:
     wait_for_files(backups, 4, 5)
     until(lambda: len(events(server, "CreateServerBackup")), lambda count: count == 5)
     until(lambda: len(events(server, "DeleteServerBackup")), lambda count: count == 3)
+
+
+@pytest.mark.skipif(not shutil.which("strace"), reason="strace is not installed")
+@pytest.mark.long
+def test_a_stop_waits_for_the_audit_record_of_a_removal(server: Node, clock: MovedClock) -> None:
+    schedule(server, folder="backups", keep=1)
+    server.start()
+    first = server.folder / "backups" / wait_for_backup(server, 1)["name"]
+    server.stop()
+    clock.set_ahead(2 * DAY)
+    # The file is gone one second before the server learns of it.
+    delay = f"-D -f -o /dev/null -P {first} -e trace=/unlink -e inject=/unlink:delay_exit=1s"
+    wrapper = server.folder / "slow"
+    wrapper.write_text(f'#!/bin/sh\nexec strace {delay} {clock.program} "$@"\n')
+    wrapper.chmod(0o700)
+    server.program = str(wrapper)
+    server.spawn()
+    eventually(lambda: not first.exists())
+    server.stop()
+    server.program = clock.program
+    assert len(events(server, "DeleteServerBackup")) == 1
 
 
 def test_a_backup_without_the_log_restores_and_delivery_continues(server: Node) -> None:

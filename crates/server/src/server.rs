@@ -582,6 +582,7 @@ impl Server {
 
     /// Writes what still waits: called once, when no request is under way.
     pub async fn close(&self) {
+        self.backups.stop_removals().await;
         if let Some(kms) = self.kms()
             && let Err(failure) = settle_within(&kms, STOP_FLUSH_TIME_MAX).await
         {

@@ -29,6 +29,8 @@ const LATENESS_MAX: Duration = Duration::from_secs(60 * 60);
 const PATIENCE: Duration = Duration::from_secs(30);
 /// How long a move of the development clock waits for the backup that it made due.
 const CATCH_UP_TIME_MAX: Duration = Duration::from_secs(60);
+/// How long a stop waits for the removal of an old backup, because the target may hang.
+const REMOVAL_TIME_MAX: Duration = Duration::from_secs(3);
 
 /// Scheduled backups, as `strongroom status` shows them.
 #[derive(Serialize, Deserialize)]
@@ -82,6 +84,8 @@ records!(BackupRecord);
 pub(crate) struct Backups {
     plan: OnceLock<Plan>,
     progress: Mutex<Progress>,
+    /// Locked from the removal of an old backup until its audit record is written.
+    is_stopping: tokio::sync::Mutex<bool>,
 }
 
 /// When and where backups are made.
@@ -173,6 +177,18 @@ impl Backups {
             }
         };
         let _late = tokio::time::timeout(CATCH_UP_TIME_MAX, round).await;
+    }
+
+    /// Delays a stop until the result is dropped. Returns `None` if the server is already stopping.
+    pub(crate) async fn begin_removal(&self) -> Option<tokio::sync::MutexGuard<'_, bool>> {
+        let is_stopping = self.is_stopping.lock().await;
+        (!*is_stopping).then_some(is_stopping)
+    }
+
+    /// Waits for the removal that is under way, and allows no other.
+    pub(super) async fn stop_removals(&self) {
+        let stop = async { *self.is_stopping.lock().await = true };
+        let _late = tokio::time::timeout(REMOVAL_TIME_MAX, stop).await;
     }
 
     fn progress(&self) -> MutexGuard<'_, Progress> {

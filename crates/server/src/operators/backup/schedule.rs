@@ -323,6 +323,10 @@ impl Runner<'_> {
     }
 
     async fn remove(&self, name: Name) -> Result<(), Fault> {
+        // After a stop, the next backup removes it.
+        let Some(_removal) = self.server.backups.begin_removal().await else {
+            return Ok(());
+        };
         let removed = name.clone();
         let remove =
             move |schedule: &Schedule| schedule.target.remove(&removed).map_err(Fault::Removal);
