@@ -85,8 +85,10 @@ class _Handler(BaseHTTPRequestHandler):
             self.send_response(status)
             if status == 302:
                 self.send_header("Location", str(document))
+            body = json.dumps(document).encode()
+            self.send_header("Content-Length", str(len(body)))
             self.end_headers()
-            self.wfile.write(json.dumps(document).encode())
+            self.wfile.write(body)
 
     def do_POST(self) -> None:
         self.rfile.read(int(self.headers["Content-Length"]))

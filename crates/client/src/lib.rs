@@ -13,4 +13,4 @@ pub use flow::{Flow, Flowing};
 pub use kms::{Credentials, KmsClient, NotDone, Service};
 pub use proxy::{Exemption, InvalidProxy, Proxy, set_proxy};
 pub use s3::{S3Client, S3Options};
-pub use tls::{TlsFault, Trusted, certificates, private_key, read_pem, roots};
+pub use tls::{TlsFault, Trusted, certificates, private_key, read_pem, roots, roots_with_system};

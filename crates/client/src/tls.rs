@@ -28,7 +28,19 @@ const PEM_BYTES_MAX: u64 = 1024 * 1024;
 /// # Errors
 /// A file that cannot be used.
 pub fn roots(path: &Path) -> Result<Trusted, FileFault> {
-    let mut trusted = Trusted::default();
+    add_roots(Trusted::default(), path)
+}
+
+/// Returns the certificates in the PEM file at `path`, and those that are trusted without it.
+///
+/// # Errors
+/// This file or `SSL_CERT_FILE` cannot be used.
+pub fn roots_with_system(path: &Path) -> io::Result<Trusted> {
+    let system = named_roots()?.unwrap_or_else(Trusted::system);
+    add_roots(system, path).map_err(io::Error::other)
+}
+
+fn add_roots(mut trusted: Trusted, path: &Path) -> Result<Trusted, FileFault> {
     for certificate in certificates(path)? {
         trusted
             .add(certificate)

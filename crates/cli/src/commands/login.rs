@@ -117,7 +117,7 @@ async fn sign_in(arguments: &Arguments, destination: Destination) -> Result<Logi
         }
     };
     let port = arguments.port.or(local.settings.login_port).unwrap_or(0);
-    let offer = flow::authenticate(&peer(&destination), &url, &local, port, show).await?;
+    let offer = flow::authenticate(destination.ca.as_deref(), &url, &local, port, show).await?;
     let role = match named {
         Some(role) => role,
         None => choose_role(&offer)?,
@@ -129,10 +129,7 @@ async fn sign_in(arguments: &Arguments, destination: Destination) -> Result<Logi
 }
 
 fn peer(destination: &Destination) -> Peer<'_> {
-    Peer {
-        name: "the server",
-        ca: destination.ca.as_deref(),
-    }
+    Peer::Server(destination.ca.as_deref())
 }
 
 fn open_browser(url: &str) {

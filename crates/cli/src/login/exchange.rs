@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use http::Response;
-use strongroom_client::roots;
+use strongroom_client::{roots, roots_with_system};
 use strongroom_core::identity::oidc::exchange::{Exchange, secure_origin};
 
 use crate::Failed;
@@ -13,12 +13,12 @@ use crate::Failed;
 /// Longer than the server waits for the provider in one step.
 const RESPONSE_TIME_MAX: Duration = Duration::from_secs(45);
 
-/// The server or the identity provider.
-pub(crate) struct Peer<'a> {
-    /// The name in messages.
-    pub(crate) name: &'static str,
-    /// The certificates to trust instead of the system's.
-    pub(crate) ca: Option<&'a Path>,
+/// The server or the identity provider, with the file of `--ca`.
+pub(crate) enum Peer<'a> {
+    /// The file replaces the system's certificates.
+    Server(Option<&'a Path>),
+    /// The file adds to them, because a private server often has a public provider.
+    Provider(Option<&'a Path>),
 }
 
 impl Peer<'_> {
@@ -28,13 +28,19 @@ impl Peer<'_> {
         url: &str,
         form: Option<&str>,
     ) -> Result<Response<Bytes>, Failed> {
-        let name = self.name;
+        let (name, trusted) = match self {
+            Self::Server(ca) => ("the server", ca.map(roots).transpose()?),
+            Self::Provider(ca) => (
+                "the identity provider",
+                ca.map(roots_with_system).transpose()?,
+            ),
+        };
         let origin = secure_origin(url).map_err(|reason| format!("the URL of {name} {reason}"))?;
         let exchange = Exchange {
             url,
             form,
             authorization: None,
-            trusted: self.ca.map(roots).transpose()?,
+            trusted,
         };
         exchange
             .send(RESPONSE_TIME_MAX)

@@ -1,6 +1,7 @@
 //! Follows the steps of the sign-in that the server runs.
 
 use std::net::Ipv4Addr;
+use std::path::Path;
 
 use strongroom_base::Env;
 use strongroom_core::identity::oidc::exchange::{encode, secure_origin};
@@ -15,18 +16,14 @@ use super::exchange::Peer;
 use crate::Failed;
 use crate::table::printable;
 
-const PROVIDER: Peer<'static> = Peer {
-    name: "the identity provider",
-    ca: None,
-};
 /// A step needs at most the metadata and the token.
 const RELAYS_MAX: usize = 2;
 const UNEXPECTED: &str = "the server's response is not a step of this sign-in";
 
-/// Obtains a token through the sign-in endpoint of `server`. `show` receives the URL that the
+/// Obtains a token through the server's sign-in `endpoint`. `show` receives the URL that the
 /// person must open; a `port` of 0 is any port.
 pub(crate) async fn authenticate(
-    server: &Peer<'_>,
+    ca: Option<&Path>,
     endpoint: &str,
     local: &SignIn,
     port: u16,
@@ -39,28 +36,28 @@ pub(crate) async fn authenticate(
         redirect_uri: format!("http://{}{}", listener.local_addr()?, callback::PATH),
         ..Step::default()
     };
-    let Reply::Visit { url, verifier, .. } = run(server, endpoint, local, &mut step).await? else {
+    let Reply::Visit { url, verifier, .. } = run(ca, endpoint, local, &mut step).await? else {
         return Err(UNEXPECTED.into());
     };
     secure_origin(&url).map_err(|reason| format!("the sign-in page {reason}"))?;
     show(&url);
     let query = callback::receive(&listener).await?;
     step.redirect = Some(Redirect { query, verifier });
-    match run(server, endpoint, local, &mut step).await? {
+    match run(ca, endpoint, local, &mut step).await? {
         Reply::Assume(offer) => Ok(offer),
         _ => Err(UNEXPECTED.into()),
     }
 }
 
 async fn run(
-    server: &Peer<'_>,
+    ca: Option<&Path>,
     endpoint: &str,
     local: &SignIn,
     step: &mut Step,
 ) -> Result<Reply, Failed> {
     loop {
         let form = encode(&[("step", serde_json::to_string(&*step)?.as_str())]);
-        let response = server.send(endpoint, Some(&form)).await?;
+        let response = Peer::Server(ca).send(endpoint, Some(&form)).await?;
         let status = response.status();
         let reply = match serde_json::from_slice(response.body()) {
             Ok(reply) => reply,
@@ -70,7 +67,7 @@ async fn run(
         };
         match reply {
             Reply::Relay { url, form } if step.relayed.len() < RELAYS_MAX => {
-                step.relayed.push(relay(&url, form.as_deref()).await?);
+                step.relayed.push(relay(ca, &url, form.as_deref()).await?);
             }
             Reply::Failure { message } => return Err(printable(&message).into()),
             other => return Ok(other),
@@ -78,8 +75,12 @@ async fn run(
     }
 }
 
-async fn relay(url: &str, form: Option<&str>) -> Result<ProviderResponse, Failed> {
-    let response = PROVIDER.send(url, form).await?;
+async fn relay(
+    ca: Option<&Path>,
+    url: &str,
+    form: Option<&str>,
+) -> Result<ProviderResponse, Failed> {
+    let response = Peer::Provider(ca).send(url, form).await?;
     serde_json::from_slice(response.body()).map_err(|_| {
         let (url, status) = (printable(url), response.status());
         format!("the identity provider sent no usable response at {url} (HTTP status {status})")

@@ -31,6 +31,8 @@ pub const AUDIENCES_MAX: usize = 100;
 const ISSUER_LENGTH_MAX: usize = 255;
 /// How far the clock of a provider may be off, in seconds.
 const SKEW: i64 = 300;
+/// The issuer of Google's tokens.
+pub const GOOGLE: &str = "https://accounts.google.com";
 const SCHEME: &str = "https://";
 const NOT_REFRESHED: &str = "No known key verifies the token, and the identity provider's keys could not \
     be refreshed now. Retry in ten seconds; `strongroom status` shows any lasting cause.";
@@ -118,7 +120,7 @@ impl<'t> Unverified<'t> {
     /// Errors: InvalidIdentityToken.
     pub fn read(token: &'t str) -> Result<Self, Refusal> {
         let token = Token::parse(token).ok_or_else(|| invalid(text::NOT_A_JWT))?;
-        let issuer = token.claim_text("iss").map(str::to_owned);
+        let issuer = token.claim_text("iss").map(issuer_url).map(str::to_owned);
         let issuer = issuer.ok_or_else(|| invalid(text::missing_claim("iss")))?;
         Ok(Self { token, issuer })
     }
@@ -296,6 +298,15 @@ fn check_times(token: &Token<'_>, now: i64) -> Result<(), Refusal> {
         return Err(Refusal::new(QueryException::IdpRejectedClaim, text));
     }
     Ok(())
+}
+
+/// Returns the issuer that an `iss` claim names. Only Google may omit the scheme.
+pub fn issuer_url(claim: &str) -> &str {
+    if claim == host_of(GOOGLE) {
+        GOOGLE
+    } else {
+        claim
+    }
 }
 
 /// Host, port and path of an issuer, as ARNs, trust policies and condition keys write it.

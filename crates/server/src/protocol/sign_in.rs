@@ -18,7 +18,7 @@ use strongroom_aws::query;
 use strongroom_base::Env;
 use strongroom_core::identity::oidc::discovery::{Metadata, ReadSecret};
 use strongroom_core::identity::oidc::exchange::{encode, secure_origin};
-use strongroom_core::identity::oidc::{Registration, Unverified};
+use strongroom_core::identity::oidc::{GOOGLE, Registration, Unverified};
 use strongroom_core::kms::Kms;
 use strongroom_core::storage::repository::EntityName;
 use strongroom_crypto::digest::sha256;
@@ -34,7 +34,6 @@ const REDIRECT_PATHS: [&str; 2] = ["/sso.html", "/callback"];
 /// Limits the code and all else that the server holds in its queue and sends to the provider.
 const DIRECT_STEP_BYTES_MAX: usize = 8192;
 const DEFAULT_SESSION_SECONDS: i64 = 3600;
-const GOOGLE: &str = "https://accounts.google.com";
 
 /// Single sign-on with one provider.
 pub struct SignIn {

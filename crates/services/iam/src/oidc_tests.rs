@@ -303,7 +303,6 @@ fn claims_must_be_there_and_hold() {
     let audience = "Incorrect token audience".to_owned();
     let unusable = |claim: &str| format!("The claim {claim} of the ID Token cannot be used");
     let no = String::new;
-    let tags = "https://aws.amazon.com/tags";
     let source = "https://aws.amazon.com/source_identity";
     let rows = [
         ("iss", json!(null), INVALID, missing("iss")),
@@ -360,25 +359,6 @@ fn claims_must_be_there_and_hold() {
             unusable(source),
         ),
         (source, json!("d"), "IDPRejectedClaim", unusable(source)),
-        (tags, json!({"principal_tags": {"team": ["red"]}}), "", no()),
-        (
-            tags,
-            json!({"principal_tags": {"team": "red"}}),
-            "IDPRejectedClaim",
-            unusable(tags),
-        ),
-        (
-            tags,
-            json!({"principal_tags": {"team": ["a", "b"]}}),
-            "IDPRejectedClaim",
-            unusable(tags),
-        ),
-        (
-            tags,
-            json!({"team": ["red"]}),
-            "IDPRejectedClaim",
-            unusable(tags),
-        ),
     ];
     let signer = Signer::es256();
     let own = providers(&[signer.jwk("k1")]);
@@ -420,6 +400,7 @@ fn claims_are_condition_keys_under_the_host() {
     claims["twice"] = json!(1);
     claims["TWICE"] = json!(2);
     claims["deep"] = json!({"a": 1});
+    claims["mixed"] = json!(["a", 7, null]);
     claims["sure"] = json!(true);
     let own = providers(&[signer.jwk("k1")]);
     let who = verify(&own, &signer.token("ES256", &claims)).ok().unwrap();
@@ -441,6 +422,10 @@ fn claims_are_condition_keys_under_the_host() {
         (
             "idp.example.com/realm:sure",
             Some(Ok(Values::One("true".into()))),
+        ),
+        (
+            "idp.example.com/realm:mixed",
+            Some(Ok(Values::Many(vec!["a".into(), "7".into()]))),
         ),
         ("idp.example.com/realm:deep", Some(Ok(Values::Absent))),
         ("idp.example.com/realm:none", Some(Ok(Values::Absent))),
@@ -464,7 +449,7 @@ fn claims_that_limit_sessions_must_be_well_formed() {
     let rows = [
         (roles, json!(["arn:aws:iam::000000000000:role/a"]), true),
         (roles, json!([]), true),
-        (roles, json!("arn:aws:iam::000000000000:role/a"), false),
+        (roles, json!("arn:aws:iam::000000000000:role/a"), true),
         (roles, json!([1]), false),
         (duration, json!(900), true),
         (duration, json!("43200"), true),
@@ -616,4 +601,139 @@ fn what_is_no_provider_is_not_taken() {
     assert!(!add(&[]));
     assert!(add(&["a"]));
     assert!(!add(&["a"]));
+}
+
+pub(crate) const NESTED: &str = "https://aws.amazon.com/tags";
+pub(crate) const FLAT_TYPE: &str = "https://aws.amazon.com/tags/principal_tags/type";
+pub(crate) const FLAT_TRANSITIVE: &str = "https://aws.amazon.com/tags/transitive_tag_keys";
+
+pub(crate) fn claims_with(more: &Value) -> Value {
+    let mut claims = claims();
+    claims
+        .as_object_mut()
+        .unwrap()
+        .extend(more.as_object().unwrap().clone());
+    claims
+}
+
+fn check_rejected(more: &Value, reason: &str) {
+    let signer = Signer::es256();
+    let token = signer.token("ES256", &claims_with(more));
+    let (exception, text) = told(&providers(&[signer.jwk("k1")]), &token);
+    assert_eq!(exception, "IDPRejectedClaim", "{more}");
+    assert!(text.contains(reason), "{more}: {text}");
+}
+
+#[test]
+fn tag_claims_that_are_not_understood_are_refused() {
+    for value in [
+        json!(null),
+        json!(7),
+        json!(true),
+        json!([]),
+        json!(["a", "b"]),
+        json!({}),
+    ] {
+        check_rejected(&json!({FLAT_TYPE: value}), "one string");
+        check_rejected(
+            &json!({NESTED: {"principal_tags": {"type": value}}}),
+            "one string",
+        );
+    }
+    for value in [
+        json!(null),
+        json!("{}"),
+        json!({}),
+        json!({"type": ["a"]}),
+        json!({"principal_tags": []}),
+        json!([{"principal_tags": {}}]),
+        json!({"principal_tags": {}, "Principal_Tags": {"type": ["a"]}}),
+    ] {
+        check_rejected(&json!({NESTED: value}), "must be an object");
+    }
+    for value in [
+        json!(null),
+        json!([null]),
+        json!([7]),
+        json!({}),
+        json!("a,b"),
+    ] {
+        check_rejected(&json!({FLAT_TRANSITIVE: value}), "must list");
+    }
+    let nested = json!({"principal_tags": {"type": ["a"]}, "transitive_tag_keys": ["type"]});
+    let too_many = (0..51).map(|number| (format!("{FLAT_TYPE}{number}"), "a"));
+    for (more, reason) in [
+        (json!({NESTED: nested, FLAT_TYPE: "b"}), "repeated"),
+        (
+            json!({FLAT_TYPE: "a", FLAT_TYPE.replace("type", "Type"): "a"}),
+            "repeated",
+        ),
+        (json!({NESTED: nested, FLAT_TRANSITIVE: []}), "differ"),
+        (json!({FLAT_TYPE.replace("type", ""): "a"}), "1 to 128"),
+        (json!({FLAT_TYPE: "a".repeat(257)}), "up to 256"),
+        (too_many.collect(), "at most 50"),
+        (json!({"_claim_names": {FLAT_TYPE: "src1"}}), "token itself"),
+        (
+            json!({"https://aws": {"amazon": {"com/tags": nested}}}),
+            "dots",
+        ),
+    ] {
+        check_rejected(&more, reason);
+    }
+}
+
+#[test]
+fn misspelled_binding_claims_are_refused() {
+    for name in [
+        "https://aws.amazon.com/Tags",
+        "https://aws.amazon.com/tags/",
+        "https://aws.amazon.com/tags/type",
+        "https://aws.amazon.com/tags/principal_tags",
+        "https://aws.amazon.com/tags.principal_tags.type",
+        "https://aws.amazon.com/tags/transitive_tag_keys/0",
+        "https://aws.amazon.com/principal_tags/type",
+        "https://aws.amazon.com/SAML/Attributes/PrincipalTag:type",
+        "https://AWS.amazon.com/tags/principal_tags/type",
+        "http://aws.amazon.com/tags/principal_tags/type",
+        " aws.amazon.com/roles",
+        "https://aws.amazon.com/SourceIdentity",
+        "https://aws.amazon.com/session-duration",
+        "https://aws.amazon.com/RoleSessionName",
+    ] {
+        check_rejected(&json!({name: "value"}), &format!("{name} of the ID Token"));
+    }
+}
+
+#[test]
+fn a_repeated_tag_claim_is_refused() {
+    let signer = Signer::es256();
+    let claims = claims_with(&json!({FLAT_TYPE: "a", "again": "b"})).to_string();
+    let token = signer.raw(r#"{"alg":"ES256"}"#, &claims.replace("again", FLAT_TYPE));
+    assert_eq!(
+        told(&providers(&[signer.jwk("k1")]), &token),
+        (INVALID, NOT_A_JWT.to_owned())
+    );
+}
+
+#[test]
+fn only_google_may_omit_the_scheme_of_its_issuer() {
+    let (signer, google) = (Signer::es256(), "https://accounts.google.com");
+    let mut own = providers(&[signer.jwk("k1")]);
+    let keys = json!({"keys": [signer.jwk("k1")]}).to_string();
+    own.add(google, vec![AUDIENCE.to_owned()], keys.as_bytes())
+        .unwrap();
+    for (claim, issuer) in [
+        (google, Some(google)),
+        ("accounts.google.com", Some(google)),
+        ("http://accounts.google.com", None),
+        (HOST, None),
+    ] {
+        let token = signer.token("ES256", &claims_with(&json!({"iss": claim})));
+        let who = verify(&own, &token).ok();
+        assert_eq!(
+            who.as_ref().map(|who| who.issuer.as_str()),
+            issuer,
+            "{claim}"
+        );
+    }
 }

@@ -1,5 +1,8 @@
 //! Whom a verified token vouches for, and how its claims bind the session that it begins.
 
+mod names;
+mod tags;
+
 use std::borrow::Cow;
 
 use strongroom_aws::error::{QueryException, Refusal};
@@ -19,6 +22,8 @@ use crate::storage::records::SessionClaimsRecord;
 const SUBJECT_LENGTH_MAX: usize = 255;
 /// Maximum total size of the `amr` claim, which the session token must hold.
 const METHODS_BYTES_MAX: usize = 4096;
+/// The most characters of a claim's name in a message.
+const NAME_SHOWN_LENGTH_MAX: usize = 200;
 /// The claims that carry session tags and a source identity (IAM User Guide, "Passing session tags using
 /// AssumeRoleWithWebIdentity").
 const TAGS_CLAIM: &str = "https://aws.amazon.com/tags";
@@ -67,13 +72,14 @@ impl WebIdentity {
         if subject.is_empty() || subject.chars().count() > SUBJECT_LENGTH_MAX {
             return Err(rejected("sub"));
         }
-        let tags = claim(&claims, TAGS_CLAIM);
+        names::check(&claims)?;
+        let (tags, transitive) = tags::read(&claims)?;
         let source_identity = claim(&claims, SOURCE_IDENTITY_CLAIM);
         let session_name = claim(&claims, SESSION_NAME_CLAIM);
         let session_duration = claim(&claims, SESSION_DURATION_CLAIM);
         Ok(Self {
-            tags: tags.map(tags_of).transpose()?,
-            transitive: tags.map(transitive_of).transpose()?.flatten(),
+            tags,
+            transitive,
             source_identity: source_identity.map(source_identity_of).transpose()?,
             session_name: session_name.map(session_name_of).transpose()?,
             session_duration: session_duration.map(session_duration_of).transpose()?,
@@ -145,46 +151,34 @@ impl WebIdentity {
     }
 }
 
-/// Texts, numbers and truths, and lists of texts; all else has no value that policies could compare.
+/// Texts, numbers and truths, and lists of them; all else has no value that policies could compare.
 fn values_of<'j>(value: &'j Json<'_>) -> Values<'j> {
     match value {
         Json::String(text) | Json::Number(text) => Values::One(text.as_ref().into()),
         Json::Bool(true) => Values::One("true".into()),
         Json::Bool(false) => Values::One("false".into()),
         Json::Array(items) => {
-            let texts = items.iter().map(|item| match item {
-                Json::String(text) => Some(text.as_ref().into()),
-                _ => None,
+            // An item without a value must not hide the others from a Deny.
+            let texts = items.iter().filter_map(|item| match values_of(item) {
+                Values::One(text) => Some(text),
+                Values::Absent | Values::Many(_) => None,
             });
-            texts
-                .collect::<Option<Vec<_>>>()
-                .map_or(Values::Absent, Values::Many)
+            let texts: Vec<_> = texts.collect();
+            match texts.is_empty() && !items.is_empty() {
+                true => Values::Absent,
+                false => Values::Many(texts),
+            }
         }
         Json::Null | Json::Object(_) => Values::Absent,
     }
 }
 
-/// `{"principal_tags": {"key": ["value"]}}`: each key has one value.
-fn tags_of(claim: &Json<'_>) -> Result<TagListType, Refusal> {
-    let Some(Json::Object(tags)) = claim.get("principal_tags") else {
-        return Err(rejected(TAGS_CLAIM));
-    };
-    let tags = tags.iter().map(|(key, values)| match values {
-        Json::Array(values) if values.len() == 1 => Some(Json::Object(vec![
-            ("Key".into(), Json::String(key.clone())),
-            ("Value".into(), values.first()?.clone()),
-        ])),
-        _ => None,
-    });
-    let tags = tags.collect::<Option<Vec<_>>>();
-    let tags = tags.ok_or_else(|| rejected(TAGS_CLAIM))?;
-    shaped(&Json::Array(tags)).ok_or_else(|| rejected(TAGS_CLAIM))
-}
-
-fn transitive_of(claim: &Json<'_>) -> Result<Option<TagKeyListType>, Refusal> {
-    let keys = claim.get("transitive_tag_keys");
-    keys.map(|keys| shaped(keys).ok_or_else(|| rejected(TAGS_CLAIM)))
-        .transpose()
+/// Returns the items of a list, or else the value itself. Providers omit the list around one item.
+fn items_of<'j, 't>(value: &'j Json<'t>) -> &'j [Json<'t>] {
+    match value {
+        Json::Array(items) => items,
+        single => std::slice::from_ref(single),
+    }
 }
 
 /// STS API, AssumeRole: names that begin with aws: are reserved.
@@ -197,13 +191,10 @@ fn source_identity_of(claim: &Json<'_>) -> Result<SourceIdentityType, Refusal> {
     source.ok_or_else(|| rejected(SOURCE_IDENTITY_CLAIM))
 }
 
-/// A list of ARNs, which are compared as they are written.
+/// One ARN or a list of ARNs, which are compared as they are written.
 fn roles_of(claim: &Json<'_>) -> Result<Vec<String>, Refusal> {
     let unusable = || invalid(text::rejected_claim(ROLES_CLAIM));
-    let Json::Array(roles) = claim else {
-        return Err(unusable());
-    };
-    let roles = roles.iter().map(|role| match role {
+    let roles = items_of(claim).iter().map(|role| match role {
         Json::String(arn) => Some(arn.to_string()),
         _ => None,
     });
@@ -240,4 +231,10 @@ fn rejected(claim: &str) -> Refusal {
         QueryException::IdpRejectedClaim,
         text::rejected_claim(claim),
     )
+}
+
+fn rejected_because(claim: &str, reason: &str) -> Refusal {
+    let shown: String = claim.escape_debug().take(NAME_SHOWN_LENGTH_MAX).collect();
+    let text = format!("{}: {reason}", text::rejected_claim(&shown));
+    Refusal::new(QueryException::IdpRejectedClaim, text)
 }

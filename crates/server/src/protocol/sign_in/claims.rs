@@ -3,6 +3,7 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde_json::Value;
+use strongroom_core::identity::oidc::issuer_url;
 
 use super::messages::{Role, Settings};
 use super::{Interruption, failure, mismatch};
@@ -23,7 +24,7 @@ impl Claims {
     /// Reads a token that the provider has issued to this client (OpenID Connect Core §3.1.3.7).
     pub(super) fn read(token: &str, settings: &Settings) -> Result<Self, Interruption> {
         let claims = Self(decode_part(token, 1).ok_or_else(|| unsupported(token))?);
-        if claims.text("iss") != Some(settings.issuer.as_str()) {
+        if claims.text("iss").map(issuer_url) != Some(settings.issuer.as_str()) {
             return Err(mismatch("issuer"));
         }
         if !claims.list("aud").contains(&settings.client_id.as_str()) {

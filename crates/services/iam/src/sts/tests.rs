@@ -869,3 +869,71 @@ async fn tokens_of_identity_providers_begin_sessions_as_trust_policies_say() {
     let expired = assume_with(&bench, &role, &token).await;
     assert_eq!(told(&expired).0, "ExpiredTokenException");
 }
+
+#[tokio::test]
+async fn a_deny_on_a_tag_applies_in_every_claim_format() {
+    use oidc::{FLAT_TRANSITIVE, FLAT_TYPE, NESTED};
+
+    let (bench, signer) = (Bench::new().await, Signer::es256());
+    let providers = Arc::new(oidc::providers(&[signer.jwk("k1")]));
+    bench.kms.settings.identity_providers.store(providers);
+    let policy = trust(
+        r#"{"Effect":"Allow","Action":"*","Resource":"*"},
+           {"Effect":"Deny","Action":"*","Resource":"*",
+            "Condition":{"StringEquals":{"aws:PrincipalTag/type":"contractor"}}}"#,
+    );
+    let provider = format!("arn:aws:iam::{OWN}:oidc-provider/{}", oidc::HOST);
+    let reader = entity(OWN, "/app/", "Reader", "AROAREADERREADERREADE");
+    let reader = people::role(
+        reader,
+        inline(Some(&policy)),
+        &trusting_provider(&provider, "{}"),
+    );
+    bench.store(&reader).await;
+    bench
+        .store(&role("/", "Next", "AROANEXTNEXTNEXTNEXTN", &trusting(OWN)))
+        .await;
+    let next = "arn:aws:iam::000000000000:role/Next";
+    let nested = json!({"principal_tags": {"type": ["contractor"]}});
+    let denied = Err("AccessDenied");
+    // An allowed call shows the tag that the next session inherits.
+    for (more, expected) in [
+        (json!({FLAT_TYPE: "contractor"}), denied),
+        (json!({FLAT_TYPE: ["contractor"]}), denied),
+        (json!({NESTED: nested}), denied),
+        (
+            json!({NESTED: {"principal_tags": {"type": "contractor"}}}),
+            denied,
+        ),
+        (json!({NESTED: nested, FLAT_TYPE: "contractor"}), denied),
+        (
+            json!({NESTED: {"principal_tags": {"a": ["b"]}}, FLAT_TYPE: "contractor"}),
+            denied,
+        ),
+        (json!({FLAT_TYPE: "staff"}), Ok(None)),
+        (
+            json!({FLAT_TYPE: "staff", FLAT_TRANSITIVE: ["type"]}),
+            Ok(Some("staff")),
+        ),
+        (
+            json!({FLAT_TYPE: "staff", FLAT_TRANSITIVE: "type"}),
+            Ok(Some("staff")),
+        ),
+        (
+            json!({"tags": 1, "https://example.com/tags": 1, "https://aws.amazon.com/x": 1}),
+            Ok(None),
+        ),
+    ] {
+        let token = signer.token("ES256", &oidc::claims_with(&more));
+        let first = assume_with(&bench, ROLE, &token).await.unwrap();
+        let second = assume(&bench, &session(&bench, &first).await, next, &[]).await;
+        match &second {
+            Ok(answer) => assert_eq!(
+                Ok(session(&bench, answer).await.tag("type")),
+                expected,
+                "{more}"
+            ),
+            Err(_) => assert_eq!(Err(told(&second).0), expected, "{more}"),
+        }
+    }
+}
