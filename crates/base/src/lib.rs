@@ -5,6 +5,8 @@
 pub mod access;
 mod calendar;
 pub mod csv;
+#[cfg(unix)]
+pub mod durable;
 pub mod env;
 pub mod file_fault;
 pub mod fold;

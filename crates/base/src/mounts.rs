@@ -4,11 +4,13 @@
 //! decide whether it is mounted, because `ReadWritePaths=` makes any folder look like a mount.
 
 use std::ffi::OsString;
-use std::fs::{self, OpenOptions};
+use std::fs;
 use std::io::{self, ErrorKind, Write};
 use std::os::unix::ffi::{OsStrExt, OsStringExt};
-use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
+
+use crate::durable::{Draft, PRIVATE_MODE};
 
 const FSTAB: &str = "/etc/fstab";
 
@@ -75,11 +77,9 @@ impl MountGuard {
     }
 
     fn remember(&self, point: &Path) -> io::Result<()> {
-        let mut options = OpenOptions::new();
-        options.write(true).create(true).truncate(true).mode(0o600);
-        let mut file = options.open(&self.record)?;
+        let mut file = Draft::beside(&self.record, PRIVATE_MODE)?;
         file.write_all(point.as_os_str().as_bytes())?;
-        file.sync_all()
+        file.replace()
     }
 }
 

@@ -1,14 +1,13 @@
 //! Files that are read whole and files that are made: a new one has its name only when it is complete.
 
-use std::fs::{self, File, Permissions};
+use std::fs::{self, File};
 use std::io::{self, BufWriter, ErrorKind, IsTerminal, Write};
 use std::os::fd::{AsFd, BorrowedFd};
-use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 use strongroom_base::access;
+use strongroom_base::durable::Draft;
 use strongroom_store::folder_of;
-use tempfile::{Builder, TempPath};
 use tokio::runtime::Handle;
 use tokio::signal::unix::{SignalKind, signal};
 
@@ -175,16 +174,10 @@ pub(crate) fn make(
         Readers::Owner => 0o600,
         Readers::Usual => 0o666,
     };
-    let temporary = Builder::new()
-        .prefix(".strongroom-")
-        .permissions(Permissions::from_mode(mode))
-        .tempfile_in(folder_of(target))
-        .map_err(|error| not_created(target, &error))?;
-    remove_when_ended(runtime, temporary.path())?;
-    let (content, name) = temporary.into_parts();
+    let draft = Draft::beside(target, mode).map_err(|error| not_created(target, &error))?;
+    remove_when_ended(runtime, draft.path())?;
     Ok(Output::File(Unfinished {
-        content: BufWriter::new(content),
-        name,
+        content: BufWriter::new(draft),
         target: target.to_owned(),
         existing,
     }))
@@ -229,8 +222,7 @@ impl Write for Output {
 
 /// A file that has no name of its own yet; it is gone with this value, unless it is finished.
 pub(crate) struct Unfinished {
-    content: BufWriter<File>,
-    name: TempPath,
+    content: BufWriter<Draft>,
     target: PathBuf,
     existing: Existing,
 }
@@ -240,22 +232,14 @@ impl Unfinished {
         let fault = |error: io::Error| format!("{}: {error}", self.target.display());
         let content = self.content.into_inner();
         let content = content.map_err(|error| fault(error.into()))?;
-        content.sync_all().map_err(fault)?;
         let named = match self.existing {
-            Existing::IsReplaced => self.name.persist(&self.target),
-            Existing::Stays => self.name.persist_noclobber(&self.target),
+            Existing::IsReplaced => content.replace(),
+            Existing::Stays => content.create(),
         };
-        match named {
-            Err(error) if error.error.kind() == ErrorKind::AlreadyExists => {
-                Err(exists(&self.target))
-            }
-            Err(error) => Err(fault(error.error).into()),
-            Ok(_) => {
-                let folder =
-                    File::open(folder_of(&self.target)).and_then(|folder| folder.sync_all());
-                Ok(folder.map_err(fault)?)
-            }
-        }
+        named.map_err(|error| match error.kind() {
+            ErrorKind::AlreadyExists => exists(&self.target),
+            _ => fault(error).into(),
+        })
     }
 }
 
@@ -273,7 +257,6 @@ fn duplicate(stream: BorrowedFd<'_>) -> io::Result<File> {
     stream.try_clone_to_owned().map(File::from)
 }
 
-/// The library's error names the temporary file, which the user has not chosen.
 fn not_created(target: &Path, error: &io::Error) -> String {
     let folder = folder_of(target);
     let reason = match error.kind() {

@@ -12,8 +12,8 @@ use std::path::PathBuf;
 
 use jiff::Timestamp;
 use serde_json::{Value, json};
+use strongroom_base::durable::{Draft, PRIVATE_MODE};
 use strongroom_base::{Env, FileFault, Secret, input, saved};
-use tempfile::NamedTempFile;
 
 use crate::Failed;
 
@@ -74,11 +74,9 @@ impl Login {
                 .recursive(true)
                 .mode(0o700)
                 .create(&folder)?;
-            // A temporary file has the mode 0600.
-            let mut file = NamedTempFile::new_in(&folder)?;
+            let mut file = Draft::beside(&folder.join(FILE_NAME), PRIVATE_MODE)?;
             file.write_all(content.to_string().as_bytes())?;
-            file.persist(folder.join(FILE_NAME))?;
-            Ok(())
+            file.replace()
         };
         write().map_err(|error| {
             format!("cannot save the login in {}: {error}", folder.display()).into()

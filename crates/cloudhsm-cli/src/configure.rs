@@ -7,6 +7,7 @@ use std::os::unix::fs::{MetadataExt, fchown};
 use std::path::{Path, PathBuf, absolute};
 
 use serde::Deserialize;
+use strongroom_base::durable::folder_of;
 use strongroom_base::saved;
 use strongroom_hsm_client::{Cluster, Configuration, Endpoint};
 
@@ -87,7 +88,7 @@ impl Arguments {
                         )));
                     }
                 }
-                let text = format!("{text}{}", added.to_toml(files::folder_of(path))?);
+                let text = format!("{text}{}", added.to_toml(folder_of(path))?);
                 validate(path, &text)?;
                 replace(path, &text)?;
                 Response::message("Cluster added successfully")
@@ -148,7 +149,7 @@ fn validate(path: &Path, text: &str) -> Result<(), CommandError> {
 fn replace(path: &Path, text: &str) -> Result<(), CommandError> {
     let fault = |error: io::Error| files::io_error(path, &error);
     let Ok(previous) = fs::metadata(path) else {
-        fs::create_dir_all(files::folder_of(path)).map_err(fault)?;
+        fs::create_dir_all(folder_of(path)).map_err(fault)?;
         return files::write(path, text.as_bytes());
     };
     files::write_with(&fs::canonicalize(path).map_err(fault)?, |file| {

@@ -1,9 +1,10 @@
 //! Reads input files, and replaces output files atomically.
 
-use std::fs::{self, File, OpenOptions, Permissions};
+use std::fs::{self, File, OpenOptions};
 use std::io::{Read, Write};
-use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
+
+use strongroom_base::durable::Draft;
 
 use super::response::CommandError;
 
@@ -63,21 +64,9 @@ pub(super) fn write_with(
         let mut file = OpenOptions::new().write(true).open(path).map_err(fault)?;
         return fill(&mut file);
     }
-    let mut file = tempfile::Builder::new()
-        .permissions(Permissions::from_mode(DEFAULT_MODE))
-        .tempfile_in(folder_of(path))
-        .map_err(fault)?;
-    fill(file.as_file_mut())?;
-    file.persist(path).map_err(|error| fault(error.error))?;
-    Ok(())
-}
-
-/// Returns the folder that contains `path`.
-pub(super) fn folder_of(path: &Path) -> &Path {
-    let folder = path
-        .parent()
-        .filter(|folder| !folder.as_os_str().is_empty());
-    folder.unwrap_or(Path::new("."))
+    let mut draft = Draft::beside(path, DEFAULT_MODE).map_err(fault)?;
+    fill(draft.file())?;
+    draft.replace().map_err(fault)
 }
 
 pub(super) fn io_error(path: &Path, error: &std::io::Error) -> CommandError {

@@ -12,6 +12,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use rustix::fs::{FlockOperation, flock};
+use strongroom_base::durable::{DRAFT_SUFFIX, Draft, folder_of, replace_file};
 
 /// The version of the folder's layout that this program writes and knows.
 pub const FORMAT_VERSION: u32 = 1;
@@ -22,8 +23,6 @@ const LOCK_FILE: &str = "lock";
 const FORMAT_FILE: &str = "format";
 const FORMAT_BYTES_MAX: u64 = 256;
 const FORMAT_TITLE: &str = "strongroom-data";
-/// Marks a file that was being written when the process ended.
-const UNFINISHED: &str = ".new";
 /// Exists at the root of every ext4 volume, even an empty one.
 pub const LOST_AND_FOUND: &str = "lost+found";
 
@@ -217,8 +216,9 @@ impl Folder {
     /// Replaces the file `name`, which every start makes anew, in this folder (mode 0600): whoever reads it meanwhile
     /// finds the old one or the new one, but a power failure may leave neither. No disk is waited for.
     pub fn remake_file(&self, name: &str, bytes: &[u8]) -> io::Result<()> {
-        write_unfinished(&self.path, name, bytes)?;
-        fs::rename(unfinished(&self.path, name), self.path.join(name))
+        let mut draft = Draft::in_folder(&self.path, name)?;
+        draft.write_all(bytes)?;
+        draft.replace_unsynced()
     }
 
     /// The content of the file `name`, or `None` when there is none; an error when it is longer
@@ -240,41 +240,9 @@ impl Folder {
     }
 }
 
-/// Replaces the file `name` in `folder` by `bytes` (mode 0600): after a crash there is either the
-/// old file or the new one, and once this returns it is the new one.
-///
-/// An error leaves the old file in place. When the folder cannot be flushed after the new file got its
-/// name, it is open which of the two survives a crash: that ends the process.
-pub fn replace_file(folder: &Path, name: &str, bytes: &[u8]) -> io::Result<()> {
-    write_unfinished(folder, name, bytes)?.sync_all()?;
-    fs::rename(unfinished(folder, name), folder.join(name))?;
-    if sync_folder(folder).is_err() {
-        std::process::abort();
-    }
-    Ok(())
-}
-
 /// Where what becomes the file `name` is written.
 pub(crate) fn unfinished(folder: &Path, name: &str) -> PathBuf {
-    folder.join(format!("{name}{UNFINISHED}"))
-}
-
-fn write_unfinished(folder: &Path, name: &str, bytes: &[u8]) -> io::Result<File> {
-    if name.contains('/') || name.is_empty() {
-        return Err(io::ErrorKind::InvalidInput.into());
-    }
-    let mut file = begin_file(&unfinished(folder, name))?;
-    file.write_all(bytes)?;
-    Ok(file)
-}
-
-/// Makes a file as [`create_file`] does. One left by a crash may have any mode; the new one has ours.
-pub(crate) fn begin_file(path: &Path) -> io::Result<File> {
-    match fs::remove_file(path) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
-        _ => {}
-    }
-    create_file(path)
+    folder.join(format!("{name}{DRAFT_SUFFIX}"))
 }
 
 /// Makes `folder` with mode 0700 unless it is there; once this returns its name is durable. The folder above it must
@@ -284,15 +252,6 @@ pub fn make_folder(folder: &Path) -> io::Result<()> {
         Ok(()) => sync_folder(folder_of(folder)),
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists => Ok(()),
         Err(error) => Err(error),
-    }
-}
-
-/// The folder that `path` is in: for a bare name, the one that the program works in.
-pub fn folder_of(path: &Path) -> &Path {
-    match path.parent() {
-        Some(folder) if !folder.as_os_str().is_empty() => folder,
-        Some(_) => Path::new("."),
-        None => path,
     }
 }
 
@@ -360,7 +319,7 @@ pub fn read_file(path: &Path, bytes_max: u64) -> io::Result<Option<Vec<u8>>> {
 
 /// Whether the folder holds nothing, or only what is left behind when its making is cut short.
 fn is_fresh(path: &Path) -> io::Result<bool> {
-    let unfinished = format!("{FORMAT_FILE}{UNFINISHED}");
+    let unfinished = format!("{FORMAT_FILE}{DRAFT_SUFFIX}");
     let ignored = [LOCK_FILE, &unfinished, draft::FOLDER, LOST_AND_FOUND];
     for file in fs::read_dir(path)? {
         let name = file?.file_name();

@@ -23,8 +23,7 @@ pub use engine::{
     SCAN_ENTRIES_MAX, StoreError, VALUE_BYTES_MAX, Write,
 };
 pub use folder::{
-    FORMAT_VERSION, Folder, FolderDraft, FolderError, Kind, LOST_AND_FOUND, folder_of, make_folder,
-    read_file, replace_file,
+    FORMAT_VERSION, Folder, FolderDraft, FolderError, Kind, LOST_AND_FOUND, make_folder, read_file,
 };
 pub use memory::Memory;
 pub use replay::Replay;
@@ -41,4 +40,5 @@ pub use sqlite::{
     FREE_BYTES_RESERVE, Inventory, LOG_BYTES_RESERVE, OpenError, Row, Snapshot, Sqlite,
     SqliteOptions, make_store,
 };
+pub use strongroom_base::durable::{folder_of, remove_file, replace_file, replace_file_with};
 pub use version::{Marker, StoreVersion};

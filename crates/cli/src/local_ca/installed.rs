@@ -9,12 +9,12 @@ use std::time::Duration;
 
 use rcgen::KeyPair;
 use strongroom_aws::time::iso8601;
+use strongroom_base::durable::{Draft, PRIVATE_MODE};
 use strongroom_base::{Env, FileFault, UnixMillis, access};
 use strongroom_client::{certificates, private_key};
 use strongroom_server::server::tls_review::{CA_FILE, REMOVED_PREFIX, removed_names};
 use strongroom_server::server::x509::Parsed;
 use strongroom_store::folder_of;
-use tempfile::NamedTempFile;
 
 use super::{Authority, CA_KEY_FILE, CA_NAME_PREFIX, DAY_SECONDS, SERVER_NAME, pem};
 use crate::Failed;
@@ -145,11 +145,9 @@ impl Installed {
         let root = authority.root(env, &self.root.permitted_names())?;
         // The key comes last, so that an interrupted run can be repeated.
         replace(&self.ca_file, &(root + &pem(&certificates(&self.ca_file)?)))?;
-        let mut key = NamedTempFile::new_in(folder_of(&file))?;
+        let mut key = Draft::beside(&file, PRIVATE_MODE)?;
         key.write_all(authority.key_pem().expose().as_bytes())?;
-        key.as_file().sync_all()?;
-        key.persist_noclobber(&file)?;
-        Ok(File::open(folder_of(&file))?.sync_all()?)
+        Ok(key.create()?)
     }
 
     /// Fails if the CA's key is missing or wrong. One that this user may not read passes.
@@ -197,16 +195,14 @@ fn replace(file: &Path, text: &str) -> Result<(), Failed> {
         if old.is_symlink() {
             return Err(io::Error::other("it is a link; put the file itself there"));
         }
-        let mut new = NamedTempFile::new_in(folder)?;
+        let mut new = Draft::beside(file, PRIVATE_MODE)?;
         new.write_all(text.as_bytes())?;
-        new.as_file().set_permissions(old.permissions())?;
-        let created = new.as_file().metadata()?;
+        new.file().set_permissions(old.permissions())?;
+        let created = new.file().metadata()?;
         if (created.uid(), created.gid()) != (old.uid(), old.gid()) {
-            fchown(&new, Some(old.uid()), Some(old.gid()))?;
+            fchown(new.file(), Some(old.uid()), Some(old.gid()))?;
         }
-        new.as_file().sync_all()?;
-        new.persist(file)?;
-        File::open(folder)?.sync_all()
+        new.replace()
     };
     write().map_err(|error| {
         let cause = access::explain(folder, &error);

@@ -3,12 +3,12 @@
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Write as _};
-use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::PathBuf;
 use std::sync::Mutex;
 use std::time::Duration;
 
 use strongroom_base::UnixMillis;
+use strongroom_base::durable::Draft;
 
 use super::Kms;
 use crate::storage::records::Millis;
@@ -95,11 +95,21 @@ impl DeletionGrace {
             Phase::Full => String::new(),
             Phase::Until(end) => format!("{}\n", end.0),
         };
-        let mut options = File::options();
-        options.write(true).create(true).truncate(true).mode(0o600);
-        let mut file = options.open(&self.file)?;
-        file.write_all(content.as_bytes())?;
-        file.sync_all()
+        let replace = || {
+            let mut draft = Draft::at(self.file.with_extension("new"), &self.file)?;
+            draft.write_all(content.as_bytes())?;
+            draft.replace()
+        };
+        replace().or_else(|error| match phase {
+            // A full disk may refuse even an empty draft, and an earlier end must not stay in force.
+            // Emptying the file is atomic too.
+            Phase::Full if self.file.exists() => File::options()
+                .write(true)
+                .truncate(true)
+                .open(&self.file)?
+                .sync_all(),
+            _ => Err(error),
+        })
     }
 }
 
@@ -183,6 +193,19 @@ mod tests {
         for wall in [23, 1, 24] {
             assert_eq!(grace.observe(false, hour(1), hour(wall)), Some(hour(47)));
         }
+    }
+
+    #[test]
+    fn a_full_store_is_recorded_even_if_no_draft_can_be_created() {
+        let folder = tempfile::tempdir().unwrap();
+        let file = folder.path().join(FILE);
+        fs::write(&file, "1\n").unwrap();
+        fs::create_dir(file.with_extension("new")).unwrap();
+        DeletionGrace::open(file.clone()).observe(true, hour(1), hour(1));
+        assert_eq!(
+            DeletionGrace::open(file).observe(false, hour(2), hour(2)),
+            Some(hour(26))
+        );
     }
 
     #[test]

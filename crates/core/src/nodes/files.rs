@@ -9,7 +9,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use strongroom_base::{Env, Secret};
 use strongroom_store::replica::{HistoryId, NodeId};
-use strongroom_store::{Folder, SealedStore, read_file, replace_file};
+use strongroom_store::{Folder, SealedStore, read_file, remove_file, replace_file};
 
 use super::link::{LinkKey, LinkKeys};
 
@@ -89,7 +89,7 @@ impl Standing {
 
     pub fn write(self, folder: &Path) -> io::Result<()> {
         match self {
-            Self::Member => remove_if_present(&folder.join(STANDING_FILE)),
+            Self::Member => remove_file(folder, STANDING_FILE),
             Self::Joining => replace_file(folder, STANDING_FILE, b"joining\n"),
             Self::Stranded => replace_file(folder, STANDING_FILE, b"stranded\n"),
             Self::Removed => replace_file(folder, STANDING_FILE, b"removed\n"),
@@ -133,7 +133,7 @@ impl NodeFile {
 
     /// Makes `folder` this node.
     pub fn write(&self, folder: &Path) -> io::Result<()> {
-        remove_if_present(&folder.join(KEY_FILE))?;
+        remove_file(folder, KEY_FILE)?;
         replace_file(folder, NODE_FILE, &serde_json::to_vec_pretty(self)?)?;
         match self.is_invited() {
             true => Standing::Joining.write(folder),
@@ -143,11 +143,10 @@ impl NodeFile {
 
     /// Makes `folder` a single server.
     pub fn remove(folder: &Path) -> io::Result<()> {
-        remove_if_present(&folder.join(NODE_FILE))?;
-        remove_if_present(&folder.join(KEY_FILE))?;
+        remove_file(folder, NODE_FILE)?;
+        remove_file(folder, KEY_FILE)?;
         Standing::Member.write(folder)?;
-        write_other_lease(folder, Duration::ZERO)?;
-        std::fs::File::open(folder)?.sync_all()
+        write_other_lease(folder, Duration::ZERO)
     }
 
     /// Returns whether the node was invited, and so begins with an empty store.
@@ -192,7 +191,7 @@ pub fn read_other_lease(folder: &Path) -> io::Result<Duration> {
 /// Records what [`read_other_lease`] returns.
 pub fn write_other_lease(folder: &Path, lease: Duration) -> io::Result<()> {
     if lease.is_zero() {
-        return remove_if_present(&folder.join(LEASE_FILE));
+        return remove_file(folder, LEASE_FILE);
     }
     let text = format!("{}\n", lease.as_millis());
     replace_file(folder, LEASE_FILE, text.as_bytes())
@@ -242,13 +241,6 @@ fn parse<T: DeserializeOwned>(bytes: &[u8], format: impl Fn(&T) -> u32) -> Optio
 
 fn invalid(text: String) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, text)
-}
-
-fn remove_if_present(path: &Path) -> io::Result<()> {
-    match std::fs::remove_file(path) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
-        _ => Ok(()),
-    }
 }
 
 /// Bytes as hexadecimal text.

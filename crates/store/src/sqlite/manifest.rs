@@ -10,6 +10,7 @@ use std::fs::{self, File};
 use std::io::{self, BufReader, Read, Write};
 use std::path::{Path, PathBuf};
 
+use strongroom_base::durable::Draft;
 use strongroom_base::env::SystemRandom;
 use strongroom_base::{Random, Secret};
 use strongroom_crypto::aead::{Cipher, NONCE_BYTES, TAG_BYTES};
@@ -18,7 +19,7 @@ use strongroom_crypto::hmac::HmacSha256;
 use strongroom_crypto::kdf::derive_key;
 
 use crate::anchor::{Identity, Root, Rooted};
-use crate::folder::{begin_file, unfinished};
+use crate::folder::unfinished;
 
 use super::keys::{KeyHash, KeySet, Known};
 use super::listing::rows_expected;
@@ -128,7 +129,6 @@ pub(super) fn write(
     rooted: &Rooted,
     keys: &KeySet,
 ) -> io::Result<()> {
-    let unfinished = unfinished(folder, FILE);
     let mut salt = [0; SALT_BYTES];
     SystemRandom.fill(&mut salt);
     let header = [
@@ -139,13 +139,9 @@ pub(super) fn write(
     ]
     .concat();
     let cipher = cipher(&rooted.key, &salt);
-    let written = begin_file(&unfinished)
-        .and_then(|mut file| write_all(&mut file, &header, &cipher, keys.rows()));
-    if written.is_err() {
-        // What fills the disk is in the way of everybody.
-        let _removed = fs::remove_file(&unfinished);
-    }
-    written.and_then(|()| fs::rename(unfinished, folder.join(FILE)))
+    let mut draft = Draft::in_folder(folder, FILE)?;
+    write_all(draft.file(), &header, &cipher, keys.rows())?;
+    draft.replace_unsynced()
 }
 
 fn write_all(

@@ -9,10 +9,10 @@ use strongroom_base::memory;
 use rusqlite::config::DbConfig;
 use rusqlite::{Connection, ErrorCode, OpenFlags, params};
 use rustix::io::Errno;
+use strongroom_base::durable::Draft;
 
 use crate::anchor::STATEMENT_BYTES_MAX;
 use crate::engine::StoreError;
-use crate::folder::{create_file, sync_folder};
 use crate::version::StoreVersion;
 
 use super::failure::of_read;
@@ -277,21 +277,18 @@ pub(super) fn create<E: From<io::Error>>(
     fill: impl FnOnce(&Connection) -> Result<(), E>,
 ) -> Result<(), E> {
     let path = folder.join(UNFINISHED_FILE);
-    for suffix in ["", "-wal", "-shm", "-journal"] {
+    for suffix in ["-wal", "-shm", "-journal"] {
         match std::fs::remove_file(folder.join(format!("{UNFINISHED_FILE}{suffix}"))) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error.into()),
             _ => {}
         }
     }
     // SQLite gives the log and its index the mode of this file.
-    create_file(&path)?;
-    let connection = lay_out(&path).map_err(unwritten)?;
+    let draft = Draft::at(path, &folder.join(STORE_FILE))?;
+    let connection = lay_out(draft.path()).map_err(unwritten)?;
     fill(&connection)?;
     finish(connection).map_err(unwritten)?;
-    std::fs::File::open(&path)?.sync_all()?;
-    std::fs::rename(&path, folder.join(STORE_FILE))?;
-    sync_folder(folder)?;
-    Ok(())
+    Ok(draft.replace()?)
 }
 
 fn lay_out(path: &Path) -> rusqlite::Result<Connection> {

@@ -14,6 +14,7 @@ mod backup;
 mod contract;
 mod crash;
 mod damage;
+mod durable;
 mod folder;
 mod full;
 mod histories;

@@ -11,7 +11,7 @@ use strongroom_core::nodes::files::NodeFile;
 use strongroom_server::operators::bootstrap;
 use strongroom_server::server::StartError;
 use strongroom_store::replica::transfer::{self, TransferError};
-use strongroom_store::{Folder, FolderDraft, Kind, replace_file};
+use strongroom_store::{Folder, FolderDraft, Kind, remove_file, replace_file};
 use strongroom_store_etcd::Location;
 use tracing::Level;
 
@@ -136,6 +136,5 @@ async fn complete(config: &Config, secret_file: &Path) -> Result<(), Failed> {
         }
         claimed?;
     }
-    std::fs::remove_file(data.join(PENDING_FILE))?;
-    Ok(std::fs::File::open(data)?.sync_all()?)
+    Ok(remove_file(data, PENDING_FILE)?)
 }

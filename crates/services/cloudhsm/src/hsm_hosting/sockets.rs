@@ -1,7 +1,7 @@
 //! The Unix sockets for local clients: a folder per cluster, with a socket per HSM.
 
 use std::fs;
-use std::io::{self, ErrorKind};
+use std::io::{self, ErrorKind, Write};
 use std::os::fd::OwnedFd;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
@@ -10,6 +10,7 @@ use rustix::net::{
     AddressFamily, SocketAddrUnix, SocketFlags, SocketType, accept_with, bind, listen, socket_with,
 };
 use strongroom_base::access;
+use strongroom_base::durable::Draft;
 
 use super::socket_access;
 
@@ -126,10 +127,10 @@ impl Socket {
             "{}.{name}",
             self.public_path.file_stem().unwrap_or_default().display()
         );
-        strongroom_store::replace_file(&self.staging, &staged, text.as_bytes())?;
-        let staged = self.staging.join(staged);
-        socket_access::share(&staged, 0o640)?;
-        fs::rename(staged, path)
+        let mut draft = Draft::at(self.staging.join(staged), &path)?;
+        draft.write_all(text.as_bytes())?;
+        socket_access::share(draft.path(), 0o640)?;
+        draft.replace()
     }
 
     fn move_to(&mut self, path: PathBuf) -> io::Result<()> {

@@ -1,14 +1,13 @@
 //! Delivers into a folder: `ROOT/BUCKET/KEY`, metadata beside it. Files are whole or not there, and no name leads
 //! out of the folder.
 
-use std::fs::{File, OpenOptions};
 use std::io::{self, Write};
-use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use strongroom_base::access;
+use strongroom_base::durable::Draft;
 use strongroom_base::mounts::MountGuard;
 use strongroom_store::make_folder;
 
@@ -18,7 +17,6 @@ use super::sink::{Object, Putting, Sink, SinkError};
 pub const METADATA_SUFFIX: &str = ".metadata.json";
 
 const UNFINISHED: &str = ".unfinished";
-const FILE_MODE: u32 = 0o600;
 
 /// A folder that objects are put into.
 #[derive(Clone)]
@@ -113,22 +111,14 @@ fn put_files(folder: &Path, name: &str, object: &Object) -> io::Result<()> {
         let json = serde_json::Value::from_iter(metadata).to_string();
         put_file(folder, &format!("{name}{METADATA_SUFFIX}"), json.as_bytes())?;
     }
-    put_file(folder, name, &object.body)?;
-    File::open(folder)?.sync_all()
+    put_file(folder, name, &object.body)
 }
 
 fn put_file(folder: &Path, name: &str, bytes: &[u8]) -> io::Result<()> {
     let unfinished = folder.join(format!("{name}{UNFINISHED}"));
-    match std::fs::remove_file(&unfinished) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
-        _ => {}
-    }
-    let mut options = OpenOptions::new();
-    options.write(true).create_new(true).mode(FILE_MODE);
-    let mut file = options.open(&unfinished)?;
-    file.write_all(bytes)?;
-    file.sync_all()?;
-    std::fs::rename(&unfinished, folder.join(name))
+    let mut draft = Draft::at(unfinished, &folder.join(name))?;
+    draft.write_all(bytes)?;
+    draft.replace()
 }
 
 /// Whether `part` is the name of something in the folder it is looked up in: prefixes are chosen by clients.

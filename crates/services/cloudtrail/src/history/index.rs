@@ -1,14 +1,15 @@
 //! The index of the log: `audit/index/<number>.summary` for each closed segment. It is derived, so
 //! a summary that is missing, damaged or stale only makes a search read its segment.
 
-use std::fs::{self, DirBuilder, File, Metadata, OpenOptions};
+use std::fs::{self, DirBuilder, File, Metadata};
 use std::io::{self, Read, Write};
-use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt};
+use std::os::unix::fs::{DirBuilderExt, MetadataExt};
 use std::path::{Path, PathBuf};
 use std::sync::Weak;
 use std::time::Duration;
 
 use strongroom_audit::log::{SEGMENT_BYTES_MAX, SUMMARY_BYTES_MAX, Summary};
+use strongroom_base::durable::Draft;
 use strongroom_core::audit::copies::copy_folder;
 use strongroom_core::audit::log::segments;
 use strongroom_core::kms::Kms;
@@ -139,19 +140,16 @@ fn build(segment: &Path) -> io::Result<bool> {
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
         created => created?,
     }
-    let draft = folder.join(DRAFT);
-    let mut options = OpenOptions::new();
-    options.write(true).create(true).truncate(true).mode(0o600);
-    let mut out = options.open(&draft)?;
+    let mut out = Draft::at(folder.join(DRAFT), &summary_path(segment))?;
     // File times are coarse. Within the same tick, another change could keep the version.
-    let now = out.metadata()?;
+    let now = out.file().metadata()?;
     if (now.ctime(), now.ctime_nsec()) == (metadata.ctime(), metadata.ctime_nsec()) {
         return Ok(false);
     }
     let mut bytes = Vec::with_capacity(usize::try_from(metadata.len()).unwrap_or_default());
     file.take(metadata.len()).read_to_end(&mut bytes)?;
     out.write_all(&Summary::of_segment(&bytes).to_bytes(&version(&metadata)))?;
-    fs::rename(draft, summary_path(segment))?;
+    out.replace_unsynced()?;
     Ok(true)
 }
 

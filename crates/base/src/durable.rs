@@ -1,0 +1,198 @@
+//! Replaces files atomically and durably: write a draft, sync it, rename it, and sync the folder.
+//!
+//! The functions serve the server's own state, and end the process if they cannot sync the folder.
+//! Other files use [`Draft`] directly, which returns that error.
+
+use std::fs::{self, File, OpenOptions};
+use std::io::{self, ErrorKind, Write};
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::{Path, PathBuf};
+
+use rustix::fs::{CWD, RenameFlags, renameat_with, syncfs};
+use rustix::io::Errno;
+
+use crate::env::SystemRandom;
+use crate::{Random, hex};
+
+/// The mode of a file that only its owner may read and write.
+pub const PRIVATE_MODE: u32 = 0o600;
+/// Ends the name of a draft from [`Draft::in_folder`].
+pub const DRAFT_SUFFIX: &str = ".new";
+
+/// The next content of a file, under a temporary name. Dropping it leaves the target unchanged.
+pub struct Draft {
+    file: File,
+    path: PathBuf,
+    target: PathBuf,
+    is_renamed: bool,
+}
+
+impl Draft {
+    /// Begins the file `name` in `folder`, as [`Self::at`] does. Refuses a name that is a path.
+    pub fn in_folder(folder: &Path, name: &str) -> io::Result<Self> {
+        Self::at(
+            folder.join(format!("{name}{DRAFT_SUFFIX}")),
+            &child(folder, name)?,
+        )
+    }
+
+    /// Begins a private draft at `path`, in place of any that a crash left. Only one writer at a
+    /// time may use that path, which must be on the file system of `target`.
+    pub fn at(path: PathBuf, target: &Path) -> io::Result<Self> {
+        remove_if_present(&path)?;
+        Self::open(path, target, PRIVATE_MODE)
+    }
+
+    /// Begins a draft with a random name, for a folder that others write to. The umask applies to
+    /// `mode`. A crash leaves the draft behind.
+    pub fn beside(target: &Path, mode: u32) -> io::Result<Self> {
+        let mut random = [0; 8];
+        SystemRandom.fill(&mut random);
+        let name = format!(".strongroom-{}", hex::encode(&random));
+        Self::open(folder_of(target).join(name), target, mode)
+    }
+
+    /// Returns the open file, whose owner and mode the target will have.
+    pub fn file(&mut self) -> &mut File {
+        &mut self.file
+    }
+
+    /// Returns the temporary path.
+    pub fn path(&self) -> &Path {
+        &self.path
+    }
+
+    /// Creates or replaces the target durably. After an error, it is the old or the new file.
+    pub fn replace(mut self) -> io::Result<()> {
+        self.file.sync_all()?;
+        self.rename()?;
+        self.sync_name()
+    }
+
+    /// Creates the target durably, or fails with [`ErrorKind::AlreadyExists`].
+    pub fn create(mut self) -> io::Result<()> {
+        self.file.sync_all()?;
+        match renameat_with(CWD, &self.path, CWD, &self.target, RenameFlags::NOREPLACE) {
+            // rename(2): NFS and ZFS before 2.2 lack the flag.
+            Err(Errno::INVAL | Errno::NOSYS) => {
+                fs::hard_link(&self.path, &self.target)?;
+                fs::remove_file(&self.path)?;
+            }
+            renamed => renamed?,
+        }
+        self.is_renamed = true;
+        self.sync_name()
+    }
+
+    /// Replaces a derived file without waiting for the disk. A power failure may damage it.
+    pub fn replace_unsynced(mut self) -> io::Result<()> {
+        self.rename()
+    }
+
+    fn open(path: PathBuf, target: &Path, mode: u32) -> io::Result<Self> {
+        let mut options = OpenOptions::new();
+        options.read(true).write(true).create_new(true).mode(mode);
+        Ok(Self {
+            file: options.open(&path)?,
+            path,
+            target: target.to_owned(),
+            is_renamed: false,
+        })
+    }
+
+    fn rename(&mut self) -> io::Result<()> {
+        fs::rename(&self.path, &self.target)?;
+        self.is_renamed = true;
+        Ok(())
+    }
+
+    fn sync_name(&self) -> io::Result<()> {
+        let synced = File::open(folder_of(&self.target)).and_then(|folder| folder.sync_all());
+        match synced.as_ref().map_err(io::Error::kind) {
+            // A folder can be writable but not readable, and some file systems cannot sync one.
+            Err(ErrorKind::PermissionDenied | ErrorKind::InvalidInput) => Ok(syncfs(&self.file)?),
+            _ => synced,
+        }
+    }
+}
+
+impl Write for Draft {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.file.write(bytes)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.file.flush()
+    }
+}
+
+impl Drop for Draft {
+    fn drop(&mut self) {
+        if !self.is_renamed {
+            // The error that ended the draft is the one to report.
+            let _removed = fs::remove_file(&self.path);
+        }
+    }
+}
+
+/// Replaces the file `name` in `folder` with `bytes` (mode 0600). A crash leaves the old or the new
+/// file, an error the old one, and success the new one. Calls for one file must not overlap.
+pub fn replace_file(folder: &Path, name: &str, bytes: &[u8]) -> io::Result<()> {
+    replace_file_with(folder, name, |file| file.write_all(bytes))
+}
+
+/// Like [`replace_file`], with the content that `write` writes.
+pub fn replace_file_with(
+    folder: &Path,
+    name: &str,
+    write: impl FnOnce(&mut File) -> io::Result<()>,
+) -> io::Result<()> {
+    let mut draft = Draft::in_folder(folder, name)?;
+    write(&mut draft.file)?;
+    draft.file.sync_all()?;
+    change_names(folder, || draft.rename())
+}
+
+/// Removes the file `name` from `folder` durably. A missing file or folder is not an error.
+pub fn remove_file(folder: &Path, name: &str) -> io::Result<()> {
+    let path = child(folder, name)?;
+    // A missing file needs the sync too: a killed process may have removed it.
+    match change_names(folder, || remove_if_present(&path)) {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
+        removed => removed,
+    }
+}
+
+/// Returns the folder that contains `path`: for a bare name, the working directory.
+pub fn folder_of(path: &Path) -> &Path {
+    match path.parent() {
+        Some(folder) if !folder.as_os_str().is_empty() => folder,
+        Some(_) => Path::new("."),
+        None => path,
+    }
+}
+
+fn change_names(folder: &Path, change: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
+    // Opened first, so that a lack of descriptors is an ordinary error.
+    let folder = File::open(folder)?;
+    change()?;
+    if folder.sync_all().is_err() {
+        // INVARIANT: the server does not continue without knowing which state survives a crash.
+        std::process::abort();
+    }
+    Ok(())
+}
+
+fn child(folder: &Path, name: &str) -> io::Result<PathBuf> {
+    if name.contains('/') || name.is_empty() {
+        return Err(ErrorKind::InvalidInput.into());
+    }
+    Ok(folder.join(name))
+}
+
+fn remove_if_present(path: &Path) -> io::Result<()> {
+    match fs::remove_file(path) {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
+        removed => removed,
+    }
+}
