@@ -7,14 +7,12 @@ use std::time::Duration;
 
 use serde::Deserialize;
 use strongroom_aws::time::typed;
+use strongroom_backup::LogChoice;
+use strongroom_backup::schedule::{BucketTarget, FolderTarget, Schedule, Target};
 use strongroom_base::mounts::MountGuard;
 use strongroom_base::{Env, input};
 use strongroom_client::S3Client;
 use strongroom_core::storage::journal::{Journal, Mode};
-use strongroom_server::operators::backup::LogChoice;
-use strongroom_server::operators::backup::schedule::{
-    BucketTarget, FolderTarget, Schedule, Target,
-};
 
 use crate::config_paths::place_file;
 use crate::input::fields::Scalar;

@@ -13,6 +13,7 @@ use strongroom_attestation::TrustRoots;
 use strongroom_aws::s3;
 use strongroom_client::read_pem;
 use strongroom_core::identity::oidc::exchange::secure_origin;
+use strongroom_core::restriction::Activity;
 use strongroom_server::http::cors::AllowedOrigins;
 use strongroom_server::http::tls::Acceptor;
 use strongroom_server::http::xks::XksListener;
@@ -276,7 +277,7 @@ pub(crate) async fn run(
 /// Waits for a node's lease, so that a call after `systemctl restart` succeeds. A sealed server and
 /// a node without etcd are ready too, because operators need them running.
 async fn notify_ready(server: Arc<Server>) {
-    wait_briefly(|| server.kms().is_none_or(|kms| kms.accepts_calls())).await;
+    wait_briefly(|| server.kms().is_none_or(|kms| kms.may(Activity::Serve))).await;
     supervision::notify_ready();
 }
 

@@ -12,6 +12,7 @@ use crate::held_work::HeldWork;
 use crate::kms::Kms;
 use crate::operation::{Op, Service};
 use crate::request::Run;
+use crate::restriction::Activity;
 
 /// A boxed future. Boxing makes the service's crate compile it, instead of each crate that awaits it.
 pub type Task<'k, T> = Pin<Box<dyn Future<Output = T> + Send + 'k>>;
@@ -60,8 +61,8 @@ pub struct Job {
     pub schedule: Schedule,
     /// Runs the job once.
     pub run: RunJob,
-    /// Whether the job waits while a restored server is on hold.
-    pub(crate) is_held: bool,
+    /// The job waits while the server may not do this.
+    pub(crate) activity: Option<Activity>,
 }
 
 type RunJob = fn(&Arc<Kms>) -> Task<'_, Result<(), Failure>>;
@@ -73,20 +74,26 @@ impl Job {
             name,
             schedule,
             run,
-            is_held: true,
+            activity: Some(Activity::RunSchedules),
         }
     }
 
-    /// Lets the job run on hold too. It must then check `kms.is_on_hold()` before any step that
+    /// Lets the job run on hold too. It must then check `kms.may(…)` before any step that
     /// destroys something or changes another system.
     pub const fn even_on_hold(mut self) -> Self {
-        self.is_held = false;
+        self.activity = None;
+        self
+    }
+
+    /// Lets the job run only while the server may destroy keys.
+    pub const fn destructive(mut self) -> Self {
+        self.activity = Some(Activity::Destroy);
         self
     }
 }
 
 /// Spawns the long-running `task` of a [`Schedule::Start`] job. A hold can begin later, so a held
-/// job wraps its loop in `resumption::unless_held`.
+/// job wraps its loop in `runner::unless_held`.
 pub fn spawn(
     task: impl Future<Output = ()> + Send + 'static,
 ) -> Task<'static, Result<(), Failure>> {

@@ -334,9 +334,7 @@ pub async fn propose<R: for<'b> Field<'b>>(
     kms: &Kms,
     ask: impl Fn() -> Answer<R>,
 ) -> Result<R, DomainError> {
-    if kms.records.is_superseded() {
-        return Err(Failure::from(Cause::Superseded).into());
-    }
+    kms.records.announce_seal_change().await?;
     match ask().await {
         Err(CallError::Refused(Code::ChangePending)) => {
             let version = kms

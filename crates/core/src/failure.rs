@@ -11,6 +11,7 @@ use strongroom_store::StoreError;
 
 use crate::key_process::CallError;
 use crate::metrics::CallResult;
+use crate::restriction::Restriction;
 use crate::threads::queue::Throttled;
 
 /// The end of an operation that did not succeed.
@@ -67,10 +68,8 @@ pub enum Cause {
     Contention,
     /// A queue refused the call.
     Backlog,
-    /// Key material could not be copied to the backup journal, so nothing was changed.
-    Journal,
-    /// A standby has replaced this server, so nothing was changed.
-    Superseded,
+    /// The server's state forbids it, so nothing was changed.
+    Restricted(Restriction),
     /// The account has used its share of a nearly full etcd, so nothing was changed.
     SpaceShare,
 }
@@ -84,7 +83,7 @@ impl Failure {
     /// Returns whether the backup journal refused the change. Nothing was changed, and a health
     /// condition reports the cause.
     pub fn is_journal_refusal(&self) -> bool {
-        matches!(self, Self::Internal(Cause::Journal | Cause::Superseded))
+        matches!(self, Self::Internal(Cause::Restricted(_)))
     }
 
     /// Returns whether the change may have taken effect all the same.
@@ -161,8 +160,7 @@ impl Cause {
             | Self::File(..)
             | Self::KeyProcess(CallError::Refused(_)) => internal(text::INTERNAL),
             Self::Audit | Self::Record(_) => internal(text::AUDIT_UNAVAILABLE),
-            Self::Journal => internal(text::JOURNAL_UNAVAILABLE),
-            Self::Superseded => internal(text::SUPERSEDED),
+            Self::Restricted(restriction) => internal(restriction.client_message()),
             Self::SpaceShare => internal(text::SPACE_SHARE_USED),
             Self::SilentNode => internal(text::SILENT_NODE),
             Self::Log(_) => internal(text::AUDIT_UNREADABLE),
@@ -201,13 +199,18 @@ impl fmt::Display for Cause {
             Self::File(name, kind) => {
                 write!(out, "{name} in the data folder cannot be changed: {kind}")
             }
-            Self::Journal => out.write_str(
+            Self::Restricted(Restriction::JournalRequired) => out.write_str(
                 "key material cannot be copied to the backup journal; see `strongroom status`",
             ),
             Self::SpaceShare => out.write_str("the account has used its share of etcd"),
-            Self::Superseded => {
+            Self::Restricted(Restriction::Superseded) => {
                 out.write_str("a standby has replaced this server; make the change there")
             }
+            Self::Restricted(other) => write!(
+                out,
+                "the server is {}; see `strongroom status`",
+                other.name()
+            ),
             Self::Backlog => out.write_str("too many calls of the account are waiting; try again"),
             Self::SilentNode => out.write_str("another node did not answer"),
             Self::Contention => {
@@ -226,6 +229,12 @@ impl From<Refusal> for Failure {
 impl From<Throttled> for Failure {
     fn from(Throttled: Throttled) -> Self {
         Self::Internal(Cause::Backlog)
+    }
+}
+
+impl From<Restriction> for Failure {
+    fn from(restriction: Restriction) -> Self {
+        Cause::Restricted(restriction).into()
     }
 }
 

@@ -186,7 +186,7 @@ impl Kms {
         audit: Arc<AuditLog>,
     ) -> Self {
         if let Some(journal) = &settings.journal {
-            state.records.use_journal(journal);
+            state.records.use_journal(journal, &state.env.clock);
         }
         Timers::load(&state.records);
         state.check_hold_marker(audit.folder().with_file_name(hold::MARKER_FILE));

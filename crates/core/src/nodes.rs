@@ -122,6 +122,8 @@ pub struct Nodes {
     /// The addresses that other nodes have announced, which precede those in the roster.
     addresses: Mutex<BTreeMap<NodeId, String>>,
     has_room: AtomicBool,
+    /// Whether another node can use the backup target, and this one cannot.
+    lacks_target: AtomicBool,
     has_steady_clock: AtomicBool,
     /// The settings that last differed between nodes.
     differences: Mutex<Vec<String>>,
@@ -246,6 +248,7 @@ impl Nodes {
             last_reached: Mutex::new(now),
             addresses: Mutex::default(),
             has_room: AtomicBool::new(true),
+            lacks_target: AtomicBool::new(false),
             has_steady_clock: AtomicBool::new(true),
             differences: Mutex::default(),
             usage: Mutex::default(),

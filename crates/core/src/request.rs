@@ -27,6 +27,7 @@ use crate::call::Call;
 use crate::failure::{Cause, Failure};
 use crate::metrics::CallResult;
 use crate::operation::{AuditClass, Input};
+use crate::restriction::Restriction;
 use crate::storage::records::Strictness;
 use crate::storage::repository::Repository;
 use crate::threads::aside::aside;
@@ -66,11 +67,20 @@ async fn run_and_record(call: &Call<'_>, run: Run, needs_turn: bool) -> Result<V
     let _running = call.kms.nodes().map(|nodes| nodes.count_call());
     let result = match (admit(call), needs_turn) {
         (Ok(()), true) => match scheduling::start(call).await {
+            Ok(_) if call.kms.records.is(Restriction::Sealed) => Err(Restriction::Sealed.into()),
             Ok(_place) => run(call).await,
             Err(throttled) => Err(throttled.into()),
         },
         (Ok(()), false) => run(call).await,
         (Err(failure), _) => Err(failure),
+    };
+    // No key or plaintext leaves after `seal --hold`. A change that was made is still reported.
+    let result = match call.kms.records.is(Restriction::Sealed)
+        && call.op.audit != AuditClass::Mutation
+        && !call.is_committed()
+    {
+        true => Err(Restriction::Sealed.into()),
+        false => result,
     };
     if call.is_dry_run && result.is_ok() {
         // The real call follows, and is recorded.

@@ -1,8 +1,5 @@
 //! Ends the hold of a restored server (docs/design/restore.md).
 
-use std::sync::{Arc, Weak};
-use std::time::Duration;
-
 use strongroom_audit::{Record, Value};
 use strongroom_aws::time::iso8601;
 use strongroom_base::UnixMillis;
@@ -15,20 +12,23 @@ use crate::audit::server_events::{encoded, of_server, put_hold};
 use crate::failure::Failure;
 use crate::held_work::{HeldWork, Intent, Kind};
 use crate::kms::Kms;
-use crate::storage::records::restores::RestoreRecord;
+use crate::storage::records::lineage::Settled;
+use crate::storage::records::restores::{JournalRecord, RestoreRecord};
 use crate::storage::repository::Changes;
-
-const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Keeps a second operator from changing records after the first has ended the hold.
 #[derive(Default)]
 struct Turn(tokio::sync::Mutex<()>);
 
 /// Returns the held work, or `None` if the server is not on hold. With [`Intent::Resume`] it also
-/// ends the hold. Call it on the leader.
+/// ends the hold, and records the journals that are `settled`. Call it on the leader.
 ///
 /// The hold ends last, so a failure leaves at most some deletions postponed.
-pub async fn review(kms: &Kms, intent: Intent) -> Result<Option<HeldWork>, Unchanged> {
+pub async fn review(
+    kms: &Kms,
+    intent: Intent,
+    settled: &[Settled],
+) -> Result<Option<HeldWork>, Unchanged> {
     let turn = kms.extensions.get::<Turn>();
     let _turn = turn.0.lock().await;
     kms.store_hold(put_hold).await?;
@@ -38,6 +38,7 @@ pub async fn review(kms: &Kms, intent: Intent) -> Result<Option<HeldWork>, Uncha
         time: kms.env.clock.now().into(),
         history: None,
         previous: None,
+        cause: None,
     });
     if expect == Expect::Absent || restore.history.is_some() {
         return Ok(None);
@@ -56,40 +57,9 @@ pub async fn review(kms: &Kms, intent: Intent) -> Result<Option<HeldWork>, Uncha
     if work.is_resuming() {
         // The review has noted the damaged records that it met.
         check_damage(kms)?;
-        end_hold(kms, expect, restore, &work).await?;
+        end_hold(kms, expect, restore, &work, settled).await?;
     }
     Ok(Some(work))
-}
-
-/// Runs `task` while the server is not on hold. A hold that begins later, as on a superseded
-/// server, cancels it until the hold ends.
-pub async fn unless_held<F: Future<Output = ()>>(kms: &Weak<Kms>, task: impl Fn() -> F) {
-    while wait(kms).await.is_some() {
-        let held = async {
-            while !kms.upgrade().is_some_and(|kms| kms.is_on_hold()) {
-                tokio::time::sleep(POLL_INTERVAL).await;
-            }
-        };
-        tokio::select! {
-            biased;
-            () = held => {}
-            () = task() => return,
-        }
-    }
-}
-
-/// Waits until the server is not on hold. Returns `None` if it is sealed first.
-pub async fn wait(kms: &Weak<Kms>) -> Option<Arc<Kms>> {
-    loop {
-        let kms = kms.upgrade()?;
-        kms.records.wait_for_journal_check().await;
-        // A new node does not have the record until it is current.
-        if kms.is_current() && !kms.is_on_hold() {
-            return Some(kms);
-        }
-        drop(kms);
-        tokio::time::sleep(POLL_INTERVAL).await;
-    }
 }
 
 /// Refuses a system clock that may be behind, because correcting it could end new waiting periods.
@@ -136,10 +106,15 @@ async fn end_hold(
     expect: Expect,
     mut record: RestoreRecord,
     work: &HeldWork,
+    settled: &[Settled],
 ) -> Result<(), Failure> {
-    // It must sort after the restored history, even if a clock is or was wrong.
-    let seconds = record
-        .previous
+    // It must sort after all known histories, even if a clock is or was wrong.
+    let known = settled
+        .iter()
+        .map(|journal| journal.history)
+        .chain(record.previous);
+    let seconds = known
+        .max()
         .map_or(0, |[a, b, c, d, ..]| u32::from_be_bytes([a, b, c, d]));
     let earliest = UnixMillis((i64::from(seconds) + 1) * 1000);
     let history = HistoryId::new(kms.env.clock.now().max(earliest), kms.env.random_bytes());
@@ -157,7 +132,13 @@ async fn end_hold(
     let changes = Changes::default()
         .put(RestoreRecord::name(), expect, &record)
         .put_outbox(&event.event_id, &encoded(&event)?);
-    kms.records.commit(changes.using_reserve()).await?;
+    let begin_history = |journal: &mut JournalRecord| {
+        (journal.target, journal.first_file) = (None, None);
+        journal.settle(settled);
+    };
+    kms.records
+        .commit_with_journal_record(changes.using_reserve(), begin_history)
+        .await?;
     tracing::warn!(%history, postponed, "an operator resumed the restored server");
     Ok(())
 }

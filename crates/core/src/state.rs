@@ -17,6 +17,7 @@ use crate::failure::Failure;
 use crate::key_process::KeyProcess;
 use crate::metrics::Metrics;
 use crate::nodes::{Lead, Nodes};
+use crate::restriction::Activity;
 use crate::storage::records::ClockRecord;
 use crate::storage::repository::{Changes, Repository, clock_store_name};
 use crate::threads::in_flight::{Entry, InFlight};
@@ -57,7 +58,8 @@ pub struct State {
     /// Serializes the writers of the record of domain time.
     recording_time: tokio::sync::Mutex<()>,
     making_tokens: InFlight,
-    hold: hold::Hold,
+    /// Serializes the writers of the hold.
+    storing_hold: tokio::sync::Mutex<()>,
 }
 
 impl State {
@@ -84,7 +86,7 @@ impl State {
             domain_time: Mutex::new(domain_time),
             recording_time: tokio::sync::Mutex::default(),
             making_tokens: InFlight::default(),
-            hold: hold::Hold::default(),
+            storing_hold: tokio::sync::Mutex::default(),
         }
     }
 
@@ -102,7 +104,7 @@ impl State {
             domain_time: Mutex::new(self.domain_clock().clone()),
             recording_time: tokio::sync::Mutex::default(),
             making_tokens: InFlight::default(),
-            hold: hold::Hold::default(),
+            storing_hold: tokio::sync::Mutex::default(),
         }
     }
 
@@ -135,7 +137,7 @@ impl State {
     /// As [`Self::lead`], for a call that another node forwarded. Returns `None` unless this node
     /// accepts calls.
     pub fn lead_forwarded_call(&self) -> Option<Lead> {
-        self.accepts_calls().then(|| self.lead())?
+        self.may(Activity::Serve).then(|| self.lead())?
     }
 
     /// Returns whether the records are known to be current: always, except on a node without a lease.
@@ -143,9 +145,10 @@ impl State {
         self.nodes().is_none_or(|nodes| nodes.check_lease())
     }
 
-    /// Returns whether new calls are served: always, except on a node that has no lease or is being removed.
-    pub fn accepts_calls(&self) -> bool {
-        self.nodes().is_none_or(|nodes| nodes.accepts_calls())
+    /// Returns whether no restriction forbids `activity`.
+    #[inline]
+    pub fn may(&self, activity: Activity) -> bool {
+        self.records.check(activity).is_ok()
     }
 
     /// Whether there is such an account.

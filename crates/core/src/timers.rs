@@ -25,7 +25,8 @@ use crate::keys::life_cycle::end_of_window;
 use crate::keys::multi_region;
 use crate::keys::{imports, rotation};
 use crate::kms::Kms;
-use crate::resumption;
+use crate::restriction::Activity;
+use crate::runner;
 use crate::storage::key::{Key, KeyName};
 use crate::storage::records::{AccountRecord, KeyRecord, KeyState, Millis, TimerKind};
 use crate::storage::repository::{AliasName, Changes};
@@ -59,13 +60,13 @@ pub struct ExpiredKeys(pub Mutex<BTreeMap<KeyName, UnixMillis>>);
 pub async fn start_jobs(kms: &Arc<Kms>) {
     earlier_uses::start(kms).await;
     for job in kms.catalog.jobs(Schedule::Start) {
-        if !job.is_held {
+        if job.activity.is_none() {
             note_outcome(kms, job.name, (job.run)(kms).await);
             continue;
         }
         let kms = Arc::downgrade(kms);
         tokio::spawn(async move {
-            if let Some(kms) = resumption::wait(&kms).await {
+            if let Some(kms) = runner::wait(&kms).await {
                 note_outcome(&kms, job.name, (job.run)(&kms).await);
             }
         });
@@ -137,7 +138,7 @@ async fn handle_damage(kms: &Kms) -> Result<(), Failure> {
     let records = &kms.records;
     for name in records.keys_with_damaged_timers().await? {
         // On hold it stays damaged, so that `resume` cannot miss it between two lists.
-        if let Some(_lead) = kms.lead().filter(|_| !kms.is_on_hold()) {
+        if let Some(_lead) = kms.lead().filter(|_| kms.may(Activity::RunSchedules)) {
             skip_damage(records.rebuild_timer(&name).await)?;
         }
     }
@@ -167,7 +168,7 @@ pub async fn flush_usage_if_due(kms: &Kms) {
 
 fn runnable_jobs(kms: &Kms, schedule: Schedule) -> impl Iterator<Item = &'static Job> {
     let jobs = kms.catalog.jobs(schedule);
-    jobs.filter(|job| !job.is_held || !kms.is_on_hold())
+    jobs.filter(|job| job.activity.is_none_or(|activity| kms.may(activity)))
 }
 
 async fn run_jobs(kms: &Arc<Kms>, schedule: Schedule) {
@@ -237,7 +238,7 @@ pub async fn look_after_audit_keys(kms: Weak<Kms>, log: PathBuf) {
 pub fn next_due(kms: &Kms) -> Result<Option<UnixMillis>, Failure> {
     let timers = &kms.records.timers;
     timers.refresh(&kms.records)?;
-    Ok(timers.next().filter(|_| !kms.is_on_hold()))
+    Ok(timers.next().filter(|_| kms.may(Activity::Destroy)))
 }
 
 /// Does what is due to keys.
@@ -249,7 +250,7 @@ async fn run_key_timers(kms: &Kms, deadline: Deadline) {
     let timers = &kms.records.timers;
     note_outcome(kms, "the timer index", timers.refresh(&kms.records));
     // Expired material is unusable on hold too: see `State::as_of_now`.
-    if timers.is_incomplete() || kms.is_on_hold() {
+    if timers.is_incomplete() || !kms.may(Activity::Destroy) {
         return;
     }
     let mut result = Ok(());

@@ -2,10 +2,11 @@
 
 pub mod accounts;
 pub mod admin;
-pub mod backup;
 pub mod bootstrap;
 pub mod clock;
+mod go_back;
 pub mod hsms;
+pub mod key_check;
 pub(crate) mod listening;
 mod node_conditions;
 mod nodes;

@@ -41,6 +41,7 @@ use strongroom_core::kms::Kms;
 use strongroom_core::metrics::Rejection;
 use strongroom_core::operation::{ErrorForm, Input, Service as AwsService};
 use strongroom_core::request;
+use strongroom_core::restriction::Activity;
 use strongroom_core::threads::queue::{Throttled, body};
 use strongroom_service_s3::messages;
 
@@ -218,8 +219,8 @@ pub async fn answer(server: &Server, request: Request) -> Reply {
         server.kmip_gateways.record(account, files);
         return reply(server, &ReplyForm::JSON, Ok(Vec::new()), request_id);
     }
-    if kms.as_ref().is_some_and(|kms| !kms.accepts_calls()) {
-        return forwarding::refuse(server, &request, request_id);
+    if let Some(Err(restriction)) = kms.as_ref().map(|kms| kms.records.check(Activity::Serve)) {
+        return forwarding::refuse(server, restriction, &request, request_id);
     }
     if kms.is_some() && kmip::is_probe(&request) {
         return reply(server, &ReplyForm::JSON, Ok(Vec::new()), request_id);
@@ -264,8 +265,11 @@ async fn answer_gateway(
             server.gateway_health.record_store_fault(it)
         }),
         Some(kms) if !kms.is_current() => refuse(text::NO_LEASE),
-        Some(kms) if !kms.accepts_calls() && messages::begins_request(request.uri.path()) => {
-            refuse(text::NO_LEASE)
+        Some(kms)
+            if let Err(restriction) = kms.records.check(Activity::Serve)
+                && messages::begins_request(request.uri.path()) =>
+        {
+            refuse(restriction.client_message())
         }
         Some(kms) => {
             let head = (request.uri.path(), &request.headers);

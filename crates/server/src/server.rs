@@ -1,23 +1,21 @@
 //! The life of the service: opening the data folder, keeping a key process running, and being open
 //! only while the domain is unsealed.
 
-pub mod backups;
+mod backup_host;
 pub mod erasure;
 pub mod expiry;
 pub mod gateway_health;
 pub mod health;
 mod hsms;
-pub mod journal;
 pub mod kmip_gateways;
 pub(crate) mod node;
 pub mod notices;
 pub(crate) mod readiness;
 pub mod renewal;
-pub(crate) mod replayed;
 pub mod retention;
 mod seal_hold;
 pub mod sensor;
-pub mod standby;
+mod standby;
 pub mod tamper;
 pub mod tls_review;
 mod unsealing;
@@ -32,6 +30,8 @@ use std::time::Duration;
 
 use arc_swap::ArcSwapOption;
 use strongroom_audit::retention::Retention;
+use strongroom_backup::schedule::Schedule;
+use strongroom_backup::{Backups, Site};
 use strongroom_base::{Env, Random};
 use strongroom_core::audit;
 use strongroom_core::audit::audit_folder;
@@ -48,8 +48,8 @@ use strongroom_core::key_process::{
 use strongroom_core::kms::{Hooks, Kms, Settings};
 use strongroom_core::metrics::Metrics;
 use strongroom_core::nodes::{NodeOptions, Nodes};
+use strongroom_core::restriction::Restriction;
 use strongroom_core::state::hold;
-use strongroom_core::threads::extensions::Extensions;
 use strongroom_core::threads::workers::Workers;
 use strongroom_core::usage::turns::Deadline;
 use strongroom_core::{domain, timers};
@@ -85,6 +85,8 @@ const RESTART_PAUSE_MIN: Duration = Duration::from_millis(50);
 const RESTART_PAUSE_MAX: Duration = Duration::from_secs(1);
 /// The pause before records that could not be opened again are tried once more.
 const OPENING_PAUSE: Duration = Duration::from_secs(1);
+/// How long `status` waits for records that are being opened.
+const OPENING_WAIT_MAX: Duration = Duration::from_secs(5);
 /// A key process that ran this long did not fail at once.
 const RAN_WELL: Duration = Duration::from_secs(1);
 
@@ -124,6 +126,8 @@ pub struct Options {
     pub node: Option<NodeOptions>,
     /// The tamper sensors, and the response to their alarm.
     pub tamper: TamperOptions,
+    /// The scheduled backups, in whose target the journal is.
+    pub backups: Option<Schedule>,
 }
 
 /// What a service is made of: its whole outside world, but for what its listeners take in.
@@ -154,6 +158,10 @@ pub struct Parts {
     pub node: Option<NodeOptions>,
     /// The tamper sensors, and the response to their alarm.
     pub tamper: TamperOptions,
+    /// The scheduled backups, in whose target the journal is.
+    pub backups: Option<Schedule>,
+    /// Whether timers and workers run by themselves. A simulation drives them instead.
+    pub runs_jobs: bool,
 }
 
 /// Why the service does not start.
@@ -185,6 +193,8 @@ pub enum StartError {
     Sensors(io::Error),
     /// This tamper sensor reports an intrusion.
     Intrusion(PathBuf),
+    /// The slot that unsealed the server does not open the `hsm.seal` that the journal has brought.
+    SealReplaced,
     /// A seal hold began while the server was being unsealed.
     Held,
     /// A TPM or token was used during a seal hold.
@@ -221,7 +231,8 @@ impl std::fmt::Display for StartError {
                 "the seal is held, and only a passphrase or shares end a hold; run \
                  `strongroom unseal` without --slot",
             ),
-            Self::Held => out
+            Self::SealReplaced => out.write_str("the journal has brought another hsm.seal; run `strongroom unseal` with one of its passphrases or shares"),
+Self::Held => out
                 .write_str("the server was sealed again in the meantime; see `strongroom status`"),
             Self::Busy => out.write_str(
                 "requests from before the server was sealed are still running; try again",
@@ -255,11 +266,10 @@ pub struct Server {
     /// The cluster, from unsealing until this node has left it.
     running_node: ArcSwapOption<Nodes>,
     pub(crate) standby_hsms: Standby,
-    pub(crate) backups: backups::Backups,
-    pub(crate) journal: journal::JournalReport,
+    /// Scheduled backups, the journal and the standby.
+    pub backups: Arc<Backups>,
+    runs_jobs: bool,
     role: standby::Role,
-    /// The state of operator commands, by type.
-    pub(crate) extensions: Extensions,
     pub(crate) workers: Workers,
     key_process: KeyProcess,
     /// The process that runs now: dropping it ends it. Nothing after an operator sealed the service.
@@ -331,6 +341,8 @@ impl Server {
             hosting: options.hosting,
             node: options.node,
             tamper: options.tamper,
+            backups: options.backups,
+            runs_jobs: true,
         })
         .await
         .inspect(|server| server.start_retention(options.retention))
@@ -351,13 +363,23 @@ impl Server {
             key_process: key_process.clone(),
             clock: Arc::clone(&parts.env.clock),
         };
-        let server = Arc::new_cyclic(|itself| Self {
+        let server = Arc::new_cyclic(|itself: &Weak<Self>| Self {
             itself: itself.clone(),
-            journal: journal::JournalReport::default(),
+            backups: Arc::new(Backups::new(
+                Site {
+                    host: itself.clone(),
+                    env: parts.env.clone(),
+                    data: parts.folder.path().to_owned(),
+                    engine: Arc::clone(&parts.engine),
+                    key_process: key_process.clone(),
+                },
+                parts.backups,
+                parts.settings.journal.clone(),
+            )),
+            runs_jobs: parts.runs_jobs,
             role: standby::Role::of(parts.folder.path()),
             hold: SealHold::load(parts.folder.path()),
             tamper: Tamper::new(parts.tamper),
-            extensions: Extensions::default(),
             env: parts.env,
             settings: parts.settings,
             key_processes: parts.key_processes,
@@ -372,7 +394,7 @@ impl Server {
             local_engine,
             running_node: ArcSwapOption::empty(),
             standby_hsms: Standby::default(),
-            backups: backups::Backups::default(),
+
             workers: parts.workers,
             key_process,
             process: std::sync::Mutex::default(),
@@ -389,6 +411,9 @@ impl Server {
             changing: Mutex::new(()),
             closed: AtomicBool::new(false),
         });
+        if server.runs_jobs {
+            server.backups.start();
+        }
         let first = server.start_key_process().await?;
         server.watch_sensors().map_err(StartError::Sensors)?;
         Arc::clone(&server).audit_earlier_alarms();
@@ -462,6 +487,14 @@ impl Server {
         }
     }
 
+    /// Waits briefly while the records are being opened or closed, and returns whether that has ended.
+    /// A catch-up can take minutes.
+    pub(crate) async fn is_settled(&self) -> bool {
+        tokio::time::timeout(OPENING_WAIT_MAX, self.changing.lock())
+            .await
+            .is_ok()
+    }
+
     /// How store and anchor did not fit when they were compared last; none when they did, or were not.
     pub fn mismatch(&self) -> Option<Mismatch> {
         self.mismatch.load().as_deref().copied()
@@ -497,7 +530,7 @@ impl Server {
             if server.is_node() {
                 return Err(StartError::Node(io::Error::other(node::NO_ROLLBACK)));
             }
-            if matches!(server.is_replay_authentic().await, Ok(false)) {
+            if matches!(server.backups.is_replay_authentic().await, Ok(false)) {
                 return Err(StartError::Records(
                     Cause::Inconsistent(
                         "the journal does not vouch for them; restore an earlier point",
@@ -749,9 +782,11 @@ impl Server {
         let anchored = self.anchor_if_invited(&client).await;
         anchored.map_err(StartError::Anchor)?;
         self.attach(&client).await?;
-        self.commit_intents(&store)
-            .await
-            .map_err(StartError::Records)?;
+        let opening = self.backups.prepare_opening(self.is_node()).await;
+        let opening = opening.map_err(StartError::Records)?;
+        if opening.has_caught_up {
+            self.load_new_seal().await?;
+        }
         let (nodes, store) = match &self.node {
             Some(options) => self.open_node(options).await.map(|it| (Some(it.0), it.1))?,
             None => (None, store),
@@ -765,12 +800,13 @@ impl Server {
             Arc::clone(&self.audit),
             self.metrics(),
         ));
+        kms.records.set_pending_end(opening.pending_end);
         self.open_local_records(&kms).await?;
         match &nodes {
             Some(nodes) => self.start_node(&kms, nodes),
             None => {
-                if let Err(failure) = kms.records.close_journal_writers().await {
-                    tracing::warn!(%failure, "cannot continue the backup journal; fix the cause and restart");
+                if let Err(failure) = kms.records.store_pending_end().await {
+                    tracing::warn!(%failure, "cannot store where the last run ended; the next change does");
                 }
                 // Services create keys while they prepare, for which the journal's writer must run.
                 *self.previous() = Arc::downgrade(&kms);
@@ -834,24 +870,32 @@ impl Server {
         }
         let signer = audit::keys::Checkpoints::new(Arc::clone(&kms.audit_keys));
         self.audit.set_signer(Arc::new(signer));
-        tokio::spawn(timers::run(Arc::downgrade(&kms)));
-        let audit_keys = timers::look_after_audit_keys(Arc::downgrade(&kms), log.clone());
-        tokio::spawn(audit_keys);
-        if let Some(delivery) = &self.delivery {
-            let (kms, delivery) = (Arc::downgrade(&kms), Arc::clone(delivery));
-            tokio::spawn(delivery::run(kms, delivery, log));
+        if self.runs_jobs {
+            self.start_jobs(&kms, log).await;
         }
-        if self.delivery.as_ref().is_none_or(|it| it.sink.is_none()) {
-            tokio::spawn(delivery::stranded::watch(Arc::downgrade(&kms)));
-        }
-        timers::start_jobs(&kms).await;
-        if let Some(hosting) = &self.hosting {
+        // The HSMs of a node stop with their leases instead.
+        let is_behind = !self.is_node() && kms.records.is(Restriction::Behind);
+        if let Some(hosting) = self.hosting.as_ref().filter(|_| !is_behind) {
             let standby = self.standby_hsms.take_all();
             hsm_hosting::start(&kms, self.itself.clone(), hosting, standby);
         }
         self.share_health(&kms);
         *self.previous() = Arc::downgrade(&kms);
         self.open.store(Some(kms));
+    }
+
+    async fn start_jobs(&self, kms: &Arc<Kms>, log: PathBuf) {
+        tokio::spawn(timers::run(Arc::downgrade(kms)));
+        let audit_keys = timers::look_after_audit_keys(Arc::downgrade(kms), log.clone());
+        tokio::spawn(audit_keys);
+        if let Some(delivery) = &self.delivery {
+            let (kms, delivery) = (Arc::downgrade(kms), Arc::clone(delivery));
+            tokio::spawn(delivery::run(kms, delivery, log));
+        }
+        if self.delivery.as_ref().is_none_or(|it| it.sink.is_none()) {
+            tokio::spawn(delivery::stranded::watch(Arc::downgrade(kms)));
+        }
+        timers::start_jobs(kms).await;
     }
 
     /// Waits until the records of before the last sealing are closed: a commit still under way there

@@ -22,6 +22,7 @@ use strongroom_aws::sigv4::{self, AuthFailure};
 use strongroom_base::Secret;
 use strongroom_core::kms::Kms;
 use strongroom_core::metrics::Rejection;
+use strongroom_core::restriction::Activity;
 use strongroom_core::threads::log_limit::LogLimit;
 use strongroom_crypto::digest::sha256;
 use strongroom_xks::{self as xks, ErrorName, ErrorResponse, Operation, RequestMetadata, Target};
@@ -142,7 +143,7 @@ impl Authenticated {
     /// Executes the request and writes its audit record.
     pub(crate) async fn answer(&self, server: &Server, request_id: &str) -> Outcome {
         let outcome = match server.kms() {
-            Some(kms) if kms.accepts_calls() => self.answer_open(&kms, request_id).await,
+            Some(kms) if kms.may(Activity::Serve) => self.answer_open(&kms, request_id).await,
             Some(_) => Err(errors::no_lease()),
             None => Err(errors::sealed()),
         };

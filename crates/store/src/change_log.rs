@@ -19,6 +19,8 @@ pub struct ChangeLog {
 struct Recent {
     transactions: VecDeque<Logged>,
     writes: usize,
+    /// Whether the limit has displaced a transaction since [`ChangeLog::forget_until`] found a root.
+    has_overflowed: bool,
 }
 
 /// A transaction, with the roots that it connects.
@@ -48,10 +50,16 @@ impl ChangeLog {
         keys.any(|key| predicate(key))
     }
 
+    /// As [`Self::has_key`], but also true if the limit may have displaced such a key.
+    pub fn may_have_key(&self, predicate: impl Fn(&[u8]) -> bool) -> bool {
+        self.has_key(predicate) || self.recent().has_overflowed
+    }
+
     /// Forgets the transactions that led to `root`.
     pub fn forget_until(&self, root: &RootBytes) {
         let mut recent = self.recent();
         if let Some(last) = recent.transactions.iter().rposition(|it| it.after == *root) {
+            recent.has_overflowed = false;
             (0..=last).for_each(|_| recent.forget_oldest());
         }
     }
@@ -65,6 +73,7 @@ impl ChangeLog {
         recent.writes += transaction.keys.len();
         recent.transactions.push_back(transaction);
         while recent.writes > WRITES_MAX {
+            recent.has_overflowed = true;
             recent.forget_oldest();
         }
     }

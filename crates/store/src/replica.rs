@@ -226,6 +226,11 @@ impl Replica {
         held.terms.relate(own.unwrap_or_default(), position)
     }
 
+    /// Returns the index of the last commit before the present term.
+    pub fn index_before_term(&self) -> u64 {
+        locked(&self.held).terms.index_before_last()
+    }
+
     /// Reads the head of the shared store, and checks that it is neither older than the copy nor
     /// from another history.
     pub async fn confirm(&self) -> Result<Confirmation, Fault> {

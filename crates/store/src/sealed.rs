@@ -536,6 +536,13 @@ impl SealedStore {
         self.engine.is_full()
     }
 
+    /// Returns a number that no other copy of the store draws.
+    pub fn random_id(&self) -> u64 {
+        let mut id = [0; 8];
+        self.random.fill(&mut id);
+        u64::from_be_bytes(id)
+    }
+
     /// Returns a name in `table` that no other record has.
     pub fn random_name(&self, table: Table) -> Name {
         let mut id = [0; COMPONENT_BYTES];
@@ -615,12 +622,8 @@ impl SealedStore {
         Ok(self.seal_bytes(LABEL, &associated_data(key, version), record))
     }
 
-    pub(crate) fn open(
-        &self,
-        key: &[u8],
-        version: u64,
-        value: &[u8],
-    ) -> Result<Record, StoreError> {
+    /// Decrypts the value of the row `key`.
+    pub fn open(&self, key: &[u8], version: u64, value: &[u8]) -> Result<Record, StoreError> {
         let bytes = self.open_bytes(LABEL, &associated_data(key, version), value)?;
         Ok(Record { version, bytes })
     }

@@ -169,7 +169,8 @@ fn may_use(package: &str, used: &str) -> bool {
         used.strip_prefix(SERVICE),
     ) {
         ("strongroom", ..) => !FOR_DEVELOPMENT.contains(&ours),
-        ("strongroom-server", _, Some(_)) => true,
+        ("strongroom-server", _, Some(_)) | ("strongroom-backup", _, Some("cloudhsm")) => true,
+        ("strongroom-server", ..) if ours == "backup" => true,
         (_, Some(service), Some(other)) => is_listed(SERVICE_USES, service, other),
         _ if is_in_server(package) => is_below_services,
         _ => is_listed(ALLOWED, package, ours),
@@ -177,7 +178,10 @@ fn may_use(package: &str, used: &str) -> bool {
 }
 
 fn is_in_server(package: &str) -> bool {
-    matches!(package, "strongroom-core" | "strongroom-server") || package.starts_with(SERVICE)
+    matches!(
+        package,
+        "strongroom-backup" | "strongroom-core" | "strongroom-server"
+    ) || package.starts_with(SERVICE)
 }
 
 fn check_key_process() -> Outcome<Vec<String>> {
@@ -280,6 +284,9 @@ mod tests {
             ("service-new", "workbench", false),
             ("service-kms", "hsm", false),
             ("core", "service-kms", false),
+            ("server", "backup", true),
+            ("backup", "server", false),
+            ("service-kms", "backup", false),
             ("workbench", "service-kms", false),
             ("policy", "core", false),
             ("unlisted", "base", false),

@@ -175,6 +175,10 @@ pub const JOURNAL_UNAVAILABLE: &str = "New key material cannot be copied to the 
 /// OWN, KMSInternalException.
 pub const SUPERSEDED: &str = "A standby has replaced this server. Send changes to the new server.";
 
+/// OWN, ServiceUnavailableException.
+pub const BEHIND: &str =
+    "This server lacks changes that its backup journal has. Contact the operator.";
+
 /// OWN, KMSInternalException, from a node of a cluster.
 pub const SHARED_STORE_FULL: &str =
     "The request failed because the cluster's store is full. Nothing was changed.";

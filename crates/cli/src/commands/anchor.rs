@@ -3,8 +3,8 @@
 use std::io::{self, Write};
 
 use strongroom_aws::time::{iso8601, typed};
+use strongroom_backup::Origin;
 use strongroom_server::operators::admin::{AnchorAnswer, Answer, PositionAnswer, Question};
-use strongroom_server::operators::backup::Origin;
 
 use super::resume;
 use super::unseal::hsms;

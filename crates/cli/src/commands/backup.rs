@@ -9,11 +9,11 @@ use std::path::{Path, PathBuf};
 
 use strongroom_aws::s3;
 use strongroom_aws::time::iso8601;
+use strongroom_backup::STANDBY_FILE;
+use strongroom_backup::{Backup, LogChoice, NotMade, Summary};
 use strongroom_base::Env;
 use strongroom_core::nodes::files::NODE_FILE;
 use strongroom_server::operators::admin::{Answer, Question};
-use strongroom_server::operators::backup::{Backup, LogChoice, NotMade, Summary};
-use strongroom_server::server::standby::STANDBY_FILE;
 use strongroom_store::FolderError;
 
 use crate::files::{Existing, Output, Readers};

@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use strongroom_aws::s3::PRINCIPAL;
+use strongroom_backup::DEV_KEY_FILE;
 use strongroom_base::{Env, Secret};
 use strongroom_core::audit::log::AuditOptions;
 use strongroom_core::key_process::Program;
@@ -20,7 +21,6 @@ use strongroom_server::http::Gateway;
 use strongroom_server::http::cors::AllowedOrigins;
 use strongroom_server::http::places::CONNECTIONS_MAX;
 use strongroom_server::operators::admin;
-use strongroom_server::operators::backup::DEV_KEY_FILE;
 use strongroom_server::server::tamper::TamperOptions;
 use strongroom_server::server::tls_review::CA_FILE;
 use strongroom_server::server::{Options, Unsealing, renewal};
@@ -226,6 +226,7 @@ async fn start(arguments: &Arguments, env: Env, data: &Path) -> Result<(), Faile
         kmip = Some(process.start().await?);
     }
     let options = Options {
+        backups,
         env,
         settings: Settings {
             accounts: AccountRule::Every,
@@ -286,9 +287,7 @@ async fn start(arguments: &Arguments, env: Env, data: &Path) -> Result<(), Faile
             .folder()
             .remake_file(ENV_FILE, variables.as_bytes())?;
         pkcs11::write_files(service.folder(), &hsm_socket)?;
-        if let Some(backups) = backups {
-            backups.start(service);
-        }
+
         announce(arguments, addresses, &variables, &path, ca.as_deref(), kmip)
     })
     .await

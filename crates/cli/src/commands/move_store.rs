@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::str::FromStr;
 use std::time::Duration;
 
+use strongroom_backup::takeover::note_move;
 use strongroom_base::Env;
 use strongroom_core::nodes::files::{NodeFile, Standing, read_other_lease};
 use strongroom_core::state::hold::MARKER_FILE;
@@ -96,14 +97,14 @@ async fn move_store(
 ) -> Result<String, Failed> {
     // The prefix of a copy belongs to its original, which may be running.
     let is_copy = config.data.join(MARKER_FILE).try_exists()?;
-    let close_old = async || match old.filter(|_| !is_copy) {
-        Some(old) => {
+    let close_old = async || {
+        if let Some(old) = old.filter(|_| !is_copy) {
             let lease = read_other_lease(&config.data)?;
             close(arguments, config, copy, old).await?;
             outlast(lease).await;
-            Ok::<(), Failed>(())
         }
-        None => Ok(()),
+        let noted = note_move(&config.data, copy, old.is_some()).await;
+        noted.map_err(|failure| Failed::from(failure.to_string()))
     };
     let Target::Etcd(location) = &arguments.to else {
         close_old().await?;

@@ -53,10 +53,11 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
         },
     )?;
     admin_env::point_at(server);
-    let work = resume::ask(server, &Question::Resume).map_err(|error| {
+    let (work, comparison) = resume::ask(server, &Question::Resume).map_err(|error| {
         let resume = server.command("resume");
         format!("the standby is promoted and serves calls, but {error}\n  then run `{resume}`")
     })?;
+    resume::comparison::show(&comparison)?;
     resume::show(&work.unwrap_or_default())?;
     writeln!(
         Standard,

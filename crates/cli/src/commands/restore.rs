@@ -6,8 +6,8 @@ use std::io::{BufReader, Write};
 use std::path::{Path, PathBuf};
 
 use strongroom_aws::time::iso8601;
+use strongroom_backup::{self as backup, NotRead};
 use strongroom_base::Env;
-use strongroom_server::operators::backup::{self, NotRead};
 
 use crate::operator::Server;
 use crate::output::Standard;
@@ -79,6 +79,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
         })?;
         writeln!(Standard, "Restored the S3 objects to {}.", folder.display())?;
     }
+    journal::warn_if_newer(server, &restored);
     if restored.omitted_log.is_some() {
         writeln!(
             Standard,
@@ -116,7 +117,7 @@ fn restore_journal(arguments: &Arguments, server: &Server, data: &Path) -> Resul
         true => writeln!(Standard, "That is the end of the journal.")?,
         false => writeln!(
             Standard,
-            "Any later changes are omitted, including newer keys."
+            "Any later changes are omitted, including newer keys. `strongroom resume --dry-run` will list them."
         )?,
     }
     if arguments.standby {

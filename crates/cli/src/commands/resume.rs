@@ -1,11 +1,16 @@
 //! `strongroom resume`: lists the work that a restored server holds back, and ends the hold.
 
+pub(super) mod comparison;
+
 use std::io::{self, Write};
 
-use serde_json::json;
+use serde_json::{Map, Value, json};
+use strongroom_backup::takeover::{Comparison, Side};
+use strongroom_core::restriction::Activity;
 use strongroom_server::operators::admin::{Answer, Question};
 use strongroom_server::operators::resume::WorkGroup;
 
+use super::unseal::hsms;
 use crate::Failed;
 use crate::confirmation::Confirmation;
 use crate::operator::{Server, unexpected};
@@ -24,7 +29,10 @@ const CONFIRMATION: Confirmation = Confirmation {
 pub(crate) struct Arguments {
     #[command(flatten)]
     server: Server,
-    /// Only list the work that is waiting
+    /// If the store and the backup journal differ, keep this side and discard the changes of the other
+    #[arg(long, value_name = "SIDE")]
+    keep: Option<Keep>,
+    /// Only list the work that is waiting, and the differences from the journal
     #[arg(long, group = "decision")]
     dry_run: bool,
     /// Resume without asking
@@ -35,36 +43,102 @@ pub(crate) struct Arguments {
     json: bool,
 }
 
+#[derive(Clone, Copy, clap::ValueEnum)]
+enum Keep {
+    Store,
+    Journal,
+}
+
+impl Arguments {
+    fn question(&self, is_dry_run: bool) -> Question {
+        let side = match self.keep {
+            Some(Keep::Store) => Side::Store,
+            Some(Keep::Journal) => Side::Journal,
+            None if is_dry_run => return Question::ListHeldWork,
+            None => return Question::Resume,
+        };
+        Question::ResumeKeeping { side, is_dry_run }
+    }
+}
+
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     let server = &arguments.server;
-    let question = if arguments.yes {
-        Question::Resume
-    } else {
-        Question::ListHeldWork
-    };
-    let groups = ask(server, &question)?;
     if arguments.json {
-        let report = json!({
-            "on_hold": groups.is_some() && !arguments.yes,
-            "work": groups.unwrap_or_default(),
-        });
-        return Ok(writeln!(Standard, "{report:#}")?);
+        let (groups, comparison) = ask(server, &arguments.question(arguments.dry_run))?;
+        let mut report = Map::from_iter([
+            (
+                "on_hold".to_owned(),
+                json!(groups.is_some() && !arguments.yes),
+            ),
+            ("work".to_owned(), json!(groups.unwrap_or_default())),
+        ]);
+        if comparison != Comparison::default() {
+            report.insert("comparison".to_owned(), json!(comparison));
+        }
+        return Ok(writeln!(Standard, "{:#}", Value::Object(report))?);
     }
-    let Some(groups) = groups else {
+    let (groups, listed) = ask(server, &arguments.question(true))?;
+    if groups.is_none() && !listed.has_other_history && listed.refusal.is_none() {
         return Ok(writeln!(
             Standard,
             "The server is not on hold. Nothing changed."
         )?);
-    };
-    show(&groups)?;
+    }
+    comparison::show(&listed)?;
+    if let Some(groups) = groups.as_ref().filter(|_| !arguments.yes) {
+        show(groups)?;
+    }
     if arguments.dry_run {
-        return Ok(writeln!(Standard, "The server stays on hold.")?);
+        if let Some(refusal) = &listed.refusal {
+            writeln!(Standard, "It cannot be resumed as it is: {refusal}")?;
+        }
+        let state = if groups.is_some() {
+            "The server stays on hold."
+        } else {
+            "Nothing changed."
+        };
+        return Ok(writeln!(Standard, "{state}")?);
+    }
+    if let Some(refusal) = listed.refusal {
+        return Err(refusal.into());
     }
     if !arguments.yes {
         CONFIRMATION.require()?;
-        ask(server, &Question::Resume)?;
     }
-    Ok(writeln!(Standard, "The server is resumed.")?)
+    let (groups, applied) = ask(server, &arguments.question(false))?;
+    if !comparison::is_same(&listed, &applied) {
+        writeln!(Standard, "The comparison has changed since it was listed.")?;
+        comparison::show(&applied)?;
+    }
+    let has_caught_up = applied
+        .differences
+        .iter()
+        .any(|found| found.kept == Some(Side::Journal));
+    if let Some(groups) = groups.filter(|_| arguments.yes || has_caught_up) {
+        show(&groups)?;
+    }
+    writeln!(Standard, "The server is resumed.")?;
+    if has_caught_up || arguments.keep.is_some() {
+        hsms::report_sealed(server)?;
+    }
+    Ok(())
+}
+
+/// Warns of a hold, which may have begun with the unsealing.
+pub(super) fn report_hold(server: &Server) -> Result<(), Failed> {
+    let Answer::Status(status) = server.ask(&Question::Status)? else {
+        return Err(unexpected());
+    };
+    if status
+        .restrictions
+        .contains_key(Activity::RunSchedules.name())
+    {
+        output::note(&format!(
+            "strongroom: warning: the server is on hold; `{}` shows why, and the next step",
+            server.command("status")
+        ));
+    }
+    Ok(())
 }
 
 /// Describes the hold that follows a restore, on standard error: scripts read the other output.
@@ -76,9 +150,12 @@ pub(super) fn announce(server: &Server) {
     ));
 }
 
-pub(super) fn ask(server: &Server, question: &Question) -> Result<Option<Vec<WorkGroup>>, Failed> {
+pub(super) fn ask(
+    server: &Server,
+    question: &Question,
+) -> Result<(Option<Vec<WorkGroup>>, Comparison), Failed> {
     match server.ask(question)? {
-        Answer::HeldWork { groups } => Ok(groups),
+        Answer::HeldWork { groups, comparison } => Ok((groups, comparison)),
         _ => Err(unexpected()),
     }
 }

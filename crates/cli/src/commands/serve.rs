@@ -18,7 +18,7 @@ use strongroom_core::threads::workers::Threads;
 use strongroom_server::http::for_clients;
 use strongroom_server::server::health::auto_unseal;
 use strongroom_server::server::{Options, Unsealing, renewal};
-use strongroom_service_cloudhsm::hsm_hosting::{HostContext, Hosting};
+use strongroom_service_cloudhsm::hsm_hosting::Hosting;
 use tracing::Level;
 
 use crate::config::Config;
@@ -78,6 +78,7 @@ async fn start(path: &Path, config: Config) -> Result<(), Failed> {
     let secrets = ByErrand::new(loaded.sources, reload_of(path), config.data.clone());
     let threads = Threads::for_processors()?;
     let options = Options {
+        backups,
         env,
         settings: loaded.settings,
         node: node::options(&config)?,
@@ -120,9 +121,7 @@ async fn start(path: &Path, config: Config) -> Result<(), Failed> {
         if let Some((port, data)) = join_port {
             port.answer_for(Arc::clone(service), data);
         }
-        if let Some(backups) = backups {
-            backups.start(service);
-        }
+
         let hold = service.sealed_because().filter(|_| service.has_seal_hold());
         greet(scheme, addresses, hold.as_ref().unwrap_or(&next));
         Ok(())

@@ -94,6 +94,17 @@ fn show(status: &StatusAnswer) -> io::Result<()> {
     if let Some(reason) = &status.sealed_because {
         writeln!(Standard, "because      {reason}")?;
     }
+    if status.store.is_some() && !status.restrictions.is_empty() {
+        let reasons = status
+            .restrictions
+            .iter()
+            .map(|(activity, reason)| format!("{} ({reason})", activity.replace('_', " ")));
+        writeln!(
+            Standard,
+            "may not      {}",
+            Vec::from_iter(reasons).join(", ")
+        )?;
+    }
     if let Some(clients) = &status.clients {
         writeln!(Standard, "endpoint     {}", clients.endpoint)?;
     }

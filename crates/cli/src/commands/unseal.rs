@@ -64,6 +64,13 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
             let text = "the server is unsealed, but its store does not match its anchor";
             return Err(format!("{text}; `{show}` shows the next step").into());
         }
+        "behind" => {
+            let resume = arguments.server.command("resume");
+            return Err(format!(
+                "the server is unsealed, but lacks changes of its journal; run `{resume}`"
+            )
+            .into());
+        }
         "opening" => {
             let show = arguments.server.command("status");
             let text = "the server is unsealed, but has not opened its store yet";
@@ -90,6 +97,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
         Ok(Progress::Opened) => {
             writeln!(Standard, "The server is open.")?;
             tell_clients(&arguments.server)?;
+            super::resume::report_hold(&arguments.server)?;
             hsms::unseal(&arguments.server, &secret.parts)
         }
         Ok(Progress::AlreadyOpen) => {

@@ -5,9 +5,10 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
 use strongroom_aws::time::iso8601;
+use strongroom_backup::journal::STAGED_FILE;
+use strongroom_backup::takeover::{CATCH_UP_FILE, COPIES_FOLDER};
 use strongroom_base::Env;
 use strongroom_core::domain::SEAL_FILE;
-use strongroom_server::operators::backup::journal::STAGED_FILE;
 use strongroom_server::server::LOCAL_FOLDER;
 use strongroom_server::server::erasure::{self, SLOT_KEY_PREFIX, files_starting_with, is_link};
 use strongroom_store::{Folder, FolderError, Kind};
@@ -96,9 +97,17 @@ fn files_with_keys(data: &Path) -> io::Result<Vec<PathBuf>> {
         SLOT_KEY_PREFIX,
         kms::FILE,
         STAGED_FILE,
+        CATCH_UP_FILE,
         STORE_FILE,
     ] {
         files.extend(files_starting_with(data, prefix)?);
+    }
+    let copies = data.join(COPIES_FOLDER);
+    if copies.try_exists()? {
+        for copy in files_starting_with(&copies, "")? {
+            files.extend(files_starting_with(&copy, SEAL_FILE)?);
+            files.extend(files_starting_with(&copy, STORE_FILE)?);
+        }
     }
     let local = data.join(LOCAL_FOLDER);
     if Folder::check(&local, Kind::Server).is_ok() {

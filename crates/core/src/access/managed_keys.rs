@@ -19,6 +19,7 @@ use crate::keys::life_cycle::creation;
 use crate::keys::material;
 use crate::kms::Kms;
 use crate::nodes::Message;
+use crate::restriction::{Activity, Restriction};
 use crate::storage::key::Key;
 use crate::storage::managed_keys::{self, PREFIX};
 use crate::storage::records::{
@@ -115,7 +116,8 @@ async fn create_anywhere(kms: &Kms, name: &str, alias: &AliasName) -> Result<(),
     // Without an answer the caller's own call has not run, so its outcome is certain.
     let index = nodes.ask_leader(&Create(alias.clone())).await;
     if matches!(index, Ok(JOURNAL_REFUSED)) {
-        return kms.records.check_journal().and(Err(Cause::Journal.into()));
+        kms.records.check(Activity::AddMaterial)?;
+        return Err(Restriction::JournalRequired.into());
     }
     let is_refused = matches!(index, Ok(SHARE_REFUSED));
     nodes.catch_up(index.unwrap_or(0)).await;

@@ -11,6 +11,7 @@ use strongroom_base::UnixMillis;
 use strongroom_base::durable::Draft;
 
 use super::Kms;
+use crate::restriction::Activity;
 use crate::storage::records::Millis;
 use crate::threads::sharded::locked;
 
@@ -140,7 +141,7 @@ impl Kms {
     pub fn is_window_over(&self, deadline: Millis) -> bool {
         UnixMillis::from(deadline) <= self.deletion_time()
             && self.extended_deadline(deadline).is_none()
-            && (deadline == Millis::DELETION_BEGUN || !self.is_on_hold())
+            && (deadline == Millis::DELETION_BEGUN || self.may(Activity::Destroy))
     }
 }
 

@@ -24,6 +24,7 @@ const IMPAIRED_TERM: Duration = Duration::from_secs(30);
 const WRONG_CLOCK_GRACE: Duration = Duration::from_secs(2);
 
 const NO_LEADER: &str = "no node has taken the lead; see `strongroom status --all`";
+const NO_TARGET: &str = "it cannot write to the backup target";
 const UNREACHED: &str = "no other node can reach it; check its link";
 
 pub(super) async fn run(nodes: Arc<Nodes>) {
@@ -71,6 +72,8 @@ pub(super) async fn run(nodes: Arc<Nodes>) {
         } else if is_vacant
             && nodes.may_lead()
             && !is_recent(stepped_down, nodes.scaled(ABSTENTION))
+            && (impairment != Some(NO_TARGET)
+                || !is_recent(vacancy.or(Some(now)), nodes.scaled(ABSTENTION)))
         {
             // If its peers are dead, it must not offer them the lead at once.
             last_offer = Some(now)
@@ -95,6 +98,11 @@ impl Nodes {
         self.has_room.store(has_room, Ordering::Relaxed);
     }
 
+    /// Notes whether this node has lost a backup target that another node can use.
+    pub fn set_lacks_target(&self, lacks_target: bool) {
+        self.lacks_target.store(lacks_target, Ordering::Relaxed);
+    }
+
     /// Returns why another node might lead better, if there is one.
     fn impairment(&self) -> Option<&'static str> {
         if self.cannot_reach_majority() {
@@ -110,6 +118,9 @@ impl Nodes {
         }
         if self.is_clock_doubtful() {
             return Some("its clock disagrees with domain time and with the other nodes' clocks");
+        }
+        if self.lacks_target.load(Ordering::Relaxed) {
+            return Some(NO_TARGET);
         }
         // Each new term uses some of the room that full disks keep for revocations.
         let is_room_elsewhere = others.iter().any(|id| !self.peer(*id).is_full);

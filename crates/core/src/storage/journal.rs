@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use strongroom_base::{Clock, Instant, UnixMillis};
 use strongroom_store::{ChangeLog, Commit, Table};
 use tokio::sync::{Notify, watch};
 use tokio::time::timeout;
@@ -41,6 +42,47 @@ pub(super) fn is_bookkeeping(table: u8) -> bool {
     BOOKKEEPING.iter().any(|known| *known as u8 == table)
 }
 
+/// Further tables that a server fills by itself, and that hold no user's key or permission.
+const DERIVED: [Table; 6] = [
+    Table::AlarmHistory,
+    Table::AlarmNotifications,
+    Table::AuditKeys,
+    Table::ObjectStore,
+    Table::Restores,
+    Table::Version,
+];
+
+/// Returns whether only an operator may discard a write to the table with this number.
+pub fn holds_changes(table: u8) -> bool {
+    !is_bookkeeping(table) && !DERIVED.iter().any(|known| *known as u8 == table)
+}
+
+/// A reading of both clocks. After a suspension or a reverted snapshot, only one of them may jump.
+#[derive(Clone, Copy)]
+pub struct Moment(UnixMillis, Instant);
+
+impl Moment {
+    /// Reads `clock`.
+    pub fn now(clock: &dyn Clock) -> Self {
+        Self(clock.now(), clock.monotonic())
+    }
+
+    /// Returns how far the clock that moved more has moved since.
+    pub fn age(self, clock: &dyn Clock) -> Duration {
+        let system = Duration::from_millis(clock.now().0.abs_diff(self.0.0));
+        system.max(clock.monotonic().since(self.1))
+    }
+}
+
+/// The writer's last finding that the store is current.
+#[derive(Clone, Copy)]
+pub struct Confirmation {
+    /// When it began to look.
+    pub time: Moment,
+    /// Whether the target has a competing history.
+    pub has_other_history: bool,
+}
+
 /// What happens to key material that cannot be copied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mode {
@@ -72,6 +114,7 @@ struct State {
     is_down: bool,
     /// Whether the writer has tried to learn if a standby was promoted.
     is_checked: bool,
+    confirmation: Option<Confirmation>,
 }
 
 /// A commit that every file repeats until this value is dropped.
@@ -165,6 +208,18 @@ impl Journal {
     pub fn lacks_changes(&self) -> bool {
         self.changes
             .has_key(|key| !key.first().copied().is_some_and(is_bookkeeping))
+    }
+
+    /// Records that the store is current, or that this is unknown.
+    pub fn set_confirmation(&self, confirmation: Option<Confirmation>) {
+        self.state.send_if_modified(|state| {
+            state.confirmation = confirmation;
+            false
+        });
+    }
+
+    pub(super) fn confirmation(&self) -> Option<Confirmation> {
+        self.state.borrow().confirmation
     }
 
     /// Returns whether a commit has asked for a file.

@@ -10,6 +10,7 @@ mod histogram;
 mod identities;
 mod instance_profiles;
 pub mod key_stores;
+pub mod lineage;
 mod mfa_devices;
 mod oidc_providers;
 pub mod restores;

@@ -15,11 +15,13 @@ mod oidc_providers;
 mod policy_uses;
 mod recovery;
 mod replication;
+mod restrictions;
 mod revisions;
 mod secrets;
 mod series;
 mod service_keys;
 mod space_shares;
+pub mod spans;
 mod trails;
 mod version;
 pub mod views;
@@ -112,6 +114,8 @@ pub struct Repository {
     nodes: OnceLock<Arc<Nodes>>,
     /// The backup journal, if one is configured.
     journal: OnceLock<Arc<Journal>>,
+    pub(crate) gate: restrictions::Gate,
+    spans: spans::Spans,
     /// Whether no commit goes through any more.
     closed: RwLock<bool>,
     changing: Changing,
@@ -200,6 +204,8 @@ impl Repository {
             store,
             nodes: OnceLock::new(),
             journal: OnceLock::new(),
+            gate: restrictions::Gate::default(),
+            spans: spans::Spans::default(),
             closed: RwLock::default(),
             changing: Changing::default(),
             commits: Queue::new(Resource::Commits),
@@ -545,12 +551,15 @@ impl Repository {
     /// Commits, and forgets what was cached of the records before it answers. In a cluster only the
     /// leader can, and it answers when every node has done the same or has stopped serving.
     pub async fn commit(&self, changes: Changes) -> Result<(), Failure> {
-        self.check_not_superseded(&changes)?;
+        self.check_change(&changes)?;
         let changes = self.copy_key_material(changes).await?;
         let nodes = self.nodes();
         let committing = pin!(async {
             // A standby may have taken over during the wait.
-            self.check_not_superseded(&changes)?;
+            self.check_change(&changes)?;
+            if self.needs_span(&changes) {
+                Box::pin(self.ensure_span()).await?;
+            }
             self.commit_here(changes.with_outbox(nodes.map(|nodes| nodes.id())))
                 .await
         });

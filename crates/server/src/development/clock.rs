@@ -47,7 +47,7 @@ pub(crate) fn move_ahead<'r>(request: &'r ControlRequest<'r>) -> Running<'r> {
         let to = destination(&wanted, request.kms.domain_time()).map_err(invalid)?;
         travel(request.kms, to).await?;
         if let Some(server) = request.server {
-            server.backups.catch_up().await;
+            server.backups.wait_for_due_backup().await;
             server.apply_retention().await;
         }
         Ok(shown(request.kms))

@@ -21,7 +21,6 @@ use crate::protocol::{
     self, Reply, ReplyForm, Request, Unanswered, authenticate, sealed, unavailable,
 };
 use crate::server::Server;
-use crate::server::readiness;
 
 /// What the paths of controls begin with.
 pub(crate) const PREFIX: &str = "/_strongroom/";
@@ -124,7 +123,7 @@ async fn answer_named(
 
 /// The version, if requests can be served now.
 async fn health(server: &Server) -> Result<Vec<u8>, Unanswered> {
-    let obstacles = readiness::obstacles(server).await;
+    let obstacles = server.obstacles().await;
     if obstacles.is_empty() {
         let answer = json!({ "version": env!("CARGO_PKG_VERSION"), "ready": true });
         return Ok(answer.to_string().into_bytes());

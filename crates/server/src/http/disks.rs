@@ -14,6 +14,7 @@ use hyper::body::{Body, Incoming};
 use hyper::server::conn::http1::Builder;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
+
 use strongroom_base::id::{AccountId, uuid};
 use strongroom_core::call::Source;
 use strongroom_core::threads::unbroken::Unbroken;
@@ -148,7 +149,7 @@ async fn answer(
     let body = body.map_err(|_| StatusCode::REQUEST_TIMEOUT)?;
     let body = body.map_err(|_| StatusCode::BAD_REQUEST)?;
     let route = Route::parse(&head.method, head.uri.path(), &body.to_bytes())?;
-    let kms = server.kms().filter(|kms| kms.accepts_calls());
+    let kms = server.serving().ok();
     let kms = kms.ok_or(StatusCode::SERVICE_UNAVAILABLE)?;
     let source = Source {
         address,

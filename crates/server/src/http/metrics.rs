@@ -11,12 +11,13 @@ use prometheus_client::encoding::{
 };
 use prometheus_client::metrics::MetricType;
 use prometheus_client::registry::{Registry, Unit};
+use strongroom_backup::journal::JournalStatus;
 use strongroom_core::metrics::{CacheName, CallResult, CommitResult, Metrics, Rejection, Spread};
 use strongroom_core::operation::Op;
+use strongroom_core::restriction::{Activity, Restriction};
 use strongroom_health::Finding;
 
 use crate::server::Server;
-use crate::server::journal::JournalStatus;
 use crate::services::operations;
 
 use processes::Processes;
@@ -39,12 +40,18 @@ const PREFIX: &str = "strongroom";
 /// None that can occur: the text is written to memory.
 pub(crate) fn openmetrics(server: &Server) -> Result<String, fmt::Error> {
     let page = Page {
-        last_backup: server.last_backup_time().map(|time| time.seconds() as f64),
-        journal: server.journal_status(),
+        last_backup: server
+            .backups
+            .last_backup_time()
+            .map(|time| time.seconds() as f64),
+        journal: server.backups.journal_status(),
         counted: server.metrics(),
         standing: Standing::of(server),
         processes: Processes::of(server),
         findings: server.health(),
+        restrictions: Activity::ALL
+            .map(|activity| (activity, server.restriction(activity)))
+            .into(),
     };
     let mut registry = Registry::with_prefix(PREFIX);
     registry.register_collector(Box::new(page));
@@ -62,6 +69,7 @@ struct Page {
     standing: Standing,
     processes: Processes,
     findings: Vec<Finding>,
+    restrictions: Vec<(Activity, Option<Restriction>)>,
 }
 
 impl fmt::Debug for Page {
@@ -94,6 +102,7 @@ impl Collector for Page {
         tell_store(&self.counted, &mut families)?;
         self.processes.encode(&mut families)?;
         health::encode(&self.findings, &mut families)?;
+        health::encode_restrictions(&self.restrictions, &mut families)?;
         self.standing.tell(&mut families)
     }
 }

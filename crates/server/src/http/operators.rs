@@ -13,6 +13,7 @@ use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
+use strongroom_core::restriction::Restriction;
 use strongroom_workers::BoxFuture;
 use strongroom_workers::connections::{Connections, Slot};
 use tokio::net::{TcpListener, TcpStream};
@@ -20,7 +21,6 @@ use tokio::net::{TcpListener, TcpStream};
 use crate::http::metrics;
 use crate::operators::listening::ACCEPT_PAUSE;
 use crate::server::Server;
-use crate::server::readiness::{self, Obstacle};
 
 const CONNECTIONS_MAX: usize = 64;
 const HEADERS_MAX: usize = 32;
@@ -85,7 +85,7 @@ async fn respond(
     Ok(match request.uri().path() {
         "/metrics" => tell_metrics(server).await,
         "/health" => response(StatusCode::OK, TEXT, "ok\n"),
-        "/ready" => tell_readiness(&readiness::obstacles(&server).await),
+        "/ready" => tell_readiness(&server.obstacles().await),
         _ => response(StatusCode::NOT_FOUND, TEXT, NOT_SERVED),
     })
 }
@@ -99,7 +99,7 @@ async fn tell_metrics(server: Arc<Server>) -> Response<Full<Bytes>> {
     }
 }
 
-fn tell_readiness(obstacles: &[Obstacle]) -> Response<Full<Bytes>> {
+fn tell_readiness(obstacles: &[Restriction]) -> Response<Full<Bytes>> {
     let status = match obstacles {
         [] => StatusCode::OK,
         _ => StatusCode::SERVICE_UNAVAILABLE,

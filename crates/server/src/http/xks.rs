@@ -33,7 +33,7 @@ use super::accept_for_worker;
 use super::places::Places;
 use super::tls::{Acceptor, spoken};
 use crate::operators::listening::ACCEPT_PAUSE;
-use crate::server::{Server, readiness};
+use crate::server::Server;
 use crate::xks_proxy::{Outcome, Proxy, Received, Rejected};
 
 pub use client_certificates::acceptor;
@@ -233,7 +233,7 @@ async fn receive(body: Incoming) -> Result<Bytes, ErrorResponse> {
 /// error rather than none from the load balancer.
 async fn ping(server: &Server) -> Response<Full<Bytes>> {
     let mut response = Response::default();
-    if !readiness::obstacles(server).await.is_empty() {
+    if !server.obstacles().await.is_empty() {
         *response.status_mut() = StatusCode::SERVICE_UNAVAILABLE;
     }
     response

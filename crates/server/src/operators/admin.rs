@@ -3,6 +3,7 @@
 
 mod forwarding;
 
+use std::collections::BTreeMap;
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -11,6 +12,9 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use strongroom_aws::time::iso8601;
+use strongroom_backup::journal::{JournalStatus, Lag};
+use strongroom_backup::schedule::BackupStatus;
+use strongroom_backup::takeover::{Comparison, Side};
 use strongroom_base::file_fault::without_input;
 use strongroom_base::{UnixMillis, hex};
 use strongroom_core::access::guardrails::{self, Unchanged};
@@ -21,6 +25,7 @@ use strongroom_core::held_work::Intent;
 use strongroom_core::key_process::anchor::Mismatch;
 use strongroom_core::key_process::{CallError, Exit};
 use strongroom_core::nodes::{ClusterStatus, Joiner, NodeId, NodeStatus};
+use strongroom_core::restriction::Restriction;
 use strongroom_core::storage::records::{AccountRecord, Strictness, TimerKind};
 use strongroom_hsm_api::anchor::Position;
 use strongroom_hsm_api::command::{UnsealOutcome, UnsealProgress};
@@ -36,9 +41,8 @@ use tokio::io::{
 use tokio::net::{UnixListener, UnixStream};
 
 use crate::operators::accounts::{self, NewAccount};
-use crate::operators::backup;
-use crate::operators::backup::journal::standby::{self, Lag};
 use crate::operators::clock::{self, ClockStatus};
+use crate::operators::go_back::go_back;
 use crate::operators::hsms::{self, HsmAnswer};
 use crate::operators::listening::serve_each;
 use crate::operators::node_conditions;
@@ -50,9 +54,7 @@ use crate::operators::upgrade::{self, UpgradeStatus};
 use crate::operators::usage_report::StandingKey;
 use crate::operators::{proof, recovery, slots};
 use crate::server::Server;
-use crate::server::backups::BackupStatus;
 use crate::server::health::{self, ListedFinding};
-use crate::server::journal::JournalStatus;
 use crate::server::notices::ForClients;
 use crate::server::retention::{Faults, Pruned};
 use crate::server::tamper::TamperStatus;
@@ -205,6 +207,13 @@ pub enum Question {
     ListHeldWork,
     /// End the hold of a restored server.
     Resume,
+    /// The same, with a choice between the store and a journal that differs from it.
+    ResumeKeeping {
+        /// The side whose changes remain.
+        side: Side,
+        /// Whether only to list the effects.
+        is_dry_run: bool,
+    },
     /// Apply the rest of the journal on a standby, and report how far that is.
     CatchUp,
     /// Make a standby the main server, on hold.
@@ -370,6 +379,9 @@ pub enum Answer {
     HeldWork {
         /// Absent if the server was not on hold.
         groups: Option<Vec<WorkGroup>>,
+        /// The store beside its journals.
+        #[serde(default)]
+        comparison: Comparison,
     },
     /// How far a standby is, or was when it was promoted.
     Standby(Lag),
@@ -447,8 +459,11 @@ pub struct AccountAnswer {
 #[derive(Serialize, Deserialize)]
 pub struct StatusAnswer {
     /// `open`, `opening` (unsealed, but the store cannot be read), `unanchored` (unsealed, but the store does not fit
-    /// its anchor), `standby`, `sealed`, `empty`, `failed` or `restarting`.
+    /// its anchor), `behind`, `standby`, `sealed`, `empty`, `failed` or `restarting`.
     pub state: String,
+    /// Each activity that this state forbids, with the reason.
+    #[serde(default)]
+    pub restrictions: BTreeMap<String, String>,
     /// What needs an operator; absent from the answer of an older server.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub conditions: Option<Vec<ListedFinding>>,
@@ -649,6 +664,11 @@ async fn converse(server: &Arc<Server>, mut stream: UnixStream) -> io::Result<()
     reply(&mut write, &answer).await
 }
 
+/// Answers `question` as the admin socket would.
+pub fn ask(server: &Arc<Server>, question: Question) -> BoxFuture<'_, Answer> {
+    Box::pin(forwarding::answer(server, question))
+}
+
 /// Asks the leader to invite the node `name`, which has proved that it has the join credential
 /// with the ID `credential`.
 pub async fn invite_joiner(server: Arc<Server>, name: String, credential: String) -> Answer {
@@ -750,7 +770,9 @@ async fn answer(server: &Arc<Server>, question: Question, asking: NodeId) -> Ans
             Err(error) => refused(error.to_string()),
         },
         Question::AcceptRollback { store, reason } => accept_rollback(server, store, reason).await,
-        Question::GoBack { backup } => backup::go_back(server, &backup).await,
+        Question::GoBack { backup } => go_back(server, &backup)
+            .await
+            .map_or_else(refused, |changes| Answer::WentBack { changes }),
         Question::RotateDomain => match server.rotate_domain().await {
             Ok(done) => Answer::Rotated {
                 epoch: done.epoch,
@@ -764,14 +786,26 @@ async fn answer(server: &Arc<Server>, question: Question, asking: NodeId) -> Ans
             Err(error) => refused(error.to_string()),
         },
         Question::ConfirmClock { now } => confirm_clock(server, UnixMillis(now)).await,
-        Question::ListHeldWork => review_held_work(server, Intent::List).await,
-        Question::CatchUp => {
-            (standby::catch_up(server).await).map_or_else(refused, Answer::Standby)
+        Question::ListHeldWork => review_held_work(server, Intent::List, None).await,
+        Question::CatchUp => server
+            .backups
+            .update_standby()
+            .await
+            .map_or_else(refused, Answer::Standby),
+        Question::Promote { force } => server
+            .backups
+            .promote(force)
+            .await
+            .map_or_else(refused, Answer::Standby),
+        Question::Resume => review_held_work(server, Intent::Resume, None).await,
+        Question::ResumeKeeping { side, is_dry_run } => {
+            let intent = if is_dry_run {
+                Intent::List
+            } else {
+                Intent::Resume
+            };
+            review_held_work(server, intent, Some(side)).await
         }
-        Question::Promote { force } => {
-            (standby::promote(server, force).await).map_or_else(refused, Answer::Standby)
-        }
-        Question::Resume => review_held_work(server, Intent::Resume).await,
         Question::FinalizeUpgrade { version } => finalize_upgrade(server, version).await,
         Question::ListNodes => match nodes::open(server) {
             Ok((_, nodes)) => Answer::Nodes(nodes.cluster_status().await),
@@ -878,7 +912,8 @@ async fn unseal(server: &Server, boxed: &[u8]) -> Answer {
             },
             |()| answer,
         ),
-        (Ok(answer), None) => answer,
+        (Ok(_), None) if server.has_restriction(Restriction::Behind) => Answer::Refused { reason: "the server is unsealed, but lacks changes of its journal, and serves no calls; run `strongroom resume`".to_owned() },
+(Ok(answer), None) => answer,
         (Err(error), _) => Answer::Refused {
             reason: error.to_string(),
         },
@@ -1091,16 +1126,9 @@ async fn confirm_clock(server: &Server, now: UnixMillis) -> Answer {
     }
 }
 
-async fn review_held_work(server: &Server, intent: Intent) -> Answer {
-    let Some(kms) = server.kms() else {
-        return sealed();
-    };
-    if kms.records.is_superseded() {
-        let reason = "a standby has replaced this server, and may have newer keys; restore from its journal instead".to_owned();
-        return Answer::Refused { reason };
-    }
-    match resume::review(server, &kms, intent).await {
-        Ok(groups) => Answer::HeldWork { groups },
+async fn review_held_work(server: &Server, intent: Intent, keep: Option<Side>) -> Answer {
+    match resume::review(server, intent, keep).await {
+        Ok((groups, comparison)) => Answer::HeldWork { groups, comparison },
         Err(Unchanged::Refused(reason)) => Answer::Refused { reason },
         Err(Unchanged::Failed(failure)) => failed(&failure),
     }
@@ -1164,6 +1192,7 @@ async fn status(server: &Server) -> StatusAnswer {
     let probe = tokio::time::timeout(KEY_PROCESS_TIMEOUT, server.key_process_status()).await;
     if server.kms().is_none()
         && matches!(probe, Ok(Ok(_)))
+        && server.is_settled().await
         && let Err(error) = server.open_if_unsealed().await
     {
         tracing::error!(%error, "the records cannot be opened");
@@ -1205,6 +1234,7 @@ async fn status(server: &Server) -> StatusAnswer {
     let Ok(status) = status else {
         return StatusAnswer {
             state: "restarting".to_owned(),
+            restrictions: server.forbidden_activities(),
             conditions,
             seal: None,
             unsealed_by: None,
@@ -1223,8 +1253,8 @@ async fn status(server: &Server) -> StatusAnswer {
             store,
             anchor,
             clock,
-            backup: server.backup_status(),
-            journal: server.journal_status(),
+            backup: server.backups.backup_status(),
+            journal: server.backups.journal_status(),
             upgrade,
             audit,
             node,
@@ -1236,9 +1266,11 @@ async fn status(server: &Server) -> StatusAnswer {
             Phase::Open if server.is_standby() => "standby",
             Phase::Open if anchor.is_some() => "unanchored",
             Phase::Open if store.is_none() => "opening",
+            Phase::Open if server.has_restriction(Restriction::Behind) => "behind",
             phase => phase_name(phase),
         }
         .to_owned(),
+        restrictions: server.forbidden_activities(),
         conditions,
         seal: seal_name(&status.slots.0).map(str::to_owned),
         unsealed_by: Some(status.unsealed_by).filter(|slot| !slot.is_empty()),
@@ -1257,8 +1289,8 @@ async fn status(server: &Server) -> StatusAnswer {
         store,
         anchor,
         clock,
-        backup: server.backup_status(),
-        journal: server.journal_status(),
+        backup: server.backups.backup_status(),
+        journal: server.backups.journal_status(),
         upgrade,
         audit,
         node,

@@ -11,7 +11,6 @@ use strongroom_core::failure::Failure;
 use strongroom_core::kms::Kms;
 use strongroom_core::nodes::files::Invitation;
 use strongroom_core::nodes::{Joiner, Message, NodeId, Nodes};
-use strongroom_service_cloudhsm::hsm_hosting::HostContext;
 
 use crate::server::Server;
 use crate::server::node::{DRAIN_TIMEOUT, Drain};

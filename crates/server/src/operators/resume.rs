@@ -2,11 +2,10 @@
 
 use serde::{Deserialize, Serialize};
 use strongroom_aws::time::iso8601;
+use strongroom_backup::takeover::{Comparison, Review, Side};
 use strongroom_core::access::guardrails::Unchanged;
 use strongroom_core::failure::Failure;
 use strongroom_core::held_work::{Intent, Items, Kind};
-use strongroom_core::kms::Kms;
-use strongroom_core::resumption;
 
 use crate::server::Server;
 
@@ -32,30 +31,39 @@ pub struct WorkItem {
     pub date: Option<String>,
 }
 
-/// Returns the held work, or `None` if the server is not on hold.
+/// Returns the held work, which is `None` if the server is not on hold, and the comparison.
 pub(super) async fn review(
     server: &Server,
-    kms: &Kms,
     intent: Intent,
-) -> Result<Option<Vec<WorkGroup>>, Unchanged> {
-    let reviewed = resumption::review(kms, intent).await;
+    keep: Option<Side>,
+) -> Result<(Option<Vec<WorkGroup>>, Comparison), Unchanged> {
+    let reviewed = server.backups.resume(intent, keep).await;
     if matches!(reviewed, Err(Unchanged::Failed(Failure::Conflict))) {
         let reason = "the server stays on hold, because a listed resource changed \
             meanwhile; repeat the command";
         return Err(Unchanged::Refused(reason.to_owned()));
     }
-    let Some(mut work) = reviewed? else {
-        return Ok(None);
+    let Review { comparison, work } = reviewed?;
+    let Some(mut work) = work else {
+        return Ok((None, comparison));
     };
-    let webhooks = kms.settings.webhooks.topics().map(str::to_owned);
+    let kms = server.kms();
+    let webhooks = kms
+        .iter()
+        .flat_map(|kms| kms.settings.webhooks.topics())
+        .map(str::to_owned);
     let syslog = server.has_syslog().then(|| "the syslog stream".to_owned());
     let backups = server
+        .backups
         .backup_status()
         .map(|status| format!("backups to {}", status.target));
     for destination in webhooks.chain(syslog).chain(backups) {
         work.add(Kind::Delivery, destination, None);
     }
-    Ok(Some(work.items.into_iter().map(group).collect()))
+    Ok((
+        Some(work.items.into_iter().map(group).collect()),
+        comparison,
+    ))
 }
 
 fn group((kind, items): (Kind, Items)) -> WorkGroup {

@@ -8,6 +8,7 @@ use strongroom_base::id::uuid;
 use strongroom_core::failure::Failure;
 use strongroom_core::kms::Kms;
 use strongroom_core::nodes::{LinkError, Message};
+use strongroom_core::restriction::Activity;
 use strongroom_pki::acme::{Problem, ProblemType};
 use strongroom_service_certificates::acm::acme::{self, Error, Response, Route};
 use strongroom_service_certificates::acm_pca::queries::CertificateQueries;
@@ -45,7 +46,9 @@ pub(crate) fn register(server: &Server) {
 pub(crate) async fn answer(server: &Server, request: &Request) -> Reply {
     let request_id = uuid(&*server.env.random);
     let response = match server.kms() {
-        Some(kms) if !kms.accepts_calls() => unavailable(text::NO_LEASE),
+        Some(kms) if let Err(restriction) = kms.records.check(Activity::Serve) => {
+            unavailable(restriction.client_message())
+        }
         Some(kms) => answer_open(&kms, request, &request_id).await,
         None => unavailable(text::SEALED),
     };

@@ -1,9 +1,9 @@
 //! Reads of bucket settings for the console, which needs no S3 gateway. Objects are never served.
 
 use http::{HeaderName, Response, StatusCode};
+
 use strongroom_aws::s3::admission::{BucketResponse, Head, TlsVersion};
 use strongroom_aws::s3::{Code, Error, header_value, latin1};
-use strongroom_aws::text;
 use strongroom_base::id::uuid;
 use strongroom_service_s3::messages;
 
@@ -12,14 +12,12 @@ use crate::server::Server;
 
 /// Answers a path-style S3 request. Any other operation fails with MethodNotAllowed.
 pub(crate) async fn answer(server: &Server, request: Request) -> Response<String> {
-    let kms = server.kms();
-    let unavailable = match &kms {
-        Some(kms) if kms.accepts_calls() => {
+    let unavailable = match &server.serving() {
+        Ok(kms) => {
             let head = head(&request);
             return response(messages::read_bucket(kms, head, request.body.to_vec()).await);
         }
-        Some(_) => text::NO_LEASE,
-        None => text::SEALED,
+        Err(restriction) => restriction.client_message(),
     };
     let error = Error::new(Code::ServiceUnavailable, unavailable);
     response(BucketResponse {

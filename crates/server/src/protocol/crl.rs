@@ -20,7 +20,7 @@ pub(crate) async fn answer(server: &Server, request: &Request) -> Response<Bytes
         response.headers_mut().insert(ALLOW, allowed);
         return response;
     }
-    let Some(kms) = server.kms().filter(|kms| kms.is_current()) else {
+    let Ok(kms) = server.serving() else {
         let message = "The server is sealed, or is not in contact with its cluster.\n";
         return error(StatusCode::SERVICE_UNAVAILABLE, message);
     };

@@ -14,6 +14,7 @@ use strongroom_core::failure::Failure;
 use strongroom_core::kms::Kms;
 use strongroom_core::nodes::{Lead, LinkError, Message, Nodes};
 use strongroom_core::operation::{AuditClass, Op};
+use strongroom_core::restriction::Restriction;
 use strongroom_service_cloudhsm as cloudhsm;
 use strongroom_store::StoreError;
 
@@ -170,9 +171,14 @@ pub(super) async fn settle(nodes: &Nodes, op: &Op) {
     }
 }
 
-/// Returns the reply of a node without a lease.
-pub(super) fn refuse(server: &Server, request: &Request, request_id: String) -> Reply {
-    let answer = Err(unavailable(text::NO_LEASE));
+/// Returns the reply of an unsealed server that may not serve.
+pub(super) fn refuse(
+    server: &Server,
+    restriction: Restriction,
+    request: &Request,
+    request_id: String,
+) -> Reply {
+    let answer = Err(unavailable(restriction.client_message()));
     closing(reply(server, &form_of(request), answer, request_id))
 }
 

@@ -15,11 +15,11 @@ use http::header::AUTHORIZATION;
 use http::{HeaderMap, Method, StatusCode};
 use serde_json::json;
 use strongroom_aws::sigv4::BearerToken;
-use strongroom_aws::text;
 use strongroom_base::id::uuid;
 use strongroom_core::failure::Failure;
 use strongroom_core::kms::Kms;
 use strongroom_core::metrics::Rejection;
+use strongroom_core::restriction::Activity;
 use strongroom_core::threads::queue::{Party, body};
 use strongroom_store::StoreError;
 
@@ -60,7 +60,9 @@ async fn answer_with_token(
     request_id: &str,
 ) -> (StatusCode, Vec<u8>) {
     let result = match server.kms() {
-        Some(kms) if !kms.accepts_calls() => Err(Error::Unavailable(text::NO_LEASE)),
+        Some(kms) if let Err(restriction) = kms.records.check(Activity::Serve) => {
+            Err(Error::Unavailable(restriction.client_message()))
+        }
         Some(kms) => answer_open(&kms, request, request_id).await,
         None => Err(Error::Unavailable("Vault is sealed")),
     };

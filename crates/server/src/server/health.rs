@@ -13,6 +13,8 @@ use std::time::Duration;
 use strongroom_base::id::AccountId;
 use strongroom_core::failure::Failure;
 use strongroom_core::kms::Kms;
+use strongroom_core::restriction::{Activity, Restriction};
+use strongroom_core::storage::records::restores::HoldCause;
 use strongroom_health::{Condition, Finding};
 use strongroom_workers::BoxFuture;
 
@@ -49,7 +51,7 @@ impl Server {
                 findings.extend(of_services(&kms, account));
                 findings.extend(kms.nodes().into_iter().flat_map(|nodes| nodes.health()));
             }
-            None if self.is_unsealed_standby() => {}
+            None if !self.has_restriction(Restriction::Sealed) => {}
             None => findings.extend(self.sealed_findings()),
         }
         findings.extend(self.tamper_findings());
@@ -65,9 +67,7 @@ impl Server {
         findings.extend(self.file_findings());
         findings.extend(self.kmip_gateways.findings(self.env.clock.now()));
         findings.extend(self.retention_health());
-        findings.extend(self.backup_health());
-        findings.extend(self.journal_health());
-        findings.extend(self.journal.progress().fork.clone());
+        findings.extend(self.backups.health());
         findings.sort_by_key(|finding| (finding.condition.severity(), finding.condition));
         findings
     }
@@ -165,18 +165,7 @@ fn of_records(kms: &Kms) -> Vec<Finding> {
     if kms.earlier_records().is_some() {
         findings.extend(kms.local_records().check_damage());
     }
-    if kms.is_on_hold() && !kms.records.is_superseded() {
-        let reason = match kms.hold_start() {
-            Ok(_) => "the server was restored".to_owned(),
-            Err(failure) => format!("the server cannot read whether it was restored ({failure})"),
-        };
-        findings.push(Condition::RestoreHold.found(
-            format!(
-                "{reason}, so backups, trails, syslog, notifications, rotations and deletions wait"
-            ),
-            "if it replaces the original, run `strongroom resume`; never resume a test copy",
-        ));
-    }
+    findings.extend(of_hold(kms));
     let confirm =
         "correct the system clock, or run `strongroom domain confirm-clock` if it is right";
     if let Some(clocks) = kms.differing_clocks() {
@@ -198,6 +187,23 @@ fn of_records(kms: &Kms) -> Vec<Finding> {
         findings.push(Condition::DeletionHeld.found(cause, confirm));
     }
     findings
+}
+
+fn of_hold(kms: &Kms) -> Option<Finding> {
+    Some(match kms.records.check(Activity::RunSchedules).err()? {
+Restriction::Superseded => Condition::Superseded.found("a standby was promoted; this server refuses changes, and does not learn of revocations there", "send clients to the new server, and stop this one"),
+Restriction::Behind => Condition::StoreBehind.found("the backup journal has changes that this store lacks, as after a reverted snapshot", "run `strongroom resume`, which catches up or names the next step"),
+Restriction::Forked => Condition::StoreForked.found("this store and its backup journal have different changes, so keys may be missing and revocations undone", "stop any copy of this server, run `strongroom resume --dry-run` to list the differences, and choose with --keep"),
+Restriction::Restored => {
+let reason = match (kms.hold_start(), kms.records.hold_cause()) {
+(Err(failure), _) => format!("the server cannot read whether it was restored ({failure})"),
+(_, Some(HoldCause::CaughtUp)) => "the server is a copy or a reverted snapshot, and has caught up with its journal".to_owned(),
+_ => "the server was restored".to_owned(),
+};
+Condition::RestoreHold.found(format!("{reason}, so backups, trails, syslog, notifications, rotations and deletions wait"), "if it replaces the original, run `strongroom resume`; never resume a test copy")
+}
+_ => return None,
+})
 }
 
 fn of_services(kms: &Kms, account: Option<AccountId>) -> Vec<Finding> {

@@ -49,10 +49,6 @@ impl HostContext for Server {
         Ok(launched)
     }
 
-    fn has_seal_hold(&self) -> bool {
-        self.hold.cause().is_some()
-    }
-
     fn domain_seal(&self) -> io::Result<Vec<u8>> {
         let seal = self.folder.read_file(SEAL_FILE, SEAL_BYTES_MAX)?;
         seal.ok_or_else(|| ErrorKind::NotFound.into())
@@ -67,7 +63,7 @@ impl HostContext for Server {
                         .map(|boxed| vec![boxed])
                         .map_err(|error| error.to_string())
                 }
-                Unsealing::Fetched(_) if self.has_seal_hold() => Ok(Vec::new()),
+                Unsealing::Fetched(_) if self.is_held() => Ok(Vec::new()),
                 Unsealing::Fetched(secrets) => secrets.fetch(status).await,
                 Unsealing::ByOperators => Ok(Vec::new()),
             }

@@ -178,6 +178,7 @@ impl Server {
         kms.records.join(nodes);
         managed_keys::register(kms);
         gathering::register(kms);
+        self.backups.serve_nodes(kms);
         for definition in CATALOG.definitions() {
             (definition.serve_nodes)(kms);
         }

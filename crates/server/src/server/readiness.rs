@@ -1,9 +1,13 @@
-//! Whether requests can be served now, for those who decide where to send them. It says what is missing, never why:
-//! the log does.
+//! Adds the [`Restriction`]s that only the server knows to those of its records.
 
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use strongroom_core::audit::log::{AuditStatus, ReserveState};
+use strongroom_core::kms::Kms;
+use strongroom_core::restriction::{Activity, Restriction};
 
 use crate::server::Server;
 
@@ -13,60 +17,58 @@ const ANSWER_TIME_MAX: Duration = Duration::from_secs(1);
 /// A record is synced within milliseconds: a log that has not been for so long is stuck.
 pub(super) const UNSYNCED_TIME_MAX: Duration = Duration::from_secs(10);
 
-/// What keeps requests from being served.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Obstacle {
-    /// The domain is sealed.
-    Sealed,
-    /// The store does not fit its anchor: the server stays sealed.
-    Anchor,
-    /// The key process does not answer in time.
-    KeyProcess,
-    /// The audit log cannot be written: the disk has no room left, or does not answer.
-    AuditLog,
-    /// The node has no lease.
-    Cluster,
-    /// A standby has replaced the server.
-    Superseded,
-}
+impl Server {
+    /// Returns the records, if the server may answer calls.
+    #[inline]
+    pub(crate) fn serving(&self) -> Result<Arc<Kms>, Restriction> {
+        let kms = self.kms().ok_or(Restriction::Sealed)?;
+        kms.records.check(Activity::Serve)?;
+        Ok(kms)
+    }
 
-impl Obstacle {
-    /// The obstacle in the answer's JSON.
-    pub(crate) fn name(self) -> &'static str {
-        match self {
-            Self::Sealed => "sealed",
-            Self::Anchor => "anchor",
-            Self::KeyProcess => "key_process",
-            Self::AuditLog => "audit_log",
-            Self::Cluster => "cluster",
-            Self::Superseded => "superseded",
+    /// Returns the first restriction that forbids `activity`. It waits for nothing.
+    pub fn restriction(&self, activity: Activity) -> Option<Restriction> {
+        activity
+            .forbidden_by()
+            .iter()
+            .copied()
+            .find(|restriction| self.has_restriction(*restriction))
+    }
+
+    /// Returns the name of each forbidden activity, with that of its reason.
+    pub(crate) fn forbidden_activities(&self) -> BTreeMap<String, String> {
+        let names = |activity: Activity| {
+            Some((
+                activity.name().to_owned(),
+                self.restriction(activity)?.name().to_owned(),
+            ))
+        };
+        Activity::ALL.into_iter().filter_map(names).collect()
+    }
+
+    /// Returns all reasons why the server is not ready. It asks the key process for an answer.
+    pub(crate) async fn obstacles(&self) -> Vec<Restriction> {
+        let status = tokio::time::timeout(ANSWER_TIME_MAX, self.key_process_status()).await;
+        let mut found = Activity::BeReady.forbidden_by().to_vec();
+        found.retain(|restriction| match restriction {
+            Restriction::KeyProcess => !matches!(status, Ok(Ok(_))),
+            other => self.has_restriction(*other),
+        });
+        found
+    }
+
+    pub(crate) fn has_restriction(&self, restriction: Restriction) -> bool {
+        match (restriction, self.kms()) {
+            (Restriction::Sealed, None) => {
+                !(self.is_standby() && self.role.is_unsealed.load(Ordering::Relaxed))
+            }
+            (Restriction::Standby, _) => self.is_standby(),
+            (Restriction::Anchor, _) => self.mismatch().is_some(),
+            (Restriction::KeyProcess, _) => !self.key_process.is_connected(),
+            (Restriction::AuditLog, _) => is_stuck(&self.audit_status()),
+            (_, kms) => kms.is_some_and(|kms| kms.records.is(restriction)),
         }
     }
-}
-
-/// Everything that keeps requests from being served now; nothing when they are.
-pub(crate) async fn obstacles(server: &Server) -> Vec<Obstacle> {
-    let mut found = Vec::new();
-    if server.kms().is_none() {
-        found.push(Obstacle::Sealed);
-    }
-    if server.mismatch().is_some() {
-        found.push(Obstacle::Anchor);
-    }
-    let status = tokio::time::timeout(ANSWER_TIME_MAX, server.key_process_status());
-    if !matches!(status.await, Ok(Ok(_))) {
-        found.push(Obstacle::KeyProcess);
-    }
-    if is_stuck(&server.audit_status()) {
-        found.push(Obstacle::AuditLog);
-    }
-    if server.kms().is_some_and(|kms| !kms.accepts_calls()) {
-        found.push(Obstacle::Cluster);
-    }
-    if server.kms().is_some_and(|kms| kms.records.is_superseded()) {
-        found.push(Obstacle::Superseded);
-    }
-    found
 }
 
 fn is_stuck(log: &AuditStatus) -> bool {

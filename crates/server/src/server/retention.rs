@@ -33,7 +33,7 @@ use obstacle::Obstacle;
 use pruner::Pruner;
 
 pub use batch::Faults;
-pub(crate) use files::hold_segments;
+
 pub use pruner::Pruned;
 pub(super) use reserve::make_room_to_start;
 

@@ -14,6 +14,7 @@ use strongroom_base::Clock;
 use strongroom_core::audit::log::Durability;
 use strongroom_core::audit::server_events::{self, encoded};
 use strongroom_core::key_process::ExitWatch;
+use strongroom_core::kms::Kms;
 use strongroom_health::{Condition, Finding};
 use strongroom_hsm_api::slot::{SlotInfo, split_destroyable};
 use strongroom_store::{Folder, Kind};
@@ -118,6 +119,20 @@ impl TamperOptions {
         match files_starting_with(data, SLOT_KEY_PREFIX).and_then(|files| erase(&files)) {
             Ok(()) => "destroyed".to_owned(),
             Err(error) => format!("{NOT_DESTROYED}: {error}"),
+        }
+    }
+}
+
+/// The rest of [`Server::end_key_processes`]. Dropping it may wait for the log and the store.
+pub(super) struct Ended {
+    failures: Vec<io::Error>,
+    _records: Option<Arc<Kms>>,
+}
+
+impl Drop for Ended {
+    fn drop(&mut self) {
+        for error in &self.failures {
+            tracing::error!(%error, "cannot end a process that holds keys");
         }
     }
 }
@@ -332,24 +347,32 @@ impl Server {
         })
     }
 
+    /// Kills the key process and all HSMs, and closes the records, without waiting for anything.
+    pub(super) fn end_key_processes(&self) -> Ended {
+        let records = self.previous().upgrade();
+        if let Some(kms) = &records {
+            kms.records.cut_off();
+        }
+        let process = self.take_process();
+        self.key_process.disconnect();
+        let failures = self
+            .tamper
+            .processes()
+            .iter()
+            .filter_map(|process| process.kill().err())
+            .collect();
+        drop(process);
+        self.close_records();
+        Ended {
+            failures,
+            _records: records,
+        }
+    }
+
     fn respond_to_alarm(&self, sensor: &Path) {
-        let end_processes = || {
-            let process = self.take_process();
-            self.key_process.disconnect();
-            let killed: Vec<_> = self
-                .tamper
-                .processes()
-                .iter()
-                .map(ExitWatch::kill)
-                .collect();
-            drop(process);
-            // Dropping the last reference may wait for the store, so it comes last.
-            let records = self.kms();
-            self.close_records();
-            (killed, records)
-        };
+        let end_processes = || self.end_key_processes();
         let (options, data) = (&self.tamper.options, self.folder.path());
-        let (alarm, (killed, _records)) =
+        let (alarm, _ended) =
             options.respond(sensor, &*self.env.clock, data, &self.hold, end_processes);
         self.store_seal_hold();
         tracing::error!(
@@ -357,9 +380,6 @@ impl Server {
             slot_keys = alarm.slot_keys,
             "tamper alarm: the server is sealed until a person unseals it"
         );
-        for error in killed.into_iter().filter_map(Result::err) {
-            tracing::error!(%error, "cannot end a process that holds keys");
-        }
         tokio::spawn(keep_auditing(self.itself.clone()));
     }
 }

@@ -150,6 +150,8 @@ async fn start_as(
     };
     let audit = AuditLog::open(&audit_folder(folder.path()), &Env::system(), options);
     let parts = Parts {
+        backups: None,
+        runs_jobs: true,
         env: Env::system(),
         settings: Settings::new(AccountRule::Created),
         anchor: folder.path().join(ANCHOR_FILE),

@@ -29,6 +29,8 @@ const FETCH_PAUSE_MAX: Duration = Duration::from_secs(60);
 /// likely to fail.
 const WRONG_PAUSE: Duration = Duration::from_secs(600);
 
+/// How long `seal --hold` lets the server store its pending records.
+const HOLD_FLUSH_TIME_MAX: Duration = Duration::from_secs(2);
 /// What `status` says after an operator sealed the service.
 const HELD: &str = "an operator sealed it; run `strongroom unseal`";
 
@@ -123,9 +125,13 @@ impl Server {
         self.offer(boxed, hold).await
     }
 
-    /// Blocks auto-unseal until a person unseals, also after a restart. [`Server::seal`] must follow.
+    /// Fails all calls, and blocks auto-unseal until a person unseals, also after a restart.
+    /// [`Server::seal`] must follow.
     pub(crate) async fn begin_seal_hold(&self) -> Result<(), String> {
         self.hold.begin(Cause::Operator);
+        if let Some(kms) = self.previous().upgrade() {
+            kms.records.cut_off();
+        }
         let stored = self.hold.store();
         let details = Value::texts([("cause", Cause::Operator.text())]);
         self.audit_hold("BeginSealHold", details).await;
@@ -143,7 +149,27 @@ impl Server {
 
     /// Seals the service until operators unseal it, or until it is started again. Requests under way are answered and what
     /// waits is written, as far as that takes seconds; then the key process ends, and with it all keys.
+    ///
+    /// During a seal hold, it waits for no request, and only briefly for anything else.
     pub async fn seal(&self) {
+        let Some(server) = self
+            .itself
+            .upgrade()
+            .filter(|_| self.hold.cause().is_some())
+        else {
+            return self.seal_in_order().await;
+        };
+        let sealing = tokio::spawn(async move { server.seal_in_order().await });
+        if !matches!(
+            tokio::time::timeout(HOLD_FLUSH_TIME_MAX, sealing).await,
+            Ok(Ok(()))
+        ) {
+            tracing::warn!("ending the key processes before all pending records are stored");
+            drop(self.end_key_processes());
+        }
+    }
+
+    async fn seal_in_order(&self) {
         let _changing = self.changing.lock().await;
         self.by_itself.is_held.store(true, Ordering::Relaxed);
         self.notices
@@ -164,12 +190,12 @@ impl Server {
         }
         self.leave_cluster().await;
         // Whoever is late gets an error.
-        let _late = self.wait_for_previous().await;
+        if self.hold.cause().is_none() {
+            let _late = self.wait_for_previous().await;
+        }
         // Left undone, the next checkpoint covers what this one would have.
         let _ = self.audit.settle().await;
-        self.close_records();
-        self.key_process.disconnect();
-        drop(self.take_process());
+        drop(self.end_key_processes());
         tracing::warn!("an operator sealed the server");
     }
 
@@ -280,6 +306,11 @@ impl Server {
     fn source_failed(&self, obstacle: Obstacle) -> Obstacle {
         auto_unseal::report(self, Some(obstacle.text()));
         obstacle
+    }
+
+    /// Returns whether only a person can unseal the server, also after a restart.
+    pub fn has_seal_hold(&self) -> bool {
+        self.hold.cause().is_some()
     }
 
     pub(super) fn is_held(&self) -> bool {

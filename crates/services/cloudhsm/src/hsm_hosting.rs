@@ -67,9 +67,6 @@ pub trait HostContext: Send + Sync {
     /// Starts an HSM process that accepts applications on `listener`.
     fn launch_hsm(&self, listener: BorrowedFd<'_>) -> io::Result<Launched>;
 
-    /// Returns whether the server ends its HSMs on purpose, and waits for a person to unseal it.
-    fn has_seal_hold(&self) -> bool;
-
     /// Returns the content of `hsm.seal`.
     fn domain_seal(&self) -> io::Result<Vec<u8>>;
 

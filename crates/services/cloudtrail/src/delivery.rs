@@ -24,7 +24,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use strongroom_core::kms::Kms;
-use strongroom_core::resumption;
+use strongroom_core::runner;
 
 pub use drain::drain;
 use sink::Sink;
@@ -57,7 +57,7 @@ pub async fn run(kms: Weak<Kms>, delivery: Arc<Delivery>, log: PathBuf) {
         let messages = stream::run(kms.clone(), Arc::clone(&delivery), log.clone());
         tokio::join!(files, copies, messages);
     };
-    resumption::unless_held(&kms, deliver).await;
+    runner::unless_held(&kms, deliver).await;
 }
 
 /// How long to wait after failures: longer after each, and never for good.

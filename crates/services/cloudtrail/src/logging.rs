@@ -10,6 +10,7 @@ use strongroom_base::UnixMillis;
 use strongroom_core::access::authorize::{Authorized, Operation, Target};
 use strongroom_core::call::Call;
 use strongroom_core::failure::Failure;
+use strongroom_core::restriction::Activity;
 use strongroom_core::storage::records::{Millis, TrailRecord};
 use strongroom_core::storage::repository::{Changes, TrailName};
 use strongroom_store::Expect;
@@ -118,7 +119,7 @@ impl Operation for GetTrailStatus {
                 delivered.error = Some("AuditLogIncomplete".to_owned());
             }
         }
-        if trail.is_logging && request.kms().is_on_hold() {
+        if trail.is_logging && !request.kms().may(Activity::RunSchedules) {
             delivered.error = Some("ServerOnHold".to_owned());
         }
         Ok(GetTrailStatusResponse {

@@ -9,7 +9,7 @@ use strongroom_aws::cloudwatch as wire;
 use strongroom_core::catalog::{Definition, Job, Schedule, spawn};
 use strongroom_core::operation::{ErrorForm, JsonForm, Limit, Most, Place, Service};
 use strongroom_core::request::each_protocol;
-use strongroom_core::resumption::unless_held;
+use strongroom_core::runner::unless_held;
 use strongroom_core::table;
 
 mod alarms;

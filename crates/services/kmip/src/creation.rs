@@ -10,6 +10,7 @@ use strongroom_base::id::uuid;
 use strongroom_core::access::authorize::{Authorized, Operation, Target};
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, refuse_with, skip_damage};
+use strongroom_core::restriction::Activity;
 use strongroom_core::storage::repository::Changes;
 
 use crate::attributes::{check_limits, enumeration, initialize};
@@ -87,7 +88,7 @@ async fn draft(
 ) -> Result<ObjectRecord, Failure> {
     let (records, now) = (&call.kms.records, call.kms.env.clock.now());
     let space = clients::space(call)?;
-    records.check_journal()?;
+    records.check(Activity::AddMaterial)?;
     let count = skip_damage(records.view::<SpaceIndex>(&space).await)?.map(|index| index.count());
     if count.is_some_and(|count| count >= OBJECTS_MAX) {
         let message =

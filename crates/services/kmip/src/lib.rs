@@ -35,7 +35,8 @@ pub static DEFINITION: Definition = Definition {
     jobs: &[
         Job::new("destroyed KMIP objects", Schedule::Minute, |kms| {
             Box::pin(deletion::delete_due(kms))
-        }),
+        })
+        .destructive(),
         Job::new("the check of KMIP certificates", Schedule::Tick, |kms| {
             Box::pin(clients::report_expiry(kms))
         })

@@ -6,6 +6,7 @@ use strongroom_base::UnixMillis;
 use strongroom_base::id::AccountId;
 use strongroom_core::failure::{Failure, skip_damage};
 use strongroom_core::kms::Kms;
+use strongroom_core::restriction::Activity;
 use strongroom_core::storage::key::KeyName;
 use strongroom_core::storage::records::{KeyState, TimerKind};
 use strongroom_core::threads::sharded::locked;
@@ -48,8 +49,8 @@ pub(crate) fn findings(kms: &Kms, account: Option<AccountId>) -> Result<Vec<Find
             "deletion",
         ),
     ] {
-        // The condition `restore_hold` stands for all of them.
-        if kms.is_on_hold() {
+        // The condition of the restriction stands for all of them.
+        if !kms.may(Activity::Destroy) {
             break;
         }
         for (key, due) in first_due(kind, overdue) {

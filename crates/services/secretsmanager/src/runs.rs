@@ -11,6 +11,7 @@ use strongroom_base::id::uuid;
 use strongroom_core::audit::server_events::{encoded, event};
 use strongroom_core::failure::{Cause, Failure};
 use strongroom_core::kms::Kms;
+use strongroom_core::restriction::Activity;
 use strongroom_core::storage::records::Millis;
 use strongroom_core::storage::records::secrets::{RunRecord, SecretRecord, Step};
 use strongroom_core::storage::repository::Changes;
@@ -36,7 +37,7 @@ pub(super) fn current(record: &SecretRecord) -> Option<&RunRecord> {
 /// Returns whether `run` was restored from a backup, and waits for the end of the hold.
 pub(super) fn is_held(kms: &Kms, run: &RunRecord) -> bool {
     let is_requested = |start: Option<Millis>| start.is_some() && start == run.requested_in_hold;
-    kms.is_on_hold() && !kms.hold_start().is_ok_and(is_requested)
+    !kms.may(Activity::RunSchedules) && !kms.hold_start().is_ok_and(is_requested)
 }
 
 /// Starts the rotation to the version `id`, or restarts it. A step that is open goes on.

@@ -14,6 +14,7 @@ use strongroom_aws::time::iso8601;
 use strongroom_base::UnixMillis;
 use strongroom_core::failure::{Failure, skip_damage};
 use strongroom_core::kms::Kms;
+use strongroom_core::restriction::Activity;
 use strongroom_core::storage::records::secrets::SecretRecord;
 use strongroom_core::storage::repository::Changes;
 use strongroom_core::storage::secrets::SecretName;
@@ -45,7 +46,7 @@ pub(crate) async fn tick(kms: &Arc<Kms>) -> Result<(), Failure> {
 async fn rebuild_timers(kms: &Kms) -> Result<(), Failure> {
     for name in queries::with_damaged_timers(&kms.records).await? {
         // On hold it stays damaged, so that `resume` cannot miss it between two lists.
-        if let Some(_lead) = kms.lead().filter(|_| !kms.is_on_hold()) {
+        if let Some(_lead) = kms.lead().filter(|_| kms.may(Activity::RunSchedules)) {
             let _guard = lock_for_timer(kms, &name).await;
             skip_damage(queries::rebuild_timer(&kms.records, &name).await)?;
         }
@@ -55,11 +56,11 @@ async fn rebuild_timers(kms: &Kms) -> Result<(), Failure> {
 
 async fn lead_round(kms: &Arc<Kms>) -> Result<(), Failure> {
     run_due(kms).await?;
-    let limit = match kms.is_on_hold() {
+    let limit = match kms.may(Activity::RunSchedules) {
         // Held rotations must not hide one that a caller has requested.
-        true => usize::MAX,
+        false => usize::MAX,
         // Damaged secrets stay at the head of their queue.
-        false => {
+        true => {
             invocations::INVOCATIONS_PER_FUNCTION_MAX + kms.records.damaged_count(Table::Secrets)
         }
     };
@@ -101,10 +102,10 @@ pub async fn run_due(kms: &Kms) -> Result<(), Failure> {
 /// Looks at up to `limit` due secrets, not counting those whose deletion is delayed.
 pub(crate) async fn run_first_due(kms: &Kms, mut limit: usize) -> Result<(), Failure> {
     let timers = kms.records.view::<SecretTimers>(&()).await?;
-    let now = match kms.is_on_hold() {
+    let now = match kms.may(Activity::Destroy) {
+        true => kms.domain_time(),
         // Only replication is due at this time.
-        true => UnixMillis(0),
-        false => kms.domain_time(),
+        false => UnixMillis(0),
     };
     // Delayed deletions stay at the head of the queue.
     let has_delay = kms.deletion_time() < now;
@@ -151,7 +152,7 @@ fn is_deletion_delayed(kms: &Kms, record: &SecretRecord) -> bool {
 async fn look_at(kms: &Kms, name: &SecretName) -> Result<(), Failure> {
     let _guard = lock_for_timer(kms, name).await;
     replication::synchronize(kms, name).await?;
-    if kms.is_on_hold() {
+    if !kms.may(Activity::Destroy) {
         return Ok(());
     }
     let now = kms.domain_time().into();

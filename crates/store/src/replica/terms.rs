@@ -42,6 +42,12 @@ impl Terms {
         }
     }
 
+    pub(super) fn index_before_last(&self) -> u64 {
+        self.0
+            .last()
+            .map_or(0, |first| first.index.saturating_sub(1))
+    }
+
     /// Returns these terms, followed by the one that begins at `first`.
     pub(super) fn with(&self, first: Position) -> Self {
         let dropped = (self.0.len() + 1).saturating_sub(TERMS_MAX);

@@ -31,9 +31,9 @@ use super::disk::{Disk, Flaw, keep_syncing};
 use super::key_process::{Fuse, SimKeyProcesses};
 use super::threads::{AuditThread, BlockingPool, Gate, runtime};
 
-const START: UnixMillis = UnixMillis(1_800_000_000_000);
+pub(super) const START: UnixMillis = UnixMillis(1_800_000_000_000);
 const UNSEAL_KEY: [u8; 32] = [7; 32];
-const AUDIT: AuditOptions = AuditOptions {
+pub(super) const AUDIT: AuditOptions = AuditOptions {
     reserve_bytes: 1 << 12,
 };
 /// A turn of the runtime after another in which nothing happened: then nothing will.
@@ -161,6 +161,8 @@ impl Machine {
             hosting: None,
             tamper: TamperOptions::default(),
             node: None,
+            backups: None,
+            runs_jobs: true,
             anchor: self.anchor(),
         };
         let service = Server::assemble(parts).await;
@@ -353,7 +355,7 @@ async fn with_threads<F: Future>(pool: &BlockingPool, audit: &AuditThread, work:
 }
 
 /// A folder in memory where there is one: its syncs take no time.
-fn folder() -> TempDir {
+pub(super) fn folder() -> TempDir {
     let shared = std::path::Path::new("/dev/shm");
     let made = match shared.is_dir() {
         true => tempfile::tempdir_in(shared),

@@ -5,11 +5,11 @@ use std::fmt::Display;
 use std::io::{self, IsTerminal, Write};
 use std::path::{Path, PathBuf};
 
+use strongroom_backup::Summary;
 use strongroom_base::Secret;
 use strongroom_core::key_process::Program;
 use strongroom_hsm_api::command::UnsealOutcome;
-use strongroom_server::operators::backup::Summary;
-use strongroom_server::operators::backup::key_check::{self, KeyReport};
+use strongroom_server::operators::key_check::{self, KeyReport};
 use strongroom_server::operators::trial::Trial;
 use tempfile::TempDir;
 use tokio::runtime::Runtime;

@@ -4,13 +4,14 @@ use std::io::{self, BufReader, IsTerminal};
 use std::path::{Path, PathBuf};
 
 use strongroom_aws::time::iso8601;
+use strongroom_backup::{self as backup, NotRead, Summary};
 use strongroom_base::{Env, Secret, input};
 use strongroom_core::key_process::Program;
 use strongroom_hsm::proof::Subject;
 use strongroom_hsm_api::Code;
 use strongroom_hsm_api::wire::{List, encode};
 use strongroom_server::operators::admin::{Answer, Question};
-use strongroom_server::operators::backup::{self, NotRead, Summary, key_check};
+use strongroom_server::operators::key_check;
 use strongroom_server::operators::recovery::extract::Extract;
 use strongroom_server::operators::recovery::{Action, Reply, Request, parse_reason};
 use strongroom_server::operators::trial::Trial;

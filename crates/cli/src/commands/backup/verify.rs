@@ -6,8 +6,8 @@ use std::path::Path;
 
 use strongroom_audit::{Begins, CheckpointKeyId, Fault, Report, Stop, Verifier};
 use strongroom_aws::time::iso8601;
+use strongroom_backup::{self as backup, NotRead, Part, Summary};
 use strongroom_base::{Env, hex};
-use strongroom_server::operators::backup::{self, NotRead, Part, Summary};
 use strongroom_store::BackupFile;
 
 use super::keys::{KeyCheck, no_scratch_space};

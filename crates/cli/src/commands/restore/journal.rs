@@ -2,14 +2,14 @@
 
 use std::io::ErrorKind;
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
-use strongroom_aws::time::typed;
+use strongroom_aws::time::{iso8601, typed};
+use strongroom_backup::Summary;
+use strongroom_backup::journal::{self, Request, Restored, Until};
+use strongroom_backup::schedule::{FolderTarget, Target};
 use strongroom_base::{Env, access, input};
-use strongroom_server::operators::backup::Summary;
-use strongroom_server::operators::backup::journal::{self, Request, Restored, Until};
-use strongroom_server::operators::backup::schedule::{FolderTarget, Target};
 use strongroom_store::FolderDraft;
 
 use crate::operator::Server;
@@ -18,6 +18,8 @@ use crate::{Failed, config, data_folder, output};
 
 /// A server writes a journal file every minute, so an older end needs an explanation.
 const END_AGE_MAX: Duration = Duration::from_mins(5);
+
+const TARGET_WAIT_MAX: Duration = Duration::from_secs(10);
 
 /// The options that name a point of a journal.
 #[derive(clap::Args)]
@@ -88,6 +90,24 @@ pub(crate) fn warn_if_old(age: Duration) {
         "strongroom: warning: the journal ended {age} ago; if the server has run \
          since, its newer keys are missing\n  look for a newer copy, or for a later [backup] target"
     ));
+}
+
+/// Warns if the configured target has a journal that goes on after `backup`. `resume` decides, and
+/// reports a target that cannot be read.
+pub(super) fn warn_if_newer(server: &Server, backup: &Summary) {
+    let Ok(target) = target(server, None, &Env::system()) else {
+        return;
+    };
+    let ((sender, receiver), backup) = (mpsc::channel(), backup.clone());
+    // The target may hang.
+    let _detached = std::thread::Builder::new()
+        .spawn(move || sender.send(journal::newer_than(&target, &backup)));
+    if let Ok(Ok(Some((name, time)))) = receiver.recv_timeout(TARGET_WAIT_MAX) {
+        output::note(&format!(
+            "strongroom: warning: {name} is newer than this backup, and reaches {}\n  to get its keys and revocations, restore with --until end, or resume with --keep journal",
+            iso8601(time)
+        ));
+    }
 }
 
 fn target(server: &Server, folder: Option<&Path>, env: &Env) -> Result<Arc<dyn Target>, Failed> {

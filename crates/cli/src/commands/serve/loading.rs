@@ -4,15 +4,15 @@
 use std::sync::Arc;
 
 use strongroom_audit::retention::Retention;
+use strongroom_backup::STANDBY_FILE;
+use strongroom_backup::schedule::Schedule;
 use strongroom_base::Env;
 use strongroom_core::kms::Settings;
 use strongroom_core::state::AccountRule;
 use strongroom_health::EXPIRY_NOTICE;
 use strongroom_server::http::cors::AllowedOrigins;
 use strongroom_server::http::tls::Certificate;
-use strongroom_server::operators::backup::schedule::Schedule;
 use strongroom_server::server::renewal::Renewal;
-use strongroom_server::server::standby::STANDBY_FILE;
 use strongroom_server::services::quotas;
 use strongroom_service_cloudtrail::delivery::folder::FolderSink;
 use strongroom_service_cloudtrail::delivery::{Delivery, INTERVAL};

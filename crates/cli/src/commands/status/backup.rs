@@ -2,8 +2,8 @@
 
 use std::io::{self, Write};
 
-use strongroom_server::server::backups::BackupStatus;
-use strongroom_server::server::journal::JournalStatus;
+use strongroom_backup::journal::JournalStatus;
+use strongroom_backup::schedule::BackupStatus;
 
 use crate::output::Standard;
 

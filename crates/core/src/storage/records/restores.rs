@@ -3,6 +3,7 @@
 use minicbor::{Decode, Encode};
 use strongroom_store::{Name, Table};
 
+use super::lineage::{Point, Settled};
 use super::{Millis, records};
 
 /// The last restore. A store that was never restored has no such record.
@@ -17,19 +18,46 @@ pub struct RestoreRecord {
     /// The ID of the history that was restored, unless that was the first.
     #[cbor(n(2), with = "minicbor::bytes")]
     pub previous: Option<[u8; 8]>,
+    /// Absent after the restore of one backup, and for a copy or an accepted rollback.
+    #[n(3)]
+    pub cause: Option<HoldCause>,
+}
+
+/// Why a server is on hold, which decides how `resume` treats changes that only a journal has.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+pub enum HoldCause {
+    /// An operator chose a point of one journal.
+    #[n(0)]
+    Chosen {
+        /// Whether that was its end. Otherwise its later changes are discarded.
+        #[n(0)]
+        is_end: bool,
+        /// The newest history that the operator could have chosen instead.
+        #[cbor(n(1), with = "minicbor::bytes")]
+        newest: [u8; 8],
+    },
+    /// The store was behind its journal, and now has all of its changes.
+    #[n(1)]
+    CaughtUp,
+    /// It is behind, and could not catch up.
+    #[n(2)]
+    Behind,
+    /// It has changes that the journal lacks, and lacks some of the journal's.
+    #[n(3)]
+    Forked,
 }
 
 impl RestoreRecord {
-    pub(crate) fn name() -> Name {
+    /// Returns the name of the only such record.
+    pub fn name() -> Name {
         Name::new(Table::Restores, &[])
     }
 }
 
-/// The backup journal of the present history.
+/// The store's lineage, and the backup journal of its present history.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct JournalRecord {
-    /// The IDs under which this store has written files, the newest last. On a single server, each has
-    /// the sequence at which the store was next opened: a file beyond it has commits that the store lacks.
+    /// The ID of each span, the newest last, with the sequence at which it ended.
     #[n(0)]
     pub writers: Vec<(u64, Option<u64>)>,
     /// When a standby was promoted, if one was.
@@ -41,6 +69,16 @@ pub struct JournalRecord {
     /// The folder or bucket of the last writer.
     #[n(3)]
     pub target: Option<String>,
+    /// The ends of spans that a sequence does not describe. Absent if the record was last written by
+    /// a program that begins no span before a change.
+    #[n(4)]
+    pub ends: Option<Vec<Point>>,
+    /// The other histories that an operator has adopted or discarded.
+    #[n(5)]
+    pub settled: Option<Vec<Settled>>,
+    /// The number at which the journal continued after its target last lacked files.
+    #[n(6)]
+    pub first_file: Option<u64>,
 }
 
 impl JournalRecord {
@@ -66,11 +104,37 @@ mod tests {
             ended: Some(Millis(7)),
             replaced: Some([9; 8]),
             target: Some("/b".to_owned()),
+            ..JournalRecord::default()
         };
         assert_eq!(
             hex::encode(&record.to_bytes()),
             "0184828201038202f607480909090909090909622f62"
         );
+    }
+
+    #[test]
+    fn the_causes_of_a_hold_are_stable() {
+        let chosen = HoldCause::Chosen {
+            is_end: true,
+            newest: [9; 8],
+        };
+        for (cause, bytes) in [
+            (chosen, "820082f5480909090909090909"),
+            (HoldCause::CaughtUp, "820180"),
+            (HoldCause::Behind, "820280"),
+            (HoldCause::Forked, "820380"),
+        ] {
+            let record = RestoreRecord {
+                time: Millis(7),
+                history: None,
+                previous: None,
+                cause: Some(cause),
+            };
+            assert_eq!(
+                hex::encode(&record.to_bytes()),
+                format!("018407f6f6{bytes}")
+            );
+        }
     }
 
     #[test]
@@ -82,6 +146,7 @@ mod tests {
                     time,
                     history,
                     previous: None,
+                    cause: None,
                 },
                 hex::decode(bytes).unwrap(),
             );

@@ -2,15 +2,16 @@
 
 use std::sync::Arc;
 
+use strongroom_base::Clock;
 use strongroom_store::{
-    COMMIT_WRITES_MAX, Commit, Cursor, Expect, Outcome, SCAN_ENTRIES_MAX, SealedStore, StoreError,
-    StoreVersion, Table, Transaction,
+    COMMIT_WRITES_MAX, Commit, Cursor, Expect, SCAN_ENTRIES_MAX, SealedStore, StoreError,
+    StoreVersion, Table,
 };
 
 use super::{Changes, Repository};
-use crate::failure::{Cause, Failure, skip_damage};
-use crate::storage::journal::{Journal, Mode, is_bookkeeping};
-use crate::storage::records::restores::{JournalRecord, RestoreRecord};
+use crate::failure::Failure;
+use crate::restriction::{Activity, Restriction};
+use crate::storage::journal::{Journal, Mode};
 
 /// The most commits that [`Repository::uncopied`] returns.
 const UNCOPIED_MAX: usize = 10 * SCAN_ENTRIES_MAX;
@@ -27,7 +28,9 @@ impl Changes {
 
 impl Repository {
     /// Copies key material to `journal` from now on.
-    pub(crate) fn use_journal(&self, journal: &Arc<Journal>) {
+    pub(crate) fn use_journal(&self, journal: &Arc<Journal>, clock: &Arc<dyn Clock>) {
+        journal.set_confirmation(None);
+        self.gate.clock.get_or_init(|| Arc::clone(clock));
         self.journal.get_or_init(|| Arc::clone(journal));
     }
 
@@ -56,20 +59,21 @@ impl Repository {
         mut changes: Changes,
     ) -> Result<Changes, Failure> {
         let is_finalized = self.version()? >= StoreVersion::V2;
-        if self.writes_journal()? {
+        if self.writes_journal() {
             let commit = self.store.seal_transaction(changes.transaction.clone())?;
             commit.check_limits()?;
             changes.intent = journal.copy(commit).await;
         }
-        if !self.is_leading() {
+        if self.leading_term().is_none() {
             return Err(StoreError::NotLeader.into());
         }
-        self.check_not_superseded(&changes)?;
+        self.check_change(&changes)?;
         if changes.intent.is_some() {
             return Ok(changes);
         }
+        self.check(Activity::AddMaterial)?;
         if journal.mode == Mode::Required {
-            return Err(Cause::Journal.into());
+            return Err(Restriction::JournalRequired.into());
         }
         if is_finalized && changes.transaction.tables().count() < COMMIT_WRITES_MAX / 2 {
             let name = self.store.random_name(Table::Uncopied);
@@ -78,37 +82,25 @@ impl Repository {
         Ok(changes)
     }
 
-    /// Fails if key material would be refused at once, so that none is generated in vain.
-    pub fn check_journal(&self) -> Result<(), Failure> {
-        if self.is_superseded() {
-            return Err(Cause::Superseded.into());
-        }
-        match self
-            .journal
-            .get()
-            .filter(|journal| journal.mode == Mode::Required && self.is_leading())
-        {
-            Some(journal) if journal.is_down() || !self.writes_journal()? => {
-                Err(Cause::Journal.into())
-            }
-            _ => Ok(()),
-        }
+    /// Returns whether the stored version allows a journal.
+    pub fn is_finalized(&self) -> bool {
+        !self
+            .version()
+            .is_ok_and(|version| version < StoreVersion::V2)
     }
 
-    /// Returns whether this server is the one to write the journal, if it has one.
-    pub fn writes_journal(&self) -> Result<bool, Failure> {
-        let restore = skip_damage(self.read::<RestoreRecord>(&RestoreRecord::name()))?;
-        let has_history = restore.is_some_and(|it| it.is_none_or(|it| it.record.history.is_some()));
-        Ok(has_history
-            && self.is_leading()
-            && !self.is_superseded()
-            && self.version()? >= StoreVersion::V2)
+    /// Returns whether this server is the one to write the journal, if it has one. A server that is
+    /// being sealed still copies its last changes.
+    pub fn writes_journal(&self) -> bool {
+        let mut restrictions = Activity::Lead.forbidden_by().iter();
+        restrictions.all(|found| *found == Restriction::Sealed || !self.is(*found))
+            && self.is_finalized()
     }
 
     /// Waits briefly until the journal has all earlier commits and the present `hsm.seal`.
     pub async fn flush_journal(&self) {
         if let Some(journal) = self.journal.get()
-            && matches!(self.writes_journal(), Ok(true))
+            && self.writes_journal()
             && journal.copy(Commit::default()).await.is_none()
         {
             tracing::warn!("the backup journal lacks the latest changes");
@@ -118,27 +110,9 @@ impl Repository {
     /// Keeps a leader that has just started from acting before it can know of a promoted standby.
     pub(crate) async fn wait_for_journal_check(&self) {
         if let Some(journal) = self.journal.get()
-            && matches!(self.writes_journal(), Ok(true))
+            && self.writes_journal()
         {
             journal.wait_until_checked().await;
-        }
-    }
-
-    /// Returns whether a standby has replaced this server. If the record is damaged, the journal's
-    /// writer finds the end again.
-    pub fn is_superseded(&self) -> bool {
-        let stored = self.read::<JournalRecord>(&JournalRecord::name());
-        stored.is_ok_and(|stored| stored.is_some_and(|it| it.record.ended.is_some()))
-    }
-
-    /// A superseded server still writes its audit log, and can begin another history.
-    pub(super) fn check_not_superseded(&self, changes: &Changes) -> Result<(), Failure> {
-        let tables = || changes.transaction.tables();
-        let is_exempt =
-            tables().all(is_bookkeeping) || tables().any(|table| table == Table::Journal as u8);
-        match is_exempt || !self.is_superseded() {
-            true => Ok(()),
-            false => Err(Cause::Superseded.into()),
         }
     }
 
@@ -168,38 +142,5 @@ impl Repository {
             self.commit_here(changes).await?;
         }
         Ok(())
-    }
-
-    /// Stores `record`, which in a cluster proves that this node leads. It grants and revokes
-    /// nothing, so it does not wait for other nodes.
-    pub async fn put_journal_record(
-        &self,
-        expect: Expect,
-        record: &JournalRecord,
-    ) -> Result<(), Failure> {
-        let changes = Changes::default().put(JournalRecord::name(), expect, record);
-        self.commit_here(changes.using_reserve()).await
-    }
-
-    /// Records how far the earlier writers of a single server got, so that later commits cannot hide
-    /// a rollback. Call it before any other commit, even if the journal is off.
-    pub async fn close_journal_writers(&self) -> Result<(), Failure> {
-        let (expect, record) = self.read_replaceable::<JournalRecord>(&JournalRecord::name())?;
-        let is_open = |record: &JournalRecord| record.writers.iter().any(|(_, end)| end.is_none());
-        let Some(mut record) = record.filter(is_open) else {
-            return Ok(());
-        };
-        let Outcome::Committed { sequence } = self.store.commit(Transaction::new()).await? else {
-            return Err(Failure::Conflict);
-        };
-        for (_, end) in &mut record.writers {
-            end.get_or_insert(sequence);
-        }
-        self.put_journal_record(expect, &record).await
-    }
-
-    fn is_leading(&self) -> bool {
-        self.nodes()
-            .is_none_or(|nodes| nodes.replica().progress().is_leading)
     }
 }

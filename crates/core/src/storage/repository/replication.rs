@@ -136,7 +136,7 @@ impl Repository {
         if changes.needs_copy {
             return Err(Cause::Invariant("key material bypasses the journal").into());
         }
-        self.check_not_superseded(&changes)?;
+        self.check_change(&changes)?;
         let changes = changes.with_outbox(Some(nodes.id()));
         let commit = self.store.seal_transaction(changes.transaction)?;
         commit.check_limits()?;
@@ -219,6 +219,8 @@ impl Repository {
             store: _,
             nodes: _,
             journal: _,
+            gate: _,
+            spans: _,
             closed: _,
             changing: _,
             commits: _,

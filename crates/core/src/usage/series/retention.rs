@@ -8,6 +8,7 @@ use super::stored;
 use super::time::{Minute, hours_of_day};
 use super::{Measurements, add};
 use crate::failure::Failure;
+use crate::restriction::Activity;
 use crate::state::State;
 use crate::storage::records::{Sample, SeriesRecord, Stored};
 use crate::storage::repository::{Changes, Series, Span};
@@ -21,7 +22,7 @@ pub const SERIES_PER_STEP: usize = 64;
 
 /// One step: looks at the next series, and takes from each the first day that is too old.
 pub async fn sweep(state: &State, measurements: &Measurements) -> Result<(), Failure> {
-    if state.is_on_hold() {
+    if !state.may(Activity::RunSchedules) {
         return Ok(());
     }
     let today = Minute::of(state.deletion_time()).day();

@@ -3,6 +3,7 @@
 use std::fmt;
 
 use prometheus_client::metrics::MetricType;
+use strongroom_core::restriction::{Activity, Restriction};
 use strongroom_health::{Condition, Finding};
 
 use super::Families;
@@ -23,6 +24,27 @@ pub(super) fn encode(findings: &[Finding], families: &mut Families<'_>) -> fmt::
         gauge
             .encode_family(&labels)?
             .encode_gauge(&occurrences.count())?;
+    }
+    Ok(())
+}
+
+/// Encodes for each activity whether it is forbidden, and why.
+pub(super) fn encode_restrictions(
+    restrictions: &[(Activity, Option<Restriction>)],
+    families: &mut Families<'_>,
+) -> fmt::Result {
+    let help = "1 while the server's state forbids an activity, else 0.";
+    let mut gauge = families
+        .0
+        .encode_descriptor("restricted", help, None, MetricType::Gauge)?;
+    for (activity, restriction) in restrictions {
+        let labels = [
+            ("activity", activity.name()),
+            ("reason", restriction.map_or("none", Restriction::name)),
+        ];
+        gauge
+            .encode_family(&labels)?
+            .encode_gauge(&u32::from(restriction.is_some()))?;
     }
     Ok(())
 }

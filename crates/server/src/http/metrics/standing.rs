@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use strongroom_core::audit::log::{AuditStatus, ReserveState};
 use strongroom_core::kms::Kms;
+use strongroom_core::restriction::Restriction;
 use strongroom_service_certificates::acm_pca::timers::{Expiries, expiries};
 use strongroom_service_cloudwatch as cloudwatch;
 use strongroom_service_secretsmanager as secretsmanager;
@@ -20,6 +21,7 @@ pub(super) struct Standing {
     audit: AuditStatus,
     /// Nothing while the domain is sealed.
     open: Option<Open>,
+    is_sealed: bool,
 }
 
 /// What is known only while the domain is open.
@@ -48,6 +50,7 @@ impl Standing {
         Self {
             calls_in_flight: server.key_process_calls_in_flight(),
             audit: server.audit_status(),
+            is_sealed: server.has_restriction(Restriction::Sealed),
             open: server.kms().as_ref().map(Open::of),
         }
     }
@@ -61,7 +64,7 @@ impl Standing {
         families.gauge(
             "sealed",
             "1 while the server is sealed, else 0.",
-            Some(u32::from(self.open.is_none())),
+            Some(u32::from(self.is_sealed)),
         )?;
         self.tell_audit(families)?;
         self.tell_open(families)?;

@@ -125,6 +125,7 @@ fn place(question: &Question) -> Place {
         | Question::ConfirmClock { .. }
         | Question::ListHeldWork
         | Question::Resume
+        | Question::ResumeKeeping { .. }
         | Question::FinalizeUpgrade { .. }
         | Question::RotateDomain
         | Question::RetireEpoch { .. }

@@ -3,10 +3,10 @@
 
 use http::{Method, StatusCode, Uri};
 use serde_json::{Value, json};
+use strongroom_core::restriction::Restriction;
 
 use super::error::Error;
 use crate::server::Server;
-use crate::server::readiness::{self, Obstacle};
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 
@@ -51,18 +51,18 @@ fn seal_status(server: &Server) -> Value {
     json!({
         "type": "strongroom",
         "initialized": true,
-        "sealed": server.kms().is_none(),
+        "sealed": server.has_restriction(Restriction::Sealed),
         "version": VERSION,
     })
 }
 
 async fn health(server: &Server, query: &str) -> Result<(StatusCode, Value), Error> {
     let codes = HealthCodes::parse(query)?;
-    let obstacles = readiness::obstacles(server).await;
+    let obstacles = server.obstacles().await;
     let body = json!({
         "initialized": true,
-        "sealed": obstacles.contains(&Obstacle::Sealed),
-        "standby": false,
+        "sealed": obstacles.contains(&Restriction::Sealed),
+        "standby": obstacles.contains(&Restriction::Standby),
         "server_time_utc": server.env.clock.now().seconds(),
         "version": VERSION,
     });
@@ -97,10 +97,10 @@ impl HealthCodes {
     }
 
     /// No parameter hides a server that is unsealed but cannot serve, such as a node without a lease.
-    pub(super) fn select(&self, obstacles: &[Obstacle]) -> StatusCode {
+    pub(super) fn select(&self, obstacles: &[Restriction]) -> StatusCode {
         match obstacles {
             [] => self.active,
-            _ if obstacles.contains(&Obstacle::Sealed) => self.sealed,
+            _ if obstacles.contains(&Restriction::Sealed) => self.sealed,
             _ => StatusCode::SERVICE_UNAVAILABLE,
         }
     }

@@ -1,12 +1,12 @@
 use serde_json::{Value, json};
 use strongroom_aws::sigv4::BearerToken;
+use strongroom_core::restriction::Restriction;
 use strongroom_service_iam as iam;
 use strongroom_workbench::causes::CAUSES;
 
 use super::status::HealthCodes;
 use super::{Error, answer_open};
 use crate::protocol::{Channel, Peer, Request};
-use crate::server::readiness::Obstacle;
 use crate::workbench::Bench;
 
 struct Database {
@@ -182,8 +182,8 @@ async fn what_is_not_supported_is_refused() {
 
 #[test]
 fn health_reports_success_only_if_the_server_serves_or_the_client_asks_for_it() {
-    use Obstacle::{Anchor, AuditLog, Cluster, KeyProcess, Sealed};
-    let check = |query, obstacles: &[Obstacle]| {
+    use Restriction::{Anchor, AuditLog, Cluster, KeyProcess, Sealed};
+    let check = |query, obstacles: &[Restriction]| {
         let codes = HealthCodes::parse(query).ok()?;
         Some(codes.select(obstacles).as_u16())
     };

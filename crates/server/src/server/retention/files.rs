@@ -91,14 +91,6 @@ impl Space {
     }
 }
 
-/// Keeps pruning from removing segments in the folder `log` while the returned file is open, also
-/// in another process. It first waits for a removal that is under way.
-pub(crate) fn hold_segments(log: &Path) -> io::Result<File> {
-    let folder = File::open(log)?;
-    folder.lock_shared()?;
-    Ok(folder)
-}
-
 /// Locks the folder `log` for a removal, unless someone holds its segments.
 pub(super) fn try_lock(log: &Path) -> io::Result<Option<File>> {
     let folder = File::open(log).map_err(|error| at(log, &error))?;

@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use strongroom_audit::log::{Statement, What, holds_statement};
 use strongroom_audit::retention::{Age, Cutoff, Retention, has_predecessors, surplus};
 use strongroom_audit::{CheckpointKeyId, Header};
+use strongroom_core::restriction::Activity;
 use strongroom_core::storage::records::AuditKeyUse;
 use strongroom_service_cloudtrail::copies::registry::{Registry, is_writable};
 use strongroom_service_cloudtrail::delivery::backlog::{Backlog, Consumer};
@@ -129,7 +130,10 @@ impl Pruner {
         let mut result = Ok(());
         for (limit, reason) in limits {
             let Some(limit) = limit else { continue };
-            if server.kms().is_some_and(|kms| kms.is_on_hold()) {
+            if server
+                .kms()
+                .is_some_and(|kms| !kms.may(Activity::RunSchedules))
+            {
                 result = Err(Obstacle::OnHold);
                 break;
             }
@@ -169,7 +173,7 @@ impl Pruner {
             return Ok(());
         };
         let (registry, now) = (Registry::read(&kms)?, Now::of(&kms));
-        let is_in_charge = kms.lead().is_some() && !kms.is_on_hold();
+        let is_in_charge = kms.lead().is_some() && kms.may(Activity::RunSchedules);
         drop(kms);
         if registry.logs.is_empty() {
             return Ok(());
@@ -284,7 +288,13 @@ impl Pruner {
         }
         match undelivered {
             None => Ok(()),
-            Some(_) if server.kms().is_some_and(|kms| kms.is_on_hold()) => Err(Obstacle::OnHold),
+            Some(_)
+                if server
+                    .kms()
+                    .is_some_and(|kms| !kms.may(Activity::RunSchedules)) =>
+            {
+                Err(Obstacle::OnHold)
+            }
             Some((_, consumer)) => Err(Obstacle::Undelivered(consumer)),
         }
     }

@@ -9,6 +9,7 @@ use strongroom_base::UnixMillis;
 use strongroom_base::id::AccountId;
 use strongroom_core::failure::{Failure, skip_damage};
 use strongroom_core::kms::Kms;
+use strongroom_core::restriction::Activity;
 use strongroom_core::storage::repository::Changes;
 use strongroom_core::threads::sharded::locked;
 use strongroom_store::{Cursor, Table};
@@ -73,7 +74,7 @@ pub(crate) async fn step<R: Keyed>(
     if is_last_page {
         storage_quota::end_pass(kms, R::TABLE);
     }
-    let Some(changes) = changes.filter(|_| !kms.is_on_hold()) else {
+    let Some(changes) = changes.filter(|_| kms.may(Activity::RunSchedules)) else {
         return Ok(());
     };
     match kms.records.commit(changes).await {

@@ -12,6 +12,7 @@ use strongroom_core::audit::server_events::{self, encoded};
 use strongroom_core::failure::{Cause, Failure};
 use strongroom_core::held_work::HeldWork;
 use strongroom_core::kms::Kms;
+use strongroom_core::restriction::Activity;
 use strongroom_core::storage::repository::Changes;
 use strongroom_core::storage::scan;
 use strongroom_core::threads::sharded::locked;
@@ -180,7 +181,7 @@ async fn end_restoration_period(kms: &Kms, authority: &Authority) -> Result<(), 
     let Some(end) = end.filter(|end| UnixMillis::from(*end) <= kms.deletion_time()) else {
         return Ok(());
     };
-    let Some(_lead) = kms.lead().filter(|_| !kms.is_on_hold()) else {
+    let Some(_lead) = kms.lead().filter(|_| kms.may(Activity::Destroy)) else {
         return Ok(());
     };
     let Some(deadline) = kms.extended_deadline(end) else {

@@ -131,8 +131,7 @@ pub(super) fn is_known_uncommitted(failure: &Failure) -> bool {
         Failure::Refused(_) | Failure::Conflict | Failure::Long | Failure::Stale(_) => true,
         Failure::Internal(cause) => matches!(
             cause,
-            Cause::Journal
-                | Cause::Superseded
+            Cause::Restricted(_)
                 | Cause::SpaceShare
                 | Cause::Store(
                     StoreError::Full

@@ -10,6 +10,7 @@ use strongroom_core::audit::server_events::encoded;
 use strongroom_core::failure::{Failure, skip_damage};
 use strongroom_core::held_work::HeldWork;
 use strongroom_core::kms::Kms;
+use strongroom_core::restriction::Activity;
 use strongroom_core::storage::records::{Millis, Stored};
 use strongroom_core::storage::repository::{Changes, Readable};
 use strongroom_store::Expect;
@@ -52,7 +53,7 @@ pub(super) async fn delete_cluster(
 
 /// Schedules expired backups for deletion, and purges those whose recovery window has passed.
 pub(super) async fn enforce(kms: &Kms) -> Result<(), Failure> {
-    if kms.is_on_hold() {
+    if !kms.may(Activity::Destroy) {
         return Ok(());
     }
     let (all, clusters) = (

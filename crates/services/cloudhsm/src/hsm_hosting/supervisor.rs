@@ -11,6 +11,7 @@ use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use strongroom_base::Secret;
 use strongroom_core::key_process::{Client, warn_without_secret_memory};
 use strongroom_core::kms::Kms;
+use strongroom_core::restriction::Restriction;
 use strongroom_hsm_api::command::GetStatus;
 use strongroom_hsm_api::control::{
     ClusterSeal, CreateInitialUsers, EnablePasswordHistory, GetUsage, OpenCluster, TakeChanges,
@@ -98,9 +99,8 @@ impl Supervisor {
                 Ok(CommitOutcome::Running) => {}
                 Err(_)
                     if self
-                        .context
-                        .upgrade()
-                        .is_some_and(|host| host.has_seal_hold()) =>
+                        .kms()
+                        .map_or(true, |kms| kms.records.is(Restriction::Sealed)) =>
                 {
                     return;
                 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use strongroom_core::failure::Failure;
 use strongroom_core::kms::Kms;
+use strongroom_core::restriction::Activity;
 use strongroom_core::storage::repository::TrailName;
 
 use super::Delivery;
@@ -24,7 +25,7 @@ pub async fn drain(kms: &Arc<Kms>, delivery: &Delivery, log: &Path) -> Result<bo
     if !kms.is_current() {
         return Ok(false);
     }
-    if kms.is_on_hold() {
+    if !kms.may(Activity::RunSchedules) {
         return Ok(rounds::trails(kms)?.is_empty());
     }
     let course = Course {

@@ -9,6 +9,7 @@ use strongroom_core::audit::recorded;
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, refuse, refuse_with};
 use strongroom_core::kms::Kms;
+use strongroom_core::restriction::Activity;
 use strongroom_core::storage::key::KeyName;
 use strongroom_core::storage::records::key_stores::{
     Backend, BackingKey, ClusterSettings, ConnectionState, KeyStoreLink, TokenKey, TokenSettings,
@@ -84,7 +85,7 @@ impl NewKey {
             "a custom key store",
         )?;
         // Spares the store a key that would be destroyed again.
-        call.kms.records.check_journal()?;
+        call.kms.records.check(Activity::AddMaterial)?;
         let backing_key = match (&store.record.backend, record.origin, &input.xks_key_id) {
             (Backend::Cluster(settings), KeyOrigin::CloudHsm, _) => {
                 require_state(&store, &[ConnectionState::Connected])?;
@@ -220,7 +221,7 @@ async fn generate(
     });
     if handle.is_err() {
         // An HSM does not learn why its change was refused.
-        kms.records.check_journal()?;
+        kms.records.check(Activity::AddMaterial)?;
     }
     handle.map_err(failure)
 }

@@ -15,6 +15,7 @@ use strongroom_aws::kms::ConnectionErrorCodeType as Code;
 use strongroom_base::id::uuid;
 use strongroom_core::failure::Failure;
 use strongroom_core::kms::Kms;
+use strongroom_core::restriction::Activity;
 use strongroom_core::storage::records::key_stores::{
     Backend, ConnectionState, KeyStoreRecord, PasswordState,
 };
@@ -111,7 +112,7 @@ async fn step(kms: &Kms, name: &KeyStoreName) -> Result<(), Failure> {
         (ConnectionState::Connecting, Backend::Token(settings)) => {
             connect_token(kms, &store, settings).await
         }
-        (ConnectionState::Connected, Backend::Token(settings)) if !kms.is_on_hold() => {
+        (ConnectionState::Connected, Backend::Token(settings)) if kms.may(Activity::Destroy) => {
             destroy_token_keys(kms, &store, settings).await
         }
         (ConnectionState::Disconnecting, _) => {

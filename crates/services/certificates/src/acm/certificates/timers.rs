@@ -18,6 +18,7 @@ use strongroom_core::held_work::{HeldWork, Kind};
 use strongroom_core::identity::Caller;
 use strongroom_core::kms::Kms;
 use strongroom_core::operation::Input;
+use strongroom_core::restriction::Activity;
 use strongroom_core::storage::repository::Changes;
 use strongroom_core::storage::scan;
 use strongroom_health::{Condition, EXPIRY_NOTICE, Finding, OCCURRENCES_MAX};
@@ -167,7 +168,7 @@ fn is_due(kms: &Kms, record: &ManagedRecord) -> Result<bool, Failure> {
 /// On the leader, renews a certificate or records why that failed. Returns its record if it changed.
 async fn renew(kms: &Kms, name: &ResourceName) -> Result<Option<ManagedRecord>, Failure> {
     // A renewal replaces the private key.
-    let Some(_lead) = kms.lead().filter(|_| !kms.is_on_hold()) else {
+    let Some(_lead) = kms.lead().filter(|_| kms.may(Activity::RunSchedules)) else {
         return Ok(None);
     };
     let Some(stored) = kms.records.keyed::<ManagedRecord>(&name.parts())? else {
@@ -177,7 +178,7 @@ async fn renew(kms: &Kms, name: &ResourceName) -> Result<Option<ManagedRecord>, 
         return Ok(None);
     }
     kms.check_room()?;
-    kms.records.check_journal()?;
+    kms.records.check(Activity::AddMaterial)?;
     let row = kms.catalog.find(&SERVICE, "RenewCertificate");
     let row = row.ok_or(Cause::Invariant("RenewCertificate is missing"))?;
     let (request_id, arn) = (uuid(&*kms.env.random), stored.record.arn());
@@ -285,7 +286,7 @@ fn finding(kms: &Kms, record: &ManagedRecord) -> Result<Option<Finding>, Failure
             format!("{} and is not renewed, because no export is recorded", expiry()),
             "export it with `aws acm export-certificate` if a host uses it, or delete it",
         ),
-        None if is_in_renewal_period(record, now) && kms.is_on_hold() && record.ineligibility(kms)?.is_none() => Condition::CertificateRenewalFailed.found(
+        None if is_in_renewal_period(record, now) && !kms.may(Activity::RunSchedules) && record.ineligibility(kms)?.is_none() => Condition::CertificateRenewalFailed.found(
             format!("{} and is not renewed while the server is on hold", expiry()),
             "renew it with `aws acm renew-certificate`, or have an operator resume the server",
         ),

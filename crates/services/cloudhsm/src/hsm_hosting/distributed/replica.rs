@@ -12,6 +12,7 @@ use std::time::Duration;
 use strongroom_base::{Clock, Instant};
 use strongroom_core::kms::Kms;
 use strongroom_core::nodes::{LinkError, Nodes};
+use strongroom_core::restriction::Restriction;
 use strongroom_hsm_api::control::{
     Abandon, CatchUp, Changes as HsmChanges, Commit, Confirm, Lease, Release, Serve, TakeChanges,
 };
@@ -161,7 +162,10 @@ impl<'r> Replica<'r> {
             (self.progress).send_modify(|progress| progress.sequence = stored.sequence);
         }
         let until = until.min(self.nodes.lease().borrow().until);
-        let until = u64::try_from(until.0.as_millis()).unwrap_or(0);
+        let until = match self.kms()?.records.is(Restriction::Behind) {
+            true => 0,
+            false => u64::try_from(until.0.as_millis()).unwrap_or(0),
+        };
         self.process.control.call(&Lease { until }).await?;
         Ok(CommitOutcome::Running)
     }

@@ -2,6 +2,7 @@
 
 use strongroom_core::failure::Failure;
 use strongroom_core::kms::Kms;
+use strongroom_core::restriction::Activity;
 use strongroom_core::storage::records::key_stores::{ConnectionState, TokenSettings};
 use strongroom_core::storage::repository::{Changes, KeyStore};
 
@@ -33,7 +34,7 @@ pub(super) async fn destroy_token_keys(
     let mut refused = None;
     for discarded in kms.records.discarded_hsm_keys(&store.name)? {
         // The server may have been superseded during this round.
-        if kms.is_on_hold() {
+        if !kms.may(Activity::Destroy) {
             return Ok(());
         }
         let Some(name) = discarded.record.token_key else {

@@ -5,6 +5,7 @@ use std::sync::Mutex;
 use strongroom_aws::kms::ConnectionErrorCodeType as Code;
 use strongroom_core::failure::Failure;
 use strongroom_core::kms::Kms;
+use strongroom_core::restriction::Activity;
 use strongroom_core::storage::records::key_stores::ClusterSettings;
 use strongroom_core::storage::repository::{Changes, KeyStore};
 use strongroom_core::threads::sharded::locked;
@@ -36,7 +37,7 @@ pub(super) async fn watch_cluster(
     if let Ok(count) = cluster.failed_logins().await {
         report_failed_logins(store, count);
     }
-    if kms.is_on_hold() {
+    if !kms.may(Activity::Destroy) {
         return Ok(());
     }
     destroy_discarded_keys(kms, store, &cluster).await
@@ -65,7 +66,7 @@ async fn destroy_discarded_keys(
     let mut refused = None;
     for discarded in kms.records.discarded_hsm_keys(&store.name)? {
         // The server may have been superseded during this round.
-        if kms.is_on_hold() {
+        if !kms.may(Activity::Destroy) {
             return Ok(());
         }
         let (id, key) = (&store.name.id, &discarded.record.key);

@@ -1,0 +1,25 @@
+//! The journal that follows scheduled backups in their target (docs/design/journal.md).
+
+pub(crate) mod archive;
+mod claim;
+mod clock;
+mod draft;
+pub(crate) mod fault;
+pub(crate) mod file;
+pub(crate) mod follower;
+pub(crate) mod numbering;
+mod probe;
+mod pulse;
+pub(crate) mod relocation;
+pub(crate) mod replayed;
+mod restoring;
+pub(crate) mod standby;
+pub(crate) mod status;
+mod writer;
+
+pub use follower::{STAGED_FILE, Until};
+pub use replayed::{Replayed, apply_intents};
+pub use restoring::{Request, Restored, newer_than, restore};
+pub use standby::{Lag, StandbyWorker};
+pub use status::JournalStatus;
+pub use writer::Writer;

@@ -1,0 +1,149 @@
+//! Why a journal cannot be written or read.
+
+use std::{fmt, io};
+
+use strongroom_core::failure::Failure;
+use strongroom_health::{Condition, Finding};
+use strongroom_store::{BackupFault, StoreError};
+
+use crate::making::NotMade;
+use crate::schedule::target::Target;
+
+/// Why a journal cannot be written or read.
+#[derive(Debug)]
+pub(crate) enum Fault {
+    /// The target refuses or does not answer.
+    Target(io::Error),
+    /// The file with this name cannot be used.
+    File(String, Flaw),
+    /// The journal says that it continues in this target, which the store has never used.
+    Left(String),
+    /// The main server has gone on in the journal or backup with this name.
+    Abandoned(String),
+    /// The main server has changed to this target.
+    Relocated(String),
+    /// The journal does not end where the writer left it, or the writer no longer leads. On a standby,
+    /// a command has taken over from the background task.
+    Overtaken,
+    /// The data folder or its store cannot be used.
+    Local(String),
+}
+
+/// What is wrong with a file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Flaw {
+    Missing,
+    Cut,
+    Damaged,
+    Newer,
+    Foreign,
+    /// It has this number inside.
+    Misplaced(u64),
+    Disconnected,
+    Forged,
+}
+
+impl Fault {
+    pub(crate) fn local(error: impl fmt::Display) -> Self {
+        Self::Local(error.to_string())
+    }
+
+    pub(crate) fn of_file(name: &str, fault: BackupFault) -> Self {
+        let flaw = match fault {
+            BackupFault::Read(error) => return Self::Target(error),
+            BackupFault::Cut { .. } => Flaw::Cut,
+            BackupFault::Newer { .. } => Flaw::Newer,
+            BackupFault::NotABackup | BackupFault::Damaged { .. } => Flaw::Damaged,
+        };
+        Self::File(name.to_owned(), flaw)
+    }
+
+    /// Returns whether another file may serve instead.
+    pub(crate) fn is_of_one_file(&self) -> bool {
+        matches!(self, Self::File(_, flaw) if *flaw != Flaw::Newer)
+    }
+
+    pub(crate) fn remedy(&self, target: &dyn Target) -> &'static str {
+        match self {
+            Self::Target(error) => target.remedy(error),
+            Self::File(_, Flaw::Newer) => "upgrade this server",
+            Self::File(..) => {
+                "put the right file back, or remove it and restart the main server, which then copies its whole store; if the journal was begun again, create the standby again"
+            }
+            Self::Overtaken => "stop the copy of this server that uses the same target",
+            Self::Left(_) => {
+                "name that target in [backup], and restart; if it is gone for good, remove the folder `moved` from the journal"
+            }
+            Self::Abandoned(_) => {
+                "make sure that the main server's journal works, and create the standby again; if a test copy wrote it, remove it"
+            }
+            Self::Relocated(_) => "name that target in [backup], and create the standby again",
+            Self::Local(_) => "check the data folder and the free space on its disk",
+        }
+    }
+
+    pub(crate) fn finding(&self, condition: Condition, target: &dyn Target) -> Finding {
+        condition.found(
+            format!("the journal in {target}: {self}"),
+            self.remedy(target),
+        )
+    }
+}
+
+impl fmt::Display for Fault {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Target(error) => error.fmt(out),
+            Self::File(name, flaw) => write!(out, "{name} {flaw}"),
+            Self::Left(target) => write!(
+                out,
+                "it continues in {target}, which this store has never used"
+            ),
+            Self::Overtaken => out.write_str("another server keeps writing to it"),
+            Self::Abandoned(name) => write!(out, "{name} is newer"),
+            Self::Relocated(target) => write!(
+                out,
+                "the main server has changed its backup target to {target}"
+            ),
+            Self::Local(cause) => out.write_str(cause),
+        }
+    }
+}
+
+impl fmt::Display for Flaw {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        out.write_str(match self {
+            Self::Missing => "is missing",
+            Self::Cut => "is truncated",
+            Self::Damaged => "is damaged",
+            Self::Newer => "was written by a newer version of Strongroom",
+            Self::Foreign => "belongs to another server or history",
+            Self::Misplaced(number) => {
+                return write!(out, "is out of order: it holds file {number}");
+            }
+            Self::Disconnected => "does not follow the file before it, so either may be wrong",
+            Self::Forged => "is not authentic",
+        })
+    }
+}
+
+impl From<Failure> for Fault {
+    fn from(failure: Failure) -> Self {
+        match failure.is_not_leader() {
+            true => Self::Overtaken,
+            false => Self::local(failure),
+        }
+    }
+}
+
+impl From<NotMade> for Fault {
+    fn from(error: NotMade) -> Self {
+        Self::local(error)
+    }
+}
+
+impl From<StoreError> for Fault {
+    fn from(error: StoreError) -> Self {
+        Self::local(error)
+    }
+}

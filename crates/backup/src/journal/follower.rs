@@ -1,0 +1,397 @@
+//! Applies a journal to a restored store. Everything here blocks.
+
+use std::fs::{self, File};
+use std::io::{self, BufReader, ErrorKind, Read, Seek, Write};
+use std::path::PathBuf;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
+
+use strongroom_base::UnixMillis;
+use strongroom_core::threads::sharded::locked;
+use strongroom_store::{Engine, Replay, SealedStore, StoreError, replace_file_with};
+use tempfile::{SpooledTempFile, spooled_tempfile_in};
+
+use super::archive::Archive;
+use super::fault::{Fault, Flaw};
+use super::file::{JournalFile, MEMORY_BYTES_MAX, peek};
+use crate::journal::replayed::Replayed;
+use crate::link::Content;
+use crate::schedule::name::Name;
+
+/// The file that a standby is applying. Rows and seal change in separate steps, and the target may be
+/// gone after a crash between them.
+pub const STAGED_FILE: &str = "journal-next";
+const CHUNK_BYTES: usize = 64 << 10;
+
+/// Where a restore stops.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Until {
+    /// At the end of the journal.
+    End,
+    /// Before the first file that was made after this time.
+    Time(UnixMillis),
+    /// After the file with this number.
+    File(u64),
+}
+
+impl Until {
+    fn admits(self, number: u64, time: UnixMillis) -> bool {
+        match self {
+            Self::End => true,
+            Self::Time(limit) => time <= limit,
+            Self::File(limit) => number <= limit,
+        }
+    }
+}
+
+/// Why no further file was applied.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Stop {
+    /// There is none.
+    Exhausted,
+    /// It is beyond [`Until`].
+    Limit,
+    /// The standby with this writer ID has ended the journal.
+    Ended(u64),
+}
+
+/// A store that follows a journal. Several threads may advance it, because any of them can hang.
+pub(crate) struct Follower {
+    pub(crate) archive: Archive,
+    data: PathBuf,
+    engine: Arc<dyn Engine>,
+    position: Mutex<Option<Replayed>>,
+    /// Held while the data folder changes. If it is true, no file is applied.
+    is_frozen: Mutex<bool>,
+    /// No file up to this one is a usable full one.
+    searched: AtomicU64,
+}
+
+/// One pass over the journal.
+pub(crate) struct Pass<'p> {
+    pub(crate) follower: &'p Follower,
+    pub(crate) until: Until,
+    /// Present on a standby, which authenticates each file and must survive a crash.
+    pub(crate) keys: Option<&'p SealedStore>,
+    /// The last file that this pass has applied.
+    pub(crate) applied: Option<JournalFile>,
+    /// The last backup or full file that it has applied.
+    pub(crate) base: Option<String>,
+}
+
+impl Follower {
+    /// Continues where the data folder `data` is, whose store is `engine`.
+    pub(crate) fn new(
+        archive: Archive,
+        data: PathBuf,
+        engine: Arc<dyn Engine>,
+        position: Option<Replayed>,
+    ) -> Self {
+        Self {
+            archive,
+            data,
+            engine,
+            position: Mutex::new(position),
+            is_frozen: Mutex::new(false),
+            searched: AtomicU64::new(0),
+        }
+    }
+
+    pub(crate) fn pass<'p>(&'p self, until: Until, keys: Option<&'p SealedStore>) -> Pass<'p> {
+        Pass {
+            follower: self,
+            until,
+            keys,
+            applied: None,
+            base: None,
+        }
+    }
+
+    /// Returns the number and time of the last applied file, which are 0 before the first.
+    pub(crate) fn position(&self) -> (u64, UnixMillis) {
+        locked(&self.position)
+            .as_ref()
+            .map_or((0, UnixMillis(0)), |it| (it.number, it.time.into()))
+    }
+
+    /// Waits for the file that is being applied, and then applies no other until it is thawed.
+    pub(crate) fn set_frozen(&self, is_frozen: bool) {
+        *locked(&self.is_frozen) = is_frozen;
+    }
+
+    /// Completes the file that a crash or a failure has interrupted, if there is one.
+    pub(crate) fn recover(&self, keys: &SealedStore) -> Result<(), Fault> {
+        let is_frozen = locked(&self.is_frozen);
+        if *is_frozen {
+            return Ok(());
+        }
+        let path = self.data.join(STAGED_FILE);
+        let mut staged = match File::open(&path) {
+            Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
+            opened => opened.map_err(Fault::local)?,
+        };
+        let _local = self.archive.pulse.local_step();
+        // If it is incomplete, or lacks its backup, nothing has changed yet.
+        if let Some(file) = JournalFile::read(&mut staged)
+            .ok()
+            .filter(|it| it.is_authentic(keys))
+        {
+            match self.replay_file(&file, staged) {
+                Ok(()) => file.id.write(&self.data).map_err(Fault::local)?,
+                Err(fault) if fault.is_of_one_file() => {}
+                Err(fault) => return Err(fault),
+            }
+        }
+        fs::remove_file(path).map_err(Fault::local)
+    }
+
+    fn stage(&self, content: &mut SpooledTempFile) -> io::Result<()> {
+        content.rewind()?;
+        replace_file_with(&self.data, STAGED_FILE, |staged| {
+            io::copy(content, staged).map(drop)
+        })
+    }
+
+    fn replay_file(
+        &self,
+        file: &JournalFile,
+        content: impl Read + Seek + Send + 'static,
+    ) -> Result<(), Fault> {
+        let mismatch = self.archive.flawed(file.link.number, Flaw::Disconnected);
+        self.replay(
+            content,
+            file.link.content == Content::Full,
+            file.root(),
+            mismatch,
+        )?;
+        file.side_files.write(&self.data).map_err(Fault::local)?;
+        *locked(&self.position) = Some(file.id.clone());
+        Ok(())
+    }
+
+    fn replay(
+        &self,
+        mut content: impl Read + Seek + Send + 'static,
+        is_full: bool,
+        root: &[u8; 32],
+        mismatch: Fault,
+    ) -> Result<(), Fault> {
+        content.rewind().map_err(Fault::local)?;
+        let replay = Replay {
+            source: Box::new(BufReader::new(content)),
+            is_full,
+            root: *root,
+        };
+        match self.engine.replay(replay).wait() {
+            Err(StoreError::Damaged) => Err(mismatch),
+            outcome => Ok(outcome.map(drop)?),
+        }
+    }
+
+    fn download(&self, mut source: impl Read) -> Result<SpooledTempFile, Fault> {
+        let mut content = spooled_tempfile_in(MEMORY_BYTES_MAX, &self.data);
+        let mut chunk = vec![0; CHUNK_BYTES];
+        while let count @ 1.. = source.read(&mut chunk).map_err(Fault::Target)? {
+            content
+                .write_all(chunk.get(..count).unwrap_or_default())
+                .map_err(Fault::local)?;
+        }
+        content.rewind().map_err(Fault::local)?;
+        Ok(content)
+    }
+}
+
+impl Pass<'_> {
+    /// Applies all files that it can reach, and fails if there are others.
+    pub(crate) fn run(&mut self) -> Result<Stop, Fault> {
+        let archive = &self.follower.archive;
+        if self.follower.position().0 == 0 && !self.rebase()? {
+            return Ok(Stop::Limit);
+        }
+        loop {
+            // First, so that a file that arrives meanwhile does not look like one after a gap.
+            let listed = archive.extent(self.follower.position().0)?;
+            let newest = listed.numbers.last().copied().unwrap_or(listed.base);
+            let stop = self.advance();
+            let (position, _) = self.follower.position();
+            let fault = match stop {
+                Ok(Stop::Exhausted) if newest > position => {
+                    archive.flawed(position + 1, Flaw::Missing)
+                }
+                Ok(Stop::Exhausted) if listed.numbers.is_empty() => {
+                    archive.flawed(position, Flaw::Missing)
+                }
+                Ok(Stop::Exhausted) if self.is_position_reused() => {
+                    archive.flawed(position, Flaw::Disconnected)
+                }
+                Ok(Stop::Ended(_)) if newest > position + 1 => {
+                    archive.flawed(position + 1, Flaw::Disconnected)
+                }
+                Err(fault) if fault.is_of_one_file() => fault,
+                stop => return stop,
+            };
+            match self.rebase() {
+                Ok(true) => {}
+                Err(other) if !other.is_of_one_file() => return Err(other),
+                _ => return Err(fault),
+            }
+        }
+    }
+
+    /// Returns whether a journal that was begun again has another file at the position.
+    fn is_position_reused(&self) -> bool {
+        let (number, time) = self.follower.position();
+        matches!(self.follower.archive.open(number).map(peek), Ok(Ok((summary, _))) if summary.made != time)
+    }
+
+    /// Applies the files that follow without a gap. It lists nothing.
+    pub(crate) fn advance(&mut self) -> Result<Stop, Fault> {
+        loop {
+            let (position, _) = self.follower.position();
+            if self.until == Until::File(position) {
+                return Ok(Stop::Limit);
+            }
+            let (file, content) = match self.fetch(position + 1) {
+                Err(Fault::File(_, Flaw::Missing)) => return Ok(Stop::Exhausted),
+                fetched => fetched?,
+            };
+            if !self.until.admits(file.link.number, file.summary.made) {
+                return Ok(Stop::Limit);
+            }
+            if file.link.content == Content::End {
+                return Ok(Stop::Ended(file.link.writer));
+            }
+            self.apply(file, content, None)?;
+        }
+    }
+
+    /// Moves to the newest usable backup beyond the position, or else to the next full file. Returns
+    /// false if there is neither.
+    fn rebase(&mut self) -> Result<bool, Fault> {
+        let follower = self.follower;
+        let (archive, (position, _)) = (&follower.archive, follower.position());
+        let mut first_fault = None;
+        let mut is_done = |attempt: Result<bool, Fault>| match attempt {
+            Err(fault) if fault.is_of_one_file() => {
+                first_fault.get_or_insert(fault);
+                Ok(false)
+            }
+            attempt => attempt,
+        };
+        for backup in archive.backups().map_err(Fault::Target)?.iter().rev() {
+            let number = archive.file_of(backup).map_err(Fault::Target)?;
+            if let Some(number) =
+                number.filter(|it| *it > position && self.until.admits(*it, backup.time()))
+                && is_done(self.apply_base(number, Some(backup)))?
+            {
+                return Ok(true);
+            }
+        }
+        let mut is_all_legible = true;
+        for number in
+            archive.numbers(position.max(follower.searched.load(Ordering::Relaxed)) + 1)?
+        {
+            let attempt = match peek(archive.open(number)?) {
+                Ok((summary, _)) if !self.until.admits(number, summary.made) => break,
+                Ok((_, Some(link))) if link.content == Content::Full => {
+                    self.apply_base(number, None)
+                }
+                Ok(_) => Ok(false),
+                Err(fault) => Err(Fault::of_file(&archive.path(number), fault)),
+            };
+            match attempt {
+                Ok(false) if is_all_legible => follower.searched.store(number, Ordering::Relaxed),
+                attempt => {
+                    is_all_legible = false;
+                    if is_done(attempt)? {
+                        return Ok(true);
+                    }
+                }
+            }
+        }
+        first_fault.map_or(Ok(false), Err)
+    }
+
+    fn apply_base(&mut self, number: u64, backup: Option<&Name>) -> Result<bool, Fault> {
+        let (file, content) = self.fetch(number)?;
+        if !self.until.admits(number, file.summary.made) || file.link.content == Content::End {
+            return Ok(false);
+        }
+        let backup = match backup.filter(|_| file.link.content != Content::Full) {
+            Some(name) => {
+                let source = self
+                    .follower
+                    .archive
+                    .target
+                    .open(name)
+                    .map_err(Fault::Target)?;
+                let mut rows = self
+                    .follower
+                    .download(self.follower.archive.pulse.watch(source))?;
+                let (summary, _) =
+                    peek(&mut rows).map_err(|it| Fault::of_file(name.as_str(), it))?;
+                if summary.position != file.summary.position {
+                    return Err(Fault::File(name.as_str().to_owned(), Flaw::Foreign));
+                }
+                Some((name, rows))
+            }
+            None => None,
+        };
+        self.apply(file, content, backup).map(|()| true)
+    }
+
+    fn fetch(&self, number: u64) -> Result<(JournalFile, SpooledTempFile), Fault> {
+        let archive = &self.follower.archive;
+        let mut content = self.follower.download(archive.open(number)?)?;
+        let _local = archive.pulse.local_step();
+        let file = archive.check(number, &mut content)?;
+        match self.keys.is_none_or(|keys| file.is_authentic(keys)) {
+            true => Ok((file, content)),
+            false => Err(archive.flawed(number, Flaw::Forged)),
+        }
+    }
+
+    fn apply(
+        &mut self,
+        file: JournalFile,
+        mut content: SpooledTempFile,
+        backup: Option<(&Name, SpooledTempFile)>,
+    ) -> Result<(), Fault> {
+        let (follower, link) = (self.follower, file.link);
+        let _local = follower.archive.pulse.local_step();
+        let is_frozen = locked(&follower.is_frozen);
+        if *is_frozen {
+            return Err(Fault::Overtaken);
+        }
+        if link.number <= follower.position().0 {
+            return Ok(());
+        }
+        let digest = locked(&follower.position).as_ref().map(|it| it.digest);
+        let base = match (&backup, link.content) {
+            (Some((name, _)), _) => Some(name.as_str().to_owned()),
+            (None, Content::Full) => Some(follower.archive.path(link.number)),
+            (None, Content::Changes) if digest.is_some() && link.previous == digest => None,
+            (None, _) => return Err(follower.archive.flawed(link.number, Flaw::Disconnected)),
+        };
+        if self.keys.is_some() {
+            follower.stage(&mut content).map_err(Fault::local)?;
+        }
+        if let Some((name, rows)) = backup {
+            follower.replay(
+                rows,
+                true,
+                file.root(),
+                Fault::File(name.as_str().to_owned(), Flaw::Damaged),
+            )?;
+        }
+        follower.replay_file(&file, content)?;
+        if self.keys.is_some() {
+            let noted = file.id.write(&follower.data);
+            noted
+                .and_then(|()| fs::remove_file(follower.data.join(STAGED_FILE)))
+                .map_err(Fault::local)?;
+        }
+        (self.applied, self.base) = (Some(file), base.or(self.base.take()));
+        Ok(())
+    }
+}

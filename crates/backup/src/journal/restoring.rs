@@ -1,0 +1,320 @@
+//! Creates a data folder from a backup and the journal after it.
+
+use std::io;
+use std::path::Path;
+use std::sync::Arc;
+
+use strongroom_aws::time::iso8601;
+use strongroom_base::history::HistoryId;
+use strongroom_base::{Env, UnixMillis};
+use strongroom_core::audit::audit_folder;
+use strongroom_core::audit::keys::PUBLIC_KEYS_FOLDER;
+use strongroom_core::state::hold;
+use strongroom_core::storage::records::restores::HoldCause;
+use strongroom_store::{
+    BackupFault, FolderDraft, Kind, Sqlite, SqliteOptions, make_folder, replace_file,
+};
+
+use super::archive::Archive;
+use super::clock;
+use super::fault::Fault;
+use super::file::{JournalFile, peek};
+use super::follower::{Follower, Stop, Until};
+use super::relocation;
+use crate::STANDBY_FILE;
+use crate::link::Content;
+use crate::schedule::name::Series;
+use crate::schedule::target::{JOURNAL_PREFIX, Target};
+use crate::{OmittedLog, Origin, Summary};
+
+/// The new audit log begins this many segments after the original's. Delivery skips segments before
+/// its stored position, which on a standby keeps following the original.
+const LOG_SEGMENTS_SKIPPED: u64 = 10_000_000;
+
+/// What to restore.
+pub struct Request<'r> {
+    /// Where the backups and journals are.
+    pub target: Arc<dyn Target>,
+    /// The journal, which must be named if several could be meant.
+    pub journal: Option<&'r str>,
+    /// Where to stop.
+    pub until: Until,
+    /// Whether the server will keep following the journal.
+    pub is_standby: bool,
+}
+
+/// What was restored.
+pub struct Restored {
+    /// The snapshot that the store has.
+    pub summary: Summary,
+    /// The backup or full file that it began with.
+    pub base: String,
+    /// The name of the journal.
+    pub journal: String,
+    /// The number of the last file that was applied.
+    pub file: u64,
+    /// Whether the journal is known to have no later change.
+    pub is_at_end: bool,
+}
+
+/// A journal in the target.
+struct Candidate {
+    archive: Archive,
+    /// When its last legible file was made.
+    time: UnixMillis,
+    is_ended: bool,
+}
+
+/// Fills and finishes `draft`. After an error, which is a text with its remedy, nothing remains.
+pub fn restore(env: &Env, request: &Request<'_>, draft: FolderDraft) -> Result<Restored, String> {
+    let archive = choose(request)?;
+    if let Until::Time(time) = request.until {
+        check_unambiguous(&archive, time)?;
+    }
+    let engine =
+        Sqlite::open(&draft.folder(), SqliteOptions::default()).map_err(|it| it.to_string())?;
+    let follower = Follower::new(
+        archive.clone(),
+        draft.content().to_owned(),
+        Arc::new(engine),
+        None,
+    );
+    let mut pass = follower.pass(request.until, None);
+    let stop = pass
+        .run()
+        .map_err(|fault| explain(&archive, &fault, follower.position()))?;
+    let (Some(file), Some(base)) = (pass.applied, pass.base) else {
+        return Err(explain_missing_base(&archive));
+    };
+    drop(follower);
+    check_complete(&archive, request, &file, stop)?;
+    let later = archive
+        .successors()
+        .map_err(|error| unreadable(&*archive.target, &error))?;
+    let cause = HoldCause::Chosen {
+        is_end: stop != Stop::Limit,
+        newest: later.last().unwrap_or(&archive).id(),
+    };
+    write_files(env, draft.content(), &file, request.is_standby)
+        .and_then(|()| hold::mark_as(draft.content(), cause))
+        .map_err(|error| format!("the data folder cannot be written: {error}"))?;
+    draft
+        .finish(Kind::Server)
+        .map_err(|error| error.to_string())?;
+    Ok(Restored {
+        summary: file.summary,
+        base,
+        journal: archive.name,
+        file: file.link.number,
+        is_at_end: stop != Stop::Limit,
+    })
+}
+
+/// Returns a journal of `target` that goes on after `backup`, with the time of its last file. Nothing is
+/// authenticated, so the result serves only for a warning.
+pub fn newer_than(
+    target: &Arc<dyn Target>,
+    backup: &Summary,
+) -> io::Result<Option<(String, UnixMillis)>> {
+    let first = Archive::new(
+        target,
+        Series {
+            domain: backup.domain,
+            history: None,
+        },
+    );
+    for archive in first.others()?.iter().rev().chain([&first]) {
+        if let Some(found) =
+            examine(target, &archive.name)?.filter(|found| found.time > backup.made)
+        {
+            return Ok(Some((found.archive.name, found.time)));
+        }
+    }
+    Ok(None)
+}
+
+fn check_unambiguous(archive: &Archive, time: UnixMillis) -> Result<(), String> {
+    let meanings =
+        clock::meanings(archive, time).map_err(|fault| explain(archive, &fault, (0, time)))?;
+    let Some(files) = meanings else {
+        return Ok(());
+    };
+    let lines = files
+        .iter()
+        .map(|file| format!("\n  --until {}  dated {}", file.number, iso8601(file.time)));
+    Err(format!(
+        "the server's clock was set back across {}, so that time is ambiguous; choose a file, of which a higher number is later:{}",
+        iso8601(time),
+        String::from_iter(lines)
+    ))
+}
+
+fn write_files(env: &Env, data: &Path, file: &JournalFile, is_standby: bool) -> io::Result<()> {
+    let log = audit_folder(data);
+    make_folder(&log)?;
+    make_folder(&log.join(PUBLIC_KEYS_FOLDER))?;
+    let omitted = OmittedLog::up_to(file.link.log_segment.saturating_add(LOG_SEGMENTS_SKIPPED));
+    omitted.begin_successor(env, &log, file.summary.made)?;
+    file.id.write(data)?;
+
+    match is_standby {
+        true => replace_file(data, STANDBY_FILE, &env.random_bytes::<8>()),
+        false => Origin::of(&file.summary).write(data),
+    }
+}
+
+/// Fails if `file` is less than what was asked for, although no file is missing.
+fn check_complete(
+    archive: &Archive,
+    request: &Request<'_>,
+    file: &JournalFile,
+    stop: Stop,
+) -> Result<(), String> {
+    let (name, number, time) = (&archive.name, file.link.number, iso8601(file.summary.made));
+    if request.is_standby && matches!(stop, Stop::Ended(_)) {
+        return Err(format!(
+            "a promotion has ended {name}\n  follow the journal of the promoted server"
+        ));
+    }
+    let limit = match request.until {
+        Until::File(wanted) if wanted == number => return Ok(()),
+        Until::File(_) => {
+            return Err(format!(
+                "{name} ends with file {number}, of {time}\n  pass --until end"
+            ));
+        }
+        Until::Time(limit) => limit,
+        Until::End => UnixMillis(i64::MAX),
+    };
+    let failed = |error| unreadable(&*archive.target, &error);
+    if let Some(target) = relocation::new_target(archive, number).map_err(failed)? {
+        let alternative = match request.is_standby {
+            true => String::new(),
+            false => format!(", or pass --until {number} to omit those changes"),
+        };
+        return Err(format!(
+            "{} lacks the changes after {time}, because the server then changed its backup target \
+             to {target}\n  restore from that target{alternative}",
+            archive.target
+        ));
+    }
+    match archive
+        .backup_after(file.summary.made, limit)
+        .map_err(failed)?
+    {
+        Some(backup) => Err(format!(
+            "{name} reaches only {time}, because it was off or failing, and {} is newer\n  \
+             restore that backup, or pass --until {number}",
+            backup.as_str()
+        )),
+        _ => Ok(()),
+    }
+}
+
+fn choose(request: &Request<'_>) -> Result<Archive, String> {
+    let target = &request.target;
+    let failed = |error| unreadable(&**target, &error);
+    let mut names = target.journals().names(JOURNAL_PREFIX).map_err(failed)?;
+    // An archive such as journal-1a2b3c4d.tar is no journal.
+    names.retain(|name| !name.contains('.'));
+    names.sort();
+    let (mut listing, mut candidates) = (String::new(), Vec::new());
+    for name in &names {
+        let found = examine(target, name).map_err(failed)?;
+        listing += &match &found {
+            Some(it) if it.is_ended => {
+                format!("\n  {name}  ended by a promotion at {}", iso8601(it.time))
+            }
+            Some(it) => format!("\n  {name}  up to {}", iso8601(it.time)),
+            None => format!("\n  {}  has no legible file", name.escape_debug()),
+        };
+        let is_meant = match request.journal {
+            Some(wanted) => wanted.trim_end_matches('/') == name,
+            None => found.as_ref().is_none_or(|it| !it.is_ended),
+        };
+        candidates.extend(is_meant.then_some(found));
+    }
+    match (candidates.pop(), candidates.is_empty()) {
+        (Some(Some(only)), true) => match only
+            .archive
+            .successors()
+            .map_err(failed)?
+            .pop()
+            .and_then(|it| it.series.history)
+        {
+            Some(history) if request.journal.is_none() => Err(format!(
+                "{target} also has the later history {history}; restore one of its backup files, or choose with --journal NAME:{listing}"
+            )),
+            _ => Ok(only.archive),
+        },
+        _ if names.is_empty() => Err(format!(
+            "{target} has no journal\n  name the folder that holds the backups, or restore one backup file without --until"
+        )),
+        _ => Err(format!(
+            "choose a usable journal of {target} with --journal NAME, or restore one backup file:{listing}"
+        )),
+    }
+}
+
+/// Identifies the journal `name` by its last file that belongs there.
+fn examine(target: &Arc<dyn Target>, name: &str) -> io::Result<Option<Candidate>> {
+    for number in target.journals().numbers(name, 1)?.into_iter().rev() {
+        let (summary, link) = match target.journals().read(name, number)?.map(peek) {
+            Some(Ok((summary, Some(link)))) => (summary, link),
+            Some(Err(BackupFault::Read(error))) => return Err(error),
+            _ => continue,
+        };
+        let series = Series {
+            domain: summary.domain,
+            history: link.history.map(HistoryId),
+        };
+        let archive = Archive::new(target, series);
+        if archive.name == name {
+            return Ok(Some(Candidate {
+                archive,
+                time: summary.made,
+                is_ended: link.content == Content::End,
+            }));
+        }
+    }
+    Ok(None)
+}
+
+fn unreadable(target: &dyn Target, error: &io::Error) -> String {
+    format!(
+        "{target} cannot be read: {error}\n  {}",
+        target.remedy(error)
+    )
+}
+
+fn explain(archive: &Archive, fault: &Fault, (number, time): (u64, UnixMillis)) -> String {
+    let remedy = match (fault.is_of_one_file(), number) {
+        (false, _) => fault.remedy(&*archive.target).to_owned(),
+        (true, 0) => {
+            "put the right file back, or restore one backup file without --until".to_owned()
+        }
+        (true, _) => format!(
+            "the last good position is file {number}, of {}; put the right file back, or pass \
+             --until {number} and lose all later changes",
+            iso8601(time)
+        ),
+    };
+    format!(
+        "nothing was restored from {}: {fault}\n  {remedy}",
+        archive.target
+    )
+}
+
+fn explain_missing_base(archive: &Archive) -> String {
+    let name = &archive.name;
+    match archive.oldest_base().unwrap_or_default() {
+        Some((backup, number)) => format!(
+            "that is before the oldest backup of {name}, which was made at {}\n  \
+             pass a later time, or --until {number}; for an earlier history, pass --journal NAME",
+            iso8601(backup.time())
+        ),
+        None => format!(
+            "{name} has no backup or full file up to that point\n  put its backup back, or pass a later time"
+        ),
+    }
+}

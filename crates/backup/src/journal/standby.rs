@@ -1,0 +1,462 @@
+//! Keeps a standby up to date, and promotes it.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use strongroom_audit::{Record, Value};
+use strongroom_aws::time::iso8601;
+use strongroom_base::UnixMillis;
+use strongroom_base::history::HistoryId;
+use strongroom_core::audit::server_events::{PROMOTION_EVENT, of_server};
+use strongroom_core::failure::Failure;
+use strongroom_core::runner::{Next, Worker};
+use strongroom_core::state::hold;
+use strongroom_core::storage::journal::Moment;
+use strongroom_core::storage::records::restores::HoldCause;
+use strongroom_core::storage::repository::Changes;
+use strongroom_health::{Condition, Finding};
+use strongroom_store::StoreError;
+use tokio::sync::{Mutex, MutexGuard};
+use tokio::time::timeout;
+
+use super::archive::Archive;
+use super::draft::Draft;
+use super::fault::Fault;
+use super::follower::{Follower, Stop, Until};
+use super::relocation;
+use crate::Backups;
+use crate::STANDBY_FILE;
+use crate::journal::replayed::Replayed;
+use crate::link::{Content, Link};
+use crate::making::read_domain;
+use crate::schedule::name::Series;
+use crate::schedule::target::Target;
+use crate::takeover::SILENCE_MAX;
+
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// How often the target is listed, which reveals gaps.
+const LISTING_INTERVAL: Duration = Duration::from_secs(10);
+const FAILURE_PAUSE: Duration = Duration::from_secs(2);
+
+/// How often a promotion competes with a running main server for the next file.
+const ATTEMPTS_MAX: usize = 200;
+const BUSY: &str = "another `strongroom promote` is running";
+const OTHER_STANDBY: &str =
+    "another standby was promoted, and must be gone for good before this one is";
+
+/// How far a standby is.
+#[derive(Serialize, Deserialize)]
+pub struct Lag {
+    /// The name of the journal.
+    pub journal: String,
+    /// The number of the last applied file.
+    pub file: u64,
+    /// When it was made, in ISO 8601.
+    pub time: String,
+    /// Its age.
+    pub seconds: u64,
+    /// Why the journal may have later changes.
+    pub problem: Option<String>,
+    /// Why a forced promotion could not end the journal.
+    pub not_ended: Option<String>,
+}
+
+pub(crate) struct Standby {
+    follower: Arc<Follower>,
+    /// Its writer ID.
+    id: u64,
+    promoting: Mutex<()>,
+}
+
+/// Applies the journal for as long as the server is a standby.
+pub struct StandbyWorker {
+    backups: Arc<Backups>,
+    standby: Arc<Standby>,
+    listed: Option<Moment>,
+}
+
+impl Worker for StandbyWorker {
+    async fn round(&mut self) -> Next {
+        let (backups, standby) = (&*self.backups, &self.standby);
+        if !backups.is_standby() {
+            return Next::Stop;
+        }
+        // During a command, its reads must be the only signs of progress.
+        if !backups.is_unsealed_standby() || standby.promoting.try_lock().is_err() {
+            return Next::After(POLL_INTERVAL);
+        }
+        let clock = &*backups.site.env.clock;
+        let lists = self
+            .listed
+            .is_none_or(|time| time.age(clock) >= LISTING_INTERVAL);
+        backups.report().behind_since = Some(clock.monotonic());
+        let failure = match standby.update(backups, lists).await {
+            Ok(Stop::Ended(id)) if id != standby.id => Some(unusable(OTHER_STANDBY.to_owned())),
+            Ok(Stop::Ended(_)) => Some(Condition::StandbyBehind.found(
+                "its promotion is incomplete",
+                "run `strongroom promote` again",
+            )),
+            Ok(_) | Err(Fault::Overtaken) => None,
+            Err(fault) => {
+                Some(fault.finding(Condition::StandbyBehind, &*standby.follower.archive.target))
+            }
+        };
+        let has_failed = failure.is_some();
+        standby.report(backups, failure);
+        if has_failed {
+            self.listed = None;
+            return Next::Retry {
+                min: POLL_INTERVAL,
+                max: FAILURE_PAUSE,
+            };
+        }
+        if lists {
+            self.listed = Some(Moment::now(clock));
+        }
+        Next::After(POLL_INTERVAL)
+    }
+}
+
+fn unusable(cause: String) -> Finding {
+    Condition::StandbyBehind.found(
+        cause,
+        "move this data folder aside, and run `strongroom restore --standby` again",
+    )
+}
+
+impl Backups {
+    /// Returns the worker that follows the journal, if the server is a standby.
+    pub fn standby_worker(self: &Arc<Self>) -> Option<StandbyWorker> {
+        let target = &self.schedule.as_ref().filter(|_| self.is_standby())?.target;
+        let standby = Standby::open(self, target)
+            .map_err(|fault| self.report().failure = Some(unusable(fault.to_string())))
+            .ok()?;
+        let standby = Arc::clone(self.standby.get_or_init(|| Arc::new(standby)));
+        standby.report(self, None);
+        Some(StandbyWorker {
+            backups: Arc::clone(self),
+            standby,
+            listed: None,
+        })
+    }
+
+    /// Applies the rest of the journal, and returns how far that is.
+    pub async fn update_standby(&self) -> Result<Lag, String> {
+        let standby = Standby::of(self)?;
+        let _promoting = standby.begin_command().await?;
+        let problem = standby.read_to_end(self, true).await.err();
+        let checked = standby.freeze_and_check(self).await;
+        standby.set_frozen(false).await?;
+        checked?;
+        Ok(standby.lag(self, problem, None))
+    }
+
+    /// Ends the journal and opens the store, on hold.
+    pub async fn promote(&self, force: bool) -> Result<Lag, String> {
+        let standby = Standby::of(self)?;
+        let _promoting = standby.begin_command().await?;
+        let promoted = standby.promote(self, force).await;
+        if promoted.is_err() && self.is_standby() {
+            standby.set_frozen(false).await?;
+        }
+        promoted
+    }
+}
+
+impl Standby {
+    fn open(backups: &Backups, target: &Arc<dyn Target>) -> Result<Self, Fault> {
+        let data = &backups.site.data;
+        let position = Replayed::read(data).map_err(Fault::local)?;
+        let id = fs::read(data.join(STANDBY_FILE)).map_err(Fault::local)?;
+        let (Some(position), Ok(id)) = (position, id.try_into()) else {
+            return Err(Fault::local(
+                "the data folder does not say which journal it follows",
+            ));
+        };
+        let series = Series {
+            domain: read_domain(data)?,
+            history: position.history.map(HistoryId),
+        };
+        let (archive, engine) = (
+            Archive::new(target, series),
+            Arc::clone(&backups.site.engine),
+        );
+        Ok(Self {
+            follower: Arc::new(Follower::new(
+                archive,
+                data.to_owned(),
+                engine,
+                Some(position),
+            )),
+            id: u64::from_be_bytes(id),
+            promoting: Mutex::new(()),
+        })
+    }
+
+    fn of(backups: &Backups) -> Result<Arc<Self>, &'static str> {
+        if !backups.is_standby() {
+            return Err("this server is not a standby; if it is on hold, run `strongroom resume`");
+        }
+        if !backups.is_unsealed_standby() {
+            return Err("the standby is sealed; run `strongroom unseal` first");
+        }
+        let started = backups.standby.get().cloned();
+        started.ok_or("the standby follows no journal; see `strongroom status`")
+    }
+
+    async fn begin_command(&self) -> Result<MutexGuard<'_, ()>, &'static str> {
+        timeout(POLL_INTERVAL, self.promoting.lock())
+            .await
+            .map_err(|_| BUSY)
+    }
+
+    fn report(&self, backups: &Backups, failure: Option<Finding>) {
+        let (number, time) = self.follower.position();
+        let mut progress = backups.report();
+        if backups.is_standby() {
+            progress.last = Some((self.follower.archive.name.clone(), number, time));
+            (progress.behind_since, progress.failure) = (None, failure);
+        }
+    }
+
+    fn lag(&self, backups: &Backups, problem: Option<String>, not_ended: Option<String>) -> Lag {
+        let (file, time) = self.follower.position();
+        Lag {
+            journal: self.follower.archive.name.clone(),
+            file,
+            time: iso8601(time),
+            seconds: backups.site.env.clock.now().since(time).as_secs(),
+            problem,
+            not_ended,
+        }
+    }
+
+    /// Applies new files. Unless it `lists` the target, a gap looks like the end.
+    async fn update(&self, backups: &Backups, lists: bool) -> Result<Stop, Fault> {
+        let local = self.follower.archive.pulse.local_step();
+        backups.site.measure(&backups.site.engine).await?;
+        drop(local);
+        let (follower, keys) = (Arc::clone(&self.follower), backups.site.store().await?);
+        let update = move |archive: &Archive| {
+            follower.recover(&keys)?;
+            let mut pass = follower.pass(Until::End, Some(&keys));
+            let stop = if lists { pass.run() } else { pass.advance() }?;
+            if lists && stop == Stop::Exhausted {
+                check_not_abandoned(archive, follower.position())?;
+            }
+            Ok(stop)
+        };
+        let stop = self.follower.archive.run(update).await;
+        if backups.is_unsealed_standby() {
+            backups
+                .host()
+                .map_err(Fault::Local)?
+                .adopt_seal()
+                .await
+                .map_err(Fault::Local)?;
+        }
+        stop
+    }
+
+    /// Returns whether this standby has already ended the journal.
+    async fn read_to_end(&self, backups: &Backups, lists: bool) -> Result<bool, String> {
+        match self.limit(self.update(backups, lists)).await? {
+            Stop::Ended(id) if id != self.id => Err(OTHER_STANDBY.to_owned()),
+            stop => Ok(stop != Stop::Exhausted),
+        }
+    }
+
+    async fn promote(&self, backups: &Backups, force: bool) -> Result<Lag, String> {
+        // Before the main server is stopped for a store that cannot be opened.
+        let read = self.read_to_end(backups, true).await;
+        self.freeze_and_check(backups).await?;
+        self.set_frozen(false).await?;
+        let (problem, not_ended) = match self.end_after_last_file(backups, read).await {
+            Ok(()) => (None, None),
+            Err(cause) if force => (
+                Some(cause),
+                self.limit(self.end_after_gap(backups)).await.err(),
+            ),
+            Err(cause) => {
+                let Lag { file, time, .. } = self.lag(backups, None, None);
+                return Err(format!(
+                    "the standby was not promoted: {cause}\n  its last good position is file {file}, \
+                     of {time}; fix the cause, or pass --force and lose any later changes"
+                ));
+            }
+        };
+        self.freeze_and_check(backups).await?;
+        let host = backups.host()?;
+        host.adopt_seal().await?;
+        if problem.is_some() {
+            let newest = HistoryId::new(backups.site.env.clock.now(), [u8::MAX; 4])
+                .0
+                .max(self.follower.archive.id());
+            hold::mark_as(
+                &backups.site.data,
+                HoldCause::Chosen {
+                    is_end: false,
+                    newest,
+                },
+            )
+            .map_err(|error| format!("the data folder cannot be written: {error}"))?;
+        }
+        let lag = self.lag(backups, problem, not_ended);
+        let (file, seconds) = (lag.file.to_string(), lag.seconds.to_string());
+        let details = [
+            ("journal", &lag.journal),
+            ("lastFile", &file),
+            ("lastFileTime", &lag.time),
+            ("lagSeconds", &seconds),
+        ];
+        let details = details
+            .into_iter()
+            .chain(lag.problem.iter().map(|cause| ("forcedDespite", cause)));
+        let event = Record {
+            details: Some(Value::texts(
+                details.map(|(name, text)| (name, text.as_str())),
+            )),
+            ..of_server(&backups.site.env, PROMOTION_EVENT).map_err(|error| error.to_string())?
+        };
+        let left = host.leave_standby(&event).await;
+        backups.report().clear_progress();
+        left.map_err(|error| {
+            format!(
+                "the promotion is incomplete: {error}; fix that, and follow `strongroom status`"
+            )
+        })?;
+        let replaced = self.follower.archive.history().unwrap_or_default();
+        if let Err(failure) = record_replaced(backups, replaced).await {
+            tracing::warn!(%failure, "only the end of its journal can stop the former main server");
+        }
+        Ok(lag)
+    }
+
+    async fn freeze_and_check(&self, backups: &Backups) -> Result<(), String> {
+        self.set_frozen(true).await?;
+        match backups.is_replay_authentic().await.map_err(|error| error.to_string())? {
+            true => Ok(()),
+            false => Err("the standby's store does not match the journal; check its disk, or restore an earlier point with `strongroom restore --until`".to_owned()),
+        }
+    }
+
+    async fn set_frozen(&self, is_frozen: bool) -> Result<(), String> {
+        let follower = Arc::clone(&self.follower);
+        let set = tokio::task::spawn_blocking(move || follower.set_frozen(is_frozen));
+        set.await.map_err(|error| error.to_string())
+    }
+
+    /// `read` is the result of [`Self::read_to_end`].
+    async fn end_after_last_file(
+        &self,
+        backups: &Backups,
+        mut read: Result<bool, String>,
+    ) -> Result<(), String> {
+        for _ in 0..ATTEMPTS_MAX {
+            if read?
+                || self
+                    .limit(self.write_end(backups, self.follower.position().0 + 1))
+                    .await?
+            {
+                return Ok(());
+            }
+            read = self.read_to_end(backups, false).await;
+        }
+        Err("the main server keeps writing to the journal; stop it first".to_owned())
+    }
+
+    async fn end_after_gap(&self, backups: &Backups) -> Result<(), Fault> {
+        // The main server would never find an end in a folder that it has left.
+        let (number, _) = self.follower.position();
+        self.follower
+            .archive
+            .run(move |it| check_not_relocated(it, number))
+            .await?;
+        for _ in 0..ATTEMPTS_MAX {
+            let extent = self
+                .follower
+                .archive
+                .run(|archive| archive.extent(1))
+                .await?;
+            if extent.numbers.is_empty() {
+                return Err(Fault::local("it has no files"));
+            }
+            if self.write_end(backups, extent.next()).await? {
+                return Ok(());
+            }
+        }
+        Err(Fault::Overtaken)
+    }
+
+    /// Returns false if `number` is taken.
+    async fn write_end(&self, backups: &Backups, number: u64) -> Result<bool, Fault> {
+        let archive = &self.follower.archive;
+        let link = Link {
+            content: Content::End,
+            history: archive.history(),
+            number,
+            previous: None,
+            writer: self.id,
+            log_segment: 0,
+            cluster: None,
+            replaced: None,
+            setback: None,
+            change: None,
+            index: None,
+            retaken_from: None,
+        };
+        let (env, data, keys) = (
+            backups.site.env.clone(),
+            backups.site.data.clone(),
+            backups.site.store().await?,
+        );
+        let write = move |archive: &Archive| {
+            let (draft, _) = Draft::make(&env, &data, link, None, false, |_| {
+                (Some(BTreeSet::new()), None)
+            })?;
+            archive.create(number, draft.finish(&keys, &[])?.1)
+        };
+        match archive.run(write).await {
+            Err(Fault::Overtaken) => Ok(false),
+            written => written.map(|()| true),
+        }
+    }
+
+    async fn limit<T>(&self, step: impl Future<Output = Result<T, Fault>>) -> Result<T, String> {
+        let archive = &self.follower.archive;
+        let result = archive.unless_stalled(SILENCE_MAX, step).await;
+        result.map_err(|fault| format!("the journal in {}: {fault}", archive.target))
+    }
+}
+
+/// Has all later journal files say which history this server has replaced.
+async fn record_replaced(backups: &Backups, history: [u8; 8]) -> Result<(), Failure> {
+    let kms = backups.kms().ok_or(StoreError::Closed)?;
+    let changes = Changes::default().using_reserve();
+    kms.records
+        .commit_with_journal_record(changes, |record| record.replaced = Some(history))
+        .await
+}
+
+/// Fails if the main server was restored, or has gone on elsewhere or without a journal after this file.
+fn check_not_abandoned(archive: &Archive, (number, time): (u64, UnixMillis)) -> Result<(), Fault> {
+    check_not_relocated(archive, number)?;
+    let backup = archive
+        .backup_after(time, UnixMillis(i64::MAX))
+        .map_err(Fault::Target)?;
+    let journal = archive
+        .successors()
+        .map_err(Fault::Target)?
+        .pop()
+        .map(|it| it.name);
+    let newer = journal.or(backup.map(|name| name.as_str().to_owned()));
+    newer.map_or(Ok(()), |name| Err(Fault::Abandoned(name)))
+}
+
+fn check_not_relocated(archive: &Archive, number: u64) -> Result<(), Fault> {
+    let target = relocation::new_target(archive, number).map_err(Fault::Target)?;
+    target.map_or(Ok(()), |target| Err(Fault::Relocated(target)))
+}

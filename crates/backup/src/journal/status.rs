@@ -1,0 +1,163 @@
+//! The status and health conditions of the backup journal.
+
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use strongroom_aws::time::iso8601;
+use strongroom_base::{Instant, UnixMillis};
+use strongroom_core::restriction::Restriction;
+use strongroom_core::storage::journal::{Mode, WAIT_MAX};
+use strongroom_core::storage::records::restores::HoldCause;
+use strongroom_health::{Condition, Finding};
+
+use crate::Backups;
+
+/// A round that takes longer raises a condition.
+const ROUND_TIME_MAX: Duration = Duration::from_secs(30);
+/// An idle server writes a file about every minute.
+const SILENCE_MAX: Duration = Duration::from_secs(5 * 60);
+
+/// The journal, as `strongroom status` shows it.
+#[derive(Serialize, Deserialize)]
+pub struct JournalStatus {
+    /// `required`, `preferred` or `standby`.
+    pub mode: String,
+    /// Its folder in the target; absent until this process has written or applied a file.
+    pub name: Option<String>,
+    /// The number of that file.
+    pub file: Option<u64>,
+    /// When that file was made, in ISO 8601.
+    pub time: Option<String>,
+    /// How long changes have been waiting; on a standby, the age of the file. Absent on a server
+    /// that does not write the journal.
+    pub lag_seconds: Option<f64>,
+    /// The keys, rotations and secret values that exist only at this site.
+    pub uncopied_keys: Option<u64>,
+}
+
+/// The latest results of the workers.
+#[derive(Default)]
+pub(crate) struct Report {
+    /// The journal's name, with the number and time of the last file.
+    pub(crate) last: Option<(String, u64, UnixMillis)>,
+    /// When the first round began that has not succeeded yet.
+    pub(crate) behind_since: Option<Instant>,
+    pub(crate) failure: Option<Finding>,
+    /// Reports another history, or the changes that a server on hold lacks.
+    pub(crate) comparison: Option<Finding>,
+    /// Reports that a node which does not lead cannot use the target.
+    pub(crate) probe: Option<Finding>,
+}
+
+impl Report {
+    pub(crate) fn clear_progress(&mut self) {
+        (self.last, self.behind_since, self.failure) = (None, None, None);
+    }
+}
+
+impl Backups {
+    /// Returns `None` without a journal, and while the main server is sealed.
+    pub fn journal_status(&self) -> Option<JournalStatus> {
+        let last = self.report().last.clone();
+        let (mode, lag, uncopied) = if self.is_standby() {
+            ("standby", self.age_of_last_file(), None)
+        } else {
+            let (journal, kms) = (self.journal.as_ref()?, self.kms()?);
+            let mode = match journal.mode {
+                Mode::Required => "required",
+                Mode::Preferred => "preferred",
+            };
+            let is_writer = kms.records.writes_journal();
+            let uncopied = kms
+                .records
+                .uncopied()
+                .ok()
+                .filter(|_| kms.records.is_finalized());
+            // The writer may not have noticed the last commit yet, and only 0 means that all is copied.
+            let least = Duration::from_millis((last.is_none() || journal.lacks_changes()).into());
+            (
+                mode,
+                is_writer.then(|| self.time_behind().max(least)),
+                uncopied,
+            )
+        };
+        Some(JournalStatus {
+            mode: mode.to_owned(),
+            file: last.as_ref().map(|(_, number, _)| *number),
+            time: last.as_ref().map(|(_, _, time)| iso8601(*time)),
+            name: last.map(|(name, _, _)| name),
+            lag_seconds: lag.map(|lag| lag.as_secs_f64()),
+            uncopied_keys: uncopied.map(|rows| rows.len() as u64),
+        })
+    }
+
+    pub(crate) fn journal_health(&self) -> Option<Finding> {
+        let failure = self.report().failure.clone();
+        if self.is_unsealed_standby() {
+            return failure.or_else(|| self.standby_finding());
+        }
+        let kms = self.kms()?;
+        if kms.records.is(Restriction::Superseded) {
+            return None;
+        }
+        let journal = self.journal.as_ref()?;
+        let is_required = journal.mode == Mode::Required;
+        if kms.is_current() && !kms.records.is_finalized() {
+            let (condition, effect) = match is_required {
+                true => (Condition::JournalFailing, "is refused"),
+                false => (Condition::JournalInactive, "waits for the next backup"),
+            };
+            let cause =
+                format!("the journal needs a finalized upgrade, so new key material {effect}");
+            return Some(condition.found(cause, "run `strongroom upgrade finalize`"));
+        }
+        if kms.records.is(Restriction::Restored) {
+            let other_writer = "another server, or a later state of this one, has written the journal, so nothing is copied";
+            let (cause, next_step) = match kms.records.hold_cause() {
+                Some(HoldCause::CaughtUp) => (other_writer, "resolve restore_hold"),
+                Some(HoldCause::Behind) => (other_writer, "resolve store_behind"),
+                Some(HoldCause::Forked) => (other_writer, "resolve store_forked"),
+                _ if is_required => (
+                    "a server on hold has no journal, so new key material is refused",
+                    "resolve restore_hold",
+                ),
+                _ => return None,
+            };
+            return Some(Condition::JournalFailing.found(cause, next_step));
+        }
+        let is_slow = journal.is_down() || self.time_behind() > ROUND_TIME_MAX;
+        failure.or_else(|| is_slow.then(|| Condition::JournalFailing.found(
+            format!("a journal file was not stored within {} seconds", WAIT_MAX.as_secs()),
+            "check that the backup target responds; after a crash, wait until the whole store is copied",
+        )))
+    }
+
+    fn standby_finding(&self) -> Option<Finding> {
+        let (cause, next_step) = if self.time_behind() > ROUND_TIME_MAX {
+            (
+                "the standby has not reached the end of the journal",
+                "check that the backup target responds",
+            )
+        } else if self.age_of_last_file()? > SILENCE_MAX {
+            (
+                "the journal has stopped growing",
+                "check the main server and both clocks; if it is lost, run `strongroom promote`",
+            )
+        } else {
+            return None;
+        };
+        Some(Condition::StandbyBehind.found(cause, next_step))
+    }
+
+    fn time_behind(&self) -> Duration {
+        let since = self.report().behind_since;
+        since.map_or(Duration::ZERO, |since| {
+            self.site.env.clock.monotonic().since(since)
+        })
+    }
+
+    fn age_of_last_file(&self) -> Option<Duration> {
+        let time = self.report().last.as_ref()?.2;
+        Some(self.site.env.clock.now().since(time))
+    }
+}

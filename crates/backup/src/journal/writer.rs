@@ -1,0 +1,513 @@
+//! Writes the journal: on a single server, or on the leader of a cluster.
+
+use std::collections::BTreeSet;
+use std::sync::{Arc, Weak, mpsc};
+use std::time::Duration;
+
+use strongroom_base::Clock;
+use strongroom_core::kms::Kms;
+use strongroom_core::restriction::{Activity, Restriction};
+use strongroom_core::runner::{Next, Worker};
+use strongroom_core::storage::journal::{Confirmation, Journal, Moment, holds_changes};
+use strongroom_core::storage::records::lineage::Progress;
+use strongroom_health::Condition;
+use strongroom_store::Snapshot;
+use tokio::task::JoinHandle;
+use tokio::time::Instant;
+
+use super::archive::Archive;
+use super::claim::{Claim, Interrupted};
+use super::draft::Draft;
+use super::fault::Fault;
+use super::file::SideFiles;
+use super::numbering;
+use super::replayed::has_writes;
+use crate::Backups;
+use crate::link::{Content, Link, SharedSnapshot};
+use crate::schedule::target::Target;
+use crate::takeover::evidence::{History, promotion};
+
+const TICK: Duration = Duration::from_millis(200);
+/// The least time between two files that no call waits for.
+const CHANGES_INTERVAL: Duration = Duration::from_millis(800);
+/// The time after which a file is written in any case. It also tells a standby that the server runs.
+const IDLE_INTERVAL: Duration = Duration::from_secs(60);
+/// How often the writer checks that the journal still ends with its own file.
+const END_CHECK_INTERVAL: Duration = Duration::from_secs(2);
+/// How often it looks at other histories.
+const HISTORY_CHECK_INTERVAL: Duration = Duration::from_secs(30);
+/// How often it looks for missing files.
+const SURVEY_INTERVAL: Duration = Duration::from_secs(5 * 60);
+const RETRY: Next = Next::Retry {
+    min: Duration::from_secs(1),
+    max: Duration::from_secs(2),
+};
+/// How often in a row the journal may be claimed again before that counts as a failure.
+const CLAIMS_MAX: u32 = 3;
+
+/// Writes the journal whenever the server may lead.
+pub struct Writer {
+    backups: Arc<Backups>,
+    journal: Arc<Journal>,
+    target: Arc<dyn Target>,
+    clock: Arc<dyn Clock>,
+    /// The records and the term that the other fields belong to.
+    tenure: Option<(Weak<Kms>, u64)>,
+    session: Option<Session>,
+    interrupted: Option<Interrupted>,
+    /// When the server, on hold, was last compared.
+    hold_checked: Option<Moment>,
+}
+
+/// The writer's state while it holds one claim.
+struct Session {
+    claim: Claim,
+    others: Vec<History>,
+    /// Whether the claim must be given up.
+    is_over: bool,
+    /// The furthest position at which the store was current, or that a file may have.
+    reached: Progress,
+    /// When its last file was stored.
+    stored: Option<Moment>,
+    end_checked: Moment,
+    others_checked: Moment,
+    surveyed: Instant,
+    survey: Option<Survey>,
+}
+
+/// Yields whether a file is missing, and the last number.
+type Survey = JoinHandle<Result<(bool, Option<u64>), Fault>>;
+
+impl Backups {
+    /// Returns the worker that writes the journal, if the server has one.
+    pub fn journal_worker(self: &Arc<Self>) -> Option<Writer> {
+        Some(Writer {
+            backups: Arc::clone(self),
+            journal: Arc::clone(self.journal.as_ref()?),
+            target: Arc::clone(self.journal_target()?),
+            clock: Arc::clone(&self.site.env.clock),
+            tenure: None,
+            session: None,
+            interrupted: None,
+            hold_checked: None,
+        })
+    }
+}
+
+impl Worker for Writer {
+    async fn round(&mut self) -> Next {
+        let mut claims = 0;
+        let fault = loop {
+            let Err(fault) = self.attempt().await else {
+                return Next::After(TICK);
+            };
+            self.journal.set_confirmation(None);
+            let is_overtaken = matches!(fault, Fault::Overtaken);
+            if let Some(session) = &mut self.session {
+                // Once for each outage, so that its commits cannot hide a reverted memory.
+                session.is_over |= is_overtaken || session.stored.is_some();
+            }
+            claims += 1;
+            if !is_overtaken || claims > CLAIMS_MAX {
+                break fault;
+            }
+        };
+        self.backups.report().failure =
+            Some(fault.finding(Condition::JournalFailing, &*self.target));
+        self.journal.set_down(true);
+        self.journal.set_checked(true);
+        drop(self.backups.snapshots.take());
+        RETRY
+    }
+
+    async fn woken(&mut self) {
+        self.journal.wake.notified().await;
+    }
+}
+
+impl Writer {
+    async fn attempt(&mut self) -> Result<(), Fault> {
+        let Some(term) = self.update_tenure() else {
+            self.rest().await;
+            return Ok(());
+        };
+        self.backups
+            .report()
+            .behind_since
+            .get_or_insert(self.clock.monotonic());
+        self.end_session().await?;
+        if self.session.is_none() {
+            self.session = self.begin(term).await?;
+        }
+        let Some(mut session) = self.session.take() else {
+            // Releases the calls that wait for a copy.
+            self.journal.set_down(true);
+            return Ok(());
+        };
+        let result = self.advance(&mut session).await;
+        self.session = Some(session);
+        result
+    }
+
+    /// Returns the term in which the server writes the journal, and forgets any other.
+    fn update_tenure(&mut self) -> Option<u64> {
+        let kms = self
+            .backups
+            .last_kms()
+            .filter(|kms| kms.records.writes_journal());
+        let tenure = kms.and_then(|kms| Some((Arc::downgrade(&kms), kms.records.leading_term()?)));
+        let identity = |(kms, term): &(Weak<Kms>, u64)| (kms.as_ptr().addr(), *term);
+        if tenure.as_ref().map(identity) != self.tenure.as_ref().map(identity) {
+            (self.session, self.interrupted, self.hold_checked) = (None, None, None);
+            self.journal.set_confirmation(None);
+            self.backups.snapshots.set_refused(false);
+            self.backups.report().comparison = None;
+        }
+        self.tenure = tenure;
+        self.tenure.as_ref().map(|(_, term)| *term)
+    }
+
+    /// Withdraws what the writer has reported. On hold, it reports the changes that the store lacks.
+    async fn rest(&mut self) {
+        let is_held = self
+            .backups
+            .last_kms()
+            .is_some_and(|kms| !kms.may(Activity::RunSchedules));
+        self.backups.snapshots.set_refused(is_held);
+        drop(self.backups.snapshots.take());
+        self.journal.set_down(false);
+        self.journal.set_checked(false);
+        if !self.backups.is_standby() {
+            self.backups.report().clear_progress();
+        }
+        if !self
+            .backups
+            .kms()
+            .is_some_and(|kms| kms.records.is(Restriction::Restored))
+        {
+            (self.hold_checked, self.backups.report().comparison) = (None, None);
+        } else if self
+            .hold_checked
+            .is_none_or(|time| self.age(time) >= SURVEY_INTERVAL)
+        {
+            self.hold_checked = Some(self.now());
+            let finding = self.backups.check_held_store().await;
+            self.backups.report().comparison = finding;
+        }
+    }
+
+    async fn begin(&self, term: u64) -> Result<Option<Session>, Fault> {
+        let start = self.now();
+        let Some((claim, others)) = self.backups.claim(term, self.interrupted).await? else {
+            return Ok(None);
+        };
+        self.report_others(&others).await?;
+        let session = Session {
+            reached: self.backups.records_in(term)?.records.progress().await?,
+            claim,
+            others,
+            is_over: false,
+            stored: None,
+            end_checked: start,
+            others_checked: start,
+            surveyed: Instant::now(),
+            survey: None,
+        };
+        self.confirm(start);
+        self.journal.set_checked(true);
+        Ok(Some(session))
+    }
+
+    /// Closes the span of a session that is over.
+    async fn end_session(&mut self) -> Result<(), Fault> {
+        let Some(Session {
+            claim,
+            reached,
+            stored,
+            ..
+        }) = self.session.as_ref().filter(|session| session.is_over)
+        else {
+            return Ok(());
+        };
+        let has_changes = || self.journal.changes.may_have_key(is_change);
+        self.backups
+            .records_in(claim.term)?
+            .records
+            .end_span(*reached, has_changes)
+            .await?;
+        if stored.is_some() {
+            self.interrupted = Some(Interrupted {
+                span: claim.span,
+                next: claim.next,
+            });
+        }
+        self.session = None;
+        Ok(())
+    }
+
+    async fn advance(&self, session: &mut Session) -> Result<(), Fault> {
+        if self.journal.is_down() || self.age(session.others_checked) >= HISTORY_CHECK_INTERVAL {
+            self.check_others(session).await?;
+        }
+        session.look_for_gaps().await?;
+        // Retention frees numbers, so a writer that was paused or cut off could take one again.
+        if self.age(session.end_checked) >= END_CHECK_INTERVAL {
+            self.check_end(session).await?;
+        }
+        let backup = self.backups.snapshots.take();
+        let age = session
+            .stored
+            .map_or(Duration::MAX, |stored| self.age(stored));
+        let has_changes = self.has_changes(&session.claim)?;
+        if backup.is_some()
+            || self.journal.is_awaited()
+            || self.journal.is_down()
+            || age >= IDLE_INTERVAL
+            || (has_changes && age >= CHANGES_INTERVAL)
+        {
+            self.write_file(session, backup).await?;
+        } else if has_changes {
+            return Ok(());
+        }
+        self.backups.report().behind_since = None;
+        Ok(())
+    }
+
+    /// Checks that the journal still ends where the claim expects it to.
+    async fn check_end(&self, session: &mut Session) -> Result<(), Fault> {
+        let (start, claim) = (self.now(), &session.claim);
+        let progress = self
+            .backups
+            .records_in(claim.term)?
+            .records
+            .progress()
+            .await?;
+        let (next, last) = (claim.next, claim.last.as_ref().map(|file| file.link.number));
+        let is_end = move |archive: &Archive| match last {
+            Some(last) => Ok(!archive.has(next)? && archive.has(last)?),
+            None => Ok(archive.numbers(next)?.is_empty()),
+        };
+        if !claim.archive.run(is_end).await? {
+            return Err(Fault::Overtaken);
+        }
+        session.reach(progress);
+        session.end_checked = start;
+        self.confirm(start);
+        Ok(())
+    }
+
+    async fn check_others(&self, session: &mut Session) -> Result<(), Fault> {
+        let Claim {
+            archive,
+            next,
+            has_skipped,
+            ..
+        } = &session.claim;
+        session.others = self.backups.read_others(archive, &session.others).await?;
+        let next = *next;
+        if promotion(archive, &session.others).is_some()
+            || (*has_skipped
+                && !archive
+                    .run(move |archive| archive.numbers(next))
+                    .await?
+                    .is_empty())
+        {
+            return Err(Fault::Overtaken);
+        }
+        session.others_checked = self.now();
+        self.report_others(&session.others).await
+    }
+
+    async fn report_others(&self, others: &[History]) -> Result<(), Fault> {
+        let finding = self
+            .backups
+            .describe_open_store()
+            .await?
+            .other_history(others);
+        self.backups.report().comparison = finding;
+        Ok(())
+    }
+
+    fn confirm(&self, time: Moment) {
+        let has_other_history = self.backups.report().comparison.is_some();
+        self.journal.set_confirmation(Some(Confirmation {
+            time,
+            has_other_history,
+        }));
+    }
+
+    fn has_changes(&self, claim: &Claim) -> Result<bool, Fault> {
+        let Some(last) = claim.base() else {
+            return Ok(true);
+        };
+        Ok(self.journal.lacks_changes()
+            || SideFiles::read(&self.backups.site.data)? != last.side_files)
+    }
+
+    async fn write_file(
+        &self,
+        session: &mut Session,
+        backup: Option<mpsc::Sender<SharedSnapshot>>,
+    ) -> Result<(), Fault> {
+        let (backups, term) = (&self.backups, session.claim.term);
+        // INVARIANT: a commit whose intent has ended is in the snapshot, has failed, or has an unknown
+        // outcome. The last ends the term, so the term is checked after the intents are listed.
+        let intents = self.journal.intents();
+        let commits: Vec<_> = intents.commits.iter().map(Arc::as_ref).collect();
+        let has_intents = has_writes(commits.iter().copied());
+        let uncopied = backups
+            .records_in(term)?
+            .records
+            .uncopied()
+            .unwrap_or_default();
+        let (stored, on_stored) = mpsc::channel();
+        let (draft, snapshot) = self.draft(&mut session.claim, has_intents).await?;
+        // The backup may have stopped waiting.
+        drop(backup.map(move |backup| backup.send((snapshot, on_stored))));
+        let (file, content) =
+            draft.finish(backups.records_in(term)?.records.journal_keys(), &commits)?;
+
+        let (number, data) = (file.link.number, backups.site.data.clone());
+        let create = move |archive: &Archive| {
+            archive.create(number, content)?;
+            numbering::note_stored(&data, archive.id(), number);
+            Ok(())
+        };
+        let created = session.claim.archive.run(create).await;
+        if !matches!(created, Err(Fault::Overtaken)) {
+            session.reach(file.link.point(file.sequence, has_intents).progress);
+        }
+        created?;
+
+        let claim = &mut session.claim;
+        self.journal.changes.forget_until(file.root());
+        let _unwanted = stored.send(file.link);
+        if file.link.content == Content::Full {
+            (claim.full, claim.has_gap) = (number, false);
+            tracing::info!(
+                file = claim.archive.path(number),
+                "copied the whole store to the journal"
+            );
+        }
+        backups.report().last = Some((claim.archive.name.clone(), number, file.summary.made));
+        backups.report().failure = None;
+        self.journal.confirm(&intents);
+        (claim.next, claim.last, session.stored) = (number + 1, Some(file), Some(self.now()));
+        if let Ok(kms) = backups.records_in(term) {
+            let forgotten = kms.records.forget_uncopied(&uncopied).await;
+            kms.record_job("the count of uncopied keys", forgotten.as_ref().err());
+        }
+        Ok(())
+    }
+
+    async fn draft(
+        &self,
+        claim: &mut Claim,
+        has_intents: bool,
+    ) -> Result<(Draft, Snapshot), Fault> {
+        let kms = self.backups.records_in(claim.term)?;
+        let replica = kms.nodes().map(|nodes| nodes.replica());
+        let link = Link {
+            content: Content::Changes,
+            history: claim.archive.history(),
+            number: claim.next,
+            previous: claim.base().map(|last| last.id.digest),
+            writer: claim.span,
+            replaced: claim.replaced,
+            setback: claim.last.as_ref().and_then(|last| last.link.setback),
+            log_segment: kms.audit.durable_end().segment,
+            cluster: replica.map(|replica| (replica.history(), replica.progress().position)),
+            change: None,
+            index: None,
+            retaken_from: claim.retaken_from,
+        };
+        drop(kms);
+        let (env, data) = (
+            self.backups.site.env.clone(),
+            self.backups.site.data.clone(),
+        );
+        let (changes, previous) = (Arc::clone(&self.journal.changes), claim.last.clone());
+        let (base, origin) = (
+            claim.base().map(|last| (*last.root(), last.link.change)),
+            claim.origin.take(),
+        );
+        let select = move |root: &[u8; 32]| {
+            let keys = base.and_then(|(base, _)| match base == *root {
+                true => Some(BTreeSet::new()),
+                false => changes.keys_since(&base),
+            });
+            let earlier = match &keys {
+                Some(keys) if keys.iter().any(|key| is_change(key)) => None,
+                Some(_) => base.and_then(|(_, change)| change),
+                None => origin.filter(|_| !changes.may_have_key(is_change)),
+            };
+            (keys, earlier)
+        };
+        claim
+            .archive
+            .run(move |_| {
+                Ok(Draft::make(
+                    &env,
+                    &data,
+                    link,
+                    previous.as_ref(),
+                    has_intents,
+                    select,
+                )?)
+            })
+            .await
+    }
+
+    fn now(&self) -> Moment {
+        Moment::now(&*self.clock)
+    }
+
+    fn age(&self, moment: Moment) -> Duration {
+        moment.age(&*self.clock)
+    }
+}
+
+impl Session {
+    fn reach(&mut self, progress: Progress) {
+        if progress.reaches(self.reached) {
+            self.reached = progress;
+        }
+    }
+
+    /// Makes the next file a full one if a restore would lack a file. A listing can take long, so it
+    /// runs beside the writer.
+    async fn look_for_gaps(&mut self) -> Result<(), Fault> {
+        if let Some(survey) = self.survey.take_if(|survey| survey.is_finished())
+            && let Ok(Ok((has_gap, listed))) = survey.await
+        {
+            if listed >= Some(self.claim.next) {
+                return Err(Fault::Overtaken);
+            }
+            if has_gap {
+                tracing::warn!(
+                    journal = self.claim.archive.name,
+                    "a backup or journal file is missing"
+                );
+                self.claim.has_gap = true;
+            }
+        }
+        if self.survey.is_none() && self.surveyed.elapsed() >= SURVEY_INTERVAL {
+            let (archive, full, last) = (
+                self.claim.archive.clone(),
+                self.claim.full,
+                self.claim.next - 1,
+            );
+            let survey = move |archive: &Archive| {
+                let extent = archive.extent(full)?;
+                Ok((!extent.reaches(last), extent.numbers.last().copied()))
+            };
+            self.survey = Some(tokio::spawn(async move { archive.run(survey).await }));
+            self.surveyed = Instant::now();
+        }
+        Ok(())
+    }
+}
+
+fn is_change(key: &[u8]) -> bool {
+    key.first().copied().is_some_and(holds_changes)
+}

@@ -1,0 +1,427 @@
+//! Makes backups on a schedule: on a single server, or on the leader of a cluster.
+//!
+//! A round stores a backup, reads it back to verify it, and only then removes older ones. A round
+//! that is cut short at any point is continued by the next. A target may hang, so it is used only
+//! on threads that nothing else waits for, and the records are not held meanwhile.
+
+mod bucket;
+mod fault;
+pub(super) mod folder;
+pub(super) mod name;
+mod series;
+mod source;
+pub(crate) mod status;
+pub(super) mod target;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use strongroom_audit::{Outcome, Record, Value};
+use strongroom_base::UnixMillis;
+use strongroom_core::audit::log::Durability;
+use strongroom_core::audit::server_events::{self, encoded};
+use strongroom_core::failure::{Failure, skip_damage};
+use strongroom_core::kms::Kms;
+use strongroom_core::restriction::Activity;
+use strongroom_core::runner::{Next, Worker};
+use strongroom_core::state::Clocks;
+use strongroom_core::storage::repository::Changes;
+use strongroom_core::threads::aside::aside;
+use strongroom_health::Finding;
+use strongroom_store::{Kind, StoreError, Table};
+use tokio::sync::{mpsc, oneshot};
+
+pub use bucket::BucketTarget;
+pub use folder::FolderTarget;
+pub use name::{Name, Series};
+pub use source::Source;
+pub use status::{ALL as RECORDS, BackupStatus, LastBackup};
+pub use target::{Journals, Target};
+
+use super::detached::detach;
+use super::journal::archive::Archive;
+use super::journal::relocation;
+use super::link::SnapshotRequest;
+use super::making::{LogChoice, read_domain};
+use crate::Backups;
+use crate::schedule::status::{BackupRecord, Plan, read_clocks};
+use fault::Fault;
+
+/// The time between two rounds, and the first pause after a failure.
+const TICK: Duration = Duration::from_secs(1);
+/// The longest pause after a failure, unless the interval is shorter.
+const PAUSE_MAX: Duration = Duration::from_secs(5 * 60);
+
+const CREATE_EVENT: &str = "CreateServerBackup";
+const DELETE_EVENT: &str = "DeleteServerBackup";
+
+/// The backups that a server makes by itself.
+pub struct Schedule {
+    /// The time between two backups.
+    pub interval: Duration,
+    /// How many backups remain in the target; at least one.
+    pub keep: usize,
+    /// Whether they contain the audit log.
+    pub log: LogChoice,
+    /// Where they are stored.
+    pub target: Arc<dyn Target>,
+}
+
+impl Backups {
+    /// Returns the worker that makes scheduled backups, if there is a schedule.
+    pub fn schedule_worker(self: &Arc<Self>) -> Option<Scheduler> {
+        let schedule = Arc::clone(self.schedule.as_ref()?);
+        let (rounds, requests) = mpsc::channel(1);
+        let plan = self.rounds.adopt(Plan {
+            interval: schedule.interval,
+            target: schedule.target.to_string(),
+            rounds,
+        });
+        Some(Scheduler {
+            backups: Arc::clone(self),
+            plan,
+            schedule,
+            journal: self.journal.as_ref().map(|_| Arc::clone(&self.snapshots)),
+            requests,
+            request: None,
+            unpruned: None,
+            series: None,
+        })
+    }
+}
+
+/// A backup that this server should make now.
+struct Due {
+    /// The number of the last recorded backup, or 0.
+    last_number: u64,
+    /// Its name, if it belongs to the series.
+    last_name: Option<Name>,
+    /// Its target, if it belongs to the series.
+    last_target: Option<String>,
+    series: Series,
+    now: Clocks,
+    kind: Kind,
+}
+
+/// Makes the scheduled backups.
+pub struct Scheduler {
+    backups: Arc<Backups>,
+    plan: Arc<Plan>,
+    requests: mpsc::Receiver<oneshot::Sender<()>>,
+    /// Dropped when the next round has ended.
+    request: Option<oneshot::Sender<()>>,
+    schedule: Arc<Schedule>,
+    journal: Option<Arc<SnapshotRequest>>,
+    /// The last backup, until the older ones are removed.
+    unpruned: Option<Name>,
+    /// The series of this server, once it has been unsealed and not on hold.
+    series: Option<Series>,
+}
+
+impl Worker for Scheduler {
+    async fn round(&mut self) -> Next {
+        let failure = self.back_up_if_due().await.err();
+        let failure = failure.map(|fault| fault.finding(&*self.schedule.target));
+        self.report(failure.as_ref()).await;
+        self.request = None;
+        match failure {
+            Some(_) => Next::Retry {
+                min: TICK,
+                max: self.schedule.interval.min(PAUSE_MAX),
+            },
+            None => Next::After(TICK),
+        }
+    }
+
+    async fn woken(&mut self) {
+        self.request = self.requests.recv().await;
+    }
+}
+
+impl Scheduler {
+    /// Returns the series of `kms`. The first time, it also removes what a kill left of that series
+    /// in the target, even if this node never leads again.
+    fn current_series(&mut self, kms: &Kms) -> Result<Series, Fault> {
+        let history = kms.history()?;
+        if let Some(series) = self.series.filter(|series| series.history == history) {
+            return Ok(series);
+        }
+        let domain = read_domain(&self.backups.site.data)?;
+        let series = *self.series.insert(Series { domain, history });
+        // Every backup begins with another sweep, and reports what is wrong with the target.
+        let target = Arc::clone(&self.schedule.target);
+        drop(detach(move || target.sweep(&series)));
+        Ok(series)
+    }
+
+    async fn back_up_if_due(&mut self) -> Result<(), Fault> {
+        if let Some(due) = self.due()? {
+            let name = self.back_up(due).await?;
+            self.unpruned = Some(name);
+        }
+        if let Some(name) = &self.unpruned {
+            self.prune(name).await?;
+        }
+        self.unpruned = None;
+        Ok(())
+    }
+
+    fn due(&mut self) -> Result<Option<Due>, Fault> {
+        let (backups, monotonic) = (
+            Arc::clone(&self.backups),
+            self.backups.site.env.clock.monotonic(),
+        );
+        let Some(kms) = self
+            .backups
+            .kms()
+            .filter(|kms| kms.is_current() && kms.may(Activity::RunSchedules))
+        else {
+            backups.rounds.set_waiting(None, monotonic);
+            return Ok(None);
+        };
+        // Before the record is read, so that it is not one from before the election.
+        let lead = kms.lead();
+        // If it is damaged, the next backup replaces it.
+        let last = skip_damage(BackupRecord::read(&kms))?.flatten();
+        let last = last.map(|stored| stored.record);
+        let (now, last_number) = (
+            read_clocks(&kms),
+            last.as_ref().map_or(0, |last| last.number),
+        );
+        let series = self.current_series(&kms)?;
+        let last_name = last
+            .as_ref()
+            .and_then(|last| Name::parse(&series, &last.name));
+        let last = last.filter(|_| last_name.is_some());
+        // Only a sound backup may displace those from before the damage.
+        let last_name =
+            last_name.filter(|_| last.as_ref().is_some_and(|last| last.has_damage.is_none()));
+        let last_target = last.as_ref().map(|last| last.target.clone());
+        let is_due = last.is_none_or(|last| self.plan.is_due(&last, node_name(&kms), now));
+        backups
+            .rounds
+            .set_waiting(is_due.then_some(last_number), monotonic);
+        let kind = match kms.hooks() {
+            Some(_) => Kind::Dev,
+            None => Kind::Server,
+        };
+        Ok((is_due && lead.is_some()).then_some(Due {
+            last_number,
+            last_name,
+            last_target,
+            series,
+            now,
+            kind,
+        }))
+    }
+
+    async fn back_up(&self, due: Due) -> Result<Name, Fault> {
+        let Due {
+            last_number,
+            last_name,
+            last_target,
+            series,
+            now,
+            kind,
+        } = due;
+        // A restart may have interrupted the last removal, and the target may have room for only one
+        // backup more than `keep`. The removal after this backup reports a failure.
+        if let Some(name) = last_name {
+            let _repeated = self.prune(&name).await;
+        }
+        let source = Source {
+            data: self.backups.site.data.clone(),
+            kind,
+            made: now.system,
+            log: self.schedule.log,
+            journal: self.journal.clone(),
+        };
+        let produce = move |schedule: &Schedule| {
+            series::produce(
+                &*schedule.target,
+                &series,
+                &source,
+                last_number,
+                schedule.interval,
+            )
+        };
+        let name = self.run_on_thread(produce).await?;
+        // The journal's writer does this sooner, but the journal may have been turned off.
+        if let Some(former) = last_target.filter(|former| *former != self.plan.target) {
+            self.note_new_target().await?;
+            relocation::mark(&Archive::new(&self.schedule.target, series), &former).await;
+        }
+        if let Err(failure) = self.record(&name, now).await {
+            // A full data disk refuses every record, and its reserve is for revocations. The backup
+            // is verified, so it replaces older ones, or else they would fill the target too.
+            let _repeated = self.prune(&name).await;
+            return Err(failure.into());
+        }
+        tracing::info!(backup = name.as_str(), place = %self.plan.target, "backup created and verified");
+        Ok(name)
+    }
+
+    /// Keeps the server from taking its own mark for that of another, if it returns to the former target.
+    async fn note_new_target(&self) -> Result<(), Failure> {
+        let kms = self.backups.kms().ok_or(StoreError::Closed)?;
+        let former = kms
+            .records
+            .lineage()
+            .await?
+            .and_then(|record| record.target);
+        if former.is_none_or(|former| former == self.plan.target) {
+            return Ok(());
+        }
+        let changes = Changes::default().using_reserve();
+        kms.records
+            .commit_with_journal_record(changes, |record| {
+                record.target = Some(self.plan.target.clone())
+            })
+            .await
+    }
+
+    /// Stores `name` as the last backup, together with its audit record. `now` is the beginning of
+    /// the round.
+    async fn record(&self, name: &Name, now: Clocks) -> Result<(), Failure> {
+        let has_damage = (!self.is_store_sound().await).then_some(true);
+        let kms = self.backups.kms().ok_or(StoreError::Closed)?;
+        // An earlier round may have stored the backup.
+        let age_millis = now.system.0.saturating_sub(name.time().0);
+        let record = BackupRecord {
+            number: name.number(),
+            name: name.as_str().to_owned(),
+            target: self.plan.target.clone(),
+            node: node_name(&kms).map(str::to_owned),
+            system_time: name.time().into(),
+            domain_time: UnixMillis(now.domain.0.saturating_sub(age_millis)).into(),
+            has_damage,
+        };
+        let event = self.event(CREATE_EVENT, Some(name))?;
+        let changes = record.changes(&kms)?;
+        let changes = changes.put_outbox(&event.event_id, &encoded(&event)?);
+        // Another node may lead by now.
+        kms.records.commit_from_any_node(changes).await
+    }
+
+    /// Removes the backups before `verified` that are not to be kept. One that cannot be removed
+    /// does not protect the others.
+    async fn prune(&self, verified: &Name) -> Result<(), Fault> {
+        let archive = Archive::new(&self.schedule.target, *verified.series());
+        let (listed, verified, is_on) = (archive.clone(), verified.clone(), self.journal.is_some());
+        let list = move |schedule: &Schedule| {
+            let mut surplus = series::surplus(&*schedule.target, &verified, schedule.keep)
+                .map_err(Fault::Removal)?;
+            // A backup that was made while the journal failed cannot replace its base.
+            if is_on && let Some((base, _)) = listed.newest_base().map_err(Fault::Removal)? {
+                surplus.retain(|name| *name != base);
+            }
+            Ok(surplus)
+        };
+        let mut outcome = Ok(());
+        let surplus = self.run_on_thread(list).await?;
+        // New backups copy damaged records. The oldest are those that the last sound store left.
+        let protected = match surplus.is_empty() || self.is_store_sound().await {
+            true => 0,
+            false => self.schedule.keep,
+        };
+        for name in surplus.into_iter().skip(protected) {
+            let removed = self.remove(name).await;
+            outcome = outcome.and(removed);
+        }
+        outcome.and(
+            self.run_on_thread(move |_| archive.prune(is_on).map_err(Fault::Removal))
+                .await,
+        )
+    }
+
+    /// Decrypts every record, because damage to one that nobody reads shows in no other way.
+    async fn is_store_sound(&self) -> bool {
+        for table in Table::ALL {
+            let mut after = None;
+            loop {
+                aside().await;
+                let Some(kms) = self.backups.kms() else {
+                    return false;
+                };
+                match kms.records.find_damage(*table, after.as_ref()) {
+                    Ok(None) => break,
+                    Ok(next) => after = next,
+                    Err(failure) => {
+                        tracing::warn!(%failure, ?table, "cannot check the store; keeping old backups");
+                        return false;
+                    }
+                }
+            }
+        }
+        self.backups
+            .kms()
+            .is_some_and(|kms| kms.records.damaged_records().is_empty())
+    }
+
+    async fn remove(&self, name: Name) -> Result<(), Fault> {
+        // After a stop, the next backup removes it.
+        let Some(_removal) = self.backups.rounds.begin_removal().await else {
+            return Ok(());
+        };
+        let removed = name.clone();
+        let remove =
+            move |schedule: &Schedule| schedule.target.remove(&removed).map_err(Fault::Removal);
+        self.run_on_thread(remove).await?;
+        tracing::info!(backup = name.as_str(), "old backup removed");
+        self.audit(DELETE_EVENT, Some(&name), Outcome::Success)
+            .await;
+        Ok(())
+    }
+
+    /// Publishes the outcome of a round. A failure is logged and audited once, not for each retry.
+    async fn report(&self, failure: Option<&Finding>) {
+        let is_new = self.backups.rounds.set_failure(failure);
+        let Some(failure) = failure.filter(|_| is_new) else {
+            return;
+        };
+        tracing::warn!(cause = %failure.cause, "the scheduled backup failed; retrying");
+        let outcome = Outcome::Exception {
+            code: "BackupFailed".to_owned(),
+            message: failure.cause.clone(),
+        };
+        self.audit(CREATE_EVENT, None, outcome).await;
+    }
+
+    async fn audit(&self, operation: &str, name: Option<&Name>, outcome: Outcome) {
+        let event = self.event(operation, name);
+        let payload = event.and_then(|event| encoded(&Record { outcome, ..event }));
+        let is_written = match (self.backups.kms(), payload) {
+            (Some(kms), Ok(payload)) => kms.audit.append(payload, Durability::Synced).await.is_ok(),
+            _ => false,
+        };
+        if !is_written {
+            tracing::warn!(
+                operation,
+                "the audit record of a scheduled backup was not written"
+            );
+        }
+    }
+
+    fn event(&self, operation: &str, name: Option<&Name>) -> Result<Record, Failure> {
+        let target = [("target", self.plan.target.as_str())];
+        let name = name.map(|name| ("name", name.as_str()));
+        Ok(Record {
+            details: Some(Value::texts(target.into_iter().chain(name))),
+            ..server_events::of_server(&self.backups.site.env, operation)?
+        })
+    }
+
+    async fn run_on_thread<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&Schedule) -> Result<T, Fault> + Send + 'static,
+    ) -> Result<T, Fault> {
+        let schedule = Arc::clone(&self.schedule);
+        detach(move || work(&schedule))
+            .await
+            .map_err(Fault::Thread)?
+    }
+}
+
+fn node_name(kms: &Kms) -> Option<&str> {
+    kms.nodes().map(|nodes| nodes.name())
+}

@@ -1,0 +1,96 @@
+//! Journals as prefixes in a bucket.
+
+use std::io::{self, Cursor, ErrorKind, Read};
+
+use http::Method;
+use tempfile::SpooledTempFile;
+
+use super::exchange::{Refused, Upload};
+use super::{BucketTarget, PAGES_MAX, escape};
+use crate::schedule::target::{JOURNAL_FILES_MAX, Journals, add_number, journal_file};
+
+/// The object on which conditional writes are tested.
+const PROBE: &str = "probe";
+
+impl BucketTarget {
+    fn create_object(&self, name: &str, mut upload: Upload) -> io::Result<()> {
+        upload.is_exclusive = true;
+        let Err(error) = self.send(Method::PUT, name, Some(upload)) else {
+            return Ok(());
+        };
+        // S3 User Guide, "Conditional write behavior".
+        Err(match Refused::code_of(&error) {
+            Some("PreconditionFailed" | "ConditionalRequestConflict") => {
+                ErrorKind::AlreadyExists.into()
+            }
+            Some("NotImplemented") => unconditional(),
+            _ => error,
+        })
+    }
+}
+
+impl Journals for BucketTarget {
+    fn names(&self, start: &str) -> io::Result<Vec<String>> {
+        let mut names = Vec::new();
+        self.scan(start, "&delimiter=%2F", PAGES_MAX, |name| {
+            names.push(name.trim_end_matches('/').to_owned());
+            Ok(())
+        })?;
+        Ok(names)
+    }
+
+    fn prepare(&self, journal: &str) -> io::Result<()> {
+        let probe = || {
+            self.create_object(
+                &format!("{journal}/{PROBE}"),
+                Upload::of(Cursor::new(PROBE))?,
+            )
+        };
+        match probe().and_then(|()| probe()) {
+            Ok(()) => Err(unconditional()),
+            Err(error) if error.kind() == ErrorKind::AlreadyExists => Ok(()),
+            Err(error) => Err(error),
+        }
+    }
+
+    fn numbers(&self, journal: &str, first: u64) -> io::Result<Vec<u64>> {
+        let (folder, mut numbers) = (format!("{journal}/"), Vec::new());
+        let before = format!("{}{}", self.prefix, key(journal, first.saturating_sub(1)));
+        let query = format!("&start-after={}", escape(&before));
+        self.scan(&folder, &query, JOURNAL_FILES_MAX / 100, |key| {
+            add_number(
+                &mut numbers,
+                key.strip_prefix(&folder).unwrap_or_default(),
+                first,
+            )
+        })?;
+        numbers.sort_unstable();
+        Ok(numbers)
+    }
+
+    fn create(&self, journal: &str, number: u64, content: SpooledTempFile) -> io::Result<()> {
+        self.create_object(&key(journal, number), Upload::of(content)?)
+    }
+
+    fn read(&self, journal: &str, number: u64) -> io::Result<Option<Box<dyn Read>>> {
+        match self.send(Method::GET, &key(journal, number), None) {
+            Err(error) if Refused::code_of(&error) == Some("NoSuchKey") => Ok(None),
+            sent => Ok(Some(Box::new(sent?))),
+        }
+    }
+
+    fn delete(&self, journal: &str, number: u64) -> io::Result<()> {
+        self.delete_object(&key(journal, number))
+    }
+}
+
+fn key(journal: &str, number: u64) -> String {
+    format!("{journal}/{}", journal_file(number))
+}
+
+fn unconditional() -> io::Error {
+    io::Error::new(
+        ErrorKind::Unsupported,
+        "the store does not honor If-None-Match",
+    )
+}

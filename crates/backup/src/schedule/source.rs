@@ -1,0 +1,66 @@
+//! Writes the backup of a running server to a file, without filling the disk of its data folder.
+
+use std::fs::{self, File, OpenOptions};
+use std::io::{self, Seek};
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use strongroom_base::UnixMillis;
+use strongroom_store::Kind;
+
+use crate::disk::Disk;
+use crate::link::SnapshotRequest;
+use crate::making::{Backup, LogChoice, NotMade};
+
+/// The name that a spool file has in the data folder until it is open.
+const SPOOL_FILE: &str = "backup.spool";
+
+/// What a scheduled backup is made of.
+pub struct Source {
+    pub(super) data: PathBuf,
+    pub(super) kind: Kind,
+    pub(super) made: UnixMillis,
+    pub(super) log: LogChoice,
+    pub(super) journal: Option<Arc<SnapshotRequest>>,
+}
+
+impl Source {
+    /// Writes the backup to `out`.
+    pub(super) fn write(&self, out: &mut File) -> Result<(), NotMade> {
+        let disk = Disk::of(&self.data).map_err(|error| self.unusable(error))?;
+        let is_on_data_disk = disk.holds(out).map_err(NotMade::Write)?;
+        let backup = Backup::begin_as(&self.data, self.kind, self.made, self.journal.as_deref())?
+            .with_log(self.log);
+        let has_room = |bytes| disk.has_room(bytes).map_err(|error| self.unusable(error));
+        if is_on_data_disk && !has_room(backup.length())? {
+            return Err(NotMade::NoRoom);
+        }
+        // The server's write-ahead log grows while the store is read, so reading does not wait for
+        // another disk, unless the data folder has no room for a copy.
+        let beside = if !is_on_data_disk && has_room(backup.store_length())? {
+            let mut spool = self.spool()?;
+            let beside = backup.write_store(&mut spool, &mut |_| {})?;
+            spool.rewind().map_err(|error| self.unusable(error))?;
+            io::copy(&mut spool, out).map_err(NotMade::Write)?;
+            beside
+        } else {
+            backup.write_store(out, &mut |_| {})?
+        };
+        beside.write(out, &mut |_| {}).map(drop)
+    }
+
+    /// Returns an empty file without a name in the data folder, of which a kill leaves nothing.
+    pub(super) fn spool(&self) -> Result<File, NotMade> {
+        let path = self.data.join(SPOOL_FILE);
+        let mut options = OpenOptions::new();
+        options.read(true).write(true).create(true).truncate(true);
+        let opened = options.mode(0o600).open(&path);
+        let unnamed = opened.and_then(|file| fs::remove_file(&path).map(|()| file));
+        unnamed.map_err(|error| self.unusable(error))
+    }
+
+    fn unusable(&self, error: io::Error) -> NotMade {
+        NotMade::File(self.data.clone(), error)
+    }
+}

@@ -1,0 +1,96 @@
+//! What a schedule needs from the place that stores its backups.
+
+use std::fmt::Display;
+use std::io::{self, Read};
+
+use tempfile::SpooledTempFile;
+
+use super::name::{Name, Series};
+use super::source::Source;
+use crate::making::NotMade;
+
+/// The most backups of one series that a listing returns.
+pub(super) const LISTED_MAX: usize = 100_000;
+/// The most files of one journal that a listing returns: one a second for more than a year.
+pub(super) const JOURNAL_FILES_MAX: usize = 40_000_000;
+/// Begins the name of a journal's folder.
+pub(crate) const JOURNAL_PREFIX: &str = "journal-";
+
+/// A folder or a bucket, which is displayed as its address. Every method may block.
+pub trait Target: Display + Send + Sync {
+    /// Returns the backups of `series`, in any order.
+    fn list(&self, series: &Series) -> io::Result<Vec<Name>>;
+
+    /// Stores a backup of `source` durably. Its name appears only when it is complete.
+    ///
+    /// # Errors
+    /// [`NotMade::Write`] if the target is at fault.
+    fn store(&self, name: &Name, source: &Source) -> Result<(), NotMade>;
+
+    /// Reads a backup as the target has stored it.
+    fn open(&self, name: &Name) -> io::Result<Box<dyn Read>>;
+
+    /// Removes a backup, unless it is already gone.
+    fn remove(&self, name: &Name) -> io::Result<()>;
+
+    /// Tries to remove the incomplete backups of `series` that no process is writing.
+    fn sweep(&self, series: &Series);
+
+    /// Returns the journals beside the backups.
+    fn journals(&self) -> &dyn Journals;
+
+    /// Returns what an operator can do about an error of the other methods.
+    fn remedy(&self, error: &io::Error) -> &'static str;
+}
+
+/// The folders of numbered files in a target. Every method may block.
+pub trait Journals {
+    /// Returns the names of the target's files and folders that begin with `start`.
+    fn names(&self, start: &str) -> io::Result<Vec<String>>;
+
+    /// Makes a journal ready for [`Self::create`], and checks that this replaces no file.
+    fn prepare(&self, journal: &str) -> io::Result<()>;
+
+    /// Checks that a file could be created, and leaves no journal file.
+    fn probe(&self, journal: &str) -> io::Result<()> {
+        self.prepare(journal)
+    }
+
+    /// Returns the numbers of the files from `first` on, in ascending order.
+    fn numbers(&self, journal: &str, first: u64) -> io::Result<Vec<u64>>;
+
+    /// Stores all of `content` durably, or nothing. Fails with `AlreadyExists` if the number is taken.
+    fn create(&self, journal: &str, number: u64, content: SpooledTempFile) -> io::Result<()>;
+
+    /// Reads a file, if it exists.
+    fn read(&self, journal: &str, number: u64) -> io::Result<Option<Box<dyn Read>>>;
+
+    /// Removes a file, unless it is already gone.
+    fn delete(&self, journal: &str, number: u64) -> io::Result<()>;
+}
+
+/// Returns the name of a journal's file.
+pub(crate) fn journal_file(number: u64) -> String {
+    format!("{number:012}.journal")
+}
+
+/// Adds the number of the file `name` to `numbers`, if it is a journal's file from `first` on.
+pub(super) fn add_number(numbers: &mut Vec<u64>, name: &str, first: u64) -> io::Result<()> {
+    let number = name.get(..12).and_then(|digits| digits.parse().ok());
+    numbers.extend(number.filter(|number| *number >= first && journal_file(*number) == name));
+    match numbers.len() > JOURNAL_FILES_MAX {
+        true => Err(io::Error::other(format!(
+            "the journal has more than {JOURNAL_FILES_MAX} files"
+        ))),
+        false => Ok(()),
+    }
+}
+
+/// Fails if a listing has grown beyond [`LISTED_MAX`].
+pub(super) fn check_listed(names: &[Name]) -> io::Result<()> {
+    if names.len() > LISTED_MAX {
+        let text = format!("it holds more than {LISTED_MAX} backups; remove old ones");
+        return Err(io::Error::other(text));
+    }
+    Ok(())
+}

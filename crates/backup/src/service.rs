@@ -1,0 +1,165 @@
+//! The interface between a running server and this crate.
+
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, Weak};
+
+use strongroom_audit::Record;
+use strongroom_base::Env;
+use strongroom_core::catalog::Task;
+use strongroom_core::failure::Failure;
+use strongroom_core::key_process::KeyProcess;
+use strongroom_core::kms::Kms;
+use strongroom_core::restriction::Restriction;
+use strongroom_core::storage::journal::Journal;
+use strongroom_core::threads::sharded::locked;
+use strongroom_core::{domain, runner};
+use strongroom_health::Finding;
+use strongroom_hsm_api::command::GetStoreKeys;
+use strongroom_store::{Engine, SealedStore, StoreError};
+
+use crate::journal::standby::Standby;
+use crate::journal::status::Report;
+use crate::link::SnapshotRequest;
+use crate::schedule::status::Rounds;
+use crate::schedule::{Schedule, Target};
+
+/// The server, as this crate sees it. Errors are texts for the operator.
+pub trait Host: Send + Sync {
+    /// Returns the open records.
+    fn records(&self) -> Option<Arc<Kms>>;
+
+    /// As [`Self::records`], but also while they are being opened or closed.
+    fn last_records(&self) -> Option<Arc<Kms>>;
+
+    /// Returns whether `restriction` applies.
+    fn is(&self, restriction: Restriction) -> bool;
+
+    /// Closes the records, awaits `work`, and opens them again.
+    fn reopen<'h>(&'h self, work: Task<'h, ()>) -> Task<'h, Result<(), String>>;
+
+    /// Gives the key process the `hsm.seal` that the journal has brought, or else seals the server.
+    fn adopt_seal(&self) -> Task<'_, Result<(), String>>;
+
+    /// Audits `event`, and opens the store of a standby, on hold.
+    fn leave_standby<'h>(&'h self, event: &'h Record) -> Task<'h, Result<(), String>>;
+}
+
+/// The parts of a server that last while it is sealed.
+pub struct Site {
+    /// The server.
+    pub host: Weak<dyn Host>,
+    /// Its clock and randomness.
+    pub env: Env,
+    /// Its data folder.
+    pub data: PathBuf,
+    /// The store in that folder.
+    pub engine: Arc<dyn Engine>,
+    /// Its key process.
+    pub key_process: KeyProcess,
+}
+
+/// The scheduled backups, journal and standby role of one server.
+pub struct Backups {
+    pub(crate) site: Site,
+    pub(crate) schedule: Option<Arc<Schedule>>,
+    pub(crate) journal: Option<Arc<Journal>>,
+    pub(crate) rounds: Rounds,
+    pub(crate) snapshots: Arc<SnapshotRequest>,
+    pub(crate) standby: OnceLock<Arc<Standby>>,
+    /// Held from a comparison until its result has been acted on.
+    pub(crate) deciding: tokio::sync::Mutex<()>,
+    report: Mutex<Report>,
+}
+
+impl Backups {
+    /// Nothing runs until [`Self::start`].
+    pub fn new(site: Site, schedule: Option<Schedule>, journal: Option<Arc<Journal>>) -> Self {
+        crate::takeover::remove_copies(&site.data);
+        Self {
+            site,
+            schedule: schedule.map(Arc::new),
+            journal,
+            rounds: Rounds::default(),
+            snapshots: Arc::default(),
+            standby: OnceLock::new(),
+            deciding: tokio::sync::Mutex::default(),
+            report: Mutex::default(),
+        }
+    }
+
+    /// Starts the workers that the configuration asks for.
+    pub fn start(self: &Arc<Self>) {
+        fn spawn(worker: Option<impl runner::Worker + 'static>) {
+            if let Some(worker) = worker {
+                tokio::spawn(runner::run(worker));
+            }
+        }
+        spawn(self.standby_worker());
+        spawn(self.journal_worker());
+        spawn(self.schedule_worker());
+        spawn(self.probe_worker());
+    }
+
+    /// Returns the health conditions of backups and the journal.
+    pub fn health(&self) -> Vec<Finding> {
+        let mut findings = self.schedule_health();
+        findings.extend(self.journal_health());
+        let report = self.report();
+        findings.extend(report.comparison.iter().chain(&report.probe).cloned());
+        findings
+    }
+
+    /// Returns the target, if the server has a journal.
+    pub(crate) fn journal_target(&self) -> Option<&Arc<dyn Target>> {
+        self.journal.as_ref()?;
+        Some(&self.schedule.as_ref()?.target)
+    }
+
+    pub(crate) fn report(&self) -> MutexGuard<'_, Report> {
+        locked(&self.report)
+    }
+
+    pub(crate) fn host(&self) -> Result<Arc<dyn Host>, String> {
+        self.site
+            .host
+            .upgrade()
+            .ok_or_else(|| "the server is stopping".to_owned())
+    }
+
+    pub(crate) fn kms(&self) -> Option<Arc<Kms>> {
+        self.site.host.upgrade()?.records()
+    }
+
+    pub(crate) fn last_kms(&self) -> Option<Arc<Kms>> {
+        self.site.host.upgrade()?.last_records()
+    }
+
+    pub(crate) fn is_standby(&self) -> bool {
+        self.host().is_ok_and(|host| host.is(Restriction::Standby))
+    }
+
+    pub(crate) fn is_unsealed_standby(&self) -> bool {
+        self.is_standby() && self.host().is_ok_and(|host| !host.is(Restriction::Sealed))
+    }
+}
+
+impl Site {
+    /// Returns the records of `engine` under the domain's keys, which also authenticate journal files.
+    pub(crate) async fn unlock(&self, engine: &Arc<dyn Engine>) -> Result<SealedStore, Failure> {
+        let keys = self.key_process.call(&GetStoreKeys {}).await?;
+        Ok(domain::sealed_store(keys, Arc::clone(engine), &self.env))
+    }
+
+    /// Returns the server's own records, without their caches. Do not commit through the result.
+    pub(crate) async fn store(&self) -> Result<SealedStore, Failure> {
+        self.unlock(&self.engine).await
+    }
+
+    /// Returns the root of `engine`, which from then on checks the root of each replay.
+    pub(crate) async fn measure(&self, engine: &Arc<dyn Engine>) -> Result<[u8; 32], Failure> {
+        let key = self.key_process.call(&GetStoreKeys {}).await?.anchor;
+        let engine = Arc::clone(engine);
+        let measured = tokio::task::spawn_blocking(move || engine.measure(&key)).await;
+        Ok(measured.unwrap_or(Err(StoreError::Closed))?.root.to_bytes())
+    }
+}

@@ -1,0 +1,125 @@
+//! Replaces the rows and the seal of a single server with those of a journal.
+
+use std::io::ErrorKind;
+use std::sync::Arc;
+
+use minicbor::{Decode, Encode};
+use strongroom_core::failure::{Cause, Failure};
+use strongroom_core::storage::records::restores::HoldCause;
+use strongroom_store::{FILE_BYTES_MAX, read_file, remove_file, replace_file};
+
+use super::copy::{JournalCopy, differing_rows};
+use crate::Backups;
+use crate::journal::fault::Fault;
+use crate::journal::file::SideFiles;
+use crate::journal::replayed::Replayed;
+
+/// Holds what follows the replacement of the rows, including a seal.
+pub const CATCH_UP_FILE: &str = "catch-up";
+
+/// The treatment of changes that only the store has.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum OwnChanges {
+    /// They prevent the catch-up.
+    Keep,
+    /// An operator has discarded them.
+    Discard,
+}
+
+#[derive(Encode, Decode)]
+struct Remainder {
+    #[n(0)]
+    file: Replayed,
+    #[n(1)]
+    side_files: SideFiles,
+    #[n(2)]
+    cause: HoldCause,
+}
+
+impl Backups {
+    /// Closes the records, replaces them with `copy`, and opens them on hold.
+    pub(super) async fn catch_up(
+        &self,
+        copy: JournalCopy,
+        cause: HoldCause,
+        own_changes: OwnChanges,
+    ) -> Result<(), Fault> {
+        let replace = async {
+            // A call may have made a change since the comparison.
+            if own_changes == OwnChanges::Keep
+                && !self.describe_closed_store().await?.is_behind(&copy)
+            {
+                return Ok(self.mark_hold(HoldCause::Forked)?);
+            }
+            self.replace_rows(copy, cause).await
+        };
+        let mut replaced = Ok(());
+        let reopened = self.reopen(async { replaced = replace.await }).await;
+        replaced.and(reopened)
+    }
+
+    pub(super) async fn reopen(&self, work: impl Future<Output = ()> + Send) -> Result<(), Fault> {
+        let host = self.host().map_err(Fault::Local)?;
+        host.reopen(Box::pin(work)).await.map_err(Fault::Local)
+    }
+
+    /// The records must be closed, and [`Self::finish_catch_up`] must follow before they are opened.
+    pub(super) async fn replace_rows(
+        &self,
+        copy: JournalCopy,
+        cause: HoldCause,
+    ) -> Result<(), Fault> {
+        let (site, store) = (&self.site, copy.store);
+        let own = Arc::clone(&site.engine);
+        let find = move |_: &_| {
+            let rows = differing_rows(&*own, &*store.engine);
+            drop(store);
+            Ok(rows?)
+        };
+        let rows = copy.archive.run(find).await?;
+        let file = copy.tip.file;
+        tracing::warn!(
+            file = copy.archive.path(file.link.number),
+            rows = rows.len(),
+            "the store is catching up with the journal"
+        );
+        let remainder = Remainder {
+            file: file.id,
+            side_files: file.side_files,
+            cause,
+        };
+        let bytes = minicbor::to_vec(&remainder).map_err(Fault::local)?;
+        replace_file(&site.data, CATCH_UP_FILE, &bytes).map_err(Fault::local)?;
+        site.engine
+            .overwrite(Box::new(rows.into_iter().map(Ok)))
+            .await?;
+        Ok(())
+    }
+
+    /// Completes a catch-up or a restore, and returns whether there was a catch-up.
+    pub(super) async fn finish_catch_up(&self) -> Result<bool, Failure> {
+        let site = &self.site;
+        let unusable = |error: std::io::Error| Cause::File(CATCH_UP_FILE, error.kind());
+        let mut is_replaced = false;
+        if let Some(bytes) = read_file(&site.data.join(CATCH_UP_FILE), 4 * FILE_BYTES_MAX as u64)
+            .map_err(unusable)?
+        {
+            let Remainder {
+                file,
+                side_files,
+                cause,
+            } = minicbor::decode(&bytes).map_err(|_| unusable(ErrorKind::InvalidData.into()))?;
+            let root = site.measure(&site.engine).await?;
+            is_replaced = file.verify(&site.store().await?, &root).is_some();
+            if is_replaced {
+                self.mark_hold(cause)?;
+                file.write(&site.data)
+                    .and_then(|()| side_files.write(&site.data))
+                    .map_err(unusable)?;
+            }
+            remove_file(&site.data, CATCH_UP_FILE).map_err(unusable)?;
+        }
+        self.commit_intents().await?;
+        Ok(is_replaced)
+    }
+}

@@ -1,0 +1,197 @@
+//! Reads the last authentic file of each journal in a target.
+
+use std::time::Duration;
+
+use strongroom_core::storage::journal::Moment;
+use strongroom_core::storage::records::lineage::{Point, Settled};
+use strongroom_store::{Commit, SealedStore};
+
+use crate::Backups;
+use crate::journal::archive::Archive;
+use crate::journal::fault::{Fault, Flaw};
+use crate::journal::file::JournalFile;
+use crate::journal::numbering;
+use crate::journal::replayed::has_writes;
+use crate::link::Content;
+
+/// How long another journal counts as unchanged if its last file has no direct successor.
+const LISTING_AGE_MAX: Duration = Duration::from_secs(5 * 60);
+
+/// The histories of one domain in a target.
+pub(crate) struct Evidence {
+    /// The one that the store belongs to.
+    pub(crate) own: History,
+    /// The others, the oldest first.
+    pub(crate) others: Vec<History>,
+}
+
+/// The end of one journal.
+#[derive(Clone)]
+pub(crate) struct History {
+    pub(crate) archive: Archive,
+    /// The highest number in its folder, or 0.
+    pub(crate) listed: u64,
+    /// The last authentic file with rows.
+    pub(crate) tip: Option<Tip>,
+    /// The file with which a promotion has ended it.
+    pub(crate) end: Option<JournalFile>,
+    /// Why it could not be read.
+    pub(crate) failure: Option<String>,
+    time: Moment,
+}
+
+/// An authentic file.
+#[derive(Clone)]
+pub(crate) struct Tip {
+    pub(crate) file: JournalFile,
+    pub(crate) intents: Vec<Commit>,
+    pub(crate) point: Point,
+}
+
+impl Evidence {
+    pub(crate) fn all(&self) -> impl Iterator<Item = &History> {
+        [&self.own].into_iter().chain(&self.others)
+    }
+}
+
+impl History {
+    pub(super) fn settled(&self) -> Settled {
+        Settled {
+            history: self.archive.id(),
+            change: self.tip.as_ref().map(Tip::change),
+        }
+    }
+
+    fn empty(archive: &Archive, time: Moment) -> Self {
+        Self {
+            archive: archive.clone(),
+            listed: 0,
+            tip: None,
+            end: None,
+            failure: None,
+            time,
+        }
+    }
+}
+
+impl Tip {
+    /// Returns `None` unless `file` is authentic, and describes a store with `root`.
+    pub(super) fn verify(file: JournalFile, keys: &SealedStore, root: &[u8; 32]) -> Option<Self> {
+        let intents = file.id.verify(keys, root)?;
+        let point = file.link.point(file.sequence, has_writes(&intents));
+        Some(Self {
+            file,
+            intents,
+            point,
+        })
+    }
+
+    /// Returns the earliest point that is known to have all of its changes.
+    pub(super) fn change(&self) -> Point {
+        self.file.link.change.unwrap_or(self.point)
+    }
+}
+
+impl Backups {
+    pub(crate) async fn read_evidence(&self, own: &Archive) -> Result<Evidence, Fault> {
+        Ok(Evidence {
+            others: self.read_others(own, &[]).await?,
+            own: self.read_own(own).await?,
+        })
+    }
+
+    pub(crate) async fn read_own(&self, archive: &Archive) -> Result<History, Fault> {
+        self.read_history(
+            archive,
+            numbering::last_stored(&self.site.data, archive.id()),
+        )
+        .await
+    }
+
+    /// Reads the histories other than `own`, and reuses those of `known` that have not grown.
+    pub(crate) async fn read_others(
+        &self,
+        own: &Archive,
+        known: &[History],
+    ) -> Result<Vec<History>, Fault> {
+        let (clock, mut others) = (&*self.site.env.clock, Vec::new());
+        for archive in own.run(|own| own.others().map_err(Fault::Target)).await? {
+            let known = known
+                .iter()
+                .find(|known| known.archive.id() == archive.id());
+            let listed = known.map_or(0, |known| known.listed);
+            let is_end =
+                move |archive: &Archive| Ok(archive.has(listed)? && !archive.has(listed + 1)?);
+            if let Some(known) = known.filter(|known| known.time.age(clock) < LISTING_AGE_MAX)
+                && matches!(archive.run(is_end).await, Ok(true))
+            {
+                others.push(known.clone());
+                continue;
+            }
+            // An unreadable one must not stop this server.
+            others.push(
+                self.read_history(&archive, listed)
+                    .await
+                    .unwrap_or_else(|fault| History {
+                        failure: Some(fault.to_string()),
+                        ..History::empty(&archive, Moment::now(clock))
+                    }),
+            );
+        }
+        Ok(others)
+    }
+
+    /// Returns the file `number`, unless it is missing, damaged or forged.
+    pub(crate) async fn read_file(
+        &self,
+        archive: &Archive,
+        number: u64,
+    ) -> Result<Option<Tip>, Fault> {
+        let tip = match archive
+            .run(move |archive| archive.check(number, archive.open(number)?))
+            .await
+        {
+            Ok(file) => {
+                let root = *file.root();
+                Tip::verify(file, &self.site.store().await?, &root)
+            }
+            Err(Fault::File(_, Flaw::Missing)) => return Ok(None),
+            Err(fault) if fault.is_of_one_file() => None,
+            Err(fault) => return Err(fault),
+        };
+        if tip.is_none() {
+            tracing::warn!(
+                file = archive.path(number),
+                "skipping an unusable journal file"
+            );
+        }
+        Ok(tip)
+    }
+
+    /// Lists the whole journal only if nothing from the number `hint` on is usable.
+    async fn read_history(&self, archive: &Archive, hint: u64) -> Result<History, Fault> {
+        let mut history = History::empty(archive, Moment::now(&*self.site.env.clock));
+        for first in (hint > 1).then_some(hint).into_iter().chain([1]) {
+            let numbers = archive.run(move |archive| archive.numbers(first)).await?;
+            history.listed = numbers.last().copied().unwrap_or(0);
+            for number in numbers.into_iter().rev() {
+                match self.read_file(archive, number).await? {
+                    Some(end) if end.file.link.content == Content::End => {
+                        history.end = Some(end.file)
+                    }
+                    tip @ Some(_) => return Ok(History { tip, ..history }),
+                    None => {}
+                }
+            }
+        }
+        Ok(history)
+    }
+}
+
+/// Returns a file of a promoted standby that has replaced `own`. It supersedes the server even if the
+/// end of its journal was never written, or was removed.
+pub(crate) fn promotion<'h>(own: &Archive, others: &'h [History]) -> Option<&'h JournalFile> {
+    let later = others.iter().filter(|other| other.archive.id() > own.id());
+    let mut files = later.filter_map(|other| Some(&other.tip.as_ref()?.file));
+    files.find(|file| file.link.replaced == Some(own.id()))
+}

@@ -1,0 +1,308 @@
+//! Names the keys and revocations that are lost if one of two stores is kept.
+//!
+//! The common ancestor is unknown, so a record that one side lacks may be new or deleted. It is listed
+//! with the worse of the two meanings.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use strongroom_base::hex;
+use strongroom_core::storage::journal::holds_changes;
+use strongroom_core::storage::key::KeyName;
+use strongroom_core::storage::records::secrets::SecretRecord;
+use strongroom_core::storage::records::{
+    AccessKeyRecord, AccountRecord, AliasRecord, BucketRecord, GrantRecord, GroupRecord, KeyRecord,
+    KeyState, ManagedPolicyRecord, Record, RoleRecord, UserRecord,
+};
+use strongroom_store::{Engine, Entry, Name, SCAN_ENTRIES_MAX, SealedStore, StoreError, Table};
+
+/// The most entries that one listing names.
+const LISTED_MAX: usize = 10_000;
+
+/// The cost of discarding one side.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Losses {
+    /// Key material and secret values that only the discarded side has, or does not delete.
+    pub keys: Listing,
+    /// Access that only the kept side may allow.
+    pub revocations: Listing,
+    /// The number of other differing records, by table.
+    pub other: BTreeMap<String, usize>,
+}
+
+/// The first entries of a list.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Listing {
+    /// The number of all entries.
+    pub count: usize,
+    /// Each begins with an ARN or another name.
+    pub items: Vec<String>,
+}
+
+impl Listing {
+    fn add(&mut self, item: String) {
+        self.count += 1;
+        if self.items.len() < LISTED_MAX {
+            self.items.push(item);
+        }
+    }
+}
+
+/// Returns the losses if the store is kept, and if the journal is. `rows` would turn `own` into the
+/// store of `journal`.
+pub(super) fn describe(
+    journal: &SealedStore,
+    own: &dyn Engine,
+    rows: BTreeMap<Vec<u8>, Option<Entry>>,
+    has_other_seal: bool,
+) -> (Losses, Losses) {
+    let mut sides = [Losses::default(), Losses::default()];
+    let policy_owners = policy_owners(journal, &rows).unwrap_or_default();
+    for (key, theirs) in rows {
+        let table = Table::ALL
+            .iter()
+            .copied()
+            .find(|table| key.first() == Some(&(*table as u8)));
+        let Some(table) = table.filter(|table| holds_changes(*table as u8)) else {
+            continue;
+        };
+        // A damaged record is as good as absent.
+        let open = |entry: Option<Entry>| {
+            let Entry { version, value } = entry?;
+            Some(journal.open(&key, version, &value).ok()?.bytes)
+        };
+        let (ours, theirs) = (open(own.get(&key).unwrap_or_default()), open(theirs));
+        if ours == theirs {
+            continue;
+        }
+        let owner = policy_owners.get(&key);
+        for (losses, (kept, discarded)) in
+            sides.iter_mut().zip([(&ours, &theirs), (&theirs, &ours)])
+        {
+            losses.add(
+                table,
+                Row {
+                    kept: kept.as_deref(),
+                    discarded: discarded.as_deref(),
+                },
+                owner.map(String::as_str),
+            );
+        }
+    }
+    for losses in &mut sides {
+        losses.summarize();
+        if has_other_seal {
+            losses
+                .revocations
+                .add("hsm.seal: the slots or domain keys differ".to_owned());
+        }
+    }
+    sides.into()
+}
+
+/// Returns the ARN of the key of each differing key policy, whose record does not name it.
+fn policy_owners(
+    journal: &SealedStore,
+    rows: &BTreeMap<Vec<u8>, Option<Entry>>,
+) -> Result<BTreeMap<Vec<u8>, String>, StoreError> {
+    let (mut owners, mut after) = (BTreeMap::new(), None);
+    let mut has_more = rows
+        .keys()
+        .any(|key| key.first() == Some(&(Table::Policies as u8)));
+    while has_more {
+        let page = journal.scan(Table::Keys, &[], after.as_ref(), SCAN_ENTRIES_MAX)?;
+        for key in page
+            .records
+            .iter()
+            .flat_map(|record| KeyRecord::from_bytes(&record.bytes))
+        {
+            let name =
+                [key.account.as_str(), key.region.as_str(), key.id.as_str()].map(str::as_bytes);
+            let row = journal.store_key(&Name::new(Table::Policies, &name))?;
+            if rows.contains_key(&row) {
+                owners.insert(row, KeyName::of(&key).arn());
+            }
+        }
+        (has_more, after) = (page.next.is_some(), page.next);
+    }
+    Ok(owners)
+}
+
+/// The two versions of a record.
+#[derive(Clone, Copy)]
+struct Row<'r> {
+    kept: Option<&'r [u8]>,
+    discarded: Option<&'r [u8]>,
+}
+
+impl Row<'_> {
+    fn decode<R: Record>(self) -> (Option<R>, Option<R>) {
+        [self.kept, self.discarded]
+            .map(|bytes| R::from_bytes(bytes?).ok())
+            .into()
+    }
+
+    fn name<R: Record>(self, name: impl FnOnce(R) -> String) -> Option<String> {
+        self.decode().0.map(name)
+    }
+}
+
+/// Tables whose records other crates define, each with what a difference in it can lose.
+const COUNTED_KEYS: [(Table, &str); 5] = [
+    (Table::HsmRecords, "keys, users or settings in HSMs"),
+    (Table::KmipObjects, "KMIP objects"),
+    (Table::ManagedCertificates, "certificates with private keys"),
+    (Table::CertificateAuthorities, "certificate authorities"),
+    (
+        Table::ServiceKeys,
+        "keys of services, such as that of SSE-S3",
+    ),
+];
+
+impl Losses {
+    pub(super) fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
+
+    fn add(&mut self, table: Table, row: Row<'_>, policy_owner: Option<&str>) {
+        let before = self.keys.count + self.revocations.count;
+        let access = match table {
+            Table::Keys => {
+                self.add_key(row);
+                None
+            }
+            Table::Secrets => {
+                self.add_secret(row);
+                None
+            }
+            Table::Policies => policy_owner
+                .filter(|_| row.kept.is_some())
+                .map(|arn| format!("the policy of {arn}")),
+            Table::Grants => row.name(|grant: GrantRecord| {
+                format!("grant {} of key {}", hex::encode(&grant.id), grant.key)
+            }),
+            Table::AccessKeys => row.name(|key: AccessKeyRecord| {
+                format!("access key {} of account {}", key.id, key.account)
+            }),
+            Table::Users => row.name(|UserRecord { entity, .. }| {
+                format!("user {} of account {}", entity.name, entity.account)
+            }),
+            Table::Groups => row.name(|GroupRecord { entity, .. }| {
+                format!("group {} of account {}", entity.name, entity.account)
+            }),
+            Table::Roles => row.name(|RoleRecord { entity, .. }| {
+                format!("role {} of account {}", entity.name, entity.account)
+            }),
+            Table::ManagedPolicies => row.name(|ManagedPolicyRecord { entity, .. }| {
+                format!("policy {} of account {}", entity.name, entity.account)
+            }),
+            Table::Accounts => row.name(|account: AccountRecord| format!("account {}", account.id)),
+            Table::Aliases => {
+                row.name(|alias: AliasRecord| format!("{} for key {}", alias.name, alias.target))
+            }
+            Table::Buckets => row.name(|bucket: BucketRecord| format!("bucket {}", bucket.name)),
+            _ => None,
+        };
+        if let Some(name) = access {
+            let state = if row.discarded.is_some() {
+                "differs"
+            } else {
+                "is absent"
+            };
+            self.revocations
+                .add(format!("{name}: {state} on the discarded side"));
+        }
+        if self.keys.count + self.revocations.count == before {
+            *self.other.entry(format!("{table:?}")).or_default() += 1;
+        }
+    }
+
+    fn add_key(&mut self, row: Row<'_>) {
+        let (kept, Some(discarded)) = row.decode::<KeyRecord>() else {
+            if let Some(arn) = row.name(|key| KeyName::of(&key).arn()) {
+                self.revocations
+                    .add(format!("{arn}: is absent on the discarded side"));
+            }
+            return;
+        };
+        let arn = KeyName::of(&discarded).arn();
+        let Some(kept) = kept else {
+            return self.keys.add(arn);
+        };
+        let mut materials = discarded
+            .materials
+            .iter()
+            .filter(|material| material.token.is_some());
+        if materials.any(|material| {
+            !kept
+                .materials
+                .iter()
+                .any(|own| own.id == material.id && own.token.is_some())
+        }) {
+            self.keys.add(format!("{arn}: a rotation or import"));
+        }
+        if kept.deletion.is_some()
+            && discarded
+                .deletion
+                .is_none_or(|date| Some(date) > kept.deletion)
+        {
+            self.keys.add(format!("{arn}: is pending deletion"));
+        }
+        if kept.state != discarded.state && discarded.state != KeyState::Enabled {
+            self.revocations.add(format!(
+                "{arn}: is {:?} instead of {:?}",
+                kept.state, discarded.state
+            ));
+        }
+        if kept.policy != discarded.policy || kept.tags != discarded.tags {
+            self.revocations
+                .add(format!("{arn}: its policy or tags differ"));
+        }
+    }
+
+    fn add_secret(&mut self, row: Row<'_>) {
+        match row.decode::<SecretRecord>() {
+            (None, Some(discarded)) => self.keys.add(discarded.arn()),
+            (Some(kept), None) => self
+                .revocations
+                .add(format!("{}: is absent on the discarded side", kept.arn())),
+            (Some(kept), Some(discarded)) => {
+                let arn = discarded.arn();
+                if discarded
+                    .versions
+                    .iter()
+                    .any(|version| !kept.versions.iter().any(|own| own.value == version.value))
+                {
+                    self.keys.add(format!("{arn}: a value"));
+                }
+                match (kept.deletion, discarded.deletion) {
+                    (Some(_), None) => self.keys.add(format!("{arn}: is pending deletion")),
+                    (None, Some(_)) => self
+                        .revocations
+                        .add(format!("{arn}: is not pending deletion")),
+                    _ => {}
+                }
+                if kept.policy != discarded.policy || kept.tags != discarded.tags {
+                    self.revocations
+                        .add(format!("{arn}: its policy or tags differ"));
+                }
+            }
+            (None, None) => {}
+        }
+    }
+
+    /// Moves the counts that stand for keys or revocations to those lists, and sorts them.
+    fn summarize(&mut self) {
+        self.keys.items.sort();
+        self.revocations.items.sort();
+        for (table, kind) in COUNTED_KEYS {
+            if let Some(count) = self.other.remove(&format!("{table:?}")) {
+                self.keys.add(format!("{kind}: {count} differ"));
+            }
+        }
+        if let Some(count) = self.other.remove(&format!("{:?}", Table::Revocations)) {
+            self.revocations
+                .add(format!("revocations of certificates: {count} differ"));
+        }
+    }
+}

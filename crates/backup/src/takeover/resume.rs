@@ -1,0 +1,370 @@
+//! The comparison before `strongroom resume`, and the operator's choice between a store and a journal.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+use strongroom_audit::{Record, Value};
+use strongroom_aws::time::iso8601;
+use strongroom_core::access::guardrails::Unchanged;
+use strongroom_core::audit::server_events::{of_server, put_hold};
+use strongroom_core::failure::Failure;
+use strongroom_core::held_work::{HeldWork, Intent};
+use strongroom_core::kms::Kms;
+use strongroom_core::restriction::Restriction;
+use strongroom_core::storage::journal::WAIT_MAX;
+use strongroom_core::storage::records::lineage::Settled;
+use strongroom_core::storage::records::restores::HoldCause;
+use strongroom_core::storage::repository::Changes;
+use strongroom_core::{domain, resumption};
+
+use super::catch_up::OwnChanges;
+use super::copy::JournalCopy;
+use super::losses::Losses;
+use super::subject::{Subject, continues_all};
+use crate::Backups;
+use crate::journal::fault::Fault;
+
+const CHOOSE: &str = "stop any other server that writes the journal, and then run `strongroom resume --keep journal` or `strongroom resume --keep store`; `--dry-run` lists what each loses";
+const UNREADABLE: &str = "fix that and run `strongroom resume` again, or run `strongroom resume --keep store` and lose the journal's later changes";
+const NODE: &str = "a node cannot take the journal's records; stop all nodes, run `strongroom move --to sqlite` on the leader, start it as a single server, and repeat this command there";
+const STILL_RUNNING: &str = "the server has caught up, but stays on hold, because a journal has further changes; stop the server that writes it, and run `strongroom resume` again";
+
+/// The side that an operator keeps.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Side {
+    /// The server's store.
+    Store,
+    /// The end of the journal.
+    Journal,
+}
+
+/// A store beside the journals in its target.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Comparison {
+    /// The journals with changes that the store lacks.
+    pub differences: Vec<Difference>,
+    /// The reasons why that list may be incomplete.
+    pub warnings: Vec<String>,
+    /// Why resuming is refused, with the remedy.
+    pub refusal: Option<String>,
+    /// Whether a server that is not on hold has a competing history.
+    pub has_other_history: bool,
+}
+
+/// A journal with changes that the store lacks.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Difference {
+    /// Its name.
+    pub journal: String,
+    /// The time of its last file, in ISO 8601.
+    pub time: String,
+    /// The side that resuming keeps; absent until an operator chooses.
+    pub kept: Option<Side>,
+    /// The cost of keeping the store.
+    pub if_store_is_kept: Losses,
+    /// The cost of keeping the journal; absent if that has all changes of the store.
+    pub if_journal_is_kept: Option<Losses>,
+}
+
+/// The result of [`Backups::resume`].
+pub struct Review {
+    /// The comparison that was, or would be, acted on.
+    pub comparison: Comparison,
+    /// The work that was waiting; absent if the server was not on hold.
+    pub work: Option<HeldWork>,
+}
+
+/// A comparison, with the steps that follow from it.
+#[derive(Default)]
+struct Plan {
+    comparison: Comparison,
+    /// The journal to take the records of, and the hold after that.
+    source: Option<(JournalCopy, HoldCause)>,
+    settled: Vec<Settled>,
+}
+
+impl Backups {
+    /// Compares the store with the target, and lists the held work. With [`Intent::Resume`], it also
+    /// catches up or discards, and ends the hold. Call it on the leader.
+    pub async fn resume(&self, intent: Intent, keep: Option<Side>) -> Result<Review, Unchanged> {
+        let deciding = tokio::time::timeout(2 * WAIT_MAX, self.deciding.lock()).await;
+        let _deciding = deciding
+            .map_err(|_| refused("another comparison with the journal is under way; try again"))?;
+        self.unsealed()?.store_hold(put_hold).await?;
+        if self.unsealed()?.records.is(Restriction::Superseded) {
+            return Err(refused(
+                "a standby has replaced this server, and may have newer keys; restore from its journal instead",
+            ));
+        }
+        let Plan {
+            mut comparison,
+            source,
+            mut settled,
+        } = self.plan(keep).await?;
+        if intent == Intent::Resume {
+            comparison
+                .refusal
+                .as_deref()
+                .map_or(Ok(()), |reason| Err(refused(reason)))?;
+            self.audit_choice(&comparison).await?;
+            if let Some((copy, cause)) = source {
+                let own_changes = if keep.is_some() {
+                    OwnChanges::Discard
+                } else {
+                    OwnChanges::Keep
+                };
+                self.catch_up(copy, cause, own_changes).await.map_err(|fault| refused(&format!("the server is not resumed: {fault}; see `strongroom status`, and then repeat the command")))?;
+                let next = self.plan(None).await?;
+                if next.source.is_some() || next.comparison.refusal.is_some() {
+                    return Err(refused(STILL_RUNNING));
+                }
+                comparison
+                    .differences
+                    .retain(|difference| difference.kept == Some(Side::Journal));
+                comparison.differences.extend(next.comparison.differences);
+                comparison.warnings = next.comparison.warnings;
+                settled = next.settled;
+            } else if comparison.has_other_history {
+                let changes = Changes::default().using_reserve();
+                self.unsealed()?
+                    .records
+                    .commit_with_journal_record(changes, |record| record.settle(&settled))
+                    .await?;
+            }
+            self.serve_again().await?;
+        }
+        let work = resumption::review(&*self.unsealed()?, intent, &settled).await?;
+        if intent == Intent::Resume && (work.is_some() || comparison.has_other_history) {
+            self.report().comparison = None;
+        }
+        Ok(Review { comparison, work })
+    }
+
+    async fn plan(&self, keep: Option<Side>) -> Result<Plan, Unchanged> {
+        let (is_held, cause) = {
+            let kms = self.unsealed()?;
+            (
+                kms.records.is(Restriction::Restored),
+                kms.records.hold_cause(),
+            )
+        };
+        let mut plan = Plan::default();
+        let is_compared = match self.compare(&mut plan, keep).await {
+            Ok(is_compared) => is_compared,
+            Err(_) if self.journal.is_none() => false,
+            Err(fault) => {
+                plan.comparison.warnings.push(format!("the store cannot be compared with its journal ({fault}), so it may lack keys and revocations"));
+                false
+            }
+        };
+        let needs_journal = keep.map_or(
+            matches!(cause, Some(HoldCause::Behind | HoldCause::Forked)),
+            |side| side == Side::Journal,
+        );
+        if !is_compared && needs_journal && (is_held || keep.is_some()) {
+            plan.comparison.refusal = Some(format!(
+                "the journal is missing, unreadable or turned off; {UNREADABLE}"
+            ));
+        }
+        Ok(plan)
+    }
+
+    /// Fills `plan`, and returns whether the target has a journal to compare with.
+    async fn compare(&self, plan: &mut Plan, keep: Option<Side>) -> Result<bool, Fault> {
+        let store = self.describe_open_store().await?;
+        let (archive, comparison) = (&store.archive, &mut plan.comparison);
+        // If its journal cannot be read now, the writer compares it later.
+        plan.settled.extend(store.is_held.then(|| Settled {
+            history: archive.id(),
+            change: None,
+        }));
+        let reading = async {
+            let evidence = self.read_evidence(archive).await?;
+            Ok((store.unknown_move(&evidence.own).await?, evidence))
+        };
+        let (new_target, evidence) = archive.unless_stalled(2 * WAIT_MAX, reading).await?;
+        if evidence.own.tip.is_none()
+            && store.is_held
+            && store
+                .lineage
+                .as_ref()
+                .is_some_and(|lineage| lineage.target.is_some())
+        {
+            comparison.warnings.push(format!(
+                "{} has no file of {}, so the store may lack keys and revocations",
+                archive.target, archive.name
+            ));
+        }
+        comparison.has_other_history = !store.is_held
+            && evidence
+                .others
+                .iter()
+                .any(|other| store.competes_with(other));
+
+        let mut undecided = Vec::new();
+        for history in evidence.all().skip(usize::from(!store.is_held)) {
+            plan.settled.push(history.settled());
+            let is_discarded = keep.map_or(store.is_held && store.discards(history), |side| {
+                side == Side::Store
+            });
+            let name = &history.archive.name;
+            let copied = match (
+                &history.failure,
+                new_target.as_ref().filter(|_| *name == archive.name),
+            ) {
+                (Some(failure), _) => Err(failure.clone()),
+                (_, Some(target)) => Err(format!(
+                    "it continues in {target}, which [backup] must name"
+                )),
+                _ if store.lacks_changes_of(history) => self
+                    .copy_journal(history)
+                    .await
+                    .map_err(|fault| fault.to_string()),
+                _ => continue,
+            };
+            match copied {
+                Ok(copy) if !copy.differs() => {}
+                Ok(copy) if is_discarded => {
+                    comparison
+                        .differences
+                        .push(difference(&store, &copy, Some(Side::Store)))
+                }
+                Ok(copy) => undecided.push(copy),
+                Err(cause) if is_discarded || history.failure.is_some() => {
+                    comparison.warnings.push(format!(
+                        "the later changes of {name} cannot be listed: {cause}"
+                    ))
+                }
+                Err(cause) => {
+                    comparison.refusal = Some(format!(
+                        "the later changes of {name} cannot be read: {cause}\n  {UNREADABLE}"
+                    ))
+                }
+            }
+        }
+        plan.choose(&store, undecided, keep);
+        Ok(evidence.own.tip.is_some() || !plan.comparison.differences.is_empty())
+    }
+
+    /// Lifts the restriction of a store that is behind, so that its held work can be changed.
+    async fn serve_again(&self) -> Result<(), Unchanged> {
+        let kms = self.unsealed()?;
+        if !kms.records.is(Restriction::Behind) {
+            return Ok(());
+        }
+        kms.begin_hold(HoldCause::Forked, put_hold).await?;
+        if kms.nodes().is_none() {
+            drop(kms);
+            // This starts the HSMs.
+            self.reopen(async {})
+                .await
+                .map_err(|fault| refused(&fault.to_string()))?;
+        }
+        Ok(())
+    }
+
+    /// Writes to the log itself, because the store's outbox may be replaced.
+    async fn audit_choice(&self, comparison: &Comparison) -> Result<(), Unchanged> {
+        let kms = self.unsealed()?;
+        for difference in &comparison.differences {
+            let (side, losses) = match difference.kept {
+                Some(Side::Store) => ("store", Some(&difference.if_store_is_kept)),
+                Some(Side::Journal) => ("journal", difference.if_journal_is_kept.as_ref()),
+                None => continue,
+            };
+            let counts = losses.map_or([0; 2], |losses| {
+                [losses.keys.count, losses.revocations.count]
+            });
+            let [keys, revocations] = counts.map(|count| count.to_string());
+            let details = [
+                ("journal", difference.journal.as_str()),
+                ("lastFileTime", &difference.time),
+                ("kept", side),
+                ("lostKeys", &keys),
+                ("undoneRevocations", &revocations),
+            ];
+            let event = Record {
+                details: Some(Value::texts(details)),
+                ..of_server(&kms.env, "ChooseHistory").map_err(Failure::from)?
+            };
+            domain::append_audit_record(&kms, &event)
+                .await
+                .map_err(|error| refused(&error.to_string()))?;
+        }
+        Ok(())
+    }
+
+    fn unsealed(&self) -> Result<Arc<Kms>, Unchanged> {
+        self.kms().ok_or_else(|| refused("the server is sealed"))
+    }
+}
+
+impl Plan {
+    /// Decides about the journals whose changes nobody has discarded.
+    fn choose(&mut self, store: &Subject, mut copies: Vec<JournalCopy>, keep: Option<Side>) {
+        let follows_journal =
+            store.is_held && !matches!(store.cause, None | Some(HoldCause::Forked));
+        let successor = store.choose_successor(&copies);
+        let chosen = match keep {
+            Some(_) => successor
+                .or_else(|| copies.iter().rposition(|copy| continues_all(copy, &copies)))
+                .or(copies.len().checked_sub(1)),
+            None => successor.filter(|_| follows_journal),
+        };
+        let comparison = &mut self.comparison;
+        for (index, copy) in copies.iter().enumerate() {
+            comparison.differences.push(difference(
+                store,
+                copy,
+                (chosen == Some(index)).then_some(Side::Journal),
+            ));
+        }
+        let refusal = match chosen {
+            Some(_) if store.is_node() => NODE.to_owned(),
+            Some(index) => {
+                let is_complete = copies
+                    .get(index)
+                    .is_some_and(|copy| continues_all(copy, &copies));
+                let newest = match (keep, store.cause) {
+                    (Some(_), _) if is_complete => self
+                        .settled
+                        .iter()
+                        .map(|known| known.history)
+                        .chain([store.archive.id()])
+                        .max(),
+                    (None, Some(HoldCause::Chosen { newest, .. })) => Some(newest),
+                    _ => None,
+                };
+                let cause = newest.map_or(HoldCause::CaughtUp, |newest| HoldCause::Chosen {
+                    is_end: true,
+                    newest,
+                });
+                self.source = Some((copies.swap_remove(index), cause));
+                return;
+            }
+            None if !copies.is_empty() => {
+                format!("a journal has changes that this store lacks\n  {CHOOSE}")
+            }
+            None if comparison.has_other_history && keep.is_none() => {
+                format!("another copy of this server was resumed\n  {CHOOSE}")
+            }
+            None => return,
+        };
+        comparison.refusal.get_or_insert(refusal);
+    }
+}
+
+fn difference(store: &Subject, copy: &JournalCopy, kept: Option<Side>) -> Difference {
+    Difference {
+        journal: copy.archive.name.clone(),
+        time: iso8601(copy.tip.file.summary.made),
+        kept,
+        if_store_is_kept: copy.only_in_journal.clone(),
+        if_journal_is_kept: (!store.is_behind(copy)).then(|| copy.only_in_store.clone()),
+    }
+}
+
+fn refused(reason: &str) -> Unchanged {
+    Unchanged::Refused(reason.to_owned())
+}

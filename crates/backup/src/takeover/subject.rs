@@ -1,0 +1,284 @@
+//! The store's side of a comparison, and the rules that relate it to a journal.
+
+use std::sync::Arc;
+
+use strongroom_base::history::HistoryId;
+use strongroom_core::failure::{Cause, Failure, skip_damage};
+use strongroom_core::state::hold;
+use strongroom_core::storage::records::Record;
+use strongroom_core::storage::records::lineage::{Point, Progress};
+use strongroom_core::storage::records::restores::{HoldCause, JournalRecord, RestoreRecord};
+use strongroom_health::{Condition, Finding};
+use strongroom_store::replica::{Relation, Replica};
+use strongroom_store::{Engine, Name, SealedStore, Table};
+
+use super::copy::JournalCopy;
+use super::evidence::{History, Tip};
+use super::store_progress;
+use crate::Backups;
+use crate::journal::archive::Archive;
+use crate::journal::fault::Fault;
+use crate::journal::relocation;
+use crate::journal::replayed::{has_writes, rows_of_intents};
+use crate::making::read_domain;
+use crate::schedule::Series;
+
+/// A store at one moment.
+pub(crate) struct Subject {
+    /// The journal that it writes, or wrote before its hold.
+    pub(crate) archive: Archive,
+    /// With all spans closed. Absent if its record is damaged, which must not stop the journal.
+    pub(crate) lineage: Option<JournalRecord>,
+    /// The cause of the present or last hold.
+    pub(super) cause: Option<HoldCause>,
+    pub(super) is_held: bool,
+    /// Whether it is superseded, or on a hold during which it must stay as it is.
+    pub(super) awaits_operator: bool,
+    /// Whether nothing has been committed since the process of its last span ended.
+    is_untouched: bool,
+    has_uncopied_keys: bool,
+    engine: Arc<dyn Engine>,
+    replica: Option<std::sync::Weak<Replica>>,
+}
+
+impl Backups {
+    /// Returns the journal that `store` writes, or wrote before its hold.
+    pub(crate) fn own_archive(&self, store: &SealedStore) -> Result<Archive, Fault> {
+        let target = self
+            .journal_target()
+            .ok_or_else(|| Fault::local("no journal is configured"))?;
+        let restore = read::<RestoreRecord>(store, &RestoreRecord::name())?;
+        let history = restore
+            .and_then(|restore| restore.history.or(restore.previous))
+            .map(HistoryId);
+        Ok(Archive::new(
+            target,
+            Series {
+                domain: read_domain(&self.site.data)?,
+                history,
+            },
+        ))
+    }
+
+    pub(crate) async fn describe_open_store(&self) -> Result<Subject, Fault> {
+        let kms = self
+            .last_kms()
+            .ok_or_else(|| Fault::local("the server is sealed"))?;
+        let lineage = kms.records.lineage().await?;
+        Ok(Subject {
+            replica: kms.nodes().map(|nodes| Arc::downgrade(nodes.replica())),
+            ..self.describe(kms.records.journal_keys(), lineage)?
+        })
+    }
+
+    pub(super) async fn describe_closed_store(&self) -> Result<Subject, Fault> {
+        let (site, store) = (&self.site, self.site.store().await?);
+        let mut lineage = skip_damage(read::<JournalRecord>(&store, &JournalRecord::name()))?
+            .map(Option::unwrap_or_default);
+        let is_untouched = lineage.as_ref().is_some_and(JournalRecord::has_open_span);
+        let end = store_progress::of_closed_store(&site.data, &*site.engine).await?;
+        if let Some((lineage, end)) = lineage.as_mut().zip(end) {
+            lineage.close(end.progress);
+        }
+        Ok(Subject {
+            is_untouched,
+            ..self.describe(&store, lineage)?
+        })
+    }
+
+    fn describe(
+        &self,
+        store: &SealedStore,
+        lineage: Option<JournalRecord>,
+    ) -> Result<Subject, Fault> {
+        let restore = read::<RestoreRecord>(store, &RestoreRecord::name())?;
+        let marker = hold::read_marker(&self.site.data.join(hold::MARKER_FILE));
+        let is_held = marker.is_some() || restore.is_some_and(|restore| restore.history.is_none());
+        let cause = marker.unwrap_or(restore.and_then(|restore| restore.cause));
+        let is_superseded = lineage
+            .as_ref()
+            .is_some_and(|lineage| lineage.ended.is_some());
+        Ok(Subject {
+            archive: self.own_archive(store)?,
+            lineage,
+            cause,
+            is_held,
+            awaits_operator: is_superseded || (is_held && cause != Some(HoldCause::Behind)),
+            is_untouched: false,
+            has_uncopied_keys: !store
+                .scan_each(Table::Uncopied, &[], None, 1)
+                .is_ok_and(|page| page.records.is_empty()),
+            engine: Arc::clone(&self.site.engine),
+            replica: None,
+        })
+    }
+}
+
+impl Subject {
+    pub(super) fn is_node(&self) -> bool {
+        self.replica.is_some()
+    }
+
+    pub(super) fn has(&self, point: Point) -> bool {
+        self.lineage
+            .as_ref()
+            .is_none_or(|lineage| lineage.has(point))
+    }
+
+    pub(super) fn knows(&self, span: u64) -> bool {
+        self.lineage
+            .as_ref()
+            .is_some_and(|lineage| lineage.end_of(span).is_some())
+    }
+
+    /// Returns whether the store descends from the snapshot of `tip`, and knows the outcome of its intents.
+    pub(super) fn has_file(&self, tip: &Tip) -> bool {
+        self.has(tip.point) && !self.is_contradicted_by(tip)
+    }
+
+    /// Returns whether the store may have stopped between the copy of `tip`'s intents and their commits.
+    pub(super) fn may_have_stopped_during(&self, tip: &Tip) -> bool {
+        let last = self.lineage.as_ref().and_then(JournalRecord::last_point);
+        let snapshot = Progress {
+            file: 0,
+            ..tip.point.progress
+        };
+        self.is_untouched
+            && has_writes(&tip.intents)
+            && last.is_some_and(|last| {
+                // A single server that is further has made or refused them. A node may only have lagged.
+                last.span == tip.point.span
+                    && last.progress.reaches(snapshot)
+                    && (tip.file.link.cluster.is_some() || !self.has(tip.point))
+            })
+    }
+
+    /// Returns whether `history` may have a change that the store has neither adopted nor discarded.
+    pub(super) fn lacks_changes_of(&self, history: &History) -> bool {
+        let Some((tip, lineage)) = history.tip.as_ref().zip(self.lineage.as_ref()) else {
+            return false;
+        };
+        let id = history.archive.id();
+        // Earlier programs forgot the lineage when they began a history.
+        let is_forgotten = id < self.archive.id()
+            && tip.file.link.change.is_none()
+            && lineage.settlement(id).is_none();
+        let is_contradicted = id == self.archive.id() && self.is_contradicted_by(tip);
+        is_contradicted || !(is_forgotten || accounts_for(lineage, id, tip))
+    }
+
+    /// Returns whether the operator chose to do without the later changes of `history`.
+    pub(super) fn discards(&self, history: &History) -> bool {
+        let Some(HoldCause::Chosen { is_end, newest }) = self.cause else {
+            return false;
+        };
+        let id = history.archive.id();
+        match self.is_held {
+            true => id <= newest && !(is_end && id == self.archive.id()),
+            false => id <= newest && id < self.archive.id() && !is_end,
+        }
+    }
+
+    /// Returns whether `copy` has every change of the store.
+    pub(super) fn is_behind(&self, copy: &JournalCopy) -> bool {
+        let last = self.lineage.as_ref().and_then(JournalRecord::last_point);
+        // An earlier program may have added these keys outside of any span.
+        let has_own_keys = self.has_uncopied_keys && copy.only_in_store.keys.count > 0;
+        last.is_some_and(|last| copy.lineage.has(last)) && !has_own_keys
+    }
+
+    /// Returns the copy to catch up with: one that continues the store and all other copies, or else
+    /// that of its own journal.
+    pub(super) fn choose_successor(&self, copies: &[JournalCopy]) -> Option<usize> {
+        let is_own = |copy: &JournalCopy| copy.archive.id() == self.archive.id();
+        let best = copies
+            .iter()
+            .rposition(|copy| self.is_behind(copy) && continues_all(copy, copies));
+        best.or_else(|| {
+            copies
+                .iter()
+                .position(|copy| self.is_behind(copy) && is_own(copy))
+        })
+    }
+
+    /// Reports a history that competes with that of this server.
+    pub(crate) fn other_history(&self, others: &[History]) -> Option<Finding> {
+        let other = others.iter().rfind(|other| self.competes_with(other))?;
+        let (target, name) = (&self.archive.target, &other.archive.name);
+        let cause = match other
+            .archive
+            .series
+            .history
+            .filter(|_| other.archive.id() > self.archive.id())
+        {
+            Some(history) => format!("{target} has files of the later history {history}"),
+            None => format!("{name} in {target} has changes that this store lacks"),
+        };
+        Some(Condition::HistoryForked.found(cause, "stop the server that should not go on; on the other, run `strongroom resume --dry-run` to list the differences, and choose with --keep"))
+    }
+
+    pub(super) fn competes_with(&self, other: &History) -> bool {
+        let id = other.archive.id();
+        let is_settled = self
+            .lineage
+            .as_ref()
+            .is_some_and(|lineage| lineage.settlement(id).is_some());
+        (id > self.archive.id() && !is_settled) || self.lacks_changes_of(other)
+    }
+
+    /// Returns the target in which `own` says that it continues, unless the store has been there.
+    pub(crate) async fn unknown_move(&self, own: &History) -> Result<Option<String>, Fault> {
+        let last_target = self
+            .lineage
+            .as_ref()
+            .and_then(|lineage| lineage.target.as_ref());
+        if last_target != Some(&self.archive.target.to_string()) {
+            return Ok(None);
+        }
+        let first_file = self.lineage.as_ref().and_then(|lineage| lineage.first_file);
+        let number = own.listed;
+        // The store has claimed later numbers, so it has returned.
+        if first_file > Some(number) {
+            return Ok(None);
+        }
+        self.archive
+            .run(move |archive| relocation::new_target(archive, number).map_err(Fault::Target))
+            .await
+    }
+
+    /// Uses what the lineage cannot know about the file of a cluster.
+    fn is_contradicted_by(&self, tip: &Tip) -> bool {
+        let Some((cluster, position)) = tip.file.link.cluster else {
+            return false;
+        };
+        match self.replica.as_ref().and_then(|replica| replica.upgrade()) {
+            Some(replica) if replica.history() == cluster => matches!(
+                replica.relation_to(position),
+                Relation::Ahead | Relation::Diverged
+            ),
+            // The store has left that cluster, perhaps without the commits of these intents.
+            _ => rows_of_intents(&*self.engine, tip.intents.clone())
+                .is_ok_and(|rows| !rows.is_empty()),
+        }
+    }
+}
+
+/// Returns whether `copy` has adopted or discarded the changes of all `copies`.
+pub(super) fn continues_all(copy: &JournalCopy, copies: &[JournalCopy]) -> bool {
+    copies
+        .iter()
+        .all(|other| accounts_for(&copy.lineage, other.archive.id(), &other.tip))
+}
+
+fn accounts_for(lineage: &JournalRecord, history: [u8; 8], tip: &Tip) -> bool {
+    let discarded = lineage
+        .settlement(history)
+        .and_then(|settled| settled.change);
+    lineage.has(tip.point) || lineage.has(tip.change()) || discarded == Some(tip.change())
+}
+
+/// Reads a record without the server's caches.
+pub(super) fn read<R: Record>(store: &SealedStore, name: &Name) -> Result<Option<R>, Failure> {
+    let record = store.get(name)?.map(|record| R::from_bytes(&record.bytes));
+    record.transpose().map_err(|_| Cause::Unreadable.into())
+}

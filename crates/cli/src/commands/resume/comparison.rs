@@ -1,0 +1,93 @@
+//! Prints how a store differs from the journals in its backup target.
+
+use std::io::{self, Write};
+
+use strongroom_backup::takeover::{Comparison, Difference, Listing, Losses, Side};
+
+use crate::output::{self, Standard};
+use crate::table::printable;
+
+pub(in crate::commands) fn show(comparison: &Comparison) -> io::Result<()> {
+    for warning in &comparison.warnings {
+        output::note(&format!("strongroom: warning: {}", printable(warning)));
+    }
+    for difference in &comparison.differences {
+        let Difference {
+            journal,
+            time,
+            kept,
+            ..
+        } = difference;
+        writeln!(
+            Standard,
+            "{journal}, up to {time}, has changes that this store lacks."
+        )?;
+        if *kept != Some(Side::Journal) {
+            writeln!(Standard, "Keeping the store discards them.")?;
+            show_losses(&difference.if_store_is_kept)?;
+        }
+        match (&difference.if_journal_is_kept, kept) {
+            (_, Some(Side::Store)) => {}
+            (None, Some(Side::Journal)) => writeln!(Standard, "Resuming catches up with it.")?,
+            (None, None) => writeln!(
+                Standard,
+                "Keeping the journal applies them. This store has no changes of its own."
+            )?,
+            (Some(losses), _) => {
+                writeln!(
+                    Standard,
+                    "Keeping the journal discards this store's own changes. To keep its keys recoverable, run `strongroom backup FILE` first."
+                )?;
+                show_losses(losses)?;
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Ignores the times, which move on while another server writes the journal.
+pub(super) fn is_same(first: &Comparison, second: &Comparison) -> bool {
+    let [first, second] = [first, second].map(|comparison| {
+        let mut comparison = comparison.clone();
+        comparison
+            .differences
+            .iter_mut()
+            .for_each(|difference| difference.time.clear());
+        comparison
+    });
+    first == second
+}
+
+fn show_losses(losses: &Losses) -> io::Result<()> {
+    show_listing("Keys and secrets that are lost", &losses.keys)?;
+    show_listing("Revocations that may be undone", &losses.revocations)?;
+    if !losses.other.is_empty() {
+        let counts = losses
+            .other
+            .iter()
+            .map(|(table, count)| format!("{table} ({count})"));
+        writeln!(
+            Standard,
+            "  Other records that differ: {}",
+            Vec::from_iter(counts).join(", ")
+        )?;
+    }
+    Ok(())
+}
+
+fn show_listing(title: &str, listing: &Listing) -> io::Result<()> {
+    if listing.count > 0 {
+        writeln!(Standard, "  {title}:")?;
+    }
+    for item in &listing.items {
+        writeln!(Standard, "    {}", printable(item))?;
+    }
+    if listing.count > listing.items.len() {
+        writeln!(
+            Standard,
+            "    and {} more",
+            listing.count - listing.items.len()
+        )?;
+    }
+    Ok(())
+}

@@ -1,0 +1,149 @@
+//! The one table of what a server may do, and why not (docs/design/takeover.md).
+
+use strongroom_aws::text;
+
+/// Something that a server does only in some states.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Activity {
+    /// Answering calls.
+    Serve,
+    /// Asking load balancers for clients.
+    BeReady,
+    /// Committing anything but bookkeeping.
+    Change,
+    /// Committing key material or a secret value.
+    AddMaterial,
+    /// Writing the backup journal.
+    Lead,
+    /// Backups, deliveries, renewals and the retention of logs.
+    RunSchedules,
+    /// Deleting keys, secrets and CAs, and rotating them on a schedule.
+    Destroy,
+}
+
+/// A reason why a server refrains from some activities.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Restriction {
+    /// The records are closed, or an operator is cutting off all access.
+    Sealed,
+    /// The store does not match its anchor.
+    Anchor,
+    /// The server only follows a journal.
+    Standby,
+    /// The key process does not answer.
+    KeyProcess,
+    /// The audit log cannot be written.
+    AuditLog,
+    /// The node has no lease, or is being removed.
+    Cluster,
+    /// A standby has replaced the server.
+    Superseded,
+    /// The store lacks changes of its journal, and could not catch up.
+    Behind,
+    /// The store and its journal each have changes that the other lacks.
+    Forked,
+    /// The store was restored or has caught up, and no operator has resumed it.
+    Restored,
+    /// Another node leads.
+    Follower,
+    /// The journal is required, and cannot take a copy.
+    JournalRequired,
+    /// The store has not been compared with its journal recently.
+    Uncompared,
+    /// The backup target has a competing history.
+    OtherHistory,
+}
+
+impl Activity {
+    /// All activities.
+    pub const ALL: [Self; 7] = [
+        Self::Serve,
+        Self::BeReady,
+        Self::Change,
+        Self::AddMaterial,
+        Self::Lead,
+        Self::RunSchedules,
+        Self::Destroy,
+    ];
+
+    /// Returns its name in `status` and the metrics.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Serve => "serve",
+            Self::BeReady => "be_ready",
+            Self::Change => "change",
+            Self::AddMaterial => "add_material",
+            Self::Lead => "lead",
+            Self::RunSchedules => "run_schedules",
+            Self::Destroy => "destroy",
+        }
+    }
+
+    /// Returns the restrictions that forbid it, the most fundamental first.
+    #[inline]
+    pub const fn forbidden_by(self) -> &'static [Restriction] {
+        use Restriction::*;
+        match self {
+            Self::Serve => &[Sealed, Standby, Cluster, Behind],
+            Self::BeReady => &[
+                Sealed, Anchor, Standby, KeyProcess, AuditLog, Cluster, Superseded, Behind,
+            ],
+            Self::Change => &[Sealed, Standby, Superseded, Behind],
+            Self::AddMaterial => &[Sealed, Standby, Superseded, Behind, Forked, JournalRequired],
+            Self::Lead => &[
+                Sealed, Standby, Superseded, Behind, Forked, Restored, Follower,
+            ],
+            Self::RunSchedules => &[Sealed, Standby, Superseded, Behind, Forked, Restored],
+            Self::Destroy => &[
+                Sealed,
+                Standby,
+                Cluster,
+                Superseded,
+                Behind,
+                Forked,
+                Restored,
+                OtherHistory,
+                Uncompared,
+            ],
+        }
+    }
+}
+
+impl Restriction {
+    /// Returns its name in `status`, `/ready` and the metrics.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Sealed => "sealed",
+            Self::Anchor => "anchor",
+            Self::Standby => "standby",
+            Self::KeyProcess => "key_process",
+            Self::AuditLog => "audit_log",
+            Self::Cluster => "cluster",
+            Self::Superseded => "superseded",
+            Self::Behind => "behind",
+            Self::Forked => "forked",
+            Self::Restored => "restored",
+            Self::Follower => "follower",
+            Self::JournalRequired => "journal_required",
+            Self::Uncompared => "uncompared",
+            Self::OtherHistory => "other_history",
+        }
+    }
+
+    /// Returns the message for a client whose call it prevents.
+    pub fn client_message(self) -> &'static str {
+        match self {
+            Self::Sealed | Self::Anchor | Self::Standby => text::SEALED,
+            Self::KeyProcess => text::KEY_PROCESS_UNAVAILABLE,
+            Self::AuditLog => text::AUDIT_UNAVAILABLE,
+            Self::Cluster | Self::Follower => text::NO_LEASE,
+            Self::Superseded => text::SUPERSEDED,
+            Self::Behind => text::BEHIND,
+            Self::Forked
+            | Self::Restored
+            | Self::JournalRequired
+            | Self::Uncompared
+            | Self::OtherHistory => text::JOURNAL_UNAVAILABLE,
+        }
+    }
+}

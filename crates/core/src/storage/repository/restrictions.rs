@@ -1,0 +1,149 @@
+//! Derives the [`Restriction`]s of an unsealed server from its records, cluster and journal.
+
+use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, OnceLock};
+use std::time::Duration;
+
+use strongroom_base::Clock;
+
+use super::{Changes, Repository};
+use crate::failure::Failure;
+use crate::restriction::{Activity, Restriction};
+use crate::storage::journal::{Mode, is_bookkeeping};
+use crate::storage::records::restores::{HoldCause, JournalRecord, RestoreRecord};
+use crate::threads::sharded::locked;
+
+/// How long a comparison with the journal lets the server destroy something.
+const CONFIRMATION_AGE_MAX: Duration = Duration::from_secs(10);
+
+/// The inputs that are not in the store.
+#[derive(Default)]
+pub(crate) struct Gate {
+    /// The file that holds the server until a record has replaced it.
+    pub(crate) marker: Mutex<Option<(PathBuf, Option<HoldCause>)>>,
+    pub(super) clock: OnceLock<Arc<dyn Clock>>,
+    /// The result of the last successful read of the hold.
+    last_hold: Mutex<Option<Option<Restriction>>>,
+    /// Spares calls that read. The timers repeat it twice a second.
+    was_behind: AtomicBool,
+    is_cut_off: AtomicBool,
+}
+
+struct Held {
+    cause: Option<HoldCause>,
+}
+
+impl Repository {
+    /// Fails with the first restriction that forbids `activity`.
+    #[inline]
+    pub fn check(&self, activity: Activity) -> Result<(), Restriction> {
+        let mut restrictions = activity.forbidden_by().iter().copied();
+        restrictions
+            .find(|restriction| self.is(*restriction))
+            .map_or(Ok(()), Err)
+    }
+
+    /// Returns whether `restriction` applies. Use [`Self::check`] for decisions.
+    #[inline]
+    pub fn is(&self, restriction: Restriction) -> bool {
+        match restriction {
+            // Only the server knows these.
+            Restriction::Anchor
+            | Restriction::Standby
+            | Restriction::KeyProcess
+            | Restriction::AuditLog => false,
+            Restriction::Sealed => self.gate.is_cut_off.load(Ordering::SeqCst),
+            Restriction::Cluster => self.nodes().is_some_and(|nodes| !nodes.accepts_calls()),
+            Restriction::Follower => self.leading_term().is_none(),
+            Restriction::Superseded => self.is_superseded(),
+            Restriction::Behind => {
+                self.gate.was_behind.load(Ordering::SeqCst) && self.hold() == Some(restriction)
+            }
+            Restriction::Forked => self.hold() == Some(restriction),
+            // Any hold, so that one which begins or changes during a check is not missed.
+            Restriction::Restored => self.hold().is_some(),
+            Restriction::JournalRequired => self.lacks_required_journal(),
+            Restriction::Uncompared => self.is_uncompared(),
+            Restriction::OtherHistory => {
+                let confirmation = self
+                    .journal
+                    .get()
+                    .and_then(|journal| journal.confirmation());
+                confirmation.is_some_and(|found| found.has_other_history)
+            }
+        }
+    }
+
+    /// Fails all calls from now on, including those that are waiting or running.
+    pub fn cut_off(&self) {
+        self.gate.is_cut_off.store(true, Ordering::SeqCst);
+    }
+
+    /// Returns why the server is on hold, if it is and that is known.
+    pub fn hold_cause(&self) -> Option<HoldCause> {
+        self.read_hold().ok()??.cause
+    }
+
+    /// Returns the kind of the hold. A server that has never been able to read its record is on hold.
+    pub(crate) fn hold(&self) -> Option<Restriction> {
+        let mut last = locked(&self.gate.last_hold);
+        if let Ok(hold) = self.read_hold() {
+            *last = Some(hold.map(|held| match held.cause {
+                Some(HoldCause::Behind) => Restriction::Behind,
+                Some(HoldCause::Forked) => Restriction::Forked,
+                Some(HoldCause::Chosen { .. } | HoldCause::CaughtUp) | None => {
+                    Restriction::Restored
+                }
+            }));
+        }
+        let hold = last.unwrap_or(Some(Restriction::Restored));
+        self.gate
+            .was_behind
+            .store(hold == Some(Restriction::Behind), Ordering::SeqCst);
+        hold
+    }
+
+    /// Bookkeeping is always allowed, so that the audit log goes on.
+    pub(super) fn check_change(&self, changes: &Changes) -> Result<(), Restriction> {
+        match changes.transaction.tables().all(is_bookkeeping) {
+            true => Ok(()),
+            false => self.check(Activity::Change),
+        }
+    }
+
+    fn read_hold(&self) -> Result<Option<Held>, Failure> {
+        if let Some((_, cause)) = *locked(&self.gate.marker) {
+            return Ok(Some(Held { cause }));
+        }
+        let stored = self.read::<RestoreRecord>(&RestoreRecord::name())?;
+        let held = stored.filter(|stored| stored.record.history.is_none());
+        Ok(held.map(|stored| Held {
+            cause: stored.record.cause,
+        }))
+    }
+
+    /// If the record is damaged, the journal's writer finds the end again.
+    fn is_superseded(&self) -> bool {
+        let stored = self.read::<JournalRecord>(&JournalRecord::name());
+        matches!(stored, Ok(Some(stored)) if stored.record.ended.is_some())
+    }
+
+    fn lacks_required_journal(&self) -> bool {
+        self.journal.get().is_some_and(|journal| {
+            journal.mode == Mode::Required
+                && self.leading_term().is_some()
+                && (journal.is_down() || !self.writes_journal())
+        })
+    }
+
+    fn is_uncompared(&self) -> bool {
+        let Some((journal, clock)) = self.journal.get().zip(self.gate.clock.get()) else {
+            return false;
+        };
+        let age = journal.confirmation().map(|found| found.time.age(&**clock));
+        age.is_none_or(|age| age > CONFIRMATION_AGE_MAX)
+            && self.leading_term().is_some()
+            && self.is_finalized()
+    }
+}

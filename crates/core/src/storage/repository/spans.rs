@@ -1,0 +1,253 @@
+//! Begins and ends the spans of the store's lineage (docs/design/takeover.md).
+//!
+//! INVARIANT: in a store that has ever had a journal, every change belongs to a span that this process
+//! began in its present term.
+
+use std::sync::Mutex;
+
+use minicbor::{Decode, Encode};
+use strongroom_store::{Expect, Outcome, StoreError, Transaction};
+
+use super::{Changes, Repository};
+use crate::failure::{Failure, skip_damage};
+use crate::restriction::Activity;
+use crate::storage::journal::holds_changes;
+use crate::storage::records::lineage::Progress;
+use crate::storage::records::restores::JournalRecord;
+use crate::threads::sharded::locked;
+
+/// Where the open spans have ended, until the store records it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct PendingEnd {
+    /// The version of the [`JournalRecord`] that has these spans.
+    #[n(0)]
+    pub version: u64,
+    /// Their end.
+    #[n(1)]
+    pub progress: Progress,
+}
+
+#[derive(Default)]
+pub(super) struct Spans {
+    /// Held while the record changes.
+    turn: tokio::sync::Mutex<()>,
+    /// The term in which this process began the open span.
+    term: Mutex<Option<u64>>,
+    pending: Mutex<Option<PendingEnd>>,
+}
+
+impl Repository {
+    /// Returns the term in which this server leads, which is 0 on a single server.
+    pub fn leading_term(&self) -> Option<u64> {
+        let Some(nodes) = self.nodes() else {
+            return Some(0);
+        };
+        let progress = nodes.replica().progress();
+        progress.is_leading.then_some(progress.position.term)
+    }
+
+    /// Returns how far the store is.
+    pub async fn progress(&self) -> Result<Progress, Failure> {
+        if let Some(nodes) = self.nodes() {
+            return Ok(after_intents(nodes.replica().progress().position.index));
+        }
+        match self.store.commit(Transaction::new()).await? {
+            Outcome::Committed { sequence } => Ok(Progress::of_server(sequence)),
+            Outcome::Conflict { .. } => Err(Failure::Conflict),
+        }
+    }
+
+    /// Returns the lineage with all spans closed, or `None` if its record is damaged.
+    pub async fn lineage(&self) -> Result<Option<JournalRecord>, Failure> {
+        let _turn = self.spans.turn.lock().await;
+        let (expect, record) = self.read_replaceable(&JournalRecord::name())?;
+        let Some(mut record): Option<JournalRecord> = record else {
+            return Ok((expect == Expect::Absent).then(JournalRecord::default));
+        };
+        record.close(self.end_of_open_spans(expect).await?);
+        Ok(Some(record))
+    }
+
+    /// Sets where the spans of an earlier process ended. Call it before any commit.
+    pub fn set_pending_end(&self, end: Option<PendingEnd>) {
+        *locked(&self.spans.pending) = end;
+    }
+
+    /// Stores that end, so that later commits cannot hide a rollback.
+    pub async fn store_pending_end(&self) -> Result<(), Failure> {
+        let _turn = self.spans.turn.lock().await;
+        let stored = skip_damage(self.read::<JournalRecord>(&JournalRecord::name()))?.flatten();
+        let pending = locked(&self.spans.pending).map(|end| end.version);
+        if stored
+            .is_some_and(|stored| Some(stored.version) == pending && stored.record.has_open_span())
+        {
+            self.update(Changes::default().using_reserve(), |_| {})
+                .await?;
+        }
+        Ok(())
+    }
+
+    /// Begins a span, and returns its ID. In a cluster, the commit proves that this node leads.
+    /// `edit` sees the closed lineage before it, and the span `needed` is not forgotten.
+    pub async fn begin_span(
+        &self,
+        needed: Option<u64>,
+        edit: impl FnOnce(&mut JournalRecord) + Send,
+    ) -> Result<u64, Failure> {
+        let _turn = self.spans.turn.lock().await;
+        self.open_span(None, needed, edit).await
+    }
+
+    /// Ends this process's span at `end`. If it `has_later_changes`, they get a span of their own.
+    pub async fn end_span(
+        &self,
+        end: Progress,
+        has_later_changes: impl FnOnce() -> bool + Send,
+    ) -> Result<(), Failure> {
+        let _turn = self.spans.turn.lock().await;
+        let term = locked(&self.spans.term).take();
+        // Waits for the commits that have been started.
+        let ended = match self.progress().await {
+            Ok(_) if has_later_changes() => self.open_span(Some(end), None, |_| {}).await.map(drop),
+            Ok(_) => {
+                self.write(Changes::default().using_reserve(), Some(end), |_| {})
+                    .await
+            }
+            Err(failure) => Err(failure),
+        };
+        ended.inspect_err(|_| *locked(&self.spans.term) = term)
+    }
+
+    /// Commits `changes`, which hold no user's data, with an edit of the [`JournalRecord`]. No
+    /// restriction prevents that, because restrictions begin and end in this way.
+    pub async fn commit_with_journal_record(
+        &self,
+        changes: Changes,
+        edit: impl FnOnce(&mut JournalRecord) + Send,
+    ) -> Result<(), Failure> {
+        let turn = self.spans.turn.lock().await;
+        self.update(changes, edit).await?;
+        drop(turn);
+        self.hold();
+        if let Some(nodes) = self.nodes() {
+            nodes.settle().await;
+        }
+        Ok(())
+    }
+
+    /// Advances the lineage for a new `hsm.seal`, which is a change but no commit.
+    pub(crate) async fn announce_seal_change(&self) -> Result<(), Failure> {
+        self.check(Activity::Change)?;
+        self.ensure_span().await?;
+        let _turn = self.spans.turn.lock().await;
+        match self.has_lineage()? {
+            true => {
+                self.update(Changes::default().using_reserve(), |_| {})
+                    .await
+            }
+            false => Ok(()),
+        }
+    }
+
+    pub(super) fn needs_span(&self, changes: &Changes) -> bool {
+        !self.owns_span() && changes.transaction.tables().any(holds_changes)
+    }
+
+    pub(super) async fn ensure_span(&self) -> Result<(), Failure> {
+        let _turn = self.spans.turn.lock().await;
+        let term = self.leading_term();
+        if !self.has_lineage()? {
+            *locked(&self.spans.term) = term;
+        } else if !self.owns_span() {
+            self.open_span(None, None, |_| {}).await?;
+        }
+        Ok(())
+    }
+
+    fn has_lineage(&self) -> Result<bool, Failure> {
+        let stored = skip_damage(self.read::<JournalRecord>(&JournalRecord::name()))?.flatten();
+        Ok(stored.is_some_and(|stored| !stored.record.writers.is_empty()))
+    }
+
+    fn owns_span(&self) -> bool {
+        let term = *locked(&self.spans.term);
+        term.is_some() && term == self.leading_term()
+    }
+
+    async fn open_span(
+        &self,
+        end: Option<Progress>,
+        needed: Option<u64>,
+        edit: impl FnOnce(&mut JournalRecord),
+    ) -> Result<u64, Failure> {
+        let term = self.leading_term().ok_or(StoreError::NotLeader)?;
+        let end = match end {
+            Some(end) => end,
+            None => {
+                self.end_of_open_spans(self.store.expect_current(&JournalRecord::name())?)
+                    .await?
+            }
+        };
+        let span = self.store.random_id();
+        let open = |record: &mut JournalRecord| {
+            edit(record);
+            record.open(span, needed);
+        };
+        self.write(Changes::default().using_reserve(), Some(end), open)
+            .await?;
+        *locked(&self.spans.term) = Some(term);
+        Ok(span)
+    }
+
+    /// Edits the record, and closes the spans of other processes.
+    async fn update(
+        &self,
+        changes: Changes,
+        edit: impl FnOnce(&mut JournalRecord),
+    ) -> Result<(), Failure> {
+        let end = match self.owns_span() {
+            true => None,
+            false => Some(
+                self.end_of_open_spans(self.store.expect_current(&JournalRecord::name())?)
+                    .await?,
+            ),
+        };
+        self.write(changes, end, edit).await
+    }
+
+    async fn write(
+        &self,
+        changes: Changes,
+        end: Option<Progress>,
+        edit: impl FnOnce(&mut JournalRecord),
+    ) -> Result<(), Failure> {
+        let (expect, record) = self.read_replaceable(&JournalRecord::name())?;
+        let mut record: JournalRecord = record.unwrap_or_default();
+        if let Some(end) = end {
+            record.close(end);
+        }
+        edit(&mut record);
+        let changes = changes.put(JournalRecord::name(), expect, &record);
+        self.commit_here(changes.with_outbox(self.nodes().map(|nodes| nodes.id())))
+            .await
+    }
+
+    async fn end_of_open_spans(&self, record: Expect) -> Result<Progress, Failure> {
+        let pending = locked(&self.spans.pending).filter(|end| record == Expect::At(end.version));
+        match (pending, self.nodes()) {
+            (Some(end), _) => Ok(end.progress),
+            (None, Some(nodes)) if !self.owns_span() => {
+                Ok(after_intents(nodes.replica().index_before_term()))
+            }
+            (None, _) => self.progress().await,
+        }
+    }
+}
+
+/// A working cluster knows the outcome of every intent up to its `index`.
+fn after_intents(index: u64) -> Progress {
+    Progress {
+        sequence: u64::MAX,
+        ..Progress::of_cluster(index)
+    }
+}

@@ -1,0 +1,87 @@
+//! The steps of a takeover that open, close or seal the server.
+
+use std::sync::Arc;
+
+use strongroom_audit::Record;
+use strongroom_backup::Host;
+use strongroom_core::catalog::Task;
+use strongroom_core::domain::{DomainError, distribution};
+use strongroom_core::kms::Kms;
+use strongroom_core::restriction::Restriction;
+
+use super::{Server, StartError, URGENT_FLUSH_TIME_MAX, settle_within};
+
+impl Host for Server {
+    fn records(&self) -> Option<Arc<Kms>> {
+        self.kms()
+    }
+
+    fn last_records(&self) -> Option<Arc<Kms>> {
+        self.previous().upgrade()
+    }
+
+    fn is(&self, restriction: Restriction) -> bool {
+        self.has_restriction(restriction)
+    }
+
+    fn reopen<'h>(&'h self, work: Task<'h, ()>) -> Task<'h, Result<(), String>> {
+        Box::pin(async {
+            self.reopen_after(work)
+                .await
+                .map_err(|error| error.to_string())
+        })
+    }
+
+    fn adopt_seal(&self) -> Task<'_, Result<(), String>> {
+        Box::pin(async {
+            let _changing = self.changing.lock().await;
+            self.load_new_seal()
+                .await
+                .map_err(|error| error.to_string())
+        })
+    }
+
+    fn leave_standby<'h>(&'h self, event: &'h Record) -> Task<'h, Result<(), String>> {
+        Box::pin(async {
+            self.open_promoted(event)
+                .await
+                .map_err(|error| error.to_string())
+        })
+    }
+}
+
+impl Server {
+    /// Gives the key process the `hsm.seal` that the journal has brought. If its slot was removed,
+    /// it restarts, and must be unsealed with another.
+    pub(super) async fn load_new_seal(&self) -> Result<(), StartError> {
+        if let Err(error) = distribution::load(&self.key_process, &self.folder).await {
+            tracing::warn!(%error, "cannot open the new hsm.seal; the server must be unsealed again");
+            self.close_records();
+            self.key_process.disconnect();
+            drop(self.take_process());
+            return Err(StartError::SealReplaced);
+        }
+        Ok(())
+    }
+
+    async fn reopen_after(&self, work: Task<'_, ()>) -> Result<(), StartError> {
+        let _changing = self.changing.lock().await;
+        let kms = self
+            .open
+            .swap(None)
+            .ok_or(StartError::Domain(DomainError::Sealed))?;
+        if let Err(failure) = settle_within(&kms, URGENT_FLUSH_TIME_MAX).await {
+            tracing::warn!(%failure, "cannot store all pending records before the store is replaced");
+        }
+        // The key that signs this log may not be among the new records.
+        let _unsigned = self.audit.settle().await;
+        drop(kms);
+        self.close_records();
+        // Every call has a time limit, and a failure here would leave the server closed.
+        while self.wait_for_previous().await.is_err() {
+            tracing::warn!("waiting for running calls before the store is replaced");
+        }
+        work.await;
+        self.open_records().await
+    }
+}
