@@ -5,6 +5,7 @@ mod audit;
 mod chance;
 mod client;
 mod clock;
+pub mod disasters;
 mod disk;
 mod draft;
 mod history;

@@ -10,7 +10,7 @@ use strongroom_aws::xml::uri_encode;
 use strongroom_crypto::digest::sha256;
 use strongroom_server::protocol::{Channel, Peer, Reply, Request};
 
-use crate::model::{Answer, Call, Operations as Op};
+use crate::model::{Answer, Call, Operations as Op, Signer};
 
 const IAM_VERSION: &str = "2010-05-08";
 const IAM_REGION: &str = "us-east-1";
@@ -38,21 +38,41 @@ pub(super) fn request(call: &Call, seconds: i64) -> Request {
             )
         }
     };
+    let target = form.is_none().then(|| call.operation.name());
+    signed(
+        &call.signer,
+        (region, service),
+        target,
+        content_type,
+        body,
+        seconds,
+    )
+}
+
+/// Returns a signed request. `kms_operation` is absent for IAM.
+pub(super) fn signed(
+    signer: &Signer,
+    scope: (&str, &str),
+    kms_operation: Option<&str>,
+    content_type: &'static str,
+    body: String,
+    seconds: i64,
+) -> Request {
     let mut headers = HeaderMap::new();
     headers.insert("host", HeaderValue::from_static("strongroom.test"));
     headers.insert("content-type", HeaderValue::from_static(content_type));
-    if form.is_none() {
-        let target = format!("TrentService.{}", call.operation.name());
+    if let Some(operation) = kms_operation {
+        let target = format!("TrentService.{operation}");
         headers.insert("x-amz-target", target.parse().expect("a header value"));
     }
     let (method, uri) = (Method::POST, Uri::from_static("/"));
     let credentials = sigv4::Credentials {
-        access_key_id: &call.signer.access_key_id,
-        secret_access_key: call.signer.secret.as_bytes(),
+        access_key_id: &signer.access_key_id,
+        secret_access_key: signer.secret.as_bytes(),
         session_token: None,
     };
     let digest = sha256(&[body.as_bytes()]);
-    let (scope, signed) = ((region, service), &mut headers);
+    let signed = &mut headers;
     sigv4::sign(&method, &uri, signed, digest, &credentials, scope, seconds)
         .expect("a request that can be signed");
     Request {

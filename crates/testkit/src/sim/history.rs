@@ -30,11 +30,11 @@ pub enum Step {
 
 /// A seed, and which of its steps happen.
 #[derive(Clone)]
-pub struct History {
+pub struct History<S = Step> {
     /// The seed.
     pub seed: u64,
     /// The steps, each with its number in the whole history.
-    pub steps: Vec<(usize, Step)>,
+    pub steps: Vec<(usize, S)>,
 }
 
 impl History {
@@ -47,7 +47,9 @@ impl History {
             steps: steps.collect(),
         }
     }
+}
 
+impl<S: Clone> History<S> {
     /// The same without some steps.
     pub fn only(&self, keep: impl Fn(usize) -> bool) -> Self {
         let kept = self.steps.iter().enumerate();

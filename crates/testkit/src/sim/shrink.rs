@@ -6,7 +6,7 @@ use super::history::History;
 const TRIES_MAX: usize = 150;
 
 /// The shortest history found that still `fails`: without halves, quarters, … and single steps of it.
-pub fn shrink(history: &History, fails: impl Fn(&History) -> bool) -> History {
+pub fn shrink<S: Clone>(history: &History<S>, fails: impl Fn(&History<S>) -> bool) -> History<S> {
     let mut shortest = history.clone();
     let mut size = shortest.steps.len().div_ceil(2);
     let mut tries = 0;

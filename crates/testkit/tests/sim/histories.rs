@@ -17,12 +17,12 @@ const REACHING: u64 = 20;
 /// The operations that histories call.
 const OPERATIONS: usize = 41;
 /// What `cargo xtask sim` sets.
-const SEED_VARIABLE: &str = "STRONGROOM_SIM_SEED";
-const HISTORIES_VARIABLE: &str = "STRONGROOM_SIM_HISTORIES";
-const STEPS_VARIABLE: &str = "STRONGROOM_SIM_STEPS";
+pub(crate) const SEED_VARIABLE: &str = "STRONGROOM_SIM_SEED";
+pub(crate) const HISTORIES_VARIABLE: &str = "STRONGROOM_SIM_HISTORIES";
+pub(crate) const STEPS_VARIABLE: &str = "STRONGROOM_SIM_STEPS";
 const SECONDS_VARIABLE: &str = "STRONGROOM_SIM_SECONDS";
 
-fn number(variable: &str) -> Option<u64> {
+pub(crate) fn number(variable: &str) -> Option<u64> {
     #[allow(clippy::disallowed_methods, reason = "set by xtask")]
     let text = std::env::var(variable).ok()?;
     Some(text.parse().expect("a number"))

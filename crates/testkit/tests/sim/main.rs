@@ -9,4 +9,5 @@
 )]
 
 mod canaries;
+mod disasters;
 mod histories;

@@ -1,0 +1,332 @@
+//! The disasters, and the operations that replace one server with another.
+
+use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::io::BufReader;
+use std::net::TcpListener;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use strongroom_backup::journal::Until;
+use strongroom_backup::takeover::note_move;
+use strongroom_core::nodes::files::NodeFile;
+use strongroom_core::nodes::{Handlers, NodeOptions};
+use strongroom_core::restriction::Activity;
+use strongroom_core::state::hold;
+use strongroom_core::storage::records::restores::HoldCause;
+use strongroom_health::Condition;
+use strongroom_server::operators::admin::Question;
+use strongroom_store::replica::transfer;
+use strongroom_store::{Folder, Kind, MemoryShared, Sqlite, SqliteOptions};
+
+use super::server::{Running, runtime};
+use super::target::TargetState;
+use super::world::{World, copy_tree};
+
+impl World {
+    /// A server that was healthy needs no operator afterwards.
+    pub(super) fn restart(&mut self, end: impl FnOnce(Running, &mut Self)) {
+        let was_healthy = self.is_healthy();
+        let main = self.main.take().unwrap();
+        let data = main.data();
+        end(main, self);
+        self.start(&data);
+        assert!(
+            !was_healthy || self.is_healthy(),
+            "a restart has restricted the server: {:?}",
+            self.main().server.health()
+        );
+    }
+
+    pub(super) fn crash(&mut self) {
+        match self.chance.one_in(2) && self.may(Activity::Destroy) {
+            true => self.restart(|main, world| main.crash_while_creating(&world.signer)),
+            false => self.restart(|main, _| drop(main)),
+        }
+    }
+
+    pub(super) fn snapshot(&mut self) {
+        if !self.chance.one_in(4) {
+            return self.snapshot_running();
+        }
+        self.restart(|main, world| {
+            let data = main.data();
+            main.stop();
+            let copy = world.duplicate(&data);
+            world.snapshots.push(copy);
+        });
+    }
+
+    pub(super) fn snapshot_running(&mut self) {
+        let copy = self.duplicate_main();
+        self.snapshots.push(copy);
+    }
+
+    pub(super) fn revert(&mut self) {
+        let snapshot = self.chance.pick(&self.snapshots).clone();
+        let data = self.duplicate(&snapshot);
+        self.replace_main(&data);
+        let outcome = match self.hold_cause() {
+            Some(HoldCause::CaughtUp) => "caught up to start",
+            Some(HoldCause::Forked) => "forked",
+            _ => "reverted",
+        };
+        self.outcomes.push(outcome);
+    }
+
+    /// The copy serves, and does not stop its original, whether or not it was marked.
+    pub(super) fn run_clone(&mut self) {
+        self.copy();
+        if !self.is_healthy() {
+            return;
+        }
+        let data = self.duplicate_main();
+        match self.chance.below(3) {
+            0 => hold::mark(&data).unwrap(),
+            1 => self.ordinary_calls(),
+            _ => {}
+        }
+        let mut clone = self.setup.start(&data, None);
+        for _ in 0..3 {
+            clone.copy();
+            self.copy();
+        }
+        assert_eq!(clone.server.restriction(Activity::Serve), None);
+        assert!(
+            clone.server.restriction(Activity::Lead).is_some(),
+            "two servers write the journal"
+        );
+        assert!(
+            self.is_healthy() && self.create_key(),
+            "a clone has stopped its original"
+        );
+        self.outcomes.push("cloned");
+    }
+
+    pub(super) fn lose_disk(&mut self) {
+        if let Some(data) = self.restore_end() {
+            self.replace_main(&data);
+            self.outcomes.push("restored");
+        }
+    }
+
+    pub(super) fn move_machine(&mut self) {
+        let Some(data) = self.restore_end() else {
+            return;
+        };
+        self.ordinary_calls();
+        if self.chance.one_in(2) {
+            self.main.take().unwrap().stop();
+        }
+        self.replace_main(&data);
+        self.resume();
+    }
+
+    pub(super) fn restore_point(&mut self) {
+        let last = self
+            .main()
+            .server
+            .backups
+            .journal_status()
+            .and_then(|status| status.file);
+        let number = last
+            .unwrap_or(0)
+            .saturating_sub(self.chance.below(4) as u64);
+        if let Ok(data) = self.restore(Until::File(number), false) {
+            self.replace_main(&data);
+        }
+    }
+
+    pub(super) fn restore_file(&mut self) {
+        let files = fs::read_dir(&self.setup.target)
+            .unwrap()
+            .map(|entry| entry.unwrap().path());
+        if let Some(backup) = files.filter(|path| path.is_file()).max() {
+            let data = self.new_folder();
+            strongroom_backup::restore(
+                &self.setup.env,
+                BufReader::new(File::open(backup).unwrap()),
+                &data,
+            )
+            .unwrap();
+            self.replace_main(&data);
+        }
+    }
+
+    pub(super) fn create_standby(&mut self) {
+        if let Ok(data) = self.restore(Until::End, true) {
+            self.standby = Some(self.setup.start(&data, None));
+        }
+    }
+
+    /// The standby gets only some of its rounds, and so falls behind.
+    pub(super) fn follow(&mut self) {
+        if let Some(mut standby) = self.standby.take_if(|_| self.chance.one_in(2)) {
+            standby.copy();
+            self.standby = Some(self.unsealed(standby));
+        }
+    }
+
+    pub(super) fn promote(&mut self) {
+        let Some(mut standby) = self.standby.take() else {
+            return;
+        };
+        let journal_of = |server: &Running| {
+            server
+                .server
+                .backups
+                .journal_status()
+                .and_then(|status| status.name)
+        };
+        let is_following = self.is_healthy() && journal_of(&standby) == journal_of(self.main());
+        let state = self.target();
+        if is_following {
+            self.set_target(TargetState::Slow);
+        }
+        let mut promoted = standby.ask(Question::Promote { force: false });
+        if standby.reports(Condition::Sealed) {
+            standby = self.unsealed(standby);
+            promoted = standby.ask(Question::Promote { force: false });
+        }
+        self.set_target(state);
+        if let Err(refusal) = promoted {
+            assert!(!is_following && refusal.contains("--force"), "{refusal}");
+            standby.ask(Question::Promote { force: true }).unwrap();
+            self.outcomes.push("forced");
+        } else if is_following {
+            assert!(!self.create_key(), "the former main server accepts a key");
+            self.outcomes.push("promoted");
+        }
+        self.ledger.lose_disk();
+        self.main = Some(standby);
+        self.resume();
+    }
+
+    pub(super) fn lose_cluster(&mut self) {
+        self.copy();
+        if !self.is_healthy() {
+            return;
+        }
+        let data = self.main().data();
+        self.main.take().unwrap().stop();
+        let (shared, file) = (
+            MemoryShared::default(),
+            NodeFile::first(&self.setup.env, String::new()),
+        );
+        with_store(&data, async |store| {
+            transfer::upload(store, &shared, &file.history)
+                .await
+                .unwrap();
+            note_move(&data, store, false).await.unwrap();
+        });
+        self.main = Some(self.setup.start(&data, Some(node_options(shared, file))));
+        assert!(self.create_key(), "a new cluster refuses a key");
+        // A follower has the same rows as its leader had at some moment.
+        let survivor = self.duplicate_main();
+        self.ordinary_calls();
+        with_store(&survivor, async |store| {
+            note_move(&survivor, store, true).await.unwrap()
+        });
+        self.replace_main(&survivor);
+        self.outcomes.push("left etcd");
+    }
+
+    /// The new disk has no evidence, so the server must be current before, and copy its store again.
+    pub(super) fn replace_target(&mut self) {
+        self.recover();
+        self.copy_target();
+        fs::remove_dir_all(&self.setup.target).unwrap();
+        fs::create_dir(&self.setup.target).unwrap();
+        if self.chance.one_in(2) {
+            self.restart(|main, _| drop(main));
+        }
+        self.copy();
+        assert!(
+            self.is_healthy(),
+            "a new backup disk has restricted the server"
+        );
+    }
+
+    pub(super) fn copy_target(&mut self) -> PathBuf {
+        let copy = self.root.path().join("elsewhere");
+        copy_tree(&self.setup.target, &copy);
+        copy
+    }
+
+    pub(super) fn lose_site(&mut self) {
+        let copy = self.copy_target();
+        copy_tree(&copy, &self.setup.target);
+        self.lose_disk();
+    }
+
+    fn is_healthy(&mut self) -> bool {
+        self.target() == TargetState::Working
+            && self.may(Activity::Destroy)
+            && !self.main().reports(Condition::JournalFailing)
+    }
+
+    /// Ends with a new key, which only an intent of the last file may have.
+    fn ordinary_calls(&mut self) {
+        if self.chance.one_in(2) {
+            self.disable_key();
+            self.copy();
+        }
+        self.create_key();
+    }
+
+    fn restore_end(&mut self) -> Option<PathBuf> {
+        let restored = self.restore(Until::End, false);
+        assert!(
+            restored.is_ok() || !self.is_healthy(),
+            "a healthy journal does not restore: {restored:?}"
+        );
+        restored.ok()
+    }
+
+    fn replace_main(&mut self, data: &Path) {
+        self.ledger.lose_disk();
+        self.start(data);
+    }
+
+    fn duplicate_main(&mut self) -> PathBuf {
+        let main = self.main();
+        let (data, kms) = (main.data(), main.server.kms().unwrap());
+        // A real snapshot is atomic. This one waits until the store's thread rests.
+        main.run(kms.records.progress()).unwrap();
+        self.duplicate(&data)
+    }
+
+    fn unsealed(&self, standby: Running) -> Running {
+        if !standby.reports(Condition::Sealed) {
+            return standby;
+        }
+        let data = standby.data();
+        drop(standby);
+        self.setup.start(&data, None)
+    }
+}
+
+fn with_store(data: &Path, work: impl AsyncFnOnce(&Sqlite)) {
+    let folder = Folder::open(data, Kind::Server).unwrap();
+    let store = Sqlite::open(&folder, SqliteOptions::default()).unwrap();
+    runtime().block_on(work(&store));
+}
+
+fn node_options(shared: MemoryShared, file: NodeFile) -> NodeOptions {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    NodeOptions {
+        file,
+        name: "a".to_owned(),
+        address: listener.local_addr().unwrap().to_string(),
+        zone: None,
+        lease: Duration::from_secs(10),
+        serves_without_store: false,
+        copies_audit_log: false,
+        boot_id: None,
+        listener,
+        shared: Arc::new(shared),
+        settings: Box::new(BTreeMap::new),
+        handlers: Handlers::default(),
+    }
+}

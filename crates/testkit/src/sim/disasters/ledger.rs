@@ -1,0 +1,103 @@
+//! All that the server has acknowledged, and may lose only with the operator's knowledge.
+
+use serde_json::{Value, json};
+use strongroom_backup::takeover::Losses;
+
+use super::server::Running;
+use crate::model::Signer;
+
+/// "kept" in Base64.
+pub(super) const PLAINTEXT: &str = "a2VwdA==";
+
+/// No step reverses a promise, so each can be checked alone.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) enum Promise {
+    /// The key exists, and decrypts this ciphertext unless it is disabled.
+    Decrypts(String, Value),
+    /// The key exists, and is not pending deletion.
+    Survives(String),
+    /// The key cannot be used.
+    Disabled(String),
+    /// The slot does not unseal.
+    SlotRemoved(String),
+}
+
+/// Each promise, with whether the server has said that the journal has it.
+#[derive(Default)]
+pub(super) struct Ledger(Vec<(Promise, bool)>);
+
+impl Ledger {
+    pub(super) fn add(&mut self, promise: Promise, is_copied: bool) {
+        self.0.push((promise, is_copied));
+    }
+
+    pub(super) fn set_copied(&mut self) {
+        self.0.iter_mut().for_each(|entry| entry.1 = true);
+    }
+
+    /// The server's disk is gone, with all that `status` showed as not copied.
+    pub(super) fn lose_disk(&mut self) {
+        self.0.retain(|(_, is_copied)| *is_copied);
+    }
+
+    pub(super) fn protects(&self, key: &str) -> bool {
+        self.0
+            .iter()
+            .any(|(promise, _)| matches!(promise, Promise::Survives(arn) if arn == key))
+    }
+
+    /// Drops the promises that `losses` has named to the operator.
+    pub(super) fn release_listed(&mut self, losses: &Losses) {
+        self.0.retain(|(promise, _)| {
+            let (listing, name) = match promise {
+                Promise::Decrypts(key, _) | Promise::Survives(key) => (&losses.keys, key.as_str()),
+                Promise::Disabled(key) => (&losses.revocations, key.as_str()),
+                Promise::SlotRemoved(_) => (&losses.revocations, "hsm.seal"),
+            };
+            !listing.items.iter().any(|item| item.starts_with(name))
+        });
+    }
+
+    /// Returns the promises that a serving server breaks.
+    pub(super) fn broken(&self, server: &mut Running, signer: &Signer) -> Vec<Promise> {
+        let promises = self.0.iter().map(|(promise, _)| promise);
+        promises
+            .filter(|promise| !promise.holds(server, signer))
+            .cloned()
+            .collect()
+    }
+}
+
+impl Promise {
+    fn holds(&self, server: &mut Running, signer: &Signer) -> bool {
+        match self {
+            Self::Decrypts(_, ciphertext) => {
+                match server.call(signer, "Decrypt", &json!({"CiphertextBlob": ciphertext})) {
+                    Ok(answer) => answer["Plaintext"] == PLAINTEXT,
+                    Err(error) => error["__type"] == "DisabledException",
+                }
+            }
+            Self::Survives(key) => {
+                state_of(server, signer, key).is_some_and(|state| state != "PendingDeletion")
+            }
+            Self::Disabled(key) => {
+                state_of(server, signer, key).is_none_or(|state| state != "Enabled")
+            }
+            Self::SlotRemoved(name) => server
+                .status()
+                .slots
+                .0
+                .iter()
+                .all(|slot| slot.info.name != *name),
+        }
+    }
+}
+
+/// Returns the state of `key`, or `None` if it does not exist.
+pub(super) fn state_of(server: &mut Running, signer: &Signer, key: &str) -> Option<Value> {
+    match server.call(signer, "DescribeKey", &json!({"KeyId": key})) {
+        Ok(mut answer) => Some(answer["KeyMetadata"]["KeyState"].take()),
+        Err(error) if error["__type"] == "NotFoundException" => None,
+        Err(error) => panic!("the server does not serve: {error}"),
+    }
+}

@@ -1,0 +1,141 @@
+//! An operator who does what the server's messages say, and accepts only the losses that they list.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use strongroom_backup::journal::{self, Request, Until};
+use strongroom_backup::schedule::FolderTarget;
+use strongroom_backup::takeover::{Comparison, Side};
+use strongroom_base::Clock;
+use strongroom_core::restriction::Activity;
+use strongroom_server::operators::admin::{Answer, Question};
+use strongroom_store::FolderDraft;
+
+use super::target::TargetState;
+use super::world::World;
+
+const REMEDIES_MAX: usize = 8;
+/// The server looks at other histories within this time.
+const CHECK_TIME: Duration = Duration::from_secs(30);
+
+impl World {
+    /// Afterwards the server is healthy, and keeps every promise.
+    pub(super) fn recover(&mut self) {
+        self.set_target(TargetState::Working);
+        for _ in 0..REMEDIES_MAX {
+            self.clock.run(CHECK_TIME);
+            self.copy();
+            let findings = self.main().server.health();
+            let says = |text| {
+                findings
+                    .iter()
+                    .any(|finding| finding.next_step.contains(text))
+            };
+            if says("send clients to the new server") {
+                // In this world, the reverted machine was the new server.
+                self.lose_disk();
+            } else if says("confirm-clock") {
+                let now = self.clock.now().0;
+                self.main().ask(Question::ConfirmClock { now }).unwrap();
+            } else if says("`strongroom resume") {
+                self.resume();
+            } else if Activity::ALL.into_iter().all(|activity| self.may(activity)) {
+                let broken = self.broken();
+                assert!(broken.is_empty(), "lost without notice: {broken:?}");
+                assert!(self.create_key(), "a healthy server refuses a key");
+                return;
+            }
+        }
+        panic!(
+            "the remedies do not help: {:?}",
+            self.main().server.health()
+        );
+    }
+
+    pub(super) fn resume(&mut self) {
+        let mut question = Question::Resume;
+        let mut listed = self.compare(Question::ListHeldWork);
+        if let Some(refusal) = &listed.refusal {
+            let offers = [
+                (Side::Store, "--keep store"),
+                (Side::Journal, "--keep journal"),
+            ];
+            let offered = Vec::from_iter(
+                offers
+                    .into_iter()
+                    .filter(|(_, option)| refusal.contains(option)),
+            );
+            let (side, option) = *self.chance.pick(&offered);
+            self.outcomes.push(option);
+            listed = self.compare(Question::ResumeKeeping {
+                side,
+                is_dry_run: true,
+            });
+            question = Question::ResumeKeeping {
+                side,
+                is_dry_run: false,
+            };
+        }
+        for difference in &listed.differences {
+            match (difference.kept, &difference.if_journal_is_kept) {
+                (Some(Side::Store), _) => {
+                    self.outcomes.push("losses listed");
+                    self.ledger.release_listed(&difference.if_store_is_kept);
+                }
+                (Some(Side::Journal), Some(losses)) => self.ledger.release_listed(losses),
+                (Some(Side::Journal), None) => self.outcomes.push("caught up to resume"),
+                (None, _) => {}
+            }
+        }
+        match self.main().ask(question) {
+            Ok(Answer::HeldWork { comparison, .. }) => {
+                // A catch-up can make the losses of a discarded history known.
+                let discarded = comparison
+                    .differences
+                    .iter()
+                    .filter(|found| found.kept == Some(Side::Store));
+                discarded.for_each(|found| self.ledger.release_listed(&found.if_store_is_kept));
+            }
+            Ok(_) => panic!("resume has another answer"),
+            Err(refusal) => assert!(refusal.contains("`strongroom "), "no remedy: {refusal}"),
+        }
+        self.unseal_if_needed();
+    }
+
+    /// Restores the newest journal into a new folder.
+    pub(super) fn restore(&mut self, until: Until, is_standby: bool) -> Result<PathBuf, String> {
+        let data = self.new_folder();
+        let attempt = |journal: Option<&str>| {
+            let target = Arc::new(FolderTarget::new(self.setup.target.clone()));
+            let request = Request {
+                target,
+                journal,
+                until,
+                is_standby,
+            };
+            journal::restore(
+                &self.setup.env,
+                &request,
+                FolderDraft::begin(&data).unwrap(),
+            )
+        };
+        attempt(None).or_else(|refusal| {
+            let mut listed = refusal
+                .lines()
+                .filter_map(|line| line.trim().split_once("  up to "));
+            match listed.next_back() {
+                Some((name, _)) => attempt(Some(name)),
+                None => Err(refusal),
+            }
+        })?;
+        Ok(data)
+    }
+
+    fn compare(&mut self, question: Question) -> Comparison {
+        match self.main().ask(question).unwrap() {
+            Answer::HeldWork { comparison, .. } => comparison,
+            _ => panic!("resume has another answer"),
+        }
+    }
+}

@@ -1,0 +1,157 @@
+//! Random histories of disasters, and one script for each rule of a takeover.
+
+use std::collections::BTreeMap;
+use std::thread;
+
+use strongroom_testkit::sim::disasters::Step::{self, *};
+use strongroom_testkit::sim::disasters::TargetState::{Down, Working};
+use strongroom_testkit::sim::disasters::{history, run};
+use strongroom_testkit::sim::{History, shrink};
+
+use crate::histories::{HISTORIES_VARIABLE, SEED_VARIABLE, STEPS_VARIABLE, number};
+
+const HISTORIES: u64 = 200;
+const STEPS: usize = 20;
+/// A history waits for its threads about as long as it computes.
+const THREADS: usize = 3;
+
+fn check(history: &History<Step>) -> Vec<&'static str> {
+    run(history).unwrap_or_else(|failure| {
+        let shortest = shrink(history, |shorter| run(shorter).is_err());
+        let (seed, steps) = (history.seed, history.steps.len());
+        println!("counts: histories=1 lost=0 wrong=1");
+        panic!("{}\nshortest: {:?}\nreplay: cargo xtask sim disasters {seed} --steps {steps} --histories 1", failure.0, shortest.steps)
+    })
+}
+
+/// Runs `steps` with both journal modes and varying details. The history begins with a snapshot.
+fn check_script(steps: &[Step], expected: &[&str]) {
+    for seed in 0..4 {
+        let outcomes = check(&History {
+            seed,
+            steps: steps.iter().copied().enumerate().collect(),
+        });
+        assert!(outcomes.starts_with(expected), "seed {seed}: {outcomes:?}");
+    }
+}
+
+#[test]
+fn fresh_seeds_lose_nothing_unannounced() {
+    let steps = number(STEPS_VARIABLE).map_or(STEPS, |steps| usize::try_from(steps).unwrap());
+    let first = number(SEED_VARIABLE).unwrap_or(1);
+    let count = number(HISTORIES_VARIABLE).unwrap_or(HISTORIES);
+    println!("seed {first}");
+    let mut reached = BTreeMap::<_, usize>::new();
+    thread::scope(|scope| {
+        let run_share = |share| {
+            let seeds = (first..first + count).skip(share).step_by(THREADS);
+            scope.spawn(move || Vec::from_iter(seeds.flat_map(|seed| check(&history(seed, steps)))))
+        };
+        for thread in Vec::from_iter((0..THREADS).map(run_share)) {
+            for outcome in thread.join().unwrap() {
+                *reached.entry(outcome).or_default() += 1;
+            }
+        }
+    });
+    println!("{reached:?}");
+    if count >= HISTORIES && steps >= STEPS {
+        for outcome in [
+            "--keep journal",
+            "--keep store",
+            "caught up to resume",
+            "caught up to start",
+            "cloned",
+            "forced",
+            "key deleted",
+            "left etcd",
+            "losses listed",
+            "promoted",
+            "restored",
+            "slot replaced",
+        ] {
+            assert!(
+                reached.contains_key(outcome),
+                "no history has reached: {outcome}"
+            );
+        }
+    }
+    println!("counts: histories={count} lost=0 wrong=0");
+}
+
+#[test]
+fn a_seed_repeats_its_outcomes() {
+    for seed in 0..6 {
+        assert_eq!(
+            check(&history(seed, STEPS)),
+            check(&history(seed, STEPS)),
+            "seed {seed}"
+        );
+    }
+}
+
+#[test]
+fn a_reverted_server_does_not_run_a_cancelled_deletion() {
+    check_script(
+        &[CancelDeletion, Copy, Revert, Wait, Recover, Wait],
+        &["caught up to start"],
+    );
+    check_script(
+        &[CancelDeletion, Copy, Target(Down), Revert, Wait],
+        &["reverted"],
+    );
+}
+
+#[test]
+fn a_reverted_server_catches_up_before_it_serves() {
+    check_script(
+        &[DisableKey, Copy, Revert, CreateKey],
+        &["caught up to start"],
+    );
+    check_script(
+        &[ReplaceSlot, RotateDomain, BackUp, Revert],
+        &["slot replaced", "caught up to start"],
+    );
+}
+
+#[test]
+fn a_fork_loses_only_what_was_listed() {
+    check_script(
+        &[
+            CreateKey,
+            RotateKey,
+            Copy,
+            Target(Down),
+            Revert,
+            CancelDeletion,
+            CreateKey,
+            Target(Working),
+        ],
+        &["reverted"],
+    );
+}
+
+#[test]
+fn resuming_gets_the_keys_that_the_original_made_after_the_restore() {
+    check_script(&[Move], &["caught up to resume"]);
+}
+
+#[test]
+fn a_node_that_lagged_does_not_bury_the_keys_of_its_cluster() {
+    check_script(&[LoseCluster, LoseDisk], &["left etcd", "restored"]);
+}
+
+#[test]
+fn a_promotion_waits_for_a_standby_that_is_catching_up() {
+    check_script(
+        &[CreateStandby, CreateKey, CreateKey, CreateKey, Promote],
+        &["promoted"],
+    );
+}
+
+#[test]
+fn a_copy_of_two_backup_disks_restores_the_newest_state() {
+    check_script(
+        &[CreateKey, BackUp, ReplaceTarget, CreateKey, LoseSite],
+        &["restored"],
+    );
+}
