@@ -309,7 +309,7 @@ commands! {
         ciphertext: &'a [u8],
     } -> Plaintext;
     /// Signs where the audit log stands ([`crate::checkpoint`]), by Ed25519. In one life of the key process
-    /// there is one writer, and each sequence exceeds the last:
+    /// there are at most eight writers, and each sequence exceeds its writer's last:
     /// [`Code::CheckpointRefused`](crate::Code::CheckpointRefused).
     55 SignCheckpoint<'a> {
         /// The key, of usage SignAudit.

@@ -8,6 +8,9 @@ use strongroom_hsm_api::Code;
 
 use super::Outcome;
 
+/// The most logs of one life. A server begins another only when it finds that its log was reverted.
+pub(super) const LOGS_MAX: usize = 8;
+
 /// Where a log stands.
 #[derive(Clone, Copy)]
 pub(super) struct Position {
@@ -18,7 +21,7 @@ pub(super) struct Position {
 /// The checkpoints of this life.
 pub(super) struct Checkpoints {
     boot: [u8; 16],
-    last: Mutex<Option<Position>>,
+    last: Mutex<Vec<Position>>,
 }
 
 impl Checkpoints {
@@ -27,7 +30,7 @@ impl Checkpoints {
         random.fill(&mut boot);
         Self {
             boot,
-            last: Mutex::new(None),
+            last: Mutex::new(Vec::with_capacity(LOGS_MAX)),
         }
     }
 
@@ -36,13 +39,15 @@ impl Checkpoints {
         self.boot
     }
 
-    /// Takes `next` as the last position, if it is the first, or the same writer's and after the last.
+    /// Takes `next` as the last position of its log, if it is the first or after the last.
     pub(super) fn advance(&self, next: Position) -> Outcome<()> {
         let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
-        if last.is_some_and(|last| !last.precedes(&next)) {
-            return Err(Code::CheckpointRefused);
+        let has_room = last.len() < LOGS_MAX;
+        match last.iter_mut().find(|known| known.writer == next.writer) {
+            Some(known) if known.precedes(&next) => *known = next,
+            None if has_room => last.push(next),
+            _ => return Err(Code::CheckpointRefused),
         }
-        *last = Some(next);
         Ok(())
     }
 }

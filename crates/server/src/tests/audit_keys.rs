@@ -100,8 +100,8 @@ async fn a_service_that_was_taken_over_gets_no_earlier_checkpoint() {
         assert_eq!(sign(&bench, sequence).await, Err(refused), "{sequence}");
     }
     let keys = &bench.kms.audit_keys;
-    let other = keys.sign_checkpoint([9; 16], 8, LINK).await;
-    assert_eq!(other, Err(refused));
+    keys.sign_checkpoint([9; 16], 1, LINK).await.unwrap();
+    assert_eq!(sign(&bench, 7).await, Err(refused));
     // Nor by a new key, nor once the service started again.
     let mut bench = bench;
     lose_tokens(&bench).await;

@@ -56,7 +56,9 @@ fn no_checkpoint_of_a_life_goes_back() {
         (&token, WRITER, 5, refused),
         (&token, WRITER, 4, refused),
         (&token, WRITER, 0, refused),
-        (&token, [9; 16], 6, refused),
+        // Another log has its own position, and does not reset this one.
+        (&token, [9; 16], 2, None),
+        (&token, [9; 16], 2, refused),
         // The position is that of the process, not of a key.
         (&other, WRITER, 5, refused),
         (&other, WRITER, 6, None),
@@ -79,6 +81,17 @@ fn what_is_refused_does_not_count() {
         Some(Code::UsageRefused)
     );
     assert_eq!(ask(&core, &token, WRITER, 0).err(), None);
+}
+
+#[test]
+fn further_logs_are_refused_instead_of_displacing_one() {
+    let (core, _) = open_core();
+    let token = generate(&core, Spec::Ed25519, Usage::SignAudit);
+    let signed = (0..20).filter(|id| ask(&core, &token, [*id; 16], 5).is_ok());
+    assert_eq!(signed.count(), crate::core::checkpoints::LOGS_MAX);
+    let refused = Some(Code::CheckpointRefused);
+    assert_eq!(ask(&core, &token, [0; 16], 5).err(), refused);
+    assert_eq!(ask(&core, &token, [0; 16], 6).err(), None);
 }
 
 #[test]
