@@ -42,6 +42,8 @@ pub const FRAME_BYTES_MAX: usize = LENGTH_BYTES + PAYLOAD_BYTES_MAX + CHECK_BYTE
 pub const SEGMENT_BYTES_MAX: u64 = 16 << 20;
 /// The operation of the first record of a log that replaces one which a restored backup omitted.
 pub const RESTORE_EVENT: &str = "RestoreServerBackup";
+/// The operation of the record that names the reverted log which this one replaces.
+pub const REPLACE_EVENT: &str = "ReplaceAuditLog";
 /// The link before a writer's first frame.
 pub const FIRST_LINK: Link = [0; 32];
 

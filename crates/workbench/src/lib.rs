@@ -235,6 +235,18 @@ impl Bench {
         self.kms = Arc::new(kms);
     }
 
+    /// Restarts the service and reopens its audit log, after `change` has had the log's folder.
+    pub async fn restart_with_log(&mut self, change: impl FnOnce(&std::path::Path)) {
+        timers::settle(&self.kms).await.unwrap();
+        self.audit.settle().await.unwrap();
+        change(&self.log());
+        let options = AuditOptions {
+            reserve_bytes: 1 << 16,
+        };
+        self.audit = Arc::new(AuditLog::open(&self.log(), &Env::system(), options).unwrap());
+        self.restart().await;
+    }
+
     /// Restarts the service as a development server with these hooks.
     pub async fn develop(&mut self, hooks: Arc<dyn Hooks>) {
         self.development = Some(hooks);

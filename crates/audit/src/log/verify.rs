@@ -144,6 +144,8 @@ pub enum Note {
     },
     /// The log began at this time, with the restore of a backup that omitted the earlier log.
     Restored(UnixMillis),
+    /// At this time, the log replaced one that lacked records.
+    Replaced(UnixMillis),
     /// An intact record cannot be read by this version.
     Unreadable {
         /// The segment.
@@ -428,6 +430,13 @@ impl<'k> Verifier<'k> {
             && first.operation == super::RESTORE_EVENT
         {
             self.note(Note::Restored(first.time));
+        }
+        // Only the server's own records lack a request ID.
+        if let Some(record) = &record
+            && record.operation == super::REPLACE_EVENT
+            && record.request_id.is_empty()
+        {
+            self.note(Note::Replaced(record.time));
         }
         each(Item::Record {
             sequence: Some(sequence),

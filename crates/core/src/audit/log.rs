@@ -5,6 +5,7 @@
 mod ending;
 mod keeper;
 mod known;
+pub mod replacement;
 mod reserve;
 pub mod segments;
 mod signing;
@@ -32,12 +33,14 @@ use tokio::sync::oneshot;
 use ending::Ending;
 use keeper::{Keeper, Message};
 use known::Known;
+use replacement::Fork;
 use reserve::Reserve;
 use segments::Segment;
 use signing::Signing;
 use status::Cells;
 use writer::{Done, Writer};
 
+use crate::threads::sharded::locked;
 use crate::threads::workers::{self, WORKERS_MAX};
 
 /// The most records that wait to be written.
@@ -79,7 +82,8 @@ impl AuditOptions {
 /// The open end of the audit log. When it is dropped, what waits is written and synced.
 pub struct AuditLog {
     folder: PathBuf,
-    id: [u8; 16],
+    /// Changes only while the writer is locked.
+    origin: Mutex<Origin>,
     damaged: Vec<(PathBuf, Metadata)>,
     messages: Option<Arc<mpsc::SyncSender<Message>>>,
     signing: Arc<Signing>,
@@ -88,6 +92,13 @@ pub struct AuditLog {
     /// The only payload that is accepted, if others are refused.
     admitted: ArcSwapOption<Vec<u8>>,
     keeper: Option<JoinHandle<()>>,
+}
+
+/// The log that this process writes, and its first segment in that log.
+#[derive(Clone, Copy)]
+struct Origin {
+    id: [u8; 16],
+    segment: u64,
 }
 
 /// What writers and the keeper share.
@@ -114,6 +125,7 @@ impl AuditLog {
     /// When the folder cannot be read, or no segment can be begun.
     pub fn open(folder: &Path, env: &Env, options: AuditOptions) -> io::Result<Self> {
         make_folder(folder)?;
+        replacement::finish(folder)?;
         let mut reserve = Reserve::take(folder, options.reserve_bytes)?;
         let ending = Ending::read(folder)?;
         let mut chain = match ending.chain {
@@ -146,7 +158,10 @@ impl AuditLog {
         let keeper = thread.spawn(move || keeper.run(&messages))?;
         Ok(Self {
             folder: folder.to_owned(),
-            id,
+            origin: Mutex::new(Origin {
+                id,
+                segment: number,
+            }),
             damaged: ending.damaged,
             messages: Some(sender),
             signing,
@@ -230,7 +245,48 @@ impl AuditLog {
 
     /// Returns what tells this log from those of other nodes. A restored backup keeps it.
     pub fn id(&self) -> [u8; 16] {
-        self.id
+        locked(&self.origin).id
+    }
+
+    /// Returns the position from which this process has written the log.
+    pub fn opened_at(&self) -> LogPosition {
+        LogPosition::start_of(locked(&self.origin).segment)
+    }
+
+    /// Replaces the log of a server whose store takes changes that another run made, whose log had
+    /// reached `last_segment`. Call it before the records open. It blocks, and its effect is durable.
+    ///
+    /// # Errors
+    /// As of [`AuditLog::replace`].
+    pub fn replace_reverted(&self, env: &Env, last_segment: u64) -> io::Result<()> {
+        let fork = Fork {
+            log: self.id(),
+            at: self.opened_at(),
+            reached: self.opened_at().max(LogPosition::start_of(last_segment)),
+            is_delivery_ambiguous: true,
+        };
+        self.replace(env, fork)
+    }
+
+    /// Continues in a new log, which begins with the records after `fork`. It blocks, and does nothing
+    /// if that log is already replaced.
+    ///
+    /// # Errors
+    /// If the new log cannot be written, or a backup or pruning uses the segments. The log is unchanged.
+    pub fn replace(&self, env: &Env, fork: Fork) -> io::Result<()> {
+        let mut writer = self.shared.writer();
+        if fork.log != self.id() {
+            return Ok(());
+        }
+        let (first, segment, chain) = replacement::run(env, &self.folder, fork)?;
+        *locked(&self.origin) = Origin {
+            id: chain.writer(),
+            segment: first,
+        };
+        writer.switch_to(segment, chain);
+        drop(writer);
+        self.shared.call_keeper();
+        Ok(())
     }
 
     /// Returns the end of the durable frames, which no crash can change.

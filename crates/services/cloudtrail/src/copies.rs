@@ -3,6 +3,7 @@
 
 pub mod ending;
 pub mod files;
+pub(crate) mod forks;
 mod health;
 pub mod mirror;
 pub mod registry;
@@ -25,6 +26,7 @@ pub(crate) fn register(kms: &Arc<Kms>) {
     upkeep::refuse_calls(kms);
     shipping::register(kms);
     sources::register(kms);
+    forks::register(kms);
 }
 
 /// Waits briefly until the other nodes have all that this one has written.
@@ -36,7 +38,7 @@ pub(crate) async fn flush(kms: &Kms) {
     }
 }
 
-async fn blocking<T: Send + 'static>(
+pub(crate) async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> io::Result<T> + Send + 'static,
 ) -> io::Result<T> {
     tokio::task::spawn_blocking(work).await?

@@ -39,6 +39,7 @@ pub(crate) mod public_keys;
 mod queries;
 mod recent_changes;
 pub mod records;
+mod reverts;
 pub mod search;
 pub(crate) mod selectors;
 pub(crate) mod tags;
@@ -57,7 +58,9 @@ pub static DEFINITION: Definition = Definition {
         })
         .even_on_hold(),
         Job::new("the copies of audit logs", Schedule::Start, |kms| {
-            spawn(copies::run(std::sync::Arc::downgrade(kms)))
+            let check =
+                |kms: std::sync::Arc<_>| async move { reverts::check(&kms).await.map(drop) };
+            spawn(copies::run(std::sync::Arc::downgrade(kms), check))
         })
         .even_on_hold(),
     ],

@@ -3,6 +3,7 @@
 
 use minicbor::{Decode, Encode};
 use strongroom_base::id::{AccountId, Region};
+use strongroom_core::audit::log::LogPosition;
 use strongroom_core::storage::records::{Millis, records, text};
 
 use crate::copies::registry::Registry;
@@ -93,6 +94,12 @@ pub(crate) struct LogPositionRecord {
     /// Bytes from its start.
     #[n(1)]
     pub offset: u64,
+}
+
+impl From<LogPositionRecord> for LogPosition {
+    fn from(LogPositionRecord { segment, offset }: LogPositionRecord) -> Self {
+        Self { segment, offset }
+    }
 }
 
 /// A step of delivery, stored before anything of it is put, so that after a crash the same is put again.

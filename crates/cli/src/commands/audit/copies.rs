@@ -7,7 +7,7 @@ use strongroom_audit::{Begins, Checkpoint};
 use strongroom_base::hex;
 use strongroom_core::audit::audit_folder;
 use strongroom_core::audit::copies::copy_folder;
-use strongroom_core::audit::log::LogPosition;
+use strongroom_core::audit::log::{LogPosition, replacement};
 use strongroom_service_cloudtrail::copies::ending::Ending;
 use strongroom_service_cloudtrail::copies::files::{self, Extent};
 use strongroom_service_cloudtrail::copies::registry::{Coverage, EXPIRED, Log, Registry};
@@ -53,6 +53,15 @@ pub(crate) fn segments(data: &Path, log: &Log) -> Result<Vec<(u64, PathBuf)>, Fa
 /// Prints a line for each copy and each problem.
 pub(super) fn verify(data: &Path, keys: &Keys, kept: &[Checkpoint]) -> Result<Outcome, Failed> {
     let mut outcome = Outcome::default();
+    for replaced in replacement::pending(&audit_folder(data))? {
+        outcome.has_problem = true;
+        writeln!(
+            Standard,
+            "{GAP:12} audit/copies/{}: this server's earlier log lacks records; unseal the server, \
+             and verify again",
+            hex::encode(&replaced.fork.log)
+        )?;
+    }
     for log in logs(data)? {
         for (label, text) in verify_unpruned(data, log, keys, kept)? {
             outcome.has_problem |= matches!(label, FAULT | GAP);
@@ -85,12 +94,7 @@ fn verify_unpruned(
 
 fn verify_copy(data: &Path, log: &Log, keys: &Keys, kept: &[Checkpoint]) -> Result<Lines, Failed> {
     let listed = segments(data, log)?;
-    let former = if log.ended.is_some() { "former " } else { "" };
-    let name = format!(
-        "{former}node {}, audit/copies/{}",
-        log.name,
-        hex::encode(&log.id)
-    );
+    let name = format!("{}, audit/copies/{}", log.owner(), hex::encode(&log.id));
     let kept: Vec<_> = kept
         .iter()
         .filter(|kept| kept.writer == log.id)

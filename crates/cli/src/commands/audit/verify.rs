@@ -296,6 +296,11 @@ fn told(note: &Note) -> String {
              record names both",
             iso8601(*time)
         ),
+        Note::Replaced(time) => format!(
+            "at {}, this log replaced one that lacked records, as after a return to a snapshot; \
+             its ReplaceAuditLog record names that one",
+            iso8601(*time)
+        ),
         Note::Unreadable { segment, offset } => format!(
             "segment {segment}: this version cannot read the intact record at byte {offset}"
         ),

@@ -25,6 +25,13 @@ pub struct LogPosition {
     pub offset: u64,
 }
 
+impl LogPosition {
+    /// Returns the start of `segment`.
+    pub fn start_of(segment: u64) -> Self {
+        Self { segment, offset: 0 }
+    }
+}
+
 /// Returns the path of the segment `number` in `folder`.
 pub fn segment_path(folder: &Path, number: u64) -> PathBuf {
     folder.join(format!("{number:012}.{SUFFIX}"))
@@ -112,6 +119,14 @@ impl Segment {
             self.number = number;
         }
         created
+    }
+
+    /// Returns it as a segment of `folder`, to which its file was moved.
+    pub(super) fn moved_to(self, folder: &Path) -> Self {
+        Self {
+            folder: folder.to_owned(),
+            ..self
+        }
     }
 
     /// Returns its number, which also grows when a successor cannot be begun.

@@ -18,6 +18,7 @@ use super::{
 };
 
 mod crash;
+mod replacing;
 mod signers;
 
 const RESERVE_BYTES: u64 = 1 << 16;

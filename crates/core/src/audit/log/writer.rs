@@ -16,7 +16,7 @@ use tokio::sync::oneshot;
 use super::reserve::{Reserve, is_full};
 use super::segments::{LogPosition, Segment};
 use super::status::Cells;
-use super::{Durability, Entry, NotWritten, ReserveState};
+use super::{Durability, Entry, LastCheckpoint, NotWritten, ReserveState};
 
 /// How often room for the reserve is looked for.
 const RETAKE_PAUSE: Duration = Duration::from_secs(1);
@@ -237,6 +237,21 @@ impl Writer {
         }
     }
 
+    /// Continues in the durable last segment of another log, which has no checkpoint yet.
+    pub(super) fn switch_to(&mut self, segment: Segment, chain: Chain) {
+        let unsigned = LastCheckpoint {
+            time: 0,
+            sequence: 0,
+        };
+        self.cells
+            .begin(chain.sequence(), Some(unsigned), self.reserve.state());
+        self.rollover.reset();
+        self.interner.begin_segment();
+        self.durable = segment.end();
+        (self.segment, self.chain) = (segment, chain);
+        (self.signed, self.unsigned_since) = (0, Some(self.now()));
+    }
+
     // --- Checkpoints ---
 
     /// What a checkpoint of everything written so far has to say; `None` until a record is appended.
@@ -254,7 +269,8 @@ impl Writer {
     pub(super) fn append_checkpoint(&mut self, checkpoint: &Checkpoint) -> bool {
         let lag = self.chain.sequence().saturating_sub(checkpoint.sequence);
         let is_close = usize::try_from(lag).is_ok_and(|lag| lag < LAG_RECORDS_MAX);
-        if checkpoint.sequence <= self.signed || !is_close {
+        let is_of_this_log = checkpoint.writer == self.chain.writer();
+        if checkpoint.sequence <= self.signed || !is_close || !is_of_this_log {
             return false;
         }
         let before = self.chain.clone();

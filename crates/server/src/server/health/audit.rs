@@ -40,9 +40,10 @@ impl SigningWatch {
             self.awaited.get_or_insert((status.sequence, now));
         }
         let covered = status.last_checkpoint.map_or(0, |last| last.sequence);
+        // A log that replaces a reverted one is shorter.
         if self
             .awaited
-            .is_some_and(|(sequence, _)| sequence <= covered)
+            .is_some_and(|(sequence, _)| sequence.min(status.sequence) <= covered)
         {
             self.awaited = (covered < status.sequence).then_some((status.sequence, now));
         }

@@ -12,6 +12,7 @@ use std::sync::Mutex;
 use minicbor::{Decode, Encode};
 use strongroom_audit::log::whole_frames;
 use strongroom_audit::{Header, LogError, LogReader};
+use strongroom_core::audit::log::replacement::{diverged_folder, move_segments};
 use strongroom_core::audit::log::segments::{segment_path, sync};
 use strongroom_core::audit::log::{LogPosition, segments};
 use strongroom_core::threads::sharded::locked;
@@ -44,7 +45,7 @@ pub struct Extent {
 
 /// The end of a copy. The default is that of an empty one.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
-pub(super) struct Tail {
+pub struct Tail {
     #[n(0)]
     pub(super) end: LogPosition,
     /// The last bytes before it.
@@ -185,11 +186,28 @@ impl Copies {
         tail_at(folder, end)
     }
 
+    /// Moves the branch that begins with `stray` out of the copy in `folder`, if that has followed it.
+    pub(super) fn set_aside(&self, folder: &Path, stray: &Tail) -> io::Result<()> {
+        let _ends = locked(&self.ends);
+        if holds(folder, stray)? != Some(true) {
+            return Ok(());
+        }
+        let (aside, first) = (diverged_folder(folder), stray.end.segment);
+        // The first segment goes last, because it identifies the branch after a crash.
+        move_segments(folder, &aside, first.saturating_add(1)..)?;
+        move_segments(folder, &aside, first..)
+    }
+
     /// Removes the segments before `first` from the copy in `folder`, and the folder with the last.
     pub(super) fn prune(&self, folder: &Path, first: u64) -> io::Result<()> {
         let mut ends = locked(&self.ends);
         let listed = list(folder)?;
-        if listed.last().is_some_and(|(last, _)| *last < first) {
+        let is_over = match listed.last() {
+            Some((last, _)) => *last < first,
+            // Only segments that were set aside are left, which expire with the whole log.
+            None => first == u64::MAX && folder.exists(),
+        };
+        if is_over {
             ends.remove(folder);
             return fs::remove_dir_all(folder);
         }
@@ -204,6 +222,41 @@ pub fn list(folder: &Path) -> io::Result<Vec<(u64, PathBuf)>> {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(Vec::new()),
         listed => listed,
     }
+}
+
+/// Returns whether the log in `folder` reaches `position`, unless that segment was pruned or skipped.
+pub(crate) fn reaches(folder: &Path, position: LogPosition) -> io::Result<Option<bool>> {
+    match segment_path(folder, position.segment).metadata() {
+        Ok(file) => Ok(Some(position.offset <= file.len())),
+        Err(error) if error.kind() == ErrorKind::NotFound => {
+            let last = list(folder)?.pop().map_or(0, |(number, _)| number);
+            Ok((last < position.segment).then_some(false))
+        }
+        Err(error) => Err(error),
+    }
+}
+
+/// As [`reaches`], but the log must also have the same bytes there.
+pub(super) fn holds(folder: &Path, tail: &Tail) -> io::Result<Option<bool>> {
+    match reaches(folder, tail.end)? {
+        Some(true) => Ok(Some(tail_at(folder, tail.end)? == *tail)),
+        other => Ok(other),
+    }
+}
+
+/// Returns the end of each intact frame of a segment in `folder`.
+pub(super) fn frame_ends(folder: &Path, segment: u64) -> io::Result<Vec<LogPosition>> {
+    let file = File::open(segment_path(folder, segment))?;
+    let (mut offsets, mut end) = (Vec::new(), file.metadata()?.len());
+    for frame in LogReader::new(BufReader::new(io::Read::take(file, end))) {
+        match frame {
+            Ok(frame) => offsets.push(frame.offset),
+            Err(LogError::Torn { offset, .. } | LogError::Damaged { offset, .. }) => end = offset,
+            Err(LogError::Read(error)) => return Err(error),
+        }
+    }
+    let ends = offsets.into_iter().chain([end]).skip(1);
+    Ok(ends.map(|offset| LogPosition { segment, offset }).collect())
 }
 
 /// Reads what follows `tail` within the part `extent` of the log in `folder`.
@@ -313,7 +366,7 @@ fn tail(ends: &mut Ends, folder: &Path) -> io::Result<Tail> {
     end(ends, folder)?.map_or(Ok(Tail::default()), |end| tail_at(folder, end))
 }
 
-fn tail_at(folder: &Path, end: LogPosition) -> io::Result<Tail> {
+pub(super) fn tail_at(folder: &Path, end: LogPosition) -> io::Result<Tail> {
     let file = File::open(segment_path(folder, end.segment))?;
     let check = read(&file, end.offset.saturating_sub(CHECK_BYTES), end.offset)?;
     Ok(Tail { end, check })

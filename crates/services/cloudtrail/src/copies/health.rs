@@ -57,7 +57,7 @@ pub(super) fn lags(kms: &Kms) -> Vec<Finding> {
 
 /// Reports the gap in the log of a former node, if it has one.
 pub(super) fn gap(source: &Source) -> Option<Finding> {
-    let (name, cause) = (&source.log.name, source.gap()?);
+    let (owner, cause) = (source.log.owner(), source.gap()?);
     let recovery = match source.log.coverage {
         Coverage::Copied => format!(
             "start any stopped node, or put the log's segments into audit/copies/{}; if this lasts,",
@@ -70,7 +70,7 @@ pub(super) fn gap(source: &Source) -> Option<Finding> {
         format!("; the copy ends at {}", iso8601(time.into()))
     });
     Some(Condition::AuditGap.found(
-        format!("the audit log of the former node {name} is incomplete: {cause}{last}"),
+        format!("the audit log of the {owner} is incomplete: {cause}{last}"),
         format!("{recovery} run `strongroom audit accept-gaps`"),
     ))
 }
@@ -104,7 +104,8 @@ fn lagging(node: &str, log: &LogId, lag: &Lag) -> Finding {
         ),
         Lag::Diverged => (
             "it has records that this node lacks, as after a return to a snapshot",
-            "move that folder out of its data folder, and keep it; copying then starts again",
+            "leave that folder in place; the reverted node begins a new log once it reaches etcd \
+             and has disk space",
         ),
         Lag::Failed(reason) => (
             reason.as_str(),

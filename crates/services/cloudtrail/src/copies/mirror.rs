@@ -28,7 +28,11 @@ pub async fn update(kms: &Kms) -> Result<(), Failure> {
         // The list comes first, so that it explains the removals, but a full disk must not stop them.
         let mut result = registry.write_file(&folder);
         for log in &registry.logs {
-            result = result.and(copies.prune(&copy_folder(&folder, &log.id), log.first));
+            let copy = copy_folder(&folder, &log.id);
+            if let Some(stray) = &log.stray {
+                result = result.and(copies.set_aside(&copy, stray));
+            }
+            result = result.and(copies.prune(&copy, log.first));
         }
         result
     });

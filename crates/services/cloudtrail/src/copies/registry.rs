@@ -20,7 +20,7 @@ use strongroom_store::{Expect, Name, StoreError, Table, make_folder, read_file, 
 
 use super::LogId;
 use super::ending::Ending;
-use super::files::Extent;
+use super::files::{Extent, Tail};
 
 /// The value of [`Log::first`] once the whole log has expired.
 pub const EXPIRED: u64 = u64::MAX;
@@ -72,6 +72,9 @@ pub struct Log {
     /// The best copy when an operator accepted its gap.
     #[n(9)]
     pub accepted: Option<Extent>,
+    /// If it was replaced after a revert, the end of the first frame that no copy may keep.
+    #[n(10)]
+    pub stray: Option<Tail>,
 }
 
 /// Whether copies follow a log.
@@ -93,6 +96,16 @@ pub enum Coverage {
 }
 
 impl Log {
+    /// Returns whose log it is, for messages.
+    pub fn owner(&self) -> String {
+        let state = match (&self.stray, self.ended) {
+            (Some(_), _) => "reverted ",
+            (None, Some(_)) => "former ",
+            (None, None) => "",
+        };
+        format!("{state}node {}", self.name)
+    }
+
     /// Returns the number of its node, unless that belongs to another cluster than `nodes`.
     pub fn node_in(&self, nodes: &Nodes) -> Option<NodeId> {
         (self.history == nodes.history()).then_some(self.node)
@@ -185,7 +198,7 @@ impl Log {
 }
 
 impl Registry {
-    /// Reads it from the store. It is empty on a server that was never a node.
+    /// Reads it from the store. It is empty on a server that was never a node or reverted.
     pub fn read(kms: &Kms) -> Result<Self, Failure> {
         let stored = kms.records.read::<Self>(&name())?;
         Ok(stored.map(|stored| stored.record).unwrap_or_default())

@@ -91,9 +91,12 @@ pub(super) async fn run(kms: Weak<Kms>, peer: NodeId) -> Option<()> {
             let kms = kms.upgrade()?;
             // The upkeep reports a list that cannot be read.
             let registry = Registry::read(&kms).unwrap_or_default();
+            // In this order, so that no segment of a new log is sent as part of the one it replaces.
+            let end = kms.audit.durable_end();
+            shipper.own = kms.audit.id();
             let own = Extent {
                 first: registry.get(shipper.own).map_or(0, |log| log.first),
-                end: kms.audit.durable_end(),
+                end,
                 ..Extent::default()
             };
             (own, registry.unattended(&kms), kms.env.clock.monotonic())
@@ -134,6 +137,15 @@ pub(super) async fn run(kms: Weak<Kms>, peer: NodeId) -> Option<()> {
         }
     }
     None
+}
+
+/// Returns the tails of the copies of `log` on the present nodes that answer within `limit`.
+pub(super) async fn tails(nodes: &Arc<Nodes>, log: LogId, limit: Duration) -> Vec<(NodeId, Tail)> {
+    let replies = nodes.ask_others(&Append { log, chunk: None }, limit).await;
+    replies
+        .into_iter()
+        .filter_map(|(node, reply)| Some((node, reply.ok()??.ok()?)))
+        .collect()
 }
 
 async fn receive(kms: &Kms, append: Append) -> Result<Tail, Refusal> {

@@ -18,7 +18,7 @@ use tokio::time::{sleep, timeout};
 
 use super::ending::{self, SIGN_OFF, SIGN_ON};
 use super::registry::{Coverage, Log, Registry, is_writable};
-use super::{flush, health, mirror, shipping, sources};
+use super::{flush, forks, health, mirror, shipping, sources};
 
 const INTERVAL: Duration = Duration::from_millis(500);
 /// The pause while the node does not serve, so that it lists its log as soon as it does.
@@ -40,8 +40,12 @@ struct Gate(Mutex<Option<Box<dyn Send>>>);
 #[derive(Default)]
 struct Start(OnceLock<LogPosition>);
 
-/// Runs until `kms` is closed. A server that was never a node has nothing to do.
-pub(crate) async fn run(weak: Weak<Kms>) {
+/// Runs until `kms` is closed. `check` replaces the log if it was reverted; a single server with one
+/// log has nothing else to do.
+pub(crate) async fn run<F>(weak: Weak<Kms>, check: impl Fn(Arc<Kms>) -> F)
+where
+    F: Future<Output = Result<(), Failure>>,
+{
     let (mut senders, mut peers) = (JoinSet::new(), BTreeSet::new());
     let mut inspected = None;
     let mut gate = None;
@@ -50,7 +54,18 @@ pub(crate) async fn run(weak: Weak<Kms>) {
         gate = sign_on(&kms).await;
     }
     while let Some(kms) = weak.upgrade() {
-        if kms.nodes().is_none() && Registry::read(&kms).is_ok_and(|list| list.logs.is_empty()) {
+        let is_current = kms.is_current();
+        if is_writable(&kms) {
+            let failure = check(Arc::clone(&kms)).await.err();
+            kms.record_job(
+                "the check for a reverted audit log",
+                failure.as_ref().filter(|failure| is_lasting(failure)),
+            );
+        }
+        if kms.nodes().is_none()
+            && forks::is_checked(&kms)
+            && Registry::read(&kms).is_ok_and(|list| list.logs.is_empty())
+        {
             return;
         }
         let changes = kms
@@ -64,7 +79,7 @@ pub(crate) async fn run(weak: Weak<Kms>) {
         }
         if gate.is_some() && is_start_copied(&kms) {
             gate = None;
-        } else if gate.is_some() && kms.is_current() {
+        } else if gate.is_some() && is_current {
             publish_end(&kms).await;
             gate = None;
         }
@@ -220,7 +235,8 @@ async fn reconcile(kms: &Kms, silence: Duration) -> Result<(), Failure> {
     }
     let now = kms.env.clock.now();
     let change = |registry: &mut Registry| {
-        if let Some(nodes) = kms.nodes() {
+        // The entry of a reverted log must not get positions of its new branch.
+        if let Some(nodes) = kms.nodes().filter(|_| forks::is_checked(kms)) {
             list_own(kms, nodes, registry, now);
             note_lags(kms, nodes, registry, silence);
         }
@@ -253,7 +269,7 @@ fn end(log: &mut Log, now: UnixMillis) {
 }
 
 /// Lists this node's log, in place of any other under its number.
-fn list_own(kms: &Kms, nodes: &Nodes, registry: &mut Registry, now: UnixMillis) {
+pub(super) fn list_own(kms: &Kms, nodes: &Nodes, registry: &mut Registry, now: UnixMillis) {
     let id = kms.audit.id();
     let has_own_number = |log: &Log| log.node_in(nodes) == Some(nodes.id());
     if !registry

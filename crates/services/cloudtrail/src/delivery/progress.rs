@@ -8,6 +8,7 @@ use std::time::Duration;
 use strongroom_audit::digest::LOG_FILES_MAX;
 use strongroom_base::UnixMillis;
 use strongroom_base::id::Region;
+use strongroom_core::audit::log::LogPosition;
 use strongroom_core::audit::outbox;
 use strongroom_core::failure::{Cause, Failure};
 use strongroom_core::kms::Kms;
@@ -20,7 +21,7 @@ use super::logs;
 use super::reader::{self, Unread};
 use super::sink::{Object, SinkError};
 use super::steps::{self, Batch, REGIONS_MAX, Wanted};
-use crate::copies::files::Extent;
+use crate::copies::files::{self, Extent};
 use crate::copies::sources::Source;
 use crate::copies::{self, LogId};
 use crate::queries::{DeliveryQueries, DeliveryWrites};
@@ -28,6 +29,7 @@ use crate::records::{
     DeliveredFileRecord, DeliveryStepRecord, DigestRecord, LogPositionRecord as Position,
     PreviousDigestRecord, TrailDeliveryRecord,
 };
+use crate::reverts;
 
 /// How long after a trail was stopped records of before may still reach the log.
 pub(super) const SETTLING: Duration = Duration::from_secs(5);
@@ -107,6 +109,7 @@ pub(super) async fn next(
     name: &TrailName,
     region: &Region,
 ) -> Result<Next, Failure> {
+    let _unreplaced = reverts::check(kms).await?;
     let Some(trail) = kms.records.trail(name)? else {
         return Ok(Next::Nothing);
     };
@@ -213,6 +216,9 @@ impl At<'_> {
         if is_over(&self.trail.record, &self.delivery.record) {
             return Ok(Next::Nothing);
         }
+        if self.is_copy_forked().await? {
+            return Ok(Next::Soon);
+        }
         let (trail, delivery) = (&self.trail.record, &self.delivery.record);
         if trail.is_logging && trail.validates_logs && delivery.digest.is_none() {
             return self.begin_digests(self.course.digest_interval).await;
@@ -227,6 +233,24 @@ impl At<'_> {
             }
             _ => self.more_of_the_log().await,
         }
+    }
+
+    /// Returns whether the copy bypasses the stored progress, which must then stay for its reverted
+    /// node to find.
+    async fn is_copy_forked(&self) -> Result<bool, Failure> {
+        let delivery = &self.delivery.record;
+        let planned = delivery.planned.as_ref().map(|step| step.to);
+        let reached = LogPosition::from(planned.unwrap_or(delivery.position));
+        let copy = self.course.copy.filter(|copy| copy.log.ended.is_none());
+        if copy
+            .and_then(|copy| copy.extent)
+            .is_none_or(|extent| extent.end <= reached)
+        {
+            return Ok(false);
+        }
+        let log = self.course.log.to_owned();
+        let found = blocking(move || files::reaches(&log, reached)).await?;
+        Ok(found.map_err(|error| Cause::Log(error.kind()))? == Some(false))
     }
 
     fn is_leading(&self) -> bool {

@@ -23,6 +23,7 @@ use super::syslog::{Connection, SyslogSink};
 use super::{Delivery, Pause};
 use crate::queries::{DeliveryQueries, DeliveryWrites};
 use crate::records::{LogPositionRecord as Position, StreamRecord};
+use crate::reverts;
 
 /// How often it is looked for new events.
 const TICK: Duration = Duration::from_secs(1);
@@ -178,6 +179,10 @@ async fn position(kms: &Weak<Kms>, log: &Path) -> Result<Option<(Option<u64>, Po
     let Some(kms) = kms.upgrade() else {
         return Ok(None);
     };
+    // A node keeps this position in its own folder, and must not wait for etcd.
+    if kms.nodes().is_none() {
+        drop(reverts::check(&kms).await?);
+    }
     if let Some(Stored { version, record }) = kms.local_records().stream()? {
         return Ok(Some((Some(version), record.position)));
     }

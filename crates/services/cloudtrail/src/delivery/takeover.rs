@@ -12,6 +12,7 @@ use super::progress::Course;
 use super::rounds::{self, Delivered};
 use super::sink::Sink;
 use super::{Delivery, Pause};
+use crate::copies::mirror;
 use crate::copies::registry::{Log, Registry, is_writable};
 use crate::copies::sources::{self, Source};
 
@@ -46,7 +47,7 @@ pub(super) async fn run(kms: Weak<Kms>, delivery: Arc<Delivery>) {
 }
 
 /// Returns the logs that this server must deliver.
-async fn undelivered(kms: &Weak<Kms>) -> Vec<Source> {
+pub(super) async fn undelivered(kms: &Weak<Kms>) -> Vec<Source> {
     let Some(kms) = kms.upgrade().filter(|kms| is_writable(kms)) else {
         return Vec::new();
     };
@@ -55,6 +56,10 @@ async fn undelivered(kms: &Weak<Kms>) -> Vec<Source> {
     logs.retain(|log| {
         !log.has_running_node(&kms) && (log.ended.is_none() || log.delivered < Some(log.end))
     });
+    // Until then, this server's copy may end in the branch of a reverted node.
+    if logs.iter().any(|log| log.stray.is_some()) && mirror::update(&kms).await.is_err() {
+        logs.retain(|log| log.stray.is_none());
+    }
     let mut sources = sources::locate(&kms, logs).await;
     sources.retain(|source| {
         // Delivery would pass missing segments for good.
@@ -64,7 +69,7 @@ async fn undelivered(kms: &Weak<Kms>) -> Vec<Source> {
     sources
 }
 
-async fn deliver(
+pub(super) async fn deliver(
     weak: &Weak<Kms>,
     delivery: &Delivery,
     sink: &dyn Sink,

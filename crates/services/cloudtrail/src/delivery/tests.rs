@@ -1,6 +1,8 @@
 //! Trails from their start to their stop, with every crash in between: what lies in the bucket in the end is each
 //! event once, in files that their digests vouch for.
 
+mod reverts;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Cursor};
 use std::ops::ControlFlow;

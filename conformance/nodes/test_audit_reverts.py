@@ -1,0 +1,129 @@
+"""A node that returns to a snapshot begins a new audit log, and no reader loses a call."""
+
+import contextlib
+import pathlib
+import shutil
+import socketserver
+import threading
+from collections.abc import Iterator
+
+import pytest
+from audit_history import History, accept_gap, cluster, search, segments, verify, wait_for_copy
+from cluster import until
+from nodes import Node
+from trails import delivered
+
+
+@contextlib.contextmanager
+def syslog(path: pathlib.Path) -> Iterator[list[str]]:
+    """The messages that arrive at this socket."""
+    messages: list[str] = []
+
+    class Handler(socketserver.BaseRequestHandler):
+        def handle(self) -> None:
+            messages.append(self.request[0].decode(errors="replace"))
+
+    with socketserver.UnixDatagramServer(str(path), Handler) as server:
+        threading.Thread(target=server.serve_forever).start()
+        try:
+            yield messages
+        finally:
+            server.shutdown()
+
+
+def revert(node: Node, snapshot: Node) -> None:
+    shutil.rmtree(node.data)
+    shutil.copytree(snapshot.data, node.data)
+    node.spawn()
+
+
+def test_a_reverted_node_keeps_its_earlier_and_later_calls(folder: pathlib.Path) -> None:
+    stream = f'syslog = {{ socket = "{folder / "syslog"}" }}\n'
+    with syslog(folder / "syslog") as messages, cluster(folder, "ab", stream) as nodes:
+        holder, node = nodes
+        history = History(holder)
+        history.encrypt(node)
+        snapshot = nodes.clone(node, "snapshot")
+        node.stop()
+        node.start()
+        history.encrypt(node, 30)
+        history.check_trail(holder)
+        old = wait_for_copy(node, holder)
+        node.stop()
+        kept = segments(old)
+        files = {path: path.read_bytes() for path in history.folder.rglob("*.gz")}
+
+        revert(node, snapshot)
+        node.wait_until_ready()
+        history.encrypt(node)
+        history.check_trail(holder)
+        until(lambda: "".join(messages), lambda sent: all(request in sent for request in history.requests[-5:]))
+        assert wait_for_copy(node, holder) != old
+        history.check(node)
+        assert "replaced one that lacked records" in verify(node)
+
+        # Only the copy has these calls. Without a sign-off, later ones may be missing.
+        history.encrypt(node)
+        wait_for_copy(node, holder)
+        node.kill()
+        revert(node, snapshot)
+        node.wait_until_ready()
+        history.encrypt(node)
+        accept_gap(node)
+        history.check(holder)
+        assert segments(old) == kept
+        assert {path: path.read_bytes() for path in files} == files
+
+
+@pytest.mark.long
+def test_a_revert_is_found_when_the_only_witness_returns(folder: pathlib.Path) -> None:
+    with cluster(folder, "ab") as nodes:
+        witness, node = nodes
+        history = History(witness)
+        history.encrypt(node)
+        history.check_trail(node)
+        # Nothing more is delivered, so only the copy reveals the revert.
+        snapshot = nodes.clone(node, "snapshot")
+        history.encrypt(node)
+        old = wait_for_copy(node, witness)
+        node.kill()
+        witness.kill()
+
+        revert(node, snapshot)
+        until(node.status, lambda status: "node resume" in str(status))
+        node.command("node", "resume")
+        node.wait_until_ready()
+        history.encrypt(node)
+        node.connect("cloudtrail").start_logging(Name="all")
+        until(lambda: delivered(history.folder), lambda found: history.requests[-1] in found)
+        newcomer = nodes.add("c")
+        nodes.admit(newcomer)
+        assert wait_for_copy(node, newcomer).name == old.name
+        witness.start()
+        until(lambda: segments(newcomer.data / "audit/copies" / old.name) == segments(old), bool)
+        accept_gap(node)
+        assert history.counts(search(newcomer)[0]) == {1}
+        until(lambda: delivered(history.folder), lambda found: set(history.requests) <= set(found))
+
+
+@pytest.mark.long
+def test_calls_that_only_the_trail_has_are_a_gap(folder: pathlib.Path) -> None:
+    with cluster(folder, "ab") as nodes:
+        holder, node = nodes
+        history = History(holder)
+        holder.stop()
+        node.stop()
+        node.start()
+        history.encrypt(node)
+        history.check_trail(node)
+        snapshot = nodes.clone(node, "snapshot")
+        history.encrypt(node)
+        history.check_trail(node)
+        node.kill()
+
+        holder.spawn()
+        revert(node, snapshot)
+        nodes.wait_until_ready()
+        history.encrypt(node)
+        accept_gap(node, "lacks the newest records")
+        history.check_trail(holder)

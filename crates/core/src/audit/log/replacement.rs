@@ -1,0 +1,259 @@
+//! Replaces a reverted log with a new one (docs/design/audit.md). The new log is prepared in a
+//! folder of its own, and one file commits it, so a crash leaves either log whole. No segment is
+//! changed or deleted. All functions block.
+
+use std::fs::{self, File};
+use std::io::{self, BufReader, ErrorKind};
+use std::ops::RangeBounds;
+use std::path::{Path, PathBuf};
+
+use minicbor::{Decode, Encode};
+use strongroom_audit::log::{Interner, REPLACE_EVENT};
+use strongroom_audit::{Chain, Header, LogError, LogReader, Record, Value};
+use strongroom_base::{Env, UnixMillis, hex};
+use strongroom_store::{folder_of, make_folder, read_file, replace_file};
+
+use super::segments::{LogPosition, Segment, segment_path, segments};
+use crate::audit::copies::copy_folder;
+use crate::audit::server_events::{encoded, of_server};
+use crate::failure::Failure;
+
+/// Lists the replacements that the store does not have yet.
+const PENDING_FILE: &str = "replaced";
+const PENDING_BYTES_MAX: u64 = 1 << 20;
+const STAGING_FOLDER: &str = "successor";
+const DIVERGED_FOLDER: &str = "diverged";
+
+/// A place from which a log was continued twice.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct Fork {
+    /// The ID of the log.
+    #[cbor(n(0), with = "minicbor::bytes")]
+    pub log: [u8; 16],
+    /// Where the frames that only this server's branch has begin.
+    #[n(1)]
+    pub at: LogPosition,
+    /// A position that the other branch reached.
+    #[n(2)]
+    pub reached: LogPosition,
+    /// Whether a stored position or plan may belong to another branch than the one in the copies.
+    #[n(3)]
+    pub is_delivery_ambiguous: bool,
+}
+
+/// A log that was replaced.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct Replaced {
+    /// Why, and from where.
+    #[n(0)]
+    pub fork: Fork,
+    /// The first segment of its successor.
+    #[n(1)]
+    first: u64,
+    /// The last segment that was prepared.
+    #[n(2)]
+    last: u64,
+    /// Its own first segment with bytes after the fork.
+    #[n(3)]
+    diverged: u64,
+}
+
+/// The new log while it is prepared.
+struct Successor {
+    folder: PathBuf,
+    chain: Chain,
+    next_number: u64,
+}
+
+/// Returns the replacements in the folder `log` that the store does not have yet, oldest first.
+///
+/// # Errors
+/// If their file is unreadable or damaged.
+pub fn pending(log: &Path) -> io::Result<Vec<Replaced>> {
+    let path = log.join(PENDING_FILE);
+    let Some(bytes) = read_file(&path, PENDING_BYTES_MAX)? else {
+        return Ok(Vec::new());
+    };
+    minicbor::decode(&bytes).map_err(|_| {
+        let path = path.display();
+        io::Error::other(format!("{path} is damaged; move it out of the data folder"))
+    })
+}
+
+/// Forgets the pending replacements, once the store has them.
+///
+/// # Errors
+/// If their file cannot be removed.
+pub fn clear_pending(log: &Path) -> io::Result<()> {
+    fs::remove_file(log.join(PENDING_FILE))?;
+    File::open(log)?.sync_all()
+}
+
+/// Returns the folder within `copy` for segments whose records a successor has taken over.
+pub fn diverged_folder(copy: &Path) -> PathBuf {
+    copy.join(DIVERGED_FOLDER)
+}
+
+/// Moves the segments with these `numbers` durably, oldest first.
+///
+/// # Errors
+/// If a folder cannot be read or changed.
+pub fn move_segments(from: &Path, to: &Path, numbers: impl RangeBounds<u64>) -> io::Result<()> {
+    let mut moved = segments(from)?;
+    moved.retain(|(number, _)| numbers.contains(number));
+    if moved.is_empty() {
+        return Ok(());
+    }
+    make_folder(to)?;
+    for (number, path) in moved {
+        fs::rename(path, segment_path(to, number))?;
+    }
+    File::open(to)?.sync_all()?;
+    File::open(from)?.sync_all()
+}
+
+/// Replaces the log in the folder `log`. Returns the new log's first number, last segment and chain.
+pub(super) fn run(env: &Env, log: &Path, fork: Fork) -> io::Result<(u64, Segment, Chain)> {
+    let lock = File::open(log)?;
+    lock.try_lock()?;
+    finish(log)?;
+    let prepared = prepare(env, log, fork);
+    if let Err(error) = finish(log)
+        && prepared.is_ok()
+    {
+        // Neither log can be written now. The next start moves the remaining segments.
+        tracing::error!(%error, "cannot move the segments of the audit log; check its disk");
+        std::process::abort();
+    }
+    prepared
+}
+
+/// Completes a committed replacement, and discards any other.
+pub(super) fn finish(log: &Path) -> io::Result<()> {
+    let staging = log.join(STAGING_FOLDER);
+    if !staging.try_exists()? {
+        return Ok(());
+    }
+    if let Some(Replaced {
+        fork,
+        diverged,
+        first,
+        last,
+    }) = pending(log)?.pop()
+    {
+        let copy = copy_folder(log, &fork.log);
+        move_segments(log, &copy, ..diverged)?;
+        move_segments(log, &diverged_folder(&copy), ..first)?;
+        move_segments(&staging, log, first..=last)?;
+    }
+    fs::remove_dir_all(staging)
+}
+
+/// Writes the new log, and commits it.
+fn prepare(env: &Env, log: &Path, fork: Fork) -> io::Result<(u64, Segment, Chain)> {
+    let mut listed = segments(log)?;
+    // The position of syslog names no log, and must precede the whole new one.
+    let used = listed.last().map_or(0, |(number, _)| *number);
+    let first = used.max(fork.reached.segment).saturating_add(1);
+    let mut successor = Successor {
+        folder: log.join(STAGING_FOLDER),
+        chain: Chain::new(env.random_bytes()),
+        next_number: first,
+    };
+    let copy = copy_folder(log, &fork.log);
+    for folder in [
+        &successor.folder,
+        folder_of(&copy),
+        &copy,
+        &diverged_folder(&copy),
+    ] {
+        make_folder(folder)?;
+    }
+    let is_whole = segment_path(log, fork.at.segment)
+        .metadata()
+        .is_ok_and(|file| file.len() <= fork.at.offset);
+    let diverged = fork.at.segment.saturating_add(is_whole.into());
+    listed.retain(|(number, _)| *number >= diverged);
+    for (number, path) in listed {
+        let from = fork.at.max(LogPosition::start_of(number));
+        successor.take_over(&path, from.offset)?;
+    }
+    let record = record(env, fork, successor.chain.sequence());
+    let record = record.map_err(|failure| io::Error::other(failure.to_string()))?;
+    let mut segment = successor.begin_segment(env.clock.now())?;
+    let frame = successor.chain.append(&record);
+    segment.append(&frame.map_err(|_| ErrorKind::InvalidData)?)?;
+    segment.sync();
+
+    let (mut replaced, last) = (pending(log)?, segment.number());
+    replaced.push(Replaced {
+        fork,
+        first,
+        last,
+        diverged,
+    });
+    let bytes = minicbor::to_vec(&replaced).map_err(|_| ErrorKind::InvalidData)?;
+    replace_file(log, PENDING_FILE, &bytes)?;
+    tracing::warn!(
+        log = hex::encode(&fork.log),
+        "the audit log lacks records, as after a return to a snapshot; continuing in a new log"
+    );
+    Ok((first, segment.moved_to(log), successor.chain))
+}
+
+fn record(env: &Env, fork: Fork, moved: u64) -> Result<Vec<u8>, Failure> {
+    let text = |position: LogPosition| format!("{}:{}", position.segment, position.offset);
+    let details = Value::texts([
+        ("replacedLogId", hex::encode(&fork.log).as_str()),
+        ("forkedAt", &text(fork.at)),
+        ("reached", &text(fork.reached)),
+        ("movedRecords", &moved.to_string()),
+    ]);
+    encoded(&Record {
+        details: Some(details),
+        ..of_server(env, REPLACE_EVENT)?
+    })
+}
+
+impl Successor {
+    /// Appends the intact records of the segment at `path`, from `offset` on.
+    fn take_over(&mut self, path: &Path, offset: u64) -> io::Result<()> {
+        let mut frames =
+            LogReader::new(BufReader::new(File::open(path)?)).map_while(|frame| match frame {
+                Ok(frame) => Some(Ok(frame)),
+                Err(LogError::Read(error)) => Some(Err(error)),
+                Err(LogError::Torn { .. } | LogError::Damaged { .. }) => None,
+            });
+        let first = frames.next().transpose()?;
+        let Some(header) = first.and_then(|frame| Header::from_bytes(&frame.payload)) else {
+            return Ok(());
+        };
+        // Searches skip a segment by the time in its header.
+        let time = UnixMillis(header.time);
+        let mut segment = self.begin_segment(time)?;
+        let mut interner = Interner::new(&self.chain);
+        for frame in frames {
+            let frame = frame?;
+            if !frame.is_record() || frame.offset < offset {
+                continue;
+            }
+            if !segment.has_room(Interner::bytes_max(&frame.payload)) {
+                segment.sync();
+                segment = self.begin_segment(time)?;
+                interner.begin_segment();
+            }
+            let mut bytes = Vec::new();
+            let appended = interner.append(&mut self.chain, &frame.payload, &mut bytes);
+            appended.map_err(|_| ErrorKind::InvalidData)?;
+            segment.append(&bytes)?;
+        }
+        segment.sync();
+        Ok(())
+    }
+
+    fn begin_segment(&mut self, time: UnixMillis) -> io::Result<Segment> {
+        let number = self.next_number;
+        self.next_number = number.saturating_add(1);
+        Segment::create(&self.folder, number, &mut self.chain, time)
+    }
+}

@@ -1,0 +1,185 @@
+//! A log is continued only from its end. If the store or a copy shows that it went further than
+//! this server's folder, a new log replaces it, and it counts as that of a former node
+//! (docs/design/audit.md).
+
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use strongroom_core::audit::copies::copy_folder;
+use strongroom_core::audit::log::LogPosition;
+use strongroom_core::audit::log::replacement::{self, Fork, diverged_folder};
+use strongroom_core::failure::{Cause, Failure};
+use strongroom_core::kms::Kms;
+use strongroom_core::storage::records::Stored;
+use strongroom_core::storage::repository::Changes;
+use strongroom_store::{Expect, Table};
+use tokio::sync::{OwnedRwLockReadGuard, RwLock};
+
+use crate::copies::forks::{self, Checked};
+use crate::copies::registry::Registry;
+use crate::copies::{self, LogId, files};
+use crate::queries::{DeliveryQueries, DeliveryWrites};
+use crate::records::{DeliveryStepRecord, LogPositionRecord, LogsRecord, TrailDeliveryRecord};
+
+/// Keeps a replacement apart from the steps of delivery.
+#[derive(Default)]
+struct Replacing(Arc<RwLock<()>>);
+
+/// Replaces the log if it was reverted. It looks once after the unsealing, and whenever a copy differs.
+/// Stored positions apply to the log for as long as the result exists.
+pub(crate) async fn check(kms: &Kms) -> Result<OwnedRwLockReadGuard<()>, Failure> {
+    let lock = Arc::clone(&kms.extensions.get::<Replacing>().0);
+    let is_due = || !forks::is_checked(kms) || forks::is_suspected(kms);
+    let shared = Arc::clone(&lock).read_owned().await;
+    if !is_due() {
+        return Ok(shared);
+    }
+    drop(shared);
+    let exclusive = lock.write_owned().await;
+    if is_due() {
+        // Boxed, so that it does not enlarge the future of every step.
+        Box::pin(replace_if_reverted(kms)).await?;
+    }
+    Ok(exclusive.downgrade())
+}
+
+async fn replace_if_reverted(kms: &Kms) -> Result<(), Failure> {
+    let checked = kms.extensions.get::<Checked>();
+    record_replacements(kms).await?;
+    if let Some(fork) = find_fork(kms).await? {
+        checked.0.store(false, Ordering::SeqCst);
+        let (log, env) = (Arc::clone(&kms.audit), kms.env.clone());
+        blocking(move || log.replace(&env, fork)).await?;
+        record_replacements(kms).await?;
+    }
+    checked.0.store(true, Ordering::SeqCst);
+    Ok(())
+}
+
+async fn find_fork(kms: &Kms) -> Result<Option<Fork>, Failure> {
+    let (positions, folder) = (stored_positions(kms)?, kms.audit.folder().to_owned());
+    let missing = blocking(move || {
+        let mut last = None;
+        for position in positions {
+            if files::reaches(&folder, position)? == Some(false) {
+                last = last.max(Some(position));
+            }
+        }
+        Ok(last)
+    })
+    .await?;
+    let copy = forks::find(kms)
+        .await
+        .map_err(|error| Cause::Log(error.kind()))?;
+    let opened = kms.audit.opened_at();
+    let at = copy.map_or(opened, |(at, _)| at);
+    // A server delivers its own branch only if the store does not reveal the revert.
+    let may_have_delivered = missing.is_none()
+        && (forks::is_checked(kms) || at.segment.saturating_add(1) < opened.segment);
+    Ok(missing.max(copy.map(|(_, end)| end)).map(|reached| Fork {
+        log: kms.audit.id(),
+        at,
+        reached,
+        is_delivery_ambiguous: copy.is_none() || may_have_delivered,
+    }))
+}
+
+/// Returns the positions that this server's log has reached, according to the store. The users of a
+/// damaged record report it.
+fn stored_positions(kms: &Kms) -> Result<Vec<LogPosition>, Failure> {
+    let id = kms.audit.id();
+    let stream = kms.local_records().stream().ok().flatten();
+    let mut positions = Vec::from_iter(stream.map(|stored| stored.record.position.into()));
+    positions.extend(
+        Registry::read(kms)
+            .unwrap_or_default()
+            .get(id)
+            .map(|log| log.end),
+    );
+    for mut stored in deliveries(kms)? {
+        if let Some((position, planned)) = progress_in(kms, &mut stored.record, id) {
+            positions.push((*position).into());
+            positions.extend(planned.as_ref().map(|step| LogPosition::from(step.to)));
+        }
+    }
+    Ok(positions)
+}
+
+/// Commits the replacements that only the folder knows of. An interrupted call can be repeated.
+async fn record_replacements(kms: &Kms) -> Result<(), Failure> {
+    let folder = kms.audit.folder().to_owned();
+    let pending = blocking(move || replacement::pending(&folder)).await?;
+    if pending.is_empty() {
+        return Ok(());
+    }
+    for replaced in pending {
+        for stored in deliveries(kms)? {
+            detach(kms, replaced.fork, stored).await?;
+        }
+        forks::list(kms, replaced.fork).await?;
+    }
+    let folder = kms.audit.folder().to_owned();
+    blocking(move || replacement::clear_pending(&folder)).await
+}
+
+/// Leaves a trail's progress with the replaced log. In doubt, events are delivered again under a new
+/// name, so that none is skipped and no file is overwritten.
+async fn detach(kms: &Kms, fork: Fork, stored: Stored<TrailDeliveryRecord>) -> Result<(), Failure> {
+    let mut record = stored.record.clone();
+    if let Some((position, planned)) = progress_in(kms, &mut record, fork.log)
+        && fork.is_delivery_ambiguous
+    {
+        *planned = None;
+        let copy = copy_folder(kms.audit.folder(), &fork.log);
+        let (branch, at) = (diverged_folder(&copy), LogPosition::from(*position));
+        if at > fork.at && blocking(move || files::reaches(&branch, at)).await? == Some(true) {
+            let LogPosition { segment, offset } = fork.at;
+            *position = LogPositionRecord { segment, offset };
+        }
+    }
+    if record == stored.record {
+        return Ok(());
+    }
+    let changes = Changes::default().put_trail_delivery(Expect::At(stored.version), &record);
+    kms.records.commit_from_any_node(changes).await
+}
+
+/// Returns the position and plan of `delivery` in this server's log `id`, and names them if need be.
+fn progress_in<'d>(
+    kms: &Kms,
+    delivery: &'d mut TrailDeliveryRecord,
+    id: LogId,
+) -> Option<(
+    &'d mut LogPositionRecord,
+    &'d mut Option<DeliveryStepRecord>,
+)> {
+    let is_first = kms.nodes().is_none_or(|nodes| nodes.is_first());
+    if is_first && delivery.logs.is_none() {
+        delivery.logs = Some(LogsRecord {
+            current: id,
+            others: Vec::new(),
+        });
+    }
+    let logs = delivery.logs.as_mut()?;
+    if logs.current == id {
+        return Some((&mut delivery.position, &mut delivery.planned));
+    }
+    let find = |log| logs.others.iter().position(|other| other.log == log);
+    let index = find(Some(id)).or_else(|| find(None).filter(|_| is_first))?;
+    let own = logs.others.get_mut(index)?;
+    own.log = Some(id);
+    Some((&mut own.position, &mut own.planned))
+}
+
+fn deliveries(kms: &Kms) -> Result<Vec<Stored<TrailDeliveryRecord>>, Failure> {
+    Ok(kms.records.all_readable(Table::TrailDeliveries)?.records)
+}
+
+async fn blocking<T: Send + 'static>(
+    work: impl FnOnce() -> io::Result<T> + Send + 'static,
+) -> Result<T, Failure> {
+    copies::blocking(work)
+        .await
+        .map_err(|error| Cause::Log(error.kind()).into())
+}
