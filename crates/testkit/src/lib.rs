@@ -34,7 +34,7 @@ pub use program::{Ended, Program};
 pub use request::{Credentials, Request};
 pub use secret_memory::with_own_secret_memory;
 pub use server::{Ending, Server};
-pub use skip::skip;
+pub use skip::{skip, skip_without};
 pub use tether::tether;
 pub use trace::{Call, calls};
 pub use wait::{elapsed_millis, eventually, now, wall_seconds};

@@ -1,25 +1,15 @@
 //! The tests of `skip.rs`, kept apart so that the crates that include it do not repeat them.
 
-use std::fs;
-
-use crate::skip::append;
+use crate::skip::{is_installed, line};
 
 #[test]
-fn each_skip_adds_a_line_that_names_the_test() {
-    let folder = tempfile::tempdir().unwrap();
-    let report = folder.path().join("skipped");
-    append(&report, "needs root");
-    append(&report, "needs gcore");
-    let text = fs::read_to_string(&report).unwrap();
-    let lines: Vec<_> = text
-        .lines()
-        .map(|line| line.split_once(' ').unwrap().1)
-        .collect();
-    assert_eq!(
-        lines,
-        [
-            "skip_tests::each_skip_adds_a_line_that_names_the_test: needs root",
-            "skip_tests::each_skip_adds_a_line_that_names_the_test: needs gcore",
-        ]
-    );
+fn a_skip_names_the_test() {
+    let expected = "SKIPPED skip_tests::a_skip_names_the_test: needs root\n";
+    assert_eq!(line("needs root"), expected);
+}
+
+#[test]
+fn programs_are_searched_in_the_path() {
+    assert!(is_installed("sh"));
+    assert!(!is_installed("strongroom-no-such-program"));
 }

@@ -10,7 +10,7 @@ use strongroom_base::hex;
 use strongroom_core::audit::audit_folder;
 use strongroom_core::audit::keys::PUBLIC_KEYS_FOLDER;
 use strongroom_crypto::digest::sha256;
-use strongroom_testkit::Server;
+use strongroom_testkit::{Server, skip_without};
 
 use crate::domain::domain;
 use crate::{program, scratch};
@@ -37,6 +37,9 @@ fn openssl(path: &Path) -> (String, String) {
 
 #[test]
 fn the_public_key_of_checkpoints_lies_beside_the_log_for_ever() {
+    if skip_without("openssl") {
+        return;
+    }
     let (_folder, data) = scratch();
     let mut server = Server::dev(&program(), &data);
     let keys = public_keys(&data);

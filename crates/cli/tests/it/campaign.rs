@@ -96,5 +96,5 @@ fn may_trace() -> bool {
     if !is_root {
         strongroom_testkit::skip("only root may trace the server, which is not dumpable");
     }
-    is_root
+    is_root && !strongroom_testkit::skip_without("strace")
 }

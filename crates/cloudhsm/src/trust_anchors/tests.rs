@@ -1,3 +1,7 @@
+#[allow(unreachable_pub, reason = "testkit exports it")]
+#[path = "../../../testkit/src/skip.rs"]
+mod skip;
+
 use std::path::Path;
 use std::process::Command;
 
@@ -5,6 +9,7 @@ use strongroom_base::env::SystemClock;
 use strongroom_base::{Clock as _, UnixMillis};
 use strongroom_hsm_api::error::ErrorCode;
 
+use self::skip::skip_without;
 use super::TrustAnchors;
 
 const YEAR: i64 = 365 * 24 * 60 * 60 * 1000;
@@ -47,6 +52,9 @@ fn authority(folder: &Path, name: &str, key: &str) -> Vec<u8> {
 
 #[test]
 fn only_certificates_issued_by_an_anchor_are_trusted() {
+    if skip_without("openssl") {
+        return;
+    }
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
     let curve = "-algorithm EC -pkeyopt ec_paramgen_curve:P-384";
@@ -102,6 +110,9 @@ fn only_certificates_issued_by_an_anchor_are_trusted() {
 
 #[test]
 fn anchors_are_limited_in_number_and_key_type() {
+    if skip_without("openssl") {
+        return;
+    }
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
     let curve = |name: &str| format!("-algorithm EC -pkeyopt ec_paramgen_curve:{name}");

@@ -20,4 +20,7 @@ mod persistence;
 mod quorum;
 mod replication;
 mod sharing;
+#[allow(unreachable_pub, reason = "testkit exports it")]
+#[path = "../../../testkit/src/skip.rs"]
+mod skip;
 mod users;

@@ -10,6 +10,7 @@ use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_client::{ClientError, Hsm, Identity};
 
 use crate::harness::{Harness, PASSWORD, fails_with};
+use crate::skip::skip_without;
 
 fn openssl(folder: &Path, arguments: &str) {
     let run = Command::new("openssl")
@@ -44,6 +45,9 @@ fn log_in(hsm: &Hsm) -> Result<(), ClientError> {
 
 #[test]
 fn enforcement_rejects_clients_without_a_valid_certificate() {
+    if skip_without("openssl") {
+        return;
+    }
     let folder = tempfile::tempdir().unwrap();
     let (ours, known) = create_ca(folder.path(), "ours");
     let (_, unknown) = create_ca(folder.path(), "others");
@@ -102,6 +106,9 @@ fn enforcement_rejects_clients_without_a_valid_certificate() {
 
 #[test]
 fn a_mismatched_private_key_is_rejected() {
+    if skip_without("openssl") {
+        return;
+    }
     let folder = tempfile::tempdir().unwrap();
     let path = |name: &str| folder.path().join(name);
     create_ca(folder.path(), "ours");

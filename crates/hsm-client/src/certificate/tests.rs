@@ -1,9 +1,14 @@
+#[allow(unreachable_pub, reason = "testkit exports it")]
+#[path = "../../../testkit/src/skip.rs"]
+mod skip;
+
 use std::path::Path;
 use std::process::Command;
 
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, SubjectPublicKeyInfoDer};
 
+use self::skip::skip_without;
 use super::certifies;
 
 fn openssl(folder: &Path, arguments: &str) {
@@ -29,6 +34,9 @@ fn certificate(folder: &Path, name: &str) -> Vec<u8> {
 /// Signs a request like the HSM's, following AWS's guide, with several CA key types and hashes.
 #[test]
 fn openssl_certificates_certify_only_their_own_key() {
+    if skip_without("openssl") {
+        return;
+    }
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
     let subject = "-subj /CN=cluster";

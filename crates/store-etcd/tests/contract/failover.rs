@@ -7,10 +7,14 @@ use strongroom_store::{SharedError, SharedStore};
 use tokio::time::timeout;
 
 use crate::cluster::{Cluster, Port, client};
+use crate::skip::skip_without;
 use crate::{eventually, next, put, transaction, try_write, write};
 
 #[tokio::test]
 async fn calls_and_feeds_leave_a_member_that_dies_or_hangs() {
+    if skip_without("etcd") {
+        return;
+    }
     for signal in [Signal::KILL, Signal::STOP] {
         let cluster = Cluster::start(3, &[]).await;
         let (etcd, other) = (cluster.client(&[0, 1, 2], "a"), cluster.client(&[2], "a"));
@@ -34,6 +38,9 @@ async fn calls_and_feeds_leave_a_member_that_dies_or_hangs() {
 
 #[tokio::test]
 async fn a_commit_that_may_have_arrived_is_not_sent_again() {
+    if skip_without("etcd") {
+        return;
+    }
     let cluster = Cluster::start(3, &[]).await;
     let (etcd, other) = (cluster.client(&[0, 1, 2], "a"), cluster.client(&[2], "a"));
     let revision = write(&etcd, &[put("x", "1")]).await;
@@ -50,6 +57,9 @@ async fn a_commit_that_may_have_arrived_is_not_sent_again() {
 
 #[tokio::test]
 async fn a_commit_skips_members_that_it_cannot_connect_to() {
+    if skip_without("etcd") {
+        return;
+    }
     let (cluster, closed) = (Cluster::start(1, &[]).await, Port::reserve());
     let etcd = client(&[&closed, &cluster.ports[0]], "a", &Default::default()).unwrap();
     let revision = write(&etcd, &[put("x", "1")]).await;
@@ -72,6 +82,9 @@ async fn concurrent_calls_all_report_why_a_member_was_left() {
 
 #[tokio::test]
 async fn a_member_without_quorum_confirms_nothing_and_ends_feeds() {
+    if skip_without("etcd") {
+        return;
+    }
     let cluster = Cluster::start(3, &[]).await;
     let etcd = cluster.client(&[0], "a");
     write(&etcd, &[put("x", "1")]).await;

@@ -12,6 +12,9 @@ mod cluster;
 mod failover;
 mod membership;
 mod misconfiguration;
+#[allow(unreachable_pub, reason = "testkit exports it")]
+#[path = "../../../testkit/src/skip.rs"]
+mod skip;
 mod tls;
 mod transactions;
 

@@ -6,6 +6,7 @@ use strongroom_store::{SharedError, SharedStore};
 use strongroom_store_etcd::{Options, forget_members};
 
 use crate::cluster::{Cluster, Port, client};
+use crate::skip::skip_without;
 use crate::{assert_rejected, eventually, finds, next, put, write};
 
 /// Without it, etcd waits five seconds before it removes a member.
@@ -13,6 +14,9 @@ const HASTY: &[&str] = &["--strict-reconfig-check=false"];
 
 #[tokio::test]
 async fn replaced_members_are_followed_and_remembered() {
+    if skip_without("etcd") || skip_without("etcdctl") {
+        return;
+    }
     let (mut cluster, folder) = (Cluster::start(1, HASTY).await, tempfile::tempdir().unwrap());
     let options = Options {
         folder: Some(folder.path().to_owned()),
@@ -51,6 +55,9 @@ async fn replaced_members_are_followed_and_remembered() {
 
 #[tokio::test]
 async fn another_cluster_at_an_outdated_address_is_refused_after_a_restart() {
+    if skip_without("etcd") {
+        return;
+    }
     let (own, foreign) = (Cluster::start(1, &[]).await, Cluster::start(1, &[]).await);
     let folder = tempfile::tempdir().unwrap();
     let options = Options {
@@ -72,6 +79,9 @@ async fn another_cluster_at_an_outdated_address_is_refused_after_a_restart() {
 
 #[tokio::test]
 async fn advertised_addresses_that_lead_nowhere_are_neither_used_nor_reported_behind_a_proxy() {
+    if skip_without("etcd") {
+        return;
+    }
     let (nowhere, closed) = (Port::reserve(), Port::reserve());
     let advertised = format!(
         "--advertise-client-urls=http://127.0.0.1:{}",

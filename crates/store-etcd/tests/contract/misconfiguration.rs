@@ -7,6 +7,7 @@ use strongroom_store::{SharedError, SharedStore};
 use strongroom_store_etcd::{Etcd, Options};
 
 use crate::cluster::{Cluster, Port, client};
+use crate::skip::skip_without;
 use crate::{assert_closed, assert_rejected, eventually, put, try_write, write};
 
 #[tokio::test]
@@ -52,6 +53,9 @@ fn plain_connections_are_only_for_loopback() {
 
 #[tokio::test]
 async fn nothing_is_written_to_a_member_of_another_cluster() {
+    if skip_without("etcd") {
+        return;
+    }
     let (own, foreign) = (Cluster::start(1, &[]).await, Cluster::start(1, &[]).await);
     let etcd = client(
         &[&own.ports[0], &foreign.ports[0]],
@@ -72,6 +76,9 @@ async fn nothing_is_written_to_a_member_of_another_cluster() {
 
 #[tokio::test]
 async fn low_request_limits_are_found_by_the_check() {
+    if skip_without("etcd") {
+        return;
+    }
     for (flags, remedy) in [
         (&[][..], "--max-txn-ops=512"),
         (

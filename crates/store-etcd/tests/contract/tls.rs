@@ -9,6 +9,7 @@ use strongroom_store::SharedStore;
 use strongroom_store_etcd::{Etcd, Options};
 
 use crate::cluster::{Cluster, client};
+use crate::skip::skip_without;
 use crate::{assert_closed, assert_rejected, eventually, finds, next, put, write};
 
 const PAST: i32 = 2001;
@@ -69,6 +70,9 @@ async fn start(folder: &Path) -> (Cluster, Authority) {
 
 #[tokio::test]
 async fn an_expired_client_certificate_is_reported_and_can_be_renewed_in_place() {
+    if skip_without("etcd") {
+        return;
+    }
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
     let (cluster, authority) = start(folder).await;
@@ -87,6 +91,9 @@ async fn an_expired_client_certificate_is_reported_and_can_be_renewed_in_place()
 
 #[tokio::test]
 async fn each_wrong_certificate_is_reported_with_its_cause() {
+    if skip_without("etcd") {
+        return;
+    }
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
     let (cluster, authority) = start(folder).await;
@@ -114,6 +121,9 @@ async fn each_wrong_certificate_is_reported_with_its_cause() {
 
 #[tokio::test]
 async fn certificates_are_announced_until_they_are_renewed() {
+    if skip_without("etcd") {
+        return;
+    }
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
     let (cluster, authority) = start(folder).await;

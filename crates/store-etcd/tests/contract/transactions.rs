@@ -8,6 +8,7 @@ use strongroom_store::{
 };
 
 use crate::cluster::Cluster;
+use crate::skip::skip_without;
 use crate::{finds, next, put, transaction, try_write, write};
 
 fn contents(page: &SharedPage) -> Vec<SharedWrite> {
@@ -18,6 +19,9 @@ fn contents(page: &SharedPage) -> Vec<SharedWrite> {
 
 #[tokio::test]
 async fn a_commit_takes_effect_only_while_its_guard_is_unchanged() {
+    if skip_without("etcd") {
+        return;
+    }
     let cluster = Cluster::start(1, &[]).await;
     let etcd = cluster.client(&[0], "a");
     let first = transaction("head", 0, &[put("head", "1"), put("x", ""), put("y", "1")]);
@@ -40,6 +44,9 @@ async fn a_commit_takes_effect_only_while_its_guard_is_unchanged() {
 
 #[tokio::test]
 async fn reads_return_pages_of_one_revision_and_one_prefix() {
+    if skip_without("etcd") {
+        return;
+    }
     let cluster = Cluster::start(1, &[]).await;
     let etcd = cluster.client(&[0], "a");
     let revision = write(&etcd, &[put("c", "3"), put("a", "1"), put("b", "2")]).await;
@@ -57,6 +64,9 @@ async fn reads_return_pages_of_one_revision_and_one_prefix() {
 
 #[tokio::test]
 async fn the_largest_transactions_arrive_whole_in_feeds_and_reads() {
+    if skip_without("etcd") {
+        return;
+    }
     let cluster = Cluster::start(1, &[]).await;
     let etcd = cluster.client(&[0], &"p".repeat(128));
     let writes = |round: usize| -> Vec<SharedWrite> {
@@ -79,6 +89,9 @@ async fn the_largest_transactions_arrive_whole_in_feeds_and_reads() {
 
 #[tokio::test]
 async fn a_feed_delivers_later_commits_of_its_prefix_even_if_calls_are_dropped() {
+    if skip_without("etcd") {
+        return;
+    }
     let cluster = Cluster::start(1, &[]).await;
     let etcd = cluster.client(&[0], "a");
     let start = write(&etcd, &[put("x", "1")]).await;
@@ -99,6 +112,9 @@ async fn a_feed_delivers_later_commits_of_its_prefix_even_if_calls_are_dropped()
 
 #[tokio::test]
 async fn compacted_and_future_revisions_are_reported() {
+    if skip_without("etcd") {
+        return;
+    }
     let cluster = Cluster::start(1, &[]).await;
     let etcd = cluster.client(&[0], "a");
     let first = write(&etcd, &[put("x", "1")]).await;
@@ -121,6 +137,9 @@ async fn compacted_and_future_revisions_are_reported() {
 
 #[tokio::test]
 async fn a_full_etcd_rejects_commits_and_still_confirms() {
+    if skip_without("etcd") {
+        return;
+    }
     let cluster = Cluster::start(1, &["--quota-backend-bytes=1000000"]).await;
     let etcd = cluster.client(&[0], "a");
     write(&etcd, &[put("head", "1")]).await;
