@@ -26,7 +26,6 @@ def test_only_new_clusters_are_restricted(server: Server) -> None:
     assert "FIPS mode" in new.local(server.node).answer(generate, status=1)
 
 
-@pytest.mark.long
 @pytest.mark.parametrize(("mode", "enforce"), [("FIPS", True), ("FIPS", False), ("NON_FIPS", True)])
 def test_a_backup_keeps_its_restrictions_under_the_other_setting(server: Server, mode: str, enforce: bool) -> None:
     restart(server, enforce=enforce)

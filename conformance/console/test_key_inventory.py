@@ -9,7 +9,6 @@ from concurrent.futures import ThreadPoolExecutor
 
 import console_server
 import kmip_service
-import pytest
 from access_api import AccessApi
 from clients import refused
 from console_example import MARKUP
@@ -151,7 +150,6 @@ def test_deletion_warns_of_disks_and_adopting_authorities(console: Console, acco
     expect(warning).to_contain_text("can no longer issue")
 
 
-@pytest.mark.long
 def test_deletion_warns_of_kmip_objects(browser: Browser, tmp_path: pathlib.Path) -> None:
     socket = f"--service={DEVELOPMENT_ACCOUNT}.kmip.amazonaws.com={kmip_service.SOCKET}"
     with (

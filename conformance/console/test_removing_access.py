@@ -60,7 +60,6 @@ def test_one_dialog_deletes_a_user_with_every_kind_of_attachment(console: Consol
     refused(list_keys, "UnrecognizedClientException")
 
 
-@pytest.mark.long
 def test_a_deletion_removes_only_what_it_listed_and_continues_after_a_failure(
     console: Console, account: Account
 ) -> None:

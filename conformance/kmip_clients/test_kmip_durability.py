@@ -80,7 +80,6 @@ def test_neither_a_kill_nor_the_loss_of_the_disk_loses_a_confirmed_key(site: Sit
     assert fetch_all(gateway_of(site.restored("b")), identity, keys).items() > fetched.items()
 
 
-@pytest.mark.long
 def test_an_outage_of_the_journal_refuses_only_new_objects(site: Site) -> None:
     node = begin(site, site.single("a"))
     server = gateway_of(node)
@@ -93,7 +92,6 @@ def test_an_outage_of_the_journal_refuses_only_new_objects(site: Site) -> None:
         create(client, "during")
 
 
-@pytest.mark.long
 def test_a_key_in_a_custom_key_store_protects_objects_while_it_is_connected(site: Site) -> None:
     node = site.begin(site.single("a"))
     cluster = Cluster(node)

@@ -77,7 +77,6 @@ def test_owners_can_end_access(nodes: Nodes) -> None:
     node.connect("kms", credentials_in(printed)).list_keys()
 
 
-@pytest.mark.long
 def test_owners_can_cancel_deletions(nodes: Nodes) -> None:
     [node] = nodes
     kms, secrets = node.connect("kms"), node.connect("secretsmanager")

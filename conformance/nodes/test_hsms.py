@@ -231,7 +231,6 @@ def test_backups_of_an_unchanged_cluster_share_their_content(nodes: Nodes, zones
     assert back_up() - second > size
 
 
-@pytest.mark.long
 def test_wrong_passwords_of_an_admin_wipe_one_hsm(nodes: Nodes) -> None:
     zones = Zones(nodes)
     zones.begin_everywhere()

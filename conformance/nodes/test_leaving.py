@@ -3,14 +3,12 @@
 import pathlib
 import time
 
-import pytest
 from cluster import until
 from nodes import partition, running
 
 LEASE_SECONDS = 5
 
 
-@pytest.mark.long
 def test_a_move_waits_for_the_lease_of_a_node_that_is_cut_off(folder: pathlib.Path) -> None:
     with running(folder, "a", relays=True) as nodes:
         [heir] = nodes

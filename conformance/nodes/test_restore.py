@@ -3,14 +3,12 @@
 import pathlib
 import re
 
-import pytest
 from cluster import until
 from deployment import eventually
 from nodes import running
 from zones import SigningKey, Zones
 
 
-@pytest.mark.long
 def test_each_hsm_returns_to_its_node(folder: pathlib.Path) -> None:
     with running(folder, "ab") as nodes:
         first, second = nodes

@@ -3,10 +3,8 @@
 import pathlib
 
 import node_faults as faults
-import pytest
 
 
-@pytest.mark.long
 def test_a_dead_leader_and_an_isolated_follower_violate_nothing(folder: pathlib.Path) -> None:
     with faults.under_load(folder) as workload:
         faults.kill_leader(workload)

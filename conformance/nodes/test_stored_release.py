@@ -80,7 +80,6 @@ def test_a_folder_works_before_and_after_finalizing(nodes: Nodes, monkeypatch: p
     check_audit_log(api.node, stored.known)
 
 
-@pytest.mark.long
 def test_a_backup_works_before_and_after_finalizing(nodes: Nodes, monkeypatch: pytest.MonkeyPatch) -> None:
     stored = StoredRelease(nodes, "56d01280-server", monkeypatch)
     node = stored.add("a")

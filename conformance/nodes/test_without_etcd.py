@@ -92,7 +92,6 @@ def test_a_revocation_holds_on_nodes_that_have_lost_etcd(nodes: Nodes) -> None:
     refused(followers[0].connect("kms").decrypt, "DisabledException", CiphertextBlob=blob)
 
 
-@pytest.mark.long
 def test_nodes_serve_while_etcd_has_lost_its_data_but_not_after_a_move(nodes: Nodes) -> None:
     key, blob = grow(nodes, "ab")
     first, second = nodes

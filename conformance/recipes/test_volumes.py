@@ -514,7 +514,6 @@ def test_a_link_that_moves_does_not_redirect_a_copy(machine: Machine) -> None:
 
 
 @needs_root
-@pytest.mark.long
 def test_a_source_with_one_damaged_header_is_copied_unchanged(machine: Machine) -> None:
     machine.encrypted("volume")
     machine.run(f"dd if=/dev/zero of=volume bs={METADATA} seek=1 count=1 conv=notrunc")

@@ -117,7 +117,6 @@ def files(folder: pathlib.Path) -> list[pathlib.Path]:
     return [path for path in folder.rglob("*") if path.is_file()]
 
 
-@pytest.mark.long
 def test_objects_newer_than_the_backup_are_reattached(site: Deployment) -> None:
     production = Production(site)
     s3 = production.s3

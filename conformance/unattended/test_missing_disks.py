@@ -17,7 +17,6 @@ def server() -> Iterator[Supervised]:
 
 @needs_root
 @pytest.mark.parametrize("evidence", ["no mount point", "fstab", "earlier use"])
-@pytest.mark.long
 def test_backups_and_trails_wait_for_their_disk(server: Supervised, evidence: str) -> None:
     def mount() -> None:
         server.run("sh", "-c", "mkdir -p disk && mount -t tmpfs none disk")

@@ -253,7 +253,6 @@ def test_the_size_limit_keeps_a_rewritten_segment(server: AuditedServer) -> None
     server.verify(status=1)
 
 
-@pytest.mark.long
 def test_a_log_verifies_wherever_a_kill_interrupts_pruning(server: AuditedServer) -> None:
     *_, last = write_segments(server, 3)
     removed = {segment: segment.read_bytes() for segment in server.segments()[:3]}
