@@ -1,0 +1,17 @@
+"""The commands of the README, as printed."""
+
+import pathlib
+
+from pages import Shell, blocks, development
+
+HERE = "unset AWS_ENDPOINT_URL AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY"
+
+
+def test_the_first_screen(tmp_path: pathlib.Path) -> None:
+    copy, install, start, encrypt, more, others = blocks("README.md")
+    assert install.startswith("cargo install")
+    assert copy.startswith("cargo run")
+    read_back = "aws s3 cp s3://orders/note - | cmp - note; strongroom decrypt note.encrypted --output - | cmp - note"
+    printed = Shell(tmp_path).run(HERE, development(start), encrypt, more, others, read_back)
+    assert "\na secret\n" in printed
+    assert "Secret Key Object; AES length 32" in printed
