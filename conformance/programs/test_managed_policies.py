@@ -34,8 +34,8 @@ def served_actions() -> set[str]:
 
 
 def published_policies() -> Json:
-    """Reads the data file, which holds one JSON string, from the environment of moto's server."""
-    [file] = Path(os.environ["MOTO_SERVER"]).parents[1].glob("lib/*/site-packages/moto/iam/aws_managed_policies.py")
+    """Reads moto's data file, which holds one JSON string."""
+    file = Path(os.environ["MOTO_SOURCES"], "moto/iam/aws_managed_policies.py")
     return dict(json.loads(file.read_text().split('"""')[1]))
 
 

@@ -24,7 +24,7 @@ const TOOLS: &[Tool] = &[
 ];
 const IMAGE: &str = "strongroom-image.tar";
 const NATIVE_ADVICE: &str = "cross-compiling for ARM64 needs an x86-64 machine; on ARM64, \
-                             run `cargo xtask test`, `release` and `package`";
+                             run `cargo xtask test`, `ci`, `release` and `package`";
 
 /// The arguments with which cargo also builds the tests.
 const WITH_TESTS: &[&str] = &[

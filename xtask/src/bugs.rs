@@ -7,6 +7,7 @@
 mod copy;
 
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -131,6 +132,12 @@ fn plant_in_package(lane: usize, bugs: &[Bug]) -> Outcome<Count> {
         count.failures.push(escaped);
     }
     Ok(count)
+}
+
+/// Returns the first words of the faults' names.
+pub(crate) fn areas() -> Outcome<BTreeSet<String>> {
+    let area = |bug: &Bug| bug.name.split('-').next().map(str::to_owned);
+    Ok(bank(None)?.iter().filter_map(area).collect())
 }
 
 /// The faults that cannot be planted any more, because what they change was changed.

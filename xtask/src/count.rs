@@ -1,6 +1,5 @@
 //! Reads how many tests passed, failed and were skipped from the closing lines of the test runners.
 
-use std::collections::BTreeSet;
 use std::fmt;
 
 use crate::failures;
@@ -12,6 +11,8 @@ pub(crate) struct Count {
     pub(crate) failed: u64,
     /// Tests that could not run. Those that a filter excludes are not counted.
     pub(crate) skipped: u64,
+    /// The skipped Rust tests, each with its reason.
+    pub(crate) skipped_tests: Vec<String>,
     /// The suites that could not run at all, each with what it needs.
     pub(crate) skipped_suites: Vec<String>,
     /// What the runners said of those that failed.
@@ -50,20 +51,9 @@ impl Count {
         self.passed += other.passed;
         self.failed += other.failed;
         self.skipped += other.skipped;
+        self.skipped_tests.extend(other.skipped_tests);
         self.skipped_suites.extend(other.skipped_suites);
         self.failures.extend(other.failures);
-    }
-
-    /// Counts the tests in `report` as skipped instead of passed. `testkit::skip` writes its lines,
-    /// `TEST: REASON`, and a test may have several.
-    pub(crate) fn with_skipped(mut self, report: &str) -> Self {
-        let lines = report.lines().filter_map(|line| line.split_once(": "));
-        let tests: BTreeSet<&str> = lines.map(|(test, _)| test).collect();
-        for _ in tests {
-            self.passed = self.passed.saturating_sub(1);
-            self.skipped += 1;
-        }
-        self
     }
 
     /// The count of a suite: one that failed without saying in which test counts as one failure, and so does
@@ -77,24 +67,18 @@ impl Count {
         count
     }
 
-    /// Sums the closing lines of nextest, cargo test, pytest and Node's test runner. Where nextest closes, other lines are
-    /// what failed tests printed, each of which it runs by a cargo test of its own.
+    /// Sums the closing lines of cargo test, pytest and Node's test runner.
     fn read(output: &str) -> Self {
         let mut count = Self::default();
-        let is_nextest = output.lines().any(|line| is_of_nextest(line.trim()));
         for line in output.lines().map(str::trim) {
-            if let Some(words) = closing_words(line).filter(|_| !is_nextest || is_of_nextest(line))
-            {
+            if let Some(words) = closing_words(line) {
                 count.passed += number_of(&words, "passed") + number_of(&words, "pass");
-                let wrong = ["failed", "fail", "error", "errors", "timed"];
+                let wrong = ["failed", "fail", "error", "errors"];
                 count.failed += wrong
                     .iter()
                     .map(|word| number_of(&words, word))
                     .sum::<u64>();
-                // nextest reports the tests that a filter excludes as skipped.
-                if !is_nextest {
-                    count.skipped += number_of(&words, "skipped");
-                }
+                count.skipped += number_of(&words, "skipped");
             }
         }
         count
@@ -119,11 +103,7 @@ fn closing_words(line: &str) -> Option<Vec<&str>> {
     }
     let cargo = line.starts_with("test result:");
     let pytest = words.first().is_some_and(|word| is_number(word)) && line.contains(" in ");
-    (is_of_nextest(line) || cargo || pytest).then_some(words)
-}
-
-fn is_of_nextest(line: &str) -> bool {
-    line.starts_with("Summary [") && line.contains("tests run:")
+    (cargo || pytest).then_some(words)
 }
 
 fn number_of(words: &[&str], word: &str) -> u64 {
@@ -146,16 +126,6 @@ mod tests {
     fn closing_lines_are_understood() {
         for (output, passed, failed) in [
             (
-                "     Summary [   0.512s] 12 tests run: 11 passed (1 slow), 1 failed, 2 skipped",
-                11,
-                1,
-            ),
-            (
-                "test result: FAILED. 0 passed; 1 failed;\n  Summary [ 0.512s] 2 tests run: 1 passed, 1 failed, 0 skipped",
-                1,
-                1,
-            ),
-            (
                 "test result: ok. 3 passed; 0 failed; 0 ignored; finished in 0.1s\ntest result: FAILED. 1 passed; 2 failed;",
                 4,
                 2,
@@ -172,21 +142,16 @@ mod tests {
 
     #[test]
     fn tests_that_could_not_run_are_skipped_but_filtered_ones_are_not() {
-        let nextest = "Summary [ 0.5s] 5 tests run: 5 passed, 7 skipped";
         let cargo = "test result: ok. 5 passed; 0 failed; 1 ignored; 0 measured; 7 filtered out";
         let pytest = "3 passed, 2 skipped, 7 deselected in 0.12s";
         let node = "# tests 5\n# pass 3\n# fail 0\n# skipped 2";
-        let two_tests = "it a::b: needs root\nit a::c: needs root\nit a::b: needs gcore: none\n";
-        for (output, report, expected) in [
-            (nextest, "", "5 passed, 0 failed, 0 skipped"),
-            (cargo, "", "5 passed, 0 failed, 0 skipped"),
-            (nextest, two_tests, "3 passed, 0 failed, 2 skipped"),
-            (cargo, two_tests, "3 passed, 0 failed, 2 skipped"),
-            (pytest, "", "3 passed, 0 failed, 2 skipped"),
-            (node, "", "3 passed, 0 failed, 2 skipped"),
+        for (output, expected) in [
+            (cargo, "5 passed, 0 failed, 0 skipped"),
+            (pytest, "3 passed, 0 failed, 2 skipped"),
+            (node, "3 passed, 0 failed, 2 skipped"),
         ] {
             let mut total = Count::default();
-            total.add(Count::of_suite(output, true).with_skipped(report));
+            total.add(Count::of_suite(output, true));
             assert_eq!(total.to_string(), expected, "{output}");
         }
     }

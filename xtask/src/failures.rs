@@ -5,17 +5,8 @@
 const MOST: usize = 30;
 /// No line is longer, in characters.
 const LONGEST: usize = 300;
-/// What a line begins with that names a failed test: nextest, pytest, Node.
-const NAMING: &[&str] = &[
-    "FAIL [",
-    "TIMEOUT [",
-    "SIGABRT [",
-    "SIGKILL [",
-    "SIGSEGV [",
-    "FAILED ",
-    "ERROR ",
-    "not ok ",
-];
+/// What a line begins with that names a failed test: pytest, Node.
+const NAMING: &[&str] = &["FAILED ", "ERROR ", "not ok "];
 
 /// The lines of `output` that name failed tests, and the places and texts of their panics, each once.
 pub(crate) fn read(output: &str) -> Vec<String> {
@@ -62,10 +53,6 @@ mod tests {
     #[test]
     fn every_runner_names_what_failed() {
         for (output, told) in [
-            (
-                "PASS [ 0.1s] a b\n  FAIL [ 0.2s] ( 5/12) a::it c::d\n",
-                vec!["FAIL [ 0.2s] ( 5/12) a::it c::d"],
-            ),
             (
                 "thread 'c::d' (7) panicked at src/c.rs:1:5:\n  two is not one\nnote: more",
                 vec!["thread 'c::d' (7) panicked at src/c.rs:1:5: two is not one"],

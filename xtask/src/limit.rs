@@ -24,6 +24,11 @@ pub(crate) fn until<T>(stop: Instant, part: impl FnOnce() -> T) -> T {
     result
 }
 
+/// Returns whether a command that started now would be ended at once.
+pub(crate) fn is_over() -> bool {
+    lock().is_some_and(|stop| Instant::now() >= stop)
+}
+
 fn lock() -> MutexGuard<'static, Option<Instant>> {
     STOP.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -11,6 +11,7 @@ mod arm64;
 mod bench;
 mod bugs;
 mod campaign;
+mod ci;
 mod conform;
 mod console;
 mod count;
@@ -36,11 +37,13 @@ mod queue;
 mod release;
 mod roots;
 mod run;
+mod rust_tests;
 mod rust_tools;
 mod server;
 mod silence;
 mod sim;
 mod specification;
+mod suites;
 mod test;
 mod tidy;
 mod tools;
@@ -51,9 +54,13 @@ use std::process::ExitCode;
 
 const USAGE: &str = "\
 cargo xtask test [--minutes N]
-                            what every change must pass; installs what it needs; stops after N minutes if given
-cargo xtask prove [PART...] the slow tests, all or those named: licenses, manual, release, package, arm64, windows, memcheck,
-                            instructions, growth, evaluators, suites, corruption, campaigns, sim, hsm-sim, fuzz, bugs
+                            the Rust tests, the quick start and one main path of each service; stops after N minutes if given
+cargo xtask ci [PART...] [--minutes N]
+                            the other checks that every change must pass: all, or the parts and groups named (see below)
+cargo xtask prove [PART...] [--minutes N | --list]
+                            the slow tests: those named, or all that have not passed at this commit; --minutes starts the
+                            stalest parts for N minutes; --list names the parts and their last results
+cargo xtask specification   rewrites the column `when` of SPECIFICATION.md from the tests that each tier collects
 cargo xtask tidy            dependency table, file headers, where unsafety may stand, what SPECIFICATION.md names
 cargo xtask licenses        checks the licences and sources of all dependencies against deny.toml
 cargo xtask manual          builds the manual, target/manual/index.html, and checks its links
@@ -68,8 +75,9 @@ cargo xtask arm64 [--profile NAME]
                             cross-compiles the package and the image for ARM64, and tests them in qemu
 cargo xtask windows         cross-compiles the PKCS#11 library as a DLL, and prints its path
 cargo xtask previous        builds the previous release for the tests of upgrades, and prints its path
-cargo xtask conform SUITE   policy (two evaluators), or clients against a server: cli, boto3, javascript, encryption-sdk,
-                            recipes; table (every operation, state and kind of key), vectors, programs; or all but these three
+cargo xtask conform SUITE [--profile dist]
+                            one suite (see below) with its long tests, or `all` of test and ci without them, against the debug
+                            build or the shipped one
 cargo xtask campaign NAME [--minutes N] [--seed N]
                             one way to treat a server badly, or all of them (docs/design/proof.md)
 cargo xtask soak [--minutes N]
@@ -92,6 +100,8 @@ fn main() -> ExitCode {
     let words: Vec<&str> = arguments.iter().map(String::as_str).collect();
     let outcome = match words.as_slice() {
         ["test", options @ ..] => test::test(options),
+        ["ci", words @ ..] => ci::ci(words),
+        ["specification"] => ci::provide_programs().and_then(|()| specification::write_tiers()),
         ["prove", parts @ ..] => prove::prove(parts),
         ["tidy"] => tidy::tidy(),
         ["licenses"] => licenses::check(),
@@ -104,7 +114,7 @@ fn main() -> ExitCode {
         ["arm64", options @ ..] => arm64::arm64(options),
         ["windows"] => windows::windows(),
         ["previous"] => previous::program().map(|path| println!("{}", path.display())),
-        ["conform", suite] => conform::conform(suite),
+        ["conform", suite, options @ ..] => conform::conform(suite, options),
         ["campaign", name, options @ ..] => campaign::campaign(name, options),
         ["sim", options @ ..] => sim::sim(options),
         ["fuzz", words @ ..] => fuzz::fuzz(words),
@@ -114,7 +124,11 @@ fn main() -> ExitCode {
         ["bench", "micro"] => bench::hold_budget(),
         ["bench", "micro-budget"] => bench::write_budget(),
         ["bench", words @ ..] => bench::bench(words),
-        _ => Err(USAGE.to_owned()),
+        _ => Err(format!(
+            "{USAGE}\n\nGroups and parts of `ci`:\n{}\n{}",
+            ci::help(),
+            suites::help()
+        )),
     };
     match outcome {
         Ok(()) => ExitCode::SUCCESS,

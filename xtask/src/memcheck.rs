@@ -3,15 +3,16 @@
 //! The HSM that the PKCS#11 tests start is not traced, because Valgrind cannot run in its sandbox.
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
 
 use crate::Outcome;
 use crate::count::Count;
 use crate::counts::Proof;
 use crate::queue::{self, job};
-use crate::run::{cargo, output, root, run, run_beside, target};
-use crate::server::{empty, member};
+use crate::run::{root, run, run_beside, target};
+use crate::rust_tests;
+use crate::server::empty;
 use crate::tools;
 
 const CRATES: [&str; 2] = ["crates/crypto", "crates/pkcs11"];
@@ -35,14 +36,15 @@ const CANARIES: [(&str, &str); 3] = [
 pub(crate) fn prove() -> Outcome<Proof> {
     tools::install_valgrind()?;
     find_canaries()?;
-    // Fewer packages would select other features, and compile the dependencies again.
-    let build = ["test", "--locked", "--workspace", "--no-run"];
-    let format = "--message-format=json-render-diagnostics";
-    let messages = output(cargo().args(build).arg(format))?;
     let mut jobs = Vec::new();
     for folder in CRATES {
-        for program in test_programs(&messages, folder)? {
-            jobs.push(job(folder, move || run_tests(&program, folder)));
+        let before = jobs.len();
+        let programs = rust_tests::build()?.iter();
+        for program in programs.filter(|program| program.folder.ends_with(folder)) {
+            jobs.push(job(folder, move || run_tests(&program.path, folder)));
+        }
+        if jobs.len() == before {
+            return Err(format!("cargo built no tests of {folder}"));
         }
     }
     queue::run_together(jobs)
@@ -87,37 +89,4 @@ fn find_canaries() -> Outcome<()> {
         }
     }
     Ok(())
-}
-
-/// Returns the test programs of the crate in `folder`, from cargo's JSON messages.
-fn test_programs(messages: &str, folder: &str) -> Outcome<Vec<PathBuf>> {
-    let manifest = format!("/{folder}/Cargo.toml");
-    let programs: Vec<_> = messages
-        .lines()
-        .filter(|line| member(line, "manifest_path").is_some_and(|path| path.ends_with(&manifest)))
-        .filter_map(|line| member(line, "executable").map(PathBuf::from))
-        .filter(|program| program.parent().is_some_and(|it| it.ends_with("deps")))
-        .collect();
-    if programs.is_empty() {
-        return Err(format!("cargo built no tests of {folder}"));
-    }
-    Ok(programs)
-}
-
-#[cfg(test)]
-mod tests {
-    use std::path::Path;
-
-    use super::test_programs;
-
-    #[test]
-    fn only_the_tests_of_the_crate_are_selected() {
-        let messages = r#"{"manifest_path":"/s/a/Cargo.toml","executable":null}
-            {"manifest_path":"/s/a/Cargo.toml","executable":"/t/examples/service"}
-            {"manifest_path":"/s/a/Cargo.toml","executable":"/t/deps/it-1"}
-            {"manifest_path":"/s/ba/Cargo.toml","executable":"/t/deps/it-2"}"#;
-        let programs = test_programs(messages, "a").unwrap();
-        assert_eq!(programs, [Path::new("/t/deps/it-1")]);
-        assert!(test_programs(messages, "c").is_err());
-    }
 }

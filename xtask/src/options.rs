@@ -39,6 +39,16 @@ impl<'w> Options<'w> {
     }
 }
 
+/// Splits `words` into the leading names and the options that follow them.
+pub(crate) fn split_names<'s, 'w>(words: &'s [&'w str]) -> (&'s [&'w str], &'s [&'w str]) {
+    words.split_at(
+        words
+            .iter()
+            .take_while(|word| !word.starts_with("--"))
+            .count(),
+    )
+}
+
 #[cfg(test)]
 mod tests {
     use super::Options;

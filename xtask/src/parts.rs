@@ -1,4 +1,4 @@
-//! The parts of a long run: each may have a limit, tells its seconds when it ends, and fails alone. The last line counts all tests.
+//! The parts of a long run: each tells its seconds when it ends, and fails alone. The last line counts all tests.
 
 use std::time::{Duration, Instant};
 use std::{env, fs};
@@ -14,37 +14,87 @@ const ALL_SUITES_VARIABLE: &str = "STRONGROOM_REQUIRE_ALL_SUITES";
 const TICKS_PER_SECOND: u64 = 100;
 
 /// A part of a run.
-#[derive(Clone, Copy)]
-pub(crate) struct Part {
-    /// What it is called in the output.
-    pub(crate) name: &'static str,
-    /// How long it may take, if it has a limit of its own. Its commands are ended then.
-    pub(crate) minutes_max: Option<u64>,
-    /// Does it.
-    pub(crate) run: fn() -> Outcome<Proof>,
+pub(crate) struct Part<'a> {
+    pub(crate) name: String,
+    work: Box<dyn FnOnce() -> Outcome<Proof> + 'a>,
+}
+
+impl<'a> Part<'a> {
+    pub(crate) fn new(name: &str, work: impl FnOnce() -> Outcome<Proof> + 'a) -> Self {
+        Self {
+            name: name.to_owned(),
+            work: Box::new(work),
+        }
+    }
+}
+
+/// The results of the parts that have run.
+#[derive(Default)]
+pub(crate) struct Report {
+    summary: Vec<String>,
+    all: Proof,
+}
+
+impl Report {
+    /// Runs `part`, whose commands are ended at `stop`, and returns its own count.
+    pub(crate) fn run(&mut self, part: Part<'_>, stop: Option<Instant>) -> Outcome<Count> {
+        println!("=== {}", part.name);
+        let before = cpu_seconds()?;
+        let (proof, line) = timed(&part.name, || match stop {
+            Some(stop) if Instant::now() >= stop => Err("left out, there was no time".to_owned()),
+            Some(stop) => limit::until(stop, part.work),
+            None => (part.work)(),
+        });
+        let line = format!("{line}, {} s of CPU", cpu_seconds()? - before);
+        println!("=== {line}");
+        self.summary.push(line);
+        self.all.add(proof.clone());
+        Ok(proof.tests)
+    }
+
+    /// Prints the parts once more, the skipped tests, `note`, the failures, and the total on the
+    /// last line.
+    pub(crate) fn close(self, note: &str) -> Outcome<()> {
+        let Proof { mut tests, counts } = self.all;
+        if env::var_os(ALL_SUITES_VARIABLE).is_some() {
+            tests.fail_skipped_suites();
+        }
+        println!("\n{}", self.summary.join("\n"));
+        println!("total CPU time: {} s", cpu_seconds()?);
+        if !counts.is_empty() {
+            println!("{counts}");
+        }
+        for test in &tests.skipped_tests {
+            println!("skipped {test}");
+        }
+        for suite in &tests.skipped_suites {
+            println!("skipped suite {suite}");
+        }
+        if !note.is_empty() {
+            println!("{note}");
+        }
+        if !tests.failures.is_empty() {
+            println!("failures:\n  {}", tests.failures.join("\n  "));
+        }
+        println!("{tests}");
+        match tests.failed {
+            0 => Ok(()),
+            _ => Err("some tests failed".to_owned()),
+        }
+    }
 }
 
 /// Runs all `parts`, whatever becomes of the others, for at most `minutes` in all if given.
 ///
 /// # Errors
 /// When something failed, or a part was left out because there was no time.
-pub(crate) fn run_all(parts: &[Part], minutes: Option<u64>) -> Outcome<()> {
+pub(crate) fn run_all(parts: Vec<Part<'_>>, minutes: Option<u64>, note: &str) -> Outcome<()> {
     let stop = minutes.and_then(after_minutes);
-    let (mut all, mut summary) = (Proof::default(), Vec::new());
+    let mut report = Report::default();
     for part in parts {
-        println!("=== {}", part.name);
-        let before = cpu_seconds()?;
-        let (proof, line) = run(part, stop);
-        let line = format!("{line}, {} s of CPU", cpu_seconds()? - before);
-        println!("=== {line}");
-        summary.push(line);
-        all.add(proof);
+        report.run(part, stop)?;
     }
-    if env::var_os(ALL_SUITES_VARIABLE).is_some() {
-        all.tests.fail_skipped_suites();
-    }
-    summary.push(format!("total CPU time: {} s", cpu_seconds()?));
-    close(&summary, &all)
+    report.close(note)
 }
 
 /// Returns the user and system time of this process and of the descendants that were waited for.
@@ -67,21 +117,8 @@ pub(crate) fn timed(name: &str, work: impl FnOnce() -> Outcome<Proof>) -> (Proof
     (proof, line)
 }
 
-fn run(part: &Part, stop: Option<Instant>) -> (Proof, String) {
-    timed(part.name, || {
-        if stop.is_some_and(|stop| Instant::now() >= stop) {
-            return Err("left out, there was no time".to_owned());
-        }
-        let own_stop = part.minutes_max.and_then(after_minutes);
-        match own_stop.into_iter().chain(stop).min() {
-            Some(stop) => limit::until(stop, part.run),
-            None => (part.run)(),
-        }
-    })
-}
-
 /// Prints `reason`, and returns one failed test that the summary lists after `prefix`.
-pub(crate) fn failure(prefix: &str, reason: &str) -> Proof {
+fn failure(prefix: &str, reason: &str) -> Proof {
     eprintln!("{reason}");
     Count {
         failures: vec![format!("{prefix}{reason}")],
@@ -90,62 +127,39 @@ pub(crate) fn failure(prefix: &str, reason: &str) -> Proof {
     .into()
 }
 
-/// Prints the parts once more, what failed, and the total on the last line.
-fn close(summary: &[String], all: &Proof) -> Outcome<()> {
-    let Proof { tests, counts } = all;
-    println!("\n{}", summary.join("\n"));
-    if !counts.is_empty() {
-        println!("{counts}");
-    }
-    for suite in &tests.skipped_suites {
-        println!("skipped suite {suite}");
-    }
-    for failure in &tests.failures {
-        println!("  {failure}");
-    }
-    println!("{tests}");
-    match tests.failed {
-        0 => Ok(()),
-        _ => Err("some tests failed".to_owned()),
-    }
-}
-
-fn after_minutes(minutes: u64) -> Option<Instant> {
+pub(crate) fn after_minutes(minutes: u64) -> Option<Instant> {
     Instant::now().checked_add(Duration::from_secs(minutes.saturating_mul(60)))
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{Part, run, run_all};
+    use super::{Part, Report, run_all};
     use crate::count::Count;
     use std::time::{Duration, Instant};
 
-    const PASSES: Part = Part {
-        name: "passes",
-        minutes_max: None,
-        run: || Ok(Count::new(3, 0).into()),
-    };
-    const BREAKS: Part = Part {
-        name: "breaks",
-        minutes_max: Some(1),
-        run: || Err("no compiler".to_owned()),
-    };
+    fn passes() -> Part<'static> {
+        Part::new("passes", || Ok(Count::new(3, 0).into()))
+    }
+
+    fn breaks() -> Part<'static> {
+        Part::new("breaks", || Err("no compiler".to_owned()))
+    }
 
     #[test]
     fn a_part_that_breaks_or_finds_no_time_is_a_failure_with_its_name() {
         let _serial = crate::limit::SERIAL.lock();
         let later = Instant::now() + Duration::from_secs(60);
         for (part, stop, passed, failures) in [
-            (PASSES, later, 3, vec![]),
-            (BREAKS, later, 0, vec!["breaks: no compiler"]),
+            (passes(), later, 3, vec![]),
+            (breaks(), later, 0, vec!["breaks: no compiler"]),
             (
-                PASSES,
+                passes(),
                 Instant::now(),
                 0,
                 vec!["passes: left out, there was no time"],
             ),
         ] {
-            let tests = run(&part, Some(stop)).0.tests;
+            let tests = Report::default().run(part, Some(stop)).unwrap();
             assert_eq!(
                 (tests.passed, tests.failures),
                 (passed, failures.iter().map(ToString::to_string).collect())
@@ -156,8 +170,8 @@ mod tests {
     #[test]
     fn a_run_fails_with_any_of_its_parts() {
         let _serial = crate::limit::SERIAL.lock();
-        assert!(run_all(&[PASSES, PASSES], None).is_ok());
-        assert!(run_all(&[BREAKS, PASSES], Some(1)).is_err());
-        assert!(run_all(&[PASSES], Some(0)).is_err());
+        assert!(run_all(vec![passes(), passes()], None, "").is_ok());
+        assert!(run_all(vec![breaks(), passes()], Some(1), "").is_err());
+        assert!(run_all(vec![passes()], Some(0), "").is_err());
     }
 }

@@ -6,6 +6,7 @@ use std::process::Command;
 
 use crate::Outcome;
 use crate::run::{exists, files_of_git, root, run, run_buffered};
+use crate::server::empty;
 
 /// Files that are older than the checks.
 const UNCHECKED: &str = ".ci/unlinted-python.txt";
@@ -16,8 +17,18 @@ const RARELY_IMPORTED: &str = "/site-packages/(mypyc?|pygments/lexers)/";
 /// The environment in `folder` with the packages of `list`, made anew by the first of `pythons` that can whenever the list
 /// has changed; its folder of programs.
 pub(crate) fn environment(folder: &Path, list: &Path, pythons: &[&str]) -> Outcome<PathBuf> {
-    let wanted =
-        fs::read_to_string(list).map_err(|error| format!("{}: {error}", list.display()))?;
+    partial_environment(folder, list, &[], pythons)
+}
+
+/// As [`environment`], but if `only` names packages, it has just those and their dependencies.
+pub(crate) fn partial_environment(
+    folder: &Path,
+    list: &Path,
+    only: &[&str],
+    pythons: &[&str],
+) -> Outcome<PathBuf> {
+    let pins = fs::read_to_string(list).map_err(|error| format!("{}: {error}", list.display()))?;
+    let wanted = pins + &only.join(" ");
     let (stamp, programs) = (folder.join("installed"), folder.join("bin"));
     // The interpreter is a link, possibly to an unpacked package that is no longer in use.
     let is_current = fs::read_to_string(&stamp).is_ok_and(|installed| installed == wanted);
@@ -32,7 +43,10 @@ pub(crate) fn environment(folder: &Path, list: &Path, pythons: &[&str]) -> Outco
     run(Command::new(python)
         .args(["-m", "venv", "--clear"])
         .arg(folder))?;
-    install(&programs, list)?;
+    match only {
+        [] => install(&programs, list)?,
+        _ => run(pip(&programs).arg("--constraint").arg(list).args(only))?,
+    }
     // Each client starts many times, and Python may be set not to cache bytecode.
     compile(&programs.join("python"), &folder.join("lib"))?;
     fs::write(&stamp, wanted).map_err(|error| format!("{}: {error}", stamp.display()))?;
@@ -51,10 +65,22 @@ fn compile(python: &Path, folder: &Path) -> Outcome<()> {
 
 /// Adds the packages of `list` to the environment whose programs are in `programs`.
 pub(crate) fn install(programs: &Path, list: &Path) -> Outcome<()> {
-    run(Command::new(programs.join("python"))
-        .args(["-m", "pip", "install", "--quiet", "--no-compile"])
-        .args(["--disable-pip-version-check", "--requirement"])
-        .arg(list))
+    run(pip(programs).arg("--requirement").arg(list))
+}
+
+/// Replaces the contents of `folder` with the files of `package`, without its dependencies.
+pub(crate) fn unpack(programs: &Path, package: &str, folder: &Path) -> Outcome<()> {
+    empty(folder)?;
+    run(pip(programs)
+        .args(["--no-deps", package, "--target"])
+        .arg(folder))
+}
+
+fn pip(programs: &Path) -> Command {
+    let mut command = Command::new(programs.join("python"));
+    command.args(["-m", "pip", "install", "--quiet", "--no-compile"]);
+    command.arg("--disable-pip-version-check");
+    command
 }
 
 /// Lints, formats and type-checks all Python files but the old ones, with the programs of `environment`.
@@ -89,7 +115,7 @@ mod tests {
     fn a_module_for_python_2_is_skipped() -> Result<(), Box<dyn std::error::Error>> {
         let _serial = crate::limit::SERIAL.lock();
         let folder = std::env::temp_dir().join(format!("bytecode-{}", std::process::id()));
-        crate::server::empty(&folder)?;
+        empty(&folder)?;
         fs::write(folder.join("old.py"), "print 1")?;
         fs::write(folder.join("new.py"), "print(1)")?;
         compile(Path::new("python3"), &folder)?;

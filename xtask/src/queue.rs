@@ -13,19 +13,32 @@ use crate::run::exists;
 /// The niceness of a key process's cryptographic threads (`crates/hsm/src/process.rs`).
 const KEY_THREAD_NICENESS: &str = "10";
 
-/// Work that reports its own result.
-pub(crate) type Job<'a> = Box<dyn FnOnce() -> Proof + Send + 'a>;
+/// Named work that prints its totals and duration when it ends.
+pub(crate) struct Job<'a> {
+    pub(crate) name: &'static str,
+    work: Box<dyn FnOnce() -> Outcome<Proof> + Send + 'a>,
+}
 
-/// Creates a job that prints its totals and duration under `name` when it ends.
+impl Job<'_> {
+    fn run(self) -> Proof {
+        println!("--- {}", self.name);
+        let (proof, summary) = parts::timed(self.name, self.work);
+        println!("--- {summary}");
+        proof
+    }
+}
+
 pub(crate) fn job<'a>(
     name: &'static str,
     work: impl FnOnce() -> Outcome<Proof> + Send + 'a,
 ) -> Job<'a> {
-    Box::new(move || {
-        let (proof, summary) = parts::timed(name, work);
-        println!("--- {summary}");
-        proof
-    })
+    let work = Box::new(work);
+    Job { name, work }
+}
+
+/// Creates a job that runs no tests.
+pub(crate) fn step(name: &'static str, work: fn() -> Outcome<()>) -> Job<'static> {
+    job(name, move || work().map(|()| Proof::default()))
 }
 
 /// One more than there are processors, because tests spend part of their time waiting.
@@ -39,20 +52,24 @@ pub(crate) fn run_together(jobs: Vec<Job<'_>>) -> Outcome<Proof> {
 }
 
 /// Runs test jobs in their order, which should be longest first, [`concurrency`] at a time.
-///
+pub(crate) fn run_tests(jobs: Vec<Job<'_>>) -> Outcome<Proof> {
+    lower_priority();
+    run(concurrency(), jobs)
+}
+
 /// Lowers the priority of this process for good. Otherwise the clients would keep all processors
 /// busy and starve the cryptographic threads of the servers, which lower their own priority.
-pub(crate) fn run_tests(jobs: Vec<Job<'_>>) -> Outcome<Proof> {
+pub(crate) fn lower_priority() {
     let process = std::process::id().to_string();
     if !exists(Command::new("renice").args([KEY_THREAD_NICENESS, "-p", &process])) {
         eprintln!("renice failed, so tests that generate keys may be slow");
     }
-    run(concurrency(), jobs)
 }
 
-fn run(concurrency: usize, jobs: Vec<Job<'_>>) -> Outcome<Proof> {
+/// Runs `jobs` in their order, `concurrency` at a time.
+pub(crate) fn run(concurrency: usize, jobs: Vec<Job<'_>>) -> Outcome<Proof> {
     let mut total = Proof::default();
-    for proof in lanes::run_in_lanes(concurrency, jobs, |_, job| job())? {
+    for proof in lanes::run_in_lanes(concurrency, jobs, |_, job| job.run())? {
         total.add(proof);
     }
     Ok(total)

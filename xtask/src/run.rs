@@ -16,6 +16,9 @@ use crate::silence::Silence;
 /// How a line ends that names a command which took too long.
 pub(crate) const OVERDUE: &str = "was ended: its time was over";
 
+/// Runs a command, and returns its output and whether it succeeded.
+pub(crate) type Runner = fn(&mut Command) -> Outcome<(String, bool)>;
+
 /// The root of the workspace.
 pub(crate) fn root() -> &'static Path {
     let manifest = Path::new(env!("CARGO_MANIFEST_DIR"));
@@ -84,9 +87,14 @@ pub(crate) fn run_and_keep(command: &mut Command) -> Outcome<(String, bool)> {
 
 /// As [`run_and_keep`], but passes the output on when the command has ended: something else runs beside it.
 pub(crate) fn run_beside(command: &mut Command) -> Outcome<(String, bool)> {
-    let (text, succeeded) = keep(command, io::sink(), io::sink())?;
+    let (text, succeeded) = run_quietly(command)?;
     println!("$ {}\n{text}", shown(command));
     Ok((text, succeeded))
+}
+
+/// As [`run_and_keep`], but prints nothing.
+pub(crate) fn run_quietly(command: &mut Command) -> Outcome<(String, bool)> {
+    keep(command, io::sink(), io::sink())
 }
 
 /// As [`run`], but prints the output when the command has ended.

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use crate::limit::end;
 
-/// How long a Rust test may run where nextest does not enforce a limit.
+/// How long a campaign may stay silent beyond its own duration.
 pub(crate) const RUST_TEST_MAX: Duration = Duration::from_secs(10 * 60);
 
 thread_local! {

@@ -1,12 +1,13 @@
-//! SPECIFICATION.md: whether every promise names what holds it, whether that exists, and whether the page says rightly when it
-//! runs. Does not run anything.
+//! SPECIFICATION.md: whether every promise names what holds it, and whether that exists. Runs no test.
+
+mod tiers;
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
+pub(crate) use self::tiers::{check_tiers, write_tiers};
 use crate::Outcome;
 use crate::campaign;
-use crate::conform;
 use crate::run::root;
 use crate::tidy::files;
 
@@ -18,15 +19,17 @@ const CLIENTS: &str = "clients";
 
 /// What is wrong with the page.
 pub(crate) fn check() -> Outcome<Vec<String>> {
-    let page = root().join(PAGE);
-    let text = fs::read_to_string(page).map_err(|error| format!("{PAGE}: {error}"))?;
+    let text = read_page()?;
     let sources = Sources::read()?;
     let problems = rows(&text).flat_map(|row| {
         let problems = problems_of(row.held_by, &sources).into_iter();
-        let problems = problems.chain(wrong_time(&row, &sources));
         problems.map(move |problem| format!("{PAGE}: \"{}\": {problem}", row.promise))
     });
     Ok(problems.collect())
+}
+
+fn read_page() -> Outcome<String> {
+    fs::read_to_string(root().join(PAGE)).map_err(|error| format!("{PAGE}: {error}"))
 }
 
 /// A promise: a row of a table.
@@ -55,19 +58,6 @@ fn rows(text: &str) -> impl Iterator<Item = Row<'_>> {
 /// The names of the tests in a cell.
 fn names(held_by: &str) -> impl Iterator<Item = &str> {
     held_by.split('`').skip(1).step_by(2)
-}
-
-/// What is wrong with the time that a row tells.
-fn wrong_time(row: &Row<'_>, sources: &Sources) -> Option<String> {
-    let is_run = names(row.held_by).map(|name| sources.are_for_a_change(name));
-    let is_run: Vec<bool> = is_run.collect();
-    let right = match (is_run.contains(&true), is_run.contains(&false)) {
-        (false, false) => "",
-        (true, false) => "every change",
-        (false, true) => "prove",
-        (true, true) => "every change, prove",
-    };
-    (row.when != right).then(|| format!("runs for \"{right}\", not for \"{}\"", row.when))
 }
 
 fn problems_of(held_by: &str, sources: &Sources) -> Vec<String> {
@@ -114,24 +104,6 @@ impl Sources {
         }
     }
 
-    /// Whether `cargo xtask test` runs what is named; `cargo xtask prove` runs the rest.
-    fn are_for_a_change(&self, name: &str) -> bool {
-        if let Some((CLIENTS, test)) = name.split_once(": ") {
-            let (file, name) = test.split_once("::").unwrap_or((test, ""));
-            let file = format!("/{file}");
-            let marked = format!("{}\ndef {name}(", conform::LONG_MARK);
-            return !self.0.iter().any(|(path, text)| {
-                path.ends_with(&file) && (conform::is_long(path) || text.contains(&marked))
-            });
-        }
-        match name.split_once(' ') {
-            Some(("campaign", name)) => campaign::is_for_a_change(name),
-            Some(("bug" | "fuzz", _)) => false,
-            Some(("cargo", words)) => words == "xtask tidy",
-            _ => true,
-        }
-    }
-
     fn have_in(&self, krate: &str, test: &str) -> bool {
         let folder = format!("crates/{krate}/");
         let mut modules: Vec<&str> = test.split("::").collect();
@@ -167,7 +139,7 @@ fn read(path: PathBuf) -> Option<(String, String)> {
 
 #[cfg(test)]
 mod tests {
-    use super::{Row, Sources, problems_of, rows, wrong_time};
+    use super::{Row, Sources, problems_of, rows};
 
     #[test]
     fn rows_are_those_of_tables() {
@@ -185,37 +157,6 @@ mod tests {
                 row("No", "not promised", "")
             ]
         );
-    }
-
-    #[test]
-    fn a_row_says_when_its_tests_run() {
-        let vectors = "conformance/python/vectors/test_e.py".to_owned();
-        let sources = Sources(vec![(vectors, String::new())]);
-        for (held_by, when) in [
-            (
-                "`a: b::c`, `clients: test_d.py`, `campaign kill`",
-                "every change",
-            ),
-            ("`cargo xtask tidy`", "every change"),
-            ("`campaign rot`, `bug b`, `fuzz f`", "prove"),
-            ("`a: b::c`, `fuzz f`", "every change, prove"),
-            ("`clients: test_d.py::f`", "every change"),
-            ("`clients: test_e.py`", "prove"),
-            ("not promised", ""),
-        ] {
-            for told in ["every change", "prove", "every change, prove", ""] {
-                let row = Row {
-                    promise: "p",
-                    held_by,
-                    when: told,
-                };
-                assert_eq!(
-                    wrong_time(&row, &sources).is_none(),
-                    told == when,
-                    "{held_by}: {told}"
-                );
-            }
-        }
     }
 
     #[test]

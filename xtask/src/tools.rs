@@ -52,9 +52,23 @@ const OPENTOFU_VERSION: &str = "1.11.5";
 const AWS_PROVIDER_VERSION: &str = "6.46.0";
 const NODE_PROBE: &str = "process.exit(Number(process.versions.node.split('.')[0]) >= 20 ? 0 : 1)";
 
-/// What the lints, the Rust tests and all suites use. `cargo xtask test` fails without these.
-const REQUIRED: &[Tool] = &[
+/// The folder in `target` with the unpacked packages of `ci`.
+pub(crate) const CI_PACKAGES: &str = "packages";
+
+/// `test` and `ci` fail without these.
+pub(crate) const BASIC: &[Tool] = &[
     PYTHON,
+    UNSHARE,
+    IP,
+    tool(&["git", "--version"], "git", "Git"),
+    tool(
+        &["pgrep", "--version"],
+        "procps",
+        "kill and pgrep of procps",
+    ),
+];
+/// The lints and many suites use these, so `ci` fails without them.
+pub(crate) const FOR_CI: &[Tool] = &[
     OPENSSL,
     OPENSC,
     STRACE,
@@ -62,38 +76,31 @@ const REQUIRED: &[Tool] = &[
     JQ,
     ETCD,
     ETCDCTL,
-    tool(&["git", "--version"], "git", "Git"),
-    tool(
-        &["pgrep", "--version"],
-        "procps",
-        "kill and pgrep of procps",
-    ),
     tool(&["sh", "-c", "command -v npm"], "npm", "npm"),
 ];
+/// Without one of these, the Rust tests that use it are skipped.
+pub(crate) const FOR_RUST_TESTS: &[Tool] = &[
+    OPENSSL, OPENSC, SOFTHSM, SWTPM, TPM2_TOOLS, ETCD, ETCDCTL, GCORE,
+];
 /// Only root can dump the memory of a server.
-const FOR_CORE_DUMPS: &[Tool] = &[tool(
+const GCORE: Tool = tool(
     &["sh", "-c", "[ $(id -u) != 0 ] || command -v gcore"],
     "gdb",
     "gcore of GDB",
-)];
-/// What the suites of `cargo xtask test` need besides [`REQUIRED`].
-const FOR_SUITES: &[(&str, &[&[Tool]])] = &[
-    ("certificates", &[CERTIFICATE_CLIENTS]),
-    ("console", &[&[CHROMIUM]]),
-    ("disks", &[FOR_DISKS]),
-    ("hardware", &[FOR_HARDWARE]),
-    ("helm", &[&[MICROMAMBA]]),
-    ("hsm", &[PKCS11_CLIENTS]),
-    ("java", &[&[JDK]]),
-    ("nodes", &[FOR_HARDWARE, &[HAPROXY]]),
-    ("recipes", &[&[NGINX, CRYPTSETUP, QEMU_IMG, MKE2FS]]),
-    ("restore", &[FOR_HARDWARE, DATABASES]),
-    ("secrets", &[DATABASES]),
-    ("systemd", &[&[ROOT_ON_DEBIAN], FOR_SYSTEMD]),
-    ("terraform", &[&[MICROMAMBA, USER_NAMESPACES], FOR_OPENTOFU]),
-    ("unattended", &[FOR_HARDWARE, FOR_UNATTENDED]),
+);
+pub(crate) const FOR_NODES: &[Tool] = &[PYTHON, OPENSSL, OPENSC, ETCD, ETCDCTL, HAPROXY, CURL, JQ];
+pub(crate) const FOR_RECIPES: &[Tool] = &[NGINX, CRYPTSETUP, QEMU_IMG, MKE2FS];
+pub(crate) const FOR_OPENSSL: &[Tool] = &[OPENSSL, OPENSC, NGINX, PKCS11_ENGINE];
+pub(crate) const FOR_JAVA_APPLICATIONS: &[Tool] = &[JDK, BOUNCY_CASTLE, TOMCAT, OPENSSL];
+/// tpm2-pkcs11, and a resource manager that stands in for the kernel's.
+pub(crate) const FOR_TPM2_PKCS11: &[Tool] = &[
+    TPM2_PKCS11,
+    TPM2_PTOOL,
+    TPM2_ABRMD,
+    TCTI_TABRMD,
+    DBUS_DAEMON,
 ];
-const PKCS11_CLIENTS: &[Tool] = &[
+pub(crate) const PKCS11_CLIENTS: &[Tool] = &[
     SOFTHSM,
     tool(&["p11tool", "--version"], "gnutls-bin", "p11tool of GnuTLS"),
     tool(
@@ -108,10 +115,10 @@ const PKCS11_CLIENTS: &[Tool] = &[
     JDK,
 ];
 /// The simulators of a TPM and of a token, and the programs that inspect them.
-const FOR_HARDWARE: &[Tool] = &[
+pub(crate) const FOR_HARDWARE: &[Tool] = &[
     OPENSSL, OPENSC, SOFTHSM, SWTPM, TPM2_TOOLS, STRACE, ETCD, ETCDCTL,
 ];
-const FOR_UNATTENDED: &[Tool] = &[
+pub(crate) const FOR_UNATTENDED: &[Tool] = &[
     tool(&["tinyproxy", "-v"], "tinyproxy-bin", "tinyproxy"),
     NSS_WRAPPER,
     HAPROXY,
@@ -119,7 +126,7 @@ const FOR_UNATTENDED: &[Tool] = &[
     PROMETHEUS,
 ];
 /// The database servers whose passwords and keys the `secrets` suite manages, and the modules of the rotation runner.
-const DATABASES: &[Tool] = &[
+pub(crate) const DATABASES: &[Tool] = &[
     tool(
         &["sh", "-c", "ls /usr/lib/postgresql/*/bin/postgres"],
         "postgresql",
@@ -148,7 +155,7 @@ const DATABASES: &[Tool] = &[
     BOTO3,
 ];
 /// The verifiers and ACME clients of the `certificates` suite. certbot and pkilint come from PyPI.
-const CERTIFICATE_CLIENTS: &[Tool] = &[
+pub(crate) const CERTIFICATE_CLIENTS: &[Tool] = &[
     OPENSSL,
     CURL,
     tool(
@@ -171,7 +178,7 @@ const CERTIFICATE_CLIENTS: &[Tool] = &[
     ),
 ];
 /// The client of the `disks` suite, and the server that it compares answers with.
-const FOR_DISKS: &[Tool] = &[
+pub(crate) const FOR_DISKS: &[Tool] = &[
     CRYPTSETUP,
     CURL,
     tool(&["jose", "alg"], "jose", "jose"),
@@ -188,13 +195,13 @@ const FOR_DISKS: &[Tool] = &[
     tool(&["socat", "-V"], "socat", "socat"),
 ];
 /// What `disks-long` needs to build a machine.
-const FOR_BOOTING: &[Tool] = &[
+pub(crate) const FOR_BOOTING: &[Tool] = &[
     tool(&["mmdebstrap", "--version"], "mmdebstrap", "mmdebstrap"),
     MKE2FS,
     QEMU_IMG,
 ];
 /// What the `systemd` suites need to build and boot a machine.
-const FOR_SYSTEMD: &[Tool] = &[
+pub(crate) const FOR_SYSTEMD: &[Tool] = &[
     tool(&["mmdebstrap", "--version"], "mmdebstrap", "mmdebstrap"),
     tool(
         &["systemd-nspawn", "--version"],
@@ -203,8 +210,10 @@ const FOR_SYSTEMD: &[Tool] = &[
     ),
     tool(&["mount", "--version"], "mount", "mount of util-linux"),
 ];
-/// What the `terraform` suites need to set up their network namespace.
-const FOR_OPENTOFU: &[Tool] = &[
+/// What the `terraform` suites need to install OpenTofu and set up their network namespace.
+pub(crate) const FOR_OPENTOFU: &[Tool] = &[
+    MICROMAMBA,
+    USER_NAMESPACES,
     OPENSSL,
     tool(
         &["sh", "-c", "PATH=$PATH:/sbin ip -Version"],
@@ -231,21 +240,19 @@ const FOR_PODS: &[Tool] = &[
     JQ,
     tool(&["mount", "--version"], "mount", "mount of util-linux"),
 ];
-/// The programs that create and enter a network namespace.
-const FOR_ISOLATION: &[Tool] = &[
-    tool(
-        &["sh", "-c", "unshare --version && nsenter --version"],
-        "util-linux",
-        "unshare and nsenter of util-linux",
-    ),
-    tool(&["ip", "-Version"], "iproute2", "ip of iproute2"),
-];
-const MICROMAMBA: Tool = precondition(&["micromamba", "--version"], "micromamba in PATH");
+const UNSHARE: Tool = tool(
+    &["sh", "-c", "unshare --version && nsenter --version"],
+    "util-linux",
+    "unshare and nsenter of util-linux",
+);
+const IP: Tool = tool(&["ip", "-Version"], "iproute2", "ip of iproute2");
+pub(crate) const MICROMAMBA: Tool =
+    precondition(&["micromamba", "--version"], "micromamba in PATH");
 const USER_NAMESPACES: Tool = precondition(
     &["unshare", "--map-root-user", "--mount", "--net", "true"],
     "permission to create user namespaces",
 );
-const ROOT_ON_DEBIAN: Tool = precondition(
+pub(crate) const ROOT_ON_DEBIAN: Tool = precondition(
     &[
         "sh",
         "-c",
@@ -276,7 +283,7 @@ const BOTO3: Tool = tool(
     "python3-boto3",
     "boto3 for the system's Python",
 );
-const OPENSC: Tool = tool(
+pub(crate) const OPENSC: Tool = tool(
     &["opensc-tool", "--info"],
     "opensc",
     "pkcs11-tool of OpenSC",
@@ -287,7 +294,7 @@ const CRYPTSETUP: Tool = tool(
     "cryptsetup",
 );
 const SYSTEMD: Tool = tool(&["systemd-analyze", "--version"], "systemd", "systemd");
-const OPENSSL: Tool = tool(&["openssl", "version"], "openssl", "openssl 3 or newer");
+pub(crate) const OPENSSL: Tool = tool(&["openssl", "version"], "openssl", "openssl 3 or newer");
 const PKCS11_ENGINE: Tool = tool(
     &["openssl", "engine", "pkcs11"],
     "libengine-pkcs11-openssl",
@@ -300,14 +307,14 @@ const ETCDCTL: Tool = tool(&["etcdctl", "version"], "etcd-client", "etcdctl");
 const HAPROXY: Tool = tool(&["/usr/sbin/haproxy", "-v"], "haproxy", "HAProxy");
 const PROMETHEUS: Tool = tool(&["prometheus", "--version"], "prometheus", "Prometheus");
 const PROMTOOL: Tool = tool(&["promtool", "--version"], "prometheus", "promtool");
-const CHROMIUM: Tool = tool(
+pub(crate) const CHROMIUM: Tool = tool(
     &["chromium-headless-shell", "--version"],
     "chromium-headless-shell",
     "Chromium's headless shell",
 );
 const CURL: Tool = tool(&["curl", "--version"], "curl", "curl");
 const JQ: Tool = tool(&["jq", "--version"], "jq", "jq");
-const JDK: Tool = tool(
+pub(crate) const JDK: Tool = tool(
     &["javac", "--release", "17", "--version"],
     "default-jdk-headless",
     "a Java development kit, 17 or newer",
@@ -360,33 +367,20 @@ const VALGRIND: Tool = tool(
     "valgrind 3.19 or newer",
 );
 
-/// Restarts xtask with `variables` and with the packages that the system lacks for `cargo xtask
-/// test`. Returns in the new process, which installs nothing in the system.
-pub(crate) fn restart_for_tests(variables: &[(&str, PathBuf)]) -> Outcome<()> {
+/// Restarts xtask with those of `tools` that the system lacks, unpacked into `target/{folder}`.
+/// Returns in the new process, which installs nothing in the system.
+pub(crate) fn restart_with(folder: &str, tools: fn() -> Vec<Tool>) -> Outcome<()> {
     if unpacked::is_in_use() {
-        return require(&[REQUIRED, FOR_ISOLATION].concat());
+        return Ok(());
     }
-    unpacked::restart_with(&packages_of(&absent(&for_tests())), variables)
+    unpacked::restart_with(folder, &packages_of(&absent(&tools())))
 }
 
-/// Installs what `cargo xtask test` needs.
-pub(crate) fn install_for_tests() -> Outcome<()> {
-    install(&for_tests())
-}
-
-/// Returns the tools of the Rust tests, and of the suites whose preconditions hold.
-fn for_tests() -> Vec<Tool> {
-    let is_possible = |tool: &Tool| tool.package.is_some() || is_there(tool);
-    let suites = FOR_SUITES.iter().map(|(_, tools)| tools.concat());
-    let mut tools = [REQUIRED, FOR_ISOLATION, FOR_CORE_DUMPS].concat();
-    tools.extend(suites.filter(|it| it.iter().all(is_possible)).flatten());
+/// Returns whether each of `tools` has a package or is already there.
+pub(crate) fn can_provide(tools: &[Tool]) -> bool {
     tools
-}
-
-/// Returns what a suite of `cargo xtask test` needs besides the tools that all of them use.
-pub(crate) fn for_suite(name: &str) -> Vec<Tool> {
-    let found = FOR_SUITES.iter().find(|(suite, _)| *suite == name);
-    found.map(|(_, tools)| tools.concat()).unwrap_or_default()
+        .iter()
+        .all(|tool| tool.package.is_some() || is_there(tool))
 }
 
 /// Makes sure of Node.js 20. Debian 12 has only 18, so this falls back on the one that Playwright
@@ -414,49 +408,15 @@ pub(crate) fn npm() -> Outcome<Command> {
     Ok(command)
 }
 
-/// Returns whether this is root on Debian, with the right to create namespaces.
-pub(crate) fn can_boot_systemd() -> bool {
-    is_there(&ROOT_ON_DEBIAN)
-}
-
-/// Installs what the `systemd` suites run, unless they will be skipped.
-pub(crate) fn install_for_systemd() -> Outcome<()> {
-    install(if can_boot_systemd() { FOR_SYSTEMD } else { &[] })
-}
-
 /// Installs what runs a suite in its own network namespace.
 pub(crate) fn install_for_isolation() -> Outcome<()> {
     static INSTALLED: OnceLock<Outcome<()>> = OnceLock::new();
-    INSTALLED.get_or_init(|| install(FOR_ISOLATION)).clone()
+    INSTALLED.get_or_init(|| install(&[UNSHARE, IP])).clone()
 }
 
-/// Installs what the suite and the benchmark `disks` run.
+/// Installs what the benchmark `disks` runs.
 pub(crate) fn install_for_disks() -> Outcome<()> {
     install(FOR_DISKS)
-}
-
-/// Installs what the `disks-long` suite runs.
-pub(crate) fn install_for_booting() -> Outcome<()> {
-    install(FOR_BOOTING)?;
-    install_for_disks()
-}
-
-/// Installs what the `openssl` suite runs, except pkcs11-provider.
-pub(crate) fn install_for_openssl() -> Outcome<()> {
-    install(&[OPENSSL, OPENSC, NGINX, PKCS11_ENGINE])
-}
-
-/// Installs what `cargo xtask prove suites` needs.
-pub(crate) fn install_for_proof() -> Outcome<()> {
-    install_for_tests()?;
-    install_kube_apiserver()?;
-    install_helm()?;
-    install_for_pods()?;
-    install_for_booting()?;
-    install_for_systemd()?;
-    install_opentofu()?;
-    install_java_applications()?;
-    install_seaweedfs().map(drop)
 }
 
 /// Installs conda-forge's SeaweedFS, which Debian lacks, and returns the directory of `weed`.
@@ -501,7 +461,6 @@ pub(crate) fn install_for_pods() -> Outcome<Vec<(String, PathBuf)>> {
 
 /// Installs OpenTofu and the AWS provider, and returns the directory with `bin` and `plugins`.
 pub(crate) fn install_opentofu() -> Outcome<PathBuf> {
-    install(FOR_OPENTOFU)?;
     let packages = [
         ("opentofu", OPENTOFU_VERSION),
         ("terraform-provider-aws", AWS_PROVIDER_VERSION),
@@ -552,30 +511,7 @@ pub(crate) fn install_for_package() -> Outcome<()> {
 
 /// Installs what the tests and the benchmark of several nodes need.
 pub(crate) fn install_for_nodes() -> Outcome<()> {
-    install(&[PYTHON, OPENSSL, OPENSC, ETCD, ETCDCTL, HAPROXY, CURL, JQ])?;
-    install_for_hardware()
-}
-
-/// Installs what the tests of unattended operation need.
-pub(crate) fn install_for_unattended() -> Outcome<()> {
-    install(FOR_UNATTENDED)?;
-    install_for_nodes()
-}
-
-/// Installs tpm2-pkcs11, and a resource manager that stands in for the kernel's.
-pub(crate) fn install_tpm2_pkcs11() -> Outcome<()> {
-    install(&[
-        TPM2_PKCS11,
-        TPM2_PTOOL,
-        TPM2_ABRMD,
-        TCTI_TABRMD,
-        DBUS_DAEMON,
-    ])
-}
-
-/// Installs the simulators of a TPM and of a token, and the programs that inspect them.
-pub(crate) fn install_for_hardware() -> Outcome<()> {
-    install(FOR_HARDWARE)
+    install(&[FOR_NODES, FOR_HARDWARE].concat())
 }
 
 /// Installs what the tests and the benchmark of the web console need.
@@ -603,9 +539,8 @@ pub(crate) fn install_jdk() -> Outcome<()> {
     install(&[JDK])
 }
 
-/// Installs what the `java-long` suite runs, and returns the programs of conda-forge's JDK.
-pub(crate) fn install_java_applications() -> Outcome<PathBuf> {
-    install(&[JDK, BOUNCY_CASTLE, TOMCAT, OPENSSL])?;
+/// Installs conda-forge's JDK, and returns the directory of its programs.
+pub(crate) fn install_newest_jdk() -> Outcome<PathBuf> {
     install_from_conda_forge(&[("openjdk", OPENJDK_VERSION)], ["java", "-version"])
 }
 

@@ -18,18 +18,18 @@ pub(super) fn is_in_use() -> bool {
     env::var_os(RESTARTED_VARIABLE).is_some()
 }
 
-/// Unpacks `packages`, and replaces this process with one that has them and `variables`.
-pub(super) fn restart_with(packages: &[&str], variables: &[(&str, PathBuf)]) -> Outcome<()> {
+/// Unpacks `packages` into `target/{name}`, and replaces this process with one that has them.
+pub(super) fn restart_with(name: &str, packages: &[&str]) -> Outcome<()> {
+    let folder = target()?.join(name);
     if has_apt()
-        && let Err(reason) = run(script("unpack").arg(folder()?).args(packages))
+        && let Err(reason) = run(script("unpack").arg(&folder).args(packages))
     {
         eprintln!("WARNING: {reason}");
     }
     let program = env::current_exe().map_err(|error| format!("own path: {error}"))?;
     let mut command = script("run");
-    command.arg(folder()?).arg(program);
+    command.arg(&folder).arg(program);
     command.args(env::args_os().skip(1));
-    command.envs(variables.iter().cloned());
     let error = command.env(RESTARTED_VARIABLE, "1").exec();
     Err(format!("xtask/debian-packages cannot be run: {error}"))
 }
@@ -53,6 +53,7 @@ pub(super) fn script(action: &str) -> Command {
     command
 }
 
+/// Returns the folder of the packages of `ci`.
 pub(super) fn folder() -> Outcome<PathBuf> {
-    Ok(target()?.join("packages"))
+    Ok(target()?.join(super::CI_PACKAGES))
 }
