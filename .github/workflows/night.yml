@@ -1,0 +1,37 @@
+name: night
+on:
+  schedule:
+    - cron: "17 1 * * *"
+  workflow_dispatch:
+concurrency: night
+permissions:
+  contents: read
+jobs:
+  prove:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 360
+    container:
+      image: rust:1.95.0-bookworm
+      # The tests create namespaces and mount file systems.
+      options: --privileged --init
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+          # The upgrade tests build the previous release.
+          fetch-depth: 0
+      - uses: ./.github/actions/debian
+      - uses: actions/cache/restore@v4
+        with:
+          path: target/prove-results
+          key: prove-${{ github.run_id }}-${{ github.run_attempt }}
+          restore-keys: prove-
+      - run: cargo xtask prove --minutes 180
+        timeout-minutes: 345
+        env:
+          STRONGROOM_REQUIRE_ALL_SUITES: "1"
+      - uses: actions/cache/save@v4
+        if: always()
+        with:
+          path: target/prove-results
+          key: prove-${{ github.run_id }}-${{ github.run_attempt }}

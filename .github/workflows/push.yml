@@ -1,0 +1,22 @@
+name: push
+on:
+  push:
+    branches: [main]
+  pull_request:
+  workflow_call:
+permissions:
+  contents: read
+jobs:
+  ci:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 100
+    container:
+      image: rust:1.95.0-bookworm
+      # The tests create namespaces and mount file systems.
+      options: --privileged --init
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: ./.github/actions/debian
+      - run: .ci/run
