@@ -82,8 +82,8 @@ cargo xtask campaign NAME [--minutes N] [--seed N]
                             one way to treat a server badly, or all of them (docs/design/proof.md)
 cargo xtask soak [--minutes N]
                             all campaigns in turns, an hour if nobody says
-cargo xtask sim [hsm] [SEED] [--histories N] [--steps N]
-                            random histories of the service, or of HSMs, on a simulated machine, held to a model
+cargo xtask sim [hsm|disasters] [SEED] [--histories N] [--steps N]
+                            random histories of the service, of HSMs or of disasters, on a simulated machine, held to a model
 cargo xtask fuzz [TARGET] [--seconds N]
                             one fuzz target, or all of them one after another, a minute each if nobody says
 cargo xtask bugs [NAME]     plants the faults of the bug bank, or those whose names begin so, in a copy of the tree: each must

@@ -228,6 +228,7 @@ impl World {
         with_store(&survivor, async |store| {
             note_move(&survivor, store, true).await.unwrap()
         });
+        NodeFile::remove(&survivor).unwrap();
         self.replace_main(&survivor);
         self.outcomes.push("left etcd");
     }

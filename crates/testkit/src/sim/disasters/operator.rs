@@ -123,8 +123,8 @@ impl World {
         attempt(None).or_else(|refusal| {
             let mut listed = refusal
                 .lines()
-                .filter_map(|line| line.trim().split_once("  up to "));
-            match listed.next_back() {
+                .filter_map(|line| line.trim().split_once("  "));
+            match listed.rfind(|(_, state)| !state.contains("no legible file")) {
                 Some((name, _)) => attempt(Some(name)),
                 None => Err(refusal),
             }
