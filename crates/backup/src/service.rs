@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, Weak};
 
 use strongroom_audit::Record;
 use strongroom_base::Env;
+use strongroom_core::audit::log::AuditLog;
 use strongroom_core::catalog::Task;
 use strongroom_core::failure::Failure;
 use strongroom_core::key_process::KeyProcess;
@@ -54,6 +55,8 @@ pub struct Site {
     pub data: PathBuf,
     /// The store in that folder.
     pub engine: Arc<dyn Engine>,
+    /// Its audit log.
+    pub audit: Arc<AuditLog>,
     /// Its key process.
     pub key_process: KeyProcess,
 }

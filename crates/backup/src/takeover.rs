@@ -142,10 +142,14 @@ impl Backups {
         if evidence::promotion(&archive, &evidence.others).is_some() {
             return Ok(None);
         }
-        Ok(match self.judge(&store, &evidence, Role::Newcomer).await {
-            Verdict::GiveWay(step) => Some(step),
-            Verdict::Current | Verdict::Retake(_) => None,
-        })
+        let Verdict::GiveWay(step) = self.judge(&store, &evidence, Role::Newcomer).await else {
+            return Ok(None);
+        };
+        // The store lacks no change, but the log lacks the calls that made none.
+        if let (Step::Hold(HoldCause::CaughtUp), Some(tip)) = (&step, &evidence.own.tip) {
+            self.replace_audit_log(tip.file.link).await?;
+        }
+        Ok(Some(step))
     }
 
     /// Decides whether the server of `store` may continue its journal.
@@ -234,7 +238,7 @@ impl Backups {
                     .await
             }
             // This also stops the HSMs.
-            Step::Hold(HoldCause::Behind) => self.reopen(async {}).await,
+            Step::Hold(HoldCause::Behind) => self.reopen(async { Ok(()) }).await,
             Step::Hold(_) => Ok(()),
         }
     }

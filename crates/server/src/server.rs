@@ -368,6 +368,7 @@ impl Server {
             backups: Arc::new(Backups::new(
                 Site {
                     host: itself.clone(),
+                    audit: Arc::clone(&parts.audit),
                     env: parts.env.clone(),
                     data: parts.folder.path().to_owned(),
                     engine: Arc::clone(&parts.engine),

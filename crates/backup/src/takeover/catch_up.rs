@@ -10,9 +10,11 @@ use strongroom_store::{FILE_BYTES_MAX, read_file, remove_file, replace_file};
 
 use super::copy::{JournalCopy, differing_rows};
 use crate::Backups;
+use crate::detached::detach;
 use crate::journal::fault::Fault;
 use crate::journal::file::SideFiles;
 use crate::journal::replayed::Replayed;
+use crate::link::Link;
 
 /// Holds what follows the replacement of the rows, including a seal.
 pub const CATCH_UP_FILE: &str = "catch-up";
@@ -53,14 +55,17 @@ impl Backups {
             }
             self.replace_rows(copy, cause).await
         };
-        let mut replaced = Ok(());
-        let reopened = self.reopen(async { replaced = replace.await }).await;
-        replaced.and(reopened)
+        self.reopen(replace).await
     }
 
-    pub(super) async fn reopen(&self, work: impl Future<Output = ()> + Send) -> Result<(), Fault> {
-        let host = self.host().map_err(Fault::Local)?;
-        host.reopen(Box::pin(work)).await.map_err(Fault::Local)
+    /// Does `work` while the records are closed.
+    pub(super) async fn reopen(
+        &self,
+        work: impl Future<Output = Result<(), Fault>> + Send,
+    ) -> Result<(), Fault> {
+        let (host, mut outcome) = (self.host().map_err(Fault::Local)?, Ok(()));
+        let reopened = host.reopen(Box::pin(async { outcome = work.await })).await;
+        outcome.and(reopened.map_err(Fault::Local))
     }
 
     /// The records must be closed, and [`Self::finish_catch_up`] must follow before they are opened.
@@ -78,6 +83,13 @@ impl Backups {
         };
         let rows = copy.archive.run(find).await?;
         let file = copy.tip.file;
+        // The log of a restored store already says that it lacks records.
+        if matches!(
+            self.describe_closed_store().await?.cause,
+            Some(HoldCause::Behind | HoldCause::Forked)
+        ) {
+            self.replace_audit_log(file.link).await?;
+        }
         tracing::warn!(
             file = copy.archive.path(file.link.number),
             rows = rows.len(),
@@ -94,6 +106,19 @@ impl Backups {
             .overwrite(Box::new(rows.into_iter().map(Ok)))
             .await?;
         Ok(())
+    }
+
+    /// Begins a new audit log, because the writer of the file `link` has continued this one. The log of a
+    /// node is compared with its copies instead. The records must be closed.
+    pub(super) async fn replace_audit_log(&self, link: Link) -> Result<(), Fault> {
+        if link.cluster.is_some() {
+            return Ok(());
+        }
+        let (log, env) = (Arc::clone(&self.site.audit), self.site.env.clone());
+        let replaced = detach(move || log.replace_reverted(&env, link.log_segment)).await;
+        replaced
+            .flatten()
+            .map_err(|error| Fault::local(format!("no new audit log can be begun: {error}")))
     }
 
     /// Completes a catch-up or a restore, and returns whether there was a catch-up.

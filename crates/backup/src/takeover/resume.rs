@@ -23,6 +23,7 @@ use super::losses::Losses;
 use super::subject::{Subject, continues_all};
 use crate::Backups;
 use crate::journal::fault::Fault;
+use crate::link::Link;
 
 const CHOOSE: &str = "stop any other server that writes the journal, and then run `strongroom resume --keep journal` or `strongroom resume --keep store`; `--dry-run` lists what each loses";
 const UNREADABLE: &str = "fix that and run `strongroom resume` again, or run `strongroom resume --keep store` and lose the journal's later changes";
@@ -82,6 +83,8 @@ struct Plan {
     /// The journal to take the records of, and the hold after that.
     source: Option<(JournalCopy, HoldCause)>,
     settled: Vec<Settled>,
+    /// The last file of the store's own journal.
+    last_file: Option<Link>,
 }
 
 impl Backups {
@@ -101,6 +104,7 @@ impl Backups {
             mut comparison,
             source,
             mut settled,
+            last_file,
         } = self.plan(keep).await?;
         if intent == Intent::Resume {
             comparison
@@ -132,7 +136,7 @@ impl Backups {
                     .commit_with_journal_record(changes, |record| record.settle(&settled))
                     .await?;
             }
-            self.serve_again().await?;
+            self.keep_store(last_file).await?;
         }
         let work = resumption::review(&*self.unsealed()?, intent, &settled).await?;
         if intent == Intent::Resume && (work.is_some() || comparison.has_other_history) {
@@ -202,6 +206,7 @@ impl Backups {
                 .iter()
                 .any(|other| store.competes_with(other));
 
+        plan.last_file = evidence.own.tip.as_ref().map(|tip| tip.file.link);
         let mut undecided = Vec::new();
         for history in evidence.all().skip(usize::from(!store.is_held)) {
             plan.settled.push(history.settled());
@@ -247,21 +252,29 @@ impl Backups {
         Ok(evidence.own.tip.is_some() || !plan.comparison.differences.is_empty())
     }
 
-    /// Lifts the restriction of a store that is behind, so that its held work can be changed.
-    async fn serve_again(&self) -> Result<(), Unchanged> {
+    /// Prepares a store that was behind or forked to go on without the journal up to `last_file`.
+    async fn keep_store(&self, last_file: Option<Link>) -> Result<(), Unchanged> {
         let kms = self.unsealed()?;
-        if !kms.records.is(Restriction::Behind) {
+        match kms.records.hold_cause() {
+            // Its held work must be changed next.
+            Some(HoldCause::Behind) => kms.begin_hold(HoldCause::Forked, put_hold).await?,
+            Some(HoldCause::Forked) => {}
+            _ => return Ok(()),
+        }
+        if kms.nodes().is_some() {
             return Ok(());
         }
-        kms.begin_hold(HoldCause::Forked, put_hold).await?;
-        if kms.nodes().is_none() {
-            drop(kms);
-            // This starts the HSMs.
-            self.reopen(async {})
-                .await
-                .map_err(|fault| refused(&fault.to_string()))?;
-        }
-        Ok(())
+        drop(kms);
+        let replace_log = async {
+            match last_file {
+                Some(link) => self.replace_audit_log(link).await,
+                None => Ok(()),
+            }
+        };
+        // This also starts the HSMs of a server that was behind.
+        self.reopen(replace_log)
+            .await
+            .map_err(|fault| refused(&format!("the server is not resumed: {fault}")))
     }
 
     /// Writes to the log itself, because the store's outbox may be replaced.

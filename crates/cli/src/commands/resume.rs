@@ -6,7 +6,6 @@ use std::io::{self, Write};
 
 use serde_json::{Map, Value, json};
 use strongroom_backup::takeover::{Comparison, Side};
-use strongroom_core::restriction::Activity;
 use strongroom_server::operators::admin::{Answer, Question};
 use strongroom_server::operators::resume::WorkGroup;
 
@@ -120,23 +119,6 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     writeln!(Standard, "The server is resumed.")?;
     if has_caught_up || arguments.keep.is_some() {
         hsms::report_sealed(server)?;
-    }
-    Ok(())
-}
-
-/// Warns of a hold, which may have begun with the unsealing.
-pub(super) fn report_hold(server: &Server) -> Result<(), Failed> {
-    let Answer::Status(status) = server.ask(&Question::Status)? else {
-        return Err(unexpected());
-    };
-    if status
-        .restrictions
-        .contains_key(Activity::RunSchedules.name())
-    {
-        output::note(&format!(
-            "strongroom: warning: the server is on hold; `{}` shows why, and the next step",
-            server.command("status")
-        ));
     }
     Ok(())
 }

@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use strongroom_base::{Secret, hex};
+use strongroom_core::restriction::Activity;
 use strongroom_crypto::exchange::seal_to;
 use strongroom_hsm_api::command::PURPOSE_UNSEAL;
 use strongroom_server::operators::admin::{Answer, Question, StatusAnswer};
@@ -97,7 +98,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
         Ok(Progress::Opened) => {
             writeln!(Standard, "The server is open.")?;
             tell_clients(&arguments.server)?;
-            super::resume::report_hold(&arguments.server)?;
+            report_hold(&arguments.server)?;
             hsms::unseal(&arguments.server, &secret.parts)
         }
         Ok(Progress::AlreadyOpen) => {
@@ -124,6 +125,23 @@ fn has_accepted_a_secret(server: &Server, before: &StatusAnswer) -> bool {
     };
     now.shares_given > before.shares_given
         || matches!(now.state.as_str(), "unanchored" | "opening" | "open")
+}
+
+/// Warns of a hold, which may have begun with the unsealing.
+fn report_hold(server: &Server) -> Result<(), Failed> {
+    let Answer::Status(status) = server.ask(&Question::Status)? else {
+        return Err(unexpected());
+    };
+    if status
+        .restrictions
+        .contains_key(Activity::RunSchedules.name())
+    {
+        output::note(&format!(
+            "strongroom: warning: the server is on hold; `{}` shows why, and the next step",
+            server.command("status")
+        ));
+    }
+    Ok(())
 }
 
 /// What operators bring.
