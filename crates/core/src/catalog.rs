@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 use std::pin::Pin;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use strongroom_base::id::AccountId;
 use strongroom_health::Finding;
@@ -13,6 +13,7 @@ use crate::kms::Kms;
 use crate::operation::{Op, Service};
 use crate::request::Run;
 use crate::restriction::Activity;
+use crate::runner::{self, Routine};
 
 /// A boxed future. Boxing makes the service's crate compile it, instead of each crate that awaits it.
 pub type Task<'k, T> = Pin<Box<dyn Future<Output = T> + Send + 'k>>;
@@ -57,23 +58,41 @@ impl Definition {
 pub struct Job {
     /// Names the job in the log if it fails.
     pub name: &'static str,
-    /// When the job runs.
-    pub schedule: Schedule,
-    /// Runs the job once.
-    pub run: RunJob,
+    pub(crate) work: Work,
     /// The job waits while the server may not do this.
     pub(crate) activity: Option<Activity>,
 }
 
-type RunJob = fn(&Arc<Kms>) -> Task<'_, Result<(), Failure>>;
+#[derive(Clone, Copy)]
+pub(crate) enum Work {
+    Scheduled(Schedule, RunJob),
+    LongRunning(RunTask),
+}
+
+type RunTask = fn(Weak<Kms>) -> Task<'static, ()>;
+pub(crate) type RunJob = fn(&Arc<Kms>) -> Task<'_, Result<(), Failure>>;
 
 impl Job {
-    /// Returns a job that waits while a restored server is on hold.
+    /// Returns a job that waits while the server is on hold.
     pub const fn new(name: &'static str, schedule: Schedule, run: RunJob) -> Self {
+        Self::of(name, Work::Scheduled(schedule, run))
+    }
+
+    /// Returns a job that repeats `R` in a task of its own until the records close. A hold cancels
+    /// it, even during a round, and it starts again from `R::default()`.
+    pub const fn routine<R: Routine + Default + 'static>(name: &'static str) -> Self {
+        Self::long_running(name, |kms| Box::pin(runner::repeat(kms, R::default())))
+    }
+
+    /// As [`Self::routine`], for a task that has its own loop. It must end when the records close.
+    pub const fn long_running(name: &'static str, task: RunTask) -> Self {
+        Self::of(name, Work::LongRunning(task))
+    }
+
+    const fn of(name: &'static str, work: Work) -> Self {
         Self {
             name,
-            schedule,
-            run,
+            work,
             activity: Some(Activity::RunSchedules),
         }
     }
@@ -92,19 +111,10 @@ impl Job {
     }
 }
 
-/// Spawns the long-running `task` of a [`Schedule::Start`] job. A hold can begin later, so a held
-/// job wraps its loop in `runner::unless_held`.
-pub fn spawn(
-    task: impl Future<Output = ()> + Send + 'static,
-) -> Task<'static, Result<(), Failure>> {
-    tokio::spawn(task);
-    Box::pin(async { Ok(()) })
-}
-
 /// When a [`Job`] runs.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Schedule {
-    /// Once after unsealing, to [`spawn`] a long-running task.
+    /// Once after unsealing.
     Start,
     /// Twice a second.
     Tick,
@@ -165,9 +175,8 @@ impl Catalog {
         self.rows.get(*self.numbers.get(&(address(service), name))?)
     }
 
-    pub(crate) fn jobs(&self, schedule: Schedule) -> impl Iterator<Item = &'static Job> + use<> {
-        let jobs = self.definitions().flat_map(|definition| definition.jobs);
-        jobs.filter(move |job| job.schedule == schedule)
+    pub(crate) fn jobs(&self) -> impl Iterator<Item = &'static Job> + use<> {
+        self.definitions().flat_map(|definition| definition.jobs)
     }
 }
 

@@ -23,6 +23,37 @@ pub trait Worker: Send {
     }
 }
 
+/// Work that is done in rounds while the records are open.
+pub trait Routine<K = Kms>: Send {
+    /// The pause before the first round.
+    const FIRST_PAUSE: Duration = Duration::ZERO;
+
+    /// Does one round. Sealing waits for `kms`, so [`release`] it before waiting for another system.
+    fn round(&mut self, kms: Arc<K>) -> impl Future<Output = Next> + Send;
+}
+
+/// A pause that doubles with each failure in a row.
+#[derive(Default)]
+pub struct Backoff(Duration);
+
+impl Backoff {
+    /// Counts a failure, and returns the pause after it.
+    pub fn after_failure(&mut self, min: Duration, max: Duration) -> Duration {
+        self.0 = self.0.saturating_mul(2).min(max).max(min);
+        self.0
+    }
+
+    /// Returns the latest pause, or zero if there is no failure.
+    pub fn latest(&self) -> Duration {
+        self.0
+    }
+
+    /// Forgets the failures.
+    pub fn reset(&mut self) {
+        self.0 = Duration::ZERO;
+    }
+}
+
 /// The step after a round.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Next {
@@ -41,17 +72,17 @@ pub enum Next {
 
 /// Runs rounds until one returns [`Next::Stop`].
 pub async fn run(mut worker: impl Worker) {
-    let mut backoff = Duration::ZERO;
+    let mut backoff = Backoff::default();
     loop {
         let start = Instant::now();
         let pause = match worker.round().await {
             Next::After(pause) => {
-                backoff = Duration::ZERO;
+                backoff.reset();
                 pause
             }
             Next::Retry { min, max } => {
-                backoff = backoff.saturating_mul(2).min(max).max(min);
-                backoff.max(start.elapsed().min(SLOW_FAILURE_PAUSE_MAX))
+                let pause = backoff.after_failure(min, max);
+                pause.max(start.elapsed().min(SLOW_FAILURE_PAUSE_MAX))
             }
             Next::Stop => return,
         };
@@ -59,15 +90,65 @@ pub async fn run(mut worker: impl Worker) {
     }
 }
 
-/// Runs `task` while the server is not on hold. A hold that begins later, as on a superseded
-/// server, cancels it until the hold ends.
-pub async fn unless_held<F: Future<Output = ()>>(kms: &Weak<Kms>, task: impl Fn() -> F) {
-    while wait(kms).await.is_some() {
+/// Runs rounds until `kms` is closed or one returns [`Next::Stop`]. A pause does not keep it open.
+pub async fn repeat<K: Send + Sync, R: Routine<K>>(kms: Weak<K>, routine: R) {
+    if !R::FIRST_PAUSE.is_zero() {
+        sleep(R::FIRST_PAUSE).await;
+    }
+    run(WhileOpen { kms, routine }).await;
+}
+
+struct WhileOpen<K, R> {
+    kms: Weak<K>,
+    routine: R,
+}
+
+impl<K: Send + Sync, R: Routine<K>> Worker for WhileOpen<K, R> {
+    async fn round(&mut self) -> Next {
+        match self.kms.upgrade() {
+            Some(kms) => self.routine.round(kms).await,
+            None => Next::Stop,
+        }
+    }
+}
+
+/// Lets the records close during the rest of a round.
+pub fn release(kms: Arc<Kms>) -> Weak<Kms> {
+    let weak = Arc::downgrade(&kms);
+    drop(kms);
+    weak
+}
+
+/// Runs `task` to its end, but only while the server may do `activity`. A hold cancels the task, and
+/// a new one starts when the hold ends, so that nothing read before the hold is used after it.
+pub async fn while_allowed<F: Future<Output = ()>>(
+    kms: &Weak<Kms>,
+    activity: Activity,
+    task: impl Fn() -> F,
+) {
+    let may_start = || async {
+        let kms = kms.upgrade()?;
+        kms.records.wait_for_journal_check().await;
+        // A new node does not have the record of a hold until it is current.
+        Some(kms.is_current() && kms.may(activity))
+    };
+    let is_held = || kms.upgrade().is_some_and(|kms| !kms.may(activity));
+    supervise(may_start, is_held, task).await;
+}
+
+/// `may_start` returns `None` once the records are closed.
+async fn supervise<S: Future<Output = Option<bool>>, F: Future<Output = ()>>(
+    may_start: impl Fn() -> S,
+    is_held: impl Fn() -> bool,
+    task: impl Fn() -> F,
+) {
+    while let Some(may_start) = may_start().await {
+        if !may_start {
+            sleep(POLL_INTERVAL).await;
+            continue;
+        }
         let held = async {
-            while !kms
-                .upgrade()
-                .is_some_and(|kms| !kms.may(Activity::RunSchedules))
-            {
+            while !is_held() {
                 sleep(POLL_INTERVAL).await;
             }
         };
@@ -79,16 +160,5 @@ pub async fn unless_held<F: Future<Output = ()>>(kms: &Weak<Kms>, task: impl Fn(
     }
 }
 
-/// Waits until the server is not on hold. Returns `None` if it is sealed first.
-pub async fn wait(kms: &Weak<Kms>) -> Option<Arc<Kms>> {
-    loop {
-        let kms = kms.upgrade()?;
-        kms.records.wait_for_journal_check().await;
-        // A new node does not have the record until it is current.
-        if kms.is_current() && kms.may(Activity::RunSchedules) {
-            return Some(kms);
-        }
-        drop(kms);
-        sleep(POLL_INTERVAL).await;
-    }
-}
+#[cfg(test)]
+mod tests;

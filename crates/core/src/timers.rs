@@ -18,7 +18,7 @@ use crate::audit::outbox;
 use crate::audit::recorded;
 use crate::audit::server_events;
 use crate::audit::server_events::encoded;
-use crate::catalog::{Job, Schedule};
+use crate::catalog::{Job, RunJob, Schedule, Work};
 use crate::failure::{Cause, Failure, skip_damage};
 use crate::gathering::earlier_uses;
 use crate::keys::life_cycle::end_of_window;
@@ -26,7 +26,7 @@ use crate::keys::multi_region;
 use crate::keys::{imports, rotation};
 use crate::kms::Kms;
 use crate::restriction::Activity;
-use crate::runner;
+use crate::runner::{self, Next, Routine};
 use crate::storage::key::{Key, KeyName};
 use crate::storage::records::{AccountRecord, KeyRecord, KeyState, Millis, TimerKind};
 use crate::storage::repository::{AliasName, Changes};
@@ -56,30 +56,50 @@ const DUE_KEYS_JOB: &str = "a key with a due timer";
 #[derive(Default)]
 pub struct ExpiredKeys(pub Mutex<BTreeMap<KeyName, UnixMillis>>);
 
-/// Runs the jobs of [`Schedule::Start`]: the held ones when the hold ends, and the others now.
+/// Starts the long-running jobs and those of [`Schedule::Start`]: the held ones when the hold ends,
+/// and the others now.
 pub async fn start_jobs(kms: &Arc<Kms>) {
     earlier_uses::start(kms).await;
-    for job in kms.catalog.jobs(Schedule::Start) {
-        if job.activity.is_none() {
-            note_outcome(kms, job.name, (job.run)(kms).await);
-            continue;
-        }
+    for job in kms.catalog.jobs() {
         let kms = Arc::downgrade(kms);
-        tokio::spawn(async move {
-            if let Some(kms) = runner::wait(&kms).await {
-                note_outcome(&kms, job.name, (job.run)(&kms).await);
+        match (job.work, job.activity) {
+            (Work::Scheduled(Schedule::Start, _), None) => run_job(kms, job).await,
+            (Work::LongRunning(task), None) => {
+                tokio::spawn(task(kms));
             }
-        });
+            (Work::Scheduled(Schedule::Start, _) | Work::LongRunning(_), Some(activity)) => {
+                tokio::spawn(async move {
+                    runner::while_allowed(&kms, activity, || run_job(kms.clone(), job)).await;
+                });
+            }
+            (Work::Scheduled(..), _) => {}
+        }
+    }
+}
+
+async fn run_job(kms: Weak<Kms>, job: &'static Job) {
+    match job.work {
+        Work::LongRunning(task) => task(kms).await,
+        Work::Scheduled(_, run) => {
+            if let Some(kms) = kms.upgrade() {
+                note_outcome(&kms, job.name, run(&kms).await);
+            }
+        }
     }
 }
 
 /// Runs the timers of `kms` until it is closed.
 pub async fn run(kms: Weak<Kms>) {
-    let mut ticks = TICKS_PER_CLOCK_RECORD;
-    while let Some(kms) = kms.upgrade() {
-        tick(&kms, &mut ticks).await;
-        drop(kms);
-        tokio::time::sleep(TICK).await;
+    runner::repeat(kms, Ticks(TICKS_PER_CLOCK_RECORD)).await;
+}
+
+/// Counts the ticks since domain time was recorded.
+struct Ticks(u32);
+
+impl Routine for Ticks {
+    async fn round(&mut self, kms: Arc<Kms>) -> Next {
+        tick(&kms, &mut self.0).await;
+        Next::After(TICK)
     }
 }
 
@@ -166,22 +186,29 @@ pub async fn flush_usage_if_due(kms: &Kms) {
     }
 }
 
-fn runnable_jobs(kms: &Kms, schedule: Schedule) -> impl Iterator<Item = &'static Job> {
-    let jobs = kms.catalog.jobs(schedule);
-    jobs.filter(|job| job.activity.is_none_or(|activity| kms.may(activity)))
+/// Returns the function of `job`, if it belongs to `schedule` and is not held.
+fn runnable(kms: &Kms, job: &Job, schedule: Schedule) -> Option<RunJob> {
+    let Work::Scheduled(own, run) = job.work else {
+        return None;
+    };
+    (own == schedule && job.activity.is_none_or(|activity| kms.may(activity))).then_some(run)
 }
 
 async fn run_jobs(kms: &Arc<Kms>, schedule: Schedule) {
-    for job in runnable_jobs(kms, schedule) {
-        note_outcome(kms, job.name, (job.run)(kms).await);
+    for job in kms.catalog.jobs() {
+        if let Some(run) = runnable(kms, job, schedule) {
+            note_outcome(kms, job.name, run(kms).await);
+        }
     }
 }
 
 /// Runs every job of `schedule`, and returns the first failure.
 async fn flush(kms: &Arc<Kms>, schedule: Schedule) -> Result<(), Failure> {
     let mut result = Ok(());
-    for job in runnable_jobs(kms, schedule) {
-        result = result.and((job.run)(kms).await);
+    for job in kms.catalog.jobs() {
+        if let Some(run) = runnable(kms, job, schedule) {
+            result = result.and(run(kms).await);
+        }
     }
     result
 }
@@ -210,11 +237,21 @@ fn log_failure(what: &str, result: Result<(), Failure>) {
 
 /// Looks after the keys that sign the audit log in the folder `log` until `kms` is closed.
 pub async fn look_after_audit_keys(kms: Weak<Kms>, log: PathBuf) {
+    runner::repeat(kms, AuditKeys { log }).await;
+}
+
+struct AuditKeys {
+    log: PathBuf,
+}
+
+impl Routine for AuditKeys {
     // RSA shall not compete with the first replies.
-    tokio::time::sleep(AUDIT_KEYS_FIRST_PAUSE).await;
-    while let Some(kms) = kms.upgrade() {
+    const FIRST_PAUSE: Duration = AUDIT_KEYS_FIRST_PAUSE;
+
+    async fn round(&mut self, kms: Arc<Kms>) -> Next {
+        let log = &self.log;
         let results = [
-            audit::keys::look_after_checkpoint_keys(&kms, &kms.audit_keys, &log, &kms.health).await,
+            audit::keys::look_after_checkpoint_keys(&kms, &kms.audit_keys, log, &kms.health).await,
             audit::keys::look_after_digest_keys(&kms, &kms.audit_keys).await,
         ];
         let failure = results.iter().find_map(|result| result.as_ref().err());
@@ -229,8 +266,7 @@ pub async fn look_after_audit_keys(kms: Weak<Kms>, log: PathBuf) {
                 ),
             }
         }
-        drop(kms);
-        tokio::time::sleep(AUDIT_KEYS_PAUSE).await;
+        Next::After(AUDIT_KEYS_PAUSE)
     }
 }
 

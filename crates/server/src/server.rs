@@ -49,6 +49,7 @@ use strongroom_core::kms::{Hooks, Kms, Settings};
 use strongroom_core::metrics::Metrics;
 use strongroom_core::nodes::{NodeOptions, Nodes};
 use strongroom_core::restriction::Restriction;
+use strongroom_core::runner::Backoff;
 use strongroom_core::state::hold;
 use strongroom_core::threads::workers::Workers;
 use strongroom_core::usage::turns::Deadline;
@@ -986,7 +987,7 @@ fn seed_ahead() {
 /// Starts the key process again whenever it ends, for as long as the service lives.
 async fn keep_key_process(server: Arc<Server>, first: JoinHandle<CallError>) {
     let mut running = first;
-    let mut pause = RESTART_PAUSE_MIN;
+    let mut backoff = Backoff::default();
     loop {
         let started = server.env.clock.monotonic();
         // The task ends with the socket. It is cancelled only when the runtime ends: then nobody is left to serve.
@@ -1002,11 +1003,10 @@ async fn keep_key_process(server: Arc<Server>, first: JoinHandle<CallError>) {
             server.record_key_process_failure(error.to_string());
         }
         if server.env.clock.monotonic().since(started) >= RAN_WELL {
-            pause = RESTART_PAUSE_MIN;
+            backoff.reset();
         }
         running = loop {
-            tokio::time::sleep(pause).await;
-            pause = (pause * 2).min(RESTART_PAUSE_MAX);
+            tokio::time::sleep(backoff.after_failure(RESTART_PAUSE_MIN, RESTART_PAUSE_MAX)).await;
             match server.start_key_process().await {
                 Ok(running) => {
                     server.metrics.note_key_process_restart();

@@ -12,6 +12,7 @@ use strongroom_core::domain;
 use strongroom_core::domain::DomainError;
 use strongroom_core::key_process::CallError;
 use strongroom_core::key_process::anchor::AnchorError;
+use strongroom_core::runner::Backoff;
 use strongroom_hsm_api::Code;
 use strongroom_hsm_api::command::{Unseal, UnsealOutcome, UnsealProgress};
 use strongroom_hsm_api::status::{Phase, Status};
@@ -320,11 +321,11 @@ impl Server {
 
 /// Unseals the service with `secrets` whenever a key process has started, until the service ends.
 pub(super) async fn keep_unsealed(server: Arc<Server>, secrets: Arc<dyn Secrets>) {
-    let mut pause = FETCH_PAUSE_MIN;
+    let mut backoff = Backoff::default();
     let mut next = None;
     loop {
         tokio::select! {
-            () = server.by_itself.started.notified() => pause = FETCH_PAUSE_MIN,
+            () = server.by_itself.started.notified() => backoff.reset(),
             () = pass(next) => {}
         }
         if server.closed.load(Ordering::Relaxed) {
@@ -333,6 +334,7 @@ pub(super) async fn keep_unsealed(server: Arc<Server>, secrets: Arc<dyn Secrets>
         next = match server.unseal_with(&*secrets).await {
             Ok(()) => None,
             Err(obstacle) => {
+                let pause = backoff.after_failure(FETCH_PAUSE_MIN, FETCH_PAUSE_MAX);
                 let next = match obstacle {
                     Obstacle::ForNow(_) => Some(pause),
                     Obstacle::WrongSecret => Some(WRONG_PAUSE),
@@ -342,7 +344,6 @@ pub(super) async fn keep_unsealed(server: Arc<Server>, secrets: Arc<dyn Secrets>
                 next
             }
         };
-        pause = (pause * 2).min(FETCH_PAUSE_MAX);
     }
 }
 

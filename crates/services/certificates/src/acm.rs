@@ -4,14 +4,12 @@
 //! An endpoint issues from a CA of Private CA. Domains are approved in advance by a caller who may
 //! issue from that CA, so there are no challenges and the server connects to nobody.
 
-use std::sync::Arc;
-
 use strongroom_aws::acm as wire;
 use strongroom_aws::error::{CertificateException, Refusal};
 use strongroom_aws::kms::CONTENT_TYPE;
 use strongroom_aws::shape::NotShape;
 use strongroom_base::id::AccountId;
-use strongroom_core::catalog::{Definition, Job, Schedule, spawn};
+use strongroom_core::catalog::{Definition, Job, Schedule};
 use strongroom_core::failure::Failure;
 use strongroom_core::kms::Kms;
 use strongroom_core::operation::{ErrorForm, JsonForm, Limit, Most, Place, Service};
@@ -57,10 +55,8 @@ const TAGGED: &str = "the endpoint, domain validation or binding";
 /// The operations and background work of Certificate Manager.
 pub static DEFINITION: Definition = Definition {
     jobs: &[
-        Job::new("the renewal of certificates", Schedule::Start, |kms| {
-            spawn(certificates::timers::run(Arc::downgrade(kms)))
-        })
-        .even_on_hold(),
+        Job::routine::<certificates::timers::Renewals>("the renewal of certificates")
+            .even_on_hold(),
         Job::new("ACME cleanup", Schedule::Tick, |kms| Box::pin(tick(kms))).even_on_hold(),
     ],
     held_work: |kms, work| Box::pin(certificates::timers::review_held_work(kms, work)),

@@ -3,14 +3,12 @@
 //! The `pki` crate builds everything that is signed. This service stores it, and has the key process
 //! sign its digest. A CA's key signs nothing else: authorization denies kms:Sign on it.
 
-use std::sync::Arc;
-
 use strongroom_aws::acm_pca as wire;
 use strongroom_aws::error::{CertificateException, Refusal};
 use strongroom_aws::kms::CONTENT_TYPE;
 use strongroom_aws::shape::NotShape;
 use strongroom_base::UnixMillis;
-use strongroom_core::catalog::{Definition, Job, Schedule, spawn};
+use strongroom_core::catalog::{Definition, Job, Schedule};
 use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::kms::Kms;
 use strongroom_core::operation::{ErrorForm, JsonForm, Limit, Most, Place, Service};
@@ -48,10 +46,7 @@ const CA: &str = "the certificate authority";
 /// The operations and background work of Private CA.
 pub static DEFINITION: Definition = Definition {
     jobs: &[
-        Job::new("the CRLs", Schedule::Start, |kms| {
-            spawn(timers::run(Arc::downgrade(kms)))
-        })
-        .even_on_hold(),
+        Job::routine::<timers::Upkeep>("the CRLs").even_on_hold(),
         Job::new("certificate authority timers", Schedule::Tick, |kms| {
             Box::pin(timers::tick(kms))
         })

@@ -24,7 +24,8 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use strongroom_core::kms::Kms;
-use strongroom_core::runner;
+use strongroom_core::restriction::Activity;
+use strongroom_core::runner::{self, Backoff};
 
 pub use drain::drain;
 use sink::Sink;
@@ -57,12 +58,12 @@ pub async fn run(kms: Weak<Kms>, delivery: Arc<Delivery>, log: PathBuf) {
         let messages = stream::run(kms.clone(), Arc::clone(&delivery), log.clone());
         tokio::join!(files, copies, messages);
     };
-    runner::unless_held(&kms, deliver).await;
+    runner::while_allowed(&kms, Activity::RunSchedules, deliver).await;
 }
 
 /// How long to wait after failures: longer after each, and never for good.
 #[derive(Default)]
-struct Pause(Duration);
+struct Pause(Backoff);
 
 impl Pause {
     const MIN: Duration = Duration::from_secs(1);
@@ -70,17 +71,16 @@ impl Pause {
 
     /// The pause after one more failure.
     fn after_failure(&mut self) -> Duration {
-        self.0 = (self.0 * 2).clamp(Self::MIN, Self::MAX);
-        self.0
+        self.0.after_failure(Self::MIN, Self::MAX)
     }
 
     /// Returns whether there were three failures in a row, or more.
     fn is_prolonged(&self) -> bool {
-        self.0 >= Self::MIN * 4
+        self.0.latest() >= Self::MIN * 4
     }
 
     fn reset(&mut self) {
-        self.0 = Duration::ZERO;
+        self.0.reset();
     }
 }
 

@@ -23,7 +23,7 @@ pub use cursor::Cursor;
 #[cfg(test)]
 pub(crate) use cursor::Place;
 pub(crate) use cursor::{decode_token, encode_token};
-pub(crate) use index::maintain as maintain_index;
+pub(crate) use index::Indexer;
 pub use index::summary_path;
 use known::Known;
 use rate::Rates;

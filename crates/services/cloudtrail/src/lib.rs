@@ -11,7 +11,7 @@ use strongroom_aws::text::cloudtrail as text;
 use strongroom_core::access::authorize::{Authorized, Entity, Operation, Target};
 use strongroom_core::access::trails::is_arn;
 use strongroom_core::call::Call;
-use strongroom_core::catalog::{Definition, Job, Schedule, spawn};
+use strongroom_core::catalog::{Definition, Job, Schedule};
 use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::operation::{ErrorForm, JsonForm, Limit, Most, Place, Service};
 use strongroom_core::request::{self, json};
@@ -52,15 +52,16 @@ pub static DEFINITION: Definition = Definition {
         copies::register(kms);
     },
     jobs: &[
-        Job::new("the index of events", Schedule::Start, |kms| {
+        Job::new("the search for recent changes", Schedule::Start, |kms| {
             recent_changes::register(kms);
-            spawn(history::maintain_index(std::sync::Arc::downgrade(kms)))
+            Box::pin(async { Ok(()) })
         })
         .even_on_hold(),
-        Job::new("the copies of audit logs", Schedule::Start, |kms| {
+        Job::routine::<history::Indexer>("the index of events").even_on_hold(),
+        Job::long_running("the copies of audit logs", |kms| {
             let check =
                 |kms: std::sync::Arc<_>| async move { reverts::check(&kms).await.map(drop) };
-            spawn(copies::run(std::sync::Arc::downgrade(kms), check))
+            Box::pin(copies::run(kms, check))
         })
         .even_on_hold(),
     ],

@@ -3,13 +3,10 @@
 
 #![expect(missing_docs, reason = "public only to this workspace")]
 
-use std::sync::Arc;
-
 use strongroom_aws::cloudwatch as wire;
-use strongroom_core::catalog::{Definition, Job, Schedule, spawn};
+use strongroom_core::catalog::{Definition, Job, Schedule};
 use strongroom_core::operation::{ErrorForm, JsonForm, Limit, Most, Place, Service};
 use strongroom_core::request::each_protocol;
-use strongroom_core::runner::unless_held;
 use strongroom_core::table;
 
 mod alarms;
@@ -46,14 +43,8 @@ use tags::{ListTagsForResource, TagResource, UntagResource};
 /// The operations and background work of CloudWatch.
 pub static DEFINITION: Definition = Definition {
     jobs: &[
-        Job::new("the states of alarms", Schedule::Start, |kms| {
-            spawn(timers::evaluate_alarms(Arc::downgrade(kms)))
-        })
-        .even_on_hold(),
-        Job::new("expired CloudWatch records", Schedule::Start, |kms| {
-            let kms = Arc::downgrade(kms);
-            spawn(async move { unless_held(&kms, || timers::sweep_records(kms.clone())).await })
-        }),
+        Job::routine::<timers::Evaluation>("the states of alarms").even_on_hold(),
+        Job::routine::<timers::Sweep>("expired CloudWatch records"),
         Job::new("alarm notifications", Schedule::Tick, |kms| {
             Box::pin(async { timers::dispatch(kms) })
         }),

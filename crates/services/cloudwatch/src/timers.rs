@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use strongroom_core::failure::{Failure, skip_damage};
 use strongroom_core::kms::Kms;
+use strongroom_core::runner::{Next, Routine, release};
 use strongroom_core::storage::records::{Record, Stored};
 use strongroom_core::threads::aside::aside;
 use strongroom_core::usage::series::{self, Minute};
@@ -63,11 +64,14 @@ pub async fn evaluate_early(kms: &Kms) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Evaluates alarms until the service is closed.
-pub(crate) async fn evaluate_alarms(service: Weak<Kms>) {
-    let mut schedule = Schedule::default();
-    while service.strong_count() > 0 {
-        let result = tick(&service, &mut schedule).await;
+/// Evaluates alarms.
+#[derive(Default)]
+pub(crate) struct Evaluation(Schedule);
+
+impl Routine for Evaluation {
+    async fn round(&mut self, kms: Arc<Kms>) -> Next {
+        let service = release(kms);
+        let result = tick(&service, &mut self.0).await;
         if let Some(kms) = service.upgrade() {
             kms.record_job("the states of alarms", result.as_ref().err());
         }
@@ -75,7 +79,7 @@ pub(crate) async fn evaluate_alarms(service: Weak<Kms>) {
             Ok(pause) => pause,
             Err(failure) if is_interruption(&failure) => {
                 // The next leader resumes from the stored progress.
-                schedule = Schedule::default();
+                self.0 = Schedule::default();
                 if let Some(kms) = service.upgrade() {
                     (kms.extensions.get::<Health>().lag_minutes).store(0, Ordering::Relaxed);
                     kms.record_job(SINGLE_ALARMS, None);
@@ -87,7 +91,7 @@ pub(crate) async fn evaluate_alarms(service: Weak<Kms>) {
                 PAUSE_AFTER_FAILURE
             }
         };
-        tokio::time::sleep(pause).await;
+        Next::After(pause)
     }
 }
 
@@ -108,32 +112,30 @@ async fn tick(service: &Weak<Kms>, schedule: &mut Schedule) -> Result<Duration, 
     })
 }
 
-/// Deletes expired records until the service is closed.
-pub(crate) async fn sweep_records(service: Weak<Kms>) {
-    let mut sweep = Sweep::default();
-    while service.strong_count() > 0 {
-        tokio::time::sleep(SWEEP_INTERVAL).await;
-        let result = match leading(&service) {
-            Ok(kms) => sweep.step(&kms).await,
+/// Where the search for expired records continues in each table.
+#[derive(Default)]
+pub(crate) struct Sweep {
+    history: Option<Cursor>,
+    metrics: Option<Cursor>,
+    notifications: Option<Cursor>,
+}
+
+impl Routine for Sweep {
+    const FIRST_PAUSE: Duration = SWEEP_INTERVAL;
+
+    async fn round(&mut self, kms: Arc<Kms>) -> Next {
+        let result = match leading(&Arc::downgrade(&kms)) {
+            Ok(kms) => self.step(&kms).await,
             Err(error) => Err(error.into()),
         };
-        if let Some(kms) = service.upgrade() {
-            kms.record_job("expired CloudWatch records", result.as_ref().err());
-        }
+        kms.record_job("expired CloudWatch records", result.as_ref().err());
         if let Err(failure) = result
             && !is_interruption(&failure)
         {
             tracing::warn!(%failure, "the deletion of expired CloudWatch records is delayed");
         }
+        Next::After(SWEEP_INTERVAL)
     }
-}
-
-/// Where the search for expired records continues in each table.
-#[derive(Default)]
-struct Sweep {
-    history: Option<Cursor>,
-    metrics: Option<Cursor>,
-    notifications: Option<Cursor>,
 }
 
 impl Sweep {

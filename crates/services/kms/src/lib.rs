@@ -4,7 +4,7 @@
 
 use strongroom_aws::kms as wire;
 use strongroom_aws::shape::NotShape;
-use strongroom_core::catalog::{Definition, Job, Schedule, spawn};
+use strongroom_core::catalog::{Definition, Job, Schedule};
 use strongroom_core::operation::{ErrorForm, JsonForm, Limit, Most, Place, Service};
 use strongroom_core::request::json;
 use strongroom_core::table;
@@ -45,12 +45,8 @@ pub use key_stores::{TokenSigner, key_metadata, token_public_key};
 /// The operations and background work of KMS.
 pub static DEFINITION: Definition = Definition {
     jobs: &[
-        Job::new(key_stores::missing_keys::JOB, Schedule::Start, |kms| {
-            spawn(key_stores::missing_keys::watch(std::sync::Arc::downgrade(
-                kms,
-            )))
-        })
-        .even_on_hold(),
+        Job::routine::<key_stores::missing_keys::Watch>(key_stores::missing_keys::JOB)
+            .even_on_hold(),
         Job::new("key store checks", Schedule::Tick, |kms| {
             Box::pin(async { key_stores::tick(kms) })
         })

@@ -1,7 +1,7 @@
 //! Background work of Private CA. Every node refreshes its CRLs; the leader also purges deleted CAs
 //! and sweeps expired records.
 
-use std::sync::{Mutex, Weak};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use strongroom_audit::{Record, Resource};
@@ -13,6 +13,7 @@ use strongroom_core::failure::{Cause, Failure};
 use strongroom_core::held_work::HeldWork;
 use strongroom_core::kms::Kms;
 use strongroom_core::restriction::Activity;
+use strongroom_core::runner::{Next, Routine};
 use strongroom_core::storage::repository::Changes;
 use strongroom_core::storage::scan;
 use strongroom_core::threads::sharded::locked;
@@ -54,10 +55,13 @@ pub fn expiries(kms: &Kms) -> Expiries {
     *locked(&last.0)
 }
 
-/// Refreshes CRLs and purges CAs until `kms` is closed. It is a task of its own, because a large
+/// Refreshes CRLs and purges CAs. It is a task of its own, because a large
 /// CRL would delay the other timers.
-pub(crate) async fn run(kms: Weak<Kms>) {
-    while let Some(kms) = kms.upgrade() {
+#[derive(Default)]
+pub(crate) struct Upkeep;
+
+impl Routine for Upkeep {
+    async fn round(&mut self, kms: Arc<Kms>) -> Next {
         let Instant(start) = kms.env.clock.monotonic();
         if kms.is_current() {
             let result = round(&kms).await;
@@ -69,9 +73,8 @@ pub(crate) async fn run(kms: Weak<Kms>) {
             }
         }
         let Instant(end) = kms.env.clock.monotonic();
-        drop(kms);
         let pause = end.saturating_sub(start) * PAUSE_FACTOR;
-        tokio::time::sleep(pause.clamp(PAUSE_MIN, PAUSE_MAX)).await;
+        Next::After(pause.clamp(PAUSE_MIN, PAUSE_MAX))
     }
 }
 

@@ -12,6 +12,7 @@ use strongroom_base::Secret;
 use strongroom_core::key_process::{Client, warn_without_secret_memory};
 use strongroom_core::kms::Kms;
 use strongroom_core::restriction::Restriction;
+use strongroom_core::runner::Backoff;
 use strongroom_hsm_api::command::GetStatus;
 use strongroom_hsm_api::control::{
     ClusterSeal, CreateInitialUsers, EnablePasswordHistory, GetUsage, OpenCluster, TakeChanges,
@@ -80,14 +81,14 @@ impl Supervisor {
     ///
     /// `standby` is its first process, if that was started while the server was sealed.
     pub(super) async fn supervise(self, mut socket: Socket, mut standby: Option<Process>) {
-        let mut delay = RESTART_DELAY_MIN;
+        let mut backoff = Backoff::default();
         loop {
             if self.development_pin.is_some()
                 && wait_for_connection(&socket.listener).await.is_err()
             {
                 return;
             }
-            let result = self.run(&mut socket, standby.take(), &mut delay).await;
+            let result = self.run(&mut socket, standby.take(), &mut backoff).await;
             self.replicator.leave(&self.id).await;
             let was_serving = self.is_serving();
             match result {
@@ -112,12 +113,12 @@ impl Supervisor {
                     self.record_usage(None);
                 }
             }
+            let delay = backoff.after_failure(RESTART_DELAY_MIN, RESTART_DELAY_MAX);
             // Clients wait for an HSM that crashed, but not for one that cannot start.
             tokio::select! {
                 () = tokio::time::sleep(delay) => {}
                 never = reject_connections(&socket), if !was_serving => match never {},
             }
-            delay = (delay * 2).min(RESTART_DELAY_MAX);
         }
     }
 
@@ -161,7 +162,7 @@ impl Supervisor {
         &self,
         socket: &mut Socket,
         standby: Option<Process>,
-        delay: &mut Duration,
+        backoff: &mut Backoff,
     ) -> Result<CommitOutcome, HsmError> {
         self.own_cluster()?;
         self.set_state(RunState::Starting);
@@ -183,7 +184,7 @@ impl Supervisor {
         }
         socket.publish()?;
         self.set_state(RunState::Serving);
-        *delay = RESTART_DELAY_MIN;
+        backoff.reset();
         let replicating = async {
             match &replica {
                 Some(replica) => replica.run().await,

@@ -6,6 +6,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use strongroom_core::key_process::CallError;
+use strongroom_core::runner::Backoff;
 use strongroom_hsm_api::Code;
 use strongroom_hsm_api::command::{Unseal, UnsealOutcome};
 use strongroom_hsm_api::control::{GetStatus, LoadSeal};
@@ -47,8 +48,8 @@ impl SealedHsm<'_> {
         let (endpoint, mut requests) = UnsealEndpoint::new(&self.status);
         self.registry
             .set_state(self.id, RunState::Fetching(endpoint.clone()));
-        let (mut delay, mut last_failure) = (Duration::ZERO, None);
-        let (mut fetch, mut is_fetching) = (pin!(self.fetch_after(delay)), true);
+        let (mut backoff, mut last_failure) = (Backoff::default(), None);
+        let (mut fetch, mut is_fetching) = (pin!(self.fetch_after(Duration::ZERO)), true);
         loop {
             let fetched = tokio::select! {
                 fetched = &mut fetch, if is_fetching => fetched,
@@ -68,7 +69,7 @@ impl SealedHsm<'_> {
                         self.registry.record_failure(self.id, reason.clone());
                     }
                     last_failure = Some(reason);
-                    delay = (delay * 2).clamp(RETRY_DELAY_MIN, RETRY_DELAY_MAX);
+                    let delay = backoff.after_failure(RETRY_DELAY_MIN, RETRY_DELAY_MAX);
                     fetch.set(self.fetch_after(delay));
                 }
             }

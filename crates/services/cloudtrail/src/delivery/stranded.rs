@@ -1,10 +1,11 @@
 //! Reports the trails that are logging on a server without a destination for their files.
 
-use std::sync::Weak;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use strongroom_core::failure::Failure;
 use strongroom_core::kms::Kms;
+use strongroom_core::runner::{self, Next, Routine};
 use strongroom_core::storage::repository::TrailName;
 use strongroom_health::{Condition, Finding};
 
@@ -14,14 +15,19 @@ const INTERVAL: Duration = Duration::from_secs(5);
 
 /// Keeps the findings up to date until `kms` is closed.
 pub async fn watch(kms: Weak<Kms>) {
-    while let Some(kms) = kms.upgrade() {
+    runner::repeat(kms, Watch).await;
+}
+
+struct Watch;
+
+impl Routine for Watch {
+    async fn round(&mut self, kms: Arc<Kms>) -> Next {
         if kms.is_current() {
             let result = findings(&kms);
             kms.record_job("the trails", result.as_ref().err());
             kms.health.post("trails", result.unwrap_or_default());
         }
-        drop(kms);
-        tokio::time::sleep(INTERVAL).await;
+        Next::After(INTERVAL)
     }
 }
 

@@ -5,7 +5,7 @@ use std::fs::{self, DirBuilder, File, Metadata};
 use std::io::{self, Read, Write};
 use std::os::unix::fs::{DirBuilderExt, MetadataExt};
 use std::path::{Path, PathBuf};
-use std::sync::Weak;
+use std::sync::Arc;
 use std::time::Duration;
 
 use strongroom_audit::log::{SEGMENT_BYTES_MAX, SUMMARY_BYTES_MAX, Summary};
@@ -13,6 +13,7 @@ use strongroom_base::durable::Draft;
 use strongroom_core::audit::copies::copy_folder;
 use strongroom_core::audit::log::segments;
 use strongroom_core::kms::Kms;
+use strongroom_core::runner::{Next, Routine};
 
 use crate::copies::registry::Registry;
 
@@ -28,26 +29,26 @@ const PAUSE: Duration = Duration::from_secs(2);
 const PAUSE_PER_SEGMENT: Duration = Duration::from_millis(50);
 const PAUSE_MAX: Duration = Duration::from_secs(60);
 
-/// Keeps the index up to date until `kms` is closed.
-pub(crate) async fn maintain(kms: Weak<Kms>) {
-    let mut pause = PAUSE;
-    loop {
-        tokio::time::sleep(pause).await;
-        let log = kms.upgrade();
-        let log = log.map(|kms| (searched_folders(&kms), kms.audit.has_room()));
-        pause = match log {
-            None => return,
-            // The last free space is for records.
-            Some((_, false)) => PAUSE,
-            Some((folders, true)) => {
-                let round = tokio::task::spawn_blocking(move || update_all(&folders)).await;
-                let round = round.unwrap_or_else(|error| Err(io::Error::other(error)));
-                round.unwrap_or_else(|error| {
-                    tracing::warn!(%error, "cannot index the audit log; searches are slower");
-                    PAUSE_MAX
-                })
-            }
-        };
+/// Keeps the index up to date.
+#[derive(Default)]
+pub(crate) struct Indexer;
+
+impl Routine for Indexer {
+    const FIRST_PAUSE: Duration = PAUSE;
+
+    async fn round(&mut self, kms: Arc<Kms>) -> Next {
+        // The last free space is for records.
+        if !kms.audit.has_room() {
+            return Next::After(PAUSE);
+        }
+        let folders = searched_folders(&kms);
+        drop(kms);
+        let round = tokio::task::spawn_blocking(move || update_all(&folders)).await;
+        let round = round.unwrap_or_else(|error| Err(io::Error::other(error)));
+        Next::After(round.unwrap_or_else(|error| {
+            tracing::warn!(%error, "cannot index the audit log; searches are slower");
+            PAUSE_MAX
+        }))
     }
 }
 

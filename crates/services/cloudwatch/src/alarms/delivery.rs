@@ -10,6 +10,7 @@ use std::time::Duration;
 use strongroom_base::UnixMillis;
 use strongroom_core::failure::{Failure, skip_damage};
 use strongroom_core::kms::{DeliveryError, Kms};
+use strongroom_core::runner::Backoff;
 use strongroom_core::storage::records::Stored;
 use strongroom_core::storage::scan;
 use strongroom_core::threads::sharded::locked;
@@ -100,10 +101,9 @@ async fn run(service: Weak<Kms>, task: Task) {
 async fn deliver_all(service: &Weak<Kms>, topic: &str) -> Result<(), Failure> {
     let queue = queue(&*leading(service)?, topic).await?;
     for name in queue {
-        let mut pause = PAUSE_MIN;
+        let mut backoff = Backoff::default();
         while attempt(service, &name).await? == Next::Retry {
-            tokio::time::sleep(pause).await;
-            pause = PAUSE_MAX.min(pause * 2);
+            tokio::time::sleep(backoff.after_failure(PAUSE_MIN, PAUSE_MAX)).await;
         }
     }
     Ok(())

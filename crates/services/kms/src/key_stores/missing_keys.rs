@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use strongroom_core::failure::{Failure, skip_damage};
 use strongroom_core::kms::Kms;
+use strongroom_core::runner::{Next, Routine, release};
 use strongroom_core::storage::key::KeyName;
 use strongroom_core::storage::records::key_stores::{Backend, BackingKey, ConnectionState};
 use strongroom_core::storage::repository::KeyStoreName;
@@ -37,12 +38,17 @@ struct Batch {
     next: Option<Cursor>,
 }
 
-/// Keeps the findings up to date until the service is closed.
-pub(crate) async fn watch(service: Weak<Kms>) {
-    let mut inventories = BTreeMap::new();
-    loop {
-        let result = round(&service, &mut inventories).await;
-        let Some(kms) = service.upgrade() else { return };
+/// Keeps the findings up to date.
+#[derive(Default)]
+pub(crate) struct Watch(BTreeMap<KeyStoreName, Inventory>);
+
+impl Routine for Watch {
+    async fn round(&mut self, kms: Arc<Kms>) -> Next {
+        let (service, inventories) = (release(kms), &mut self.0);
+        let result = round(&service, inventories).await;
+        let Some(kms) = service.upgrade() else {
+            return Next::Stop;
+        };
         kms.record_job(JOB, result.as_ref().err());
         let missing = inventories
             .values()
@@ -52,8 +58,7 @@ pub(crate) async fn watch(service: Weak<Kms>) {
             .values()
             .find_map(|inventory| inventory.unchecked.values().next().cloned());
         kms.health.record_attempt("unchecked token keys", unchecked);
-        drop(kms);
-        tokio::time::sleep(ROUND_INTERVAL).await;
+        Next::After(ROUND_INTERVAL)
     }
 }
 

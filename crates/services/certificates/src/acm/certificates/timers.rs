@@ -1,7 +1,7 @@
 //! Managed renewal. Every decision follows from the stored records, so a restart or a new leader
 //! continues where the last one stopped. Every node reports the health conditions.
 
-use std::sync::Weak;
+use std::sync::Arc;
 use std::time::Duration;
 
 use strongroom_audit::{Outcome, Value};
@@ -19,6 +19,7 @@ use strongroom_core::identity::Caller;
 use strongroom_core::kms::Kms;
 use strongroom_core::operation::Input;
 use strongroom_core::restriction::Activity;
+use strongroom_core::runner::{Next, Routine};
 use strongroom_core::storage::repository::Changes;
 use strongroom_core::storage::scan;
 use strongroom_health::{Condition, EXPIRY_NOTICE, Finding, OCCURRENCES_MAX};
@@ -51,19 +52,24 @@ const PAUSE_PER_BYTE: Duration = Duration::from_micros(20);
 const PAUSE_MIN: Duration = Duration::from_secs(1);
 const PAUSE_MAX: Duration = Duration::from_secs(10 * 60);
 
-/// Renews certificates until `kms` is closed. It is a task of its own, because generating keys
+/// Renews certificates. It is a task of its own, because generating keys
 /// would delay the other timers.
-pub(crate) async fn run(kms: Weak<Kms>) {
-    let mut sampled_at: Option<Duration> = None;
-    while let Some(kms) = kms.upgrade() {
+#[derive(Default)]
+pub(crate) struct Renewals {
+    sampled_at: Option<Duration>,
+}
+
+impl Routine for Renewals {
+    async fn round(&mut self, kms: Arc<Kms>) -> Next {
         let Instant(start) = kms.env.clock.monotonic();
         let mut pause = Duration::ZERO;
         if kms.is_current() {
-            let is_due =
-                sampled_at.is_none_or(|last| start.saturating_sub(last) >= SAMPLE_INTERVAL);
+            let is_due = self
+                .sampled_at
+                .is_none_or(|last| start.saturating_sub(last) >= SAMPLE_INTERVAL);
             let samples = is_due && kms.lead().is_some();
             if samples {
-                sampled_at = Some(start);
+                self.sampled_at = Some(start);
             }
             let mut visit = |record: &ManagedRecord| {
                 let bytes: usize = record.content.path.iter().map(|der| der.len()).sum();
@@ -82,8 +88,7 @@ pub(crate) async fn run(kms: Weak<Kms>) {
                 Err(failure) => tracing::warn!(%failure, "the renewal of certificates is delayed"),
             }
         }
-        drop(kms);
-        tokio::time::sleep(pause.clamp(PAUSE_MIN, PAUSE_MAX)).await;
+        Next::After(pause.clamp(PAUSE_MIN, PAUSE_MAX))
     }
 }
 
