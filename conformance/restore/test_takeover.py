@@ -1,0 +1,183 @@
+"""A store that lacks changes of its journal catches up, stays closed, or waits for an operator's choice."""
+
+import base64
+import json
+import re
+import threading
+from concurrent.futures import ThreadPoolExecutor
+
+import aws_cli
+import pytest
+from botocore.exceptions import ClientError
+from journal_site import Site, accept, assert_decrypts, destroy, encrypt, journal, keys, new_key, wait, wait_for_copy
+from nodes import Node
+from snapshots import key_state, remedies, remedy, revert, take_snapshot
+from standbys import catch_up, create_standby
+
+LOST, UNDONE = "Keys and secrets that are lost", "Revocations that may be undone"
+
+
+class Cli:
+    """The AWS CLI, pointed at one server."""
+
+    def __init__(self, node: Node) -> None:
+        self.endpoint = f"--endpoint-url={node.endpoint}"
+        self.root = aws_cli.Credentials.of(node.nodes.root)
+        self.files = aws_cli.Folder(node.folder)
+
+    def kms(self, *words: str, query: str = "@") -> str:
+        return str(aws_cli.aws("kms", *words, f"--query={query}", self.endpoint, by=self.root))
+
+    def encrypt_under_new_key(self) -> tuple[str, str]:
+        """Returns the key, and the ciphertext of its own ARN."""
+        key = self.kms("create-key", query="KeyMetadata.Arn")
+        plaintext = self.files.put("plaintext", key.encode())
+        return key, self.kms("encrypt", "--key-id", key, "--plaintext", plaintext, query="CiphertextBlob")
+
+    def decrypt(self, ciphertext: str) -> str:
+        plaintext = self.kms("decrypt", "--ciphertext-blob", self.files.put("blob", ciphertext), query="Plaintext")
+        return base64.b64decode(plaintext).decode()
+
+    def assert_disabled(self, ciphertext: str) -> None:
+        blob = self.files.put("blob", ciphertext)
+        aws_cli.fails("DisabledException", "kms", "decrypt", "--ciphertext-blob", blob, self.endpoint, by=self.root)
+
+
+def listed(printed: str, title: str) -> set[str]:
+    """Returns the keys in all lists with this title."""
+    return set(re.findall(r"arn:\S+:key/[-\w]+", "".join(re.findall(rf"{title}:\n((?:    .*\n)+)", printed))))
+
+
+def test_everything_decrypts_after_a_revert_and_a_move_under_load(site: Site) -> None:
+    main = site.begin(site.single("a"))
+    cli = Cli(main)
+    revoked, ciphertext = cli.encrypt_under_new_key()
+    take_snapshot(main)
+    made = [(revoked, ciphertext), cli.encrypt_under_new_key()]
+    cli.kms("disable-key", "--key-id", revoked)
+    wait_for_copy(main)
+
+    revert(main)
+    main.start()
+    cli.assert_disabled(ciphertext)
+    main.command(*remedy(main, "restore_hold"), "--yes")
+    main.command(*remedies(main.reports("audit_gap")["next_step"])[-1])
+    main.ends("audit_gap")
+    made.append(cli.encrypt_under_new_key())
+
+    second, is_restored = site.single("b"), threading.Event()
+
+    def load() -> None:
+        while not is_restored.wait(0.2):
+            made.append(cli.encrypt_under_new_key())
+        made.append(cli.encrypt_under_new_key())
+
+    with ThreadPoolExecutor() as pool:
+        loading = pool.submit(load)
+        try:
+            accept(second, second.command("restore", "--until", "end", "--journal", journal(main)["name"]))
+        finally:
+            is_restored.set()
+        loading.result()
+    main.stop()
+    assert made[-1][0] not in keys(second)
+    assert "catches up" in second.command("resume", "--yes")
+
+    cli = Cli(second)
+    cli.assert_disabled(ciphertext)
+    cli.kms("enable-key", "--key-id", revoked)
+    made.append(cli.encrypt_under_new_key())
+    for key, blob in made:
+        assert cli.decrypt(blob) == key
+    wait(second, lambda: not second.status()["restrictions"])
+
+
+@pytest.mark.parametrize("side", ["store", "journal"])
+def test_a_fork_decrypts_and_refuses_keys_until_an_operator_chooses(site: Site, side: str) -> None:
+    main = site.begin(site.single("a", journal="preferred"))
+    common = new_key(main)
+    ciphertext = encrypt(main, common)
+    take_snapshot(main)
+    only_in = {"journal": new_key(main)}
+    ciphertexts = {"journal": encrypt(main, only_in["journal"])}
+    wait_for_copy(main)
+    revert(main)
+    with site.outage():
+        main.start()
+        only_in["store"] = new_key(main)
+        ciphertexts["store"] = encrypt(main, only_in["store"])
+
+    assert listed(main.command(*remedy(main, "store_forked")), LOST) == set(only_in.values())
+    refusal = main.command("resume", "--yes", status=1)
+    assert listed(refusal, LOST) == set(only_in.values())
+    assert "store_forked" in main.command("status", "--check", status=1)
+    assert_decrypts(main, ciphertext, ciphertexts["store"])
+    with pytest.raises(ClientError, match="backup journal"):
+        new_key(main)
+
+    [choice] = (command for command in remedies(refusal) if side in command)
+    assert listed(main.command(*choice, "--yes"), LOST) == set(only_in.values()) - {only_in[side]}
+    later = new_key(main)
+    main.stop()
+    main.start()
+    wait(main, lambda: not main.status()["restrictions"])
+    assert keys(main) == {common, only_in[side], later}
+    assert_decrypts(main, ciphertext, ciphertexts[side])
+
+
+def test_a_restore_of_the_past_names_what_it_loses(site: Site) -> None:
+    main = site.begin(site.single("a"))
+    revoked = new_key(main)
+    main.command("backup", "../backup")
+    until, lost = site.files()[-1].stem, new_key(main)
+    main.connect("kms").disable_key(KeyId=revoked)
+    wait_for_copy(main)
+    destroy(main)
+
+    printed = main.command("restore", "../backup")
+    assert "is newer than this backup" in printed
+    accept(main, printed)
+    refusal = main.command("resume", "--yes", status=1)
+    main.kill()
+
+    past = site.restored("b", until)
+    for printed in (refusal, past.command("resume", "--dry-run"), past.command("resume", "--yes")):
+        assert (listed(printed, LOST), listed(printed, UNDONE)) == ({lost}, {revoked})
+    assert keys(past) == {revoked} and key_state(past, revoked) == "Enabled"
+    wait(past, lambda: not past.status()["restrictions"])
+
+
+@pytest.mark.parametrize("is_repaired", [True, False])
+def test_a_damaged_journal_keeps_a_reverted_server_closed(site: Site, is_repaired: bool) -> None:
+    main = site.begin(site.single("a"))
+    first = new_key(main)
+    ciphertext = encrypt(main, first)
+    take_snapshot(main)
+    second, file = new_key(main), site.files()[-1]
+    third = new_key(main)
+    revert(main)
+    content = file.read_bytes()
+    file.write_bytes(content[:-1])
+
+    main.spawn()
+    retry, discard = remedies(main.command(*remedy(main, "store_behind"), "--yes", status=1))[-2:]
+    assert not main.is_ready()
+    with pytest.raises(ClientError, match="journal"):
+        assert_decrypts(main, ciphertext)
+
+    if is_repaired:
+        file.write_bytes(content)
+    main.command(*(retry if is_repaired else discard), "--yes")
+    assert keys(main) == ({first, second, third} if is_repaired else {first})
+    assert_decrypts(main, ciphertext, encrypt(main, new_key(main)))
+    wait(main, lambda: not main.status()["restrictions"])
+
+
+def test_a_healthy_standby_is_not_reported_as_sealed(site: Site) -> None:
+    main = site.begin(site.single("a"))
+    standby = create_standby(site.single("b"))
+    catch_up(standby, main)
+    assert "\nstrongroom_sealed 0\n" in standby.monitor("/metrics")
+    assert json.loads(standby.monitor("/ready")) == {"ready": False, "reasons": ["standby"]}
+    standby.command("seal")
+    assert "\nstrongroom_sealed 1\n" in standby.monitor("/metrics")

@@ -1,0 +1,35 @@
+"""Snapshots of a server's machine, and the remedies that a reverted server prints."""
+
+import re
+import shutil
+
+from journal_site import destroy, wait_for_digest_key
+from nodes import Node
+
+
+def take_snapshot(node: Node) -> None:
+    """Copies the data folder with its anchor, and starts the server again."""
+    wait_for_digest_key(node)
+    node.stop()
+    shutil.copytree(node.data, node.folder / "snapshot", ignore=shutil.ignore_patterns("*.sock"))
+    node.start()
+
+
+def revert(node: Node) -> None:
+    """Kills the server, and puts its snapshot back."""
+    destroy(node)
+    shutil.copytree(node.folder / "snapshot", node.data)
+
+
+def remedies(text: str) -> list[list[str]]:
+    """Returns the arguments of each command that a message names."""
+    return [command.split() for command in re.findall(r"`strongroom ([^`]+)`", text)]
+
+
+def remedy(node: Node, condition: str) -> list[str]:
+    """Waits for a health condition, and returns the first command of its next step."""
+    return remedies(node.reports(condition)["next_step"])[0]
+
+
+def key_state(node: Node, key: str) -> str:
+    return str(node.connect("kms").describe_key(KeyId=key)["KeyMetadata"]["KeyState"])

@@ -1,0 +1,50 @@
+"""Writes a data folder with its backup target, once as created and once after a restore and `resume`.
+
+To add one, with the variables of a development server in the environment:
+STRONGROOM=BINARY python stored_journal.py NAME
+"""
+
+import json
+import pathlib
+import shutil
+import subprocess
+import sys
+import tempfile
+import time
+
+from journal_site import Site, accept, destroy, encrypt, journal, new_key, wait, wait_for_copy, wait_for_digest_key
+from stored_folder import FOLDERS
+
+STAGES = ("original", "resumed")
+# The server creates these again.
+OMITTED = shutil.ignore_patterns("*.sock", "*reserve")
+
+
+def write(name: str, site: Site) -> None:
+    node = site.begin(site.single("a", folder="../backup-disk/target"))
+    wait_for_digest_key(node)
+    stages, ciphertexts = {}, []
+    for stage in STAGES:
+        if stage == "resumed":
+            destroy(node)
+            accept(node, node.command("restore", "--until", "end"))
+            node.command("resume", "--yes")
+            wait(node, lambda: node.status()["backup"].get("last"))
+        ciphertexts.append(encrypt(node, new_key(node)).hex())
+        disabled = new_key(node)
+        node.connect("kms").disable_key(KeyId=disabled)
+        wait_for_copy(node)
+        stages[stage] = {"journal": journal(node)["name"], "ciphertexts": [*ciphertexts], "disabled": disabled}
+        node.stop()
+        for folder in (node.data, site.target):
+            shutil.copytree(folder, site.folder / stage / folder.name, ignore=OMITTED)
+    known = {"credentials": {"root": site.root}, "stopped_at": int(time.time()), **stages}
+    # Stored data is never written again.
+    with (FOLDERS / f"{name}.json").open("x") as file:
+        file.write(json.dumps(known, indent=1) + "\n")
+    subprocess.run(["tar", "-czf", FOLDERS / f"{name}.tar.gz", "secret", *STAGES], cwd=site.folder, check=True)
+
+
+if __name__ == "__main__":
+    with tempfile.TemporaryDirectory() as place, Site(pathlib.Path(place)) as started:
+        write(sys.argv[1], started)
