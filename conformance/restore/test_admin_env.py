@@ -74,7 +74,6 @@ def test_an_address_that_the_certificate_lacks_is_not_written(original: NewServe
 
 
 @pytest.mark.parametrize("flags", ["-f", "-sf"])
-@pytest.mark.long
 def test_the_file_of_the_original_is_never_changed(original: NewServer, copy: NewServer, flags: str) -> None:
     before = original.settings()
     copy.run("ln", flags, str(original.folder / "admin.env"), "kms")

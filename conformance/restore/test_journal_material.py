@@ -120,6 +120,5 @@ def test_no_object_is_encrypted_under_a_refused_service_key(site: Site) -> None:
     s3.put_object(Bucket="orders", Key="first", Body=b"data")
 
 
-@pytest.mark.long
 def test_hsms_refuse_only_new_token_objects(site: Site) -> None:
     check_hsms_refuse_only_new_token_objects(site, is_clustered=False)

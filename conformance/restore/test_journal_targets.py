@@ -29,7 +29,6 @@ def assert_refuses_keys(node: Node) -> None:
 
 
 @pytest.mark.parametrize("mode", ["required", "preferred"])
-@pytest.mark.long
 def test_a_full_target_is_reported_and_the_journal_catches_up(site: Site, mode: str) -> None:
     disk = site.enter_context(SmallDisk(site.target, 8))
     main, copy = site.single("a", journal=mode), site.single("b")
@@ -93,7 +92,6 @@ def test_a_store_that_ignores_conditional_writes_is_refused(site: Site) -> None:
         main.kill()
 
 
-@pytest.mark.long
 def test_a_new_leader_does_not_write_into_an_empty_mount_point(site: Site) -> None:
     disk = site.enter_context(SmallDisk(site.target, 8))
     site.etcd.start()
@@ -110,7 +108,6 @@ def test_a_new_leader_does_not_write_into_an_empty_mount_point(site: Site) -> No
     assert list(site.target.iterdir()) == []
 
 
-@pytest.mark.long
 def test_a_resumed_server_does_not_write_into_an_empty_mount_point(site: Site) -> None:
     disk = site.enter_context(SmallDisk(site.target, 8))
     main, copy = site.single("a"), site.single("b")

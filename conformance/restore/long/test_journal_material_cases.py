@@ -8,7 +8,7 @@ from moved_clock import MovedClock
 DAY = 86400
 
 
-def test_a_refused_rotation_is_repeated_and_holds_back_no_deletion(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_rotations_and_deletions_wait_for_the_target_and_then_run(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
     clock, node = MovedClock(site.folder), site.single("a")
     node.program = clock.program
     clock.sign_requests(monkeypatch)
@@ -24,8 +24,11 @@ def test_a_refused_rotation_is_repeated_and_holds_back_no_deletion(site: Site, m
         go_to(91)
         kms.schedule_key_deletion(KeyId=doomed, PendingWindowInDays=7)
         go_to(100)
-        wait(node, lambda: doomed not in keys(node))
+        node.reports("journal_failing")
+        assert node.status()["restrictions"]["destroy"] == "uncompared"
+        assert doomed in keys(node)
         assert kms.list_key_rotations(KeyId=rotating)["Rotations"] == []
+    wait(node, lambda: doomed not in keys(node))
     wait(node, lambda: kms.list_key_rotations(KeyId=rotating)["Rotations"])
 
 

@@ -50,12 +50,14 @@ def test_a_server_begins_again_when_the_journal_of_another_is_moved_aside(site: 
     main = site.begin(site.single("a"))
     copy = clone(site, main)
     copy.reports("journal_failing", "another server")
+    created = keys(main)
     main.stop()
     site.files()[0].parent.rename(site.folder / "aside")
+    assert "may lack keys" in copy.command("resume", "--yes")
     copy.ends("journal_failing")
-    key = new_key(copy)
+    created.add(new_key(copy))
     destroy(copy)
-    assert keys(site.restored("b")) == {key}
+    assert keys(site.restored("b")) == created
 
 
 def test_a_rolled_back_server_never_continues_the_journal(site: Site) -> None:
@@ -80,7 +82,8 @@ def test_a_rolled_back_server_never_continues_the_journal(site: Site) -> None:
     rolled_back.configure()
     rolled_back.start()
     rolled_back.reports("journal_failing", "another server")
-    rolled_back.reports("backup_failed", next_step="journal_failing")
+    rolled_back.reports("store_forked")
+    assert rolled_back.status()["restrictions"]["run_schedules"] == "forked"
     assert set(site.target.glob("*.backup")) == backups
     assert keys(site.restored("b")) == acknowledged
 

@@ -32,7 +32,7 @@ use crate::journal::fault::Fault;
 use crate::journal::replayed::apply_intents;
 use copy::JournalCopy;
 use evidence::Evidence;
-use subject::Subject;
+use subject::{Subject, continues_all};
 
 /// How long the target may be silent during work that the server or an operator waits for.
 pub(crate) const SILENCE_MAX: Duration = Duration::from_secs(30);
@@ -61,7 +61,7 @@ pub(crate) enum Step {
     /// With the store as it is.
     Hold(HoldCause),
     /// With the rows of this copy.
-    CatchUp(Box<JournalCopy>),
+    CatchUp(Box<JournalCopy>, HoldCause),
 }
 
 /// The state in which [`Backups::prepare_opening`] has left the data folder.
@@ -87,9 +87,9 @@ impl Backups {
         match self.compare_closed_store().await {
             Ok(None) => {}
             Ok(Some(Step::Hold(cause))) => self.mark_hold(cause)?,
-            Ok(Some(Step::CatchUp(copy))) => {
+            Ok(Some(Step::CatchUp(copy, cause))) => {
                 self.mark_hold(HoldCause::Behind)?;
-                if let Err(fault) = self.replace_rows(*copy, HoldCause::CaughtUp).await {
+                if let Err(fault) = self.replace_rows(*copy, cause).await {
                     tracing::error!(%fault, "the store cannot catch up with its journal");
                 }
                 has_caught_up |= self.finish_catch_up().await?;
@@ -129,7 +129,7 @@ impl Backups {
             store = self.describe_closed_store().await?;
         }
         // The writer records that a standby has taken over.
-        if own.end.is_some() || own.tip.as_ref().is_some_and(|tip| store.has_file(tip)) {
+        if (own.end.is_some() && !store.is_held) || store.is_established(&own) {
             return Ok(None);
         }
         let others = archive
@@ -139,7 +139,7 @@ impl Backups {
             own,
             others: others.unwrap_or_default(),
         };
-        if evidence::promotion(&archive, &evidence.others).is_some() {
+        if !store.is_held && evidence::promotion(&archive, &evidence.others).is_some() {
             return Ok(None);
         }
         let Verdict::GiveWay(step) = self.judge(&store, &evidence, Role::Newcomer).await else {
@@ -155,8 +155,7 @@ impl Backups {
     /// Decides whether the server of `store` may continue its journal.
     pub(crate) async fn judge(&self, store: &Subject, evidence: &Evidence, role: Role) -> Verdict {
         let own = evidence.own.tip.as_ref();
-        // Another history cannot stop a server that its own journal confirms, or that has been running.
-        if own.map_or(role == Role::Writer, |tip| store.has_file(tip)) {
+        if store.is_established(&evidence.own) {
             return Verdict::Current;
         }
         let hold = |cause| Verdict::GiveWay(Step::Hold(cause));
@@ -187,7 +186,15 @@ impl Backups {
                 .choose_successor(&copies)
                 .filter(|_| role == Role::Newcomer)
             {
-                Some(index) => Verdict::GiveWay(Step::CatchUp(Box::new(copies.swap_remove(index)))),
+                Some(index) => {
+                    let copy = copies.swap_remove(index);
+                    let cause = if continues_all(&copy, &copies) {
+                        HoldCause::CaughtUp
+                    } else {
+                        HoldCause::Forked
+                    };
+                    Verdict::GiveWay(Step::CatchUp(Box::new(copy), cause))
+                }
                 None => hold(HoldCause::Forked),
             };
         }
@@ -207,7 +214,11 @@ impl Backups {
             .retaken_from
             .is_some_and(|span| store.knows(span));
         match role {
-            _ if store.has(snapshot) => Verdict::Current,
+            _ if store.has(snapshot)
+                || store.is_held && store.cause == Some(HoldCause::CaughtUp) =>
+            {
+                Verdict::Current
+            }
             Role::Writer if !has_yielded => Verdict::Retake(tip.point.span),
             Role::Writer | Role::Newcomer => hold(HoldCause::CaughtUp),
         }
@@ -217,7 +228,7 @@ impl Backups {
     pub(crate) async fn give_way(&self, store: &Subject, step: Step) -> Result<(), Fault> {
         let cause = match &step {
             Step::Hold(cause) => *cause,
-            Step::CatchUp(_) => HoldCause::Behind,
+            Step::CatchUp(..) => HoldCause::Behind,
         };
         tracing::warn!(
             ?cause,
@@ -233,8 +244,8 @@ impl Backups {
         drop(self.snapshots.take());
         match step {
             _ if store.is_node() => Ok(()),
-            Step::CatchUp(copy) => {
-                self.catch_up(*copy, HoldCause::CaughtUp, catch_up::OwnChanges::Keep)
+            Step::CatchUp(copy, cause) => {
+                self.catch_up(*copy, cause, catch_up::OwnChanges::Keep)
                     .await
             }
             // This also stops the HSMs.

@@ -138,12 +138,10 @@ impl Restriction {
             Self::AuditLog => text::AUDIT_UNAVAILABLE,
             Self::Cluster | Self::Follower => text::NO_LEASE,
             Self::Superseded => text::SUPERSEDED,
-            Self::Behind => text::BEHIND,
-            Self::Forked
-            | Self::Restored
-            | Self::JournalRequired
-            | Self::Uncompared
-            | Self::OtherHistory => text::JOURNAL_UNAVAILABLE,
+            Self::Behind | Self::Forked => text::BEHIND,
+            Self::Restored | Self::JournalRequired | Self::Uncompared | Self::OtherHistory => {
+                text::JOURNAL_UNAVAILABLE
+            }
         }
     }
 }

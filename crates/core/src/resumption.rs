@@ -133,7 +133,7 @@ async fn end_hold(
         .put(RestoreRecord::name(), expect, &record)
         .put_outbox(&event.event_id, &encoded(&event)?);
     let begin_history = |journal: &mut JournalRecord| {
-        (journal.target, journal.first_file) = (None, None);
+        (journal.target, journal.first_file, journal.unconfirmed) = (None, None, None);
         journal.settle(settled);
     };
     kms.records

@@ -311,7 +311,7 @@ async fn look_at(kms: &Kms, name: &KeyName) -> Result<(), Failure> {
     let (Some(key), Some((due, kind))) = (key, next) else {
         return Ok(());
     };
-    if UnixMillis::from(due) > kms.deletion_time() {
+    if UnixMillis::from(due) > kms.deletion_time() || !kms.may(Activity::Destroy) {
         return Ok(());
     }
     match kind {

@@ -12,7 +12,7 @@ use strongroom_core::storage::records::restores::JournalRecord;
 use strongroom_core::storage::repository::Changes;
 
 use super::archive::Archive;
-use super::fault::Fault;
+use super::fault::{Fault, Flaw};
 use super::file::JournalFile;
 use super::{numbering, relocation};
 use crate::Backups;
@@ -110,6 +110,7 @@ impl Backups {
             return Err(Fault::Left(target));
         }
 
+        let is_single = !store.is_node();
         let lineage = store.lineage.unwrap_or_default();
         let full = lineage.first_file.unwrap_or(1);
         let extent = archive
@@ -126,7 +127,8 @@ impl Backups {
         if extent.numbers.last().is_some_and(|last| *last != listed) {
             return Err(Fault::Overtaken);
         }
-        let known = numbering::last_stored(&self.site.data, archive.id())
+        let stored = numbering::last_stored(&self.site.data, archive.id());
+        let known = stored
             .max(extent.next() - 1)
             .max(lineage.target.is_some().into());
         let has_skipped = listed < known;
@@ -135,9 +137,22 @@ impl Backups {
             false => listed + 1,
         };
         let last = evidence.own.tip.map(|tip| tip.file);
+        if next > numbering::NUMBER_MAX {
+            return Err(archive.flawed(listed, Flaw::Foreign));
+        }
+        // The files that would reveal a revert are gone or unusable. Nodes may have separate folders.
+        let is_end_lost = listed < stored
+            || listed > last.as_ref().map_or(0, |file| file.link.number).max(stored);
+        let is_unconfirmed = is_end_lost
+            && is_single
+            && interrupted.is_none()
+            && lineage.target == Some(archive.target.to_string());
         let mut origin = None;
         let register = |record: &mut JournalRecord| {
             origin = record.last_point();
+            if is_unconfirmed {
+                record.unconfirmed = Some(self.site.env.clock.now().into());
+            }
             record.target = Some(archive.target.to_string());
             record.first_file = has_skipped.then_some(next).or(record.first_file);
         };

@@ -12,7 +12,9 @@ use strongroom_store::read_file;
 const FILE: &str = "journal-last";
 /// 2025-01-01, from which [`after_loss`] counts hundredths of a second.
 const EPOCH_MILLIS: i64 = 1_735_689_600_000;
-/// Leaves room below the twelve digits of a name, whatever the clock says.
+/// No claim begins above this, so that its files stay within the twelve digits of a name.
+pub(super) const NUMBER_MAX: u64 = 900_000_000_000;
+/// Leaves room below that, whatever the clock says.
 const CLOCK_NUMBER_MAX: u64 = 500_000_000_000;
 /// If the clock is of no use, this covers the files that a snapshot or another node has hidden.
 const MARGIN: u64 = 1_000_000;
@@ -36,7 +38,7 @@ pub(crate) fn last_stored(data: &Path, history: [u8; 8]) -> u64 {
         .and_then(|rest| rest.first_chunk());
     number
         .map(|bytes| u64::from_be_bytes(*bytes))
-        .filter(|number| *number < 2 * CLOCK_NUMBER_MAX - 2 * MARGIN)
+        .filter(|number| *number < NUMBER_MAX - MARGIN)
         .unwrap_or(0)
 }
 

@@ -55,6 +55,8 @@ pub struct Restored {
     pub file: u64,
     /// Whether the journal is known to have no later change.
     pub is_at_end: bool,
+    /// The journal of the newest history, if that is another.
+    pub successor: Option<String>,
 }
 
 /// A journal in the target.
@@ -91,9 +93,12 @@ pub fn restore(env: &Env, request: &Request<'_>, draft: FolderDraft) -> Result<R
     let later = archive
         .successors()
         .map_err(|error| unreadable(&*archive.target, &error))?;
-    let cause = HoldCause::Chosen {
-        is_end: stop != Stop::Limit,
-        newest: later.last().unwrap_or(&archive).id(),
+    let cause = match stop {
+        Stop::Limit => HoldCause::Chosen {
+            is_end: false,
+            newest: later.last().unwrap_or(&archive).id(),
+        },
+        Stop::Exhausted | Stop::Ended(_) => HoldCause::Following,
     };
     write_files(env, draft.content(), &file, request.is_standby)
         .and_then(|()| hold::mark_as(draft.content(), cause))
@@ -107,6 +112,7 @@ pub fn restore(env: &Env, request: &Request<'_>, draft: FolderDraft) -> Result<R
         journal: archive.name,
         file: file.link.number,
         is_at_end: stop != Stop::Limit,
+        successor: later.last().map(|archive| archive.name.clone()),
     })
 }
 

@@ -132,6 +132,16 @@ impl Backups {
         )))
     }
 
+    pub(crate) fn confirmation_health(&self) -> Option<Finding> {
+        let (target, time) = (
+            self.journal_target()?,
+            self.kms()?.records.unconfirmed_since()?,
+        );
+        Some(Condition::DeletionHeld.found(
+format!("at {}, {target} lacked the end of the journal, so a reverted snapshot would go unnoticed", iso8601(time.into())),
+"if the server was reverted, copy the earlier journal files back; then run `strongroom resume`"))
+    }
+
     fn standby_finding(&self) -> Option<Finding> {
         let (cause, next_step) = if self.time_behind() > ROUND_TIME_MAX {
             (

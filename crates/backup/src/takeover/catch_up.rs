@@ -1,6 +1,5 @@
 //! Replaces the rows and the seal of a single server with those of a journal.
 
-use std::io::ErrorKind;
 use std::sync::Arc;
 
 use minicbor::{Decode, Encode};
@@ -133,7 +132,7 @@ impl Backups {
                 file,
                 side_files,
                 cause,
-            } = minicbor::decode(&bytes).map_err(|_| unusable(ErrorKind::InvalidData.into()))?;
+            } = minicbor::decode(&bytes).map_err(|_| Cause::Inconsistent("the file catch-up is damaged; move the data folder aside, and run `strongroom restore`"))?;
             let root = site.measure(&site.engine).await?;
             is_replaced = file.verify(&site.store().await?, &root).is_some();
             if is_replaced {

@@ -104,8 +104,18 @@ impl Backups {
         self.read_history(
             archive,
             numbering::last_stored(&self.site.data, archive.id()),
+            u64::MAX,
         )
         .await
+    }
+
+    /// Reads the journal as it was before the number `first`, to which its writer has skipped.
+    pub(super) async fn read_before(
+        &self,
+        archive: &Archive,
+        first: u64,
+    ) -> Result<History, Fault> {
+        self.read_history(archive, 0, first).await
     }
 
     /// Reads the histories other than `own`, and reuses those of `known` that have not grown.
@@ -130,7 +140,7 @@ impl Backups {
             }
             // An unreadable one must not stop this server.
             others.push(
-                self.read_history(&archive, listed)
+                self.read_history(&archive, listed, u64::MAX)
                     .await
                     .unwrap_or_else(|fault| History {
                         failure: Some(fault.to_string()),
@@ -169,10 +179,11 @@ impl Backups {
     }
 
     /// Lists the whole journal only if nothing from the number `hint` on is usable.
-    async fn read_history(&self, archive: &Archive, hint: u64) -> Result<History, Fault> {
+    async fn read_history(&self, archive: &Archive, hint: u64, end: u64) -> Result<History, Fault> {
         let mut history = History::empty(archive, Moment::now(&*self.site.env.clock));
         for first in (hint > 1).then_some(hint).into_iter().chain([1]) {
-            let numbers = archive.run(move |archive| archive.numbers(first)).await?;
+            let mut numbers = archive.run(move |archive| archive.numbers(first)).await?;
+            numbers.retain(|number| *number < end);
             history.listed = numbers.last().copied().unwrap_or(0);
             for number in numbers.into_iter().rev() {
                 match self.read_file(archive, number).await? {

@@ -212,7 +212,9 @@ impl Losses {
             self.revocations
                 .add(format!("{name}: {state} on the discarded side"));
         }
-        if self.keys.count + self.revocations.count == before {
+        if row.kept.is_none() && COUNTED_KEYS.iter().any(|(counted, _)| *counted == table) {
+            *self.other.entry(absent_from(table)).or_default() += 1;
+        } else if self.keys.count + self.revocations.count == before {
             *self.other.entry(format!("{table:?}")).or_default() += 1;
         }
     }
@@ -296,8 +298,12 @@ impl Losses {
         self.keys.items.sort();
         self.revocations.items.sort();
         for (table, kind) in COUNTED_KEYS {
+            if let Some(count) = self.other.remove(&absent_from(table)) {
+                self.keys
+                    .add(format!("{kind}: {count} that only the discarded side has"));
+            }
             if let Some(count) = self.other.remove(&format!("{table:?}")) {
-                self.keys.add(format!("{kind}: {count} differ"));
+                self.revocations.add(format!("{kind}: {count} differ, which can also lose a key if both sides have created one"));
             }
         }
         if let Some(count) = self.other.remove(&format!("{:?}", Table::Revocations)) {
@@ -305,4 +311,8 @@ impl Losses {
                 .add(format!("revocations of certificates: {count} differ"));
         }
     }
+}
+
+fn absent_from(table: Table) -> String {
+    format!("absent from {table:?}")
 }

@@ -27,8 +27,8 @@ use crate::link::Link;
 
 const CHOOSE: &str = "stop any other server that writes the journal, and then run `strongroom resume --keep journal` or `strongroom resume --keep store`; `--dry-run` lists what each loses";
 const UNREADABLE: &str = "fix that and run `strongroom resume` again, or run `strongroom resume --keep store` and lose the journal's later changes";
-const NODE: &str = "a node cannot take the journal's records; stop all nodes, run `strongroom move --to sqlite` on the leader, start it as a single server, and repeat this command there";
-const STILL_RUNNING: &str = "the server has caught up, but stays on hold, because a journal has further changes; stop the server that writes it, and run `strongroom resume` again";
+const NODE: &str = "a node cannot take the journal's records; stop all nodes, the leader last, run `strongroom move --to sqlite` on it, start it as a single server, and repeat this command there";
+const STILL_RUNNING: &str = "the server has caught up, but stays on hold, because a journal has further changes; stop any server that writes it, and run `strongroom resume` again";
 
 /// The side that an operator keeps.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -51,6 +51,34 @@ pub struct Comparison {
     pub refusal: Option<String>,
     /// Whether a server that is not on hold has a competing history.
     pub has_other_history: bool,
+    /// Whether such a server has started without the end of its journal.
+    pub is_unconfirmed: bool,
+}
+
+impl Comparison {
+    /// Returns whether resuming concerns a server that is not on hold.
+    pub fn needs_settling(&self) -> bool {
+        self.has_other_history || self.is_unconfirmed
+    }
+
+    /// Returns how many keys and secrets resuming loses.
+    pub fn lost_keys(&self) -> usize {
+        self.differences
+            .iter()
+            .filter_map(Difference::losses)
+            .map(|losses| losses.keys.count)
+            .sum()
+    }
+}
+
+impl Difference {
+    /// Returns the cost of the chosen side.
+    pub fn losses(&self) -> Option<&Losses> {
+        match self.kept? {
+            Side::Store => Some(&self.if_store_is_kept),
+            Side::Journal => self.if_journal_is_kept.as_ref(),
+        }
+    }
 }
 
 /// A journal with changes that the store lacks.
@@ -89,8 +117,13 @@ struct Plan {
 
 impl Backups {
     /// Compares the store with the target, and lists the held work. With [`Intent::Resume`], it also
-    /// catches up or discards, and ends the hold. Call it on the leader.
-    pub async fn resume(&self, intent: Intent, keep: Option<Side>) -> Result<Review, Unchanged> {
+    /// catches up or discards, and ends the hold. It loses no more than the `listed_keys`. Call it on the leader.
+    pub async fn resume(
+        &self,
+        intent: Intent,
+        keep: Option<Side>,
+        listed_keys: Option<usize>,
+    ) -> Result<Review, Unchanged> {
         let deciding = tokio::time::timeout(2 * WAIT_MAX, self.deciding.lock()).await;
         let _deciding = deciding
             .map_err(|_| refused("another comparison with the journal is under way; try again"))?;
@@ -111,6 +144,11 @@ impl Backups {
                 .refusal
                 .as_deref()
                 .map_or(Ok(()), |reason| Err(refused(reason)))?;
+            if listed_keys.is_some_and(|listed| comparison.lost_keys() > listed) {
+                return Err(refused(
+                    "more keys would be lost than were listed; stop the server that creates them, and repeat the command",
+                ));
+            }
             self.audit_choice(&comparison).await?;
             if let Some((copy, cause)) = source {
                 let own_changes = if keep.is_some() {
@@ -129,11 +167,14 @@ impl Backups {
                 comparison.differences.extend(next.comparison.differences);
                 comparison.warnings = next.comparison.warnings;
                 settled = next.settled;
-            } else if comparison.has_other_history {
+            } else if comparison.needs_settling() {
                 let changes = Changes::default().using_reserve();
                 self.unsealed()?
                     .records
-                    .commit_with_journal_record(changes, |record| record.settle(&settled))
+                    .commit_with_journal_record(changes, |record| {
+                        record.settle(&settled);
+                        record.unconfirmed = None;
+                    })
                     .await?;
             }
             self.keep_store(last_file).await?;
@@ -183,11 +224,20 @@ impl Backups {
             history: archive.id(),
             change: None,
         }));
+        let unconfirmed = store
+            .lineage
+            .as_ref()
+            .filter(|lineage| lineage.unconfirmed.is_some() && !store.is_held);
         let reading = async {
             let evidence = self.read_evidence(archive).await?;
-            Ok((store.unknown_move(&evidence.own).await?, evidence))
+            // An operator may have copied the missing files back.
+            let earlier = match unconfirmed.and_then(|lineage| lineage.first_file) {
+                Some(first) => Some(self.read_before(archive, first).await?),
+                None => None,
+            };
+            Ok((store.unknown_move(&evidence.own).await?, evidence, earlier))
         };
-        let (new_target, evidence) = archive.unless_stalled(2 * WAIT_MAX, reading).await?;
+        let (new_target, evidence, earlier) = archive.unless_stalled(2 * WAIT_MAX, reading).await?;
         if evidence.own.tip.is_none()
             && store.is_held
             && store
@@ -206,9 +256,14 @@ impl Backups {
                 .iter()
                 .any(|other| store.competes_with(other));
 
+        comparison.is_unconfirmed = unconfirmed.is_some();
         plan.last_file = evidence.own.tip.as_ref().map(|tip| tip.file.link);
         let mut undecided = Vec::new();
-        for history in evidence.all().skip(usize::from(!store.is_held)) {
+        for history in evidence
+            .all()
+            .skip(usize::from(!store.is_held))
+            .chain(&earlier)
+        {
             plan.settled.push(history.settled());
             let is_discarded = keep.map_or(store.is_held && store.discards(history), |side| {
                 side == Side::Store
@@ -281,12 +336,12 @@ impl Backups {
     async fn audit_choice(&self, comparison: &Comparison) -> Result<(), Unchanged> {
         let kms = self.unsealed()?;
         for difference in &comparison.differences {
-            let (side, losses) = match difference.kept {
-                Some(Side::Store) => ("store", Some(&difference.if_store_is_kept)),
-                Some(Side::Journal) => ("journal", difference.if_journal_is_kept.as_ref()),
+            let side = match difference.kept {
+                Some(Side::Store) => "store",
+                Some(Side::Journal) => "journal",
                 None => continue,
             };
-            let counts = losses.map_or([0; 2], |losses| {
+            let counts = difference.losses().map_or([0; 2], |losses| {
                 [losses.keys.count, losses.revocations.count]
             });
             let [keys, revocations] = counts.map(|count| count.to_string());
@@ -316,21 +371,29 @@ impl Backups {
 impl Plan {
     /// Decides about the journals whose changes nobody has discarded.
     fn choose(&mut self, store: &Subject, mut copies: Vec<JournalCopy>, keep: Option<Side>) {
-        let follows_journal =
-            store.is_held && !matches!(store.cause, None | Some(HoldCause::Forked));
+        let is_followed = |copy: &JournalCopy| {
+            store.is_held
+                && match store.cause {
+                    Some(HoldCause::CaughtUp | HoldCause::Behind) => true,
+                    Some(HoldCause::Following | HoldCause::Chosen { .. }) => {
+                        copy.archive.id() == store.archive.id()
+                    }
+                    Some(HoldCause::Forked) | None => false,
+                }
+        };
         let successor = store.choose_successor(&copies);
         let chosen = match keep {
             Some(_) => successor
                 .or_else(|| copies.iter().rposition(|copy| continues_all(copy, &copies)))
                 .or(copies.len().checked_sub(1)),
-            None => successor.filter(|_| follows_journal),
+            None => successor.filter(|index| copies.get(*index).is_some_and(is_followed)),
         };
         let comparison = &mut self.comparison;
         for (index, copy) in copies.iter().enumerate() {
             comparison.differences.push(difference(
                 store,
                 copy,
-                (chosen == Some(index)).then_some(Side::Journal),
+                (chosen == Some(index) && !store.is_node()).then_some(Side::Journal),
             ));
         }
         let refusal = match chosen {
@@ -349,7 +412,7 @@ impl Plan {
                     (None, Some(HoldCause::Chosen { newest, .. })) => Some(newest),
                     _ => None,
                 };
-                let cause = newest.map_or(HoldCause::CaughtUp, |newest| HoldCause::Chosen {
+                let cause = newest.map_or(HoldCause::Following, |newest| HoldCause::Chosen {
                     is_end: true,
                     newest,
                 });

@@ -103,7 +103,8 @@ impl Backups {
             lineage,
             cause,
             is_held,
-            awaits_operator: is_superseded || (is_held && cause != Some(HoldCause::Behind)),
+            awaits_operator: is_superseded
+                || (is_held && !matches!(cause, Some(HoldCause::Behind | HoldCause::CaughtUp))),
             is_untouched: false,
             has_uncopied_keys: !store
                 .scan_each(Table::Uncopied, &[], None, 1)
@@ -115,7 +116,7 @@ impl Backups {
 }
 
 impl Subject {
-    pub(super) fn is_node(&self) -> bool {
+    pub(crate) fn is_node(&self) -> bool {
         self.replica.is_some()
     }
 
@@ -182,9 +183,24 @@ impl Subject {
     /// Returns whether `copy` has every change of the store.
     pub(super) fn is_behind(&self, copy: &JournalCopy) -> bool {
         let last = self.lineage.as_ref().and_then(JournalRecord::last_point);
-        // An earlier program may have added these keys outside of any span.
-        let has_own_keys = self.has_uncopied_keys && copy.only_in_store.keys.count > 0;
-        last.is_some_and(|last| copy.lineage.has(last)) && !has_own_keys
+        // An earlier program may have added keys outside of any span, and another history may be that of
+        // a test copy, which has deleted some.
+        let is_doubtful = self.has_uncopied_keys || copy.archive.id() != self.archive.id();
+        last.is_some_and(|last| copy.lineage.has(last))
+            && !(is_doubtful && copy.only_in_store.keys.count > 0)
+    }
+
+    /// Returns whether the server goes on whatever the other histories have, so that no copy can stop it.
+    pub(super) fn is_established(&self, own: &History) -> bool {
+        let has_claimed = self
+            .lineage
+            .as_ref()
+            .is_none_or(|lineage| lineage.target.is_some());
+        !self.is_held
+            && own
+                .tip
+                .as_ref()
+                .map_or(has_claimed, |tip| self.has_file(tip))
     }
 
     /// Returns the copy to catch up with: one that continues the store and all other copies, or else

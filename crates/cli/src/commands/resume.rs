@@ -49,21 +49,25 @@ enum Keep {
 }
 
 impl Arguments {
-    fn question(&self, is_dry_run: bool) -> Question {
+    fn question(&self, is_dry_run: bool, listed_keys: Option<usize>) -> Question {
         let side = match self.keep {
             Some(Keep::Store) => Side::Store,
             Some(Keep::Journal) => Side::Journal,
             None if is_dry_run => return Question::ListHeldWork,
             None => return Question::Resume,
         };
-        Question::ResumeKeeping { side, is_dry_run }
+        Question::ResumeKeeping {
+            side,
+            is_dry_run,
+            listed_keys,
+        }
     }
 }
 
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     let server = &arguments.server;
     if arguments.json {
-        let (groups, comparison) = ask(server, &arguments.question(arguments.dry_run))?;
+        let (groups, comparison) = ask(server, &arguments.question(arguments.dry_run, None))?;
         let mut report = Map::from_iter([
             (
                 "on_hold".to_owned(),
@@ -76,8 +80,8 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
         }
         return Ok(writeln!(Standard, "{:#}", Value::Object(report))?);
     }
-    let (groups, listed) = ask(server, &arguments.question(true))?;
-    if groups.is_none() && !listed.has_other_history && listed.refusal.is_none() {
+    let (groups, listed) = ask(server, &arguments.question(true, None))?;
+    if groups.is_none() && !listed.needs_settling() && listed.refusal.is_none() {
         return Ok(writeln!(
             Standard,
             "The server is not on hold. Nothing changed."
@@ -104,7 +108,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     if !arguments.yes {
         CONFIRMATION.require()?;
     }
-    let (groups, applied) = ask(server, &arguments.question(false))?;
+    let (groups, applied) = ask(server, &arguments.question(false, Some(listed.lost_keys())))?;
     if !comparison::is_same(&listed, &applied) {
         writeln!(Standard, "The comparison has changed since it was listed.")?;
         comparison::show(&applied)?;

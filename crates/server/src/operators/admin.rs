@@ -213,6 +213,8 @@ pub enum Question {
         side: Side,
         /// Whether only to list the effects.
         is_dry_run: bool,
+        /// The number of lost keys that the operator has seen, which must not be exceeded.
+        listed_keys: Option<usize>,
     },
     /// Apply the rest of the journal on a standby, and report how far that is.
     CatchUp,
@@ -786,7 +788,7 @@ async fn answer(server: &Arc<Server>, question: Question, asking: NodeId) -> Ans
             Err(error) => refused(error.to_string()),
         },
         Question::ConfirmClock { now } => confirm_clock(server, UnixMillis(now)).await,
-        Question::ListHeldWork => review_held_work(server, Intent::List, None).await,
+        Question::ListHeldWork => review_held_work(server, Intent::List, None, None).await,
         Question::CatchUp => server
             .backups
             .update_standby()
@@ -797,14 +799,18 @@ async fn answer(server: &Arc<Server>, question: Question, asking: NodeId) -> Ans
             .promote(force)
             .await
             .map_or_else(refused, Answer::Standby),
-        Question::Resume => review_held_work(server, Intent::Resume, None).await,
-        Question::ResumeKeeping { side, is_dry_run } => {
+        Question::Resume => review_held_work(server, Intent::Resume, None, None).await,
+        Question::ResumeKeeping {
+            side,
+            is_dry_run,
+            listed_keys,
+        } => {
             let intent = if is_dry_run {
                 Intent::List
             } else {
                 Intent::Resume
             };
-            review_held_work(server, intent, Some(side)).await
+            review_held_work(server, intent, Some(side), listed_keys).await
         }
         Question::FinalizeUpgrade { version } => finalize_upgrade(server, version).await,
         Question::ListNodes => match nodes::open(server) {
@@ -1126,8 +1132,13 @@ async fn confirm_clock(server: &Server, now: UnixMillis) -> Answer {
     }
 }
 
-async fn review_held_work(server: &Server, intent: Intent, keep: Option<Side>) -> Answer {
-    match resume::review(server, intent, keep).await {
+async fn review_held_work(
+    server: &Server,
+    intent: Intent,
+    keep: Option<Side>,
+    listed_keys: Option<usize>,
+) -> Answer {
+    match resume::review(server, intent, keep, listed_keys).await {
         Ok((groups, comparison)) => Answer::HeldWork { groups, comparison },
         Err(Unchanged::Refused(reason)) => Answer::Refused { reason },
         Err(Unchanged::Failed(failure)) => failed(&failure),

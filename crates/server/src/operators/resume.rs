@@ -36,8 +36,9 @@ pub(super) async fn review(
     server: &Server,
     intent: Intent,
     keep: Option<Side>,
+    listed_keys: Option<usize>,
 ) -> Result<(Option<Vec<WorkGroup>>, Comparison), Unchanged> {
-    let reviewed = server.backups.resume(intent, keep).await;
+    let reviewed = server.backups.resume(intent, keep, listed_keys).await;
     if matches!(reviewed, Err(Unchanged::Failed(Failure::Conflict))) {
         let reason = "the server stays on hold, because a listed resource changed \
             meanwhile; repeat the command";

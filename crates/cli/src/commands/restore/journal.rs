@@ -68,6 +68,11 @@ impl JournalPoint {
                 FolderDraft::begin(data).map_err(|error| data_folder::explain(data, &error))?;
             Ok(journal::restore(&env, &request, draft)?)
         })?;
+        if let Some(newer) = &restored.successor {
+            output::note(&format!(
+                "strongroom: warning: the target also has the later history {newer}, whose keys are omitted"
+            ));
+        }
         if restored.is_at_end {
             warn_if_old(start.since(restored.summary.made));
         }

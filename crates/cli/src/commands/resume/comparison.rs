@@ -11,6 +11,12 @@ pub(in crate::commands) fn show(comparison: &Comparison) -> io::Result<()> {
     for warning in &comparison.warnings {
         output::note(&format!("strongroom: warning: {}", printable(warning)));
     }
+    if comparison.is_unconfirmed {
+        writeln!(
+            Standard,
+            "The server started without the end of its journal. Resuming confirms that it was not reverted, and lets its deletions run."
+        )?;
+    }
     for difference in &comparison.differences {
         let Difference {
             journal,

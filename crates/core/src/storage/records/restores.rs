@@ -26,7 +26,7 @@ pub struct RestoreRecord {
 /// Why a server is on hold, which decides how `resume` treats changes that only a journal has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub enum HoldCause {
-    /// An operator chose a point of one journal.
+    /// An operator chose a point of one journal, and discarded the other histories.
     #[n(0)]
     Chosen {
         /// Whether that was its end. Otherwise its later changes are discarded.
@@ -45,6 +45,9 @@ pub enum HoldCause {
     /// It has changes that the journal lacks, and lacks some of the journal's.
     #[n(3)]
     Forked,
+    /// An operator asked for the end of a journal, and has discarded nothing.
+    #[n(4)]
+    Following,
 }
 
 impl RestoreRecord {
@@ -79,6 +82,9 @@ pub struct JournalRecord {
     /// The number at which the journal continued after its target last lacked files.
     #[n(6)]
     pub first_file: Option<u64>,
+    /// When the server started without the end of its journal, until an operator confirms the store.
+    #[n(7)]
+    pub unconfirmed: Option<Millis>,
 }
 
 impl JournalRecord {
@@ -123,6 +129,7 @@ mod tests {
             (HoldCause::CaughtUp, "820180"),
             (HoldCause::Behind, "820280"),
             (HoldCause::Forked, "820380"),
+            (HoldCause::Following, "820480"),
         ] {
             let record = RestoreRecord {
                 time: Millis(7),

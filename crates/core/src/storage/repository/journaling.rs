@@ -42,14 +42,13 @@ impl Repository {
     /// Waits until the journal has `changes`, if they have key material. [`Self::commit`] does that
     /// too; call it first to wait outside a lock. Afterwards, add only audit records.
     pub async fn copy_key_material(&self, mut changes: Changes) -> Result<Changes, Failure> {
-        match self
-            .journal
-            .get()
-            .filter(|_| std::mem::take(&mut changes.needs_copy))
-        {
+        if !std::mem::take(&mut changes.needs_copy) {
+            return Ok(changes);
+        }
+        match self.journal.get() {
             // Boxed, so that it does not enlarge the future of every change.
             Some(journal) => Box::pin(self.copy_to(journal, changes)).await,
-            None => Ok(changes),
+            None => Ok(self.check(Activity::AddMaterial).map(|()| changes)?),
         }
     }
 

@@ -11,6 +11,7 @@ use super::{Changes, Repository};
 use crate::failure::Failure;
 use crate::restriction::{Activity, Restriction};
 use crate::storage::journal::{Mode, is_bookkeeping};
+use crate::storage::records::Millis;
 use crate::storage::records::restores::{HoldCause, JournalRecord, RestoreRecord};
 use crate::threads::sharded::locked;
 
@@ -85,6 +86,14 @@ impl Repository {
         self.read_hold().ok()??.cause
     }
 
+    /// See [`JournalRecord::unconfirmed`].
+    pub fn unconfirmed_since(&self) -> Option<Millis> {
+        self.read::<JournalRecord>(&JournalRecord::name())
+            .ok()??
+            .record
+            .unconfirmed
+    }
+
     /// Returns the kind of the hold. A server that has never been able to read its record is on hold.
     pub(crate) fn hold(&self) -> Option<Restriction> {
         let mut last = locked(&self.gate.last_hold);
@@ -92,9 +101,8 @@ impl Repository {
             *last = Some(hold.map(|held| match held.cause {
                 Some(HoldCause::Behind) => Restriction::Behind,
                 Some(HoldCause::Forked) => Restriction::Forked,
-                Some(HoldCause::Chosen { .. } | HoldCause::CaughtUp) | None => {
-                    Restriction::Restored
-                }
+                Some(HoldCause::Chosen { .. } | HoldCause::CaughtUp | HoldCause::Following)
+                | None => Restriction::Restored,
             }));
         }
         let hold = last.unwrap_or(Some(Restriction::Restored));
@@ -142,7 +150,7 @@ impl Repository {
             return false;
         };
         let age = journal.confirmation().map(|found| found.time.age(&**clock));
-        age.is_none_or(|age| age > CONFIRMATION_AGE_MAX)
+        (age.is_none_or(|age| age > CONFIRMATION_AGE_MAX) || self.unconfirmed_since().is_some())
             && self.leading_term().is_some()
             && self.is_finalized()
     }

@@ -85,7 +85,7 @@ pub(super) async fn enforce(kms: &Kms) -> Result<(), Failure> {
                     until = iso8601(deadline.into()),
                     "deletion postponed because the store was full"
                 );
-            } else if may_purge {
+            } else if may_purge && kms.may(Activity::Destroy) {
                 let remaining = references.entry(record.content.id).or_default();
                 *remaining = remaining.saturating_sub(1);
                 skip_damage(purge(kms, backup, *remaining).await)?;

@@ -240,7 +240,13 @@ impl World {
         fs::remove_dir_all(&self.setup.target).unwrap();
         fs::create_dir(&self.setup.target).unwrap();
         if self.chance.one_in(2) {
-            self.restart(|main, _| drop(main));
+            let data = self.main().data();
+            self.start(&data);
+            assert!(
+                !self.may(Activity::Destroy),
+                "a store that nothing confirms may destroy keys"
+            );
+            self.resume();
         }
         self.copy();
         assert!(

@@ -71,10 +71,12 @@ impl World {
             listed = self.compare(Question::ResumeKeeping {
                 side,
                 is_dry_run: true,
+                listed_keys: None,
             });
             question = Question::ResumeKeeping {
                 side,
                 is_dry_run: false,
+                listed_keys: Some(listed.lost_keys()),
             };
         }
         for difference in &listed.differences {

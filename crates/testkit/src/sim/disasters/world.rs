@@ -227,7 +227,10 @@ impl World {
     fn is_operator_warned(&mut self) -> bool {
         let (is_down, is_chosen) = (
             self.target() == TargetState::Down,
-            matches!(self.hold_cause(), Some(HoldCause::Chosen { .. })),
+            matches!(
+                self.hold_cause(),
+                Some(HoldCause::Chosen { is_end: false, .. })
+            ),
         );
         self.main()
             .server
