@@ -116,7 +116,7 @@ fn cluster_certificates(identity: &HsmIdentityRecord) -> Certificates {
 
 /// Describes an HSM.
 pub(super) fn hsm(kms: &Kms, cluster: &HsmClusterRecord, record: &HostedHsmRecord) -> Hsm {
-    let (state, message) = hsm_state(kms, record);
+    let (state, message) = hsm_state(kms, cluster, record);
     Hsm {
         availability_zone: Some(record.zone.as_str().into()),
         cluster_id: Some(cluster.id.as_str().into()),
@@ -139,7 +139,11 @@ fn ipv6_address(record: &HostedHsmRecord) -> Ipv6Addr {
     Ipv6Addr::from([0xfd, 0, 0, 0, 0, 0, 0, 0, a, b, c, d, e, f, g, h])
 }
 
-fn hsm_state(kms: &Kms, record: &HostedHsmRecord) -> (HsmState, Option<String>) {
+fn hsm_state(
+    kms: &Kms,
+    cluster: &HsmClusterRecord,
+    record: &HostedHsmRecord,
+) -> (HsmState, Option<String>) {
     let unhealthy = match record.stage {
         HsmStage::Deleting => return (HsmState::DeleteInProgress, None),
         HsmStage::Zeroized => return (HsmState::Degraded, Some(HSM_ZEROIZED.to_owned())),
@@ -148,6 +152,8 @@ fn hsm_state(kms: &Kms, record: &HostedHsmRecord) -> (HsmState, Option<String>) 
     };
     match health::of(kms, record) {
         Health::Starting => (HsmState::CreateInProgress, None),
+        // The record was read before the HSM stored its certificates.
+        Health::Uninitialized if cluster.identity.is_none() => (HsmState::CreateInProgress, None),
         Health::Serving | Health::Uninitialized => (HsmState::Active, None),
         Health::Sealed => (unhealthy, Some(HSM_SEALED.to_owned())),
         Health::Failing(reason) => (unhealthy, Some(reason)),
