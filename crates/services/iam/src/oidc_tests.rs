@@ -634,7 +634,9 @@ fn tag_claims_that_are_not_understood_are_refused() {
         json!(["a", "b"]),
         json!({}),
     ] {
-        check_rejected(&json!({FLAT_TYPE: value}), "one string");
+        if !value.is_number() && !value.is_boolean() {
+            check_rejected(&json!({FLAT_TYPE: value}), "one string");
+        }
         check_rejected(
             &json!({NESTED: {"principal_tags": {"type": value}}}),
             "one string",
@@ -671,6 +673,7 @@ fn tag_claims_that_are_not_understood_are_refused() {
         (json!({NESTED: nested, FLAT_TRANSITIVE: []}), "differ"),
         (json!({FLAT_TYPE.replace("type", ""): "a"}), "1 to 128"),
         (json!({FLAT_TYPE: "a".repeat(257)}), "up to 256"),
+        (json!({NESTED.replace('.', r"\."): nested}), "its name"),
         (too_many.collect(), "at most 50"),
         (json!({"_claim_names": {FLAT_TYPE: "src1"}}), "token itself"),
         (
@@ -734,6 +737,27 @@ fn only_google_may_omit_the_scheme_of_its_issuer() {
             who.as_ref().map(|who| who.issuer.as_str()),
             issuer,
             "{claim}"
+        );
+    }
+}
+
+#[test]
+fn groups_outside_the_token_are_undetermined() {
+    let signer = Signer::es256();
+    let own = providers(&[signer.jwk("k1")]);
+    for (more, expected) in [
+        (json!({"_claim_names": {"Groups": "a"}}), Err(Undetermined)),
+        (json!({"hasgroups": true}), Err(Undetermined)),
+        (json!({"hasgroups": false}), Ok(Values::Absent)),
+        (json!({"_claim_names": {"other": "a"}}), Ok(Values::Absent)),
+    ] {
+        let mut claims = claims_with(&more);
+        claims.as_object_mut().unwrap().remove("groups");
+        let who = verify(&own, &signer.token("ES256", &claims)).ok().unwrap();
+        assert_eq!(
+            who.values("idp.example.com/realm:groups"),
+            Some(expected),
+            "{more}"
         );
     }
 }

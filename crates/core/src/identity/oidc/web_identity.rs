@@ -143,6 +143,9 @@ impl WebIdentity {
             .iter()
             .filter(|(claim, _)| folded(claim) == name);
         Some(match (named.next(), named.next()) {
+            (None | Some((_, Json::Null)), _) if names::is_withheld(&self.claims, name) => {
+                Err(Undetermined)
+            }
             (None, _) => Ok(Values::Absent),
             (Some(_), Some(_)) => Err(Undetermined),
             (Some(_), None) if name == "aud" => Ok(Values::One(self.audience.as_str().into())),

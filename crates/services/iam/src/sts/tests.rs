@@ -911,6 +911,15 @@ async fn a_deny_on_a_tag_applies_in_every_claim_format() {
             denied,
         ),
         (json!({FLAT_TYPE: "staff"}), Ok(None)),
+        (json!({FLAT_TRANSITIVE: ["type"]}), Ok(None)),
+        (
+            json!({FLAT_TYPE: 7, FLAT_TRANSITIVE: ["type", "unit"]}),
+            Ok(Some("7")),
+        ),
+        (
+            json!({FLAT_TYPE: true, FLAT_TRANSITIVE: "type"}),
+            Ok(Some("true")),
+        ),
         (
             json!({FLAT_TYPE: "staff", FLAT_TRANSITIVE: ["type"]}),
             Ok(Some("staff")),

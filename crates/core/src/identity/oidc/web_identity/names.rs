@@ -3,6 +3,7 @@
 
 use strongroom_aws::error::Refusal;
 use strongroom_aws::json::Json;
+use strongroom_policy::folded;
 
 use super::tags::{FLAT_TAG_PREFIX, FLAT_TRANSITIVE_CLAIM};
 use super::{
@@ -60,8 +61,16 @@ pub(super) fn check(claims: &Claims) -> Result<(), Refusal> {
     Ok(())
 }
 
+/// Returns whether the claim with this folded `name` has its value outside the token, as in Entra ID
+/// for too many groups.
+pub(super) fn is_withheld(claims: &Claims, name: &str) -> bool {
+    member_names(claim(claims, "_claim_names")).any(|listed| folded(listed) == name)
+        || (name == "groups"
+            && claim(claims, "hasgroups").is_some_and(|has| *has != Json::Bool(false)))
+}
+
 fn resembles_binding_claim(name: &str) -> bool {
-    let name = name.trim().to_ascii_lowercase();
+    let name = name.trim().to_ascii_lowercase().replace('\\', "");
     let location = name
         .split_once("://")
         .map_or(name.as_str(), |(_, rest)| rest);

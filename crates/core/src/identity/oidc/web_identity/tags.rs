@@ -8,7 +8,7 @@ use strongroom_aws::json::Json;
 use strongroom_aws::sts::{TagKeyListType, TagListType};
 use strongroom_policy::folded;
 
-use super::{Claims, TAGS_CLAIM, items_of, rejected_because, shaped};
+use super::{Claims, TAGS_CLAIM, claim, items_of, rejected_because, shaped};
 
 pub(super) const FLAT_TAG_PREFIX: &str = "https://aws.amazon.com/tags/principal_tags/";
 pub(super) const FLAT_TRANSITIVE_CLAIM: &str = "https://aws.amazon.com/tags/transitive_tag_keys";
@@ -29,10 +29,13 @@ pub(super) fn read(
         let added = match (name.as_ref(), name.strip_prefix(FLAT_TAG_PREFIX)) {
             (TAGS_CLAIM, _) => found.add_nested(value),
             (FLAT_TRANSITIVE_CLAIM, _) => found.set_transitive(value),
-            (_, Some(key)) => found.add_tag(key, value),
+            (_, Some(key)) => found.add_tag(key, flat_text(value)),
             (_, None) => continue,
         };
         added.map_err(|reason| rejected_because(name, reason))?;
+    }
+    if claim(claims, TAGS_CLAIM).is_none_or(|nested| nested.get("transitive_tag_keys").is_none()) {
+        found.drop_unused_transitive();
     }
     let tags = found.pairs.iter().map(|&(key, value)| {
         Json::Object(vec![
@@ -48,7 +51,34 @@ pub(super) fn read(
     Ok(((!tags.0.is_empty()).then_some(tags), found.transitive))
 }
 
+fn text<'c>(value: &'c Json<'_>) -> Option<&'c str> {
+    match items_of(value) {
+        [Json::String(text)] => Some(text),
+        _ => None,
+    }
+}
+
+fn flat_text<'c>(value: &'c Json<'_>) -> Option<&'c str> {
+    match items_of(value) {
+        [Json::Number(number)] => Some(number),
+        [Json::Bool(true)] => Some("true"),
+        [Json::Bool(false)] => Some("false"),
+        _ => text(value),
+    }
+}
+
 impl<'c> Collected<'c> {
+    /// Providers send a fixed list, but omit the tags that a user lacks. Keys that were joined with
+    /// spaces stay, so that STS refuses them.
+    fn drop_unused_transitive(&mut self) {
+        let is_tag = |key: &str| self.pairs.iter().any(|(tag, _)| folded(tag) == folded(key));
+        if let Some(keys) = &mut self.transitive {
+            keys.0
+                .retain(|key| is_tag(key.as_str()) || key.as_str().split(' ').any(is_tag));
+        }
+        self.transitive.take_if(|keys| keys.0.is_empty());
+    }
+
     fn add_nested(&mut self, claim: &'c Json<'_>) -> Result<(), &'static str> {
         let malformed = "it must be an object with only the object principal_tags and the list \
                          transitive_tag_keys";
@@ -60,7 +90,7 @@ impl<'c> Collected<'c> {
             match (name.as_ref(), member) {
                 ("principal_tags", Json::Object(tags)) => {
                     for (key, value) in tags {
-                        self.add_tag(key, value)?;
+                        self.add_tag(key, text(value))?;
                     }
                 }
                 ("transitive_tag_keys", keys) => self.set_transitive(keys)?,
@@ -70,11 +100,9 @@ impl<'c> Collected<'c> {
         Ok(())
     }
 
-    fn add_tag(&mut self, key: &'c str, value: &'c Json<'_>) -> Result<(), &'static str> {
-        let [Json::String(value)] = items_of(value) else {
-            return Err("each tag must have exactly one string as its value");
-        };
-        let (pair, name) = ((key, value.as_ref()), folded(key));
+    fn add_tag(&mut self, key: &'c str, value: Option<&'c str>) -> Result<(), &'static str> {
+        let value = value.ok_or("each tag must have exactly one string as its value")?;
+        let (pair, name) = ((key, value), folded(key));
         match self.pairs.iter().find(|(known, _)| folded(known) == name) {
             None => self.pairs.push(pair),
             Some(known) if *known == pair => {}
