@@ -18,6 +18,9 @@ use super::segment_name;
 pub(super) const FILE: &str = "audit-omitted";
 const TITLE: &str = "strongroom-audit-omitted 1";
 const NO_ID: &str = "-";
+/// The new log begins this many segments after the omitted one. A standby or a catch-up takes later
+/// delivery positions of the original, which must all precede it.
+const SEGMENTS_SKIPPED: u64 = 10_000_000;
 
 /// The audit log that a backup omits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,7 +41,7 @@ impl OmittedLog {
         }
     }
 
-    /// Describes a log of which only the highest possible segment number is known.
+    /// Describes a log of which only the last segment number is known.
     pub(super) fn up_to(last_segment: u64) -> Self {
         Self {
             id: None,
@@ -75,7 +78,7 @@ impl OmittedLog {
     ) -> io::Result<()> {
         // The store holds how far the omitted log was delivered. Delivery would skip every segment
         // with a lower number.
-        let number = self.last_segment.saturating_add(1);
+        let number = self.last_segment.saturating_add(SEGMENTS_SKIPPED + 1);
         let record = self.restore_record(env, made);
         let record = record.map_err(|failure| io::Error::other(failure.to_string()))?;
         // A new ID, because checkpoints of the omitted log say nothing about this one.

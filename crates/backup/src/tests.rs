@@ -114,7 +114,7 @@ fn a_folder_comes_back_with_what_opens_its_domain_and_nothing_else() {
 }
 
 #[test]
-fn an_omitted_log_is_named_and_its_successor_takes_the_next_number() {
+fn an_omitted_log_is_named_and_its_successor_begins_far_beyond_it() {
     let data = folder(&[
         ("hsm.seal", &seal(DOMAIN)),
         (KEY, b"public"),
@@ -135,10 +135,12 @@ fn an_omitted_log_is_named_and_its_successor_takes_the_next_number() {
     );
     assert!(restored.path().join(KEY).exists() && !restored.path().join(SEGMENT).exists());
 
-    let first = fs::read(restored.path().join("audit/000000000008.log")).unwrap();
+    let first = fs::read(restored.path().join("audit/000010000008.log")).unwrap();
     let no_keys = |_: &CheckpointKeyId| None::<Vec<u8>>;
     let mut verifier = Verifier::new(&no_keys, Begins::AtTheStart);
-    verifier.segment(8, first.as_slice(), &mut |_| {}).unwrap();
+    verifier
+        .segment(10_000_008, first.as_slice(), &mut |_| {})
+        .unwrap();
     let report = verifier.finish().unwrap();
     assert!(matches!(report.notes.as_slice(), [Note::Restored(_)]));
     assert_ne!(report.writer, Some([1; 16]));

@@ -27,10 +27,6 @@ use crate::schedule::name::Series;
 use crate::schedule::target::{JOURNAL_PREFIX, Target};
 use crate::{OmittedLog, Origin, Summary};
 
-/// The new audit log begins this many segments after the original's. Delivery skips segments before
-/// its stored position, which on a standby keeps following the original.
-const LOG_SEGMENTS_SKIPPED: u64 = 10_000_000;
-
 /// What to restore.
 pub struct Request<'r> {
     /// Where the backups and journals are.
@@ -159,7 +155,7 @@ fn write_files(env: &Env, data: &Path, file: &JournalFile, is_standby: bool) -> 
     let log = audit_folder(data);
     make_folder(&log)?;
     make_folder(&log.join(PUBLIC_KEYS_FOLDER))?;
-    let omitted = OmittedLog::up_to(file.link.log_segment.saturating_add(LOG_SEGMENTS_SKIPPED));
+    let omitted = OmittedLog::up_to(file.link.log_segment);
     omitted.begin_successor(env, &log, file.summary.made)?;
     file.id.write(data)?;
 
