@@ -1,6 +1,7 @@
 """A node that returns to a snapshot begins a new audit log, and no reader loses a call."""
 
 import contextlib
+import hashlib
 import pathlib
 import shutil
 import socketserver
@@ -8,8 +9,9 @@ import threading
 from collections.abc import Iterator
 
 import pytest
-from audit_history import History, accept_gap, cluster, search, segments, verify, wait_for_copy
+from audit_history import History, accept_gap, cluster, search, segments, verify, wait_for_copy, wait_for_gap
 from cluster import until
+from journal_site import wait_for_digest_key
 from nodes import Node
 from trails import delivered
 
@@ -127,3 +129,56 @@ def test_calls_that_only_the_trail_has_are_a_gap(folder: pathlib.Path) -> None:
         history.encrypt(node)
         accept_gap(node, "lacks the newest records")
         history.check_trail(holder)
+
+
+@pytest.mark.long
+def test_a_replacement_does_not_hide_an_edited_record(folder: pathlib.Path) -> None:
+    with cluster(folder, "ab") as nodes:
+        holder, node = nodes
+        history = History(holder)
+        node.connect("kms").encrypt(KeyId=history.key, Plaintext=b"x", EncryptionContext={"who": "ORIGINAL"})
+        history.encrypt(node)
+        history.check_trail(holder)
+        node.stop()
+        wait_for_copy(node, holder)
+        [segment] = node.data.glob("audit/*.log")
+        rest, link = segment.read_bytes().replace(b"ORIGINAL", b"MODIFIED"), bytes(32)
+        with segment.open("wb") as file:
+            while rest:
+                end = 4 + int.from_bytes(rest[:4])
+                link = hashlib.sha256(b"strongroom audit link v1" + link + rest[:end]).digest()
+                file.write(rest[:end] + link[:8])
+                rest = rest[end + 8 :]
+
+        node.start()
+        wait_for_gap(holder, "may have been edited")
+        until(lambda: verify(node), lambda printed: "/diverged: " in printed and "unseal the server" not in printed)
+        node.stop()
+        shutil.rmtree(node.data / "audit/copies")
+        printed = verify(node)
+        assert "may have been edited" in printed
+        assert printed.endswith("the replaced log is absent\n")
+
+
+@pytest.mark.long
+def test_a_revert_that_only_the_list_of_logs_shows_is_a_gap(folder: pathlib.Path) -> None:
+    with cluster(folder, "ab") as nodes:
+        holder, node = nodes
+        key = node.connect("kms").create_key()["KeyMetadata"]["KeyId"]
+        wait_for_digest_key(holder)
+        node.stop()
+        snapshot = nodes.clone(node, "snapshot")
+        holder.stop()
+        node.spawn()
+        until(node.status, lambda status: node.is_ready() or "node resume" in str(status))
+        if not node.is_ready():
+            node.command("node", "resume")
+        node.wait_until_ready()
+        node.connect("kms").encrypt(KeyId=key, Plaintext=b"x")
+        node.stop()
+
+        holder.spawn()
+        revert(node, snapshot)
+        nodes.wait_until_ready()
+        node.reports("audit_gap", "lacks the newest records", "accept-gaps")
+        assert search(node)[1]

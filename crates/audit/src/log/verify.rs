@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use std::io::{self, Read};
 use std::time::Duration;
 
-use strongroom_base::UnixMillis;
+use strongroom_base::{UnixMillis, hex};
 
 use super::{
     Checkpoint, CheckpointFault, CheckpointKeyId, FIRST_LINK, Fault, Frame, Header, Link, LogError,
@@ -144,8 +144,15 @@ pub enum Note {
     },
     /// The log began at this time, with the restore of a backup that omitted the earlier log.
     Restored(UnixMillis),
-    /// At this time, the log replaced one that lacked records.
-    Replaced(UnixMillis),
+    /// The log replaced one that lacked records.
+    Replaced {
+        /// When.
+        time: UnixMillis,
+        /// The ID of the replaced log.
+        log: Option<[u8; 16]>,
+        /// Whether records that it took over may have been edited or lost.
+        is_doubtful: bool,
+    },
     /// An intact record cannot be read by this version.
     Unreadable {
         /// The segment.
@@ -436,7 +443,14 @@ impl<'k> Verifier<'k> {
             && record.operation == super::REPLACE_EVENT
             && record.request_id.is_empty()
         {
-            self.note(Note::Replaced(record.time));
+            let text = |name: &str| record.details.as_ref()?.get(name)?.as_text();
+            self.note(Note::Replaced {
+                time: record.time,
+                log: text("replacedLogId").and_then(hex::decode_lower),
+                is_doubtful: ["unverifiedRecords", "damagedSegments"]
+                    .into_iter()
+                    .any(|count| text(count) != Some("0")),
+            });
         }
         each(Item::Record {
             sequence: Some(sequence),

@@ -278,7 +278,7 @@ impl AuditLog {
         if fork.log != self.id() {
             return Ok(());
         }
-        let (first, segment, chain) = replacement::run(env, &self.folder, fork)?;
+        let (first, segment, chain) = replacement::run(env, &self.folder, fork, self.opened_at())?;
         *locked(&self.origin) = Origin {
             id: chain.writer(),
             segment: first,

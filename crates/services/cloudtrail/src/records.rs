@@ -83,6 +83,9 @@ pub(crate) struct StreamRecord {
     /// Up to where the receiver took everything.
     #[n(0)]
     pub position: LogPositionRecord,
+    /// The server's log at that time. Earlier versions name none.
+    #[cbor(n(1), with = "minicbor::bytes")]
+    pub log: Option<[u8; 16]>,
 }
 
 /// A place in the hot log.
@@ -98,6 +101,12 @@ pub(crate) struct LogPositionRecord {
 
 impl From<LogPositionRecord> for LogPosition {
     fn from(LogPositionRecord { segment, offset }: LogPositionRecord) -> Self {
+        Self { segment, offset }
+    }
+}
+
+impl From<LogPosition> for LogPositionRecord {
+    fn from(LogPosition { segment, offset }: LogPosition) -> Self {
         Self { segment, offset }
     }
 }

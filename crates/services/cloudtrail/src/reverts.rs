@@ -44,10 +44,20 @@ pub(crate) async fn check(kms: &Kms) -> Result<OwnedRwLockReadGuard<()>, Failure
     Ok(exclusive.downgrade())
 }
 
+/// Call it before storing `position`, or a power failure could look like a revert.
+pub(crate) async fn make_durable(kms: &Kms, position: LogPosition) -> Result<(), Failure> {
+    if kms.audit.durable_end() < position {
+        kms.audit.settle().await.map_err(|_| Cause::Audit)?;
+    }
+    Ok(())
+}
+
 async fn replace_if_reverted(kms: &Kms) -> Result<(), Failure> {
     let checked = kms.extensions.get::<Checked>();
+    // First, because recording a replacement lists a position of this run.
+    let unreached = forks::unreached_end(kms);
     record_replacements(kms).await?;
-    if let Some(fork) = find_fork(kms).await? {
+    if let Some(fork) = find_fork(kms, unreached).await? {
         checked.0.store(false, Ordering::SeqCst);
         let (log, env) = (Arc::clone(&kms.audit), kms.env.clone());
         blocking(move || log.replace(&env, fork)).await?;
@@ -57,10 +67,10 @@ async fn replace_if_reverted(kms: &Kms) -> Result<(), Failure> {
     Ok(())
 }
 
-async fn find_fork(kms: &Kms) -> Result<Option<Fork>, Failure> {
+async fn find_fork(kms: &Kms, unreached: Option<LogPosition>) -> Result<Option<Fork>, Failure> {
     let (positions, folder) = (stored_positions(kms)?, kms.audit.folder().to_owned());
     let missing = blocking(move || {
-        let mut last = None;
+        let mut last = unreached;
         for position in positions {
             if files::reaches(&folder, position)? == Some(false) {
                 last = last.max(Some(position));
@@ -90,6 +100,7 @@ async fn find_fork(kms: &Kms) -> Result<Option<Fork>, Failure> {
 fn stored_positions(kms: &Kms) -> Result<Vec<LogPosition>, Failure> {
     let id = kms.audit.id();
     let stream = kms.local_records().stream().ok().flatten();
+    let stream = stream.filter(|stored| stored.record.log == Some(id));
     let mut positions = Vec::from_iter(stream.map(|stored| stored.record.position.into()));
     positions.extend(
         Registry::read(kms)
@@ -117,7 +128,7 @@ async fn record_replacements(kms: &Kms) -> Result<(), Failure> {
         for stored in deliveries(kms)? {
             detach(kms, replaced.fork, stored).await?;
         }
-        forks::list(kms, replaced.fork).await?;
+        forks::list(kms, replaced).await?;
     }
     let folder = kms.audit.folder().to_owned();
     blocking(move || replacement::clear_pending(&folder)).await

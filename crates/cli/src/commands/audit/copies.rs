@@ -143,6 +143,14 @@ fn verify_copy(data: &Path, log: &Log, keys: &Keys, kept: &[Checkpoint]) -> Resu
         }
         None => ("note", format!("{name}: {records} records, none signed")),
     }];
+    // The successor has signed these records anew, which must not hide a fault in them.
+    let branch = replacement::diverged_folder(&copy_folder(&audit_folder(data), &log.id));
+    // One by one, because repeated reverts leave segments of several branches.
+    for segment in files::list(&branch)? {
+        if let Err(fault) = verify_segments(keys, &[], &[segment], Begins::Anywhere)? {
+            lines.push((FAULT, format!("{name}/diverged: {fault}")));
+        }
+    }
     if let Some(cause) = log.shortfall(extent) {
         lines.push(if log.accepts(extent) {
             (

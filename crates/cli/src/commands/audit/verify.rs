@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use strongroom_audit::{Begins, Checkpoint, CheckpointKeyId, Fault, Note, Report, Stop, Verifier};
 use strongroom_aws::time::iso8601;
 use strongroom_base::{UnixMillis, hex};
+use strongroom_service_cloudtrail::copies::registry::Log;
 
 use super::{Verdict, copies, exported, keys, segments};
 use crate::operator::Server;
@@ -86,6 +87,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<Verdict, Failed> {
                 Some(data) => copies::verify(data, &trusted_keys(arguments)?, &of_copies)?,
                 None => copies::Outcome::default(),
             };
+            let lacks_predecessor = show_replaced(&report, &others)?;
             show_limits(arguments, &kept, &report)?;
             if copied.has_problem {
                 return Ok(Verdict::Fault);
@@ -95,7 +97,10 @@ pub(super) fn run(arguments: &Arguments) -> Result<Verdict, Failed> {
             if report.checkpoints == 0 && !is_new_node {
                 return Err(NOTHING_SIGNED.into());
             }
-            writeln!(Standard, "intact")?;
+            match lacks_predecessor {
+                true => writeln!(Standard, "intact, but the replaced log is absent")?,
+                false => writeln!(Standard, "intact")?,
+            }
             Ok(Verdict::Intact)
         }
         Err(fault) => {
@@ -220,6 +225,38 @@ fn show(report: &Report) -> io::Result<()> {
     Ok(())
 }
 
+/// Prints cautions about replaced logs. Returns whether one of them is not `listed`.
+fn show_replaced(report: &Report, listed: &[Log]) -> io::Result<bool> {
+    let mut is_absent = false;
+    for note in &report.notes {
+        let Note::Replaced {
+            log: Some(id),
+            is_doubtful,
+            ..
+        } = note
+        else {
+            continue;
+        };
+        let name = hex::encode(id);
+        if *is_doubtful {
+            writeln!(
+                Standard,
+                "caution      records taken over from log {name} may have been edited or lost; \
+                 compare them with its copies"
+            )?;
+        }
+        if listed.iter().all(|log| log.id != *id) {
+            is_absent = true;
+            writeln!(
+                Standard,
+                "caution      the replaced log {name} was not verified; verify a data folder \
+                 that lists it in audit/copies"
+            )?;
+        }
+    }
+    Ok(is_absent)
+}
+
 /// What an answer of "intact" does not say.
 fn show_limits(arguments: &Arguments, kept: &[Checkpoint], report: &Report) -> io::Result<()> {
     if arguments.public_key.is_empty() {
@@ -296,7 +333,7 @@ fn told(note: &Note) -> String {
              record names both",
             iso8601(*time)
         ),
-        Note::Replaced(time) => format!(
+        Note::Replaced { time, .. } => format!(
             "at {}, this log replaced one that lacked records, as after a return to a snapshot; \
              its ReplaceAuditLog record names that one",
             iso8601(*time)

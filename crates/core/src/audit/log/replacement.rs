@@ -8,19 +8,21 @@ use std::ops::RangeBounds;
 use std::path::{Path, PathBuf};
 
 use minicbor::{Decode, Encode};
-use strongroom_audit::log::{Interner, REPLACE_EVENT};
+use strongroom_audit::log::{Frame, Interner, REPLACE_EVENT};
 use strongroom_audit::{Chain, Header, LogError, LogReader, Record, Value};
 use strongroom_base::{Env, UnixMillis, hex};
 use strongroom_store::{folder_of, make_folder, read_file, replace_file};
 
 use super::segments::{LogPosition, Segment, segment_path, segments};
-use crate::audit::copies::copy_folder;
+use crate::audit::copies::{COPIES_FOLDER, copy_folder};
 use crate::audit::server_events::{encoded, of_server};
 use crate::failure::Failure;
 
 /// Lists the replacements that the store does not have yet.
 const PENDING_FILE: &str = "replaced";
-const PENDING_BYTES_MAX: u64 = 1 << 20;
+/// Lists the others, beside the copies.
+const RECORDED_FILE: &str = "predecessors";
+const LIST_BYTES_MAX: u64 = 1 << 20;
 const STAGING_FOLDER: &str = "successor";
 const DIVERGED_FOLDER: &str = "diverged";
 
@@ -56,6 +58,9 @@ pub struct Replaced {
     /// Its own first segment with bytes after the fork.
     #[n(3)]
     diverged: u64,
+    /// Whether its successor took over records of an earlier process, or lost some to damage.
+    #[n(4)]
+    pub is_doubtful: bool,
 }
 
 /// The new log while it is prepared.
@@ -63,6 +68,10 @@ struct Successor {
     folder: PathBuf,
     chain: Chain,
     next_number: u64,
+    /// Its first records, which an earlier process wrote. Anyone may have edited them since.
+    unverified_records: u64,
+    /// The segments that could not be read to their end.
+    damaged_segments: u64,
 }
 
 /// Returns the replacements in the folder `log` that the store does not have yet, oldest first.
@@ -70,8 +79,27 @@ struct Successor {
 /// # Errors
 /// If their file is unreadable or damaged.
 pub fn pending(log: &Path) -> io::Result<Vec<Replaced>> {
-    let path = log.join(PENDING_FILE);
-    let Some(bytes) = read_file(&path, PENDING_BYTES_MAX)? else {
+    read_list(&log.join(PENDING_FILE))
+}
+
+/// Returns all replacements in the folder `log`, oldest first.
+///
+/// # Errors
+/// If a list is unreadable or damaged, or segments are being moved.
+pub fn history(log: &Path) -> io::Result<Vec<Replaced>> {
+    // In this order, so that a concurrent replacement or `clear_pending` hides nothing.
+    let mut pending = pending(log)?;
+    if !pending.is_empty() && log.join(STAGING_FOLDER).try_exists()? {
+        return Err(ErrorKind::ResourceBusy.into());
+    }
+    let mut all = read_list(&log.join(COPIES_FOLDER).join(RECORDED_FILE))?;
+    pending.retain(|replaced| !all.contains(replaced));
+    all.append(&mut pending);
+    Ok(all)
+}
+
+fn read_list(path: &Path) -> io::Result<Vec<Replaced>> {
+    let Some(bytes) = read_file(path, LIST_BYTES_MAX)? else {
         return Ok(Vec::new());
     };
     minicbor::decode(&bytes).map_err(|_| {
@@ -80,11 +108,15 @@ pub fn pending(log: &Path) -> io::Result<Vec<Replaced>> {
     })
 }
 
-/// Forgets the pending replacements, once the store has them.
+/// Marks the pending replacements as recorded, once the store has them.
 ///
 /// # Errors
-/// If their file cannot be removed.
+/// If a list cannot be read or changed.
 pub fn clear_pending(log: &Path) -> io::Result<()> {
+    let bytes = minicbor::to_vec(history(log)?).map_err(|_| ErrorKind::InvalidData)?;
+    let copies = log.join(COPIES_FOLDER);
+    make_folder(&copies)?;
+    replace_file(&copies, RECORDED_FILE, &bytes)?;
     fs::remove_file(log.join(PENDING_FILE))?;
     File::open(log)?.sync_all()
 }
@@ -112,12 +144,18 @@ pub fn move_segments(from: &Path, to: &Path, numbers: impl RangeBounds<u64>) -> 
     File::open(from)?.sync_all()
 }
 
-/// Replaces the log in the folder `log`. Returns the new log's first number, last segment and chain.
-pub(super) fn run(env: &Env, log: &Path, fork: Fork) -> io::Result<(u64, Segment, Chain)> {
+/// Replaces the log in the folder `log`, which this process has written since `opened`.
+/// Returns the new log's first number, last segment and chain.
+pub(super) fn run(
+    env: &Env,
+    log: &Path,
+    fork: Fork,
+    opened: LogPosition,
+) -> io::Result<(u64, Segment, Chain)> {
     let lock = File::open(log)?;
     lock.try_lock()?;
     finish(log)?;
-    let prepared = prepare(env, log, fork);
+    let prepared = prepare(env, log, fork, opened);
     if let Err(error) = finish(log)
         && prepared.is_ok()
     {
@@ -139,6 +177,7 @@ pub(super) fn finish(log: &Path) -> io::Result<()> {
         diverged,
         first,
         last,
+        ..
     }) = pending(log)?.pop()
     {
         let copy = copy_folder(log, &fork.log);
@@ -150,15 +189,22 @@ pub(super) fn finish(log: &Path) -> io::Result<()> {
 }
 
 /// Writes the new log, and commits it.
-fn prepare(env: &Env, log: &Path, fork: Fork) -> io::Result<(u64, Segment, Chain)> {
+fn prepare(
+    env: &Env,
+    log: &Path,
+    fork: Fork,
+    opened: LogPosition,
+) -> io::Result<(u64, Segment, Chain)> {
     let mut listed = segments(log)?;
-    // The position of syslog names no log, and must precede the whole new one.
+    // The position of syslog must precede the whole new log.
     let used = listed.last().map_or(0, |(number, _)| *number);
     let first = used.max(fork.reached.segment).saturating_add(1);
     let mut successor = Successor {
         folder: log.join(STAGING_FOLDER),
         chain: Chain::new(env.random_bytes()),
         next_number: first,
+        unverified_records: 0,
+        damaged_segments: 0,
     };
     let copy = copy_folder(log, &fork.log);
     for folder in [
@@ -177,8 +223,11 @@ fn prepare(env: &Env, log: &Path, fork: Fork) -> io::Result<(u64, Segment, Chain
     for (number, path) in listed {
         let from = fork.at.max(LogPosition::start_of(number));
         successor.take_over(&path, from.offset)?;
+        if from < opened {
+            successor.unverified_records = successor.chain.sequence();
+        }
     }
-    let record = record(env, fork, successor.chain.sequence());
+    let record = record(env, fork, &successor);
     let record = record.map_err(|failure| io::Error::other(failure.to_string()))?;
     let mut segment = successor.begin_segment(env.clock.now())?;
     let frame = successor.chain.append(&record);
@@ -191,6 +240,7 @@ fn prepare(env: &Env, log: &Path, fork: Fork) -> io::Result<(u64, Segment, Chain
         first,
         last,
         diverged,
+        is_doubtful: successor.unverified_records > 0 || successor.damaged_segments > 0,
     });
     let bytes = minicbor::to_vec(&replaced).map_err(|_| ErrorKind::InvalidData)?;
     replace_file(log, PENDING_FILE, &bytes)?;
@@ -201,13 +251,18 @@ fn prepare(env: &Env, log: &Path, fork: Fork) -> io::Result<(u64, Segment, Chain
     Ok((first, segment.moved_to(log), successor.chain))
 }
 
-fn record(env: &Env, fork: Fork, moved: u64) -> Result<Vec<u8>, Failure> {
+fn record(env: &Env, fork: Fork, successor: &Successor) -> Result<Vec<u8>, Failure> {
     let text = |position: LogPosition| format!("{}:{}", position.segment, position.offset);
     let details = Value::texts([
         ("replacedLogId", hex::encode(&fork.log).as_str()),
         ("forkedAt", &text(fork.at)),
         ("reached", &text(fork.reached)),
-        ("movedRecords", &moved.to_string()),
+        ("movedRecords", &successor.chain.sequence().to_string()),
+        (
+            "unverifiedRecords",
+            &successor.unverified_records.to_string(),
+        ),
+        ("damagedSegments", &successor.damaged_segments.to_string()),
     ]);
     encoded(&Record {
         details: Some(details),
@@ -218,12 +273,31 @@ fn record(env: &Env, fork: Fork, moved: u64) -> Result<Vec<u8>, Failure> {
 impl Successor {
     /// Appends the intact records of the segment at `path`, from `offset` on.
     fn take_over(&mut self, path: &Path, offset: u64) -> io::Result<()> {
-        let mut frames =
+        let mut is_damaged = false;
+        let frames =
             LogReader::new(BufReader::new(File::open(path)?)).map_while(|frame| match frame {
                 Ok(frame) => Some(Ok(frame)),
                 Err(LogError::Read(error)) => Some(Err(error)),
-                Err(LogError::Torn { .. } | LogError::Damaged { .. }) => None,
+                Err(LogError::Torn { .. }) => None,
+                Err(LogError::Damaged { .. }) => {
+                    is_damaged = true;
+                    None
+                }
             });
+        // Only frames without a header are left over.
+        let mut frames = frames.fuse();
+        self.append_frames(&mut frames, offset)?;
+        if frames.count() > 0 || is_damaged {
+            self.damaged_segments = self.damaged_segments.saturating_add(1);
+        }
+        Ok(())
+    }
+
+    fn append_frames(
+        &mut self,
+        mut frames: impl Iterator<Item = io::Result<Frame>>,
+        offset: u64,
+    ) -> io::Result<()> {
         let first = frames.next().transpose()?;
         let Some(header) = first.and_then(|frame| Header::from_bytes(&frame.payload)) else {
             return Ok(());

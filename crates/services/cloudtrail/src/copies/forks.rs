@@ -2,14 +2,14 @@
 
 use std::io::{self, ErrorKind};
 use std::path::Path;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use minicbor::{Decode, Encode};
 use strongroom_core::audit::copies::{Lag, copy_folder};
 use strongroom_core::audit::log::LogPosition;
-use strongroom_core::audit::log::replacement::{Fork, diverged_folder};
+use strongroom_core::audit::log::replacement::{Replaced, diverged_folder};
 use strongroom_core::failure::{Cause, Failure};
 use strongroom_core::kms::Kms;
 use strongroom_core::nodes::{LinkError, Message, NodeId, Nodes};
@@ -25,6 +25,10 @@ const SINGLE_NAME: &str = "(single server)";
 /// Whether the log has passed the check for a revert since the unsealing.
 #[derive(Default)]
 pub(crate) struct Checked(pub(crate) AtomicBool);
+
+/// The listed end of this server's log, before this run could change it.
+#[derive(Default)]
+struct Listed(OnceLock<Option<(LogId, LogPosition)>>);
 
 /// Asks a node what [`files::holds`] says of its copy.
 #[derive(Encode, Decode)]
@@ -57,6 +61,18 @@ pub(crate) fn is_checked(kms: &Kms) -> bool {
     kms.extensions.get::<Checked>().0.load(Ordering::SeqCst)
 }
 
+/// Returns the listed end of the log, if that is beyond its end at the unsealing. The present length
+/// proves nothing, because a reverted node writes the same positions again.
+pub(crate) fn unreached_end(kms: &Kms) -> Option<LogPosition> {
+    let read = || {
+        let registry = Registry::read(kms).ok()?;
+        let log = registry.get(kms.audit.id())?;
+        log.ended.is_none().then_some((log.id, log.end))
+    };
+    let (id, end) = (*kms.extensions.get::<Listed>().0.get_or_init(read))?;
+    (id == kms.audit.id() && end > upkeep::start(kms)).then_some(end)
+}
+
 /// Returns whether a sender has met a copy that the log does not continue.
 pub(crate) fn is_suspected(kms: &Kms) -> bool {
     let has_diverged = |node| matches!(kms.outbox.holders.get(node).lag, Some((Lag::Diverged, _)));
@@ -81,7 +97,8 @@ pub(crate) async fn find(kms: &Kms) -> io::Result<Option<(LogPosition, LogPositi
 }
 
 /// Lists the replaced log as ended, and this server's log as its successor.
-pub(crate) async fn list(kms: &Kms, fork: Fork) -> Result<(), Failure> {
+pub(crate) async fn list(kms: &Kms, replaced: Replaced) -> Result<(), Failure> {
+    let fork = replaced.fork;
     let copy = copy_folder(kms.audit.folder(), &fork.log);
     let own = kms.audit.folder().to_owned();
     let read = blocking(move || {
@@ -116,6 +133,9 @@ pub(crate) async fn list(kms: &Kms, fork: Fork) -> Result<(), Failure> {
             log.ended.get_or_insert(now.into());
             log.delivered = None;
             log.stray.clone_from(&stray);
+            if replaced.is_doubtful {
+                (log.doubtful_from, log.accepted) = (Some(fork.at), None);
+            }
         }
         if let Some(nodes) = kms.nodes() {
             upkeep::list_own(kms, nodes, registry, now);

@@ -75,6 +75,9 @@ pub struct Log {
     /// If it was replaced after a revert, the end of the first frame that no copy may keep.
     #[n(10)]
     pub stray: Option<Tail>,
+    /// The position after which its successor may have taken over edited records, or lost some.
+    #[n(11)]
+    pub doubtful_from: Option<LogPosition>,
 }
 
 /// Whether copies follow a log.
@@ -143,6 +146,9 @@ impl Log {
             (_, Some(extent)) if self.ended.is_some() && !extent.ending.is_signed_off => {
                 "the node did not sign off, so its last calls may be missing"
             }
+            _ if self.doubtful_from.is_some() => {
+                "records that its successor took over may have been edited or lost"
+            }
             _ => return None,
         })
     }
@@ -156,6 +162,7 @@ impl Log {
                 time: last,
             } = extent.ending;
             self.coverage == Coverage::Copied
+                && self.doubtful_from.is_none()
                 && !self.rejects(extent)
                 && (Some(time) < last || (is_signed_off && extent.end >= self.end))
         });

@@ -247,6 +247,7 @@ fn the_list_of_logs_has_fixed_bytes() {
             },
         }),
         stray: None,
+        doubtful_from: None,
     };
     let registry = Registry { logs: vec![log] };
     let (id, history) = ("01".repeat(16), "02".repeat(16));

@@ -189,7 +189,7 @@ fn is_lasting(failure: &Failure) -> bool {
     )
 }
 
-fn start(kms: &Kms) -> LogPosition {
+pub(super) fn start(kms: &Kms) -> LogPosition {
     *kms.extensions
         .get::<Start>()
         .0

@@ -485,11 +485,15 @@ impl At<'_> {
         let from = self.delivery.record.position;
         let apart = self.regions_apart()?;
         let sink_access_key = self.course.sink_access_key.map(str::to_owned);
-        blocking(move || {
+        let batch = blocking(move || {
             let wanted = Wanted::new(&trail, &region, apart.as_ref(), sink_access_key.as_deref());
             steps::collect(&log, &wanted, from, to)
         })
-        .await
+        .await?;
+        if let (Ok(batch), None) = (&batch, self.course.copy) {
+            reverts::make_durable(self.kms, batch.to.into()).await?;
+        }
+        Ok(batch)
     }
 
     /// Of the home Region of a trail that can begin no more Regions, those that it began.

@@ -2,6 +2,7 @@
 //! receiver took what comes before it: after a failure events may come again, and none is left out.
 
 use std::fmt;
+use std::io::{self, ErrorKind};
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Weak};
@@ -9,6 +10,8 @@ use std::time::Duration;
 
 use strongroom_audit::{Record, cloudtrail};
 use strongroom_base::UnixMillis;
+use strongroom_core::audit::copies::copy_folder;
+use strongroom_core::audit::log::{LogPosition, replacement};
 use strongroom_core::failure::{Cause, Failure};
 use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::Stored;
@@ -21,6 +24,7 @@ use super::reader::{self, Unread};
 use super::sink::SinkError;
 use super::syslog::{Connection, SyslogSink};
 use super::{Delivery, Pause};
+use crate::copies::{LogId, files};
 use crate::queries::{DeliveryQueries, DeliveryWrites};
 use crate::records::{LogPositionRecord as Position, StreamRecord};
 use crate::reverts;
@@ -116,6 +120,14 @@ pub(super) struct Stream<'a> {
     connection: Option<Connection>,
 }
 
+/// Where the stream continues.
+struct Progress {
+    /// The version of its record.
+    version: Option<u64>,
+    log: LogId,
+    from: Position,
+}
+
 /// Events with their times, and where the rest begins.
 struct Batch {
     events: Vec<(UnixMillis, String)>,
@@ -138,7 +150,12 @@ impl<'a> Stream<'a> {
     /// [`Stopped`]; what was noted before stays noted.
     pub(super) async fn send_new(&mut self, kms: &Weak<Kms>, log: &Path) -> Result<(), Stopped> {
         loop {
-            let Some((version, from)) = position(kms, log).await? else {
+            let Some(Progress {
+                version,
+                log: id,
+                from,
+            }) = position(kms, log).await?
+            else {
                 return Ok(());
             };
             let path = log.to_owned();
@@ -151,7 +168,11 @@ impl<'a> Stream<'a> {
             let Some(kms) = kms.upgrade() else {
                 return Ok(());
             };
-            let record = StreamRecord { position: batch.to };
+            reverts::make_durable(&kms, batch.to.into()).await?;
+            let record = StreamRecord {
+                position: batch.to,
+                log: Some(id),
+            };
             let expect = version.map_or(Expect::Absent, Expect::At);
             let changes = Changes::default().put_stream(expect, &record);
             kms.local_records().commit(changes).await?;
@@ -175,7 +196,7 @@ impl<'a> Stream<'a> {
 
 /// Where the stream is, with the version of its record; nothing when the service is closed. It begins where the log
 /// does.
-async fn position(kms: &Weak<Kms>, log: &Path) -> Result<Option<(Option<u64>, Position)>, Stopped> {
+async fn position(kms: &Weak<Kms>, log: &Path) -> Result<Option<Progress>, Stopped> {
     let Some(kms) = kms.upgrade() else {
         return Ok(None);
     };
@@ -183,21 +204,38 @@ async fn position(kms: &Weak<Kms>, log: &Path) -> Result<Option<(Option<u64>, Po
     if kms.nodes().is_none() {
         drop(reverts::check(&kms).await?);
     }
-    if let Some(Stored { version, record }) = kms.local_records().stream()? {
-        return Ok(Some((Some(version), record.position)));
+    let stored = match kms.local_records().stream()? {
+        Some(Stored { version, record }) => Some((version, record)),
+        None => take_earlier_position(&kms).await?.map(|record| (1, record)),
+    };
+    let (version, record) = stored.unzip();
+    let (folder, log) = (log.to_owned(), kms.audit.id());
+    let from = blocking(move || position_in(&folder, log, record)).await?;
+    let from = from.map_err(|error| Failure::Internal(Cause::Log(error.kind())))?;
+    Ok(Some(Progress { version, log, from }))
+}
+
+/// Returns where to continue in the log `id`. A position in another log skips nothing of this one.
+fn position_in(folder: &Path, id: LogId, record: Option<StreamRecord>) -> io::Result<Position> {
+    let Some(StreamRecord { position, log }) = record else {
+        return match replacement::history(folder)?.is_empty() {
+            true => reader::beginning(folder),
+            false => Ok(LogPosition::default().into()),
+        };
+    };
+    let applies = match log {
+        Some(log) => log == id,
+        None => files::reaches(folder, position.into())? != Some(false),
+    };
+    match applies {
+        true => Ok(position),
+        false => Ok(position.min(reader::beginning(folder)?)),
     }
-    if let Some(position) = take_earlier_position(&kms).await? {
-        return Ok(Some((Some(1), position)));
-    }
-    let log = log.to_owned();
-    let beginning = blocking(move || reader::beginning(&log)).await?;
-    let beginning = beginning.map_err(|error| Failure::Internal(Cause::Log(error.kind())))?;
-    Ok(Some((None, beginning)))
 }
 
 /// Moves the position that this server had before it became a node to its local records. Left in
 /// the shared ones, it would be applied to another log after a restore or a move.
-async fn take_earlier_position(kms: &Kms) -> Result<Option<Position>, Failure> {
+async fn take_earlier_position(kms: &Kms) -> Result<Option<StreamRecord>, Failure> {
     let is_first = kms.nodes().is_none_or(|nodes| nodes.is_first());
     let Some(records) = kms.earlier_records().filter(|_| is_first) else {
         return Ok(None);
@@ -210,10 +248,39 @@ async fn take_earlier_position(kms: &Kms) -> Result<Option<Position>, Failure> {
     records.commit_from_any_node(deletion).await?;
     let copy = Changes::default().put_stream(Expect::Absent, &record);
     kms.local_records().commit(copy).await?;
-    Ok(Some(record.position))
+    Ok(Some(record))
 }
 
+/// Returns the next events. Those that replaced logs have before their forks come first.
 fn collect(log: &Path, from: Position) -> Result<Batch, Unread> {
+    // Read first, so that the history has any replacement that moved segments meanwhile.
+    let own = read_batch(log, from, None);
+    for replaced in replacement::history(log)? {
+        let fork = Position::from(replaced.fork.at);
+        if from >= fork {
+            continue;
+        }
+        let copy = copy_folder(log, &replaced.fork.log);
+        for folder in [&copy, &replacement::diverged_folder(&copy)] {
+            match read_batch(folder, from, Some(fork)) {
+                Ok(batch) if batch.events.is_empty() && !batch.ends_at_damage => {}
+                Ok(batch) => {
+                    return Ok(Batch {
+                        to: batch.to.min(fork),
+                        ..batch
+                    });
+                }
+                Err(Unread::Damaged(at)) if at >= fork => {}
+                // The log has expired.
+                Err(Unread::Failed(error)) if error.kind() == ErrorKind::NotFound => {}
+                Err(unread) => return Err(unread),
+            }
+        }
+    }
+    own
+}
+
+fn read_batch(log: &Path, from: Position, to: Option<Position>) -> Result<Batch, Unread> {
     let (mut events, mut bytes) = (Vec::new(), 0usize);
     let take = |record: Record| {
         if events.len() >= BATCH_EVENTS_MAX || bytes >= BATCH_BYTES_MAX {
@@ -226,7 +293,7 @@ fn collect(log: &Path, from: Position) -> Result<Batch, Unread> {
         }
         ControlFlow::Continue(())
     };
-    let stop = reader::read(log, from, None, take)?;
+    let stop = reader::read(log, from, to, take)?;
     Ok(Batch {
         events,
         to: stop.at,

@@ -78,5 +78,11 @@ fn bytes_do_not_change() {
         segment: 1,
         offset: 2,
     };
-    check_golden(&StreamRecord { position }, "0181820102");
+    check_golden(
+        &StreamRecord {
+            log: None,
+            position,
+        },
+        "0181820102",
+    );
 }

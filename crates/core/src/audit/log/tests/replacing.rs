@@ -7,8 +7,8 @@ use strongroom_base::Env;
 
 use super::{Bench, append, event_id, event_ids, segments};
 use crate::audit::copies::copy_folder;
-use crate::audit::log::AuditLog;
 use crate::audit::log::replacement::{Fork, diverged_folder, move_segments, pending};
+use crate::audit::log::{AuditLog, LogPosition};
 
 /// Returns a log with record 0 from an earlier run, and records 1 and 2 from this one.
 async fn continued(bench: &Bench) -> AuditLog {
@@ -26,7 +26,9 @@ async fn check(bench: &Bench, log: &AuditLog, old: [u8; 16], moved: &[u32]) {
     let report = bench.verify().unwrap();
     assert_ne!(log.id(), old);
     assert_eq!((report.writer, report.unsigned), (Some(log.id()), 0));
-    assert!(matches!(report.notes[..], [Note::Replaced(_)]));
+    assert!(
+        matches!(report.notes[..], [Note::Replaced { log, is_doubtful: false, .. }] if log == Some(old))
+    );
     let mut found = bench.event_ids();
     found.remove(moved.len());
     let expected: Vec<_> = moved.iter().copied().chain([9]).map(event_id).collect();
@@ -45,7 +47,7 @@ async fn the_new_log_has_the_records_after_the_fork_and_reuses_no_name() {
     let fork = Fork {
         log: log.id(),
         at: log.durable_end(),
-        reached: crate::audit::log::LogPosition::start_of(40),
+        reached: LogPosition::start_of(40),
         is_delivery_ambiguous: false,
     };
     append(&log, 3..5).await;
@@ -98,4 +100,35 @@ async fn no_segment_moves_during_a_backup() {
     drop(backup);
     log.replace_reverted(&Env::system(), 0).unwrap();
     check(&bench, &log, old, &[1, 2]).await;
+}
+
+#[tokio::test]
+async fn records_of_an_earlier_process_or_damage_make_the_replacement_doubtful() {
+    for (segment, is_damaged) in [(1, false), (2, true)] {
+        let bench = Bench::new();
+        let log = continued(&bench).await;
+        if is_damaged {
+            let (_, path) = segments(&bench.path()).unwrap().remove(1);
+            let mut bytes = fs::read(&path).unwrap();
+            bytes[20] ^= 1;
+            fs::write(path, bytes).unwrap();
+        }
+        let fork = Fork {
+            log: log.id(),
+            at: LogPosition::start_of(segment),
+            reached: log.durable_end(),
+            is_delivery_ambiguous: false,
+        };
+        log.replace(&Env::system(), fork).unwrap();
+        log.settle().await.unwrap();
+        assert!(pending(&bench.path()).unwrap()[0].is_doubtful);
+        let notes = bench.verify().unwrap().notes;
+        assert!(matches!(
+            notes[..],
+            [Note::Replaced {
+                is_doubtful: true,
+                ..
+            }]
+        ));
+    }
 }

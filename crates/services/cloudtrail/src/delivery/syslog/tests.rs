@@ -4,12 +4,17 @@ use std::sync::Arc;
 
 use serde_json::json;
 use strongroom_base::UnixMillis;
+use strongroom_core::audit::log::LogPosition;
+use strongroom_core::storage::repository::Changes;
+use strongroom_store::Expect;
 use tokio::io::{AsyncRead, AsyncReadExt};
 use tokio::net::{TcpListener, UnixDatagram, UnixListener};
 
 use super::{SyslogAddress, SyslogSink};
 use crate::delivery::sink::SinkError;
 use crate::delivery::stream::{Stopped, Stream};
+use crate::queries::{DeliveryQueries, DeliveryWrites};
+use crate::records::StreamRecord;
 use crate::workbench::Bench;
 
 const TIME: UnixMillis = UnixMillis(1_795_338_487_000);
@@ -143,4 +148,49 @@ async fn the_stream_goes_on_where_the_receiver_was_lost() {
     stream.send_new(&kms, &log).await.unwrap();
     let (mut receiver, _) = listener.accept().await.unwrap();
     assert_eq!(name(&take(&mut receiver).await.unwrap()), "ListAliases");
+}
+
+/// Requires that the stream sends these events next, and stores a durable position.
+async fn check_streamed(bench: &Bench, events: &[&str]) {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = SyslogAddress::Tcp(listener.local_addr().unwrap().to_string());
+    let (sink, kms) = (SyslogSink::new(address, "host"), Arc::downgrade(&bench.kms));
+    Stream::new(&sink)
+        .send_new(&kms, &bench.log())
+        .await
+        .unwrap();
+    let stored = bench.kms.records.stream().unwrap().unwrap().record;
+    assert!(LogPosition::from(stored.position) <= bench.kms.audit.durable_end());
+    let (mut receiver, _) = listener.accept().await.unwrap();
+    for event in events {
+        let message = take(&mut receiver).await.unwrap();
+        assert!(message.contains(event), "{event}: {message}");
+    }
+}
+
+#[tokio::test]
+async fn the_backlog_of_a_replaced_log_is_sent_first() {
+    let mut bench = Bench::new().await;
+    // Only the second round has a stored position.
+    for _ in 0..2 {
+        bench.call("ListKeys", &json!({})).await.unwrap();
+        bench.restart_with_log(|_| {}).await;
+        bench.call("ListAliases", &json!({})).await.unwrap();
+        bench.kms.audit.replace_reverted(&bench.kms.env, 0).unwrap();
+        check_streamed(&bench, &["ListKeys", "ListAliases", "ReplaceAuditLog"]).await;
+    }
+}
+
+#[tokio::test]
+async fn a_position_in_another_log_neither_replaces_nor_skips_this_one() {
+    for log in [None, Some([7; 16])] {
+        let mut bench = Bench::new().await;
+        let (id, position) = (bench.kms.audit.id(), LogPosition::start_of(9).into());
+        let stale = Changes::default().put_stream(Expect::Absent, &StreamRecord { position, log });
+        bench.kms.records.commit(stale).await.unwrap();
+        bench.restart_with_log(|_| {}).await;
+        bench.call("ListKeys", &json!({})).await.unwrap();
+        check_streamed(&bench, &["ListKeys"]).await;
+        assert_eq!(bench.kms.audit.id(), id);
+    }
 }
