@@ -134,10 +134,10 @@ fn all_parts() -> Outcome<Vec<Part<'static>>> {
         with_debug_build("campaigns", campaign::run_all),
         with_debug_build("sim", sim::run_for_proof),
         with_debug_build("disasters", || {
-            sim::run_disasters_for_proof(100_000, 19_000, 8)
+            sim::run_disasters_for_proof(100_000, 19_500, 8)
         }),
         with_debug_build("disasters-deep", || {
-            sim::run_disasters_for_proof(200_000, 1_000, 40)
+            sim::run_disasters_for_proof(200_000, 500, 40)
         }),
         with_debug_build("hsm-sim", sim::run_hsms_for_proof),
         with_debug_build("memcheck", memcheck::prove),

@@ -75,7 +75,6 @@ async fn upload(data: &Path, location: &str) -> Outcome<()> {
     let store = Sqlite::open(&folder, SqliteOptions::default()).map_err(fault("the store"))?;
     let location: Location = location.parse().map_err(fault(location))?;
     let options = Options {
-        backups: None,
         lease: ETCD_LEASE,
         ..Options::default()
     };

@@ -362,8 +362,11 @@ impl Writer {
             .unwrap_or_default();
         let (stored, on_stored) = mpsc::channel();
         let (draft, snapshot) = self.draft(&mut session.claim, has_intents).await?;
-        // The backup may have stopped waiting.
-        drop(backup.map(move |backup| backup.send((snapshot, on_stored))));
+        match backup {
+            // The backup may have stopped waiting.
+            Some(backup) => drop(backup.send((snapshot, on_stored))),
+            None => drop(snapshot),
+        }
         let (file, content) =
             draft.finish(backups.records_in(term)?.records.journal_keys(), &commits)?;
 
