@@ -67,6 +67,9 @@ pub(super) struct Link {
     /// The span of a copy from which the writer has taken the journal back.
     #[n(11)]
     pub(super) retaken_from: Option<u64>,
+    /// The files before this number may have changes that the writer lacks.
+    #[n(12)]
+    pub(super) unconfirmed: Option<u64>,
 }
 
 impl Link {
@@ -165,6 +168,7 @@ mod tests {
             change: None,
             index: None,
             retaken_from: None,
+            unconfirmed: None,
             cluster: Some(([5; 16], Position { index: 6, term: 7 })),
         };
         let expected = format!(
@@ -177,11 +181,12 @@ mod tests {
             change: Some(link.point(0, true)),
             index: Some(6),
             retaken_from: Some(8),
+            unconfirmed: Some(1),
             ..link
         };
         assert_eq!(
             hex::encode(&minicbor::to_vec(link).unwrap()),
-            format!("8c{}f6f68203830600020608", &expected[2..])
+            format!("8d{}f6f6820383060002060801", &expected[2..])
         );
     }
 }

@@ -15,10 +15,10 @@ use strongroom_core::audit::server_events::put_hold;
 use strongroom_core::failure::{Cause, Failure};
 use strongroom_core::state::hold;
 use strongroom_core::storage::journal::WAIT_MAX;
-use strongroom_core::storage::records::lineage::{Point, Progress};
 use strongroom_core::storage::records::restores::HoldCause;
 use strongroom_core::storage::repository::spans::PendingEnd;
 use strongroom_health::{Condition, Finding};
+use strongroom_store::Commit;
 
 pub use catch_up::CATCH_UP_FILE;
 pub use copy::COPIES_FOLDER;
@@ -52,6 +52,8 @@ pub(crate) enum Verdict {
     Current,
     /// It does so after files without a change, which a copy wrote in this span.
     Retake(u64),
+    /// It must first commit these intents, which is all that a crash has cost it.
+    CommitIntents(Vec<Commit>),
     /// It must not write the journal.
     GiveWay(Step),
 }
@@ -142,8 +144,13 @@ impl Backups {
         if !store.is_held && evidence::promotion(&archive, &evidence.others).is_some() {
             return Ok(None);
         }
-        let Verdict::GiveWay(step) = self.judge(&store, &evidence, Role::Newcomer).await else {
-            return Ok(None);
+        let step = match self.judge(&store, &evidence, Role::Newcomer).await {
+            Verdict::GiveWay(step) => step,
+            Verdict::CommitIntents(intents) => {
+                apply_intents(&*self.site.engine, intents).await?;
+                return Ok(None);
+            }
+            Verdict::Current | Verdict::Retake(_) => return Ok(None),
         };
         // The store lacks no change, but the log lacks the calls that made none.
         if let (Step::Hold(HoldCause::CaughtUp), Some(tip)) = (&step, &evidence.own.tip) {
@@ -157,6 +164,9 @@ impl Backups {
         let own = evidence.own.tip.as_ref();
         if store.is_established(&evidence.own) {
             return Verdict::Current;
+        }
+        if let Some(tip) = own.filter(|tip| store.lacks_only_intents(tip)) {
+            return Verdict::CommitIntents(tip.intents.clone());
         }
         let hold = |cause| Verdict::GiveWay(Step::Hold(cause));
         let mut copies = Vec::new();
@@ -201,20 +211,13 @@ impl Backups {
         let Some(tip) = own else {
             return Verdict::Current;
         };
-        let snapshot = Point {
-            progress: Progress {
-                file: 0,
-                ..tip.point.progress
-            },
-            ..tip.point
-        };
         let has_yielded = tip
             .file
             .link
             .retaken_from
             .is_some_and(|span| store.knows(span));
         match role {
-            _ if store.has(snapshot)
+            _ if store.has(tip.snapshot())
                 || store.is_held && store.cause == Some(HoldCause::CaughtUp) =>
             {
                 Verdict::Current
@@ -238,10 +241,7 @@ impl Backups {
             .ok_or(Fault::Overtaken)?
             .begin_hold(cause, put_hold)
             .await?;
-        if let Some(journal) = &self.journal {
-            journal.set_down(true);
-        }
-        drop(self.snapshots.take());
+        self.release_waiters();
         match step {
             _ if store.is_node() => Ok(()),
             Step::CatchUp(copy, cause) => {
@@ -275,6 +275,14 @@ impl Backups {
             ),
             "`strongroom resume --dry-run` lists them",
         ))
+    }
+
+    /// Ends the wait of calls and backups for the next journal file.
+    pub(crate) fn release_waiters(&self) {
+        if let Some(journal) = &self.journal {
+            journal.set_down(true);
+        }
+        drop(self.snapshots.take());
     }
 
     fn mark_hold(&self, cause: HoldCause) -> Result<(), Failure> {

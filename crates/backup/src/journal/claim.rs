@@ -14,6 +14,7 @@ use strongroom_core::storage::repository::Changes;
 use super::archive::Archive;
 use super::fault::{Fault, Flaw};
 use super::file::JournalFile;
+use super::replayed::apply_intents;
 use super::{numbering, relocation};
 use crate::Backups;
 use crate::takeover::evidence::{Evidence, History, promotion};
@@ -98,6 +99,13 @@ impl Backups {
         let retaken_from = match self.judge(&store, &evidence, role).await {
             Verdict::Current => None,
             Verdict::Retake(span) => Some(span),
+            Verdict::CommitIntents(intents) => {
+                // Calls that wait for a copy would keep the records open.
+                self.release_waiters();
+                self.reopen(async { Ok(apply_intents(&*self.site.engine, intents).await?) })
+                    .await?;
+                return Ok(None);
+            }
             Verdict::GiveWay(step) => {
                 self.records_in(term)?;
                 self.give_way(&store, step).await?;
@@ -140,18 +148,17 @@ impl Backups {
         if next > numbering::NUMBER_MAX {
             return Err(archive.flawed(listed, Flaw::Foreign));
         }
-        // The files that would reveal a revert are gone or unusable. Nodes may have separate folders.
-        let is_end_lost = listed < stored
-            || listed > last.as_ref().map_or(0, |file| file.link.number).max(stored);
-        let is_unconfirmed = is_end_lost
-            && is_single
+        // The files that would reveal a revert are gone or unusable. A node does not store every file.
+        let is_end_unusable =
+            is_single && listed > last.as_ref().map_or(0, |file| file.link.number).max(stored);
+        let is_unconfirmed = (listed < stored || is_end_unusable)
             && interrupted.is_none()
             && lineage.target == Some(archive.target.to_string());
         let mut origin = None;
         let register = |record: &mut JournalRecord| {
             origin = record.last_point();
             if is_unconfirmed {
-                record.unconfirmed = Some(self.site.env.clock.now().into());
+                record.unconfirmed.get_or_insert(next);
             }
             record.target = Some(archive.target.to_string());
             record.first_file = has_skipped.then_some(next).or(record.first_file);

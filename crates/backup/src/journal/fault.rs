@@ -20,6 +20,8 @@ pub(crate) enum Fault {
     Left(String),
     /// The main server has gone on in the journal or backup with this name.
     Abandoned(String),
+    /// The main server has started without the files that the standby has applied.
+    Unconfirmed,
     /// The main server has changed to this target.
     Relocated(String),
     /// The journal does not end where the writer left it, or the writer no longer leads. On a standby,
@@ -77,6 +79,9 @@ impl Fault {
             Self::Abandoned(_) => {
                 "make sure that the main server's journal works, and create the standby again; if a test copy wrote it, remove it"
             }
+            Self::Unconfirmed => {
+                "if the main server was reverted, stop it and run `strongroom promote --force`; otherwise create the standby again"
+            }
             Self::Relocated(_) => "name that target in [backup], and create the standby again",
             Self::Local(_) => "check the data folder and the free space on its disk",
         }
@@ -100,7 +105,8 @@ impl fmt::Display for Fault {
                 "it continues in {target}, which this store has never used"
             ),
             Self::Overtaken => out.write_str("another server keeps writing to it"),
-            Self::Abandoned(name) => write!(out, "{name} is newer"),
+            Self::Unconfirmed => out.write_str("the main server started without its end, and may lack changes that this standby has"),
+Self::Abandoned(name) => write!(out, "{name} is newer"),
             Self::Relocated(target) => write!(
                 out,
                 "the main server has changed its backup target to {target}"

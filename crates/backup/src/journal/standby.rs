@@ -407,6 +407,7 @@ impl Standby {
             change: None,
             index: None,
             retaken_from: None,
+            unconfirmed: None,
         };
         let (env, data, keys) = (
             backups.site.env.clone(),

@@ -133,12 +133,12 @@ impl Backups {
     }
 
     pub(crate) fn confirmation_health(&self) -> Option<Finding> {
-        let (target, time) = (
+        let (target, number) = (
             self.journal_target()?,
             self.kms()?.records.unconfirmed_since()?,
         );
         Some(Condition::DeletionHeld.found(
-format!("at {}, {target} lacked the end of the journal, so a reverted snapshot would go unnoticed", iso8601(time.into())),
+format!("{target} lacked the end of the journal before file {number}, so a reverted snapshot would go unnoticed"),
 "if the server was reverted, copy the earlier journal files back; then run `strongroom resume`"))
     }
 

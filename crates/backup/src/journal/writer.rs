@@ -423,6 +423,7 @@ impl Writer {
             change: None,
             index: None,
             retaken_from: claim.retaken_from,
+            unconfirmed: kms.records.unconfirmed_since(),
         };
         drop(kms);
         let (env, data) = (

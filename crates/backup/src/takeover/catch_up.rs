@@ -58,7 +58,7 @@ impl Backups {
     }
 
     /// Does `work` while the records are closed.
-    pub(super) async fn reopen(
+    pub(crate) async fn reopen(
         &self,
         work: impl Future<Output = Result<(), Fault>> + Send,
     ) -> Result<(), Fault> {

@@ -86,6 +86,11 @@ impl Tip {
         })
     }
 
+    /// Returns the point of its rows, without its intents.
+    pub(super) fn snapshot(&self) -> Point {
+        self.file.link.point(self.file.sequence, false)
+    }
+
     /// Returns the earliest point that is known to have all of its changes.
     pub(super) fn change(&self) -> Point {
         self.file.link.change.unwrap_or(self.point)
@@ -109,7 +114,7 @@ impl Backups {
         .await
     }
 
-    /// Reads the journal as it was before the number `first`, to which its writer has skipped.
+    /// Reads the journal as it was before the number `first`.
     pub(super) async fn read_before(
         &self,
         archive: &Archive,

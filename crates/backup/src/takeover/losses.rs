@@ -19,6 +19,8 @@ use strongroom_store::{Engine, Entry, Name, SCAN_ENTRIES_MAX, SealedStore, Store
 /// The most entries that one listing names.
 const LISTED_MAX: usize = 10_000;
 
+const ABSENT: &str = "is new on the kept side, or was deleted on the other";
+
 /// The cost of discarding one side.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Losses {
@@ -207,10 +209,9 @@ impl Losses {
             let state = if row.discarded.is_some() {
                 "differs"
             } else {
-                "is absent"
+                ABSENT
             };
-            self.revocations
-                .add(format!("{name}: {state} on the discarded side"));
+            self.revocations.add(format!("{name}: {state}"));
         }
         if row.kept.is_none() && COUNTED_KEYS.iter().any(|(counted, _)| *counted == table) {
             *self.other.entry(absent_from(table)).or_default() += 1;
@@ -222,8 +223,7 @@ impl Losses {
     fn add_key(&mut self, row: Row<'_>) {
         let (kept, Some(discarded)) = row.decode::<KeyRecord>() else {
             if let Some(arn) = row.name(|key| KeyName::of(&key).arn()) {
-                self.revocations
-                    .add(format!("{arn}: is absent on the discarded side"));
+                self.revocations.add(format!("{arn}: {ABSENT}"));
             }
             return;
         };
@@ -265,9 +265,7 @@ impl Losses {
     fn add_secret(&mut self, row: Row<'_>) {
         match row.decode::<SecretRecord>() {
             (None, Some(discarded)) => self.keys.add(discarded.arn()),
-            (Some(kept), None) => self
-                .revocations
-                .add(format!("{}: is absent on the discarded side", kept.arn())),
+            (Some(kept), None) => self.revocations.add(format!("{}: {ABSENT}", kept.arn())),
             (Some(kept), Some(discarded)) => {
                 let arn = discarded.arn();
                 if discarded

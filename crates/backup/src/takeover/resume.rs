@@ -19,6 +19,7 @@ use strongroom_core::{domain, resumption};
 
 use super::catch_up::OwnChanges;
 use super::copy::JournalCopy;
+use super::evidence::History;
 use super::losses::Losses;
 use super::subject::{Subject, continues_all};
 use crate::Backups;
@@ -51,7 +52,7 @@ pub struct Comparison {
     pub refusal: Option<String>,
     /// Whether a server that is not on hold has a competing history.
     pub has_other_history: bool,
-    /// Whether such a server has started without the end of its journal.
+    /// Whether the server, or the one that it was restored from, has started without the end of its journal.
     pub is_unconfirmed: bool,
 }
 
@@ -187,13 +188,7 @@ impl Backups {
     }
 
     async fn plan(&self, keep: Option<Side>) -> Result<Plan, Unchanged> {
-        let (is_held, cause) = {
-            let kms = self.unsealed()?;
-            (
-                kms.records.is(Restriction::Restored),
-                kms.records.hold_cause(),
-            )
-        };
+        let cause = self.unsealed()?.records.hold_cause();
         let mut plan = Plan::default();
         let is_compared = match self.compare(&mut plan, keep).await {
             Ok(is_compared) => is_compared,
@@ -204,10 +199,11 @@ impl Backups {
             }
         };
         let needs_journal = keep.map_or(
-            matches!(cause, Some(HoldCause::Behind | HoldCause::Forked)),
+            matches!(cause, Some(HoldCause::Behind | HoldCause::Forked))
+                || plan.comparison.is_unconfirmed,
             |side| side == Side::Journal,
         );
-        if !is_compared && needs_journal && (is_held || keep.is_some()) {
+        if !is_compared && needs_journal {
             plan.comparison.refusal = Some(format!(
                 "the journal is missing, unreadable or turned off; {UNREADABLE}"
             ));
@@ -227,14 +223,22 @@ impl Backups {
         let unconfirmed = store
             .lineage
             .as_ref()
-            .filter(|lineage| lineage.unconfirmed.is_some() && !store.is_held);
+            .and_then(|lineage| lineage.unconfirmed);
+        comparison.is_unconfirmed = unconfirmed.is_some();
         let reading = async {
             let evidence = self.read_evidence(archive).await?;
-            // An operator may have copied the missing files back.
-            let earlier = match unconfirmed.and_then(|lineage| lineage.first_file) {
-                Some(first) => Some(self.read_before(archive, first).await?),
-                None => None,
-            };
+            // An operator may have copied back the files that a writer started without.
+            let mut earlier = Vec::new();
+            for history in evidence.all() {
+                let tip = history
+                    .tip
+                    .as_ref()
+                    .filter(|_| store.lacks_changes_of(history));
+                let own = unconfirmed.filter(|_| history.archive.id() == archive.id());
+                if let Some(first) = own.or(tip.and_then(|tip| tip.file.link.unconfirmed)) {
+                    earlier.push(self.read_before(&history.archive, first).await?);
+                }
+            }
             Ok((store.unknown_move(&evidence.own).await?, evidence, earlier))
         };
         let (new_target, evidence, earlier) = archive.unless_stalled(2 * WAIT_MAX, reading).await?;
@@ -256,15 +260,11 @@ impl Backups {
                 .iter()
                 .any(|other| store.competes_with(other));
 
-        comparison.is_unconfirmed = unconfirmed.is_some();
         plan.last_file = evidence.own.tip.as_ref().map(|tip| tip.file.link);
         let mut undecided = Vec::new();
-        for history in evidence
-            .all()
-            .skip(usize::from(!store.is_held))
-            .chain(&earlier)
-        {
-            plan.settled.push(history.settled());
+        let histories = || evidence.all().skip(usize::from(!store.is_held));
+        plan.settled.extend(histories().map(History::settled));
+        for history in histories().chain(&earlier) {
             let is_discarded = keep.map_or(store.is_held && store.discards(history), |side| {
                 side == Side::Store
             });
@@ -412,8 +412,16 @@ impl Plan {
                     (None, Some(HoldCause::Chosen { newest, .. })) => Some(newest),
                     _ => None,
                 };
+                // Keeping an earlier part of the store's own journal discards the files after it.
+                let is_end = !copies
+                    .get(index)
+                    .zip(self.last_file)
+                    .is_some_and(|(copy, last)| {
+                        copy.archive.id() == store.archive.id()
+                            && copy.tip.file.link.number < last.number
+                    });
                 let cause = newest.map_or(HoldCause::Following, |newest| HoldCause::Chosen {
-                    is_end: true,
+                    is_end,
                     newest,
                 });
                 self.source = Some((copies.swap_remove(index), cause));

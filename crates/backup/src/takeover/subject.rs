@@ -6,11 +6,11 @@ use strongroom_base::history::HistoryId;
 use strongroom_core::failure::{Cause, Failure, skip_damage};
 use strongroom_core::state::hold;
 use strongroom_core::storage::records::Record;
-use strongroom_core::storage::records::lineage::{Point, Progress};
+use strongroom_core::storage::records::lineage::Point;
 use strongroom_core::storage::records::restores::{HoldCause, JournalRecord, RestoreRecord};
 use strongroom_health::{Condition, Finding};
 use strongroom_store::replica::{Relation, Replica};
-use strongroom_store::{Engine, Name, SealedStore, Table};
+use strongroom_store::{Change, Commit, Engine, Name, SealedStore, Table};
 
 use super::copy::JournalCopy;
 use super::evidence::{History, Tip};
@@ -134,22 +134,31 @@ impl Subject {
 
     /// Returns whether the store descends from the snapshot of `tip`, and knows the outcome of its intents.
     pub(super) fn has_file(&self, tip: &Tip) -> bool {
-        self.has(tip.point) && !self.is_contradicted_by(tip)
+        let has_intents = || {
+            self.has(tip.snapshot()) && tip.intents.iter().all(|intent| self.has_committed(intent))
+        };
+        (self.has(tip.point) || has_intents()) && !self.is_contradicted_by(tip)
+    }
+
+    /// Returns whether committing the intents of `tip` would make the store current.
+    pub(super) fn lacks_only_intents(&self, tip: &Tip) -> bool {
+        let fits = |intent: &Commit| self.has_committed(intent) || self.can_commit(intent);
+        !self.is_node()
+            && !self.is_held
+            && self.has(tip.snapshot())
+            && tip.intents.iter().all(fits)
+            && tip.intents.iter().any(|intent| self.can_commit(intent))
     }
 
     /// Returns whether the store may have stopped between the copy of `tip`'s intents and their commits.
     pub(super) fn may_have_stopped_during(&self, tip: &Tip) -> bool {
         let last = self.lineage.as_ref().and_then(JournalRecord::last_point);
-        let snapshot = Progress {
-            file: 0,
-            ..tip.point.progress
-        };
         self.is_untouched
             && has_writes(&tip.intents)
             && last.is_some_and(|last| {
                 // A single server that is further has made or refused them. A node may only have lagged.
                 last.span == tip.point.span
-                    && last.progress.reaches(snapshot)
+                    && last.progress.reaches(tip.snapshot().progress)
                     && (tip.file.link.cluster.is_some() || !self.has(tip.point))
             })
     }
@@ -273,9 +282,17 @@ impl Subject {
                 Relation::Ahead | Relation::Diverged
             ),
             // The store has left that cluster, perhaps without the commits of these intents.
-            _ => rows_of_intents(&*self.engine, tip.intents.clone())
-                .is_ok_and(|rows| !rows.is_empty()),
+            _ => tip.intents.iter().any(|intent| self.can_commit(intent)),
         }
+    }
+
+    fn can_commit(&self, intent: &Commit) -> bool {
+        rows_of_intents(&*self.engine, vec![intent.clone()]).is_ok_and(|rows| !rows.is_empty())
+    }
+
+    /// A commit is atomic and no two values are equal, so one row proves it.
+    fn has_committed(&self, intent: &Commit) -> bool {
+        intent.writes.is_empty() || intent.writes.iter().any(|write| matches!((&write.change, self.engine.get(&write.key)), (Change::Put(value), Ok(Some(entry))) if entry.value == *value))
     }
 }
 

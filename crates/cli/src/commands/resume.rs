@@ -110,7 +110,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     }
     let (groups, applied) = ask(server, &arguments.question(false, Some(listed.lost_keys())))?;
     if !comparison::is_same(&listed, &applied) {
-        writeln!(Standard, "The comparison has changed since it was listed.")?;
+        writeln!(Standard, "The final comparison was:")?;
         comparison::show(&applied)?;
     }
     let has_caught_up = applied

@@ -50,6 +50,10 @@ pub enum Step {
     Snapshot,
     /// The machine goes back to a snapshot.
     Revert,
+    /// It does so while the target is empty, whose files are copied back later.
+    RevertWithoutEvidence,
+    /// It crashes while it creates a key, and starts before its target does.
+    LosePower,
     /// A copy of the data folder runs beside the server for a while.
     Clone,
     /// The disk is lost, and the journal is restored to its end.
@@ -78,7 +82,7 @@ pub enum Step {
     Recover,
 }
 
-const WEIGHTS: [(Step, usize); 30] = [
+const WEIGHTS: [(Step, usize); 32] = [
     (Step::CreateKey, 10),
     (Step::RotateKey, 4),
     (Step::DisableKey, 7),
@@ -93,6 +97,8 @@ const WEIGHTS: [(Step, usize); 30] = [
     (Step::Crash, 3),
     (Step::Snapshot, 5),
     (Step::Revert, 7),
+    (Step::RevertWithoutEvidence, 1),
+    (Step::LosePower, 1),
     (Step::Clone, 2),
     (Step::LoseDisk, 1),
     (Step::Move, 2),

@@ -155,3 +155,13 @@ fn a_copy_of_two_backup_disks_restores_the_newest_state() {
         &["restored"],
     );
 }
+
+#[test]
+fn a_start_on_an_empty_target_buries_no_key() {
+    check_script(&[CreateStandby, RevertWithoutEvidence, Promote], &[]);
+}
+
+#[test]
+fn a_crash_needs_no_operator_even_if_the_target_returns_late() {
+    check_script(&[LosePower, LoseDisk], &["restored"]);
+}

@@ -82,9 +82,10 @@ pub struct JournalRecord {
     /// The number at which the journal continued after its target last lacked files.
     #[n(6)]
     pub first_file: Option<u64>,
-    /// When the server started without the end of its journal, until an operator confirms the store.
+    /// The first file after the server started without the end of its journal, until an operator
+    /// confirms the store. Earlier files may have changes that it lacks.
     #[n(7)]
-    pub unconfirmed: Option<Millis>,
+    pub unconfirmed: Option<u64>,
 }
 
 impl JournalRecord {

@@ -11,7 +11,6 @@ use super::{Changes, Repository};
 use crate::failure::Failure;
 use crate::restriction::{Activity, Restriction};
 use crate::storage::journal::{Mode, is_bookkeeping};
-use crate::storage::records::Millis;
 use crate::storage::records::restores::{HoldCause, JournalRecord, RestoreRecord};
 use crate::threads::sharded::locked;
 
@@ -87,7 +86,7 @@ impl Repository {
     }
 
     /// See [`JournalRecord::unconfirmed`].
-    pub fn unconfirmed_since(&self) -> Option<Millis> {
+    pub fn unconfirmed_since(&self) -> Option<u64> {
         self.read::<JournalRecord>(&JournalRecord::name())
             .ok()??
             .record
@@ -96,8 +95,9 @@ impl Repository {
 
     /// Returns the kind of the hold. A server that has never been able to read its record is on hold.
     pub(crate) fn hold(&self) -> Option<Restriction> {
+        let read = self.read_hold();
         let mut last = locked(&self.gate.last_hold);
-        if let Ok(hold) = self.read_hold() {
+        if let Ok(hold) = read {
             *last = Some(hold.map(|held| match held.cause {
                 Some(HoldCause::Behind) => Restriction::Behind,
                 Some(HoldCause::Forked) => Restriction::Forked,

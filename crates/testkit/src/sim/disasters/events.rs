@@ -75,6 +75,40 @@ impl World {
         self.outcomes.push(outcome);
     }
 
+    pub(super) fn revert_without_evidence(&mut self) {
+        self.recover();
+        self.copy();
+        let snapshot = self.duplicate_main();
+        self.cancel_deletion();
+        self.ordinary_calls();
+        let aside = self.new_folder();
+        fs::rename(&self.setup.target, &aside).unwrap();
+        fs::create_dir(&self.setup.target).unwrap();
+        self.replace_main(&snapshot);
+        self.create_key();
+        self.wait();
+        copy_tree(&aside, &self.setup.target);
+        if self.chance.one_in(2) {
+            self.lose_disk();
+        }
+        self.recover();
+    }
+
+    pub(super) fn lose_power(&mut self) {
+        self.copy();
+        if !self.is_healthy() {
+            return;
+        }
+        let data = self.main().data();
+        self.main.take().unwrap().crash_while_creating(&self.signer);
+        self.set_target(TargetState::Down);
+        self.start(&data);
+        self.disable_key();
+        self.set_target(TargetState::Working);
+        self.copy();
+        assert!(self.is_healthy(), "a crash has restricted the server");
+    }
+
     /// The copy serves, and does not stop its original, whether or not it was marked.
     pub(super) fn run_clone(&mut self) {
         self.copy();
@@ -191,7 +225,8 @@ impl World {
         }
         self.set_target(state);
         if let Err(refusal) = promoted {
-            assert!(!is_following && refusal.contains("--force"), "{refusal}");
+            let has_cause = !is_following || refusal.contains("started without its end");
+            assert!(has_cause && refusal.contains("--force"), "{refusal}");
             standby.ask(Question::Promote { force: true }).unwrap();
             self.outcomes.push("forced");
         } else if is_following {

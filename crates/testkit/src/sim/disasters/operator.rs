@@ -42,7 +42,11 @@ impl World {
                 self.resume();
             } else if Activity::ALL.into_iter().all(|activity| self.may(activity)) {
                 let broken = self.broken();
-                assert!(broken.is_empty(), "lost without notice: {broken:?}");
+                assert!(
+                    broken.is_empty(),
+                    "lost without notice after {:?}: {broken:?}",
+                    self.outcomes
+                );
                 assert!(self.create_key(), "a healthy server refuses a key");
                 return;
             }

@@ -126,6 +126,8 @@ impl World {
             Step::Crash => self.crash(),
             Step::Snapshot => self.snapshot(),
             Step::Revert => self.revert(),
+            Step::RevertWithoutEvidence => self.revert_without_evidence(),
+            Step::LosePower => self.lose_power(),
             Step::Clone => self.run_clone(),
             Step::LoseDisk => self.lose_disk(),
             Step::Move => self.move_machine(),
@@ -239,6 +241,7 @@ impl World {
             .any(|finding| match finding.condition {
                 Condition::StoreForked | Condition::HistoryForked | Condition::Superseded => true,
                 Condition::JournalFailing => is_down,
+                Condition::DeletionHeld => finding.cause.contains("a reverted snapshot"),
                 Condition::RestoreHold => {
                     is_down || is_chosen || finding.cause.contains("may lack keys")
                 }
