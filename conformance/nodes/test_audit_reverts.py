@@ -108,7 +108,6 @@ def test_a_revert_is_found_when_the_only_witness_returns(folder: pathlib.Path) -
         until(lambda: delivered(history.folder), lambda found: set(history.requests) <= set(found))
 
 
-@pytest.mark.long
 def test_calls_that_only_the_trail_has_are_a_gap(folder: pathlib.Path) -> None:
     with cluster(folder, "ab") as nodes:
         holder, node = nodes
@@ -131,7 +130,6 @@ def test_calls_that_only_the_trail_has_are_a_gap(folder: pathlib.Path) -> None:
         history.check_trail(holder)
 
 
-@pytest.mark.long
 def test_a_replacement_does_not_hide_an_edited_record(folder: pathlib.Path) -> None:
     with cluster(folder, "ab") as nodes:
         holder, node = nodes
@@ -160,7 +158,6 @@ def test_a_replacement_does_not_hide_an_edited_record(folder: pathlib.Path) -> N
         assert printed.endswith("the replaced log is absent\n")
 
 
-@pytest.mark.long
 def test_a_revert_that_only_the_list_of_logs_shows_is_a_gap(folder: pathlib.Path) -> None:
     with cluster(folder, "ab") as nodes:
         holder, node = nodes
