@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use minicbor::{Decode, Encode};
+use strongroom_core::audit::log::segments;
 use strongroom_core::failure::{Cause, Failure};
 use strongroom_core::storage::records::restores::HoldCause;
 use strongroom_store::{FILE_BYTES_MAX, read_file, remove_file, replace_file};
@@ -82,11 +83,15 @@ impl Backups {
         };
         let rows = copy.archive.run(find).await?;
         let file = copy.tip.file;
-        // The log of a restored store already says that it lacks records.
-        if matches!(
-            self.describe_closed_store().await?.cause,
-            Some(HoldCause::Behind | HoldCause::Forked)
-        ) {
+        let must_replace = match self.describe_closed_store().await?.cause {
+            Some(HoldCause::Behind | HoldCause::Forked) => true,
+            // The journal's delivery positions must all precede this log.
+            _ => segments(site.audit.folder())
+                .map_err(Fault::local)?
+                .first()
+                .is_some_and(|(first, _)| *first <= file.link.log_segment),
+        };
+        if must_replace {
             self.replace_audit_log(file.link).await?;
         }
         tracing::warn!(

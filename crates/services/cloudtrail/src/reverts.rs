@@ -120,15 +120,31 @@ fn stored_positions(kms: &Kms) -> Result<Vec<LogPosition>, Failure> {
 /// Commits the replacements that only the folder knows of. An interrupted call can be repeated.
 async fn record_replacements(kms: &Kms) -> Result<(), Failure> {
     let folder = kms.audit.folder().to_owned();
-    let pending = blocking(move || replacement::pending(&folder)).await?;
-    if pending.is_empty() {
-        return Ok(());
-    }
-    for replaced in pending {
+    let registry = Registry::read(kms).ok();
+    let (unrecorded, has_pending) = blocking(move || {
+        let (pending, mut unrecorded) = (replacement::pending(&folder)?, Vec::new());
+        for replaced in replacement::history(&folder)? {
+            // A later catch-up overwrites the list. An expired log has no segments.
+            let id = replaced.fork.log;
+            let is_forgotten = registry
+                .as_ref()
+                .is_some_and(|list| list.get(id).is_none_or(|log| log.ended.is_none()))
+                && !files::list(&copy_folder(&folder, &id))?.is_empty();
+            if is_forgotten || pending.contains(&replaced) {
+                unrecorded.push(replaced);
+            }
+        }
+        Ok((unrecorded, !pending.is_empty()))
+    })
+    .await?;
+    for replaced in unrecorded {
         for stored in deliveries(kms)? {
             detach(kms, replaced.fork, stored).await?;
         }
         forks::list(kms, replaced).await?;
+    }
+    if !has_pending {
+        return Ok(());
     }
     let folder = kms.audit.folder().to_owned();
     blocking(move || replacement::clear_pending(&folder)).await
