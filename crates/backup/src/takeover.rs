@@ -26,13 +26,14 @@ pub(crate) use copy::remove_copies;
 pub use losses::{Listing, Losses};
 pub use resume::{Comparison, Difference, Review, Side};
 pub use store_progress::note_move;
+pub(crate) use subject::Subject;
 
 use crate::Backups;
 use crate::journal::fault::Fault;
 use crate::journal::replayed::apply_intents;
 use copy::JournalCopy;
 use evidence::Evidence;
-use subject::{Subject, continues_all};
+use subject::continues_all;
 
 /// How long the target may be silent during work that the server or an operator waits for.
 pub(crate) const SILENCE_MAX: Duration = Duration::from_secs(30);

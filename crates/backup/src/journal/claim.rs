@@ -1,5 +1,6 @@
 //! Takes the right to continue a journal, if the store is current.
 
+use std::path::Path;
 use std::sync::Arc;
 
 use strongroom_audit::{Record, Value};
@@ -17,8 +18,9 @@ use super::file::JournalFile;
 use super::replayed::apply_intents;
 use super::{numbering, relocation};
 use crate::Backups;
+use crate::schedule::{FolderTarget, Target};
 use crate::takeover::evidence::{Evidence, History, promotion};
-use crate::takeover::{Role, Verdict};
+use crate::takeover::{Role, Subject, Verdict};
 
 /// The right to write a journal, for one span.
 pub(super) struct Claim {
@@ -66,10 +68,12 @@ impl Backups {
     }
 
     /// Compares the store with the target, and begins a span. Returns `None` if the server has given way.
+    /// A node that `has_followed` another leader relies on that one for the files that it cannot see.
     pub(super) async fn claim(
         &self,
         term: u64,
         interrupted: Option<Interrupted>,
+        has_followed: bool,
     ) -> Result<Option<(Claim, Vec<History>)>, Fault> {
         let deciding = self.deciding.lock().await;
         if !self.records_in(term)?.records.writes_journal() {
@@ -118,7 +122,9 @@ impl Backups {
             return Err(Fault::Left(target));
         }
 
-        let is_single = !store.is_node();
+        let is_unconfirmed = interrupted.is_none()
+            && !has_followed
+            && !self.has_seen_end(&store, &evidence.own).await;
         let lineage = store.lineage.unwrap_or_default();
         let full = lineage.first_file.unwrap_or(1);
         let extent = archive
@@ -148,17 +154,11 @@ impl Backups {
         if next > numbering::NUMBER_MAX {
             return Err(archive.flawed(listed, Flaw::Foreign));
         }
-        // The files that would reveal a revert are gone or unusable. A node does not store every file.
-        let is_end_unusable =
-            is_single && listed > last.as_ref().map_or(0, |file| file.link.number).max(stored);
-        let is_unconfirmed = (listed < stored || is_end_unusable)
-            && interrupted.is_none()
-            && lineage.target == Some(archive.target.to_string());
         let mut origin = None;
         let register = |record: &mut JournalRecord| {
             origin = record.last_point();
             if is_unconfirmed {
-                record.unconfirmed.get_or_insert(next);
+                record.add_unconfirmed(next);
             }
             record.target = Some(archive.target.to_string());
             record.first_file = has_skipped.then_some(next).or(record.first_file);
@@ -189,6 +189,32 @@ impl Backups {
             has_skipped,
         };
         Ok(Some((claim, evidence.others)))
+    }
+
+    /// Returns whether the store was compared with the end of its journal, here or in its former folder.
+    async fn has_seen_end(&self, store: &Subject, own: &History) -> bool {
+        let Some(former) = store
+            .lineage
+            .as_ref()
+            .and_then(|lineage| lineage.target.as_ref())
+        else {
+            // It has never written one.
+            return true;
+        };
+        let stored = numbering::last_stored(&self.site.data, own.archive.id());
+        let is_end = |history: &History| history.is_intact() && history.listed >= stored;
+        if is_end(own)
+            || *former == own.archive.target.to_string()
+            || !Path::new(former).is_absolute()
+        {
+            return is_end(own);
+        }
+        let folder: Arc<dyn Target> = Arc::new(FolderTarget::new(former.into()));
+        let archive = Archive::new(&folder, own.archive.series);
+        let read = archive
+            .unless_stalled(relocation::WAIT_MAX, self.read_own(&archive))
+            .await;
+        read.is_ok_and(|history| is_end(&history) && store.is_established(&history))
     }
 
     async fn role_after(

@@ -17,7 +17,7 @@ use crate::schedule::folder::FolderTarget;
 use crate::schedule::target::Journals;
 
 /// How long the former folder may delay the use of the new target.
-const WAIT_MAX: Duration = Duration::from_secs(2);
+pub(super) const WAIT_MAX: Duration = Duration::from_secs(2);
 /// More than the longest path or bucket address.
 const MARK_BYTES_MAX: u16 = 8192;
 

@@ -429,7 +429,13 @@ impl Standby {
     async fn limit<T>(&self, step: impl Future<Output = Result<T, Fault>>) -> Result<T, String> {
         let archive = &self.follower.archive;
         let result = archive.unless_stalled(SILENCE_MAX, step).await;
-        result.map_err(|fault| format!("the journal in {}: {fault}", archive.target))
+        result.map_err(|fault| {
+            let cause = format!("the journal in {}: {fault}", archive.target);
+            match fault {
+                Fault::Unconfirmed => format!("{cause}; {}", fault.remedy(&*archive.target)),
+                _ => cause,
+            }
+        })
     }
 }
 

@@ -139,7 +139,7 @@ impl Backups {
         );
         Some(Condition::DeletionHeld.found(
 format!("{target} lacked the end of the journal before file {number}, so a reverted snapshot would go unnoticed"),
-"if the server was reverted, copy the earlier journal files back; then run `strongroom resume`"))
+"copy the earlier journal files back and run `strongroom resume`; if the server was not reverted, `strongroom resume --keep store` suffices"))
     }
 
     fn standby_finding(&self) -> Option<Finding> {

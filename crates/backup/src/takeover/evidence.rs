@@ -55,6 +55,13 @@ impl Evidence {
 }
 
 impl History {
+    /// Returns whether it has files, of which the last is authentic.
+    pub(crate) fn is_intact(&self) -> bool {
+        self.tip
+            .as_ref()
+            .is_some_and(|tip| tip.file.link.number == self.listed)
+    }
+
     pub(super) fn settled(&self) -> Settled {
         Settled {
             history: self.archive.id(),

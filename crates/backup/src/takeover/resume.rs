@@ -1,5 +1,6 @@
 //! The comparison before `strongroom resume`, and the operator's choice between a store and a journal.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -19,7 +20,7 @@ use strongroom_core::{domain, resumption};
 
 use super::catch_up::OwnChanges;
 use super::copy::JournalCopy;
-use super::evidence::History;
+use super::evidence::{Evidence, History};
 use super::losses::Losses;
 use super::subject::{Subject, continues_all};
 use crate::Backups;
@@ -28,6 +29,7 @@ use crate::link::Link;
 
 const CHOOSE: &str = "stop any other server that writes the journal, and then run `strongroom resume --keep journal` or `strongroom resume --keep store`; `--dry-run` lists what each loses";
 const UNREADABLE: &str = "fix that and run `strongroom resume` again, or run `strongroom resume --keep store` and lose the journal's later changes";
+const UNCONFIRMED: &str = "copy them back, or promote a standby that has applied them; if the server was not reverted, run `strongroom resume --keep store`";
 const NODE: &str = "a node cannot take the journal's records; stop all nodes, the leader last, run `strongroom move --to sqlite` on it, start it as a single server, and repeat this command there";
 const STILL_RUNNING: &str = "the server has caught up, but stays on hold, because a journal has further changes; stop any server that writes it, and run `strongroom resume` again";
 
@@ -223,22 +225,11 @@ impl Backups {
         let unconfirmed = store
             .lineage
             .as_ref()
-            .and_then(|lineage| lineage.unconfirmed);
+            .and_then(|lineage| lineage.unconfirmed.as_ref());
         comparison.is_unconfirmed = unconfirmed.is_some();
         let reading = async {
             let evidence = self.read_evidence(archive).await?;
-            // An operator may have copied back the files that a writer started without.
-            let mut earlier = Vec::new();
-            for history in evidence.all() {
-                let tip = history
-                    .tip
-                    .as_ref()
-                    .filter(|_| store.lacks_changes_of(history));
-                let own = unconfirmed.filter(|_| history.archive.id() == archive.id());
-                if let Some(first) = own.or(tip.and_then(|tip| tip.file.link.unconfirmed)) {
-                    earlier.push(self.read_before(&history.archive, first).await?);
-                }
-            }
+            let earlier = self.read_unconfirmed(&store, &evidence).await?;
             Ok((store.unknown_move(&evidence.own).await?, evidence, earlier))
         };
         let (new_target, evidence, earlier) = archive.unless_stalled(2 * WAIT_MAX, reading).await?;
@@ -303,8 +294,56 @@ impl Backups {
                 }
             }
         }
+        if unconfirmed.is_some()
+            && undecided.is_empty()
+            && keep != Some(Side::Store)
+            && !earlier.iter().all(History::is_intact)
+        {
+            let cause = format!(
+                "{} in {} still lacks the files that would confirm this store",
+                archive.name, archive.target
+            );
+            match store.is_held {
+                true => comparison.warnings.push(cause),
+                false => comparison.refusal = Some(format!("{cause}\n  {UNCONFIRMED}")),
+            }
+        }
         plan.choose(&store, undecided, keep);
         Ok(evidence.own.tip.is_some() || !plan.comparison.differences.is_empty())
+    }
+
+    /// Reads the journals as they were before each unconfirmed start, because an operator may have copied
+    /// those files back.
+    async fn read_unconfirmed(
+        &self,
+        store: &Subject,
+        evidence: &Evidence,
+    ) -> Result<Vec<History>, Fault> {
+        let start_of = |history: &History| {
+            history
+                .tip
+                .as_ref()
+                .filter(|_| store.lacks_changes_of(history))?
+                .file
+                .link
+                .unconfirmed
+        };
+        let mut own = store
+            .lineage
+            .as_ref()
+            .and_then(|lineage| lineage.unconfirmed.clone());
+        let mut parts = Vec::new();
+        for history in evidence.all() {
+            let mut starts =
+                BTreeSet::from_iter(own.take().into_iter().flatten().chain(start_of(history)));
+            while let Some(first) = starts.pop_last() {
+                let part = self.read_before(&history.archive, first).await?;
+                starts.retain(|start| *start <= part.listed);
+                starts.extend(start_of(&part).filter(|start| *start < first));
+                parts.push(part);
+            }
+        }
+        Ok(parts)
     }
 
     /// Prepares a store that was behind or forked to go on without the journal up to `last_file`.

@@ -116,7 +116,7 @@ impl Backups {
 }
 
 impl Subject {
-    pub(crate) fn is_node(&self) -> bool {
+    pub(super) fn is_node(&self) -> bool {
         self.replica.is_some()
     }
 
@@ -171,7 +171,7 @@ impl Subject {
         let id = history.archive.id();
         // Earlier programs forgot the lineage when they began a history.
         let is_forgotten = id < self.archive.id()
-            && tip.file.link.change.is_none()
+            && (tip.file.link.change.is_none() || lineage.settled.is_none())
             && lineage.settlement(id).is_none();
         let is_contradicted = id == self.archive.id() && self.is_contradicted_by(tip);
         is_contradicted || !(is_forgotten || accounts_for(lineage, id, tip))
@@ -200,7 +200,7 @@ impl Subject {
     }
 
     /// Returns whether the server goes on whatever the other histories have, so that no copy can stop it.
-    pub(super) fn is_established(&self, own: &History) -> bool {
+    pub(crate) fn is_established(&self, own: &History) -> bool {
         let has_claimed = self
             .lineage
             .as_ref()

@@ -9,6 +9,8 @@ use super::restores::JournalRecord;
 const SPANS_MAX: usize = 1024;
 /// The most settled histories that it remembers.
 const SETTLED_MAX: usize = 256;
+/// The most unconfirmed starts that it remembers.
+const UNCONFIRMED_MAX: usize = 64;
 
 /// A position within one span.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
@@ -136,6 +138,14 @@ impl JournalRecord {
             span,
             progress: self.end_of(span)?,
         })
+    }
+
+    /// Records a start without the files before `first`.
+    pub fn add_unconfirmed(&mut self, first: u64) {
+        let starts = self.unconfirmed.get_or_insert_default();
+        starts.truncate(UNCONFIRMED_MAX - 1);
+        starts.push(first);
+        starts.dedup();
     }
 
     /// Returns how `history` was settled, if it was.

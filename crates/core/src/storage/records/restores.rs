@@ -82,10 +82,10 @@ pub struct JournalRecord {
     /// The number at which the journal continued after its target last lacked files.
     #[n(6)]
     pub first_file: Option<u64>,
-    /// The first file after the server started without the end of its journal, until an operator
+    /// The first file after each start without the end of the journal, until an operator
     /// confirms the store. Earlier files may have changes that it lacks.
     #[n(7)]
-    pub unconfirmed: Option<u64>,
+    pub unconfirmed: Option<Vec<u64>>,
 }
 
 impl JournalRecord {

@@ -85,12 +85,13 @@ impl Repository {
         self.read_hold().ok()??.cause
     }
 
-    /// See [`JournalRecord::unconfirmed`].
+    /// Returns the last of [`JournalRecord::unconfirmed`].
     pub fn unconfirmed_since(&self) -> Option<u64> {
         self.read::<JournalRecord>(&JournalRecord::name())
             .ok()??
             .record
-            .unconfirmed
+            .unconfirmed?
+            .pop()
     }
 
     /// Returns the kind of the hold. A server that has never been able to read its record is on hold.

@@ -72,8 +72,9 @@ fn the_stored_form_is_stable() {
         change: record.last_point(),
     }]);
     record.first_file = Some(7);
+    record.add_unconfirmed(7);
     assert_eq!(
         hex::encode(&record.to_bytes()),
-        "018781820100f6f6f681820183030000818248090909090909090982018303000007"
+        "018881820100f6f6f6818201830300008182480909090909090909820183030000078107"
     );
 }
