@@ -1,0 +1,47 @@
+"""The calls that a server answers on hold reach the trail, however it catches up afterwards."""
+
+import shutil
+
+import pytest
+from audit_history import History, wait_for_gap
+from journal_site import Site, new_key, wait, wait_for_copy, wait_for_digest_key
+from nodes import Node
+from trails import delivered
+
+
+@pytest.fixture
+def main(site: Site) -> Node:
+    (site.folder / "trails/audit").mkdir(parents=True)
+    site.tables["delivery"] = {"folder": str(site.folder / "trails"), "interval_seconds": 1}
+    node = site.begin(site.single("a"))
+    wait_for_digest_key(node)
+    return node
+
+
+def advance(node: Node, history: History) -> None:
+    """Delivers all calls so far, and copies a change to the journal."""
+    history.encrypt(node)
+    wait(node, lambda: set(history.requests) <= set(delivered(history.folder)))
+    new_key(node)
+    wait_for_copy(node)
+
+
+def test_a_second_catch_up_keeps_the_log_that_the_first_replaced(site: Site, main: Node) -> None:
+    history, copy = History(main), site.single("b")
+    main.stop()
+    shutil.copytree(main.data, copy.data, ignore=shutil.ignore_patterns("*.sock"))
+    for _ in range(2):
+        main.start()
+        new_key(main)
+        main.stop()
+        copy.start()
+        history.encrypt(copy)
+        wait(copy, lambda: not (copy.data / "audit/replaced").exists())
+        copy.stop()
+
+    copy.start()
+    copy.command("resume", "--yes")
+    advance(copy, history)
+    history.wait_until_listed(copy)
+    wait_for_gap(copy, "lacks the newest records")
+    assert [condition["name"] for condition in copy.status()["conditions"]].count("audit_gap") == 2

@@ -1,0 +1,115 @@
+"""A store that started without the end of its journal is compared with those files when they return."""
+
+import pathlib
+import shutil
+
+from journal_site import Site, assert_decrypts, encrypt, new_key, wait, wait_for_copy
+from nodes import Node
+from snapshots import key_state, remedy, revert, take_snapshot
+from standbys import catch_up, create_standby
+
+
+class Changes:
+    """A new key and a revocation, both copied to the journal."""
+
+    def __init__(self, node: Node, revoked: str) -> None:
+        self.revoked, self.created = revoked, new_key(node)
+        self.ciphertext = encrypt(node, self.created)
+        node.connect("kms").disable_key(KeyId=revoked)
+        wait_for_copy(node)
+
+    def assert_listed(self, node: Node) -> None:
+        refusal = node.command(*remedy(node, "deletion_held"), "--yes", status=1)
+        assert f"that are lost:\n    {self.created}\n" in refusal
+        assert f"{self.revoked}: is Enabled instead of Disabled" in refusal
+
+    def recover(self, node: Node) -> None:
+        self.assert_listed(node)
+        node.command("resume", "--keep", "journal", "--yes")
+        assert_decrypts(node, self.ciphertext)
+        assert key_state(node, self.revoked) == "Disabled"
+        wait(node, lambda: not node.status()["restrictions"])
+
+
+def revert_and_lose_target(site: Site, node: Node) -> pathlib.Path:
+    """Returns the folder that has the target's files."""
+    revert(node)
+    return site.target.rename(site.folder / "lost")
+
+
+def start_unconfirmed(site: Site, node: Node) -> None:
+    node.start()
+    wait(node, site.files)
+    assert node.status()["restrictions"].get("destroy") == "uncompared"
+
+
+def test_another_path_does_not_confirm_a_reverted_store(site: Site) -> None:
+    main = site.begin(site.single("a"))
+    key = new_key(main)
+    take_snapshot(main)
+    changes = Changes(main, key)
+    lost = revert_and_lose_target(site, main)
+
+    site.target = site.target.with_name("other")
+    main.settings["backup"]["folder"] = str(site.target)
+    main.configure()
+    start_unconfirmed(site, main)
+    shutil.copytree(lost, site.target, dirs_exist_ok=True)
+    changes.recover(main)
+
+
+def test_resume_is_refused_until_the_files_are_in_place(site: Site) -> None:
+    main = site.begin(site.single("a"))
+    key = new_key(main)
+    take_snapshot(main)
+    changes = Changes(main, key)
+    lost = revert_and_lose_target(site, main)
+
+    start_unconfirmed(site, main)
+    shutil.copytree(lost, site.target / "misplaced")
+    for choice in ([], ["--keep", "journal"]):
+        assert "still lacks the files" in main.command("resume", *choice, "--yes", status=1)
+    shutil.copytree(lost, site.target, dirs_exist_ok=True)
+    changes.recover(main)
+
+
+def test_an_earlier_unconfirmed_start_does_not_hide_a_later_one(site: Site) -> None:
+    main = site.begin(site.single("a"))
+    key = new_key(main)
+    main.stop()
+    shutil.rmtree(site.target)
+    start_unconfirmed(site, main)
+    take_snapshot(main)
+    standby = create_standby(site.single("b"))
+    changes = Changes(main, key)
+    catch_up(standby, main)
+    lost = revert_and_lose_target(site, main)
+
+    start_unconfirmed(site, main)
+    assert "may lack changes that this standby has" in standby.command("promote", "--dry-run", status=1)
+    shutil.copytree(lost, site.target, dirs_exist_ok=True)
+    changes.recover(main)
+
+
+def test_a_node_that_never_led_does_not_confirm_a_reverted_cluster(site: Site) -> None:
+    site.etcd.start()
+    first = site.begin(site.node("a"))
+    site.admit(second := site.node("b"))
+    key = new_key(first)
+    second.stop()
+    first.stop()
+    site.etcd.kill()
+    snapshot = shutil.copytree(site.etcd.folder, site.folder / "snapshot")
+    site.etcd.start()
+    first.start()
+    changes = Changes(first, key)
+    first.kill()
+    site.etcd.kill()
+    shutil.rmtree(site.etcd.folder)
+    snapshot.rename(site.etcd.folder)
+    lost = site.target.rename(site.folder / "lost")
+
+    site.etcd.start()
+    start_unconfirmed(site, second)
+    shutil.copytree(lost, site.target, dirs_exist_ok=True)
+    changes.assert_listed(second)
