@@ -10,8 +10,11 @@ use strongroom_store::Expect;
 use super::rounds;
 use super::steps::REGIONS_MAX;
 use crate::queries::{DeliveryQueries, DeliveryWrites};
+use crate::reverts;
 
 pub(crate) async fn review(kms: &Kms, work: &mut HeldWork) -> Result<(), Failure> {
+    // A replacement of the log writes the same records. Delivery reports it if that fails.
+    let _unchanging = reverts::check(kms).await;
     let mut names: Vec<_> = rounds::readable_trails(kms)?.into_keys().collect();
     names.sort_by_cached_key(TrailName::arn);
     for name in names {
