@@ -2,6 +2,7 @@
 //! result (docs/design/takeover.md).
 
 mod catch_up;
+mod comparison;
 mod copy;
 pub(crate) mod evidence;
 mod losses;
@@ -21,10 +22,11 @@ use strongroom_health::{Condition, Finding};
 use strongroom_store::Commit;
 
 pub use catch_up::CATCH_UP_FILE;
+pub use comparison::{Comparison, Difference, Side};
 pub use copy::COPIES_FOLDER;
 pub(crate) use copy::remove_copies;
 pub use losses::{Listing, Losses};
-pub use resume::{Comparison, Difference, Review, Side};
+pub use resume::Review;
 pub use store_progress::note_move;
 pub(crate) use subject::Subject;
 

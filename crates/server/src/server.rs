@@ -233,7 +233,7 @@ impl std::fmt::Display for StartError {
                  `strongroom unseal` without --slot",
             ),
             Self::SealReplaced => out.write_str("the journal has brought another hsm.seal; run `strongroom unseal` with one of its passphrases or shares"),
-Self::Held => out
+            Self::Held => out
                 .write_str("the server was sealed again in the meantime; see `strongroom status`"),
             Self::Busy => out.write_str(
                 "requests from before the server was sealed are still running; try again",

@@ -8,7 +8,7 @@ use strongroom_aws::time::iso8601;
 use strongroom_core::audit::server_events::{encoded, of_server};
 use strongroom_core::failure::Failure;
 use strongroom_core::kms::Kms;
-use strongroom_core::storage::records::lineage::Point;
+use strongroom_core::storage::records::lineage::{Point, UnconfirmedStart};
 use strongroom_core::storage::records::restores::JournalRecord;
 use strongroom_core::storage::repository::Changes;
 
@@ -16,7 +16,7 @@ use super::archive::Archive;
 use super::fault::{Fault, Flaw};
 use super::file::JournalFile;
 use super::replayed::apply_intents;
-use super::{numbering, relocation};
+use super::{numbering, probe, relocation};
 use crate::Backups;
 use crate::schedule::{FolderTarget, Target};
 use crate::takeover::evidence::{Evidence, History, promotion};
@@ -68,12 +68,10 @@ impl Backups {
     }
 
     /// Compares the store with the target, and begins a span. Returns `None` if the server has given way.
-    /// A node that `has_followed` another leader relies on that one for the files that it cannot see.
     pub(super) async fn claim(
         &self,
         term: u64,
         interrupted: Option<Interrupted>,
-        has_followed: bool,
     ) -> Result<Option<(Claim, Vec<History>)>, Fault> {
         let deciding = self.deciding.lock().await;
         if !self.records_in(term)?.records.writes_journal() {
@@ -122,9 +120,9 @@ impl Backups {
             return Err(Fault::Left(target));
         }
 
-        let is_unconfirmed = interrupted.is_none()
-            && !has_followed
-            && !self.has_seen_end(&store, &evidence.own).await;
+        let is_confirmed =
+            interrupted.is_some() || probe::has_confirmed_leader(&*self.records_in(term)?);
+        let is_unconfirmed = !is_confirmed && !self.has_seen_end(&store, &evidence.own).await?;
         let lineage = store.lineage.unwrap_or_default();
         let full = lineage.first_file.unwrap_or(1);
         let extent = archive
@@ -158,7 +156,10 @@ impl Backups {
         let register = |record: &mut JournalRecord| {
             origin = record.last_point();
             if is_unconfirmed {
-                record.add_unconfirmed(next);
+                record.add_unconfirmed(UnconfirmedStart {
+                    first: next,
+                    stored,
+                });
             }
             record.target = Some(archive.target.to_string());
             record.first_file = has_skipped.then_some(next).or(record.first_file);
@@ -192,14 +193,14 @@ impl Backups {
     }
 
     /// Returns whether the store was compared with the end of its journal, here or in its former folder.
-    async fn has_seen_end(&self, store: &Subject, own: &History) -> bool {
+    async fn has_seen_end(&self, store: &Subject, own: &History) -> Result<bool, Fault> {
         let Some(former) = store
             .lineage
             .as_ref()
             .and_then(|lineage| lineage.target.as_ref())
         else {
             // It has never written one.
-            return true;
+            return Ok(true);
         };
         let stored = numbering::last_stored(&self.site.data, own.archive.id());
         let is_end = |history: &History| history.is_intact() && history.listed >= stored;
@@ -207,14 +208,24 @@ impl Backups {
             || *former == own.archive.target.to_string()
             || !Path::new(former).is_absolute()
         {
-            return is_end(own);
+            return Ok(is_end(own));
         }
         let folder: Arc<dyn Target> = Arc::new(FolderTarget::new(former.into()));
         let archive = Archive::new(&folder, own.archive.series);
-        let read = archive
-            .unless_stalled(relocation::WAIT_MAX, self.read_own(&archive))
-            .await;
-        read.is_ok_and(|history| is_end(&history) && store.is_established(&history))
+        let reading = async {
+            let history = self.read_own(&archive).await?;
+            let listed = history.listed;
+            let mark = archive
+                .run(move |archive| relocation::new_target(archive, listed).map_err(Fault::Target));
+            Ok((history, mark.await?))
+        };
+        match archive.unless_stalled(relocation::WAIT_MAX, reading).await {
+            Ok((history, _)) if !store.is_established(&history) => {
+                Err(Fault::FormerAhead(former.clone()))
+            }
+            Ok((history, mark)) => Ok(is_end(&history) && mark.is_none()),
+            Err(_) => Ok(false),
+        }
     }
 
     async fn role_after(

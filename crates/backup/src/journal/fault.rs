@@ -18,6 +18,8 @@ pub(crate) enum Fault {
     File(String, Flaw),
     /// The journal says that it continues in this target, which the store has never used.
     Left(String),
+    /// The journal in this former target has files that the store lacks.
+    FormerAhead(String),
     /// The main server has gone on in the journal or backup with this name.
     Abandoned(String),
     /// The main server has started without the files that the standby has applied.
@@ -70,17 +72,24 @@ impl Fault {
             Self::Target(error) => target.remedy(error),
             Self::File(_, Flaw::Newer) => "upgrade this server",
             Self::File(..) => {
-                "put the right file back, or remove it and restart the main server, which then copies its whole store; if the journal was begun again, create the standby again"
+                "put the right file back, or remove it and restart the main server, which then \
+                 copies its whole store; if the journal was begun again, create the standby again"
             }
             Self::Overtaken => "stop the copy of this server that uses the same target",
             Self::Left(_) => {
-                "name that target in [backup], and restart; if it is gone for good, remove the folder `moved` from the journal"
+                "name that target in [backup], and restart; if it is gone for good, remove the \
+                 folder `moved` from the journal"
+            }
+            Self::FormerAhead(_) => {
+                "name that folder in [backup] and restart, so that the server catches up"
             }
             Self::Abandoned(_) => {
-                "make sure that the main server's journal works, and create the standby again; if a test copy wrote it, remove it"
+                "make sure that the main server's journal works, and create the standby again; if \
+                 a test copy wrote it, remove it"
             }
             Self::Unconfirmed => {
-                "if the main server was reverted, stop it and run `strongroom promote --force`; otherwise create the standby again"
+                "if the main server was reverted, stop it and run `strongroom promote --force`; \
+                 otherwise create the standby again"
             }
             Self::Relocated(_) => "name that target in [backup], and create the standby again",
             Self::Local(_) => "check the data folder and the free space on its disk",
@@ -105,8 +114,15 @@ impl fmt::Display for Fault {
                 "it continues in {target}, which this store has never used"
             ),
             Self::Overtaken => out.write_str("another server keeps writing to it"),
-            Self::Unconfirmed => out.write_str("the main server started without its end, and may lack changes that this standby has"),
-Self::Abandoned(name) => write!(out, "{name} is newer"),
+            Self::Unconfirmed => out.write_str(
+                "the main server started without its end, and may lack changes that this standby \
+                 has",
+            ),
+            Self::FormerAhead(folder) => write!(
+                out,
+                "the former target {folder} has changes that this store lacks"
+            ),
+            Self::Abandoned(name) => write!(out, "{name} is newer"),
             Self::Relocated(target) => write!(
                 out,
                 "the main server has changed its backup target to {target}"

@@ -1,6 +1,6 @@
 //! Checks on every node that it could write the journal, so that one which cannot does not lead.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use minicbor::{Decode, Encode};
@@ -29,6 +29,19 @@ impl Message for CanWrite {
     type Reply = Option<bool>;
 }
 
+/// Asks a node whether it leads, and has found the store current.
+#[derive(Encode, Decode)]
+struct IsConfirmed;
+
+impl Message for IsConfirmed {
+    const KIND: &'static str = "journal-confirmed";
+    type Reply = Option<bool>;
+}
+
+/// Set when a leader has answered that with yes.
+#[derive(Default)]
+struct ConfirmedLeader(OnceLock<()>);
+
 /// Owned by the probing thread, so that a target that hangs costs only one.
 #[derive(Default)]
 struct Turn(Arc<Mutex<()>>);
@@ -41,6 +54,13 @@ pub(crate) struct Prober {
 impl Backups {
     /// Answers the other nodes for as long as `kms` is open.
     pub fn serve_nodes(self: &Arc<Self>, kms: &Arc<Kms>) {
+        kms.handle(|kms, IsConfirmed| async move {
+            Some(
+                kms.settings.journal.is_some()
+                    && kms.records.writes_journal()
+                    && !kms.records.is(Restriction::Uncompared),
+            )
+        });
         let backups = Arc::clone(self);
         kms.handle(move |_, CanWrite| {
             let backups = Arc::clone(&backups);
@@ -54,6 +74,24 @@ impl Backups {
             backups: Arc::clone(self),
             succeeded: None,
         })
+    }
+
+    async fn ask_leader(&self) -> Option<()> {
+        let kms = self
+            .kms()
+            .filter(|kms| kms.is_current() && !has_confirmed_leader(kms))?;
+        let (nodes, records) = (Arc::clone(kms.nodes()?), Arc::downgrade(&kms));
+        drop(kms);
+        let leader = nodes.leader().filter(|id| *id != nodes.id())?;
+        if let [(_, Ok(Some(true)))] = nodes.ask_each(vec![leader], &IsConfirmed, TICK).await[..] {
+            records
+                .upgrade()?
+                .extensions
+                .get::<ConfirmedLeader>()
+                .0
+                .get_or_init(|| ());
+        }
+        Some(())
     }
 
     /// Returns `None` unless this is a node that would write a journal if it led.
@@ -86,6 +124,7 @@ impl Backups {
 impl Worker for Prober {
     async fn round(&mut self) -> Next {
         let backups = &self.backups;
+        backups.ask_leader().await;
         let is_down = backups
             .journal
             .as_ref()
@@ -120,4 +159,10 @@ impl Worker for Prober {
         }
         Next::After(TICK)
     }
+}
+
+/// Returns whether another node has compared the store since this one was unsealed. Nodes may have
+/// separate folders, so a new leader cannot always see the end of the journal itself.
+pub(super) fn has_confirmed_leader(kms: &Kms) -> bool {
+    kms.extensions.get::<ConfirmedLeader>().0.get().is_some()
 }

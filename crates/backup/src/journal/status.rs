@@ -112,7 +112,8 @@ impl Backups {
             return Some(condition.found(cause, "run `strongroom upgrade finalize`"));
         }
         if kms.records.is(Restriction::Restored) {
-            let other_writer = "another server, or a later state of this one, has written the journal, so nothing is copied";
+            let other_writer = "another server, or a later state of this one, has written the \
+                                journal, so nothing is copied";
             let (cause, next_step) = match kms.records.hold_cause() {
                 Some(HoldCause::CaughtUp) => (other_writer, "resolve restore_hold"),
                 Some(HoldCause::Behind) => (other_writer, "resolve store_behind"),
@@ -126,10 +127,18 @@ impl Backups {
             return Some(Condition::JournalFailing.found(cause, next_step));
         }
         let is_slow = journal.is_down() || self.time_behind() > ROUND_TIME_MAX;
-        failure.or_else(|| is_slow.then(|| Condition::JournalFailing.found(
-            format!("a journal file was not stored within {} seconds", WAIT_MAX.as_secs()),
-            "check that the backup target responds; after a crash, wait until the whole store is copied",
-        )))
+        failure.or_else(|| {
+            is_slow.then(|| {
+                Condition::JournalFailing.found(
+                    format!(
+                        "a journal file was not stored within {} seconds",
+                        WAIT_MAX.as_secs()
+                    ),
+                    "check that the backup target responds; after a crash, wait until the whole \
+                     store is copied",
+                )
+            })
+        })
     }
 
     pub(crate) fn confirmation_health(&self) -> Option<Finding> {
@@ -138,8 +147,13 @@ impl Backups {
             self.kms()?.records.unconfirmed_since()?,
         );
         Some(Condition::DeletionHeld.found(
-format!("{target} lacked the end of the journal before file {number}, so a reverted snapshot would go unnoticed"),
-"copy the earlier journal files back and run `strongroom resume`; if the server was not reverted, `strongroom resume --keep store` suffices"))
+            format!(
+                "{target} lacked the end of the journal before file {number}, so a reverted \
+                 snapshot would go unnoticed"
+            ),
+            "copy the earlier journal files back and run `strongroom resume`; if the server was \
+             not reverted, `strongroom resume --keep store` suffices",
+        ))
     }
 
     fn standby_finding(&self) -> Option<Finding> {

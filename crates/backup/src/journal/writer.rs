@@ -38,8 +38,6 @@ const END_CHECK_INTERVAL: Duration = Duration::from_secs(2);
 const HISTORY_CHECK_INTERVAL: Duration = Duration::from_secs(30);
 /// How often it looks for missing files.
 const SURVEY_INTERVAL: Duration = Duration::from_secs(5 * 60);
-/// A node that serves for this long without leading has had another leader.
-const ELECTION_TIME_MAX: Duration = Duration::from_secs(30);
 const RETRY: Next = Next::Retry {
     min: Duration::from_secs(1),
     max: Duration::from_secs(2),
@@ -59,8 +57,6 @@ pub struct Writer {
     interrupted: Option<Interrupted>,
     /// When the server, on hold, was last compared.
     hold_checked: Option<Moment>,
-    /// When this node first held a lease without leading, and for how long it was last seen to.
-    following: Option<(Instant, Duration)>,
 }
 
 /// The writer's state while it holds one claim.
@@ -94,7 +90,6 @@ impl Backups {
             session: None,
             interrupted: None,
             hold_checked: None,
-            following: None,
         })
     }
 }
@@ -174,16 +169,6 @@ impl Writer {
 
     /// Withdraws what the writer has reported. On hold, it reports the changes that the store lacks.
     async fn rest(&mut self) {
-        if self
-            .backups
-            .kms()
-            .is_some_and(|kms| kms.is_current() && kms.records.is(Restriction::Follower))
-        {
-            let (since, time) = self
-                .following
-                .get_or_insert((Instant::now(), Duration::ZERO));
-            *time = since.elapsed();
-        }
         let is_held = self
             .backups
             .last_kms()
@@ -213,14 +198,7 @@ impl Writer {
 
     async fn begin(&self, term: u64) -> Result<Option<Session>, Fault> {
         let start = self.now();
-        let has_followed = self
-            .following
-            .is_some_and(|(_, time)| time >= ELECTION_TIME_MAX);
-        let Some((claim, others)) = self
-            .backups
-            .claim(term, self.interrupted, has_followed)
-            .await?
-        else {
+        let Some((claim, others)) = self.backups.claim(term, self.interrupted).await? else {
             return Ok(None);
         };
         self.report_others(&others).await?;

@@ -137,7 +137,12 @@ impl Backups {
                 file,
                 side_files,
                 cause,
-            } = minicbor::decode(&bytes).map_err(|_| Cause::Inconsistent("the file catch-up is damaged; move the data folder aside, and run `strongroom restore`"))?;
+            } = minicbor::decode(&bytes).map_err(|_| {
+                Cause::Inconsistent(
+                    "the file catch-up is damaged; move the data folder aside, and run \
+                     `strongroom restore`",
+                )
+            })?;
             let root = site.measure(&site.engine).await?;
             is_replaced = file.verify(&site.store().await?, &root).is_some();
             if is_replaced {

@@ -301,7 +301,10 @@ impl Losses {
                     .add(format!("{kind}: {count} that only the discarded side has"));
             }
             if let Some(count) = self.other.remove(&format!("{table:?}")) {
-                self.revocations.add(format!("{kind}: {count} differ, which can also lose a key if both sides have created one"));
+                self.revocations.add(format!(
+                    "{kind}: {count} differ, which can also lose a key if both sides have created \
+                     one"
+                ));
             }
         }
         if let Some(count) = self.other.remove(&format!("{:?}", Table::Revocations)) {

@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
 use strongroom_audit::{Record, Value};
 use strongroom_aws::time::iso8601;
 use strongroom_core::access::guardrails::Unchanged;
@@ -13,91 +12,33 @@ use strongroom_core::held_work::{HeldWork, Intent};
 use strongroom_core::kms::Kms;
 use strongroom_core::restriction::Restriction;
 use strongroom_core::storage::journal::WAIT_MAX;
-use strongroom_core::storage::records::lineage::Settled;
+use strongroom_core::storage::records::lineage::{Settled, UnconfirmedStart};
 use strongroom_core::storage::records::restores::HoldCause;
 use strongroom_core::storage::repository::Changes;
 use strongroom_core::{domain, resumption};
 
 use super::catch_up::OwnChanges;
+use super::comparison::{Comparison, Difference, Side};
 use super::copy::JournalCopy;
 use super::evidence::{Evidence, History};
-use super::losses::Losses;
 use super::subject::{Subject, continues_all};
 use crate::Backups;
 use crate::journal::fault::Fault;
 use crate::link::Link;
 
-const CHOOSE: &str = "stop any other server that writes the journal, and then run `strongroom resume --keep journal` or `strongroom resume --keep store`; `--dry-run` lists what each loses";
-const UNREADABLE: &str = "fix that and run `strongroom resume` again, or run `strongroom resume --keep store` and lose the journal's later changes";
-const UNCONFIRMED: &str = "copy them back, or promote a standby that has applied them; if the server was not reverted, run `strongroom resume --keep store`";
-const NODE: &str = "a node cannot take the journal's records; stop all nodes, the leader last, run `strongroom move --to sqlite` on it, start it as a single server, and repeat this command there";
-const STILL_RUNNING: &str = "the server has caught up, but stays on hold, because a journal has further changes; stop any server that writes it, and run `strongroom resume` again";
-
-/// The side that an operator keeps.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Side {
-    /// The server's store.
-    Store,
-    /// The end of the journal.
-    Journal,
-}
-
-/// A store beside the journals in its target.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Comparison {
-    /// The journals with changes that the store lacks.
-    pub differences: Vec<Difference>,
-    /// The reasons why that list may be incomplete.
-    pub warnings: Vec<String>,
-    /// Why resuming is refused, with the remedy.
-    pub refusal: Option<String>,
-    /// Whether a server that is not on hold has a competing history.
-    pub has_other_history: bool,
-    /// Whether the server, or the one that it was restored from, has started without the end of its journal.
-    pub is_unconfirmed: bool,
-}
-
-impl Comparison {
-    /// Returns whether resuming concerns a server that is not on hold.
-    pub fn needs_settling(&self) -> bool {
-        self.has_other_history || self.is_unconfirmed
-    }
-
-    /// Returns how many keys and secrets resuming loses.
-    pub fn lost_keys(&self) -> usize {
-        self.differences
-            .iter()
-            .filter_map(Difference::losses)
-            .map(|losses| losses.keys.count)
-            .sum()
-    }
-}
-
-impl Difference {
-    /// Returns the cost of the chosen side.
-    pub fn losses(&self) -> Option<&Losses> {
-        match self.kept? {
-            Side::Store => Some(&self.if_store_is_kept),
-            Side::Journal => self.if_journal_is_kept.as_ref(),
-        }
-    }
-}
-
-/// A journal with changes that the store lacks.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Difference {
-    /// Its name.
-    pub journal: String,
-    /// The time of its last file, in ISO 8601.
-    pub time: String,
-    /// The side that resuming keeps; absent until an operator chooses.
-    pub kept: Option<Side>,
-    /// The cost of keeping the store.
-    pub if_store_is_kept: Losses,
-    /// The cost of keeping the journal; absent if that has all changes of the store.
-    pub if_journal_is_kept: Option<Losses>,
-}
+const CHOOSE: &str = "stop any other server that writes the journal, and then run `strongroom \
+                      resume --keep journal` or `strongroom resume --keep store`; `--dry-run` \
+                      lists what each loses";
+const UNREADABLE: &str = "fix that and run `strongroom resume` again, or run `strongroom resume \
+                          --keep store` and lose the journal's later changes";
+const UNCONFIRMED: &str = "copy them back, or promote a standby that has applied them; if the \
+                           server was not reverted, run `strongroom resume --keep store`";
+const NODE: &str = "a node cannot take the journal's records; stop all nodes, the leader last, \
+                    run `strongroom move --to sqlite` on it, start it as a single server, and \
+                    repeat this command there";
+const STILL_RUNNING: &str = "the server has caught up, but stays on hold, because a journal has \
+                             further changes; stop any server that writes it, and run `strongroom \
+                             resume` again";
 
 /// The result of [`Backups::resume`].
 pub struct Review {
@@ -133,7 +74,8 @@ impl Backups {
         self.unsealed()?.store_hold(put_hold).await?;
         if self.unsealed()?.records.is(Restriction::Superseded) {
             return Err(refused(
-                "a standby has replaced this server, and may have newer keys; restore from its journal instead",
+                "a standby has replaced this server, and may have newer keys; restore from its \
+                 journal instead",
             ));
         }
         let Plan {
@@ -149,7 +91,8 @@ impl Backups {
                 .map_or(Ok(()), |reason| Err(refused(reason)))?;
             if listed_keys.is_some_and(|listed| comparison.lost_keys() > listed) {
                 return Err(refused(
-                    "more keys would be lost than were listed; stop the server that creates them, and repeat the command",
+                    "more keys would be lost than were listed; stop the server that creates them, \
+                     and repeat the command",
                 ));
             }
             self.audit_choice(&comparison).await?;
@@ -159,7 +102,14 @@ impl Backups {
                 } else {
                     OwnChanges::Keep
                 };
-                self.catch_up(copy, cause, own_changes).await.map_err(|fault| refused(&format!("the server is not resumed: {fault}; see `strongroom status`, and then repeat the command")))?;
+                self.catch_up(copy, cause, own_changes)
+                    .await
+                    .map_err(|fault| {
+                        refused(&format!(
+                            "the server is not resumed: {fault}; see `strongroom status`, and \
+                             then repeat the command"
+                        ))
+                    })?;
                 let next = self.plan(None).await?;
                 if next.source.is_some() || next.comparison.refusal.is_some() {
                     return Err(refused(STILL_RUNNING));
@@ -196,7 +146,10 @@ impl Backups {
             Ok(is_compared) => is_compared,
             Err(_) if self.journal.is_none() => false,
             Err(fault) => {
-                plan.comparison.warnings.push(format!("the store cannot be compared with its journal ({fault}), so it may lack keys and revocations"));
+                plan.comparison.warnings.push(format!(
+                    "the store cannot be compared with its journal ({fault}), so it may lack keys \
+                     and revocations"
+                ));
                 false
             }
         };
@@ -294,10 +247,16 @@ impl Backups {
                 }
             }
         }
-        if unconfirmed.is_some()
-            && undecided.is_empty()
+        let is_confirmed = |start: &UnconfirmedStart| {
+            earlier.iter().any(|part| {
+                part.archive.id() == archive.id()
+                    && part.is_intact()
+                    && (start.stored..start.first).contains(&part.listed)
+            })
+        };
+        if undecided.is_empty()
             && keep != Some(Side::Store)
-            && !earlier.iter().all(History::is_intact)
+            && !unconfirmed.into_iter().flatten().all(is_confirmed)
         {
             let cause = format!(
                 "{} in {} still lacks the files that would confirm this store",
@@ -334,8 +293,13 @@ impl Backups {
             .and_then(|lineage| lineage.unconfirmed.clone());
         let mut parts = Vec::new();
         for history in evidence.all() {
-            let mut starts =
-                BTreeSet::from_iter(own.take().into_iter().flatten().chain(start_of(history)));
+            let mut starts = BTreeSet::from_iter(
+                own.take()
+                    .into_iter()
+                    .flatten()
+                    .map(|start| start.first)
+                    .chain(start_of(history)),
+            );
             while let Some(first) = starts.pop_last() {
                 let part = self.read_before(&history.archive, first).await?;
                 starts.retain(|start| *start <= part.listed);

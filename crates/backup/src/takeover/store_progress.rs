@@ -44,7 +44,12 @@ pub(super) fn noted(data: &Path, engine: &dyn Engine) -> Result<Option<PendingEn
     else {
         return Ok(None);
     };
-    let end: PendingEnd = minicbor::decode(&bytes).map_err(|_| Cause::Inconsistent("the file store-progress is damaged; move the data folder aside, and run `strongroom restore`"))?;
+    let end: PendingEnd = minicbor::decode(&bytes).map_err(|_| {
+        Cause::Inconsistent(
+            "the file store-progress is damaged; move the data folder aside, and run `strongroom \
+             restore`",
+        )
+    })?;
     if version_of(engine, Table::Journal)? == Some(end.version) {
         return Ok(Some(end));
     }

@@ -10,7 +10,7 @@ use strongroom_core::storage::records::lineage::Point;
 use strongroom_core::storage::records::restores::{HoldCause, JournalRecord, RestoreRecord};
 use strongroom_health::{Condition, Finding};
 use strongroom_store::replica::{Relation, Replica};
-use strongroom_store::{Change, Commit, Engine, Name, SealedStore, Table};
+use strongroom_store::{Change, Commit, Engine, Name, SealedStore, Table, Write};
 
 use super::copy::JournalCopy;
 use super::evidence::{History, Tip};
@@ -239,7 +239,11 @@ impl Subject {
             Some(history) => format!("{target} has files of the later history {history}"),
             None => format!("{name} in {target} has changes that this store lacks"),
         };
-        Some(Condition::HistoryForked.found(cause, "stop the server that should not go on; on the other, run `strongroom resume --dry-run` to list the differences, and choose with --keep"))
+        Some(Condition::HistoryForked.found(
+            cause,
+            "stop the server that should not go on; on the other, run `strongroom resume \
+             --dry-run` to list the differences, and choose with --keep",
+        ))
     }
 
     pub(super) fn competes_with(&self, other: &History) -> bool {
@@ -292,7 +296,11 @@ impl Subject {
 
     /// A commit is atomic and no two values are equal, so one row proves it.
     fn has_committed(&self, intent: &Commit) -> bool {
-        intent.writes.is_empty() || intent.writes.iter().any(|write| matches!((&write.change, self.engine.get(&write.key)), (Change::Put(value), Ok(Some(entry))) if entry.value == *value))
+        let is_stored = |write: &Write| match (&write.change, self.engine.get(&write.key)) {
+            (Change::Put(value), Ok(Some(entry))) => entry.value == *value,
+            _ => false,
+        };
+        intent.writes.is_empty() || intent.writes.iter().any(is_stored)
     }
 }
 

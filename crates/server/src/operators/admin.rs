@@ -918,8 +918,12 @@ async fn unseal(server: &Server, boxed: &[u8]) -> Answer {
             },
             |()| answer,
         ),
-        (Ok(_), None) if server.has_restriction(Restriction::Behind) => Answer::Refused { reason: "the server is unsealed, but lacks changes of its journal, and serves no calls; run `strongroom resume`".to_owned() },
-(Ok(answer), None) => answer,
+        (Ok(_), None) if server.has_restriction(Restriction::Behind) => Answer::Refused {
+            reason: "the server is unsealed, but lacks changes of its journal, and serves \
+                no calls; run `strongroom resume`"
+                .to_owned(),
+        },
+        (Ok(answer), None) => answer,
         (Err(error), _) => Answer::Refused {
             reason: error.to_string(),
         },

@@ -81,7 +81,7 @@ impl Server {
             )];
         };
         let next_step = "restore the matching files, or after a restore, run the `anchor accept` \
-            command that `strongroom anchor show` prints";
+                         command that `strongroom anchor show` prints";
         vec![
             Condition::Sealed.found("the store does not match its anchor", next_step),
             Condition::AnchorMismatch.found(mismatch.to_string(), next_step),
@@ -92,7 +92,8 @@ impl Server {
         (!self.audit.has_room() || self.engine.is_full()).then(|| {
             Condition::DiskFull.found(
                 format!("the disk of {} is full", self.folder.path().display()),
-                "free space on it; once the audit log's reserve is used up, only calls that end access work",
+                "free space on it; once the audit log's reserve is used up, only calls that end \
+                 access work",
             )
         })
     }
@@ -191,19 +192,41 @@ fn of_records(kms: &Kms) -> Vec<Finding> {
 
 fn of_hold(kms: &Kms) -> Option<Finding> {
     Some(match kms.records.check(Activity::RunSchedules).err()? {
-Restriction::Superseded => Condition::Superseded.found("a standby was promoted; this server refuses changes, and does not learn of revocations there", "send clients to the new server, and stop this one"),
-Restriction::Behind => Condition::StoreBehind.found("the backup journal has changes that this store lacks, as after a reverted snapshot", "run `strongroom resume`, which catches up or names the next step"),
-Restriction::Forked => Condition::StoreForked.found("this store and its backup journal have different changes, so keys may be missing and revocations undone", "stop any copy of this server, run `strongroom resume --dry-run` to list the differences, and choose with --keep"),
-Restriction::Restored => {
-let reason = match (kms.hold_start(), kms.records.hold_cause()) {
-(Err(failure), _) => format!("the server cannot read whether it was restored ({failure})"),
-(_, Some(HoldCause::CaughtUp)) => "the server is a copy or a reverted snapshot, and has caught up with its journal".to_owned(),
-_ => "the server was restored".to_owned(),
-};
-Condition::RestoreHold.found(format!("{reason}, so backups, trails, syslog, notifications, rotations and deletions wait"), "if it replaces the original, run `strongroom resume`; never resume a test copy")
-}
-_ => return None,
-})
+        Restriction::Superseded => Condition::Superseded.found(
+            "a standby was promoted; this server refuses changes, and does not learn of \
+             revocations there",
+            "send clients to the new server, and stop this one",
+        ),
+        Restriction::Behind => Condition::StoreBehind.found(
+            "the backup journal has changes that this store lacks, as after a reverted snapshot",
+            "run `strongroom resume`, which catches up or names the next step",
+        ),
+        Restriction::Forked => Condition::StoreForked.found(
+            "this store and its backup journal have different changes, so keys may be missing and \
+             revocations undone",
+            "stop any copy of this server, run `strongroom resume --dry-run` to list the \
+             differences, and choose with --keep",
+        ),
+        Restriction::Restored => {
+            let reason = match (kms.hold_start(), kms.records.hold_cause()) {
+                (Err(failure), _) => {
+                    format!("the server cannot read whether it was restored ({failure})")
+                }
+                (_, Some(HoldCause::CaughtUp)) => "the server is a copy or a reverted snapshot, \
+                                                   and has caught up with its journal"
+                    .to_owned(),
+                _ => "the server was restored".to_owned(),
+            };
+            Condition::RestoreHold.found(
+                format!(
+                    "{reason}, so backups, trails, syslog, notifications, rotations and deletions \
+                     wait"
+                ),
+                "if it replaces the original, run `strongroom resume`; never resume a test copy",
+            )
+        }
+        _ => return None,
+    })
 }
 
 fn of_services(kms: &Kms, account: Option<AccountId>) -> Vec<Finding> {

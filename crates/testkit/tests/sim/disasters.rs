@@ -20,7 +20,11 @@ fn check(history: &History<Step>) -> Vec<&'static str> {
         let shortest = shrink(history, |shorter| run(shorter).is_err());
         let (seed, steps) = (history.seed, history.steps.len());
         println!("counts: histories=1 lost=0 wrong=1");
-        panic!("{}\nshortest: {:?}\nreplay: cargo xtask sim disasters {seed} --steps {steps} --histories 1", failure.0, shortest.steps)
+        panic!(
+            "{}\nshortest: {:?}\nreplay: cargo xtask sim disasters {seed} --steps {steps} \
+             --histories 1",
+            failure.0, shortest.steps
+        )
     })
 }
 

@@ -11,10 +11,11 @@ pub(in crate::commands) fn show(comparison: &Comparison) -> io::Result<()> {
     for warning in &comparison.warnings {
         output::note(&format!("strongroom: warning: {}", printable(warning)));
     }
-    if comparison.is_unconfirmed {
+    if comparison.is_unconfirmed && comparison.differences.is_empty() {
         writeln!(
             Standard,
-            "The server started without the end of its journal. Resuming confirms that it was not reverted, and lets its deletions run."
+            "The server started without the end of its journal. Resuming confirms that it was not \
+             reverted, and lets its deletions run."
         )?;
     }
     for difference in &comparison.differences {
@@ -42,7 +43,8 @@ pub(in crate::commands) fn show(comparison: &Comparison) -> io::Result<()> {
             (Some(losses), _) => {
                 writeln!(
                     Standard,
-                    "Keeping the journal discards this store's own changes. To keep its keys recoverable, run `strongroom backup FILE` first."
+                    "Keeping the journal discards this store's own changes. To keep its keys \
+                     recoverable, run `strongroom backup FILE` first."
                 )?;
                 show_losses(losses)?;
             }

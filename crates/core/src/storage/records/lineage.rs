@@ -48,6 +48,17 @@ pub struct Settled {
     pub change: Option<Point>,
 }
 
+/// A start at which the target lacked the end of the journal.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct UnconfirmedStart {
+    /// The number of the first file after it.
+    #[n(0)]
+    pub first: u64,
+    /// The last number that the data folder had stored, or 0.
+    #[n(1)]
+    pub stored: u64,
+}
+
 impl Progress {
     /// Returns the position of a single server.
     pub fn of_server(sequence: u64) -> Self {
@@ -140,11 +151,11 @@ impl JournalRecord {
         })
     }
 
-    /// Records a start without the files before `first`.
-    pub fn add_unconfirmed(&mut self, first: u64) {
+    /// Records `start`.
+    pub fn add_unconfirmed(&mut self, start: UnconfirmedStart) {
         let starts = self.unconfirmed.get_or_insert_default();
         starts.truncate(UNCONFIRMED_MAX - 1);
-        starts.push(first);
+        starts.push(start);
         starts.dedup();
     }
 

@@ -85,13 +85,10 @@ impl Repository {
         self.read_hold().ok()??.cause
     }
 
-    /// Returns the last of [`JournalRecord::unconfirmed`].
+    /// Returns the first file after the last of the [`JournalRecord::unconfirmed`] starts.
     pub fn unconfirmed_since(&self) -> Option<u64> {
-        self.read::<JournalRecord>(&JournalRecord::name())
-            .ok()??
-            .record
-            .unconfirmed?
-            .pop()
+        let stored = self.read::<JournalRecord>(&JournalRecord::name()).ok()??;
+        Some(stored.record.unconfirmed?.last()?.first)
     }
 
     /// Returns the kind of the hold. A server that has never been able to read its record is on hold.

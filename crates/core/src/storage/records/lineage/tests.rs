@@ -72,9 +72,12 @@ fn the_stored_form_is_stable() {
         change: record.last_point(),
     }]);
     record.first_file = Some(7);
-    record.add_unconfirmed(7);
+    record.add_unconfirmed(UnconfirmedStart {
+        first: 7,
+        stored: 2,
+    });
     assert_eq!(
         hex::encode(&record.to_bytes()),
-        "018881820100f6f6f6818201830300008182480909090909090909820183030000078107"
+        "018881820100f6f6f68182018303000081824809090909090909098201830300000781820702"
     );
 }
