@@ -4,7 +4,7 @@ import shutil
 
 import pytest
 from audit_history import History, wait_for_gap
-from journal_site import Site, new_key, wait, wait_for_copy, wait_for_digest_key
+from journal_site import Site, accept, new_key, wait, wait_for_copy, wait_for_digest_key
 from nodes import Node
 from trails import delivered
 
@@ -24,6 +24,25 @@ def advance(node: Node, history: History) -> None:
     wait(node, lambda: set(history.requests) <= set(delivered(history.folder)))
     new_key(node)
     wait_for_copy(node)
+
+
+def test_a_restore_does_not_take_the_position_of_an_earlier_restore(site: Site, main: Node) -> None:
+    history = History(main)
+    advance(main, history)
+    main.command("backup", "../backup", "--omit-audit-log")
+    main.stop()
+    first, second = site.single("b"), site.single("c")
+    accept(first, first.command("restore", "../backup"))
+    first.command("resume", "--keep", "journal", "--yes")
+    advance(first, history)
+    first.stop()
+
+    accept(second, second.command("restore", "../backup"))
+    # Both logs have the same segment numbers, and this one must be the longer.
+    history.encrypt(second, 60)
+    second.command("resume", "--keep", "journal", "--yes")
+    advance(second, history)
+    wait_for_gap(second, "lacks the newest records")
 
 
 def test_a_second_catch_up_keeps_the_log_that_the_first_replaced(site: Site, main: Node) -> None:

@@ -26,6 +26,9 @@ class Changes:
     def recover(self, node: Node) -> None:
         self.assert_listed(node)
         node.command("resume", "--keep", "journal", "--yes")
+        self.assert_recovered(node)
+
+    def assert_recovered(self, node: Node) -> None:
         assert_decrypts(node, self.ciphertext)
         assert key_state(node, self.revoked) == "Disabled"
         wait(node, lambda: not node.status()["restrictions"])
@@ -35,6 +38,12 @@ def revert_and_lose_target(site: Site, node: Node) -> pathlib.Path:
     """Returns the folder that has the target's files."""
     revert(node)
     return site.target.rename(site.folder / "lost")
+
+
+def change_target(site: Site, node: Node, name: str) -> None:
+    site.target = site.target.with_name(name)
+    node.settings["backup"]["folder"] = str(site.target)
+    node.configure()
 
 
 def start_unconfirmed(site: Site, node: Node) -> None:
@@ -50,10 +59,65 @@ def test_another_path_does_not_confirm_a_reverted_store(site: Site) -> None:
     changes = Changes(main, key)
     lost = revert_and_lose_target(site, main)
 
-    site.target = site.target.with_name("other")
-    main.settings["backup"]["folder"] = str(site.target)
-    main.configure()
+    change_target(site, main, "other")
     start_unconfirmed(site, main)
+    shutil.copytree(lost, site.target, dirs_exist_ok=True)
+    changes.recover(main)
+
+
+def test_a_former_target_that_was_left_does_not_confirm_a_reverted_store(site: Site) -> None:
+    main = site.begin(site.single("a"))
+    key = new_key(main)
+    # This takes effect at the start after the snapshot.
+    change_target(site, main, "other")
+    take_snapshot(main)
+    changes = Changes(main, key)
+    assert not main.status()["restrictions"]
+    lost = revert_and_lose_target(site, main)
+
+    start_unconfirmed(site, main)
+    shutil.copytree(lost, site.target, dirs_exist_ok=True)
+    changes.recover(main)
+
+
+def test_a_former_target_that_is_ahead_stops_the_journal(site: Site) -> None:
+    main = site.begin(site.single("a"))
+    key = new_key(main)
+    take_snapshot(main)
+    changes = Changes(main, key)
+    revert(main)
+
+    former = site.target
+    change_target(site, main, "other")
+    main.start()
+    # A backup would mark the former target as outdated.
+    wait(main, lambda: "backup_failed" in main.log() or any(site.target.glob("*.backup")))
+    assert not list(site.target.glob("*.backup"))
+    main.reports("journal_failing", f"{former} has changes that this store lacks")
+    assert main.status()["restrictions"].get("destroy") == "uncompared"
+    main.stop()
+    assert not site.files()
+
+    change_target(site, main, former.name)
+    main.start()
+    main.command(*remedy(main, "restore_hold"), "--yes")
+    changes.assert_recovered(main)
+
+
+def test_a_stale_copy_of_the_target_does_not_confirm_a_reverted_store(site: Site) -> None:
+    main = site.begin(site.single("a"))
+    key = new_key(main)
+    main.stop()
+    stale = shutil.copytree(site.target, site.folder / "stale")
+    main.start()
+    new_key(main)
+    take_snapshot(main)
+    changes = Changes(main, key)
+    lost = revert_and_lose_target(site, main)
+
+    start_unconfirmed(site, main)
+    shutil.copytree(stale, site.target, dirs_exist_ok=True)
+    assert "still lacks the files" in main.command("resume", "--yes", status=1)
     shutil.copytree(lost, site.target, dirs_exist_ok=True)
     changes.recover(main)
 
