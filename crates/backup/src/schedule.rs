@@ -246,8 +246,10 @@ impl Scheduler {
             )
         };
         let name = self.run_on_thread(produce).await?;
-        // The journal's writer does this sooner, but the journal may have been turned off.
-        if let Some(former) = last_target.filter(|former| *former != self.plan.target) {
+        // With a journal, only its writer does this, after it has compared the store.
+        if let Some(former) =
+            last_target.filter(|former| self.journal.is_none() && *former != self.plan.target)
+        {
             self.note_new_target().await?;
             relocation::mark(&Archive::new(&self.schedule.target, series), &former).await;
         }

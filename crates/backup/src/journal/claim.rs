@@ -114,7 +114,7 @@ impl Backups {
                 return Ok(None);
             }
         };
-        self.snapshots.set_refused(false);
+
         drop(deciding);
         if let Some(target) = store.unknown_move(&evidence.own).await? {
             return Err(Fault::Left(target));
@@ -122,9 +122,17 @@ impl Backups {
 
         let is_confirmed =
             interrupted.is_some() || probe::has_confirmed_leader(&*self.records_in(term)?);
-        let is_unconfirmed = !is_confirmed && !self.has_seen_end(&store, &evidence.own).await?;
+        let first_file = store
+            .lineage
+            .as_ref()
+            .and_then(|lineage| lineage.first_file);
+        let stored =
+            numbering::last_stored(&self.site.data, archive.id()).max(first_file.unwrap_or(0));
+        let is_unconfirmed =
+            !is_confirmed && !self.has_seen_end(&store, &evidence.own, stored).await?;
+        self.snapshots.set_refused(false);
         let lineage = store.lineage.unwrap_or_default();
-        let full = lineage.first_file.unwrap_or(1);
+        let full = first_file.unwrap_or(1);
         let extent = archive
             .run(move |archive| {
                 archive
@@ -139,7 +147,6 @@ impl Backups {
         if extent.numbers.last().is_some_and(|last| *last != listed) {
             return Err(Fault::Overtaken);
         }
-        let stored = numbering::last_stored(&self.site.data, archive.id());
         let known = stored
             .max(extent.next() - 1)
             .max(lineage.target.is_some().into());
@@ -193,7 +200,12 @@ impl Backups {
     }
 
     /// Returns whether the store was compared with the end of its journal, here or in its former folder.
-    async fn has_seen_end(&self, store: &Subject, own: &History) -> Result<bool, Fault> {
+    async fn has_seen_end(
+        &self,
+        store: &Subject,
+        own: &History,
+        stored: u64,
+    ) -> Result<bool, Fault> {
         let Some(former) = store
             .lineage
             .as_ref()
@@ -202,28 +214,20 @@ impl Backups {
             // It has never written one.
             return Ok(true);
         };
-        let stored = numbering::last_stored(&self.site.data, own.archive.id());
-        let is_end = |history: &History| history.is_intact() && history.listed >= stored;
-        if is_end(own)
+        if own.ends_at_or_after(stored)
             || *former == own.archive.target.to_string()
             || !Path::new(former).is_absolute()
         {
-            return Ok(is_end(own));
+            return Ok(own.ends_at_or_after(stored));
         }
         let folder: Arc<dyn Target> = Arc::new(FolderTarget::new(former.into()));
         let archive = Archive::new(&folder, own.archive.series);
-        let reading = async {
-            let history = self.read_own(&archive).await?;
-            let listed = history.listed;
-            let mark = archive
-                .run(move |archive| relocation::new_target(archive, listed).map_err(Fault::Target));
-            Ok((history, mark.await?))
-        };
+        let reading = self.read_before(&archive, u64::MAX);
         match archive.unless_stalled(relocation::WAIT_MAX, reading).await {
-            Ok((history, _)) if !store.is_established(&history) => {
+            Ok(history) if !store.is_established(&history) => {
                 Err(Fault::FormerAhead(former.clone()))
             }
-            Ok((history, mark)) => Ok(is_end(&history) && mark.is_none()),
+            Ok(history) => Ok(history.ends_at_or_after(stored)),
             Err(_) => Ok(false),
         }
     }

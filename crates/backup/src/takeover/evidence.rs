@@ -10,8 +10,8 @@ use crate::Backups;
 use crate::journal::archive::Archive;
 use crate::journal::fault::{Fault, Flaw};
 use crate::journal::file::JournalFile;
-use crate::journal::numbering;
 use crate::journal::replayed::has_writes;
+use crate::journal::{numbering, relocation};
 use crate::link::Content;
 
 /// How long another journal counts as unchanged if its last file has no direct successor.
@@ -37,6 +37,8 @@ pub(crate) struct History {
     pub(crate) end: Option<JournalFile>,
     /// Why it could not be read.
     pub(crate) failure: Option<String>,
+    /// Whether it is known to continue in another target.
+    is_left: bool,
     time: Moment,
 }
 
@@ -55,11 +57,10 @@ impl Evidence {
 }
 
 impl History {
-    /// Returns whether it has files, of which the last is authentic.
-    pub(crate) fn is_intact(&self) -> bool {
-        self.tip
-            .as_ref()
-            .is_some_and(|tip| tip.file.link.number == self.listed)
+    /// Returns whether its last file is authentic, continues nowhere else, and has at least `number`.
+    pub(crate) fn ends_at_or_after(&self, number: u64) -> bool {
+        let last = self.tip.as_ref().map(|tip| tip.file.link.number);
+        last == Some(self.listed) && self.listed >= number && !self.is_left
     }
 
     pub(super) fn settled(&self) -> Settled {
@@ -76,6 +77,7 @@ impl History {
             tip: None,
             end: None,
             failure: None,
+            is_left: false,
             time,
         }
     }
@@ -122,12 +124,19 @@ impl Backups {
     }
 
     /// Reads the journal as it was before the number `first`.
-    pub(super) async fn read_before(
+    pub(crate) async fn read_before(
         &self,
         archive: &Archive,
         first: u64,
     ) -> Result<History, Fault> {
-        self.read_history(archive, 0, first).await
+        let history = self.read_history(archive, 0, first).await?;
+        let listed = history.listed;
+        let mark = archive
+            .run(move |archive| relocation::new_target(archive, listed).map_err(Fault::Target));
+        Ok(History {
+            is_left: mark.await?.is_some(),
+            ..history
+        })
     }
 
     /// Reads the histories other than `own`, and reuses those of `known` that have not grown.

@@ -250,8 +250,8 @@ impl Backups {
         let is_confirmed = |start: &UnconfirmedStart| {
             earlier.iter().any(|part| {
                 part.archive.id() == archive.id()
-                    && part.is_intact()
-                    && (start.stored..start.first).contains(&part.listed)
+                    && part.ends_at_or_after(start.stored)
+                    && part.listed < start.first
             })
         };
         if undecided.is_empty()
