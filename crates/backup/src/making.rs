@@ -119,7 +119,7 @@ impl fmt::Display for NotMade {
                 out,
                 "{SEAL_FILE} belongs to a different domain than the store; restore the matching file"
             ),
-            Self::OtherWriter => out.write_str("another server owns these backups"),
+            Self::OtherWriter => out.write_str("the store may be behind its journal"),
             Self::Changing => out.write_str("the domain key is being replaced; try again"),
             Self::File(path, error) => write!(out, "{}: {error}", path.display()),
             Self::NoRoom => out.write_str(

@@ -246,11 +246,10 @@ impl Scheduler {
             )
         };
         let name = self.run_on_thread(produce).await?;
-        // With a journal, only its writer does this, after it has compared the store.
-        if let Some(former) =
-            last_target.filter(|former| self.journal.is_none() && *former != self.plan.target)
+        // The journal's writer does this sooner, but may have failed or been turned off.
+        if let Some(former) = last_target.filter(|former| *former != self.plan.target)
+            && self.note_new_target().await?
         {
-            self.note_new_target().await?;
             relocation::mark(&Archive::new(&self.schedule.target, series), &former).await;
         }
         if let Err(failure) = self.record(&name, now).await {
@@ -264,7 +263,8 @@ impl Scheduler {
     }
 
     /// Keeps the server from taking its own mark for that of another, if it returns to the former target.
-    async fn note_new_target(&self) -> Result<(), Failure> {
+    /// Returns false if the journal's writer must first compare the store with that target.
+    async fn note_new_target(&self) -> Result<bool, Failure> {
         let kms = self.backups.kms().ok_or(StoreError::Closed)?;
         let former = kms
             .records
@@ -272,14 +272,18 @@ impl Scheduler {
             .await?
             .and_then(|record| record.target);
         if former.is_none_or(|former| former == self.plan.target) {
-            return Ok(());
+            return Ok(true);
+        }
+        if self.journal.is_some() {
+            return Ok(false);
         }
         let changes = Changes::default().using_reserve();
         kms.records
             .commit_with_journal_record(changes, |record| {
                 record.target = Some(self.plan.target.clone())
             })
-            .await
+            .await?;
+        Ok(true)
     }
 
     /// Stores `name` as the last backup, together with its audit record. `now` is the beginning of

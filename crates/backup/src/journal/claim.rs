@@ -116,7 +116,7 @@ impl Backups {
         };
 
         drop(deciding);
-        if let Some(target) = store.unknown_move(&evidence.own).await? {
+        if let Some(target) = store.unknown_move(&evidence.own) {
             return Err(Fault::Left(target));
         }
 
@@ -222,7 +222,7 @@ impl Backups {
         }
         let folder: Arc<dyn Target> = Arc::new(FolderTarget::new(former.into()));
         let archive = Archive::new(&folder, own.archive.series);
-        let reading = self.read_before(&archive, u64::MAX);
+        let reading = self.read_own(&archive);
         match archive.unless_stalled(relocation::WAIT_MAX, reading).await {
             Ok(history) if !store.is_established(&history) => {
                 Err(Fault::FormerAhead(former.clone()))

@@ -37,8 +37,8 @@ pub(crate) struct History {
     pub(crate) end: Option<JournalFile>,
     /// Why it could not be read.
     pub(crate) failure: Option<String>,
-    /// Whether it is known to continue in another target.
-    is_left: bool,
+    /// The target in which its mark says that it continues.
+    pub(super) moved_to: Option<String>,
     time: Moment,
 }
 
@@ -60,7 +60,7 @@ impl History {
     /// Returns whether its last file is authentic, continues nowhere else, and has at least `number`.
     pub(crate) fn ends_at_or_after(&self, number: u64) -> bool {
         let last = self.tip.as_ref().map(|tip| tip.file.link.number);
-        last == Some(self.listed) && self.listed >= number && !self.is_left
+        last == Some(self.listed) && self.listed >= number && self.moved_to.is_none()
     }
 
     pub(super) fn settled(&self) -> Settled {
@@ -77,7 +77,7 @@ impl History {
             tip: None,
             end: None,
             failure: None,
-            is_left: false,
+            moved_to: None,
             time,
         }
     }
@@ -129,14 +129,7 @@ impl Backups {
         archive: &Archive,
         first: u64,
     ) -> Result<History, Fault> {
-        let history = self.read_history(archive, 0, first).await?;
-        let listed = history.listed;
-        let mark = archive
-            .run(move |archive| relocation::new_target(archive, listed).map_err(Fault::Target));
-        Ok(History {
-            is_left: mark.await?.is_some(),
-            ..history
-        })
+        self.read_history(archive, 0, first).await
     }
 
     /// Reads the histories other than `own`, and reuses those of `known` that have not grown.
@@ -211,7 +204,18 @@ impl Backups {
                     Some(end) if end.file.link.content == Content::End => {
                         history.end = Some(end.file)
                     }
-                    tip @ Some(_) => return Ok(History { tip, ..history }),
+                    tip @ Some(_) => {
+                        let listed = history.listed;
+                        let mark = archive.run(move |archive| {
+                            relocation::new_target(archive, listed).map_err(Fault::Target)
+                        });
+                        let moved_to = mark.await?;
+                        return Ok(History {
+                            tip,
+                            moved_to,
+                            ..history
+                        });
+                    }
                     None => {}
                 }
             }

@@ -183,7 +183,7 @@ impl Backups {
         let reading = async {
             let evidence = self.read_evidence(archive).await?;
             let earlier = self.read_unconfirmed(&store, &evidence).await?;
-            Ok((store.unknown_move(&evidence.own).await?, evidence, earlier))
+            Ok((store.unknown_move(&evidence.own), evidence, earlier))
         };
         let (new_target, evidence, earlier) = archive.unless_stalled(2 * WAIT_MAX, reading).await?;
         if evidence.own.tip.is_none()

@@ -18,7 +18,6 @@ use super::store_progress;
 use crate::Backups;
 use crate::journal::archive::Archive;
 use crate::journal::fault::Fault;
-use crate::journal::relocation;
 use crate::journal::replayed::{has_writes, rows_of_intents};
 use crate::making::read_domain;
 use crate::schedule::Series;
@@ -256,23 +255,11 @@ impl Subject {
     }
 
     /// Returns the target in which `own` says that it continues, unless the store has been there.
-    pub(crate) async fn unknown_move(&self, own: &History) -> Result<Option<String>, Fault> {
-        let last_target = self
-            .lineage
-            .as_ref()
-            .and_then(|lineage| lineage.target.as_ref());
-        if last_target != Some(&self.archive.target.to_string()) {
-            return Ok(None);
-        }
-        let first_file = self.lineage.as_ref().and_then(|lineage| lineage.first_file);
-        let number = own.listed;
-        // The store has claimed later numbers, so it has returned.
-        if first_file > Some(number) {
-            return Ok(None);
-        }
-        self.archive
-            .run(move |archive| relocation::new_target(archive, number).map_err(Fault::Target))
-            .await
+    pub(crate) fn unknown_move(&self, own: &History) -> Option<String> {
+        let lineage = self.lineage.as_ref()?;
+        let has_left = lineage.target != Some(self.archive.target.to_string());
+        let has_returned = lineage.first_file > Some(own.listed);
+        own.moved_to.clone().filter(|_| !has_left && !has_returned)
     }
 
     /// Uses what the lineage cannot know about the file of a cluster.
