@@ -80,6 +80,36 @@ def test_a_former_target_that_was_left_does_not_confirm_a_reverted_store(site: S
     changes.recover(main)
 
 
+def test_a_marked_journal_under_another_path_does_not_confirm_a_reverted_store(site: Site) -> None:
+    main, former = site.begin(site.single("a")), site.target
+    change_target(site, main, "other")
+    take_snapshot(main)
+    new_key(main)
+    revert(main)
+
+    change_target(site, main, "renamed")
+    former.rename(site.target)
+    main.start()
+    main.reports("deletion_held", "lacked the end of the journal")
+    assert "still lacks the files" in main.command("resume", "--yes", status=1)
+    assert main.status()["restrictions"].get("destroy") == "uncompared"
+
+
+def test_a_marked_journal_that_is_copied_back_does_not_confirm_a_reverted_store(site: Site) -> None:
+    main, former = site.begin(site.single("a")), site.target
+    key = new_key(main)
+    change_target(site, main, "other")
+    take_snapshot(main)
+    changes = Changes(main, key)
+    lost = revert_and_lose_target(site, main)
+
+    start_unconfirmed(site, main)
+    shutil.copytree(former, site.target, dirs_exist_ok=True)
+    assert "still lacks the files" in main.command("resume", "--yes", status=1)
+    shutil.copytree(lost, site.target, dirs_exist_ok=True)
+    changes.recover(main)
+
+
 def test_a_former_target_that_is_ahead_stops_the_journal(site: Site) -> None:
     main = site.begin(site.single("a"))
     key = new_key(main)
