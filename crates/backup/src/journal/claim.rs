@@ -150,7 +150,7 @@ impl Backups {
         let known = stored
             .max(extent.next() - 1)
             .max(lineage.target.is_some().into());
-        let has_skipped = listed < known;
+        let has_skipped = listed < known || is_unconfirmed;
         let next = match has_skipped {
             true => numbering::after_loss(known, self.site.env.clock.now()),
             false => listed + 1,
