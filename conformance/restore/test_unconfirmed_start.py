@@ -82,9 +82,10 @@ def test_a_former_target_that_was_left_does_not_confirm_a_reverted_store(site: S
 
 def test_a_marked_journal_under_another_path_does_not_confirm_a_reverted_store(site: Site) -> None:
     main, former = site.begin(site.single("a")), site.target
+    key = new_key(main)
     change_target(site, main, "other")
     take_snapshot(main)
-    new_key(main)
+    changes, other = Changes(main, key), site.target
     revert(main)
 
     change_target(site, main, "renamed")
@@ -93,6 +94,8 @@ def test_a_marked_journal_under_another_path_does_not_confirm_a_reverted_store(s
     main.reports("deletion_held", "lacked the end of the journal")
     assert "still lacks the files" in main.command("resume", "--yes", status=1)
     assert main.status()["restrictions"].get("destroy") == "uncompared"
+    shutil.copytree(other, site.target, dirs_exist_ok=True)
+    changes.recover(main)
 
 
 def test_a_marked_journal_that_is_copied_back_does_not_confirm_a_reverted_store(site: Site) -> None:
