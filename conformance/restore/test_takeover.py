@@ -181,3 +181,22 @@ def test_a_healthy_standby_is_not_reported_as_sealed(site: Site) -> None:
     assert json.loads(standby.monitor("/ready")) == {"ready": False, "reasons": ["standby"]}
     standby.command("seal")
     assert "\nstrongroom_sealed 1\n" in standby.monitor("/metrics")
+
+
+def test_a_catch_up_does_not_pass_over_a_damaged_last_file(site: Site) -> None:
+    main = site.begin(site.single("a"))
+    key = new_key(main)
+    take_snapshot(main)
+    new_key(main)
+    main.connect("kms").disable_key(KeyId=key)
+    wait_for_copy(main)
+    revert(main)
+    last = site.files()[-1]
+    genuine = last.read_bytes()
+    last.write_bytes(genuine[:-40])
+
+    main.start()
+    assert f"{last.name} is unusable" in main.command("resume", "--yes", status=1)
+    last.write_bytes(genuine)
+    main.command("resume", "--yes")
+    assert key_state(main, key) == "Disabled"

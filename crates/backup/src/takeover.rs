@@ -268,6 +268,15 @@ impl Backups {
             .unless_stalled(WAIT_MAX, self.read_evidence(&store.archive))
             .await
             .ok()?;
+        if let Some(cause) = evidence
+            .own
+            .unusable_end()
+            .filter(|_| !store.discards(&evidence.own))
+        {
+            return Some(
+                Condition::RestoreHold.found(cause, "put a good copy back before you resume"),
+            );
+        }
         let ahead = evidence
             .all()
             .find(|history| store.lacks_changes_of(history) && !store.discards(history))?;

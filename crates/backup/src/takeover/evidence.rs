@@ -63,6 +63,14 @@ impl History {
         last == Some(self.listed) && self.listed >= number && self.moved_to.is_none()
     }
 
+    /// Describes its last file, if that is damaged or forged.
+    pub(super) fn unusable_end(&self) -> Option<String> {
+        let last = self.end.as_ref().or(self.tip.as_ref().map(|tip| &tip.file));
+        let path = self.archive.path(self.listed);
+        (self.listed > last.map_or(0, |file| file.link.number))
+            .then(|| format!("{path} is unusable, so the store may lack keys and revocations"))
+    }
+
     pub(super) fn settled(&self) -> Settled {
         Settled {
             history: self.archive.id(),
@@ -202,7 +210,7 @@ impl Backups {
             for number in numbers.into_iter().rev() {
                 match self.read_file(archive, number).await? {
                     Some(end) if end.file.link.content == Content::End => {
-                        history.end = Some(end.file)
+                        history.end.get_or_insert(end.file);
                     }
                     tip @ Some(_) => {
                         let listed = history.listed;

@@ -213,6 +213,17 @@ impl Backups {
                 side == Side::Store
             });
             let name = &history.archive.name;
+            match history.unusable_end() {
+                Some(cause)
+                    if store.is_held
+                        && *name == archive.name
+                        && !is_discarded
+                        && keep.is_none() =>
+                {
+                    comparison.refusal = Some(format!("{cause}\n  {UNREADABLE}"));
+                }
+                cause => comparison.warnings.extend(cause),
+            }
             let copied = match (
                 &history.failure,
                 new_target.as_ref().filter(|_| *name == archive.name),
