@@ -3,7 +3,6 @@
 import os
 from collections.abc import Callable
 
-import pytest
 from authorities import Authority
 from deployment import Deployment
 from deployment import client as s3_client
