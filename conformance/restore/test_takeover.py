@@ -197,6 +197,9 @@ def test_a_catch_up_does_not_pass_over_a_damaged_last_file(site: Site) -> None:
 
     main.start()
     assert f"{last.name} is unusable" in main.command("resume", "--yes", status=1)
+    away = site.target.rename(site.folder / "away")
+    assert "the journal is missing" in main.command("resume", "--yes", status=1)
+    away.rename(site.target)
     last.write_bytes(genuine)
     main.command("resume", "--yes")
     assert key_state(main, key) == "Disabled"

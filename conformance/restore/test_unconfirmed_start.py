@@ -210,3 +210,19 @@ def test_a_node_that_never_led_does_not_confirm_a_reverted_cluster(site: Site) -
     start_unconfirmed(site, second)
     shutil.copytree(lost, site.target, dirs_exist_ok=True)
     changes.assert_listed(second)
+
+
+def test_a_second_revert_does_not_forget_an_unconfirmed_start(site: Site) -> None:
+    main = site.begin(site.single("a"))
+    key = new_key(main)
+    take_snapshot(main)
+    changes = Changes(main, key)
+    lost = revert_and_lose_target(site, main)
+    start_unconfirmed(site, main)
+
+    revert(main)
+    main.start()
+    assert "still lacks the files" in main.command("resume", "--dry-run")
+    shutil.copytree(lost, site.target, dirs_exist_ok=True)
+    main.command("resume", "--yes")
+    changes.assert_recovered(main)

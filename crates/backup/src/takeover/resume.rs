@@ -112,7 +112,9 @@ impl Backups {
                     })?;
                 let next = self.plan(None).await?;
                 if next.source.is_some() || next.comparison.refusal.is_some() {
-                    return Err(refused(STILL_RUNNING));
+                    let has_changes = !next.comparison.differences.is_empty();
+                    let reason = next.comparison.refusal.filter(|_| !has_changes);
+                    return Err(refused(reason.as_deref().unwrap_or(STILL_RUNNING)));
                 }
                 comparison
                     .differences
@@ -154,8 +156,10 @@ impl Backups {
             }
         };
         let needs_journal = keep.map_or(
-            matches!(cause, Some(HoldCause::Behind | HoldCause::Forked))
-                || plan.comparison.is_unconfirmed,
+            matches!(
+                cause,
+                Some(HoldCause::Behind | HoldCause::CaughtUp | HoldCause::Forked)
+            ) || plan.comparison.is_unconfirmed,
             |side| side == Side::Journal,
         );
         if !is_compared && needs_journal {
@@ -265,9 +269,17 @@ impl Backups {
                     && part.listed < start.first
             })
         };
+        let later_start = store
+            .unconfirmed_start_of(&evidence.own)
+            .filter(|_| store.is_held)
+            .map(|first| UnconfirmedStart { first, stored: 0 });
         if undecided.is_empty()
             && keep != Some(Side::Store)
-            && !unconfirmed.into_iter().flatten().all(is_confirmed)
+            && !unconfirmed
+                .into_iter()
+                .flatten()
+                .chain(&later_start)
+                .all(is_confirmed)
         {
             let cause = format!(
                 "{} in {} still lacks the files that would confirm this store",
@@ -289,15 +301,6 @@ impl Backups {
         store: &Subject,
         evidence: &Evidence,
     ) -> Result<Vec<History>, Fault> {
-        let start_of = |history: &History| {
-            history
-                .tip
-                .as_ref()
-                .filter(|_| store.lacks_changes_of(history))?
-                .file
-                .link
-                .unconfirmed
-        };
         let mut own = store
             .lineage
             .as_ref()
@@ -309,12 +312,16 @@ impl Backups {
                     .into_iter()
                     .flatten()
                     .map(|start| start.first)
-                    .chain(start_of(history)),
+                    .chain(store.unconfirmed_start_of(history)),
             );
             while let Some(first) = starts.pop_last() {
                 let part = self.read_before(&history.archive, first).await?;
                 starts.retain(|start| *start <= part.listed);
-                starts.extend(start_of(&part).filter(|start| *start < first));
+                starts.extend(
+                    store
+                        .unconfirmed_start_of(&part)
+                        .filter(|start| *start < first),
+                );
                 parts.push(part);
             }
         }

@@ -176,6 +176,18 @@ impl Subject {
         is_contradicted || !(is_forgotten || accounts_for(lineage, id, tip))
     }
 
+    /// Returns the first file after the last unconfirmed start of `history`, unless the store has
+    /// accounted for that start.
+    pub(super) fn unconfirmed_start_of(&self, history: &History) -> Option<u64> {
+        let (tip, lineage) = history.tip.as_ref().zip(self.lineage.as_ref())?;
+        let is_unknown =
+            !lineage.has(tip.point) && lineage.settlement(history.archive.id()).is_none();
+        tip.file
+            .link
+            .unconfirmed
+            .filter(|_| is_unknown || self.lacks_changes_of(history))
+    }
+
     /// Returns whether the operator chose to do without the later changes of `history`.
     pub(super) fn discards(&self, history: &History) -> bool {
         let Some(HoldCause::Chosen { is_end, newest }) = self.cause else {
