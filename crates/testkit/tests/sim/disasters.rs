@@ -30,12 +30,21 @@ fn check(history: &History<Step>) -> Vec<&'static str> {
 
 /// Runs `steps` with both journal modes and varying details. The history begins with a snapshot.
 fn check_script(steps: &[Step], expected: &[&str]) {
+    check_script_with_any_of(steps, &[expected]);
+}
+
+fn check_script_with_any_of(steps: &[Step], alternatives: &[&[&str]]) {
     for seed in 0..4 {
         let outcomes = check(&History {
             seed,
             steps: steps.iter().copied().enumerate().collect(),
         });
-        assert!(outcomes.starts_with(expected), "seed {seed}: {outcomes:?}");
+        assert!(
+            alternatives
+                .iter()
+                .any(|expected| outcomes.starts_with(expected)),
+            "seed {seed}: {outcomes:?}"
+        );
     }
 }
 
@@ -154,9 +163,10 @@ fn a_promotion_waits_for_a_standby_that_is_catching_up() {
 
 #[test]
 fn a_copy_of_two_backup_disks_restores_the_newest_state() {
-    check_script(
+    // A server that restarts on the new disk must be confirmed first.
+    check_script_with_any_of(
         &[CreateKey, BackUp, ReplaceTarget, CreateKey, LoseSite],
-        &["restored"],
+        &[&["restored"], &["--keep store", "restored"]],
     );
 }
 
