@@ -222,7 +222,9 @@ def test_a_second_revert_does_not_forget_an_unconfirmed_start(site: Site) -> Non
 
     revert(main)
     main.start()
-    assert "still lacks the files" in main.command("resume", "--dry-run")
+    doubt = "may lack keys and revocations"
+    wait(main, lambda: doubt in str(main.status()))
+    assert doubt in main.command("resume", "--yes", status=1)
     shutil.copytree(lost, site.target, dirs_exist_ok=True)
     main.command("resume", "--yes")
     changes.assert_recovered(main)

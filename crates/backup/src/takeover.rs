@@ -271,6 +271,7 @@ impl Backups {
         if let Some(cause) = evidence
             .own
             .unusable_end()
+            .or_else(|| store.describe_unknown_start(&evidence.own))
             .filter(|_| !store.discards(&evidence.own))
         {
             return Some(

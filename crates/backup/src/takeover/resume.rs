@@ -32,7 +32,8 @@ const CHOOSE: &str = "stop any other server that writes the journal, and then ru
 const UNREADABLE: &str = "fix that and run `strongroom resume` again, or run `strongroom resume \
                           --keep store` and lose the journal's later changes";
 const UNCONFIRMED: &str = "copy them back, or promote a standby that has applied them; if the \
-                           server was not reverted, run `strongroom resume --keep store`";
+                           server was not reverted, or they are lost, run `strongroom resume \
+                           --keep store`";
 const NODE: &str = "a node cannot take the journal's records; stop all nodes, the leader last, \
                     run `strongroom move --to sqlite` on it, start it as a single server, and \
                     repeat this command there";
@@ -269,23 +270,17 @@ impl Backups {
                     && part.listed < start.first
             })
         };
-        let later_start = store
-            .unconfirmed_start_of(&evidence.own)
-            .filter(|_| store.is_held)
-            .map(|first| UnconfirmedStart { first, stored: 0 });
-        if undecided.is_empty()
-            && keep != Some(Side::Store)
-            && !unconfirmed
-                .into_iter()
-                .flatten()
-                .chain(&later_start)
-                .all(is_confirmed)
-        {
-            let cause = format!(
-                "{} in {} still lacks the files that would confirm this store",
-                archive.name, archive.target
-            );
-            match store.is_held {
+        // Only the store that made a start knows which files would confirm it.
+        let doubt = store.describe_unknown_start(&evidence.own).or_else(|| {
+            (!unconfirmed.into_iter().flatten().all(is_confirmed)).then(|| {
+                format!(
+                    "{} in {} still lacks the files that would confirm this store",
+                    archive.name, archive.target
+                )
+            })
+        });
+        if let Some(cause) = doubt.filter(|_| undecided.is_empty() && keep != Some(Side::Store)) {
+            match store.is_held && store.cause != Some(HoldCause::CaughtUp) {
                 true => comparison.warnings.push(cause),
                 false => comparison.refusal = Some(format!("{cause}\n  {UNCONFIRMED}")),
             }

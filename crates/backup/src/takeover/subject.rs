@@ -188,6 +188,16 @@ impl Subject {
             .filter(|_| is_unknown || self.lacks_changes_of(history))
     }
 
+    /// Describes an unconfirmed start in `own` that a held store does not descend from.
+    pub(super) fn describe_unknown_start(&self, own: &History) -> Option<String> {
+        let first = self.unconfirmed_start_of(own).filter(|_| self.is_held)?;
+        Some(format!(
+            "a server started without the files before {}, so the store may lack keys and \
+             revocations",
+            own.archive.path(first)
+        ))
+    }
+
     /// Returns whether the operator chose to do without the later changes of `history`.
     pub(super) fn discards(&self, history: &History) -> bool {
         let Some(HoldCause::Chosen { is_end, newest }) = self.cause else {
