@@ -225,6 +225,8 @@ def test_a_second_revert_does_not_forget_an_unconfirmed_start(site: Site) -> Non
     doubt = "may lack keys and revocations"
     wait(main, lambda: doubt in str(main.status()))
     assert doubt in main.command("resume", "--yes", status=1)
+    assert doubt in main.command("resume", "--keep", "store", "--dry-run")
     shutil.copytree(lost, site.target, dirs_exist_ok=True)
+    assert doubt in main.command("resume", "--dry-run")
     main.command("resume", "--yes")
     changes.assert_recovered(main)

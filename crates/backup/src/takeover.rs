@@ -275,7 +275,8 @@ impl Backups {
             .filter(|_| !store.discards(&evidence.own))
         {
             return Some(
-                Condition::RestoreHold.found(cause, "put a good copy back before you resume"),
+                Condition::RestoreHold
+                    .found(cause, "put good copies back, then run `strongroom resume`"),
             );
         }
         let ahead = evidence

@@ -32,8 +32,8 @@ const CHOOSE: &str = "stop any other server that writes the journal, and then ru
 const UNREADABLE: &str = "fix that and run `strongroom resume` again, or run `strongroom resume \
                           --keep store` and lose the journal's later changes";
 const UNCONFIRMED: &str = "copy them back, or promote a standby that has applied them; if the \
-                           server was not reverted, or they are lost, run `strongroom resume \
-                           --keep store`";
+                           server was not reverted, or no further files exist, run `strongroom \
+                           resume --keep store`";
 const NODE: &str = "a node cannot take the journal's records; stop all nodes, the leader last, \
                     run `strongroom move --to sqlite` on it, start it as a single server, and \
                     repeat this command there";
@@ -279,8 +279,9 @@ impl Backups {
                 )
             })
         });
-        if let Some(cause) = doubt.filter(|_| undecided.is_empty() && keep != Some(Side::Store)) {
-            match store.is_held && store.cause != Some(HoldCause::CaughtUp) {
+        if let Some(cause) = doubt {
+            let has_choice = !undecided.is_empty() || keep == Some(Side::Store);
+            match has_choice || (store.is_held && store.cause != Some(HoldCause::CaughtUp)) {
                 true => comparison.warnings.push(cause),
                 false => comparison.refusal = Some(format!("{cause}\n  {UNCONFIRMED}")),
             }
