@@ -52,6 +52,19 @@ def start_unconfirmed(site: Site, node: Node) -> None:
     assert node.status()["restrictions"].get("destroy") == "uncompared"
 
 
+def assert_does_not_confirm(site: Site, main: Node, key: str, outdated: pathlib.Path) -> None:
+    """Reverts the server, and copies back first the files of `outdated`, and then the lost ones."""
+    take_snapshot(main)
+    changes = Changes(main, key)
+    lost = revert_and_lose_target(site, main)
+
+    start_unconfirmed(site, main)
+    shutil.copytree(outdated, site.target, dirs_exist_ok=True)
+    assert "still lacks the files" in main.command("resume", "--yes", status=1)
+    shutil.copytree(lost, site.target, dirs_exist_ok=True)
+    changes.recover(main)
+
+
 def test_another_path_does_not_confirm_a_reverted_store(site: Site) -> None:
     main = site.begin(site.single("a"))
     key = new_key(main)
@@ -102,15 +115,7 @@ def test_a_marked_journal_that_is_copied_back_does_not_confirm_a_reverted_store(
     main, former = site.begin(site.single("a")), site.target
     key = new_key(main)
     change_target(site, main, "other")
-    take_snapshot(main)
-    changes = Changes(main, key)
-    lost = revert_and_lose_target(site, main)
-
-    start_unconfirmed(site, main)
-    shutil.copytree(former, site.target, dirs_exist_ok=True)
-    assert "still lacks the files" in main.command("resume", "--yes", status=1)
-    shutil.copytree(lost, site.target, dirs_exist_ok=True)
-    changes.recover(main)
+    assert_does_not_confirm(site, main, key, former)
 
 
 def test_a_former_target_that_is_ahead_stops_the_journal(site: Site) -> None:
@@ -144,15 +149,7 @@ def test_a_stale_copy_of_the_target_does_not_confirm_a_reverted_store(site: Site
     stale = shutil.copytree(site.target, site.folder / "stale")
     main.start()
     new_key(main)
-    take_snapshot(main)
-    changes = Changes(main, key)
-    lost = revert_and_lose_target(site, main)
-
-    start_unconfirmed(site, main)
-    shutil.copytree(stale, site.target, dirs_exist_ok=True)
-    assert "still lacks the files" in main.command("resume", "--yes", status=1)
-    shutil.copytree(lost, site.target, dirs_exist_ok=True)
-    changes.recover(main)
+    assert_does_not_confirm(site, main, key, stale)
 
 
 def test_resume_is_refused_until_the_files_are_in_place(site: Site) -> None:

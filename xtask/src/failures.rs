@@ -5,7 +5,7 @@
 const MOST: usize = 30;
 /// No line is longer, in characters.
 const LONGEST: usize = 300;
-/// What a line begins with that names a failed test: pytest, Node.
+/// The prefixes with which pytest and Node name a failed test.
 const NAMING: &[&str] = &["FAILED ", "ERROR ", "not ok "];
 
 /// The lines of `output` that name failed tests, and the places and texts of their panics, each once.

@@ -210,7 +210,7 @@ pub(crate) const FOR_SYSTEMD: &[Tool] = &[
     ),
     tool(&["mount", "--version"], "mount", "mount of util-linux"),
 ];
-/// What the `terraform` suites need to install OpenTofu and set up their network namespace.
+/// The tools that install OpenTofu and set up the network namespace of the `terraform` suites.
 pub(crate) const FOR_OPENTOFU: &[Tool] = &[
     MICROMAMBA,
     USER_NAMESPACES,
