@@ -8,7 +8,6 @@ import socketserver
 import threading
 from collections.abc import Iterator
 
-import pytest
 from audit_history import History, accept_gap, cluster, search, segments, verify, wait_for_copy, wait_for_gap
 from cluster import until
 from journal_site import wait_for_digest_key
@@ -77,7 +76,6 @@ def test_a_reverted_node_keeps_its_earlier_and_later_calls(folder: pathlib.Path)
         assert {path: path.read_bytes() for path in files} == files
 
 
-@pytest.mark.long
 def test_a_revert_is_found_when_the_only_witness_returns(folder: pathlib.Path) -> None:
     with cluster(folder, "ab") as nodes:
         witness, node = nodes

@@ -2,7 +2,6 @@
 
 import pathlib
 
-import pytest
 from clients import refused
 from etcd import Etcd
 from nodes import Node, Nodes, partition, running
@@ -32,7 +31,6 @@ def test_a_late_farewell_does_not_excuse_a_node_that_has_restarted(folder: pathl
             refused(other_kms.encrypt, "ServiceUnavailableException", KeyId=key, Plaintext=b"text")
 
 
-@pytest.mark.long
 def test_a_late_enrollment_does_not_shorten_the_wait_for_a_node_that_has_restarted(folder: pathlib.Path) -> None:
     with Etcd(folder / "etcd") as etcd, Nodes(folder, etcd, relays=True) as nodes:
         for name in "ab":
