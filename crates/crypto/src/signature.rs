@@ -12,8 +12,8 @@ mod rsa;
 pub use ec::{Curve, EcKeyPair};
 pub use ed25519::{ED25519_SIGNATURE_BYTES, Ed25519KeyPair, ed25519_spki};
 pub use ml_dsa::{
-    Content, ML_DSA_CONTEXT_BYTES_MAX, ML_DSA_MU_BYTES, ML_DSA_SEED_BYTES, MlDsaKeyPair,
-    MlDsaLevel, ml_dsa_mu, ml_dsa_spki,
+    Content, ML_DSA_CONTEXT_BYTES_MAX, ML_DSA_MU_BYTES, ML_DSA_SEED_BYTES, MlDsaHasher,
+    MlDsaKeyPair, MlDsaLevel, ml_dsa_mu, ml_dsa_spki,
 };
 pub use rsa::{RsaKeyPair, RsaKeySize, RsaPadding};
 

@@ -215,6 +215,26 @@ impl Sm2PublicKey {
     }
 }
 
+/// Computes the input of [`Sm2KeyPair::sign_digest`] for a message of any length.
+pub struct Sm2Hasher(Sm3);
+
+impl Sm2Hasher {
+    /// Begins a message for `public`, under the default identifier.
+    pub fn new(public: &Sm2PublicKey) -> Self {
+        Self(Sm3::new_with_prefix(dsa::identity_hash(&public.0)))
+    }
+
+    /// Appends `data` to the message.
+    pub fn update(&mut self, data: &[u8]) {
+        self.0.update(data);
+    }
+
+    /// Returns the digest.
+    pub fn finish(self) -> [u8; DIGEST_BYTES] {
+        self.0.finalize().into()
+    }
+}
+
 /// A uniformly random scalar from 1 to n-1.
 fn draw_scalar() -> SecretKey {
     let mut bytes = Secret::<[u8; FIELD_BYTES]>::zeroed();

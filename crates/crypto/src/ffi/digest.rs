@@ -67,14 +67,34 @@ impl Md5 {
     }
 }
 
+/// SHAKE256 of input that arrives in pieces.
+pub(crate) struct Shake256(Context);
+
+impl Shake256 {
+    /// Begins with the concatenation of `parts`.
+    pub(crate) fn new(parts: &[&[u8]]) -> Result<Self, Refused> {
+        let mut context = Context::new(EVP_shake256)?;
+        for part in parts {
+            context.update(part);
+        }
+        Ok(Self(context))
+    }
+
+    pub(crate) fn update(&mut self, data: &[u8]) {
+        self.0.update(data);
+    }
+
+    /// Returns the first 64 bytes of the output.
+    pub(crate) fn finish(self) -> Result<[u8; 64], Refused> {
+        let mut digest = [0; 64];
+        // SAFETY: the context is initialized, and `digest` has room for as many bytes as are asked for.
+        let made =
+            unsafe { EVP_DigestFinalXOF(self.0.0.as_ptr(), digest.as_mut_ptr(), digest.len()) };
+        (made == 1).then_some(digest).ok_or(Refused)
+    }
+}
+
 /// The first 64 bytes that SHAKE256 makes of `parts`, one after the other.
 pub(crate) fn shake256(parts: &[&[u8]]) -> Result<[u8; 64], Refused> {
-    let mut context = Context::new(EVP_shake256)?;
-    for part in parts {
-        context.update(part);
-    }
-    let mut digest = [0; 64];
-    // SAFETY: the context is initialized, and `digest` has room for as many bytes as are asked for.
-    let made = unsafe { EVP_DigestFinalXOF(context.0.as_ptr(), digest.as_mut_ptr(), digest.len()) };
-    (made == 1).then_some(digest).ok_or(Refused)
+    Shake256::new(parts)?.finish()
 }

@@ -3,7 +3,7 @@
 use strongroom_base::{Random, Secret};
 
 use super::{Input, InputRejected};
-use crate::ffi::digest::shake256;
+use crate::ffi::digest::{Shake256, shake256};
 use crate::ffi::pkey::{Mode, PKey};
 use crate::hash::Hash;
 use crate::random::BackendRandom;
@@ -79,6 +79,27 @@ pub fn ml_dsa_mu(
     };
     let (key, start) = (or_abort(shake256(&[public])), [domain, length]);
     Ok(or_abort(shake256(&[&key, &start, context, &hash, data])))
+}
+
+/// Computes [`ml_dsa_mu`] for a message of any length, with an empty context.
+pub struct MlDsaHasher(Shake256);
+
+impl MlDsaHasher {
+    /// Begins a message for an encoded public key.
+    pub fn new(public: &[u8]) -> Self {
+        let key = or_abort(shake256(&[public]));
+        Self(or_abort(Shake256::new(&[&key, &[0, 0]])))
+    }
+
+    /// Appends `data` to the message.
+    pub fn update(&mut self, data: &[u8]) {
+        self.0.update(data);
+    }
+
+    /// Returns μ.
+    pub fn finish(self) -> [u8; ML_DSA_MU_BYTES] {
+        or_abort(self.0.finish())
+    }
 }
 
 /// The DER OBJECT IDENTIFIER of a hash.

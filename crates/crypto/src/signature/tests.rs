@@ -525,3 +525,14 @@ fn ml_dsa_representatives_of_digests_name_the_hash() {
         assert_eq!(refused, Err(InputRejected));
     }
 }
+
+#[test]
+fn a_mu_of_pieces_signs_the_whole_message() {
+    let pair = super::MlDsaKeyPair::generate(super::MlDsaLevel::MlDsa44);
+    let spki = pair.public_spki();
+    let mut hasher = super::MlDsaHasher::new(crate::der::subject_public_key(&spki).unwrap());
+    hasher.update(b"two ");
+    hasher.update(b"pieces");
+    let signature = pair.sign_mu(&hasher.finish());
+    assert!(pair.verify(b"two pieces", &signature).is_ok());
+}

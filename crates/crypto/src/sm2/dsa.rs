@@ -26,9 +26,13 @@ const CURVE: [[u8; 16]; 8] = [
 
 /// The digest e of `message` (GB/T 32918.2 §6.1 A1 and A2): SM3 of the identity hash Z (§5.5) and it.
 pub(super) fn digest(public: &PublicKey, message: &[u8]) -> [u8; DIGEST_BYTES] {
+    sm3(&[&identity_hash(public), message])
+}
+
+/// Returns Z (GB/T 32918.2 §5.5) for the default identifier.
+pub(super) fn identity_hash(public: &PublicKey) -> [u8; DIGEST_BYTES] {
     let (x, y) = (public.as_affine().x(), public.as_affine().y());
-    let z = sm3(&[IDENTIFIER, CURVE.as_flattened(), &x, &y]);
-    sm3(&[&z, message])
+    sm3(&[IDENTIFIER, CURVE.as_flattened(), &x, &y])
 }
 
 /// A DER signature over `digest` (GB/T 32918.2 §6.1 A3 to A7).

@@ -356,3 +356,13 @@ fn other_encodings_are_rejected() {
         assert_eq!(Sm2KeyPair::from_pkcs8(&der).err(), Some(KeyRejected));
     }
 }
+
+#[test]
+fn a_digest_of_pieces_signs_the_whole_message() {
+    let pair = super::Sm2KeyPair::generate();
+    let mut hasher = super::Sm2Hasher::new(pair.public());
+    hasher.update(b"two ");
+    hasher.update(b"pieces");
+    let signature = pair.sign_digest(&hasher.finish());
+    assert!(pair.verify(b"two pieces", &signature).is_ok());
+}
