@@ -3,10 +3,12 @@
 import pathlib
 import shutil
 
-from journal_site import Site, assert_decrypts, encrypt, new_key, wait, wait_for_copy
+from journal_site import Site, assert_decrypts, encrypt, keys, new_key, wait, wait_for_copy
 from nodes import Node
 from snapshots import key_state, remedy, revert, take_snapshot
 from standbys import catch_up, create_standby
+
+DOUBT = "may lack keys and revocations"
 
 
 class Changes:
@@ -60,7 +62,7 @@ def assert_does_not_confirm(site: Site, main: Node, key: str, outdated: pathlib.
 
     start_unconfirmed(site, main)
     shutil.copytree(outdated, site.target, dirs_exist_ok=True)
-    assert "still lacks the files" in main.command("resume", "--yes", status=1)
+    assert DOUBT in main.command("resume", "--yes", status=1)
     shutil.copytree(lost, site.target, dirs_exist_ok=True)
     changes.recover(main)
 
@@ -105,7 +107,7 @@ def test_a_marked_journal_under_another_path_does_not_confirm_a_reverted_store(s
     former.rename(site.target)
     main.start()
     main.reports("deletion_held", "lacked the end of the journal")
-    assert "still lacks the files" in main.command("resume", "--yes", status=1)
+    assert DOUBT in main.command("resume", "--yes", status=1)
     assert main.status()["restrictions"].get("destroy") == "uncompared"
     shutil.copytree(other, site.target, dirs_exist_ok=True)
     changes.recover(main)
@@ -162,7 +164,7 @@ def test_resume_is_refused_until_the_files_are_in_place(site: Site) -> None:
     start_unconfirmed(site, main)
     shutil.copytree(lost, site.target / "misplaced")
     for choice in ([], ["--keep", "journal"]):
-        assert "still lacks the files" in main.command("resume", *choice, "--yes", status=1)
+        assert DOUBT in main.command("resume", *choice, "--yes", status=1)
     shutil.copytree(lost, site.target, dirs_exist_ok=True)
     changes.recover(main)
 
@@ -219,11 +221,64 @@ def test_a_second_revert_does_not_forget_an_unconfirmed_start(site: Site) -> Non
 
     revert(main)
     main.start()
-    doubt = "may lack keys and revocations"
-    wait(main, lambda: doubt in str(main.status()))
-    assert doubt in main.command("resume", "--yes", status=1)
-    assert doubt in main.command("resume", "--keep", "store", "--dry-run")
+    main.reports("deletion_held", "lacked the end of the journal")
+    assert "is missing" in main.command("resume", "--yes", status=1)
+
+    revert(main)
     shutil.copytree(lost, site.target, dirs_exist_ok=True)
-    assert doubt in main.command("resume", "--dry-run")
-    main.command("resume", "--yes")
+    main.start()
+    assert key_state(main, key) == "Disabled"
+    main.command(*remedy(main, "restore_hold"), "--yes")
     changes.assert_recovered(main)
+
+
+def test_files_that_return_after_a_mistaken_confirmation_hold_the_server(site: Site) -> None:
+    main = site.begin(site.single("a"))
+    key = new_key(main)
+    take_snapshot(main)
+    changes = Changes(main, key)
+    lost = revert_and_lose_target(site, main)
+    start_unconfirmed(site, main)
+    main.command("resume", "--keep", "store", "--yes")
+
+    main.stop()
+    shutil.copytree(lost, site.target, dirs_exist_ok=True)
+    main.start()
+    assert changes.created in main.command(*remedy(main, "store_forked"))
+    main.command("resume", "--keep", "journal", "--yes")
+    changes.assert_recovered(main)
+
+
+def test_a_snapshot_from_before_a_new_backup_disk_catches_up(site: Site) -> None:
+    main = site.begin(site.single("a"))
+    key = new_key(main)
+    take_snapshot(main)
+    main.stop()
+    shutil.rmtree(site.target)
+    start_unconfirmed(site, main)
+    main.command("resume", "--keep", "store", "--yes")
+    changes = Changes(main, key)
+
+    revert(main)
+    main.start()
+    assert key_state(main, key) == "Disabled"
+    main.command(*remedy(main, "restore_hold"), "--yes")
+    changes.assert_recovered(main)
+
+
+def test_retention_removes_the_former_history_only_after_the_confirmation(site: Site) -> None:
+    main = site.begin(site.single("a", keep=1, interval="1s"))
+    key = new_key(main)
+    main.stop()
+    former = [*site.files(), *site.target.glob("*.backup")]
+    aside = site.target.rename(site.folder / "aside")
+    start_unconfirmed(site, main)
+    shutil.copytree(aside, site.target, dirs_exist_ok=True)
+    backups = main.log().count("backup created")
+    wait(main, lambda: main.log().count("backup created") >= backups + 2)
+    assert all(file.exists() for file in former)
+
+    assert "now ends at" in main.command("resume", "--keep", "store", "--yes")
+    wait(main, lambda: not any(file.exists() for file in former))
+    main.stop()
+    assert keys(site.restored("b")) == {key}

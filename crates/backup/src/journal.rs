@@ -1,6 +1,8 @@
 //! The journal that follows scheduled backups in their target (docs/design/journal.md).
 
 pub(crate) mod archive;
+mod branch;
+pub(crate) mod choice;
 mod claim;
 mod clock;
 mod draft;

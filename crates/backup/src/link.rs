@@ -6,7 +6,7 @@ use std::sync::{Mutex, mpsc};
 use std::time::Duration;
 
 use minicbor::{Decode, Encode};
-use strongroom_core::storage::records::lineage::{Point, Progress};
+use strongroom_core::storage::records::lineage::{BranchState, Point, Progress};
 use strongroom_core::threads::sharded::locked;
 use strongroom_store::replica::{HistoryId, Position};
 use strongroom_store::{BackupFault, BackupReader, BackupWriter, Snapshot};
@@ -67,9 +67,9 @@ pub(super) struct Link {
     /// The span of a copy from which the writer has taken the journal back.
     #[n(11)]
     pub(super) retaken_from: Option<u64>,
-    /// The files before this number may have changes that the writer lacks.
-    #[n(12)]
-    pub(super) unconfirmed: Option<u64>,
+    /// Present if the history began at a start without the end of the former one.
+    #[n(13)]
+    pub(super) branch: Option<BranchState>,
 }
 
 impl Link {
@@ -168,7 +168,7 @@ mod tests {
             change: None,
             index: None,
             retaken_from: None,
-            unconfirmed: None,
+            branch: None,
             cluster: Some(([5; 16], Position { index: 6, term: 7 })),
         };
         let expected = format!(
@@ -181,12 +181,12 @@ mod tests {
             change: Some(link.point(0, true)),
             index: Some(6),
             retaken_from: Some(8),
-            unconfirmed: Some(1),
+            branch: Some(BranchState::Confirmed),
             ..link
         };
         assert_eq!(
             hex::encode(&minicbor::to_vec(link).unwrap()),
-            format!("8d{}f6f6820383060002060801", &expected[2..])
+            format!("8e{}f6f68203830600020608f601", &expected[2..])
         );
     }
 }

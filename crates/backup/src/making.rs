@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use strongroom_audit::{LogError, LogReader};
+use strongroom_base::history::HistoryId;
 use strongroom_base::{Env, Secret, UnixMillis};
 use strongroom_core::audit::keys::PUBLIC_KEYS_FOLDER;
 use strongroom_core::audit::log::segments;
@@ -157,12 +158,16 @@ impl Backup {
         data: &Path,
         kind: Kind,
         made: UnixMillis,
-        journal: Option<&SnapshotRequest>,
+        journal: Option<(&SnapshotRequest, Option<HistoryId>)>,
     ) -> Result<Self, NotMade> {
         Folder::check(data, kind).map_err(NotMade::Folder)?;
+        let (journal, history) = journal.unzip();
         for _ in 0..ATTEMPTS_MAX {
             let seal = read_seal(data)?;
             let (snapshot, link) = match journal.and_then(SnapshotRequest::wait) {
+                Some((_, link)) if link.history.map(HistoryId) != history.flatten() => {
+                    return Err(NotMade::OtherWriter);
+                }
                 Some((snapshot, link)) => (snapshot, Some(link)),
                 None if journal.is_some_and(SnapshotRequest::is_refused) => {
                     return Err(NotMade::OtherWriter);

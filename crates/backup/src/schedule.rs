@@ -45,6 +45,7 @@ use super::link::SnapshotRequest;
 use super::making::{LogChoice, read_domain};
 use crate::Backups;
 use crate::schedule::status::{BackupRecord, Plan, read_clocks};
+use crate::takeover::own_history;
 use fault::Fault;
 
 /// The time between two rounds, and the first pause after a failure.
@@ -142,7 +143,7 @@ impl Scheduler {
     /// Returns the series of `kms`. The first time, it also removes what a kill left of that series
     /// in the target, even if this node never leads again.
     fn current_series(&mut self, kms: &Kms) -> Result<Series, Fault> {
-        let history = kms.history()?;
+        let history = own_history(kms.records.journal_keys())?;
         if let Some(series) = self.series.filter(|series| series.history == history) {
             return Ok(series);
         }
@@ -156,11 +157,16 @@ impl Scheduler {
 
     async fn back_up_if_due(&mut self) -> Result<(), Fault> {
         if let Some(due) = self.due()? {
-            let name = self.back_up(due).await?;
-            self.unpruned = Some(name);
+            let series = due.series;
+            self.unpruned = match self.back_up(due).await {
+                // The next round backs up the history that has begun meanwhile.
+                Err(_) if self.due()?.is_some_and(|next| next.series != series) => None,
+                made => Some(made?),
+            };
         }
         if let Some(name) = &self.unpruned {
             self.prune(name).await?;
+            self.prune_absorbed(*name.series()).await?;
         }
         self.unpruned = None;
         Ok(())
@@ -234,7 +240,10 @@ impl Scheduler {
             kind,
             made: now.system,
             log: self.schedule.log,
-            journal: self.journal.clone(),
+            journal: self
+                .journal
+                .clone()
+                .map(|journal| (journal, series.history)),
         };
         let produce = move |schedule: &Schedule| {
             series::produce(
@@ -338,6 +347,27 @@ impl Scheduler {
             self.run_on_thread(move |_| archive.prune(is_on).map_err(Fault::Removal))
                 .await,
         )
+    }
+
+    /// Removes the histories that this one continues, once it has `keep` sound backups of its own.
+    async fn prune_absorbed(&self, series: Series) -> Result<(), Fault> {
+        // The journal's writer reports a target that cannot be read.
+        for archive in self.backups.absorbed_histories().await.unwrap_or_default() {
+            let list = |series| {
+                self.run_on_thread(move |schedule| {
+                    schedule.target.list(&series).map_err(Fault::Removal)
+                })
+            };
+            if list(series).await?.len() < self.schedule.keep || !self.is_store_sound().await {
+                break;
+            }
+            for name in list(archive.series).await? {
+                self.remove(name).await?;
+            }
+            self.run_on_thread(move |_| archive.prune(false).map_err(Fault::Removal))
+                .await?;
+        }
+        Ok(())
     }
 
     /// Decrypts every record, because damage to one that nobody reads shows in no other way.

@@ -107,7 +107,7 @@ impl Backups {
     pub fn health(&self) -> Vec<Finding> {
         let mut findings = self.schedule_health();
         findings.extend(self.journal_health());
-        findings.extend(self.confirmation_health());
+        findings.extend(self.branch_health());
         let report = self.report();
         findings.extend(report.comparison.iter().chain(&report.probe).cloned());
         findings

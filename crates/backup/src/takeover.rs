@@ -6,6 +6,7 @@ mod comparison;
 mod copy;
 pub(crate) mod evidence;
 mod losses;
+mod plan;
 mod resume;
 pub(crate) mod store_progress;
 mod subject;
@@ -28,7 +29,7 @@ pub(crate) use copy::remove_copies;
 pub use losses::{Listing, Losses};
 pub use resume::Review;
 pub use store_progress::note_move;
-pub(crate) use subject::Subject;
+pub(crate) use subject::{Subject, own_history};
 
 use crate::Backups;
 use crate::journal::fault::Fault;
@@ -134,7 +135,7 @@ impl Backups {
             store = self.describe_closed_store().await?;
         }
         // The writer records that a standby has taken over.
-        if (own.end.is_some() && !store.is_held) || store.is_established(&own) {
+        if own.end.is_some() && !store.is_held {
             return Ok(None);
         }
         let others = archive
@@ -144,7 +145,7 @@ impl Backups {
             own,
             others: others.unwrap_or_default(),
         };
-        if !store.is_held && evidence::promotion(&archive, &evidence.others).is_some() {
+        if !store.is_held && store.promotion(&evidence.others).is_some() {
             return Ok(None);
         }
         let step = match self.judge(&store, &evidence, Role::Newcomer).await {
@@ -165,7 +166,12 @@ impl Backups {
     /// Decides whether the server of `store` may continue its journal.
     pub(crate) async fn judge(&self, store: &Subject, evidence: &Evidence, role: Role) -> Verdict {
         let own = evidence.own.tip.as_ref();
-        if store.is_established(&evidence.own) {
+        let has_later_branch = role == Role::Newcomer
+            && evidence
+                .others
+                .iter()
+                .any(|other| store.may_continue_in(other));
+        if store.is_established(&evidence.own) && !has_later_branch {
             return Verdict::Current;
         }
         if let Some(tip) = own.filter(|tip| store.lacks_only_intents(tip)) {
@@ -175,7 +181,7 @@ impl Backups {
         let mut copies = Vec::new();
         for history in evidence
             .all()
-            .filter(|history| store.lacks_changes_of(history) && !store.discards(history))
+            .filter(|history| store.must_answer_for(history))
         {
             let is_own = history.archive.id() == store.archive.id();
             if role == Role::Writer && !is_own {
@@ -271,7 +277,6 @@ impl Backups {
         if let Some(cause) = evidence
             .own
             .unusable_end()
-            .or_else(|| store.describe_unknown_start(&evidence.own))
             .filter(|_| !store.discards(&evidence.own))
         {
             return Some(
@@ -281,7 +286,7 @@ impl Backups {
         }
         let ahead = evidence
             .all()
-            .find(|history| store.lacks_changes_of(history) && !store.discards(history))?;
+            .find(|history| store.must_answer_for(history))?;
         Some(Condition::RestoreHold.found(
             format!(
                 "{} goes on after this store, which may lack keys and revocations",

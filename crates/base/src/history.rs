@@ -19,6 +19,12 @@ impl HistoryId {
         Self(number.to_be_bytes())
     }
 
+    /// Returns the second in which the history began.
+    pub fn start(self) -> UnixMillis {
+        let [a, b, c, d, ..] = self.0;
+        UnixMillis(i64::from(u32::from_be_bytes([a, b, c, d])) * 1000)
+    }
+
     /// Parses the text of an ID.
     pub fn parse(text: &str) -> Option<Self> {
         hex::decode_lower(text.strip_prefix('r')?).map(Self)

@@ -2,14 +2,14 @@
 
 use strongroom_audit::{Record, Value};
 use strongroom_aws::time::iso8601;
-use strongroom_base::UnixMillis;
 use strongroom_base::history::HistoryId;
+use strongroom_base::{Env, UnixMillis};
 use strongroom_health::OCCURRENCES_MAX;
 use strongroom_store::{Expect, Table};
 
 use crate::access::guardrails::Unchanged;
 use crate::audit::server_events::{encoded, of_server, put_hold};
-use crate::failure::Failure;
+use crate::failure::{Failure, skip_damage};
 use crate::held_work::{HeldWork, Intent, Kind};
 use crate::kms::Kms;
 use crate::storage::records::lineage::Settled;
@@ -62,6 +62,12 @@ pub async fn review(
     Ok(Some(work))
 }
 
+/// Returns the ID of a new history, which sorts after all `known` ones even if a clock is or was wrong.
+pub fn next_history(env: &Env, known: impl Iterator<Item = [u8; 8]>) -> HistoryId {
+    let earliest = UnixMillis(HistoryId(known.max().unwrap_or_default()).start().0 + 1000);
+    HistoryId::new(env.clock.now().max(earliest), env.random_bytes())
+}
+
 /// Refuses a system clock that may be behind, because correcting it could end new waiting periods.
 fn check_clock(kms: &Kms) -> Result<(), Unchanged> {
     let Some(clocks) = kms.differing_clocks() else {
@@ -108,16 +114,13 @@ async fn end_hold(
     work: &HeldWork,
     settled: &[Settled],
 ) -> Result<(), Failure> {
-    // It must sort after all known histories, even if a clock is or was wrong.
+    let branch = skip_damage(kms.records.branch())?.flatten();
     let known = settled
         .iter()
         .map(|journal| journal.history)
-        .chain(record.previous);
-    let seconds = known
-        .max()
-        .map_or(0, |[a, b, c, d, ..]| u32::from_be_bytes([a, b, c, d]));
-    let earliest = UnixMillis((i64::from(seconds) + 1) * 1000);
-    let history = HistoryId::new(kms.env.clock.now().max(earliest), kms.env.random_bytes());
+        .chain(record.previous)
+        .chain(branch.map(|branch| branch.history));
+    let history = next_history(&kms.env, known);
     record.history = Some(history.0);
     let postponed = work.items.get(&Kind::PostponedDeletion);
     let postponed = postponed.map_or(0, |items| items.count);
@@ -133,7 +136,7 @@ async fn end_hold(
         .put(RestoreRecord::name(), expect, &record)
         .put_outbox(&event.event_id, &encoded(&event)?);
     let begin_history = |journal: &mut JournalRecord| {
-        (journal.target, journal.first_file, journal.unconfirmed) = (None, None, None);
+        (journal.target, journal.first_file, journal.branch) = (None, None, None);
         journal.settle(settled);
     };
     kms.records

@@ -1,6 +1,5 @@
 //! Takes the right to continue a journal, if the store is current.
 
-use std::path::Path;
 use std::sync::Arc;
 
 use strongroom_audit::{Record, Value};
@@ -8,7 +7,7 @@ use strongroom_aws::time::iso8601;
 use strongroom_core::audit::server_events::{encoded, of_server};
 use strongroom_core::failure::Failure;
 use strongroom_core::kms::Kms;
-use strongroom_core::storage::records::lineage::{Point, UnconfirmedStart};
+use strongroom_core::storage::records::lineage::Point;
 use strongroom_core::storage::records::restores::JournalRecord;
 use strongroom_core::storage::repository::Changes;
 
@@ -18,9 +17,8 @@ use super::file::JournalFile;
 use super::replayed::apply_intents;
 use super::{numbering, probe, relocation};
 use crate::Backups;
-use crate::schedule::{FolderTarget, Target};
-use crate::takeover::evidence::{Evidence, History, promotion};
-use crate::takeover::{Role, Subject, Verdict};
+use crate::takeover::evidence::{Evidence, History};
+use crate::takeover::{Role, Verdict};
 
 /// The right to write a journal, for one span.
 pub(super) struct Claim {
@@ -91,7 +89,7 @@ impl Backups {
             .own
             .end
             .as_ref()
-            .or(promotion(&archive, &evidence.others))
+            .or(store.promotion(&evidence.others))
         {
             record_end(&*self.records_in(term)?, end).await?;
             return Ok(None);
@@ -128,8 +126,10 @@ impl Backups {
             .and_then(|lineage| lineage.first_file);
         let stored =
             numbering::last_stored(&self.site.data, archive.id()).max(first_file.unwrap_or(0));
-        let is_unconfirmed =
-            !is_confirmed && !self.has_seen_end(&store, &evidence.own, stored).await?;
+        if !is_confirmed && !self.has_seen_end(&store, &evidence.own, stored).await? {
+            self.begin_branch(term, &store, &evidence).await?;
+            return Err(Fault::Overtaken);
+        }
         self.snapshots.set_refused(false);
         let lineage = store.lineage.unwrap_or_default();
         let full = first_file.unwrap_or(1);
@@ -150,7 +150,7 @@ impl Backups {
         let known = stored
             .max(extent.next() - 1)
             .max(lineage.target.is_some().into());
-        let has_skipped = listed < known || is_unconfirmed;
+        let has_skipped = listed < known;
         let next = match has_skipped {
             true => numbering::after_loss(known, self.site.env.clock.now()),
             false => listed + 1,
@@ -162,12 +162,6 @@ impl Backups {
         let mut origin = None;
         let register = |record: &mut JournalRecord| {
             origin = record.last_point();
-            if is_unconfirmed {
-                record.add_unconfirmed(UnconfirmedStart {
-                    first: next,
-                    stored,
-                });
-            }
             record.target = Some(archive.target.to_string());
             record.first_file = has_skipped.then_some(next).or(record.first_file);
         };
@@ -197,39 +191,6 @@ impl Backups {
             has_skipped,
         };
         Ok(Some((claim, evidence.others)))
-    }
-
-    /// Returns whether the store was compared with the end of its journal, here or in its former folder.
-    async fn has_seen_end(
-        &self,
-        store: &Subject,
-        own: &History,
-        stored: u64,
-    ) -> Result<bool, Fault> {
-        let Some(former) = store
-            .lineage
-            .as_ref()
-            .and_then(|lineage| lineage.target.as_ref())
-        else {
-            // It has never written one.
-            return Ok(true);
-        };
-        if own.ends_at_or_after(stored)
-            || *former == own.archive.target.to_string()
-            || !Path::new(former).is_absolute()
-        {
-            return Ok(own.ends_at_or_after(stored));
-        }
-        let folder: Arc<dyn Target> = Arc::new(FolderTarget::new(former.into()));
-        let archive = Archive::new(&folder, own.archive.series);
-        let reading = self.read_own(&archive);
-        match archive.unless_stalled(relocation::WAIT_MAX, reading).await {
-            Ok(history) if !store.is_established(&history) => {
-                Err(Fault::FormerAhead(former.clone()))
-            }
-            Ok(history) => Ok(history.ends_at_or_after(stored)),
-            Err(_) => Ok(false),
-        }
     }
 
     async fn role_after(

@@ -23,7 +23,7 @@ pub(crate) enum Fault {
     /// The main server has gone on in the journal or backup with this name.
     Abandoned(String),
     /// The main server has started without the files that the standby has applied.
-    Unconfirmed,
+    Branched,
     /// The main server has changed to this target.
     Relocated(String),
     /// The journal does not end where the writer left it, or the writer no longer leads. On a standby,
@@ -87,7 +87,7 @@ impl Fault {
                 "make sure that the main server's journal works, and create the standby again; if \
                  a test copy wrote it, remove it"
             }
-            Self::Unconfirmed => {
+            Self::Branched => {
                 "if the main server was reverted, stop it and run `strongroom promote --force`; \
                  otherwise create the standby again"
             }
@@ -114,7 +114,7 @@ impl fmt::Display for Fault {
                 "it continues in {target}, which this store has never used"
             ),
             Self::Overtaken => out.write_str("another server keeps writing to it"),
-            Self::Unconfirmed => out.write_str(
+            Self::Branched => out.write_str(
                 "the main server started without its end, and may lack changes that this standby \
                  has",
             ),

@@ -366,10 +366,6 @@ impl Pass<'_> {
         if link.number <= follower.position().0 {
             return Ok(());
         }
-        // The standby may have the only copy of those changes.
-        if self.keys.is_some() && link.unconfirmed > Some(follower.position().0) {
-            return Err(Fault::Unconfirmed);
-        }
         let digest = locked(&follower.position).as_ref().map(|it| it.digest);
         let base = match (&backup, link.content) {
             (Some((name, _)), _) => Some(name.as_str().to_owned()),

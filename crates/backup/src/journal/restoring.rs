@@ -5,26 +5,24 @@ use std::path::Path;
 use std::sync::Arc;
 
 use strongroom_aws::time::iso8601;
-use strongroom_base::history::HistoryId;
 use strongroom_base::{Env, UnixMillis};
 use strongroom_core::audit::audit_folder;
 use strongroom_core::audit::keys::PUBLIC_KEYS_FOLDER;
 use strongroom_core::state::hold;
+use strongroom_core::storage::records::lineage::BranchState;
 use strongroom_core::storage::records::restores::HoldCause;
-use strongroom_store::{
-    BackupFault, FolderDraft, Kind, Sqlite, SqliteOptions, make_folder, replace_file,
-};
+use strongroom_store::{FolderDraft, Kind, Sqlite, SqliteOptions, make_folder, replace_file};
 
 use super::archive::Archive;
+use super::choice::{self, JournalEnd};
 use super::clock;
 use super::fault::Fault;
-use super::file::{JournalFile, peek};
+use super::file::JournalFile;
 use super::follower::{Follower, Stop, Until};
 use super::relocation;
 use crate::STANDBY_FILE;
-use crate::link::Content;
 use crate::schedule::name::Series;
-use crate::schedule::target::{JOURNAL_PREFIX, Target};
+use crate::schedule::target::Target;
 use crate::{OmittedLog, Origin, Summary};
 
 /// What to restore.
@@ -51,21 +49,15 @@ pub struct Restored {
     pub file: u64,
     /// Whether the journal is known to have no later change.
     pub is_at_end: bool,
+    /// Whether its server started without the end of an earlier journal, and nobody has vouched for it.
+    pub is_unconfirmed: bool,
     /// The journal of the newest history, if that is another.
     pub successor: Option<String>,
 }
 
-/// A journal in the target.
-struct Candidate {
-    archive: Archive,
-    /// When its last legible file was made.
-    time: UnixMillis,
-    is_ended: bool,
-}
-
 /// Fills and finishes `draft`. After an error, which is a text with its remedy, nothing remains.
 pub fn restore(env: &Env, request: &Request<'_>, draft: FolderDraft) -> Result<Restored, String> {
-    let archive = choose(request)?;
+    let archive = choice::choose(request)?;
     if let Until::Time(time) = request.until {
         check_unambiguous(&archive, time)?;
     }
@@ -108,6 +100,7 @@ pub fn restore(env: &Env, request: &Request<'_>, draft: FolderDraft) -> Result<R
         journal: archive.name,
         file: file.link.number,
         is_at_end: stop != Stop::Limit,
+        is_unconfirmed: file.link.branch == Some(BranchState::Unconfirmed),
         successor: later.last().map(|archive| archive.name.clone()),
     })
 }
@@ -127,7 +120,7 @@ pub fn newer_than(
     );
     for archive in first.others()?.iter().rev().chain([&first]) {
         if let Some(found) =
-            examine(target, &archive.name)?.filter(|found| found.time > backup.made)
+            JournalEnd::read(target, &archive.name)?.filter(|found| found.time > backup.made)
         {
             return Ok(Some((found.archive.name, found.time)));
         }
@@ -213,76 +206,7 @@ fn check_complete(
     }
 }
 
-fn choose(request: &Request<'_>) -> Result<Archive, String> {
-    let target = &request.target;
-    let failed = |error| unreadable(&**target, &error);
-    let mut names = target.journals().names(JOURNAL_PREFIX).map_err(failed)?;
-    // An archive such as journal-1a2b3c4d.tar is no journal.
-    names.retain(|name| !name.contains('.'));
-    names.sort();
-    let (mut listing, mut candidates) = (String::new(), Vec::new());
-    for name in &names {
-        let found = examine(target, name).map_err(failed)?;
-        listing += &match &found {
-            Some(it) if it.is_ended => {
-                format!("\n  {name}  ended by a promotion at {}", iso8601(it.time))
-            }
-            Some(it) => format!("\n  {name}  up to {}", iso8601(it.time)),
-            None => format!("\n  {}  has no legible file", name.escape_debug()),
-        };
-        let is_meant = match request.journal {
-            Some(wanted) => wanted.trim_end_matches('/') == name,
-            None => found.as_ref().is_none_or(|it| !it.is_ended),
-        };
-        candidates.extend(is_meant.then_some(found));
-    }
-    match (candidates.pop(), candidates.is_empty()) {
-        (Some(Some(only)), true) => match only
-            .archive
-            .successors()
-            .map_err(failed)?
-            .pop()
-            .and_then(|it| it.series.history)
-        {
-            Some(history) if request.journal.is_none() => Err(format!(
-                "{target} also has the later history {history}; restore one of its backup files, or choose with --journal NAME:{listing}"
-            )),
-            _ => Ok(only.archive),
-        },
-        _ if names.is_empty() => Err(format!(
-            "{target} has no journal\n  name the folder that holds the backups, or restore one backup file without --until"
-        )),
-        _ => Err(format!(
-            "choose a usable journal of {target} with --journal NAME, or restore one backup file:{listing}"
-        )),
-    }
-}
-
-/// Identifies the journal `name` by its last file that belongs there.
-fn examine(target: &Arc<dyn Target>, name: &str) -> io::Result<Option<Candidate>> {
-    for number in target.journals().numbers(name, 1)?.into_iter().rev() {
-        let (summary, link) = match target.journals().read(name, number)?.map(peek) {
-            Some(Ok((summary, Some(link)))) => (summary, link),
-            Some(Err(BackupFault::Read(error))) => return Err(error),
-            _ => continue,
-        };
-        let series = Series {
-            domain: summary.domain,
-            history: link.history.map(HistoryId),
-        };
-        let archive = Archive::new(target, series);
-        if archive.name == name {
-            return Ok(Some(Candidate {
-                archive,
-                time: summary.made,
-                is_ended: link.content == Content::End,
-            }));
-        }
-    }
-    Ok(None)
-}
-
-fn unreadable(target: &dyn Target, error: &io::Error) -> String {
+pub(crate) fn unreadable(target: &dyn Target, error: &io::Error) -> String {
     format!(
         "{target} cannot be read: {error}\n  {}",
         target.remedy(error)

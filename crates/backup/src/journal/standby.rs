@@ -23,6 +23,7 @@ use tokio::sync::{Mutex, MutexGuard};
 use tokio::time::timeout;
 
 use super::archive::Archive;
+use super::choice::JournalEnd;
 use super::draft::Draft;
 use super::fault::Fault;
 use super::follower::{Follower, Stop, Until};
@@ -243,7 +244,11 @@ impl Standby {
         let update = move |archive: &Archive| {
             follower.recover(&keys)?;
             let mut pass = follower.pass(Until::End, Some(&keys));
-            let stop = if lists { pass.run() } else { pass.advance() }?;
+            let stop = if lists { pass.run() } else { pass.advance() };
+            if lists && matches!(stop, Ok(Stop::Exhausted) | Err(Fault::File(..))) {
+                check_not_branched(archive)?;
+            }
+            let stop = stop?;
             if lists && stop == Stop::Exhausted {
                 check_not_abandoned(archive, follower.position())?;
             }
@@ -407,7 +412,7 @@ impl Standby {
             change: None,
             index: None,
             retaken_from: None,
-            unconfirmed: None,
+            branch: None,
         };
         let (env, data, keys) = (
             backups.site.env.clone(),
@@ -432,7 +437,7 @@ impl Standby {
         result.map_err(|fault| {
             let cause = format!("the journal in {}: {fault}", archive.target);
             match fault {
-                Fault::Unconfirmed => format!("{cause}; {}", fault.remedy(&*archive.target)),
+                Fault::Branched => format!("{cause}; {}", fault.remedy(&*archive.target)),
                 _ => cause,
             }
         })
@@ -461,6 +466,17 @@ fn check_not_abandoned(archive: &Archive, (number, time): (u64, UnixMillis)) -> 
         .map(|it| it.name);
     let newer = journal.or(backup.map(|name| name.as_str().to_owned()));
     newer.map_or(Ok(()), |name| Err(Fault::Abandoned(name)))
+}
+
+/// Fails if the main server has started without this journal, of which the standby may have the only copy.
+fn check_not_branched(archive: &Archive) -> Result<(), Fault> {
+    for later in archive.successors().map_err(Fault::Target)? {
+        let end = JournalEnd::read(&later.target, &later.name).map_err(Fault::Target)?;
+        if end.is_some_and(|end| end.link.branch.is_some()) {
+            return Err(Fault::Branched);
+        }
+    }
+    Ok(())
 }
 
 fn check_not_relocated(archive: &Archive, number: u64) -> Result<(), Fault> {

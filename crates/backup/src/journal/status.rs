@@ -141,21 +141,6 @@ impl Backups {
         })
     }
 
-    pub(crate) fn confirmation_health(&self) -> Option<Finding> {
-        let (target, number) = (
-            self.journal_target()?,
-            self.kms()?.records.unconfirmed_since()?,
-        );
-        Some(Condition::DeletionHeld.found(
-            format!(
-                "{target} lacked the end of the journal before file {number}, so a reverted \
-                 snapshot would go unnoticed"
-            ),
-            "copy the earlier journal files back and run `strongroom resume`; if the server was \
-             not reverted, `strongroom resume --keep store` suffices",
-        ))
-    }
-
     fn standby_finding(&self) -> Option<Finding> {
         let (cause, next_step) = if self.time_behind() > ROUND_TIME_MAX {
             (

@@ -5,11 +5,13 @@ use std::sync::{Arc, Weak, mpsc};
 use std::time::Duration;
 
 use strongroom_base::Clock;
+use strongroom_core::failure::skip_damage;
 use strongroom_core::kms::Kms;
 use strongroom_core::restriction::{Activity, Restriction};
 use strongroom_core::runner::{Next, Worker};
 use strongroom_core::storage::journal::{Confirmation, Journal, Moment, holds_changes};
 use strongroom_core::storage::records::lineage::Progress;
+use strongroom_core::storage::records::restores::HoldCause;
 use strongroom_health::Condition;
 use strongroom_store::Snapshot;
 use tokio::task::JoinHandle;
@@ -25,7 +27,8 @@ use super::replayed::has_writes;
 use crate::Backups;
 use crate::link::{Content, Link, SharedSnapshot};
 use crate::schedule::target::Target;
-use crate::takeover::evidence::{History, promotion};
+use crate::takeover::Step;
+use crate::takeover::evidence::History;
 
 const TICK: Duration = Duration::from_millis(200);
 /// The least time between two files that no call waits for.
@@ -201,7 +204,7 @@ impl Writer {
         let Some((claim, others)) = self.backups.claim(term, self.interrupted).await? else {
             return Ok(None);
         };
-        self.report_others(&others).await?;
+        self.weigh_others(&others).await?;
         let session = Session {
             reached: self.backups.records_in(term)?.records.progress().await?,
             claim,
@@ -305,26 +308,34 @@ impl Writer {
         } = &session.claim;
         session.others = self.backups.read_others(archive, &session.others).await?;
         let next = *next;
-        if promotion(archive, &session.others).is_some()
-            || (*has_skipped
-                && !archive
-                    .run(move |archive| archive.numbers(next))
-                    .await?
-                    .is_empty())
+        if *has_skipped
+            && !archive
+                .run(move |archive| archive.numbers(next))
+                .await?
+                .is_empty()
         {
             return Err(Fault::Overtaken);
         }
         session.others_checked = self.now();
-        self.report_others(&session.others).await
+        self.weigh_others(&session.others).await
     }
 
-    async fn report_others(&self, others: &[History]) -> Result<(), Fault> {
-        let finding = self
-            .backups
-            .describe_open_store()
-            .await?
-            .other_history(others);
-        self.backups.report().comparison = finding;
+    /// Reports a competing history, or ends the session if one shows that the server must not write.
+    async fn weigh_others(&self, others: &[History]) -> Result<(), Fault> {
+        let backups = &self.backups;
+        // An operator who holds the lock may be settling these histories.
+        let deciding = backups.deciding.try_lock();
+        let store = backups.describe_open_store().await?;
+        if store.promotion(others).is_some() {
+            return Err(Fault::Overtaken);
+        }
+        if others.iter().any(|other| store.has_branched_behind(other)) && deciding.is_ok() {
+            backups
+                .give_way(&store, Step::Hold(HoldCause::Forked))
+                .await?;
+            return Err(Fault::Overtaken);
+        }
+        backups.report().comparison = store.other_history(others);
         Ok(())
     }
 
@@ -423,7 +434,9 @@ impl Writer {
             change: None,
             index: None,
             retaken_from: claim.retaken_from,
-            unconfirmed: kms.records.unconfirmed_since(),
+            branch: skip_damage(kms.records.branch())?
+                .flatten()
+                .map(|branch| branch.state),
         };
         drop(kms);
         let (env, data) = (

@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use strongroom_base::UnixMillis;
+use strongroom_base::history::HistoryId;
 use strongroom_store::Kind;
 
 use crate::disk::Disk;
@@ -22,7 +23,8 @@ pub struct Source {
     pub(super) kind: Kind,
     pub(super) made: UnixMillis,
     pub(super) log: LogChoice,
-    pub(super) journal: Option<Arc<SnapshotRequest>>,
+    /// The journal, with the history that the backup is named after.
+    pub(super) journal: Option<(Arc<SnapshotRequest>, Option<HistoryId>)>,
 }
 
 impl Source {
@@ -30,8 +32,12 @@ impl Source {
     pub(super) fn write(&self, out: &mut File) -> Result<(), NotMade> {
         let disk = Disk::of(&self.data).map_err(|error| self.unusable(error))?;
         let is_on_data_disk = disk.holds(out).map_err(NotMade::Write)?;
-        let backup = Backup::begin_as(&self.data, self.kind, self.made, self.journal.as_deref())?
-            .with_log(self.log);
+        let journal = self
+            .journal
+            .as_ref()
+            .map(|(journal, history)| (&**journal, *history));
+        let backup =
+            Backup::begin_as(&self.data, self.kind, self.made, journal)?.with_log(self.log);
         let has_room = |bytes| disk.has_room(bytes).map_err(|error| self.unusable(error));
         if is_on_data_disk && !has_room(backup.length())? {
             return Err(NotMade::NoRoom);

@@ -24,6 +24,7 @@ use strongroom_store::{Name, Table};
 use tokio::sync::{mpsc, oneshot};
 
 use crate::Backups;
+use crate::takeover::own_history;
 
 /// A backup is overdue when it is late by its interval, or by this much.
 const LATENESS_MAX: Duration = Duration::from_secs(60 * 60);
@@ -245,7 +246,7 @@ impl BackupRecord {
 
     /// As [`Self::read`], but without a backup that was made before this server was restored.
     fn read_own(kms: &Kms) -> Result<Option<Stored<Self>>, Failure> {
-        let history = HistoryId::infix(kms.history()?);
+        let history = HistoryId::infix(own_history(kms.records.journal_keys())?);
         let last = Self::read(kms)?.filter(|_| kms.may(Activity::RunSchedules));
         Ok(last.filter(|stored| stored.record.name.contains(&history)))
     }

@@ -126,18 +126,8 @@ impl Backups {
         self.read_history(
             archive,
             numbering::last_stored(&self.site.data, archive.id()),
-            u64::MAX,
         )
         .await
-    }
-
-    /// Reads the journal as it was before the number `first`.
-    pub(crate) async fn read_before(
-        &self,
-        archive: &Archive,
-        first: u64,
-    ) -> Result<History, Fault> {
-        self.read_history(archive, 0, first).await
     }
 
     /// Reads the histories other than `own`, and reuses those of `known` that have not grown.
@@ -162,7 +152,7 @@ impl Backups {
             }
             // An unreadable one must not stop this server.
             others.push(
-                self.read_history(&archive, listed, u64::MAX)
+                self.read_history(&archive, listed)
                     .await
                     .unwrap_or_else(|fault| History {
                         failure: Some(fault.to_string()),
@@ -201,11 +191,10 @@ impl Backups {
     }
 
     /// Lists the whole journal only if nothing from the number `hint` on is usable.
-    async fn read_history(&self, archive: &Archive, hint: u64, end: u64) -> Result<History, Fault> {
+    async fn read_history(&self, archive: &Archive, hint: u64) -> Result<History, Fault> {
         let mut history = History::empty(archive, Moment::now(&*self.site.env.clock));
         for first in (hint > 1).then_some(hint).into_iter().chain([1]) {
-            let mut numbers = archive.run(move |archive| archive.numbers(first)).await?;
-            numbers.retain(|number| *number < end);
+            let numbers = archive.run(move |archive| archive.numbers(first)).await?;
             history.listed = numbers.last().copied().unwrap_or(0);
             for number in numbers.into_iter().rev() {
                 match self.read_file(archive, number).await? {
@@ -230,12 +219,4 @@ impl Backups {
         }
         Ok(history)
     }
-}
-
-/// Returns a file of a promoted standby that has replaced `own`. It supersedes the server even if the
-/// end of its journal was never written, or was removed.
-pub(crate) fn promotion<'h>(own: &Archive, others: &'h [History]) -> Option<&'h JournalFile> {
-    let later = others.iter().filter(|other| other.archive.id() > own.id());
-    let mut files = later.filter_map(|other| Some(&other.tip.as_ref()?.file));
-    files.find(|file| file.link.replaced == Some(own.id()))
 }

@@ -1,10 +1,8 @@
-//! The comparison before `strongroom resume`, and the operator's choice between a store and a journal.
+//! Carries out `strongroom resume`, with the operator's choice between a store and a journal.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use strongroom_audit::{Record, Value};
-use strongroom_aws::time::iso8601;
 use strongroom_core::access::guardrails::Unchanged;
 use strongroom_core::audit::server_events::{of_server, put_hold};
 use strongroom_core::failure::Failure;
@@ -12,31 +10,17 @@ use strongroom_core::held_work::{HeldWork, Intent};
 use strongroom_core::kms::Kms;
 use strongroom_core::restriction::Restriction;
 use strongroom_core::storage::journal::WAIT_MAX;
-use strongroom_core::storage::records::lineage::{Settled, UnconfirmedStart};
+use strongroom_core::storage::records::lineage::BranchState;
 use strongroom_core::storage::records::restores::HoldCause;
 use strongroom_core::storage::repository::Changes;
 use strongroom_core::{domain, resumption};
 
 use super::catch_up::OwnChanges;
-use super::comparison::{Comparison, Difference, Side};
-use super::copy::JournalCopy;
-use super::evidence::{Evidence, History};
-use super::subject::{Subject, continues_all};
+use super::comparison::{Comparison, Side};
+use super::plan::Plan;
 use crate::Backups;
-use crate::journal::fault::Fault;
 use crate::link::Link;
 
-const CHOOSE: &str = "stop any other server that writes the journal, and then run `strongroom \
-                      resume --keep journal` or `strongroom resume --keep store`; `--dry-run` \
-                      lists what each loses";
-const UNREADABLE: &str = "fix that and run `strongroom resume` again, or run `strongroom resume \
-                          --keep store` and lose the journal's later changes";
-const UNCONFIRMED: &str = "copy them back, or promote a standby that has applied them; if the \
-                           server was not reverted, or no further files exist, run `strongroom \
-                           resume --keep store`";
-const NODE: &str = "a node cannot take the journal's records; stop all nodes, the leader last, \
-                    run `strongroom move --to sqlite` on it, start it as a single server, and \
-                    repeat this command there";
 const STILL_RUNNING: &str = "the server has caught up, but stays on hold, because a journal has \
                              further changes; stop any server that writes it, and run `strongroom \
                              resume` again";
@@ -47,17 +31,6 @@ pub struct Review {
     pub comparison: Comparison,
     /// The work that was waiting; absent if the server was not on hold.
     pub work: Option<HeldWork>,
-}
-
-/// A comparison, with the steps that follow from it.
-#[derive(Default)]
-struct Plan {
-    comparison: Comparison,
-    /// The journal to take the records of, and the hold after that.
-    source: Option<(JournalCopy, HoldCause)>,
-    settled: Vec<Settled>,
-    /// The last file of the store's own journal.
-    last_file: Option<Link>,
 }
 
 impl Backups {
@@ -129,7 +102,9 @@ impl Backups {
                     .records
                     .commit_with_journal_record(changes, |record| {
                         record.settle(&settled);
-                        record.unconfirmed = None;
+                        if let Some(branch) = &mut record.branch {
+                            branch.state = BranchState::Confirmed;
+                        }
                     })
                     .await?;
             }
@@ -140,188 +115,6 @@ impl Backups {
             self.report().comparison = None;
         }
         Ok(Review { comparison, work })
-    }
-
-    async fn plan(&self, keep: Option<Side>) -> Result<Plan, Unchanged> {
-        let cause = self.unsealed()?.records.hold_cause();
-        let mut plan = Plan::default();
-        let is_compared = match self.compare(&mut plan, keep).await {
-            Ok(is_compared) => is_compared,
-            Err(_) if self.journal.is_none() => false,
-            Err(fault) => {
-                plan.comparison.warnings.push(format!(
-                    "the store cannot be compared with its journal ({fault}), so it may lack keys \
-                     and revocations"
-                ));
-                false
-            }
-        };
-        let needs_journal = keep.map_or(
-            matches!(
-                cause,
-                Some(HoldCause::Behind | HoldCause::CaughtUp | HoldCause::Forked)
-            ) || plan.comparison.is_unconfirmed,
-            |side| side == Side::Journal,
-        );
-        if !is_compared && needs_journal {
-            plan.comparison.refusal = Some(format!(
-                "the journal is missing, unreadable or turned off; {UNREADABLE}"
-            ));
-        }
-        Ok(plan)
-    }
-
-    /// Fills `plan`, and returns whether the target has a journal to compare with.
-    async fn compare(&self, plan: &mut Plan, keep: Option<Side>) -> Result<bool, Fault> {
-        let store = self.describe_open_store().await?;
-        let (archive, comparison) = (&store.archive, &mut plan.comparison);
-        // If its journal cannot be read now, the writer compares it later.
-        plan.settled.extend(store.is_held.then(|| Settled {
-            history: archive.id(),
-            change: None,
-        }));
-        let unconfirmed = store
-            .lineage
-            .as_ref()
-            .and_then(|lineage| lineage.unconfirmed.as_ref());
-        comparison.is_unconfirmed = unconfirmed.is_some();
-        let reading = async {
-            let evidence = self.read_evidence(archive).await?;
-            let earlier = self.read_unconfirmed(&store, &evidence).await?;
-            Ok((store.unknown_move(&evidence.own), evidence, earlier))
-        };
-        let (new_target, evidence, earlier) = archive.unless_stalled(2 * WAIT_MAX, reading).await?;
-        if evidence.own.tip.is_none()
-            && store.is_held
-            && store
-                .lineage
-                .as_ref()
-                .is_some_and(|lineage| lineage.target.is_some())
-        {
-            comparison.warnings.push(format!(
-                "{} has no file of {}, so the store may lack keys and revocations",
-                archive.target, archive.name
-            ));
-        }
-        comparison.has_other_history = !store.is_held
-            && evidence
-                .others
-                .iter()
-                .any(|other| store.competes_with(other));
-
-        plan.last_file = evidence.own.tip.as_ref().map(|tip| tip.file.link);
-        let mut undecided = Vec::new();
-        let histories = || evidence.all().skip(usize::from(!store.is_held));
-        plan.settled.extend(histories().map(History::settled));
-        for history in histories().chain(&earlier) {
-            let is_discarded = keep.map_or(store.is_held && store.discards(history), |side| {
-                side == Side::Store
-            });
-            let name = &history.archive.name;
-            match history.unusable_end() {
-                Some(cause)
-                    if store.is_held
-                        && *name == archive.name
-                        && !is_discarded
-                        && keep.is_none() =>
-                {
-                    comparison.refusal = Some(format!("{cause}\n  {UNREADABLE}"));
-                }
-                cause => comparison.warnings.extend(cause),
-            }
-            let copied = match (
-                &history.failure,
-                new_target.as_ref().filter(|_| *name == archive.name),
-            ) {
-                (Some(failure), _) => Err(failure.clone()),
-                (_, Some(target)) => Err(format!(
-                    "it continues in {target}, which [backup] must name"
-                )),
-                _ if store.lacks_changes_of(history) => self
-                    .copy_journal(history)
-                    .await
-                    .map_err(|fault| fault.to_string()),
-                _ => continue,
-            };
-            match copied {
-                Ok(copy) if !copy.differs() => {}
-                Ok(copy) if is_discarded => {
-                    comparison
-                        .differences
-                        .push(difference(&store, &copy, Some(Side::Store)))
-                }
-                Ok(copy) => undecided.push(copy),
-                Err(cause) if is_discarded || history.failure.is_some() => {
-                    comparison.warnings.push(format!(
-                        "the later changes of {name} cannot be listed: {cause}"
-                    ))
-                }
-                Err(cause) => {
-                    comparison.refusal = Some(format!(
-                        "the later changes of {name} cannot be read: {cause}\n  {UNREADABLE}"
-                    ))
-                }
-            }
-        }
-        let is_confirmed = |start: &UnconfirmedStart| {
-            earlier.iter().any(|part| {
-                part.archive.id() == archive.id()
-                    && part.ends_at_or_after(start.stored)
-                    && part.listed < start.first
-            })
-        };
-        // Only the store that made a start knows which files would confirm it.
-        let doubt = store.describe_unknown_start(&evidence.own).or_else(|| {
-            (!unconfirmed.into_iter().flatten().all(is_confirmed)).then(|| {
-                format!(
-                    "{} in {} still lacks the files that would confirm this store",
-                    archive.name, archive.target
-                )
-            })
-        });
-        if let Some(cause) = doubt {
-            let has_choice = !undecided.is_empty() || keep == Some(Side::Store);
-            match has_choice || (store.is_held && store.cause != Some(HoldCause::CaughtUp)) {
-                true => comparison.warnings.push(cause),
-                false => comparison.refusal = Some(format!("{cause}\n  {UNCONFIRMED}")),
-            }
-        }
-        plan.choose(&store, undecided, keep);
-        Ok(evidence.own.tip.is_some() || !plan.comparison.differences.is_empty())
-    }
-
-    /// Reads the journals as they were before each unconfirmed start, because an operator may have copied
-    /// those files back.
-    async fn read_unconfirmed(
-        &self,
-        store: &Subject,
-        evidence: &Evidence,
-    ) -> Result<Vec<History>, Fault> {
-        let mut own = store
-            .lineage
-            .as_ref()
-            .and_then(|lineage| lineage.unconfirmed.clone());
-        let mut parts = Vec::new();
-        for history in evidence.all() {
-            let mut starts = BTreeSet::from_iter(
-                own.take()
-                    .into_iter()
-                    .flatten()
-                    .map(|start| start.first)
-                    .chain(store.unconfirmed_start_of(history)),
-            );
-            while let Some(first) = starts.pop_last() {
-                let part = self.read_before(&history.archive, first).await?;
-                starts.retain(|start| *start <= part.listed);
-                starts.extend(
-                    store
-                        .unconfirmed_start_of(&part)
-                        .filter(|start| *start < first),
-                );
-                parts.push(part);
-            }
-        }
-        Ok(parts)
     }
 
     /// Prepares a store that was behind or forked to go on without the journal up to `last_file`.
@@ -380,89 +173,8 @@ impl Backups {
         Ok(())
     }
 
-    fn unsealed(&self) -> Result<Arc<Kms>, Unchanged> {
+    pub(super) fn unsealed(&self) -> Result<Arc<Kms>, Unchanged> {
         self.kms().ok_or_else(|| refused("the server is sealed"))
-    }
-}
-
-impl Plan {
-    /// Decides about the journals whose changes nobody has discarded.
-    fn choose(&mut self, store: &Subject, mut copies: Vec<JournalCopy>, keep: Option<Side>) {
-        let is_followed = |copy: &JournalCopy| {
-            store.is_held
-                && match store.cause {
-                    Some(HoldCause::CaughtUp | HoldCause::Behind) => true,
-                    Some(HoldCause::Following | HoldCause::Chosen { .. }) => {
-                        copy.archive.id() == store.archive.id()
-                    }
-                    Some(HoldCause::Forked) | None => false,
-                }
-        };
-        let successor = store.choose_successor(&copies);
-        let chosen = match keep {
-            Some(_) => successor
-                .or_else(|| copies.iter().rposition(|copy| continues_all(copy, &copies)))
-                .or(copies.len().checked_sub(1)),
-            None => successor.filter(|index| copies.get(*index).is_some_and(is_followed)),
-        };
-        let comparison = &mut self.comparison;
-        for (index, copy) in copies.iter().enumerate() {
-            comparison.differences.push(difference(
-                store,
-                copy,
-                (chosen == Some(index) && !store.is_node()).then_some(Side::Journal),
-            ));
-        }
-        let refusal = match chosen {
-            Some(_) if store.is_node() => NODE.to_owned(),
-            Some(index) => {
-                let is_complete = copies
-                    .get(index)
-                    .is_some_and(|copy| continues_all(copy, &copies));
-                let newest = match (keep, store.cause) {
-                    (Some(_), _) if is_complete => self
-                        .settled
-                        .iter()
-                        .map(|known| known.history)
-                        .chain([store.archive.id()])
-                        .max(),
-                    (None, Some(HoldCause::Chosen { newest, .. })) => Some(newest),
-                    _ => None,
-                };
-                // Keeping an earlier part of the store's own journal discards the files after it.
-                let is_end = !copies
-                    .get(index)
-                    .zip(self.last_file)
-                    .is_some_and(|(copy, last)| {
-                        copy.archive.id() == store.archive.id()
-                            && copy.tip.file.link.number < last.number
-                    });
-                let cause = newest.map_or(HoldCause::Following, |newest| HoldCause::Chosen {
-                    is_end,
-                    newest,
-                });
-                self.source = Some((copies.swap_remove(index), cause));
-                return;
-            }
-            None if !copies.is_empty() => {
-                format!("a journal has changes that this store lacks\n  {CHOOSE}")
-            }
-            None if comparison.has_other_history && keep.is_none() => {
-                format!("another copy of this server was resumed\n  {CHOOSE}")
-            }
-            None => return,
-        };
-        comparison.refusal.get_or_insert(refusal);
-    }
-}
-
-fn difference(store: &Subject, copy: &JournalCopy, kept: Option<Side>) -> Difference {
-    Difference {
-        journal: copy.archive.name.clone(),
-        time: iso8601(copy.tip.file.summary.made),
-        kept,
-        if_store_is_kept: copy.only_in_journal.clone(),
-        if_journal_is_kept: (!store.is_behind(copy)).then(|| copy.only_in_store.clone()),
     }
 }
 

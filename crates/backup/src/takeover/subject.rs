@@ -6,7 +6,7 @@ use strongroom_base::history::HistoryId;
 use strongroom_core::failure::{Cause, Failure, skip_damage};
 use strongroom_core::state::hold;
 use strongroom_core::storage::records::Record;
-use strongroom_core::storage::records::lineage::Point;
+use strongroom_core::storage::records::lineage::{Branch, BranchState, Point};
 use strongroom_core::storage::records::restores::{HoldCause, JournalRecord, RestoreRecord};
 use strongroom_health::{Condition, Finding};
 use strongroom_store::replica::{Relation, Replica};
@@ -18,6 +18,7 @@ use super::store_progress;
 use crate::Backups;
 use crate::journal::archive::Archive;
 use crate::journal::fault::Fault;
+use crate::journal::file::JournalFile;
 use crate::journal::replayed::{has_writes, rows_of_intents};
 use crate::making::read_domain;
 use crate::schedule::Series;
@@ -46,10 +47,7 @@ impl Backups {
         let target = self
             .journal_target()
             .ok_or_else(|| Fault::local("no journal is configured"))?;
-        let restore = read::<RestoreRecord>(store, &RestoreRecord::name())?;
-        let history = restore
-            .and_then(|restore| restore.history.or(restore.previous))
-            .map(HistoryId);
+        let history = own_history(store)?;
         Ok(Archive::new(
             target,
             Series {
@@ -176,26 +174,75 @@ impl Subject {
         is_contradicted || !(is_forgotten || accounts_for(lineage, id, tip))
     }
 
-    /// Returns the first file after the last unconfirmed start of `history`, unless the store has
-    /// accounted for that start.
-    pub(super) fn unconfirmed_start_of(&self, history: &History) -> Option<u64> {
-        let (tip, lineage) = history.tip.as_ref().zip(self.lineage.as_ref())?;
-        let is_unknown =
-            !lineage.has(tip.point) && lineage.settlement(history.archive.id()).is_none();
-        tip.file
-            .link
-            .unconfirmed
-            .filter(|_| is_unknown || self.lacks_changes_of(history))
+    /// Returns whether it has started without the end of a journal, and nobody has vouched for it.
+    pub(super) fn is_unconfirmed(&self) -> bool {
+        self.branch()
+            .is_some_and(|branch| branch.state == BranchState::Unconfirmed)
     }
 
-    /// Describes an unconfirmed start in `own` that a held store does not descend from.
-    pub(super) fn describe_unknown_start(&self, own: &History) -> Option<String> {
-        let first = self.unconfirmed_start_of(own).filter(|_| self.is_held)?;
-        Some(format!(
-            "a server started without the files before {}, so the store may lack keys and \
-             revocations",
-            own.archive.path(first)
-        ))
+    /// Returns the journals from which it has branched.
+    pub(super) fn left_archives(&self) -> impl Iterator<Item = Archive> {
+        self.branch()
+            .into_iter()
+            .flat_map(|branch| &branch.left)
+            .map(|id| {
+                let history = (*id != [0; 8]).then_some(HistoryId(*id));
+                Archive::new(
+                    &self.archive.target,
+                    Series {
+                        history,
+                        ..self.archive.series
+                    },
+                )
+            })
+    }
+
+    fn has_left(&self, id: [u8; 8]) -> bool {
+        self.branch()
+            .is_some_and(|branch| branch.left.contains(&id))
+    }
+
+    /// Returns whether it has branched from `other`, and has its last file.
+    pub(crate) fn has_absorbed(&self, other: &History) -> bool {
+        self.has_left(other.archive.id())
+            && other.end.is_none()
+            && other.unusable_end().is_none()
+            && other.tip.as_ref().is_some_and(|tip| self.has_file(tip))
+    }
+
+    /// Returns whether `other` shows that the store was behind when it branched.
+    pub(crate) fn has_branched_behind(&self, other: &History) -> bool {
+        let id = other.archive.id();
+        (self.has_left(id) || (self.is_unconfirmed() && id < self.archive.id()))
+            && self.must_answer_for(other)
+    }
+
+    /// Returns whether `other` is a later branch with further changes.
+    pub(super) fn may_continue_in(&self, other: &History) -> bool {
+        let is_branch = other
+            .tip
+            .as_ref()
+            .is_some_and(|tip| tip.file.link.branch.is_some());
+        is_branch && other.archive.id() > self.archive.id() && self.must_answer_for(other)
+    }
+
+    /// Returns whether `history` may have changes that the store lacks, and that nobody has discarded.
+    pub(super) fn must_answer_for(&self, history: &History) -> bool {
+        self.lacks_changes_of(history) && !self.discards(history)
+    }
+
+    /// Returns a file of a promoted standby that has replaced this server. It counts even if the end of
+    /// the journal was never written, or was removed.
+    pub(crate) fn promotion<'h>(&self, others: &'h [History]) -> Option<&'h JournalFile> {
+        others.iter().find_map(|other| {
+            let file = &other.tip.as_ref()?.file;
+            let replaced = file.link.replaced.filter(|id| *id < other.archive.id())?;
+            (replaced == self.archive.id() || self.has_left(replaced)).then_some(file)
+        })
+    }
+
+    fn branch(&self) -> Option<&Branch> {
+        self.lineage.as_ref()?.branch.as_ref()
     }
 
     /// Returns whether the operator chose to do without the later changes of `history`.
@@ -220,7 +267,7 @@ impl Subject {
             && !(is_doubtful && copy.only_in_store.keys.count > 0)
     }
 
-    /// Returns whether the server goes on whatever the other histories have, so that no copy can stop it.
+    /// Returns whether the store is current in its own journal, so that no resumed copy can stop it.
     pub(crate) fn is_established(&self, own: &History) -> bool {
         let has_claimed = self
             .lineage
@@ -325,6 +372,15 @@ fn accounts_for(lineage: &JournalRecord, history: [u8; 8], tip: &Tip) -> bool {
         .settlement(history)
         .and_then(|settled| settled.change);
     lineage.has(tip.point) || lineage.has(tip.change()) || discarded == Some(tip.change())
+}
+
+/// Returns the history whose journal and backups `store` writes, or wrote before its hold.
+pub(crate) fn own_history(store: &SealedStore) -> Result<Option<HistoryId>, Failure> {
+    let lineage = skip_damage(read::<JournalRecord>(store, &JournalRecord::name()))?.flatten();
+    let restore = read::<RestoreRecord>(store, &RestoreRecord::name())?;
+    let branch = lineage.and_then(|lineage| Some(lineage.branch?.history));
+    let resumed = restore.and_then(|restore| restore.history.or(restore.previous));
+    Ok(branch.or(resumed).map(HistoryId))
 }
 
 /// Reads a record without the server's caches.

@@ -50,7 +50,7 @@ pub enum Step {
     Snapshot,
     /// The machine goes back to a snapshot.
     Revert,
-    /// It does so while the target is empty, whose files are copied back later.
+    /// It does so once or twice while the target is empty or damaged, whose files return later.
     RevertWithoutEvidence,
     /// It crashes while it creates a key, and starts before its target does.
     LosePower,
@@ -97,7 +97,7 @@ const WEIGHTS: [(Step, usize); 32] = [
     (Step::Crash, 3),
     (Step::Snapshot, 5),
     (Step::Revert, 7),
-    (Step::RevertWithoutEvidence, 1),
+    (Step::RevertWithoutEvidence, 2),
     (Step::LosePower, 1),
     (Step::Clone, 2),
     (Step::LoseDisk, 1),

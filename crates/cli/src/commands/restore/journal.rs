@@ -73,6 +73,13 @@ impl JournalPoint {
                 "strongroom: warning: the target also has the later history {newer}, whose keys are omitted"
             ));
         }
+        if restored.is_unconfirmed {
+            output::note(
+                "strongroom: warning: the server of this journal started without the end of an \
+                 earlier one, and may lack its keys and revocations\n  copy any earlier files back \
+                 before you resume",
+            );
+        }
         if restored.is_at_end {
             warn_if_old(start.since(restored.summary.made));
         }

@@ -9,8 +9,8 @@ use super::restores::JournalRecord;
 const SPANS_MAX: usize = 1024;
 /// The most settled histories that it remembers.
 const SETTLED_MAX: usize = 256;
-/// The most unconfirmed starts that it remembers.
-const UNCONFIRMED_MAX: usize = 64;
+/// The most histories that a branch remembers having left.
+const LEFT_MAX: usize = 64;
 
 /// A position within one span.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
@@ -48,15 +48,30 @@ pub struct Settled {
     pub change: Option<Point>,
 }
 
-/// A start at which the target lacked the end of the journal.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
-pub struct UnconfirmedStart {
-    /// The number of the first file after it.
-    #[n(0)]
-    pub first: u64,
-    /// The last number that the data folder had stored, or 0.
+/// The history that began when the server started without the end of its journal.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct Branch {
+    /// Its ID.
+    #[cbor(n(0), with = "minicbor::bytes")]
+    pub history: [u8; 8],
+    /// The histories that the store has left in this way since its last hold, the oldest first.
     #[n(1)]
-    pub stored: u64,
+    pub left: Vec<[u8; 8]>,
+    /// Whether an operator has vouched for the store.
+    #[n(2)]
+    pub state: BranchState,
+}
+
+/// Whether an operator has vouched for the store of a [`Branch`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[cbor(index_only)]
+pub enum BranchState {
+    /// The missing files may have changes that the store lacks.
+    #[n(0)]
+    Unconfirmed,
+    /// An operator has kept the store.
+    #[n(1)]
+    Confirmed,
 }
 
 impl Progress {
@@ -151,12 +166,21 @@ impl JournalRecord {
         })
     }
 
-    /// Records `start`.
-    pub fn add_unconfirmed(&mut self, start: UnconfirmedStart) {
-        let starts = self.unconfirmed.get_or_insert_default();
-        starts.truncate(UNCONFIRMED_MAX - 1);
-        starts.push(start);
-        starts.dedup();
+    /// Leaves the history `former`, whose journal then competes with that of `history`.
+    pub fn begin_branch(&mut self, former: [u8; 8], history: [u8; 8]) {
+        let mut left = self.branch.take().map_or(Vec::new(), |branch| branch.left);
+        left.push(former);
+        left.drain(..left.len().saturating_sub(LEFT_MAX));
+        self.settle(&[Settled {
+            history: former,
+            change: None,
+        }]);
+        (self.target, self.first_file) = (None, None);
+        self.branch = Some(Branch {
+            history,
+            left,
+            state: BranchState::Unconfirmed,
+        });
     }
 
     /// Returns how `history` was settled, if it was.

@@ -3,7 +3,7 @@
 use minicbor::{Decode, Encode};
 use strongroom_store::{Name, Table};
 
-use super::lineage::{Point, Settled, UnconfirmedStart};
+use super::lineage::{Branch, Point, Settled};
 use super::{Millis, records};
 
 /// The last restore. A store that was never restored has no such record.
@@ -82,10 +82,9 @@ pub struct JournalRecord {
     /// The number at which the journal continued after its target last lacked files.
     #[n(6)]
     pub first_file: Option<u64>,
-    /// Each start without the end of the journal, until an operator
-    /// confirms the store. Earlier files may have changes that it lacks.
-    #[n(7)]
-    pub unconfirmed: Option<Vec<UnconfirmedStart>>,
+    /// If present, its history replaces that of the [`RestoreRecord`] for the journal and backups.
+    #[n(8)]
+    pub branch: Option<Branch>,
 }
 
 impl JournalRecord {

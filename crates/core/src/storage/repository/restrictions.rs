@@ -11,6 +11,7 @@ use super::{Changes, Repository};
 use crate::failure::Failure;
 use crate::restriction::{Activity, Restriction};
 use crate::storage::journal::{Mode, is_bookkeeping};
+use crate::storage::records::lineage::{Branch, BranchState};
 use crate::storage::records::restores::{HoldCause, JournalRecord, RestoreRecord};
 use crate::threads::sharded::locked;
 
@@ -85,10 +86,10 @@ impl Repository {
         self.read_hold().ok()??.cause
     }
 
-    /// Returns the first file after the last of the [`JournalRecord::unconfirmed`] starts.
-    pub fn unconfirmed_since(&self) -> Option<u64> {
-        let stored = self.read::<JournalRecord>(&JournalRecord::name()).ok()??;
-        Some(stored.record.unconfirmed?.last()?.first)
+    /// Returns the [`JournalRecord::branch`].
+    pub fn branch(&self) -> Result<Option<Branch>, Failure> {
+        let stored = self.read::<JournalRecord>(&JournalRecord::name())?;
+        Ok(stored.and_then(|stored| stored.record.branch))
     }
 
     /// Returns the kind of the hold. A server that has never been able to read its record is on hold.
@@ -148,7 +149,10 @@ impl Repository {
             return false;
         };
         let age = journal.confirmation().map(|found| found.time.age(&**clock));
-        (age.is_none_or(|age| age > CONFIRMATION_AGE_MAX) || self.unconfirmed_since().is_some())
+        let is_confirmed = |branch: Option<Branch>| {
+            branch.is_none_or(|branch| branch.state == BranchState::Confirmed)
+        };
+        (age.is_none_or(|age| age > CONFIRMATION_AGE_MAX) || !self.branch().is_ok_and(is_confirmed))
             && self.leading_term().is_some()
             && self.is_finalized()
     }

@@ -82,14 +82,33 @@ impl World {
         self.cancel_deletion();
         self.ordinary_calls();
         let aside = self.new_folder();
-        fs::rename(&self.setup.target, &aside).unwrap();
-        fs::create_dir(&self.setup.target).unwrap();
-        self.replace_main(&snapshot);
-        self.create_key();
-        self.wait();
+        copy_tree(&self.setup.target, &aside);
+        let damaged = match self.chance.one_in(3) {
+            true => Some(self.damage_last_file()),
+            false => {
+                self.empty_target();
+                None
+            }
+        };
+        for _ in 0..=self.chance.below(2) {
+            let data = self.duplicate(&snapshot);
+            self.replace_main(&data);
+            if self.chance.one_in(2) {
+                self.create_key();
+            }
+            self.wait();
+        }
+        if let Some(file) = damaged {
+            fs::remove_file(file).unwrap();
+        } else if self.chance.one_in(3) {
+            // The operator vouches for the store by mistake.
+            self.resume();
+        }
         copy_tree(&aside, &self.setup.target);
-        if self.chance.one_in(2) {
-            self.lose_disk();
+        match self.chance.below(3) {
+            0 => self.lose_disk(),
+            1 => self.replace_main(&snapshot),
+            _ => {}
         }
         self.recover();
     }
@@ -272,8 +291,7 @@ impl World {
     pub(super) fn replace_target(&mut self) {
         self.recover();
         self.copy_target();
-        fs::remove_dir_all(&self.setup.target).unwrap();
-        fs::create_dir(&self.setup.target).unwrap();
+        self.empty_target();
         if self.chance.one_in(2) {
             let data = self.main().data();
             self.start(&data);
@@ -300,6 +318,24 @@ impl World {
         let copy = self.copy_target();
         copy_tree(&copy, &self.setup.target);
         self.lose_disk();
+    }
+
+    fn empty_target(&self) {
+        fs::remove_dir_all(&self.setup.target).unwrap();
+        fs::create_dir(&self.setup.target).unwrap();
+    }
+
+    /// Empties the last file of the server's journal, and returns its path.
+    fn damage_last_file(&mut self) -> PathBuf {
+        let status = self.main().server.backups.journal_status().unwrap();
+        let name = format!(
+            "{}/{:012}.journal",
+            status.name.unwrap(),
+            status.file.unwrap()
+        );
+        let file = self.setup.target.join(name);
+        fs::write(&file, []).unwrap();
+        file
     }
 
     fn is_healthy(&mut self) -> bool {

@@ -72,12 +72,18 @@ fn the_stored_form_is_stable() {
         change: record.last_point(),
     }]);
     record.first_file = Some(7);
-    record.add_unconfirmed(UnconfirmedStart {
-        first: 7,
-        stored: 2,
-    });
     assert_eq!(
         hex::encode(&record.to_bytes()),
-        "018881820100f6f6f68182018303000081824809090909090909098201830300000781820702"
+        "018781820100f6f6f681820183030000818248090909090909090982018303000007"
+    );
+}
+
+#[test]
+fn the_stored_form_of_a_branch_is_stable() {
+    let mut record = JournalRecord::default();
+    record.begin_branch([0; 8], [9; 8]);
+    assert_eq!(
+        hex::encode(&record.to_bytes()),
+        "018980f6f6f6f68181480000000000000000f6f6834809090909090909098188000000000000000000"
     );
 }

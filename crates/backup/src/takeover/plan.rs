@@ -1,0 +1,283 @@
+//! Decides what `strongroom resume` would adopt and discard, or why it must refuse.
+
+use strongroom_aws::time::iso8601;
+use strongroom_core::access::guardrails::Unchanged;
+use strongroom_core::storage::journal::WAIT_MAX;
+use strongroom_core::storage::records::lineage::Settled;
+use strongroom_core::storage::records::restores::HoldCause;
+
+use super::comparison::{Comparison, Difference, Side};
+use super::copy::JournalCopy;
+use super::evidence::{Evidence, History};
+use super::subject::{Subject, continues_all};
+use crate::Backups;
+use crate::journal::fault::Fault;
+use crate::link::Link;
+
+const CHOOSE: &str = "stop any other server that writes the journal, and then run `strongroom \
+                      resume --keep journal` or `strongroom resume --keep store`; `--dry-run` \
+                      lists what each loses";
+const UNREADABLE: &str = "fix that and run `strongroom resume` again, or run `strongroom resume \
+                          --keep store` and lose the journal's later changes";
+const DAMAGED_END: &str = "put a good copy back and run `strongroom resume` again, or do without it: \
+                           `strongroom resume --keep journal` takes the files before it, and \
+                           `strongroom resume --keep store` none";
+const UNCONFIRMED: &str = "if it wrote later files, copy them back, or promote a standby that has \
+                           applied them; if it was not reverted, or no further files exist, run \
+                           `strongroom resume --keep store`";
+const NODE: &str = "a node cannot take the journal's records; stop all nodes, the leader last, \
+                    run `strongroom move --to sqlite` on it, start it as a single server, and \
+                    repeat this command there";
+
+/// A comparison, with the steps that follow from it.
+#[derive(Default)]
+pub(super) struct Plan {
+    pub(super) comparison: Comparison,
+    /// The journal to take the records of, and the hold after that.
+    pub(super) source: Option<(JournalCopy, HoldCause)>,
+    pub(super) settled: Vec<Settled>,
+    /// The last file of the store's own journal.
+    pub(super) last_file: Option<Link>,
+}
+
+impl Backups {
+    pub(super) async fn plan(&self, keep: Option<Side>) -> Result<Plan, Unchanged> {
+        let cause = self.unsealed()?.records.hold_cause();
+        let mut plan = Plan::default();
+        let is_compared = match self.compare(&mut plan, keep).await {
+            Ok(is_compared) => is_compared,
+            Err(_) if self.journal.is_none() => false,
+            Err(fault) => {
+                plan.comparison.warnings.push(format!(
+                    "the store cannot be compared with its journal ({fault}), so it may lack keys \
+                     and revocations"
+                ));
+                false
+            }
+        };
+        let needs_journal = keep.map_or(
+            matches!(
+                cause,
+                Some(HoldCause::Behind | HoldCause::CaughtUp | HoldCause::Forked)
+            ) || plan.comparison.is_unconfirmed,
+            |side| side == Side::Journal,
+        );
+        if !is_compared && needs_journal {
+            plan.comparison.refusal = Some(format!(
+                "the journal is missing, unreadable or turned off; {UNREADABLE}"
+            ));
+        }
+        Ok(plan)
+    }
+
+    /// Fills `plan`, and returns whether the target has a journal to compare with.
+    async fn compare(&self, plan: &mut Plan, keep: Option<Side>) -> Result<bool, Fault> {
+        let store = self.describe_open_store().await?;
+        let (archive, comparison) = (&store.archive, &mut plan.comparison);
+        // If its journal cannot be read now, the writer compares it later.
+        plan.settled.extend(store.is_held.then(|| Settled {
+            history: archive.id(),
+            change: None,
+        }));
+        comparison.is_unconfirmed = store.is_unconfirmed();
+        let evidence = archive
+            .unless_stalled(2 * WAIT_MAX, self.read_evidence(archive))
+            .await?;
+        if evidence.own.tip.is_none()
+            && store.is_held
+            && store
+                .lineage
+                .as_ref()
+                .is_some_and(|lineage| lineage.target.is_some())
+        {
+            comparison.warnings.push(format!(
+                "{} has no file of {}, so the store may lack keys and revocations",
+                archive.target, archive.name
+            ));
+        }
+        comparison.has_other_history = !store.is_held
+            && evidence
+                .others
+                .iter()
+                .any(|other| store.competes_with(other));
+
+        plan.last_file = evidence.own.tip.as_ref().map(|tip| tip.file.link);
+        let mut undecided = Vec::new();
+        for history in evidence.all().skip(usize::from(!store.is_held)) {
+            plan.settled.push(history.settled());
+            undecided.extend(self.weigh(&store, history, keep, comparison).await);
+        }
+        if store.is_unconfirmed() {
+            let doubt = describe_doubt(&store, &evidence);
+            let is_restored = store.is_held
+                && matches!(
+                    store.cause,
+                    None | Some(HoldCause::Chosen { .. } | HoldCause::Following)
+                );
+            if is_restored || !undecided.is_empty() || keep == Some(Side::Store) {
+                comparison.warnings.push(doubt);
+            } else {
+                comparison
+                    .refusal
+                    .get_or_insert(format!("{doubt}\n  {UNCONFIRMED}"));
+            }
+        }
+        plan.choose(&store, undecided, keep);
+        Ok(evidence.own.tip.is_some() || !plan.comparison.differences.is_empty())
+    }
+
+    /// Adds `history` to `comparison`, or returns its copy if its changes need a decision.
+    async fn weigh(
+        &self,
+        store: &Subject,
+        history: &History,
+        keep: Option<Side>,
+        comparison: &mut Comparison,
+    ) -> Option<JournalCopy> {
+        let is_discarded = keep.map_or(store.is_held && store.discards(history), |side| {
+            side == Side::Store
+        });
+        let (name, is_own) = (
+            &history.archive.name,
+            history.archive.id() == store.archive.id(),
+        );
+        match history.unusable_end() {
+            Some(cause) if is_own && !is_discarded && keep.is_none() => {
+                comparison.refusal = Some(format!("{cause}\n  {DAMAGED_END}"));
+            }
+            cause => comparison.warnings.extend(cause),
+        }
+        let copied = match (
+            &history.failure,
+            store.unknown_move(history).filter(|_| is_own),
+        ) {
+            (Some(failure), _) => Err(failure.clone()),
+            (_, Some(target)) => Err(format!(
+                "it continues in {target}, which [backup] must name"
+            )),
+            _ if store.lacks_changes_of(history) => self
+                .copy_journal(history)
+                .await
+                .map_err(|fault| fault.to_string()),
+            _ => return None,
+        };
+        match copied {
+            Ok(copy) if !copy.differs() => {}
+            Ok(copy) if is_discarded => {
+                comparison
+                    .differences
+                    .push(difference(store, &copy, Some(Side::Store)))
+            }
+            Ok(copy) => return Some(copy),
+            Err(cause) if is_discarded || history.failure.is_some() => {
+                comparison.warnings.push(format!(
+                    "the later changes of {name} cannot be listed: {cause}"
+                ));
+            }
+            Err(cause) => {
+                comparison.refusal = Some(format!(
+                    "the later changes of {name} cannot be read: {cause}\n  {UNREADABLE}"
+                ));
+            }
+        }
+        None
+    }
+}
+
+impl Plan {
+    /// Decides about the journals whose changes nobody has discarded.
+    fn choose(&mut self, store: &Subject, mut copies: Vec<JournalCopy>, keep: Option<Side>) {
+        let is_followed = |copy: &JournalCopy| {
+            store.is_held
+                && match store.cause {
+                    Some(HoldCause::CaughtUp | HoldCause::Behind) => true,
+                    Some(HoldCause::Following | HoldCause::Chosen { .. }) => {
+                        copy.archive.id() == store.archive.id()
+                    }
+                    Some(HoldCause::Forked) | None => false,
+                }
+        };
+        let successor = store.choose_successor(&copies);
+        let chosen = match keep {
+            Some(_) => successor
+                .or_else(|| copies.iter().rposition(|copy| continues_all(copy, &copies)))
+                .or(copies.len().checked_sub(1)),
+            None => successor.filter(|index| copies.get(*index).is_some_and(is_followed)),
+        };
+        let comparison = &mut self.comparison;
+        for (index, copy) in copies.iter().enumerate() {
+            comparison.differences.push(difference(
+                store,
+                copy,
+                (chosen == Some(index) && !store.is_node()).then_some(Side::Journal),
+            ));
+        }
+        let refusal = match chosen {
+            Some(_) if store.is_node() => NODE.to_owned(),
+            Some(index) => {
+                let is_complete = copies
+                    .get(index)
+                    .is_some_and(|copy| continues_all(copy, &copies));
+                let newest = match (keep, store.cause) {
+                    (Some(_), _) if is_complete => self
+                        .settled
+                        .iter()
+                        .map(|known| known.history)
+                        .chain([store.archive.id()])
+                        .max(),
+                    (None, Some(HoldCause::Chosen { newest, .. })) => Some(newest),
+                    _ => None,
+                };
+                let cause = newest.map_or(HoldCause::Following, |newest| HoldCause::Chosen {
+                    is_end: true,
+                    newest,
+                });
+                self.source = Some((copies.swap_remove(index), cause));
+                return;
+            }
+            None if !copies.is_empty() => {
+                format!("a journal has changes that this store lacks\n  {CHOOSE}")
+            }
+            None if comparison.has_other_history && keep.is_none() => {
+                format!("another copy of this server was resumed\n  {CHOOSE}")
+            }
+            None => return,
+        };
+        comparison.refusal.get_or_insert(refusal);
+    }
+}
+
+fn difference(store: &Subject, copy: &JournalCopy, kept: Option<Side>) -> Difference {
+    Difference {
+        journal: copy.archive.name.clone(),
+        time: iso8601(copy.tip.file.summary.made),
+        kept,
+        if_store_is_kept: copy.only_in_journal.clone(),
+        if_journal_is_kept: (!store.is_behind(copy)).then(|| copy.only_in_store.clone()),
+    }
+}
+
+/// Only an operator can know whether the files that have returned are all.
+fn describe_doubt(store: &Subject, evidence: &Evidence) -> String {
+    let ends = store.left_archives().map(|left| {
+        match evidence
+            .others
+            .iter()
+            .find(|other| other.archive.id() == left.id())
+            .and_then(|other| other.tip.as_ref())
+        {
+            Some(tip) => format!(
+                "{} now ends at {}",
+                left.name,
+                iso8601(tip.file.summary.made)
+            ),
+            None => format!("{} is missing", left.name),
+        }
+    });
+    format!(
+        "the server started without the end of its journal, so the store may lack keys and \
+         revocations; in {}, {}",
+        store.archive.target,
+        Vec::from_iter(ends).join(", and ")
+    )
+}
