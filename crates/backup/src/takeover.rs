@@ -166,15 +166,17 @@ impl Backups {
     /// Decides whether the server of `store` may continue its journal.
     pub(crate) async fn judge(&self, store: &Subject, evidence: &Evidence, role: Role) -> Verdict {
         let own = evidence.own.tip.as_ref();
-        let has_later_branch = role == Role::Newcomer
-            && evidence
+        let is_established = store.is_established(&evidence.own);
+        // A resumed copy must not stop a server that is at the end of its own journal.
+        let may_be_behind = !evidence.own.ends_at_or_after(store.last_stored)
+            || evidence
                 .others
                 .iter()
                 .any(|other| store.may_continue_in(other));
-        if store.is_established(&evidence.own) && !has_later_branch {
+        if is_established && (role == Role::Writer || !may_be_behind) {
             return Verdict::Current;
         }
-        if let Some(tip) = own.filter(|tip| store.lacks_only_intents(tip)) {
+        if let Some(tip) = own.filter(|tip| !is_established && store.lacks_only_intents(tip)) {
             return Verdict::CommitIntents(tip.intents.clone());
         }
         let hold = |cause| Verdict::GiveWay(Step::Hold(cause));

@@ -21,12 +21,7 @@ use crate::takeover::evidence::{Evidence, History};
 
 impl Backups {
     /// Returns whether the store was compared with the end of its journal, here or in its former folder.
-    pub(super) async fn has_seen_end(
-        &self,
-        store: &Subject,
-        own: &History,
-        stored: u64,
-    ) -> Result<bool, Fault> {
+    pub(super) async fn has_seen_end(&self, store: &Subject, own: &History) -> Result<bool, Fault> {
         let Some(former) = store
             .lineage
             .as_ref()
@@ -35,11 +30,11 @@ impl Backups {
             // It has never written one.
             return Ok(true);
         };
-        if own.ends_at_or_after(stored)
+        if own.ends_at_or_after(store.last_stored)
             || *former == own.archive.target.to_string()
             || !Path::new(former).is_absolute()
         {
-            return Ok(own.ends_at_or_after(stored));
+            return Ok(own.ends_at_or_after(store.last_stored));
         }
         let folder: Arc<dyn Target> = Arc::new(FolderTarget::new(former.into()));
         let archive = Archive::new(&folder, own.archive.series);
@@ -48,7 +43,7 @@ impl Backups {
             Ok(history) if !store.is_established(&history) => {
                 Err(Fault::FormerAhead(former.clone()))
             }
-            Ok(history) => Ok(history.ends_at_or_after(stored)),
+            Ok(history) => Ok(history.ends_at_or_after(store.last_stored)),
             Err(_) => Ok(false),
         }
     }

@@ -120,19 +120,13 @@ impl Backups {
 
         let is_confirmed =
             interrupted.is_some() || probe::has_confirmed_leader(&*self.records_in(term)?);
-        let first_file = store
-            .lineage
-            .as_ref()
-            .and_then(|lineage| lineage.first_file);
-        let stored =
-            numbering::last_stored(&self.site.data, archive.id()).max(first_file.unwrap_or(0));
-        if !is_confirmed && !self.has_seen_end(&store, &evidence.own, stored).await? {
+        if !is_confirmed && !self.has_seen_end(&store, &evidence.own).await? {
             self.begin_branch(term, &store, &evidence).await?;
             return Err(Fault::Overtaken);
         }
         self.snapshots.set_refused(false);
         let lineage = store.lineage.unwrap_or_default();
-        let full = first_file.unwrap_or(1);
+        let full = lineage.first_file.unwrap_or(1);
         let extent = archive
             .run(move |archive| {
                 archive
@@ -147,7 +141,8 @@ impl Backups {
         if extent.numbers.last().is_some_and(|last| *last != listed) {
             return Err(Fault::Overtaken);
         }
-        let known = stored
+        let known = store
+            .last_stored
             .max(extent.next() - 1)
             .max(lineage.target.is_some().into());
         let has_skipped = listed < known;

@@ -19,6 +19,7 @@ use crate::Backups;
 use crate::journal::archive::Archive;
 use crate::journal::fault::Fault;
 use crate::journal::file::JournalFile;
+use crate::journal::numbering;
 use crate::journal::replayed::{has_writes, rows_of_intents};
 use crate::making::read_domain;
 use crate::schedule::Series;
@@ -29,6 +30,8 @@ pub(crate) struct Subject {
     pub(crate) archive: Archive,
     /// With all spans closed. Absent if its record is damaged, which must not stop the journal.
     pub(crate) lineage: Option<JournalRecord>,
+    /// The last file of that journal that the server is known to have stored, or 0.
+    pub(crate) last_stored: u64,
     /// The cause of the present or last hold.
     pub(super) cause: Option<HoldCause>,
     pub(super) is_held: bool,
@@ -95,8 +98,12 @@ impl Backups {
         let is_superseded = lineage
             .as_ref()
             .is_some_and(|lineage| lineage.ended.is_some());
+        let archive = self.own_archive(store)?;
+        let first_file = lineage.as_ref().and_then(|lineage| lineage.first_file);
         Ok(Subject {
-            archive: self.own_archive(store)?,
+            last_stored: numbering::last_stored(&self.site.data, archive.id())
+                .max(first_file.unwrap_or(0)),
+            archive,
             lineage,
             cause,
             is_held,
@@ -267,7 +274,7 @@ impl Subject {
             && !(is_doubtful && copy.only_in_store.keys.count > 0)
     }
 
-    /// Returns whether the store is current in its own journal, so that no resumed copy can stop it.
+    /// Returns whether the store is not on hold, and lacks no file that is in its own journal.
     pub(crate) fn is_established(&self, own: &History) -> bool {
         let has_claimed = self
             .lineage
