@@ -8,7 +8,7 @@ import sys
 
 import pytest
 from deployment import eventually
-from installed import AS_ADMINISTRATOR, IN_FOLDER, READ_BACK, TYPED, follow_setup, reports
+from installed import AS_ADMINISTRATOR, READ_BACK, TYPED, follow_setup, reports
 from machines import Machine, Network
 from pages import block
 
@@ -48,16 +48,12 @@ def test_install_restart_under_load_and_restore_elsewhere(network: Network, mach
     network.destroy(machine)
     new = network.add("second", 2)
     new.run("cp /shared/{note*,settings.tar,strongroom.backup} .")
-    restore, unseal = block(RECOVERY, "settings.tar").rstrip().rsplit("\n", 1)
-    [accept] = re.findall(r"strongroom anchor accept .*", new.run(restore))
+    recovery = new.attempt(block(RECOVERY, "settings.tar").rstrip() + " ~/strongroom.backup --yes", TYPED)
+    assert "The server is recovered, and serves calls." in recovery.stdout, recovery.stderr
     assert not new.path("/etc/strongroom/unseal").exists()
-    assert "anchor" in new.attempt(IN_FOLDER + unseal, TYPED).stderr
-    new.run(IN_FOLDER + accept)
     assert read_last_uses(new) == last_uses
     decrypt = "aws kms decrypt --ciphertext-blob fileb://note.kms --query Plaintext --output text"
     new.run(f"{READ_BACK}\n{decrypt} | base64 -d | cmp - note")
-    new.wait(reports("restore_hold"))
-    new.run(IN_FOLDER + block(RECOVERY, "resume"))
     new.wait(f"! {reports('restore_hold')}")
     assert re.findall(r"unsigned +(\d+)", new.run("systemctl stop strongroom\nstrongroom audit verify")) == ["0"]
 

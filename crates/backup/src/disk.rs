@@ -4,9 +4,9 @@ use std::fmt;
 use std::fs::File;
 use std::io::{self, ErrorKind, Write};
 use std::os::unix::fs::MetadataExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
-use rustix::fs::fstatvfs;
+use rustix::fs::{fstatvfs, major, minor};
 use strongroom_store::FREE_BYTES_RESERVE;
 
 /// What a backup leaves free.
@@ -49,6 +49,39 @@ impl Disk {
             disk: self,
             unseen: LOOK_BYTES,
         }
+    }
+}
+
+/// Returns whether both folders are on one file system, or on partitions or volumes of one disk.
+pub(crate) fn is_shared(one: &Path, other: &Path) -> bool {
+    let (Ok(one), Ok(other)) = (one.metadata(), other.metadata()) else {
+        return false;
+    };
+    let [first, second] = [one.dev(), other.dev()].map(|device| {
+        disks_of(format!("/sys/dev/block/{}:{}", major(device), minor(device)).as_ref())
+    });
+    one.dev() == other.dev() || first.iter().any(|disk| second.contains(disk))
+}
+
+/// Follows a block device in sysfs down to whole disks.
+fn disks_of(device: &Path) -> Vec<PathBuf> {
+    let Ok(mut device) = device.canonicalize() else {
+        return Vec::new();
+    };
+    if device.join("partition").exists() {
+        device.pop();
+    }
+    let members = device
+        .join("slaves")
+        .read_dir()
+        .into_iter()
+        .flatten()
+        .flatten();
+    let below = Vec::from_iter(members.flat_map(|member| disks_of(&member.path())));
+    if below.is_empty() {
+        vec![device]
+    } else {
+        below
     }
 }
 
@@ -98,3 +131,24 @@ impl fmt::Display for NoRoom {
 }
 
 impl std::error::Error for NoRoom {}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+    use std::os::unix::fs::symlink;
+
+    use super::disks_of;
+
+    #[test]
+    fn a_volume_on_a_partition_leads_to_its_disk() {
+        let folder = tempfile::tempdir().unwrap();
+        let root = folder.path().canonicalize().unwrap();
+        for path in ["sda/sda2", "sda/slaves", "dm-0/slaves"] {
+            fs::create_dir_all(root.join(path)).unwrap();
+        }
+        fs::write(root.join("sda/sda2/partition"), "2").unwrap();
+        symlink("../../sda/sda2", root.join("dm-0/slaves/sda2")).unwrap();
+        assert_eq!(disks_of(&root.join("dm-0")), [root.join("sda")]);
+        assert!(disks_of(&root.join("absent")).is_empty());
+    }
+}

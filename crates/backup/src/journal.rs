@@ -14,14 +14,14 @@ mod probe;
 mod pulse;
 pub(crate) mod relocation;
 pub(crate) mod replayed;
-mod restoring;
+pub(crate) mod restoring;
 pub(crate) mod standby;
 pub(crate) mod status;
 mod writer;
 
 pub use follower::{STAGED_FILE, Until};
 pub use replayed::{Replayed, apply_intents};
-pub use restoring::{Request, Restored, newer_than, restore};
+pub use restoring::{Request, Restored, fill, newer_than};
 pub use standby::{Lag, StandbyWorker};
 pub use status::JournalStatus;
 pub use writer::Writer;

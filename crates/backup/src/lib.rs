@@ -3,6 +3,7 @@
 //!
 //! A server uses this crate through [`Backups`], and is used through [`Host`].
 
+pub mod contents;
 mod detached;
 mod disk;
 pub mod journal;
@@ -15,10 +16,10 @@ pub mod schedule;
 mod service;
 pub mod takeover;
 
-pub use making::{Backup, Beside, LogChoice, NotMade};
+pub use making::{Backup, Beside, LogChoice, NotMade, read_domain};
 pub use omitted_log::OmittedLog;
 pub use origin::Origin;
-pub use reading::{NotRead, read, restore, unpack};
+pub use reading::{NotRead, fill, read, restore, unpack};
 pub use service::{Backups, Host, Site};
 
 use strongroom_base::{UnixMillis, hex};

@@ -342,7 +342,7 @@ pub(super) fn read_optional(path: PathBuf, bytes_max: u64) -> Result<Option<Vec<
 }
 
 /// Returns the ID of the domain in the data folder `data`.
-pub(super) fn read_domain(data: &Path) -> Result<[u8; 16], NotMade> {
+pub fn read_domain(data: &Path) -> Result<[u8; 16], NotMade> {
     domain_of(&read_seal(data)?).ok_or(NotMade::OtherSeal)
 }
 

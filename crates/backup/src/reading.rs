@@ -78,6 +78,13 @@ pub fn read(source: impl Read, each: &mut dyn FnMut(Part, BackupFile)) -> Result
 /// durable; after an error all is as it was.
 pub fn restore(env: &Env, source: impl Read, data: &Path) -> Result<Summary, NotRead> {
     let draft = FolderDraft::begin(data)?;
+    let summary = fill(env, source, &draft)?;
+    draft.finish(summary.kind)?;
+    Ok(summary)
+}
+
+/// As [`restore`], but leaves it to the caller to finish `draft`.
+pub fn fill(env: &Env, source: impl Read, draft: &FolderDraft) -> Result<Summary, NotRead> {
     let content = draft.content();
     let log = audit_folder(content);
     make_folder(&log)?;
@@ -97,7 +104,6 @@ pub fn restore(env: &Env, source: impl Read, data: &Path) -> Result<Summary, Not
     }
     Origin::of(&summary).write(content)?;
     hold::mark(content)?;
-    draft.finish(summary.kind)?;
     Ok(summary)
 }
 

@@ -458,6 +458,6 @@ impl Scheduler {
     }
 }
 
-fn node_name(kms: &Kms) -> Option<&str> {
+pub(crate) fn node_name(kms: &Kms) -> Option<&str> {
     kms.nodes().map(|nodes| nodes.name())
 }

@@ -101,6 +101,7 @@ impl Backups {
         spawn(self.journal_worker());
         spawn(self.schedule_worker());
         spawn(self.probe_worker());
+        spawn(self.check_worker());
     }
 
     /// Returns the health conditions of backups and the journal.
@@ -109,7 +110,14 @@ impl Backups {
         findings.extend(self.journal_health());
         findings.extend(self.branch_health());
         let report = self.report();
-        findings.extend(report.comparison.iter().chain(&report.probe).cloned());
+        findings.extend(
+            report
+                .comparison
+                .iter()
+                .chain(&report.probe)
+                .chain(&report.read_back.finding)
+                .cloned(),
+        );
         findings
     }
 

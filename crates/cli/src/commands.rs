@@ -28,6 +28,7 @@ pub(crate) mod move_store;
 pub(crate) mod node;
 pub(crate) mod pause;
 pub(crate) mod promote;
+pub(crate) mod recover;
 pub(crate) mod report;
 pub(crate) mod restore;
 pub(crate) mod resume;

@@ -42,7 +42,9 @@ const GROUPS: [(&str, &[&str]); 5] = [
     ),
     (
         "Recover",
-        &["backup", "restore", "anchor", "resume", "promote"],
+        &[
+            "backup", "recover", "restore", "anchor", "resume", "promote",
+        ],
     ),
     ("Clusters", &["node", "join", "move"]),
     (

@@ -274,14 +274,21 @@ enum Command {
         "strongroom usage --from 2026-01-01 --by account --format csv",
     ]))]
     Usage(commands::usage::Arguments),
-    /// Back up without downtime, verify a backup, or recover a key
+    /// Create, list or verify backups, or recover one key or secret
     #[command(after_help = help::examples(&[
-        "strongroom backup nightly.backup --config strongroom.toml",
+        "strongroom backup create nightly.backup --config strongroom.toml",
+        "strongroom backup list --config strongroom.toml",
         "strongroom backup verify nightly.backup",
         "strongroom backup verify nightly.backup --secret-file passphrase",
         "strongroom backup recover alias/orders --from nightly.backup --reason mistake",
     ]))]
     Backup(commands::backup::Arguments),
+    /// Bring a lost server back from its backups, or rehearse that
+    #[command(after_help = help::examples(&[
+        "strongroom recover --config strongroom.toml",
+        "strongroom recover --drill --secret-file passphrase --config strongroom.toml",
+    ]))]
+    Recover(commands::recover::Arguments),
     /// Create a data folder from a backup
     ///
     /// Unlike other commands, it never defaults to the package's configuration: pass --config.
@@ -435,6 +442,7 @@ fn main() -> ExitCode {
         Command::Account(arguments) => commands::account::run(&arguments),
         Command::Explain(arguments) => commands::explain::run(&arguments),
         Command::Backup(arguments) => commands::backup::run(&arguments),
+        Command::Recover(arguments) => commands::recover::run(&arguments),
         Command::Restore(arguments) => commands::restore::run(&arguments),
         Command::Promote(arguments) => commands::promote::run(&arguments),
         Command::Resume(arguments) => commands::resume::run(&arguments),

@@ -25,6 +25,13 @@ const TRAILER: &str = "# strongroom backup 1 ";
 const LINE_BYTES_MAX: u64 = 256;
 const BUFFER_BYTES: usize = 256 << 10;
 
+/// Returns whether `folder` has any part of such a backup.
+pub(crate) fn has_parts(folder: &Path) -> bool {
+    [SERVER, OBJECTS]
+        .iter()
+        .any(|part| folder.join(part).exists())
+}
+
 /// Creates the directory `target`. `back_up_server` runs last, so that its backup has the keys of
 /// all copied objects. Returns its result and the total size.
 pub(crate) fn create<T>(

@@ -112,6 +112,7 @@ conditions! {
     RestoreHold "restore_hold" Warning "A restored server makes no backups, deliveries, rotations or deletions until it is resumed.";
     BackupFailed "backup_failed" Warning "The last scheduled backup failed.";
     BackupOverdue "backup_overdue" Warning "The newest backup is older than its schedule allows.";
+    BackupDamaged "backup_damaged" Warning "A file in the backup target cannot be read back.";
     JournalFailing "journal_failing" Critical "Changes are not copied to the backup journal.";
     JournalInactive "journal_inactive" Warning "The backup journal waits for an upgrade to be finalized.";
     StandbyBehind "standby_behind" Critical "The standby does not receive the main server's changes.";

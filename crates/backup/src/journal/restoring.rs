@@ -11,7 +11,7 @@ use strongroom_core::audit::keys::PUBLIC_KEYS_FOLDER;
 use strongroom_core::state::hold;
 use strongroom_core::storage::records::lineage::BranchState;
 use strongroom_core::storage::records::restores::HoldCause;
-use strongroom_store::{FolderDraft, Kind, Sqlite, SqliteOptions, make_folder, replace_file};
+use strongroom_store::{FolderDraft, Sqlite, SqliteOptions, make_folder, replace_file};
 
 use super::archive::Archive;
 use super::choice::{self, JournalEnd};
@@ -55,8 +55,8 @@ pub struct Restored {
     pub successor: Option<String>,
 }
 
-/// Fills and finishes `draft`. After an error, which is a text with its remedy, nothing remains.
-pub fn restore(env: &Env, request: &Request<'_>, draft: FolderDraft) -> Result<Restored, String> {
+/// Fills `draft`, which the caller finishes. An error is a text with its remedy.
+pub fn fill(env: &Env, request: &Request<'_>, draft: &FolderDraft) -> Result<Restored, String> {
     let archive = choice::choose(request)?;
     if let Until::Time(time) = request.until {
         check_unambiguous(&archive, time)?;
@@ -91,9 +91,6 @@ pub fn restore(env: &Env, request: &Request<'_>, draft: FolderDraft) -> Result<R
     write_files(env, draft.content(), &file, request.is_standby)
         .and_then(|()| hold::mark_as(draft.content(), cause))
         .map_err(|error| format!("the data folder cannot be written: {error}"))?;
-    draft
-        .finish(Kind::Server)
-        .map_err(|error| error.to_string())?;
     Ok(Restored {
         summary: file.summary,
         base,

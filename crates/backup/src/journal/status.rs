@@ -11,6 +11,7 @@ use strongroom_core::storage::records::restores::HoldCause;
 use strongroom_health::{Condition, Finding};
 
 use crate::Backups;
+use crate::contents::ReadBack;
 
 /// A round that takes longer raises a condition.
 const ROUND_TIME_MAX: Duration = Duration::from_secs(30);
@@ -47,6 +48,9 @@ pub(crate) struct Report {
     pub(crate) comparison: Option<Finding>,
     /// Reports that a node which does not lead cannot use the target.
     pub(crate) probe: Option<Finding>,
+    pub(crate) read_back: ReadBack,
+    /// Whether one disk has both the data folder and the target.
+    pub(crate) shares_disk: bool,
 }
 
 impl Report {

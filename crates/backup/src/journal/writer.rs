@@ -14,8 +14,6 @@ use strongroom_core::storage::records::lineage::Progress;
 use strongroom_core::storage::records::restores::HoldCause;
 use strongroom_health::Condition;
 use strongroom_store::Snapshot;
-use tokio::task::JoinHandle;
-use tokio::time::Instant;
 
 use super::archive::Archive;
 use super::claim::{Claim, Interrupted};
@@ -25,6 +23,7 @@ use super::file::SideFiles;
 use super::numbering;
 use super::replayed::has_writes;
 use crate::Backups;
+use crate::contents::Advice;
 use crate::link::{Content, Link, SharedSnapshot};
 use crate::schedule::target::Target;
 use crate::takeover::Step;
@@ -39,8 +38,8 @@ const IDLE_INTERVAL: Duration = Duration::from_secs(60);
 const END_CHECK_INTERVAL: Duration = Duration::from_secs(2);
 /// How often it looks at other histories.
 const HISTORY_CHECK_INTERVAL: Duration = Duration::from_secs(30);
-/// How often it looks for missing files.
-const SURVEY_INTERVAL: Duration = Duration::from_secs(5 * 60);
+/// How often a server on hold is compared.
+const HOLD_CHECK_INTERVAL: Duration = Duration::from_secs(5 * 60);
 const RETRY: Next = Next::Retry {
     min: Duration::from_secs(1),
     max: Duration::from_secs(2),
@@ -74,12 +73,7 @@ struct Session {
     stored: Option<Moment>,
     end_checked: Moment,
     others_checked: Moment,
-    surveyed: Instant,
-    survey: Option<Survey>,
 }
-
-/// Yields whether a file is missing, and the last number.
-type Survey = JoinHandle<Result<(bool, Option<u64>), Fault>>;
 
 impl Backups {
     /// Returns the worker that writes the journal, if the server has one.
@@ -191,7 +185,7 @@ impl Writer {
             (self.hold_checked, self.backups.report().comparison) = (None, None);
         } else if self
             .hold_checked
-            .is_none_or(|time| self.age(time) >= SURVEY_INTERVAL)
+            .is_none_or(|time| self.age(time) >= HOLD_CHECK_INTERVAL)
         {
             self.hold_checked = Some(self.now());
             let finding = self.backups.check_held_store().await;
@@ -213,8 +207,6 @@ impl Writer {
             stored: None,
             end_checked: start,
             others_checked: start,
-            surveyed: Instant::now(),
-            survey: None,
         };
         self.confirm(start);
         self.journal.set_checked(true);
@@ -252,7 +244,7 @@ impl Writer {
         if self.journal.is_down() || self.age(session.others_checked) >= HISTORY_CHECK_INTERVAL {
             self.check_others(session).await?;
         }
-        session.look_for_gaps().await?;
+        session.follow(self.backups.report().read_back.advice.take())?;
         // Retention frees numbers, so a writer that was paused or cut off could take one again.
         if self.age(session.end_checked) >= END_CHECK_INTERVAL {
             self.check_end(session).await?;
@@ -491,35 +483,21 @@ impl Session {
         }
     }
 
-    /// Makes the next file a full one if a restore would lack a file. A listing can take long, so it
-    /// runs beside the writer.
-    async fn look_for_gaps(&mut self) -> Result<(), Fault> {
-        if let Some(survey) = self.survey.take_if(|survey| survey.is_finished())
-            && let Ok(Ok((has_gap, listed))) = survey.await
-        {
-            if listed >= Some(self.claim.next) {
-                return Err(Fault::Overtaken);
-            }
-            if has_gap {
-                tracing::warn!(
-                    journal = self.claim.archive.name,
-                    "a backup or journal file is missing"
-                );
-                self.claim.has_gap = true;
-            }
+    /// Makes the next file a full one if a restore cannot reach the end.
+    fn follow(&mut self, advice: Option<Advice>) -> Result<(), Fault> {
+        let claim = &mut self.claim;
+        let Some(advice) = advice.filter(|advice| advice.history == claim.archive.id()) else {
+            return Ok(());
+        };
+        if advice.listed >= claim.next {
+            return Err(Fault::Overtaken);
         }
-        if self.survey.is_none() && self.surveyed.elapsed() >= SURVEY_INTERVAL {
-            let (archive, full, last) = (
-                self.claim.archive.clone(),
-                self.claim.full,
-                self.claim.next - 1,
+        if advice.unreachable >= Some(claim.full) {
+            tracing::warn!(
+                journal = claim.archive.name,
+                "a backup or journal file is missing or damaged"
             );
-            let survey = move |archive: &Archive| {
-                let extent = archive.extent(full)?;
-                Ok((!extent.reaches(last), extent.numbers.last().copied()))
-            };
-            self.survey = Some(tokio::spawn(async move { archive.run(survey).await }));
-            self.surveyed = Instant::now();
+            claim.has_gap = true;
         }
         Ok(())
     }

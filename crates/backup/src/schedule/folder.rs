@@ -125,6 +125,10 @@ impl Target for FolderTarget {
         }
     }
 
+    fn folder(&self) -> Option<&Path> {
+        Some(&self.path)
+    }
+
     fn journals(&self) -> &dyn Journals {
         self
     }

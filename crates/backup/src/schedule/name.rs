@@ -9,6 +9,8 @@ use strongroom_base::history::HistoryId;
 use strongroom_base::{UnixMillis, hex};
 use strongroom_crypto::digest::sha256;
 
+use crate::Summary;
+
 /// The backups that a server owns. It reads, replaces and removes no others.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Series {
@@ -54,6 +56,29 @@ impl Name {
         format!("strongroom-{}-{history}", hex::encode(&[a, b, c, d]))
     }
 
+    /// Returns a name that serves only to open the file `text`, whose domain is not known yet.
+    pub(crate) fn unchecked(text: &str) -> Self {
+        let history = text.split('-').nth(2).and_then(HistoryId::parse);
+        Self {
+            number: 0,
+            time: UnixMillis(0),
+            series: Series {
+                domain: [0; 16],
+                history,
+            },
+            text: text.to_owned(),
+        }
+    }
+
+    /// Returns whether it is the name of the backup with `summary`.
+    pub(crate) fn describes(&self, summary: &Summary) -> bool {
+        let series = Series {
+            domain: summary.domain,
+            ..self.series
+        };
+        Self::new(&series, self.number, summary.made) == *self
+    }
+
     pub(crate) fn number(&self) -> u64 {
         self.number
     }
@@ -63,11 +88,17 @@ impl Name {
         self.time
     }
 
+    /// Returns the ID of the domain.
+    pub fn domain(&self) -> [u8; 16] {
+        self.series.domain
+    }
+
     pub(crate) fn series(&self) -> &Series {
         &self.series
     }
 
-    pub(crate) fn as_str(&self) -> &str {
+    /// Returns the name of the file or object.
+    pub fn as_str(&self) -> &str {
         &self.text
     }
 }

@@ -71,12 +71,9 @@ pub(super) fn surplus(target: &dyn Target, verified: &Name, keep: usize) -> io::
 fn verify(target: &dyn Target, name: &Name) -> Result<(), NotRead> {
     let stored = target.open(name).map_err(BackupFault::Read)?;
     let summary = reading::read(BufReader::new(stored), &mut |_, _| {})?;
-    let series = Series {
-        domain: summary.domain,
-        ..*name.series()
-    };
-    let is_named = Name::new(&series, name.number(), summary.made) == *name;
-    is_named.then_some(()).ok_or(NotRead::Strange)
+    name.describes(&summary)
+        .then_some(())
+        .ok_or(NotRead::Strange)
 }
 
 #[cfg(test)]

@@ -44,6 +44,13 @@ pub struct BackupStatus {
     pub interval_seconds: u64,
     /// The last verified backup; absent before the first.
     pub last: Option<LastBackup>,
+    /// When this server last read the target back, in ISO 8601.
+    pub checked: Option<String>,
+    /// The latest time that the target could then restore, if any.
+    pub restorable_until: Option<String>,
+    /// Whether one disk has both the data folder and the target.
+    #[serde(default)]
+    pub shares_disk: bool,
 }
 
 /// The last verified backup.
@@ -148,7 +155,11 @@ impl Backups {
     pub fn backup_status(&self) -> Option<BackupStatus> {
         let plan = self.rounds.plan.get()?;
         let last = BackupRecord::read_own(&*self.kms()?).ok()?;
+        let restorable = self.restorable();
         Some(BackupStatus {
+            checked: restorable.map(|found| iso8601(found.checked)),
+            restorable_until: restorable.and_then(|found| found.until).map(iso8601),
+            shares_disk: self.report().shares_disk,
             target: plan.target.clone(),
             interval_seconds: plan.interval.as_secs(),
             last: last.map(|Stored { record, .. }| LastBackup {

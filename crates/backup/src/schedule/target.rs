@@ -2,6 +2,7 @@
 
 use std::fmt::Display;
 use std::io::{self, Read};
+use std::path::Path;
 
 use tempfile::SpooledTempFile;
 
@@ -35,6 +36,11 @@ pub trait Target: Display + Send + Sync {
 
     /// Tries to remove the incomplete backups of `series` that no process is writing.
     fn sweep(&self, series: &Series);
+
+    /// Returns its path, unless it is a bucket.
+    fn folder(&self) -> Option<&Path> {
+        None
+    }
 
     /// Returns the journals beside the backups.
     fn journals(&self) -> &dyn Journals;

@@ -15,7 +15,7 @@ use crate::owner::Owner;
 use crate::progress::Progress;
 use crate::{Failed, data_folder, files, object_backup, output, ownership};
 
-pub(crate) use journal::{JournalPoint, warn_if_old};
+pub(crate) use journal::{JournalPoint, open_scheduled, target, warn_if_newer, warn_if_old};
 
 #[derive(clap::Args)]
 pub(crate) struct Arguments {

@@ -109,10 +109,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
         CONFIRMATION.require()?;
     }
     let (groups, applied) = ask(server, &arguments.question(false, Some(listed.lost_keys())))?;
-    if !comparison::is_same(&listed, &applied) {
-        writeln!(Standard, "The final comparison was:")?;
-        comparison::show(&applied)?;
-    }
+    comparison::show_if_changed(&listed, &applied)?;
     let has_caught_up = applied
         .differences
         .iter()

@@ -183,7 +183,7 @@ fn show(status: &StatusAnswer) -> io::Result<()> {
         backup::show(schedule)?;
     }
     if let Some(journal) = &status.journal {
-        backup::show_journal(journal)?;
+        backup::show_journal(journal, status.backup.as_ref())?;
     }
     show_audit(&status.audit)?;
     show_processes(status)?;

@@ -5,7 +5,7 @@ mod file;
 mod link;
 
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use strongroom_base::access::READ_ONLY_REMEDY;
@@ -24,6 +24,12 @@ use crate::key_process::{CallError, Client, KeyProcess};
 
 /// The anchor file, in the data folder unless the configuration names another place.
 pub const ANCHOR_FILE: &str = "anchor";
+
+/// Returns the domain that the anchor `file` names, without authenticating it.
+pub fn stated_domain(file: &Path) -> Option<[u8; 16]> {
+    let mut slots = AnchorFile::read(file).ok()?.into_iter();
+    slots.find_map(|slot| Some(decode::<Stated>(&cut_to_statement(&slot)).ok()?.domain))
+}
 
 /// A store and its anchor that do not go together.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -11,6 +11,7 @@ use prometheus_client::encoding::{
 };
 use prometheus_client::metrics::MetricType;
 use prometheus_client::registry::{Registry, Unit};
+use strongroom_backup::contents::Restorable;
 use strongroom_backup::journal::JournalStatus;
 use strongroom_core::metrics::{CacheName, CallResult, CommitResult, Metrics, Rejection, Spread};
 use strongroom_core::operation::Op;
@@ -44,6 +45,7 @@ pub(crate) fn openmetrics(server: &Server) -> Result<String, fmt::Error> {
             .backups
             .last_backup_time()
             .map(|time| time.seconds() as f64),
+        restorable: server.backups.restorable(),
         journal: server.backups.journal_status(),
         counted: server.metrics(),
         standing: Standing::of(server),
@@ -64,6 +66,7 @@ pub(crate) fn openmetrics(server: &Server) -> Result<String, fmt::Error> {
 struct Page {
     /// In seconds since the epoch.
     last_backup: Option<f64>,
+    restorable: Option<Restorable>,
     journal: Option<JournalStatus>,
     counted: Arc<Metrics>,
     standing: Standing,
@@ -89,6 +92,17 @@ impl Collector for Page {
             "backup_last_success_timestamp",
             "When the last verified scheduled backup was made; 0 before the first.",
             self.last_backup,
+        )?;
+        families.seconds(
+            "backup_restorable_timestamp",
+            "The latest time that the backup target could restore at its last check; 0 if none.",
+            self.restorable
+                .map(|found| found.until.map_or(0.0, |time| time.seconds() as f64)),
+        )?;
+        families.seconds(
+            "backup_checked_timestamp",
+            "When the backup target was last read back.",
+            self.restorable.map(|found| found.checked.seconds() as f64),
         )?;
         let journal = self.journal.as_ref();
         families.seconds("journal_lag", "How long changes have waited for the backup journal; on a standby, the age of its last file.", journal.and_then(|it| it.lag_seconds))?;

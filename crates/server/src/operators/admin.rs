@@ -203,6 +203,11 @@ pub enum Question {
         /// The operator's system clock, in milliseconds since the epoch.
         now: i64,
     },
+    /// Find out which of these keys and secrets the server lacks.
+    FindMissing {
+        /// Their ARNs.
+        arns: Vec<String>,
+    },
     /// List the work that a restored server holds back.
     ListHeldWork,
     /// End the hold of a restored server.
@@ -286,6 +291,11 @@ pub enum Question {
 #[derive(Serialize, Deserialize)]
 #[serde(tag = "answer", rename_all = "kebab-case")]
 pub enum Answer {
+    /// The keys and secrets that the server lacks.
+    Missing {
+        /// Their ARNs.
+        arns: Vec<String>,
+    },
     /// How the server is.
     Status(Box<StatusAnswer>),
     /// The health conditions of the other nodes.
@@ -788,6 +798,11 @@ async fn answer(server: &Arc<Server>, question: Question, asking: NodeId) -> Ans
             Err(error) => refused(error.to_string()),
         },
         Question::ConfirmClock { now } => confirm_clock(server, UnixMillis(now)).await,
+        Question::FindMissing { arns } => match server.kms() {
+            Some(kms) => recovery::deleted::missing(&kms.records, arns)
+                .map_or_else(refused, |arns| Answer::Missing { arns }),
+            None => refused("the server is sealed".to_owned()),
+        },
         Question::ListHeldWork => review_held_work(server, Intent::List, None, None).await,
         Question::CatchUp => server
             .backups

@@ -1,6 +1,8 @@
 //! Proves offline that every key in a backup decrypts. No server starts, so no job runs and no other
 //! system is contacted. Plaintext keys stay in key processes.
 
+mod secrets;
+
 use std::path::Path;
 use std::sync::Arc;
 
@@ -24,6 +26,7 @@ use strongroom_store::{Folder, Sqlite, SqliteOptions, Table};
 
 use crate::operators::trial::{Trial, read_seal};
 use crate::server::StartError;
+pub use secrets::SecretReport;
 
 /// The most faults that a report names.
 const FAULTS_MAX: usize = 100;
@@ -39,6 +42,8 @@ pub struct KeyReport {
     pub keys_elsewhere: u64,
     /// The access keys, MFA seeds, audit keys and keys of services that decrypt.
     pub internal_keys: u64,
+    /// The secrets.
+    pub secrets: SecretReport,
     /// The keys of HSMs.
     pub hsms: verification::Report,
     /// The first keys that do not decrypt.
@@ -158,7 +163,12 @@ impl Check<'_> {
             + self.table(Table::MfaDevices, seed).await?
             + self.table(Table::AuditKeys, audit_key).await?
             + self.table(Table::ServiceKeys, service_key).await?;
-        Ok(())
+        self.secrets().await
+    }
+
+    fn add_fault(&mut self, fault: String) {
+        self.report.faults.push(fault);
+        self.report.faults.truncate(FAULTS_MAX);
     }
 
     /// Returns how many keys of `table` decrypt. `split` returns the name and keys of a record.
@@ -170,10 +180,7 @@ impl Check<'_> {
         let (mut count, mut after) = (0, None);
         while let Some(record) = self.records.read_next(table, &[], &mut after)? {
             let Ok(record) = record else {
-                self.report
-                    .faults
-                    .push(format!("a record in {table:?} cannot be read"));
-                self.report.faults.truncate(FAULTS_MAX);
+                self.add_fault(format!("a record in {table:?} cannot be read"));
                 continue;
             };
             let (name, tokens) = split(record);
@@ -182,8 +189,7 @@ impl Check<'_> {
                 match self.client.call(&Rewrap { token: &token }).await {
                     Ok(_) => count += 1,
                     Err(CallError::Refused(Code::TokenRefused)) => {
-                        self.report.faults.push(format!("{name} does not decrypt"));
-                        self.report.faults.truncate(FAULTS_MAX);
+                        self.add_fault(format!("{name} does not decrypt"));
                     }
                     Err(error) => return Err(error.into()),
                 }

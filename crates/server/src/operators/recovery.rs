@@ -2,6 +2,7 @@
 //! This bypasses the account's policies, so it needs a passphrase or shares, and every attempt
 //! appears in the account's trail.
 
+pub mod deleted;
 pub mod extract;
 mod from_backup;
 mod key;

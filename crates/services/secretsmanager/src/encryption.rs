@@ -143,9 +143,7 @@ impl Keyring<'_> {
         value: &SecretValueRecord,
     ) -> Result<Secret<Vec<u8>>, Failure> {
         let data_key = self.data_key(value).await?;
-        let aad = associated_data(value);
-        aead::open(data_key.expose(), &NONCE, &aad, &value.ciphertext)
-            .map_err(|_| Unreadable.into())
+        open(value, data_key.expose())
     }
 
     /// Returns whether `value` is `plaintext`, in constant time.
@@ -374,10 +372,12 @@ impl Keyring<'_> {
             &secret.region,
             key_id.unwrap_or(DEFAULT_KEY),
         );
-        let context = Json::Object(vec![
-            ("SecretARN".into(), Json::String(self.arn.into())),
-            ("SecretVersionId".into(), Json::String(version_id.into())),
-        ]);
+        let pairs = context(self.arn, version_id);
+        let context = Json::Object(
+            pairs
+                .map(|(name, text)| (name.into(), Json::String(text.into())))
+                .into(),
+        );
         Ok(Json::Object(vec![
             ("KeyId".into(), Json::String(key_id.into())),
             ("EncryptionContext".into(), context),
@@ -418,6 +418,20 @@ fn associated_data(value: &SecretValueRecord) -> Vec<u8> {
         value.version_id.as_bytes(),
     ]
     .concat()
+}
+
+/// Returns the encryption context of a version's data key.
+pub fn context<'c>(arn: &'c str, version_id: &'c str) -> [(&'c str, &'c str); 2] {
+    [("SecretARN", arn), ("SecretVersionId", version_id)]
+}
+
+/// Decrypts `value` with its data key.
+pub fn open(
+    value: &SecretValueRecord,
+    data_key: &[u8; aead::KEY_BYTES],
+) -> Result<Secret<Vec<u8>>, Failure> {
+    aead::open(data_key, &NONCE, &associated_data(value), &value.ciphertext)
+        .map_err(|_| Unreadable.into())
 }
 
 fn data_key(plaintext: Option<PlaintextType>) -> Result<DataKey, Failure> {

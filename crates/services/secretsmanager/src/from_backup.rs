@@ -20,6 +20,7 @@ use super::change::{RECORD_BYTES_MAX, lock_for_timer, save_for_timer};
 use super::creation::SECRETS_MAX;
 use super::deletion::{DAY, WINDOW_DAYS};
 use super::draft::Draft;
+pub use super::encryption::{context, open};
 use super::queries::SecretQueries;
 use super::rules::is_regional_replica;
 use super::runs;

@@ -72,6 +72,8 @@ pub enum Step {
     LoseCluster,
     /// The target changes its state.
     Target(TargetState),
+    /// A journal file is emptied, and the server reads its target back.
+    DamageFile,
     /// The target's disk is replaced with an empty one.
     ReplaceTarget,
     /// The target is copied over its earlier copy, as by `rsync -a`.
@@ -82,7 +84,7 @@ pub enum Step {
     Recover,
 }
 
-const WEIGHTS: [(Step, usize); 32] = [
+const WEIGHTS: [(Step, usize); 33] = [
     (Step::CreateKey, 10),
     (Step::RotateKey, 4),
     (Step::DisableKey, 7),
@@ -111,6 +113,7 @@ const WEIGHTS: [(Step, usize); 32] = [
     (Step::Target(TargetState::Full), 1),
     (Step::Target(TargetState::LosesReplies), 1),
     (Step::Target(TargetState::Working), 5),
+    (Step::DamageFile, 1),
     (Step::ReplaceTarget, 2),
     (Step::CopyTarget, 3),
     (Step::LoseSite, 1),

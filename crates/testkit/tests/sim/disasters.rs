@@ -179,3 +179,8 @@ fn a_start_on_an_empty_target_buries_no_key() {
 fn a_crash_needs_no_operator_even_if_the_target_returns_late() {
     check_script(&[LosePower, LoseDisk], &["restored"]);
 }
+
+#[test]
+fn the_keys_after_a_damaged_file_can_be_restored() {
+    check_script(&[BackUp, DamageFile, LoseDisk], &["bridged", "restored"]);
+}

@@ -1,9 +1,8 @@
-//! `strongroom backup verify --secret-file`: opens a backup and decrypts its keys.
+//! Opens a backup with its passphrase or shares, and decrypts its keys and secrets.
 
 use std::collections::VecDeque;
-use std::fmt::Display;
 use std::io::{self, IsTerminal, Write};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use strongroom_backup::Summary;
 use strongroom_base::Secret;
@@ -11,75 +10,76 @@ use strongroom_core::key_process::Program;
 use strongroom_hsm_api::command::UnsealOutcome;
 use strongroom_server::operators::key_check::{self, KeyReport};
 use strongroom_server::operators::trial::Trial;
-use tempfile::TempDir;
-use tokio::runtime::Runtime;
 
+use super::scratch::Scratch;
 use crate::output::Standard;
 use crate::proof::ask_for_share;
 use crate::table::printable;
 use crate::unseal_secret::Kind;
-use crate::{Failed, files, output, server, terminal};
+use crate::{Failed, output, terminal};
 
-const EARLIER_SECRET: &str = "use the passphrase or shares that were valid when it was made";
+pub(crate) const EARLIER_SECRET: &str =
+    "use the passphrase or shares that were valid when it was made";
+/// How often a terminal is asked for a secret.
+const ATTEMPTS_MAX: usize = 3;
 
-/// A check that waits for its backup to be unpacked.
-pub(super) struct KeyCheck<'c> {
-    secret_file: &'c Path,
-    /// Holds the store, as encrypted as it is in the backup.
-    scratch: TempDir,
-    runtime: Runtime,
+/// Decrypts the keys and secrets of the backup in `scratch`, and prints the result.
+pub(crate) fn check(
+    scratch: &Scratch,
+    summary: &Summary,
+    secret_file: Option<&Path>,
+) -> Result<(), Failed> {
+    if summary.kind == strongroom_store::Kind::Dev {
+        return Err(
+            "a development server has no passphrase or shares\n  omit --secret-file".into(),
+        );
+    }
+    let (program, data) = (Program::itself(), scratch.data());
+    show(&scratch.runtime.block_on(async {
+        let (trial, secrets) = open(&data, secret_file, EARLIER_SECRET).await?;
+        writeln!(Standard, "secret     opens the backup")?;
+        Ok::<_, Failed>(key_check::run(&program, &trial, &secrets, &data, summary).await?)
+    })?)
 }
 
-impl<'c> KeyCheck<'c> {
-    pub(super) fn prepare(backup: &Path, secret_file: &'c Path) -> Result<Self, Failed> {
-        if files::is_standard(backup) && terminal::is_standard_input(secret_file) {
-            return Err("standard input cannot provide both the backup and the secret\n  name a file for one of them".into());
+/// Opens the seal in `data`, and returns the passphrase or shares that did. `remedy` is for a wrong one.
+pub(crate) async fn open(
+    data: &Path,
+    file: Option<&Path>,
+    remedy: &str,
+) -> Result<(Trial, Vec<Secret<Vec<u8>>>), Failed> {
+    let file = terminal::unless_terminal(file);
+    let mut attempts = if file.is_none() && io::stdin().is_terminal() {
+        ATTEMPTS_MAX
+    } else {
+        1
+    };
+    loop {
+        attempts -= 1;
+        let trial = Trial::begin(&Program::itself(), data).await?;
+        let kind = Kind::of(&trial.status().slots.0).unwrap_or(Kind::Either);
+        let text = terminal::unseal_secret(kind, file)?;
+        match unseal(
+            &trial,
+            kind.parts(text.expose(), file)?.into(),
+            file,
+            remedy,
+        )
+        .await
+        {
+            Err(error) if attempts > 0 => output::note(&format!("strongroom: {error}")),
+            opened => return Ok((trial, opened?)),
         }
-        server::forbid_dumps()?;
-        terminal::check_secret_file(Some(secret_file))?;
-        let scratch =
-            TempDir::with_prefix("strongroom-").map_err(|error| no_scratch_space(&error))?;
-        let runtime = Runtime::new()?;
-        files::remove_when_ended(runtime.handle(), scratch.path())?;
-        Ok(Self {
-            secret_file,
-            scratch,
-            runtime,
-        })
-    }
-
-    /// Returns where to unpack the backup.
-    pub(super) fn data(&self) -> PathBuf {
-        self.scratch.path().join("data")
-    }
-
-    pub(super) fn run(&self, summary: &Summary) -> Result<(), Failed> {
-        if summary.kind == strongroom_store::Kind::Dev {
-            return Err(
-                "a development server has no passphrase or shares\n  omit --secret-file".into(),
-            );
-        }
-        let (program, data) = (Program::itself(), self.data());
-        show(&self.runtime.block_on(async {
-            let trial = Trial::begin(&program, &data).await?;
-            let secrets = unseal(&trial, Some(self.secret_file), EARLIER_SECRET).await?;
-            writeln!(Standard, "secret     opens the backup")?;
-            Ok::<_, Failed>(key_check::run(&program, &trial, &secrets, &data, summary).await?)
-        })?)
     }
 }
 
-/// Returns the passphrase or the shares that opened the seal. `remedy` is for a wrong one.
-pub(super) async fn unseal(
+async fn unseal(
     trial: &Trial,
+    mut parts: VecDeque<Secret<Vec<u8>>>,
     file: Option<&Path>,
     remedy: &str,
 ) -> Result<Vec<Secret<Vec<u8>>>, Failed> {
-    let file = terminal::unless_terminal(file);
-    let kind = Kind::of(&trial.status().slots.0).unwrap_or(Kind::Either);
-    let text = terminal::unseal_secret(kind, file)?;
     let (mut accepted, mut missing) = (Vec::new(), None);
-    let mut parts = VecDeque::from(kind.parts(text.expose(), file)?);
     while let Some(part) = parts.pop_front() {
         let progress = trial.offer(part.expose()).await?;
         match progress.outcome {
@@ -111,20 +111,13 @@ pub(super) async fn unseal(
     .into())
 }
 
-pub(super) fn no_scratch_space(cause: &dyn Display) -> String {
-    let folder = std::env::temp_dir();
-    format!(
-        "{}: {cause}\n  set TMPDIR to a writable folder with room for the store",
-        folder.display()
-    )
-}
-
 fn show(report: &KeyReport) -> Result<(), Failed> {
     let KeyReport {
         keys,
         materials,
         keys_elsewhere,
         internal_keys,
+        secrets,
         hsms,
         faults,
     } = report;
@@ -138,6 +131,19 @@ fn show(report: &KeyReport) -> Result<(), Failed> {
         hsms.keys, hsms.backups
     )?;
     writeln!(Standard, "other keys {internal_keys} decrypt")?;
+    writeln!(
+        Standard,
+        "secrets    {}, with {} values that decrypt",
+        secrets.count, secrets.values
+    )?;
+    if secrets.unchecked > 0 {
+        writeln!(
+            Standard,
+            "caution    {} values were not decrypted, because their KMS keys are disabled, deleted \
+             or in a custom key store",
+            secrets.unchecked
+        )?;
+    }
     if *keys_elsewhere > 0 {
         writeln!(
             Standard,

@@ -1,12 +1,11 @@
 //! `strongroom backup recover`: brings one key or secret back into the running server.
 
-use std::io::{self, BufReader, IsTerminal};
+use std::io::{self, IsTerminal};
 use std::path::{Path, PathBuf};
 
 use strongroom_aws::time::iso8601;
-use strongroom_backup::{self as backup, NotRead, Summary};
+use strongroom_backup::Summary;
 use strongroom_base::{Env, Secret, input};
-use strongroom_core::key_process::Program;
 use strongroom_hsm::proof::Subject;
 use strongroom_hsm_api::Code;
 use strongroom_hsm_api::wire::{List, encode};
@@ -14,12 +13,11 @@ use strongroom_server::operators::admin::{Answer, Question};
 use strongroom_server::operators::key_check;
 use strongroom_server::operators::recovery::extract::Extract;
 use strongroom_server::operators::recovery::{Action, Reply, Request, parse_reason};
-use strongroom_server::operators::trial::Trial;
-use tempfile::TempDir;
-use tokio::runtime::Runtime;
 
-use super::keys::{no_scratch_space, unseal};
-use crate::commands::restore::JournalPoint;
+use super::deleted::Search;
+use super::keys;
+use super::scratch::Scratch;
+use crate::commands::restore::{JournalPoint, open_scheduled};
 use crate::confirmation::Confirmation;
 use crate::operator::{Server, unexpected};
 use crate::progress::Progress;
@@ -40,15 +38,25 @@ const CONFIRMATION: Confirmation = Confirmation {
 #[derive(clap::Args)]
 pub(super) struct Arguments {
     /// The ARN, ID or alias/NAME of a key, or the ARN or name of a secret, as in the backup
-    name: String,
-    /// The backup; with --until, a folder to use instead of the configured target
-    #[arg(long, value_name = "FILE", required_unless_present = "until")]
+    #[arg(required_unless_present = "list")]
+    name: Option<String>,
+    /// Instead, list the keys and secrets that the backup has and the server lacks; without --from or
+    /// --until, search all scheduled backups
+    #[arg(long, conflicts_with_all = ["name", "reason"])]
+    list: bool,
+    /// Print that list as JSON
+    #[arg(long, conflicts_with = "name")]
+    json: bool,
+    /// The backup, or the name of one in the configured target; with --until, a folder to use instead
+    /// of that target
+    #[arg(long, value_name = "FILE", required_unless_present_any = ["until", "list"])]
     from: Option<PathBuf>,
     #[command(flatten)]
     point: JournalPoint,
     /// Why this is necessary, for the account's audit trail
     #[arg(long, value_name = "TEXT", value_parser = parse_reason)]
-    reason: String,
+    #[arg(required_unless_present = "list")]
+    reason: Option<String>,
     /// Read a current passphrase or shares from this file (- for standard input) instead of
     /// prompting
     #[arg(long, value_name = "FILE")]
@@ -66,24 +74,19 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
     // Fails if the server is stopped or sealed, so that nobody enters a secret in vain.
     arguments.server.ask(&Question::NewChallenge)?;
 
-    let scratch = TempDir::with_prefix("strongroom-").map_err(|error| no_scratch_space(&error))?;
-    let runtime = Runtime::new()?;
-    files::remove_when_ended(runtime.handle(), scratch.path())?;
-    let data = scratch.path().join("data");
-    let summary = arguments.unpack(&data)?;
+    let Some(name) = &arguments.name else {
+        return arguments.list_deleted();
+    };
+    let scratch = Scratch::new()?;
+    let (summary, data) = (arguments.unpack(&scratch)?, scratch.data());
     if summary.kind == strongroom_store::Kind::Dev {
         return Err("this backup is of a development server\n  use `strongroom restore`".into());
     }
     let made = iso8601(summary.made);
     output::note(&format!("Opening the backup of {made}."));
-    let name = input::compact(&arguments.name);
-    let (secrets, found) = runtime.block_on(async {
-        let trial = Trial::begin(&Program::itself(), &data).await?;
-        let file = arguments
-            .backup_secret_file
-            .as_deref()
-            .or(arguments.secret_file.as_deref());
-        let secrets = unseal(&trial, file, TWO_SECRETS).await?;
+    let name = input::compact(name);
+    let (secrets, found) = scratch.runtime.block_on(async {
+        let (trial, secrets) = keys::open(&data, arguments.secret_of_backup(), TWO_SECRETS).await?;
         let records = key_check::open_records(&trial, &data, &summary).await?;
         Ok::<_, Failed>((
             secrets,
@@ -124,10 +127,26 @@ impl Arguments {
         Ok(terminal::check_secret_file(earlier)?)
     }
 
-    fn unpack(&self, data: &Path) -> Result<Summary, Failed> {
+    fn secret_of_backup(&self) -> Option<&Path> {
+        self.backup_secret_file
+            .as_deref()
+            .or(self.secret_file.as_deref())
+    }
+
+    fn list_deleted(&self) -> Result<(), Failed> {
+        let mut search = Search::new(&self.server, self.secret_of_backup())?;
+        if self.from.is_some() || self.point.is_given() {
+            search.add(None, |scratch| self.unpack(scratch))?;
+        } else {
+            search.add_scheduled_backups()?;
+        }
+        search.finish(self.json)
+    }
+
+    fn unpack(&self, scratch: &Scratch) -> Result<Summary, Failed> {
         let from = self.from.as_deref();
         let Some(from) = from.filter(|_| !self.point.is_given()) else {
-            return self.point.restore(&self.server, from, data);
+            return self.point.restore(&self.server, from, &scratch.data());
         };
         let inner = from.join(object_backup::SERVER);
         let file = if inner.is_file() { &inner } else { from };
@@ -138,11 +157,15 @@ impl Arguments {
             )
             .into());
         }
-        let input = BufReader::new(Progress::of(files::open(file)?, &Env::system()));
-        backup::unpack(input, data, &mut |_, _| {}).map_err(|error| match error {
-            NotRead::Folder(cause) => no_scratch_space(&cause).into(),
-            error => format!("{}: {error}", file.display()).into(),
-        })
+        if !file.exists()
+            && let Some(source) = open_scheduled(&self.server, file)?
+        {
+            return scratch.unpack(&file.display(), source);
+        }
+        scratch.unpack(
+            &file.display(),
+            Progress::of(files::open(file)?, &Env::system()),
+        )
     }
 
     /// Has the server store `extract`, whose backup `secrets` open. Returns the server's notes.
@@ -155,7 +178,7 @@ impl Arguments {
             action: Action::RecoverFromBackup {
                 extract: Box::new(extract.clone()),
             },
-            reason: self.reason.clone(),
+            reason: self.reason.clone().unwrap_or_default(),
         };
         let request = serde_json::to_string(&request)?;
         let earlier = Secret::new(encode(&secrets));

@@ -2,36 +2,102 @@
 
 use std::cell::RefCell;
 use std::io::{self, BufReader, Write};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use strongroom_audit::{Begins, CheckpointKeyId, Fault, Report, Stop, Verifier};
 use strongroom_aws::time::iso8601;
-use strongroom_backup::{self as backup, NotRead, Part, Summary};
+use strongroom_backup::contents::{Contents, Scope};
+use strongroom_backup::{self as backup, Part, Summary};
 use strongroom_base::{Env, hex};
 use strongroom_store::BackupFile;
 
-use super::keys::{KeyCheck, no_scratch_space};
+use super::list;
+use super::scratch::{self, Scratch};
 use crate::commands::audit::keys::{self, Keys};
+use crate::commands::recover;
+use crate::commands::restore::{target, warn_if_old};
+use crate::operator::Server;
 use crate::output::Standard;
 use crate::progress::Progress;
 use crate::table::size;
-use crate::{Failed, files, object_backup};
+use crate::{Failed, files, object_backup, terminal};
 
-pub(super) fn run(backup: &Path, secret_file: Option<&Path>) -> Result<(), Failed> {
-    let check = secret_file
-        .map(|file| KeyCheck::prepare(backup, file))
-        .transpose()?;
-    if backup.is_dir() {
-        let bytes = object_backup::verify(backup)?;
-        verify_server(&backup.join(object_backup::SERVER), check)?;
-        writeln!(Standard, "objects    {bytes} bytes, {}", size(bytes))?;
-    } else {
-        verify_server(backup, check)?;
+#[derive(clap::Args)]
+pub(super) struct Arguments {
+    /// A backup, a backup folder, or - for standard input [default: the configuration's backup target]
+    file: Option<PathBuf>,
+    /// Also prove that the passphrase or shares in this file (- for standard input) open the
+    /// backup, and that its keys and secrets decrypt
+    #[arg(long, value_name = "FILE")]
+    secret_file: Option<PathBuf>,
+    #[command(flatten)]
+    server: Server,
+}
+
+pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
+    let (source, secret_file) = (arguments.file.as_deref(), arguments.secret_file.as_deref());
+    if source.is_some_and(files::is_standard)
+        && secret_file.is_some_and(terminal::is_standard_input)
+    {
+        return Err(
+            "standard input cannot provide both the backup and the secret\n  name a file for \
+                    one of them"
+                .into(),
+        );
+    }
+    terminal::check_secret_file(secret_file)?;
+    match source {
+        Some(file) if !file.is_dir() => verify_server(file, secret_file)?,
+        Some(folder) if object_backup::has_parts(folder) => {
+            let bytes = object_backup::verify(folder)?;
+            verify_server(&folder.join(object_backup::SERVER), secret_file)?;
+            writeln!(Standard, "objects    {bytes} bytes, {}", size(bytes))?;
+        }
+        folder => {
+            verify_target(&arguments.server, folder)?;
+            if secret_file.is_some() {
+                recover::drill_end(&arguments.server, folder, secret_file)?;
+            }
+        }
     }
     Ok(writeln!(Standard, "intact")?)
 }
 
-fn verify_server(file: &Path, check: Option<KeyCheck<'_>>) -> Result<(), Failed> {
+fn verify_target(server: &Server, folder: Option<&Path>) -> Result<(), Failed> {
+    let env = Env::system();
+    let (start, target) = (env.clock.now(), target(server, folder, &env)?);
+    let contents = Contents::of(&target, Scope::Everything)?;
+    list::show(&contents)?;
+    if !contents.faults.is_empty() {
+        return Err(
+            "files are missing or unusable, so only the listed times can be restored\n  put \
+                    good copies back, or finish the copy"
+                .into(),
+        );
+    }
+    let Some((newest, Some(reach))) = contents
+        .histories
+        .iter()
+        .map(|it| (it, it.reach))
+        .max_by_key(|(_, reach)| *reach)
+    else {
+        return Err(format!("{target} has no scheduled backup and no journal\n  name the folder that holds them, or one \
+             backup file").into());
+    };
+    if let Some(new) = &newest.moved_to {
+        return Err(format!(
+            "the server has changed its backup target to {new}\n  verify that one"
+        )
+        .into());
+    }
+    if newest.journal.is_some() {
+        warn_if_old(start.since(reach));
+    }
+    Ok(writeln!(Standard, "restorable   up to {}", iso8601(reach))?)
+}
+
+fn verify_server(file: &Path, secret_file: Option<&Path>) -> Result<(), Failed> {
+    let scratch = secret_file.map(|_| Scratch::new()).transpose()?;
     let mut input = BufReader::new(Progress::of(files::open(file)?, &Env::system()));
     // They come before the log that they are for.
     let public_keys = RefCell::new(Keys::new());
@@ -51,14 +117,11 @@ fn verify_server(file: &Path, check: Option<KeyCheck<'_>>) -> Result<(), Failed>
         Part::Segment(_) | Part::Seal | Part::HsmRoster | Part::DeletionGrace => {}
         Part::DevKey | Part::OmittedLog => {}
     };
-    let read = match &check {
-        Some(check) => backup::unpack(&mut input, &check.data(), &mut each),
+    let read = match &scratch {
+        Some(scratch) => backup::unpack(&mut input, &scratch.data(), &mut each),
         None => backup::read(&mut input, &mut each),
     };
-    let summary = read.map_err(|error| match error {
-        NotRead::Folder(cause) => no_scratch_space(&cause),
-        error => format!("{}: {error}", file.display()),
-    })?;
+    let summary = read.map_err(|error| scratch::explain(&file.display(), error))?;
     let bytes = input.into_inner().bytes();
     show(&summary, bytes)?;
     match fault {
@@ -67,7 +130,9 @@ fn verify_server(file: &Path, check: Option<KeyCheck<'_>>) -> Result<(), Failed>
         Some(Stop::Fault(fault)) => show_log(Err(fault))?,
         Some(Stop::Read(error)) => return Err(error.into()),
     }
-    check.map_or(Ok(()), |check| check.run(&summary))
+    scratch.map_or(Ok(()), |scratch| {
+        super::keys::check(&scratch, &summary, secret_file)
+    })
 }
 
 fn show(summary: &Summary, bytes: u64) -> io::Result<()> {

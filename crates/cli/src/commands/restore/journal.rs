@@ -1,16 +1,17 @@
 //! Restores a point of a backup journal.
 
-use std::io::ErrorKind;
+use std::io::{ErrorKind, Read};
 use std::path::Path;
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
 use strongroom_aws::time::{iso8601, typed};
 use strongroom_backup::Summary;
+use strongroom_backup::contents::Index;
 use strongroom_backup::journal::{self, Request, Restored, Until};
 use strongroom_backup::schedule::{FolderTarget, Target};
 use strongroom_base::{Env, access, input};
-use strongroom_store::FolderDraft;
+use strongroom_store::{FolderDraft, Kind};
 
 use crate::operator::Server;
 use crate::owner::Owner;
@@ -22,13 +23,13 @@ const END_AGE_MAX: Duration = Duration::from_mins(5);
 const TARGET_WAIT_MAX: Duration = Duration::from_secs(10);
 
 /// The options that name a point of a journal.
-#[derive(clap::Args)]
+#[derive(clap::Args, Debug, Default)]
 pub(crate) struct JournalPoint {
     /// Read the backup journal up to this point: end, a time such as 2030-01-31T12:00:00Z, or the
     /// number of a journal file
     #[arg(long, value_name = "POINT", value_parser = parse_until)]
     until: Option<Until>,
-    /// The journal to read, if the backup target has several
+    /// The journal to read [default: the newest, if all others had ended when it began]
     #[arg(long, value_name = "NAME")]
     journal: Option<String>,
 }
@@ -55,19 +56,32 @@ impl JournalPoint {
         data: &Path,
         is_standby: bool,
     ) -> Result<Restored, Failed> {
+        let target = target(server, folder, &Env::system())?;
+        Owner::of_new(data).run(|| {
+            let explain = |error| data_folder::explain(data, &error);
+            let draft = FolderDraft::begin(data).map_err(explain)?;
+            let restored = self.fill(target, &draft, is_standby)?;
+            draft.finish(Kind::Server).map_err(explain)?;
+            Ok(restored)
+        })
+    }
+
+    /// Restores this point of `target` into `draft`, and warns of what it may lack.
+    pub(crate) fn fill(
+        &self,
+        target: Arc<dyn Target>,
+        draft: &FolderDraft,
+        is_standby: bool,
+    ) -> Result<Restored, Failed> {
         let env = Env::system();
         let request = Request {
-            target: target(server, folder, &env)?,
+            target,
             journal: self.journal.as_deref(),
             until: self.until.unwrap_or(Until::End),
             is_standby,
         };
         let start = env.clock.now();
-        let restored = Owner::of_new(data).run(|| {
-            let draft =
-                FolderDraft::begin(data).map_err(|error| data_folder::explain(data, &error))?;
-            Ok(journal::restore(&env, &request, draft)?)
-        })?;
+        let restored = journal::fill(&env, &request, draft)?;
         if let Some(newer) = &restored.successor {
             output::note(&format!(
                 "strongroom: warning: the target also has the later history {newer}, whose keys are omitted"
@@ -106,7 +120,7 @@ pub(crate) fn warn_if_old(age: Duration) {
 
 /// Warns if the configured target has a journal that goes on after `backup`. `resume` decides, and
 /// reports a target that cannot be read.
-pub(super) fn warn_if_newer(server: &Server, backup: &Summary) {
+pub(crate) fn warn_if_newer(server: &Server, backup: &Summary) {
     let Ok(target) = target(server, None, &Env::system()) else {
         return;
     };
@@ -122,7 +136,29 @@ pub(super) fn warn_if_newer(server: &Server, backup: &Summary) {
     }
 }
 
-fn target(server: &Server, folder: Option<&Path>, env: &Env) -> Result<Arc<dyn Target>, Failed> {
+/// Opens the scheduled backup that is called `name` in the configured target, if there is one.
+pub(crate) fn open_scheduled(
+    server: &Server,
+    name: &Path,
+) -> Result<Option<Box<dyn Read>>, Failed> {
+    let name = name.to_str().filter(|name| name.starts_with("strongroom-"));
+    let Some((name, Ok(target))) = name.map(|name| (name, target(server, None, &Env::system())))
+    else {
+        return Ok(None);
+    };
+    let found = Index::of(&target)?
+        .backups
+        .into_iter()
+        .find(|backup| backup.as_str() == name);
+    Ok(found.map(|backup| target.open(&backup)).transpose()?)
+}
+
+/// Returns `folder` as a target, or else the configured one.
+pub(crate) fn target(
+    server: &Server,
+    folder: Option<&Path>,
+    env: &Env,
+) -> Result<Arc<dyn Target>, Failed> {
     if let Some(folder) = folder {
         return match folder.metadata() {
             Ok(found) if found.is_dir() => Ok(Arc::new(FolderTarget::new(folder.to_owned()))),

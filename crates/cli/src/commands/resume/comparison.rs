@@ -44,7 +44,7 @@ pub(in crate::commands) fn show(comparison: &Comparison) -> io::Result<()> {
                 writeln!(
                     Standard,
                     "Keeping the journal discards this store's own changes. To keep its keys \
-                     recoverable, run `strongroom backup FILE` first."
+                     recoverable, run `strongroom backup create FILE` first."
                 )?;
                 show_losses(losses)?;
             }
@@ -53,8 +53,20 @@ pub(in crate::commands) fn show(comparison: &Comparison) -> io::Result<()> {
     Ok(())
 }
 
+/// Prints the comparison that was `applied`, unless it has been `listed`.
+pub(in crate::commands) fn show_if_changed(
+    listed: &Comparison,
+    applied: &Comparison,
+) -> io::Result<()> {
+    if is_same(listed, applied) {
+        return Ok(());
+    }
+    writeln!(Standard, "The final comparison was:")?;
+    show(applied)
+}
+
 /// Ignores the times, which move on while another server writes the journal.
-pub(super) fn is_same(first: &Comparison, second: &Comparison) -> bool {
+fn is_same(first: &Comparison, second: &Comparison) -> bool {
     let [first, second] = [first, second].map(|comparison| {
         let mut comparison = comparison.clone();
         comparison

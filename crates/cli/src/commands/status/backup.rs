@@ -8,6 +8,23 @@ use strongroom_backup::schedule::BackupStatus;
 use crate::output::Standard;
 
 pub(super) fn show(status: &BackupStatus) -> io::Result<()> {
+    show_last(status)?;
+    if status.shares_disk {
+        writeln!(
+            Standard,
+            "  caution    that is the data folder's disk; copy the backups to another"
+        )?;
+    }
+    match (&status.restorable_until, &status.checked) {
+        (Some(time), Some(checked)) => {
+            writeln!(Standard, "  restorable up to {time}, checked at {checked}")
+        }
+        (None, Some(checked)) => writeln!(Standard, "  restorable nothing, checked at {checked}"),
+        (_, None) => writeln!(Standard, "  restorable not checked by this server yet"),
+    }
+}
+
+fn show_last(status: &BackupStatus) -> io::Result<()> {
     let Some(last) = &status.last else {
         return writeln!(Standard, "last backup  none yet, to {}", status.target);
     };
@@ -19,7 +36,10 @@ pub(super) fn show(status: &BackupStatus) -> io::Result<()> {
     }
 }
 
-pub(super) fn show_journal(status: &JournalStatus) -> io::Result<()> {
+pub(super) fn show_journal(
+    status: &JournalStatus,
+    backup: Option<&BackupStatus>,
+) -> io::Result<()> {
     let mode = &status.mode;
     match status.lag_seconds {
         Some(lag) => writeln!(Standard, "journal      {mode}, lag {lag:.1} s")?,
@@ -32,6 +52,10 @@ pub(super) fn show_journal(status: &JournalStatus) -> io::Result<()> {
         writeln!(Standard, "  last file  {time}, number {file} of {name}")?;
     }
     match status.uncopied_keys {
+        Some(0) if backup.is_some_and(|backup| backup.shares_disk) => writeln!(
+            Standard,
+            "  only here  every key, because the journal shares the data's disk"
+        ),
         Some(count) => writeln!(
             Standard,
             "  only here  {count} new keys, rotations and secret values"

@@ -36,7 +36,7 @@ pub(crate) fn report_sealed(server: &Server) -> Result<(), Failed> {
 
 /// Offers `parts` to every HSM that waits, and prints the results. Fails if an HSM rejects them,
 /// but only after all have been tried.
-pub(super) fn unseal(server: &Server, parts: &[Secret<Vec<u8>>]) -> Result<(), Failed> {
+pub(crate) fn unseal(server: &Server, parts: &[Secret<Vec<u8>>]) -> Result<(), Failed> {
     let mut results = BTreeMap::new();
     poll(server, |hsm| {
         if let Some(key) = &hsm.exchange_key {

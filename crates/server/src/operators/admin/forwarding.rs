@@ -113,6 +113,7 @@ fn place(question: &Question) -> Place {
         | Question::StoreAccount
         | Question::ListAccounts { .. }
         | Question::ListKeys { .. }
+        | Question::FindMissing { .. }
         | Question::GetGuardrail { .. }
         | Question::Explain(_)
         | Question::GetBucketId { .. } => Place::Copy,

@@ -308,6 +308,26 @@ impl World {
         );
     }
 
+    /// The server reports the damage and bridges it, and the operator deletes the file.
+    pub(super) fn damage_file(&mut self) {
+        self.recover();
+        self.copy();
+        let file = self.damage_last_file();
+        self.ordinary_calls();
+        for _ in 0..2 {
+            self.clock.run(Duration::from_mins(10));
+            self.main().read_back();
+            self.copy();
+        }
+        assert!(
+            self.main().reports(Condition::BackupDamaged)
+                && self.restore(Until::End, false).is_ok(),
+            "the damage was not reported and bridged"
+        );
+        fs::remove_file(file).unwrap();
+        self.outcomes.push("bridged");
+    }
+
     pub(super) fn copy_target(&mut self) -> PathBuf {
         let copy = self.root.path().join("elsewhere");
         copy_tree(&self.setup.target, &copy);

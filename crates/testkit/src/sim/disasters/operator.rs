@@ -10,7 +10,7 @@ use strongroom_backup::takeover::{Comparison, Side};
 use strongroom_base::Clock;
 use strongroom_core::restriction::Activity;
 use strongroom_server::operators::admin::{Answer, Question};
-use strongroom_store::FolderDraft;
+use strongroom_store::{FolderDraft, Kind};
 
 use super::target::TargetState;
 use super::world::World;
@@ -120,11 +120,9 @@ impl World {
                 until,
                 is_standby,
             };
-            journal::restore(
-                &self.setup.env,
-                &request,
-                FolderDraft::begin(&data).unwrap(),
-            )
+            let draft = FolderDraft::begin(&data).unwrap();
+            journal::fill(&self.setup.env, &request, &draft)
+                .map(|_| draft.finish(Kind::Server).unwrap())
         };
         attempt(None).or_else(|refusal| {
             let mut listed = refusal

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 use strongroom_backup::LogChoice;
+use strongroom_backup::contents::Checker;
 use strongroom_backup::journal::{StandbyWorker, Writer};
 use strongroom_backup::schedule::{FolderTarget, Schedule, Scheduler};
 use strongroom_base::{Env, Secret, hex};
@@ -57,6 +58,7 @@ pub(super) struct Running {
     journal: Arc<Journal>,
     writer: Writer,
     scheduler: Scheduler,
+    checker: Checker,
     standby: Option<StandbyWorker>,
     runtime: Runtime,
 }
@@ -159,6 +161,7 @@ impl Setup {
         Running {
             writer: server.backups.journal_worker().unwrap(),
             scheduler: server.backups.schedule_worker().unwrap(),
+            checker: server.backups.check_worker().unwrap(),
             standby: server.backups.standby_worker(),
             server,
             journal,
@@ -265,6 +268,10 @@ impl Running {
             self.writer.round().await;
             self.writer.round().await;
         });
+    }
+
+    pub(super) fn read_back(&mut self) {
+        self.runtime.block_on(self.checker.round());
     }
 
     pub(super) fn back_up(&mut self) {

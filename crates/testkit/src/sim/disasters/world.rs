@@ -137,6 +137,7 @@ impl World {
             Step::Promote => self.promote(),
             Step::LoseCluster => self.lose_cluster(),
             Step::Target(state) => self.set_target(state),
+            Step::DamageFile => self.damage_file(),
             Step::ReplaceTarget => self.replace_target(),
             Step::CopyTarget => {
                 self.copy_target();

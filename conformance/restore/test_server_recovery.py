@@ -1,0 +1,145 @@
+"""`strongroom recover` brings a lost server back in one command, and `--drill` rehearses that."""
+
+import json
+import os
+import pathlib
+import pty
+import shutil
+import socket
+import subprocess
+
+import pytest
+from journal_site import Site, assert_decrypts, destroy, encrypt, journal, keys, new_key, wait, wait_for_copy
+from nodes import Node
+
+SECRET = ("--secret-file", "../secret")
+
+
+def recover(node: Node, *options: str, status: int = 0) -> str:
+    return node.command("recover", *options, *SECRET, "--yes", status=status)
+
+
+def assert_in_service(node: Node, *ciphertexts: bytes) -> None:
+    node.start()
+    assert_decrypts(node, *ciphertexts)
+    wait(node, lambda: not node.status()["restrictions"])
+
+
+def contents(folder: pathlib.Path) -> dict[pathlib.Path, bytes]:
+    return {file: file.read_bytes() for file in folder.rglob("*") if file.is_file()}
+
+
+def test_a_server_is_recovered_twice_without_naming_a_journal(site: Site) -> None:
+    node, ciphertexts = site.begin(site.single("a")), []
+    for _ in range(2):
+        ciphertexts.append(encrypt(node, new_key(node)))
+        destroy(node)
+        assert "strongroom serve --config server.toml" in recover(node)
+        assert_in_service(node, *ciphertexts)
+    assert len(json.loads(node.command("backup", "list", "--json"))["histories"]) == 3
+
+
+def test_a_terminal_is_asked_for_the_shares_and_once_to_agree(site: Site) -> None:
+    node = site.begin(site.single("a"))
+    ciphertext = encrypt(node, new_key(node))
+    destroy(node)
+    auto_unseal, node.settings["seal"] = node.settings["seal"], {}
+    node.configure()
+    terminal, device = pty.openpty()
+    words = [node.program, "recover", "--config", "server.toml"]
+    with subprocess.Popen(words, cwd=node.folder, stdin=device, stderr=device, stdout=subprocess.PIPE) as command:
+        os.close(device)
+        shares = [(b"Share: ", share) for share in (site.folder / "secret").read_bytes().split()]
+        for prompt, answer in [*shares, (b"Recover? [y/N]", b"y")]:
+            shown = b""
+            while prompt not in shown:
+                shown += os.read(terminal, 4096)
+            os.write(terminal, answer + b"\r")
+        assert b"The server is recovered" in command.communicate()[0]
+    os.close(terminal)
+    node.settings["seal"] = auto_unseal
+    node.configure()
+    assert_in_service(node, ciphertext)
+
+
+def test_bad_input_changes_nothing_and_the_command_can_run_again(
+    site: Site, tmp_path_factory: pytest.TempPathFactory
+) -> None:
+    node = site.single("a")
+    node.settings["anchor"] = {"file": "anchor"}
+    node.configure()
+    ciphertext = encrypt(site.begin(node), new_key(node))
+    new_key(node)
+    assert "move it aside" in recover(node, status=1)
+    destroy(node)
+    (site.folder / "empty").mkdir()
+    shutil.copytree(site.target, site.folder / "gap", ignore=shutil.ignore_patterns(site.files()[-2].name))
+    shutil.copytree(site.target, site.folder / "half", ignore=shutil.ignore_patterns("*.journal"))
+    before = contents(site.folder)
+
+    with Site(tmp_path_factory.mktemp("j")) as other:
+        other.begin(other.single("a")).stop()
+        assert "another server" in recover(node, str(other.target), status=1)
+        assert "does not open" in node.command(
+            "recover", "--yes", "--secret-file", str(other.folder / "secret"), status=1
+        )
+    for folder, cause in [("empty", "no usable backup"), ("gap", "is missing"), ("half", "finish the copy")]:
+        assert cause in recover(node, f"../{folder}", status=1)
+        assert "intact" not in node.command("backup", "verify", f"../{folder}", status=1)
+    assert "pass --yes" in node.command("recover", *SECRET, status=1)
+    assert contents(site.folder) == before and not node.data.exists()
+
+    with socket.create_server(("127.0.0.1", node.port)):
+        assert "repeat this command" in recover(node, status=1)
+    assert "other options" in recover(node, "--until", "1", status=1)
+    assert "Continuing" in recover(node)
+    assert_in_service(node, ciphertext)
+
+
+def test_a_recovery_of_the_past_lists_what_it_discards(site: Site) -> None:
+    node = site.begin(site.single("a"))
+    earlier = new_key(node)
+    wait_for_copy(node)
+    number, later = journal(node)["file"], new_key(node)
+    destroy(node)
+    assert f"that are lost:\n    {later}" in recover(node, "--until", str(number))
+    assert_in_service(node)
+    assert keys(node) == {earlier}
+
+
+def test_histories_that_ran_side_by_side_need_a_choice(site: Site) -> None:
+    main = site.begin(site.single("a"))
+    recover(site.single("b"))
+    resumed = site.files()[-1].stat().st_mtime
+    folder = site.target / journal(main)["name"]
+    wait(main, lambda: new_key(main) and folder.stat().st_mtime > resumed + 2)
+    assert "--journal NAME" in recover(site.single("c"), status=1)
+
+
+def test_without_a_journal_the_newest_backup_is_recovered(site: Site) -> None:
+    node = site.begin(site.single("a", journal="off", interval="1s"))
+    ciphertext, made = encrypt(node, new_key(node)), node.log().count("backup created")
+    wait(node, lambda: node.log().count("backup created") >= made + 2)
+    destroy(node)
+    assert "later keys and revocations are omitted" in recover(node)
+    assert_in_service(node, ciphertext)
+
+
+def test_a_drill_decrypts_keys_and_secrets_and_leaves_nothing(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
+    node = site.begin(site.single("a"))
+    secrets, key = node.connect("secretsmanager"), new_key(node)
+    secrets.create_secret(Name="locked", SecretString="hunter2", KmsKeyId=key)
+    node.connect("kms").disable_key(KeyId=key)
+    secrets.create_secret(Name="open", SecretString="hunter2")
+    secrets.put_secret_value(SecretId="open", SecretBinary=b"\xff")
+    node.stop()
+    (temporary := site.folder / "tmp").mkdir()
+    monkeypatch.setenv("TMPDIR", str(temporary))
+    before = contents(site.folder)
+
+    for command in (["recover", "--drill"], ["backup", "verify"]):
+        printed = node.command(*command, *SECRET)
+        assert "KMS keys   2, with 2 key materials" in printed
+        assert "secrets    2, with 2 values that decrypt" in printed
+        assert "1 values were not decrypted" in printed and "hunter2" not in printed
+    assert contents(site.folder) == before and not list(temporary.iterdir())

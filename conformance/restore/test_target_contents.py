@@ -1,0 +1,80 @@
+"""The server reads its target back, and the commands show what that can restore."""
+
+import json
+import re
+import shutil
+
+from journal_site import Site, destroy, keys, new_key, wait
+from recovering import lost, recover
+
+
+def test_an_emptied_file_is_reported_and_bridged(site: Site) -> None:
+    main = site.begin(site.single("a"))
+    created = {new_key(main) for _ in range(4)}
+    main.stop()
+    assert "intact" in main.command("backup", "verify", str(shutil.copytree(site.target, site.folder / "copy")))
+    damaged, last = site.files()[-3], int(site.files()[-1].stem)
+    damaged.write_bytes(b"")
+    assert damaged.name in main.command("backup", "verify", status=1)
+
+    main.start()
+    main.reports("backup_damaged", damaged.name, "delete it")
+    assert re.search(r"\nstrongroom_backup_restorable_timestamp_seconds [1-9]", main.monitor("/metrics"))
+    [history] = json.loads(main.command("backup", "list", "--json"))["histories"]
+    before, after = history["restorable"]
+    assert before["last_file"] == int(damaged.stem) - 1 and after["first_file"] > last
+    assert main.status()["backup"]["restorable_until"] >= after["from"]
+    assert keys(site.restored("b")) == created
+
+    damaged.unlink()
+    main.stop()
+    main.start()
+    wait(main, lambda: main.status()["backup"]["checked"])
+    shown = main.command("status")
+    assert re.search(r"restorable up to \S+, checked at \S+", shown) and "backup_damaged" not in shown
+    assert "only here  every key" in shown
+
+
+def test_a_damaged_backup_is_reported_without_a_journal(site: Site) -> None:
+    main = site.begin(site.single("a", journal="off"))
+    main.stop()
+    [backup] = site.target.glob("*.backup")
+    content = backup.read_bytes()
+    backup.write_bytes(content[:-1])
+    main.start()
+    main.reports("backup_damaged", "is truncated")
+    assert "restorable nothing" in main.command("status")
+    backup.write_bytes(content)
+    main.ends("backup_damaged")
+
+
+def test_list_and_status_create_no_backup_but_paths_do(site: Site) -> None:
+    main = site.begin(site.single("a"))
+    for word in ("list", "status"):
+        assert main.status()["backup"]["last"]["name"] in main.command("backup", word)
+        assert not (main.folder / word).exists()
+    for words in (["./list"], ["create", "status"], ["nightly"]):
+        main.command("backup", *words)
+        assert "intact" in main.command("backup", "verify", words[-1])
+    destroy(main)
+    assert "restorable 2" in main.command("backup", "list")
+
+
+def test_deleted_keys_and_secrets_are_listed_with_a_backup_that_has_them(site: Site) -> None:
+    node = site.begin(site.single("a", journal="off", interval="1s", keep=2))
+    kept, secrets = new_key(node), node.connect("secretsmanager")
+    secrets.create_secret(Name="kept", SecretString="x", KmsKeyId=kept)
+    with lost(node):
+        key = new_key(node)
+        node.connect("kms").create_alias(AliasName="alias/orders", TargetKeyId=key)
+        secret = secrets.create_secret(Name="db", SecretString="x", KmsKeyId=kept)["ARN"]
+        made = node.log().count("backup created")
+        wait(node, lambda: node.log().count("backup created") >= made + 2)
+    node.connect("secretsmanager").create_secret(Name="db", SecretString="reused", KmsKeyId=kept)
+
+    listing = ("backup", "recover", "--list", "--secret-file", "../secret")
+    found, _ = json.JSONDecoder().raw_decode(node.command(*listing, "--json"))
+    assert [(it["arn"], it["name"]) for it in found] == [(key, "alias/orders"), (secret, "db")]
+    recover(node, key, "--from", found[0]["backup"])
+    printed = node.command(*listing, "--from", "saved")
+    assert secret in printed and key not in printed

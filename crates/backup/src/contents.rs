@@ -1,0 +1,239 @@
+//! Describes what a backup target, or a copy of it, can restore. It needs no secret, so nothing is
+//! authenticated. Errors are texts with their remedy.
+
+mod checker;
+mod survey;
+
+use std::collections::BTreeSet;
+use std::io;
+use std::sync::Arc;
+
+use serde::Serialize;
+use strongroom_aws::time::iso8601;
+use strongroom_base::history::HistoryId;
+use strongroom_base::{UnixMillis, hex};
+use strongroom_store::BackupFault;
+
+pub(crate) use checker::{Advice, ReadBack};
+pub use checker::{Checker, Restorable};
+pub use survey::Scope;
+
+use crate::journal::archive::Archive;
+use crate::journal::choice::JournalEnd;
+use crate::journal::fault::Fault;
+use crate::journal::file::peek;
+use crate::journal::relocation;
+use crate::journal::restoring::unreadable;
+use crate::schedule::{Name, Series, Target};
+use survey::Survey;
+
+/// The contents of a target.
+#[derive(Serialize)]
+pub struct Contents {
+    /// Its folder or bucket.
+    pub target: String,
+    /// Its histories, by domain and then the oldest first.
+    pub histories: Vec<History>,
+    /// The files that are missing or unusable.
+    pub faults: Vec<String>,
+}
+
+/// The backups and the journal of one history. Times are in ISO 8601.
+#[derive(Serialize)]
+pub struct History {
+    /// The ID of its domain.
+    pub domain: String,
+    /// Its ID; absent for the first history.
+    pub id: Option<String>,
+    /// The name of its journal, if that has files.
+    pub journal: Option<String>,
+    /// Its usable backups, the oldest first.
+    pub backups: Vec<StoredBackup>,
+    /// The periods in which any second can be restored.
+    pub restorable: Vec<Period>,
+    /// Whether a promotion has ended it.
+    pub is_ended: bool,
+    /// The target in which it continues.
+    pub moved_to: Option<String>,
+    /// The latest time that can be restored.
+    #[serde(skip)]
+    pub reach: Option<UnixMillis>,
+}
+
+/// A scheduled backup.
+#[derive(Serialize)]
+pub struct StoredBackup {
+    /// The name of its file or object.
+    pub name: String,
+    /// When it was made.
+    pub time: String,
+}
+
+/// A run of journal files that follow a backup or a full file.
+#[derive(Serialize)]
+pub struct Period {
+    /// The time of the first.
+    pub from: String,
+    /// The time of the last.
+    pub to: String,
+    /// The number of the first.
+    pub first_file: u64,
+    /// The number of the last.
+    pub last_file: u64,
+}
+
+/// The names in a target.
+#[derive(Default)]
+pub struct Index {
+    /// The scheduled backups, by domain and history, and then the oldest first.
+    pub backups: Vec<Name>,
+    /// Whether any journal has a file.
+    pub has_journal: bool,
+    /// The backups and journals of which not even the domain can be read.
+    illegible: Vec<String>,
+    series: BTreeSet<Series>,
+}
+
+impl Index {
+    /// Lists `target`. Blocks.
+    pub fn of(target: &Arc<dyn Target>) -> Result<Self, String> {
+        Self::read(target).map_err(|error| unreadable(&**target, &error))
+    }
+
+    /// Returns the backup to restore from a `target` without a journal, unless that is in doubt. Blocks.
+    pub fn newest_backup(&self, target: &Arc<dyn Target>) -> Result<&Name, String> {
+        let Some(newest) = self.backups.last() else {
+            return Err(format!(
+                "{target} has no usable backup and no journal\n  mount or name the folder that \
+                 holds them, or name one backup file"
+            ));
+        };
+        let start = newest.series().history.map(HistoryId::start);
+        let competes = |other: &Name| {
+            other.series() != newest.series()
+                && (other.domain() != newest.domain() || Some(other.time()) > start)
+        };
+        if self.backups.iter().any(competes) || !self.illegible.is_empty() {
+            return Err(format!(
+                "{target} may have the backups of several servers\n  name one backup file; \
+                 `strongroom backup list` shows them"
+            ));
+        }
+        let archive = Archive::new(target, *newest.series());
+        match archive
+            .file_of(newest)
+            .map_err(|error| unreadable(&**target, &error))?
+        {
+            Some(_) => Err(format!(
+                "{target} lacks {}, which has the keys after its backups\n  finish the copy, or \
+                 name the file {} and lose them",
+                archive.name,
+                newest.as_str()
+            )),
+            None => Ok(newest),
+        }
+    }
+
+    fn read(target: &Arc<dyn Target>) -> io::Result<Self> {
+        let mut index = Self::default();
+        for (name, end) in JournalEnd::read_all(target)? {
+            index.has_journal = true;
+            match end {
+                Some(end) => index.series.extend([end.archive.series]),
+                None => index.illegible.push(name),
+            }
+        }
+        let mut names = target.journals().names("strongroom-")?;
+        names.retain(|text| text.ends_with(".backup"));
+        let mut illegible = BTreeSet::new();
+        for text in &names {
+            if index.parse(text).is_some() {
+                continue;
+            }
+            let name = Name::unchecked(text);
+            match peek(target.open(&name)?) {
+                Ok((summary, _)) => {
+                    let series = Series {
+                        domain: summary.domain,
+                        ..*name.series()
+                    };
+                    index
+                        .series
+                        .extend(Name::parse(&series, text).map(|_| series));
+                }
+                Err(BackupFault::Read(error)) => return Err(error),
+                Err(_) => illegible.extend([text.clone()]),
+            }
+        }
+        illegible.retain(|text| index.parse(text).is_none());
+        index.illegible.extend(illegible);
+        index.backups = names.iter().filter_map(|text| index.parse(text)).collect();
+        index
+            .backups
+            .sort_by_key(|name| (*name.series(), name.number()));
+        Ok(index)
+    }
+
+    fn parse(&self, text: &str) -> Option<Name> {
+        self.series
+            .iter()
+            .find_map(|series| Name::parse(series, text))
+    }
+}
+
+impl Contents {
+    /// Reads `target`. Blocks.
+    pub fn of(target: &Arc<dyn Target>, scope: Scope) -> Result<Self, String> {
+        let index = Index::of(target)?;
+        let mut contents = Self {
+            target: target.to_string(),
+            histories: Vec::new(),
+            faults: index
+                .illegible
+                .iter()
+                .map(|name| format!("{name} is not legible"))
+                .collect(),
+        };
+        for series in index.series {
+            contents
+                .add(&Archive::new(target, series), scope)
+                .map_err(|fault| {
+                    format!(
+                        "{target} cannot be read: {fault}\n  {}",
+                        fault.remedy(&**target)
+                    )
+                })?;
+        }
+        Ok(contents)
+    }
+
+    fn add(&mut self, archive: &Archive, scope: Scope) -> Result<(), Fault> {
+        let survey = Survey::of(archive, scope)?;
+        let backups = survey.backups.iter().rev().map(|name| StoredBackup {
+            name: name.as_str().to_owned(),
+            time: iso8601(name.time()),
+        });
+        let periods = survey
+            .ranges
+            .iter()
+            .map(|&((first_file, from), (last_file, to))| Period {
+                from: iso8601(from),
+                to: iso8601(to),
+                first_file,
+                last_file,
+            });
+        self.histories.push(History {
+            domain: hex::encode(&archive.series.domain),
+            id: archive.series.history.map(|history| history.to_string()),
+            journal: (survey.listed > 0).then(|| archive.name.clone()),
+            backups: backups.collect(),
+            restorable: periods.collect(),
+            is_ended: survey.is_ended,
+            moved_to: relocation::new_target(archive, survey.listed).map_err(Fault::Target)?,
+            reach: survey.reach(),
+        });
+        self.faults
+            .extend(survey.faults.iter().map(Fault::to_string));
+        Ok(())
+    }
+}

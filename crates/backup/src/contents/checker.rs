@@ -1,0 +1,290 @@
+//! Reads back what a restore would need, and has the journal's writer bridge any damage.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use rustix::process::setpriority_process;
+use strongroom_base::UnixMillis;
+use strongroom_core::restriction::Activity;
+use strongroom_core::runner::{Backoff, Next, Worker};
+use strongroom_core::storage::journal::Moment;
+use strongroom_health::{Condition, Finding};
+
+use super::survey::{Scope, Survey};
+use crate::journal::archive::Archive;
+use crate::journal::fault::{Fault, Flaw};
+use crate::making::read_domain;
+use crate::schedule::{LastBackup, Series, node_name};
+use crate::takeover::own_history;
+use crate::{Backups, disk};
+
+const TICK: Duration = Duration::from_secs(1);
+const PAUSE_MIN: Duration = Duration::from_mins(1);
+const PAUSE_MAX: Duration = Duration::from_hours(6);
+/// Each file, and each such amount, adds a second to the pause, because a bucket charges for both.
+const BYTES_PER_SECOND: u64 = 100_000;
+/// How often a longer pause is interrupted to look for missing files.
+const LISTING_INTERVAL: Duration = Duration::from_mins(5);
+/// Leaves the reading thread about 3 % of a busy processor.
+const NICENESS: i32 = 15;
+
+/// The result of the last complete read-back.
+#[derive(Clone, Copy)]
+pub struct Restorable {
+    /// The latest time that the target could restore, if any.
+    pub until: Option<UnixMillis>,
+    /// When the read-back ended.
+    pub checked: UnixMillis,
+}
+
+/// What the checker has found.
+#[derive(Default)]
+pub(crate) struct ReadBack {
+    pub(crate) restorable: Option<Restorable>,
+    pub(crate) finding: Option<Finding>,
+    /// The writer takes it.
+    pub(crate) advice: Option<Advice>,
+}
+
+/// What the journal's writer must know of a read-back.
+pub(crate) struct Advice {
+    pub(crate) history: [u8; 8],
+    /// The highest number in the journal's folder.
+    pub(crate) listed: u64,
+    /// A file that a restore cannot reach.
+    pub(crate) unreachable: Option<u64>,
+}
+
+/// What the server has last stored.
+struct Stored {
+    archive: Archive,
+    file: Option<u64>,
+    backup: Option<String>,
+}
+
+/// The last read-back.
+struct Pass {
+    stored: Stored,
+    ended: Moment,
+    pause: Duration,
+    /// The file from which the journal was complete, and when it was last listed.
+    chain: Option<(u64, Moment)>,
+}
+
+/// Checks on a schedule that the target restores.
+pub struct Checker {
+    backups: Arc<Backups>,
+    last: Option<Pass>,
+    backoff: Backoff,
+}
+
+impl Backups {
+    /// Returns the worker that reads the target back, if there is a schedule.
+    pub fn check_worker(self: &Arc<Self>) -> Option<Checker> {
+        self.schedule.as_ref()?;
+        Some(Checker {
+            backups: Arc::clone(self),
+            last: None,
+            backoff: Backoff::default(),
+        })
+    }
+
+    /// Returns `None` until this server has read its target back.
+    pub fn restorable(&self) -> Option<Restorable> {
+        self.report().read_back.restorable
+    }
+
+    /// Notes whether one disk has both the data folder and the target.
+    async fn locate_target(&self, archive: &Archive) {
+        let data = self.site.data.clone();
+        let locate = move |archive: &Archive| {
+            Ok(archive
+                .target
+                .folder()
+                .is_some_and(|folder| disk::is_shared(folder, &data)))
+        };
+        let shares_disk = archive.run(locate).await.unwrap_or_default();
+        self.report().shares_disk = shares_disk;
+    }
+
+    /// Returns `None` unless this server has stored something, and still leads.
+    fn last_stored(&self) -> Option<Stored> {
+        let kms = self.kms().filter(|kms| kms.may(Activity::Lead))?;
+        let series = Series {
+            domain: read_domain(&self.site.data).ok()?,
+            history: own_history(kms.records.journal_keys()).ok()?,
+        };
+        let archive = Archive::new(&self.schedule.as_ref()?.target, series);
+        let status = self.backup_status()?;
+        // Another node may have a folder of its own.
+        let is_here = |last: &LastBackup| {
+            last.target == status.target && last.node.as_deref() == node_name(&kms)
+        };
+        let backup = status.last.filter(is_here).map(|last| last.name);
+        let last_file = self
+            .report()
+            .last
+            .clone()
+            .filter(|(name, ..)| *name == archive.name);
+        let file = last_file.map(|(_, number, _)| number);
+        (file.is_some() || (backup.is_some() && self.journal.is_none())).then_some(Stored {
+            archive,
+            file,
+            backup,
+        })
+    }
+}
+
+impl Worker for Checker {
+    async fn round(&mut self) -> Next {
+        match self.backups.last_stored() {
+            None => (self.last, self.backups.report().read_back) = Default::default(),
+            // The writer reports the outage, which a read-back follows.
+            Some(_) if self.backups.report().failure.is_some() => {
+                (self.last, self.backups.report().read_back.finding) = (None, None);
+            }
+            Some(stored) => {
+                if self.is_due(&stored).await {
+                    self.last = Some(self.check(stored).await);
+                }
+            }
+        }
+        Next::After(TICK)
+    }
+}
+
+impl Checker {
+    async fn is_due(&mut self, stored: &Stored) -> bool {
+        let clock = &*self.backups.site.env.clock;
+        let is_current = |last: &&mut Pass| {
+            last.stored.archive.series == stored.archive.series
+                && last.stored.backup == stored.backup
+                && last.ended.age(clock) < last.pause
+        };
+        let Some(last) = self.last.as_mut().filter(is_current) else {
+            return true;
+        };
+        match (&mut last.chain, stored.file) {
+            (Some((first, listed)), Some(file)) if listed.age(clock) >= LISTING_INTERVAL => {
+                let first = *first;
+                *listed = Moment::now(clock);
+                let extent = stored
+                    .archive
+                    .run(move |archive| archive.extent(first))
+                    .await;
+                !extent.is_ok_and(|extent| {
+                    extent.reaches(extent.numbers.last().map_or(file, |last| file.max(*last)))
+                })
+            }
+            _ => false,
+        }
+    }
+
+    async fn check(&mut self, stored: Stored) -> Pass {
+        let (archive, clock) = (&stored.archive, &*self.backups.site.env.clock);
+        self.backups.locate_target(archive).await;
+        let sound = match self.survey(&stored).await {
+            Ok(survey) => {
+                let is_sound = stored.is_reached_by(&survey);
+                self.backups.report().read_back = stored.judge(&survey, clock.now());
+                is_sound.then_some(survey)
+            }
+            Err(fault) => {
+                let cause = format!("{} cannot be read back: {fault}", archive.target);
+                self.backups.report().read_back.finding =
+                    Some(Condition::BackupDamaged.found(cause, fault.remedy(&*archive.target)));
+                None
+            }
+        };
+        let pause = match &sound {
+            Some(survey) => {
+                self.backoff.reset();
+                Duration::from_secs(survey.files_read + survey.bytes_read / BYTES_PER_SECOND)
+                    .clamp(PAUSE_MIN, PAUSE_MAX)
+            }
+            None => self.backoff.after_failure(2 * TICK, LISTING_INTERVAL),
+        };
+        let (ended, range) = (
+            Moment::now(clock),
+            sound.and_then(|mut survey| survey.ranges.pop()),
+        );
+        Pass {
+            stored,
+            ended,
+            pause,
+            chain: range.map(|((first, _), _)| (first, ended)),
+        }
+    }
+
+    async fn survey(&self, stored: &Stored) -> Result<Survey, Fault> {
+        let scope = stored
+            .file
+            .map_or(Scope::LatestBackup, |_| Scope::LatestChain);
+        let read = move |archive: &Archive| {
+            // On Linux this concerns only the calling thread, which ends with the survey.
+            let _lowered = setpriority_process(None, NICENESS);
+            Survey::of(archive, scope)
+        };
+        let mut survey = stored.archive.run(read).await?;
+        // The proof of the last file covers the digests of all before it.
+        let keys = self.backups.site.store().await?;
+        if let Some(forged) = survey.last.take_if(|file| !file.is_authentic(&keys)) {
+            survey
+                .faults
+                .push(stored.archive.flawed(forged.link.number, Flaw::Forged));
+        }
+        Ok(survey)
+    }
+}
+
+impl Stored {
+    fn is_reached_by(&self, survey: &Survey) -> bool {
+        match self.file {
+            Some(file) => survey
+                .last
+                .as_ref()
+                .is_some_and(|last| last.link.number >= file),
+            // The names of one series sort by their number.
+            None => survey.backups.first().map(|name| name.as_str()) >= self.backup.as_deref(),
+        }
+    }
+
+    fn judge(&self, survey: &Survey, now: UnixMillis) -> ReadBack {
+        let (target, is_reached) = (&self.archive.target, self.is_reached_by(survey));
+        let finding = if is_reached {
+            // Deleting a bad file is how an operator accepts its loss.
+            let damage = survey
+                .faults
+                .iter()
+                .find(|fault| !matches!(fault, Fault::File(_, Flaw::Missing)));
+            damage.map(|fault| Condition::BackupDamaged.found(
+                format!("in {target}, {fault}; the present state can be restored, but some earlier times cannot"),
+                "check the target's disk, and put a good copy of that file back or delete it; \
+                 `strongroom backup list` shows the times",
+            ))
+        } else {
+            let cause = survey
+                .faults
+                .last()
+                .map_or_else(|| "the newest file is missing".to_owned(), Fault::to_string);
+            let cause = format!("in {target}, {cause}, so recent keys cannot be restored");
+            Some(match self.file {
+                Some(_) => Condition::JournalFailing.found(cause, "the server is copying its whole store again; if this lasts, check the target's disk"),
+                None => Condition::BackupDamaged.found(cause, "check the target's disk, and put a good copy back, or run `strongroom backup \
+                     create FILE` to cover the time until the next scheduled backup"),
+            })
+        };
+        ReadBack {
+            restorable: Some(Restorable {
+                until: survey.reach(),
+                checked: now,
+            }),
+            finding,
+            advice: self.file.map(|file| Advice {
+                history: self.archive.id(),
+                listed: survey.listed,
+                unreachable: (!is_reached).then_some(file),
+            }),
+        }
+    }
+}

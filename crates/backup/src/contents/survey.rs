@@ -1,0 +1,196 @@
+//! Reads the files of one history, and finds the points that a restore can reach. Everything here blocks.
+
+use std::collections::BTreeMap;
+use std::io::{BufReader, Read};
+
+use strongroom_base::UnixMillis;
+use strongroom_hsm_api::anchor::Position;
+
+use crate::journal::archive::Archive;
+use crate::journal::fault::{Fault, Flaw};
+use crate::journal::file::{JournalFile, peek};
+use crate::link::Content;
+use crate::reading::{self, NotRead};
+use crate::schedule::Name;
+
+/// How often a survey begins, because retention can remove the files that it has listed.
+const ATTEMPTS_MAX: usize = 3;
+
+/// The files to read.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Scope {
+    /// All of them.
+    Everything,
+    /// The journal, and only the beginning of each backup.
+    Journal,
+    /// Those that a restore to the end would read.
+    LatestChain,
+    /// The newest sound backup.
+    LatestBackup,
+}
+
+/// A journal file, by its number and time.
+pub(crate) type Mark = (u64, UnixMillis);
+
+/// The result of reading a history.
+#[derive(Default)]
+pub(crate) struct Survey {
+    /// The sound backups, the newest first.
+    pub(crate) backups: Vec<Name>,
+    /// The first and last file of each run that can be restored.
+    pub(crate) ranges: Vec<(Mark, Mark)>,
+    /// The last file of the last run.
+    pub(crate) last: Option<JournalFile>,
+    /// The highest number in the journal's folder, or 0.
+    pub(crate) listed: u64,
+    /// Whether a promotion has ended the journal.
+    pub(crate) is_ended: bool,
+    pub(crate) faults: Vec<Fault>,
+    pub(crate) files_read: u64,
+    pub(crate) bytes_read: u64,
+}
+
+/// The snapshots of sound backups, by the journal file that they name.
+type Bases = BTreeMap<u64, Position>;
+
+impl Survey {
+    /// Fails only if the target cannot be read.
+    pub(crate) fn of(archive: &Archive, scope: Scope) -> Result<Self, Fault> {
+        let (mut backups, mut attempts) = (archive.backups().map_err(Fault::Target)?, 1);
+        loop {
+            let survey = Self::read(archive, &backups, scope);
+            if attempts == ATTEMPTS_MAX
+                || survey.as_ref().is_ok_and(|found| found.faults.is_empty())
+            {
+                return survey;
+            }
+            let current = archive.backups().map_err(Fault::Target)?;
+            if current == backups {
+                return survey;
+            }
+            (backups, attempts) = (current, attempts + 1);
+        }
+    }
+
+    /// Returns the latest time that can be restored.
+    pub(crate) fn reach(&self) -> Option<UnixMillis> {
+        let journal = self.last.as_ref().map(|file| file.summary.made);
+        journal.max(self.backups.first().map(Name::time))
+    }
+
+    fn read(archive: &Archive, backups: &[Name], scope: Scope) -> Result<Self, Fault> {
+        let (mut survey, mut bases) = (Self::default(), Bases::new());
+        for name in backups.iter().rev() {
+            let read = survey.read_backup(archive, name, scope);
+            let Some(base) = survey.unless_flawed(read)? else {
+                continue;
+            };
+            survey.backups.push(name.clone());
+            bases.extend(base);
+            if scope == Scope::LatestBackup || (scope == Scope::LatestChain && base.is_some()) {
+                break;
+            }
+        }
+        let first = match scope {
+            Scope::LatestBackup => return Ok(survey),
+            Scope::LatestChain => bases.keys().next().copied().unwrap_or(1),
+            Scope::Everything | Scope::Journal => 1,
+        };
+        survey.read_journal(archive, first, &bases)?;
+        Ok(survey)
+    }
+
+    fn read_backup(
+        &mut self,
+        archive: &Archive,
+        name: &Name,
+        scope: Scope,
+    ) -> Result<Option<(u64, Position)>, Fault> {
+        let open = || archive.target.open(name).map_err(Fault::Target);
+        let flawed = |flaw| Fault::File(name.as_str().to_owned(), flaw);
+        let (summary, link) =
+            peek(open()?).map_err(|fault| Fault::of_file(name.as_str(), fault))?;
+        if !name.describes(&summary) {
+            return Err(flawed(Flaw::Foreign));
+        }
+        if scope != Scope::Journal {
+            let read = self.counting(open()?, |source| {
+                reading::read(BufReader::new(source), &mut |_, _| {})
+            });
+            read.map_err(|error| match error {
+                NotRead::Backup(fault) => Fault::of_file(name.as_str(), fault),
+                _ => flawed(Flaw::Damaged),
+            })?;
+        }
+        Ok(link.map(|link| (link.number, summary.position)))
+    }
+
+    fn read_journal(&mut self, archive: &Archive, first: u64, bases: &Bases) -> Result<(), Fault> {
+        let numbers = archive.numbers(first)?;
+        // Retention removes a backup before the files that follow it.
+        let first_needed = bases.keys().next().copied().unwrap_or(0);
+        for &number in &numbers {
+            let read = archive
+                .open(number)
+                .and_then(|source| self.counting(source, |source| archive.check(number, source)));
+            let follows_gap = std::mem::replace(&mut self.listed, number) + 1 != number;
+            if number < first_needed && matches!(read, Err(Fault::File(_, Flaw::Missing))) {
+                continue;
+            }
+            let Some(file) = self.unless_flawed(read)? else {
+                continue;
+            };
+            let previous = self
+                .last
+                .as_ref()
+                .filter(|last| last.link.number + 1 == number);
+            let is_base = file.link.content == Content::Full
+                || bases.get(&number) == Some(&file.summary.position);
+            if file.link.content == Content::End {
+                self.is_ended = true;
+            } else if is_base
+                || previous.is_some_and(|last| Some(last.id.digest) == file.link.previous)
+            {
+                self.extend(file);
+            } else if previous.is_some() || bases.contains_key(&number) {
+                self.faults.push(archive.flawed(number, Flaw::Disconnected));
+            } else if follows_gap && number > first_needed && !bases.contains_key(&(number - 1)) {
+                self.faults.push(archive.flawed(number - 1, Flaw::Missing));
+            }
+        }
+        let unlisted = bases
+            .keys()
+            .filter(|number| numbers.binary_search(number).is_err());
+        self.faults
+            .extend(unlisted.map(|number| archive.flawed(*number, Flaw::Missing)));
+        Ok(())
+    }
+
+    fn extend(&mut self, file: JournalFile) {
+        let mark = (file.link.number, file.summary.made);
+        match self.ranges.last_mut() {
+            Some((_, last)) if last.0 + 1 == mark.0 => *last = mark,
+            _ => self.ranges.push((mark, mark)),
+        }
+        self.last = Some(file);
+    }
+
+    /// Notes the fault of one file, and passes on that of the target.
+    fn unless_flawed<T>(&mut self, read: Result<T, Fault>) -> Result<Option<T>, Fault> {
+        match read {
+            Err(fault @ Fault::File(..)) => {
+                self.faults.push(fault);
+                Ok(None)
+            }
+            read => read.map(Some),
+        }
+    }
+
+    fn counting<T>(&mut self, source: impl Read, read: impl FnOnce(&mut dyn Read) -> T) -> T {
+        let mut source = source.take(u64::MAX);
+        let result = read(&mut source);
+        self.files_read += 1;
+        self.bytes_read += u64::MAX - source.limit();
+        result
+    }
+}

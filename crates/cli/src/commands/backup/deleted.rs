@@ -1,0 +1,165 @@
+//! `strongroom backup recover --list`: finds the keys and secrets that only backups still have.
+
+use std::collections::BTreeMap;
+use std::io::Write;
+use std::path::Path;
+
+use serde::Serialize;
+use strongroom_aws::time::iso8601;
+use strongroom_backup::contents::Index;
+use strongroom_backup::{Summary, read_domain};
+use strongroom_base::{Env, Secret};
+use strongroom_core::key_process::Program;
+use strongroom_hsm_api::command::UnsealOutcome;
+use strongroom_server::operators::admin::{Answer, Question};
+use strongroom_server::operators::key_check;
+use strongroom_server::operators::recovery::deleted::{BATCH_MAX, resources};
+use strongroom_server::operators::trial::Trial;
+
+use super::keys::{self, EARLIER_SECRET};
+use super::scratch::Scratch;
+use crate::Failed;
+use crate::commands::restore::target;
+use crate::operator::{Server, unexpected};
+use crate::output::{self, Standard};
+use crate::table::{printable, table};
+
+/// A key or secret, with the newest backup that has it.
+#[derive(Serialize)]
+struct Deleted {
+    arn: String,
+    name: Option<String>,
+    last_seen: String,
+    backup: Option<String>,
+}
+
+/// Compares backups with the running server, the newest first.
+pub(super) struct Search<'s> {
+    server: &'s Server,
+    domain: [u8; 16],
+    secret_file: Option<&'s Path>,
+    /// Empty until they have opened a backup.
+    secrets: Vec<Secret<Vec<u8>>>,
+    found: BTreeMap<String, Deleted>,
+    /// Why backups were not searched.
+    skipped: Vec<String>,
+}
+
+impl<'s> Search<'s> {
+    pub(super) fn new(server: &'s Server, secret_file: Option<&'s Path>) -> Result<Self, Failed> {
+        Ok(Self {
+            server,
+            domain: read_domain(&server.data()?)?,
+            secret_file,
+            secrets: Vec::new(),
+            found: BTreeMap::new(),
+            skipped: Vec::new(),
+        })
+    }
+
+    pub(super) fn add_scheduled_backups(&mut self) -> Result<(), Failed> {
+        let target = target(self.server, None, &Env::system())?;
+        let mut backups = Index::of(&target)?.backups;
+        backups.retain(|name| name.domain() == self.domain);
+        if backups.is_empty() {
+            return Err(format!(
+                "{target} has no backup of this server\n  pass --from FILE or --until TIME"
+            )
+            .into());
+        }
+        for backup in backups.iter().rev() {
+            let (name, mut is_unpacked) = (backup.as_str(), false);
+            let unpack = |scratch: &Scratch| {
+                scratch
+                    .unpack(&"the backup", target.open(backup)?)
+                    .inspect(|_| is_unpacked = true)
+            };
+            match self.add(Some(name), unpack) {
+                Ok(()) => {}
+                // A secret is asked for only once.
+                Err(error) if is_unpacked && self.secrets.is_empty() => return Err(error),
+                Err(error) => self.skipped.push(format!("{name}: {error}")),
+            }
+        }
+        output::note("What existed only between two backups needs --until TIME.");
+        Ok(())
+    }
+
+    /// Searches the store that `unpack` creates.
+    pub(super) fn add(
+        &mut self,
+        backup: Option<&str>,
+        unpack: impl FnOnce(&Scratch) -> Result<Summary, Failed>,
+    ) -> Result<(), Failed> {
+        let scratch = Scratch::new()?;
+        let (summary, data) = (unpack(&scratch)?, scratch.data());
+        if summary.domain != self.domain {
+            return Err("this backup is of another server\n  name one of this server".into());
+        }
+        let resources = scratch.runtime.block_on(async {
+            let trial = self.open(&data).await?;
+            let records = key_check::open_records(&trial, &data, &summary).await?;
+            Ok::<_, Failed>(resources(&records).map_err(|failure| failure.to_string())?)
+        })?;
+        for batch in resources.chunks(BATCH_MAX) {
+            let arns = batch.iter().map(|(arn, _)| arn.clone()).collect();
+            let Answer::Missing { arns } = self.server.ask(&Question::FindMissing { arns })? else {
+                return Err(unexpected());
+            };
+            for (arn, name) in batch.iter().filter(|(arn, _)| arns.contains(arn)).cloned() {
+                self.found.entry(arn.clone()).or_insert(Deleted {
+                    arn,
+                    name,
+                    last_seen: iso8601(summary.made),
+                    backup: backup.map(str::to_owned),
+                });
+            }
+        }
+        Ok(())
+    }
+
+    /// Prints what was found, and fails if a backup was skipped.
+    pub(super) fn finish(self, is_json: bool) -> Result<(), Failed> {
+        let found = Vec::from_iter(self.found.into_values());
+        if is_json {
+            writeln!(Standard, "{}", serde_json::to_string_pretty(&found)?)?;
+        } else if found.is_empty() {
+            output::note("No deleted key or secret was found.");
+        } else {
+            let cells = |it: Deleted| {
+                [Some(it.arn), it.name, Some(it.last_seen), it.backup]
+                    .map(|cell| printable(cell.as_deref().unwrap_or("-")))
+            };
+            output::print(&table(
+                ["ARN", "NAME", "LAST SEEN", "BACKUP"],
+                &Vec::from_iter(found.into_iter().map(cells)),
+            ))?;
+        }
+        if self.skipped.is_empty() {
+            return Ok(());
+        }
+        Err(format!(
+            "the list may be incomplete\n  {}",
+            self.skipped.join("\n  ")
+        )
+        .into())
+    }
+
+    async fn open(&mut self, data: &Path) -> Result<Trial, Failed> {
+        if self.secrets.is_empty() {
+            let (trial, secrets) = keys::open(data, self.secret_file, EARLIER_SECRET).await?;
+            self.secrets = secrets;
+            return Ok(trial);
+        }
+        let trial = Trial::begin(&Program::itself(), data).await?;
+        for secret in &self.secrets {
+            if trial.offer(secret.expose()).await?.outcome == UnsealOutcome::Opened {
+                return Ok(trial);
+            }
+        }
+        Err(
+            "this secret does not open it; name it with --from, and give the secret of its time"
+                .into(),
+        )
+    }
+}

@@ -1,0 +1,86 @@
+//! `strongroom backup list`: shows what a backup target can restore.
+
+use std::io::{self, Write};
+use std::path::PathBuf;
+
+use strongroom_backup::contents::{Contents, History, Scope};
+use strongroom_base::Env;
+
+use crate::Failed;
+use crate::commands::restore::target;
+use crate::operator::Server;
+use crate::output::Standard;
+use crate::table::printable;
+
+#[derive(clap::Args)]
+pub(super) struct Arguments {
+    /// A backup folder, or a copy of a target [default: the configuration's backup target]
+    folder: Option<PathBuf>,
+    /// Print JSON
+    #[arg(long)]
+    json: bool,
+    #[command(flatten)]
+    server: Server,
+}
+
+pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
+    let target = target(
+        &arguments.server,
+        arguments.folder.as_deref(),
+        &Env::system(),
+    )?;
+    let contents = Contents::of(&target, Scope::Journal)?;
+    if arguments.json {
+        return Ok(writeln!(
+            Standard,
+            "{}",
+            serde_json::to_string_pretty(&contents)?
+        )?);
+    }
+    show(&contents)?;
+    let summary = match contents.histories.is_empty() {
+        true => "It has no scheduled backup and no journal.",
+        false => {
+            "Only the beginning of each backup was read; `strongroom backup verify` reads all."
+        }
+    };
+    Ok(writeln!(Standard, "{summary}")?)
+}
+
+pub(super) fn show(contents: &Contents) -> io::Result<()> {
+    writeln!(Standard, "target       {}", printable(&contents.target))?;
+    contents.histories.iter().try_for_each(show_history)?;
+    for fault in &contents.faults {
+        writeln!(Standard, "FAULT        {}", printable(fault))?;
+    }
+    Ok(())
+}
+
+fn show_history(history: &History) -> io::Result<()> {
+    let id = history.id.as_deref().unwrap_or("the first");
+    writeln!(Standard, "history      {id}, of domain {}", history.domain)?;
+    for backup in &history.backups {
+        writeln!(Standard, "  backup     {}  {}", backup.time, backup.name)?;
+    }
+    let end = if history.is_ended {
+        ", ended by a promotion"
+    } else {
+        ""
+    };
+    writeln!(
+        Standard,
+        "  journal    {}{end}",
+        history.journal.as_deref().unwrap_or("none")
+    )?;
+    for period in &history.restorable {
+        writeln!(
+            Standard,
+            "  restorable {} to {}, files {} to {}",
+            period.from, period.to, period.first_file, period.last_file
+        )?;
+    }
+    match &history.moved_to {
+        Some(target) => writeln!(Standard, "  continued  in {target}"),
+        None => Ok(()),
+    }
+}

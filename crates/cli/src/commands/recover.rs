@@ -1,0 +1,188 @@
+//! `strongroom recover`: restores, starts, unseals and resumes a lost server, or rehearses that.
+//!
+//! Nothing is kept before the operator has agreed. From then on, a file in the data folder lets the
+//! same command continue after an interruption.
+
+mod process;
+mod source;
+mod takeover;
+
+use std::io::Write;
+use std::path::{Path, PathBuf};
+
+use strongroom_backup::Summary;
+use strongroom_base::Secret;
+use strongroom_core::key_process::anchor;
+use strongroom_store::{FolderDraft, read_file, remove_file, replace_file};
+
+use super::backup::keys::{self, EARLIER_SECRET};
+use super::backup::scratch::Scratch;
+use super::restore::JournalPoint;
+use crate::config::Config;
+use crate::confirmation::Confirmation;
+use crate::operator::Server;
+use crate::output::Standard;
+use crate::owner::Owner;
+use crate::{Failed, config, data_folder, files, ownership, server, terminal};
+use process::Process;
+use source::Source;
+
+/// Marks a data folder whose recovery is incomplete, and describes what was asked for.
+const PROGRESS_FILE: &str = "recovering";
+const PROGRESS_BYTES_MAX: u64 = 64 << 10;
+
+const CONFIRMATION: Confirmation = Confirmation {
+    warning: "Recover only if the original server is gone for good: this one takes over its \
+              rotations, deletions and backups. For a test, pass --drill.",
+    question: "Recover?",
+    declined: "nothing was changed",
+    action: "recover the server",
+};
+
+#[derive(clap::Args)]
+pub(crate) struct Arguments {
+    /// A copy of the backup target, or one backup [default: the configuration's backup target]
+    source: Option<PathBuf>,
+    #[command(flatten)]
+    point: JournalPoint,
+    /// Only rehearse: restore into a temporary folder, decrypt the keys and secrets, and remove it
+    #[arg(long)]
+    drill: bool,
+    /// Read the passphrase or shares from this file (- for standard input) instead of prompting
+    #[arg(long, value_name = "FILE")]
+    secret_file: Option<PathBuf>,
+    /// Recover without asking
+    #[arg(long)]
+    yes: bool,
+    #[command(flatten)]
+    server: Server,
+}
+
+pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
+    let (server, secret_file) = (&arguments.server, arguments.secret_file.as_deref());
+    server::forbid_dumps()?;
+    terminal::check_secret_file(secret_file)?;
+    if arguments.source.as_deref().is_some_and(files::is_standard) {
+        return Err("a recovery cannot read its backup from standard input\n  name a file".into());
+    }
+    if arguments.drill {
+        drill(arguments.find_source()?, secret_file)?;
+        return Ok(writeln!(
+            Standard,
+            "The drill succeeded, and its temporary folder is removed."
+        )?);
+    }
+    let path = server
+        .config()
+        .ok_or("a recovery needs the server's settings\n  pass --config FILE")?;
+    let config = config::read(path)?;
+    if config.cluster.is_some() {
+        return Err(
+            "a cluster is recovered as a single server\n  remove the [cluster] tables, repeat \
+                    this command, and then form the cluster again"
+                .into(),
+        );
+    }
+    let owner = Owner::of_new(&config.data);
+    let secrets = arguments.restore(&config, owner)?;
+    let incomplete =
+        |error| format!("{error}\n  the data folder is restored; repeat this command to continue");
+    let mut process = Process::start(server, path, owner).map_err(incomplete)?;
+    takeover::run(server, &mut process, &secrets, arguments.yes).map_err(incomplete)?;
+    remove_file(&config.data, PROGRESS_FILE)?;
+    if process.is_temporary() {
+        drop(process);
+        return Ok(writeln!(
+            Standard,
+            "The server is recovered. Start it as usual:\n{}",
+            server.command("serve")
+        )?);
+    }
+    Ok(writeln!(
+        Standard,
+        "The server is recovered, and serves calls."
+    )?)
+}
+
+/// Rehearses the recovery of the newest state in `folder`, or else in the configured target.
+pub(super) fn drill_end(
+    server: &Server,
+    folder: Option<&Path>,
+    secret_file: Option<&Path>,
+) -> Result<(), Failed> {
+    drill(
+        Source::find(server, folder, &JournalPoint::default())?,
+        secret_file,
+    )
+}
+
+/// No server starts, so no job runs, and nothing but the target is contacted.
+fn drill(source: Source<'_>, secret_file: Option<&Path>) -> Result<(), Failed> {
+    let scratch = Scratch::new()?;
+    let draft = FolderDraft::begin(&scratch.data())?;
+    let summary = source.fill(&draft)?;
+    draft.finish(summary.kind)?;
+    keys::check(&scratch, &summary, secret_file)
+}
+
+impl Arguments {
+    fn find_source(&self) -> Result<Source<'_>, Failed> {
+        Source::find(&self.server, self.source.as_deref(), &self.point)
+    }
+
+    /// Creates the data folder, unless an earlier run has, and returns the secrets that open it.
+    fn restore(&self, config: &Config, owner: Owner) -> Result<Vec<Secret<Vec<u8>>>, Failed> {
+        let (data, request) = (&config.data, format!("{:?} {:?}", self.source, self.point));
+        let explain = |error| data_folder::explain(data, &error);
+        if !owner.run(|| FolderDraft::can_begin(data).map_err(explain))? {
+            check_interrupted(data, &request)?;
+            writeln!(Standard, "Continuing the recovery in {}.", data.display())?;
+            return self.confirm(data);
+        }
+        ownership::note_if_foreign(data);
+        let source = self.find_source()?;
+        let (summary, draft) = owner.run(|| {
+            let draft = FolderDraft::begin(data).map_err(explain)?;
+            replace_file(draft.content(), PROGRESS_FILE, request.as_bytes())?;
+            Ok((source.fill(&draft)?, draft))
+        })?;
+        check_anchor(config, &summary)?;
+        let secrets = self.confirm(draft.content())?;
+        owner.run(|| draft.finish(summary.kind).map_err(explain))?;
+        Ok(secrets)
+    }
+
+    /// Asks for the secret of the seal in `folder`, and then for the operator's agreement.
+    fn confirm(&self, folder: &Path) -> Result<Vec<Secret<Vec<u8>>>, Failed> {
+        let opening = keys::open(folder, self.secret_file.as_deref(), EARLIER_SECRET);
+        let secrets = server::block_on(async { Ok(opening.await?.1) })?;
+        if !self.yes {
+            CONFIRMATION.require()?;
+        }
+        Ok(secrets)
+    }
+}
+
+/// Fails unless `data` is the result of an incomplete recovery with the same `request`.
+fn check_interrupted(data: &Path, request: &str) -> Result<(), Failed> {
+    let problem = match read_file(&data.join(PROGRESS_FILE), PROGRESS_BYTES_MAX)? {
+        Some(earlier) if earlier == request.as_bytes() => return Ok(()),
+        Some(_) => "has an incomplete recovery with other options; to begin again,",
+        None => "is not empty, and may have the newest keys and audit records;",
+    };
+    Err(format!(
+        "{} {problem} stop its server and move it aside",
+        data.display()
+    )
+    .into())
+}
+
+/// An anchor that has survived on another disk shows whose settings these are.
+fn check_anchor(config: &Config, summary: &Summary) -> Result<(), Failed> {
+    match &config.anchor.file {
+        Some(file) if anchor::stated_domain(file).is_some_and(|domain| domain != summary.domain) => Err(format!(
+            "these backups are of another server than the anchor {}\n  name the right target, or \
+             another file in [anchor]", file.display()).into()),
+        _ => Ok(()),
+    }
+}

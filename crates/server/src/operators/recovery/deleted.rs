@@ -1,0 +1,64 @@
+//! Finds the keys and secrets that a backup has, and the running server lacks.
+
+use strongroom_core::failure::{Failure, skip_damage};
+use strongroom_core::storage::key::KeyName;
+use strongroom_core::storage::records::KeyRecord;
+use strongroom_core::storage::records::secrets::SecretRecord;
+use strongroom_core::storage::repository::Repository;
+use strongroom_core::storage::secrets::SecretName;
+use strongroom_policy::ArnParts;
+use strongroom_store::Table;
+
+/// The most ARNs that one question may name.
+pub const BATCH_MAX: usize = 1000;
+
+/// Returns the ARN of each readable key and secret, with its first alias or its name.
+pub fn resources(backup: &Repository) -> Result<Vec<(String, Option<String>)>, Failure> {
+    let (mut found, mut last_key, mut last_secret) = (Vec::new(), None, None);
+    while let Some(key) = backup.read_next::<KeyRecord>(Table::Keys, &[], &mut last_key)? {
+        let Ok(name) = key.map(|key| KeyName::of(&key)) else {
+            continue;
+        };
+        let aliases = skip_damage(backup.list_key_aliases(&name, None, 1))?;
+        found.push((
+            name.arn(),
+            aliases.and_then(|mut aliases| Some(aliases.records.pop()?.name)),
+        ));
+    }
+    while let Some(secret) =
+        backup.read_next::<SecretRecord>(Table::Secrets, &[], &mut last_secret)?
+    {
+        found.extend(secret.map(|secret| (secret.arn(), Some(secret.name))));
+    }
+    Ok(found)
+}
+
+/// Returns those of `arns` that are absent or damaged in `records`.
+pub(crate) fn missing(records: &Repository, arns: Vec<String>) -> Result<Vec<String>, String> {
+    if arns.len() > BATCH_MAX {
+        return Err(format!("name at most {BATCH_MAX} ARNs at a time"));
+    }
+    let mut missing = Vec::new();
+    for arn in arns {
+        let exists = match (SecretName::of_arn(&arn), key_name(&arn)) {
+            (Some(name), _) => records
+                .secret(&name)
+                .map(|found| found.is_some_and(|secret| secret.record.arn() == arn)),
+            (_, Some(name)) => records.key(&name).map(|found| found.is_some()),
+            (None, None) => return Err("expected the ARNs of keys and secrets".to_owned()),
+        };
+        if skip_damage(exists).map_err(|failure| failure.to_string())? != Some(true) {
+            missing.push(arn);
+        }
+    }
+    Ok(missing)
+}
+
+fn key_name(arn: &str) -> Option<KeyName> {
+    let parts = ArnParts::parse(arn).ok()?;
+    Some(KeyName {
+        account: parts.account.parse().ok()?,
+        region: parts.region.parse().ok()?,
+        id: parts.resource.strip_prefix("key/")?.parse().ok()?,
+    })
+}
