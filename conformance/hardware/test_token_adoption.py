@@ -51,6 +51,23 @@ def test_an_adopted_key_signs_and_outlives_its_kms_key(
     assert any(event.get("additionalEventData", {}).get("externalKeyId") == "release" for event in events)
 
 
+def test_adopted_keys_keep_working_when_others_get_their_names(faulty: FaultyToken, faulty_store: Store) -> None:
+    def generate() -> None:
+        faulty.generate_pair("release")
+        faulty.tool("--keygen --sensitive --key-type AES:32 --label data")
+
+    generate()
+    faulty.start(PIN, *offers("release", "data"))
+    kms, key = faulty_store.kms, adopt_pair(faulty_store, "release")
+    calls = kms_reads(kms, faulty_store.create_key(XksKeyId="data"))
+    for _ in range(6):
+        generate()
+    faulty.start(PIN, *offers("release", "data"))
+    assert kms.verify(KeyId=key, Signature=kms.sign(KeyId=key, **SIGNED)["Signature"], **SIGNED)["SignatureValid"]
+    for call in calls:
+        call()
+
+
 def test_an_account_adopts_only_what_it_is_offered(faulty: FaultyToken, dev: DevServer, faulty_store: Store) -> None:
     neighbour = token_store(dev.connect("kms", "444455556666"))
     abroad = token_store(dev_server.client(dev.endpoint, "kms", ACCOUNT, "eu-west-1"))
@@ -106,6 +123,8 @@ def test_no_key_serves_both_a_slot_and_an_account(faulty: FaultyToken, own_serve
     store.kms.sign(
         KeyId=adopt_pair(store, "release", "RSA_2048"), Message=b"data", SigningAlgorithm="RSASSA_PSS_SHA_256"
     )
+    server.test("existing")
+    faulty.tool("--keygen --sensitive --key-type AES:32 --label known")
     server.test("existing")
 
 

@@ -12,8 +12,8 @@ pub(crate) const KEY_CLASSES: &[ObjectClass] = &[ObjectClass::SECRET_KEY, Object
 pub(crate) const RSA_EXPONENT: [u8; 3] = [1, 0, 1];
 /// Begins the `CKA_ID` of a generated sealing key, unless its URI has an `id`.
 pub(crate) const SEAL_ID_PREFIX: &[u8] = b"srseal1:";
-/// The most objects that a search returns. More than one of a class is already an error.
-const MATCHES_MAX: usize = 4;
+/// The most objects that a search returns for one class.
+const MATCHES_MAX: usize = 64;
 
 /// Returns the token objects of `classes` that have all of `attributes`.
 pub(crate) fn find(

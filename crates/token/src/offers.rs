@@ -87,7 +87,10 @@ pub(crate) fn uri_of<'c>(context: &Context<'c>, name: &KeyName) -> Option<&'c Ur
 
 /// Returns the key at `uri`, unless it differs from the one that was adopted as `name`.
 pub(crate) fn resolve(context: &Context<'_>, uri: &Uri, name: &KeyName) -> Result<ObjectHandle> {
-    let key = find(context, uri)?;
+    let key = match find(context, uri) {
+        Err(fault) if fault.code() == Code::KeyAmbiguous => return choose(context, uri, name),
+        key => key?,
+    };
     let identities = identities(context, kind_of(context, key)?, key)?;
     // A vendor's restore may drop a check value or a public key. That must not lose the key.
     let is_unknown = identities.is_empty() || name.ends_with(&NO_FINGERPRINT);
@@ -100,6 +103,40 @@ pub(crate) fn resolve(context: &Context<'_>, uri: &Uri, name: &KeyName) -> Resul
     }
 }
 
+/// Returns the adopted key among several at `uri`.
+fn choose(context: &Context<'_>, uri: &Uri, name: &KeyName) -> Result<ObjectHandle> {
+    let mut symmetric = Vec::new();
+    for key in objects::search(context, uri)? {
+        match verify(context, uri, key, name) {
+            Ok(Kind::Aes256) => symmetric.push(key),
+            Ok(_) => return Ok(key),
+            Err(fault) if fault.code().is_transient() => return Err(fault),
+            Err(_) => {}
+        }
+    }
+    // A check value has three bytes, so two keys that share it need not be copies.
+    match symmetric.as_slice() {
+        [key] => Ok(*key),
+        _ => Err(Code::KeyAmbiguous.because(uri).into()),
+    }
+}
+
+/// Returns the kind of `key`, if it has the fingerprint in `name`.
+fn verify(context: &Context<'_>, uri: &Uri, key: ObjectHandle, name: &KeyName) -> Result<Kind> {
+    require_offerable(context, uri, key)?;
+    let kind = kind_of(context, key)?;
+    let mut identities = identities(context, kind, key)?;
+    identities.retain(|identity| name.ends_with(&short_hash(identity)));
+    if identities.is_empty() {
+        return Err(Code::KeyReplaced.into());
+    }
+    if kind != Kind::Aes256 {
+        // Pairs with the same label and ID lead to each other's public keys.
+        signing::test(context, kind, key, identities)?;
+    }
+    Ok(kind)
+}
+
 fn uri_of_offer<'c>(context: &Context<'c>, offer: &[u8]) -> Result<&'c Uri> {
     let offer = String::from_utf8_lossy(offer);
     let uri = context.settings.offers.get(&*offer);
@@ -108,12 +145,16 @@ fn uri_of_offer<'c>(context: &Context<'c>, offer: &[u8]) -> Result<&'c Uri> {
 
 fn find(context: &Context<'_>, uri: &Uri) -> Result<ObjectHandle> {
     let key = objects::find_one(context, uri)?.ok_or_else(|| Code::KeyNotFound.because(uri))?;
+    require_offerable(context, uri, key)?;
+    Ok(key)
+}
+
+fn require_offerable(context: &Context<'_>, uri: &Uri, key: ObjectHandle) -> Result<()> {
     let id = objects::id(context, key)?;
     if is_kms_object_id(&id) || id.starts_with(SEAL_ID_PREFIX) {
         return Err(Code::KeyReserved.because(uri).into());
     }
-    objects::require_confined(context, key)?;
-    Ok(key)
+    objects::require_confined(context, key)
 }
 
 fn kind_of(context: &Context<'_>, key: ObjectHandle) -> Result<Kind> {

@@ -124,8 +124,25 @@ pub(crate) fn unwrap(
     attendance: Attendance,
     sealed: &Sealed,
 ) -> Result<Secret<[u8; 32]>> {
-    let key = find(context, uri)?.ok_or_else(|| Code::KeyNotFound.because(uri))?;
-    decrypt(context, key, attendance, sealed)
+    let mut failure = match find(context, uri) {
+        Err(fault) if fault.code() == Code::KeyAmbiguous => fault,
+        found => {
+            let key = found?.ok_or_else(|| Code::KeyNotFound.because(uri))?;
+            return decrypt(context, key, attendance, sealed);
+        }
+    };
+    // Another key has received the same name. Only the slot's own decrypts it.
+    for key in objects::search(context, uri)? {
+        if is_kms_object_id(&objects::id(context, key)?) {
+            continue;
+        }
+        match decrypt(context, key, attendance, sealed) {
+            Ok(secret) => return Ok(secret),
+            Err(fault) if fault.code().is_transient() => failure = fault,
+            Err(_) => {}
+        }
+    }
+    Err(failure)
 }
 
 fn find(context: &Context<'_>, uri: &Uri) -> Result<Option<ObjectHandle>> {
