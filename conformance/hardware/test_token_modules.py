@@ -42,6 +42,24 @@ def test_vague_answers_pause_logins_for_growing_times_across_restarts(faulty: Fa
     assert "rejected" not in faulty.log()
 
 
+def test_kms_names_the_pause_and_an_operator_ends_it(faulty: FaultyToken, faulty_store: Store) -> None:
+    request = {"KeyId": faulty_store.create_key(), "Plaintext": b"data"}
+    faulty.script("C_Login", [FUNCTION_FAILED] * 2)
+    faulty.start(PIN)
+    assert "pause for 1 min" in faulty.check("--offers-only", status=1)
+    assert "pause for 60 min" in faulty.command("resume", status=1)
+    remedy = "pause for 60 min; to end the pause, check the PIN and run `strongroom-token resume`"
+    refused(faulty_store.kms.encrypt, UNAVAILABLE, saying(remedy), **request)
+    assert "Ended the pause" in faulty.command("resume")
+    faulty_store.kms.encrypt(**request)
+
+    faulty.start("wrong")
+    faulty.check("--offers-only", status=1)
+    logins = faulty.logins()
+    assert "rejected the PIN" in faulty.command("resume", status=1)
+    assert faulty.logins() == logins
+
+
 def test_the_operator_can_limit_the_pause(faulty: FaultyToken) -> None:
     faulty.check("--offers-only")
     faulty.script("C_Login", [FUNCTION_FAILED] * 3)

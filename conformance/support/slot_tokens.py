@@ -63,7 +63,10 @@ class TokenService(contextlib.ExitStack):
 
     def check(self, *options: str, status: int = 0) -> str:
         """Runs `strongroom-token check`, and returns its output with single spaces."""
-        command = [token_program(), "check", "--socket", str(self.socket), *options]
+        return self.command("check", *options, status=status)
+
+    def command(self, name: str, *options: str, status: int = 0) -> str:
+        command = [token_program(), name, "--socket", str(self.socket), *options]
         done = subprocess.run(command, capture_output=True, text=True, check=False)
         assert done.returncode == status, done.stdout + done.stderr
         return re.sub(" +", " ", done.stdout + done.stderr)

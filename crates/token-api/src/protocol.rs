@@ -206,6 +206,8 @@ commands! {
     } -> bool;
     /// Describes the token.
     27 Describe {} -> Description;
+    /// Ends a pause of logins, and then acts like [`Check`]. Returns whether there was a pause.
+    28 Resume {} -> bool;
 }
 
 /// The received bytes of a connection, which are wiped once they have been read.

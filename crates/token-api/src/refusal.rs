@@ -6,6 +6,8 @@ use strongroom_hsm_api::{message, numbers};
 
 /// The most characters of a detail.
 const DETAIL_CHARS_MAX: usize = 1024;
+/// Marks the detail of a pause. It has no code of its own, which older servers could not decode.
+const PAUSE_MARKER: &str = "so logins pause for";
 
 numbers! {
     /// The kind of a refusal.
@@ -210,6 +212,21 @@ impl Code {
     }
 }
 
+impl Refusal {
+    /// Returns the refusal during a pause of logins. `cause` must not contain a path or URI.
+    pub fn login_pause(cause: &str, minutes: u32) -> Self {
+        Code::TokenFailed.because(format_args!(
+            "{cause}, which may have counted as a wrong PIN, {PAUSE_MARKER} {minutes} min; to end \
+             the pause, check the PIN and run `strongroom-token resume`"
+        ))
+    }
+
+    /// Returns whether this is a pause of logins, whose detail any caller may see.
+    pub fn is_login_pause(&self) -> bool {
+        self.code == Code::TokenFailed && self.detail.contains(PAUSE_MARKER)
+    }
+}
+
 impl From<Code> for Refusal {
     fn from(code: Code) -> Self {
         code.because("")
@@ -230,6 +247,9 @@ impl fmt::Display for Refusal {
         }
         let (cause, remedy) = self.code.text();
         let detail = self.detail.replace(char::is_control, "\u{fffd}");
+        if self.is_login_pause() {
+            return out.write_str(&detail);
+        }
         write!(out, "{cause} ({detail}); {remedy}")
     }
 }

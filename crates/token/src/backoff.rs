@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use strongroom_base::env::UnixMillis;
-use strongroom_token_api::refusal::{Code, Refusal};
+use strongroom_token_api::refusal::Refusal;
 
 /// The first byte of the encoding.
 const FORMAT: u8 = 2;
@@ -67,12 +67,15 @@ impl Backoff {
     }
 
     pub(crate) fn refusal(self, cause: &str, minutes_max: u32) -> Refusal {
-        Code::TokenFailed.because(format_args!(
-            "{cause}, which may have counted as a wrong PIN, so logins pause for {} min; to end \
-             the pause, check the PIN and delete `last-login` in the --state folder of \
-             strongroom-token",
-            self.minutes().min(minutes_max)
-        ))
+        Refusal::login_pause(cause, self.minutes().min(minutes_max))
+    }
+
+    /// Allows one attempt. The count stays, so a wrong PIN is not retried sooner by itself.
+    pub(crate) fn elapsed(self) -> Self {
+        Self {
+            failed_at: 0,
+            ..self
+        }
     }
 
     /// Many tokens lock at the third wrong PIN, so an operator gets an hour before that attempt.

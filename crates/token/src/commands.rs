@@ -5,7 +5,7 @@ use std::cell::Cell;
 use strongroom_hsm_api::wire::{List, decode};
 use strongroom_token_api::protocol::{
     AdoptKey, Check, Command, DataKey, Decrypt, Describe, Description, DestroyKey, Encrypt,
-    GenerateDataKey, GenerateKey, GenerateRandom, HasKey, IsOffered, KeyName, Sealed, Sign,
+    GenerateDataKey, GenerateKey, GenerateRandom, HasKey, IsOffered, KeyName, Resume, Sealed, Sign,
     TryWrap, Unwrap, Wrap, append_reply,
 };
 use strongroom_token_api::refusal::{Code, Refusal};
@@ -33,6 +33,7 @@ pub(crate) fn execute(token: &Token, request: &[u8], out: &mut Vec<u8>) -> Optio
             token.run(|context| sealing::unwrap(context, &uri, Unattended, sealed))
         }),
         Check::NUMBER => answer(body, out, |Check {}| token.check()),
+        Resume::NUMBER => answer(body, out, |Resume {}| token.resume()),
         GenerateKey::NUMBER => answer(body, out, |command: GenerateKey<'_>| {
             let public_key = generate(token, &command)?;
             generated = Some(command.key);

@@ -18,6 +18,7 @@ mod login;
 mod objects;
 mod offers;
 mod pin_file;
+mod resume;
 mod return_codes;
 mod sealing;
 mod settings;
@@ -74,6 +75,10 @@ enum Command {
     /// Generates, uses and destroys one key of each kind, and tests the offered keys. The exit
     /// status is 1 after an error, but not for a feature that the token lacks.
     Check(check::Arguments),
+    /// End the pause after a failed login, and log in now
+    ///
+    /// Check the PIN first: the token may count a wrong one, and lock itself.
+    Resume(resume::Arguments),
 }
 
 #[derive(clap::Args)]
@@ -124,6 +129,7 @@ fn main() -> ExitCode {
     let CommandLine { command, arguments } = CommandLine::parse();
     let result = match (command, arguments) {
         (Some(Command::Check(arguments)), _) => check::run(&arguments),
+        (Some(Command::Resume(arguments)), _) => resume::run(&arguments),
         (None, Some(arguments)) => return serve(&arguments),
         (None, None) => Err("pass --module and --token".into()),
     };

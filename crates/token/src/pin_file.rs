@@ -75,8 +75,7 @@ impl PinFile {
     pub(crate) fn candidate(&self) -> Result<Candidate<'_>, Refusal> {
         let pin = self.read_pin();
         let pin = pin.map_err(|fault| Code::PinFileUnusable.because(fault))?;
-        let record = self.read_record().map_err(|error| self.unusable(&error))?;
-        let record = record.map(|record| lock(&self.unsaved).clone().unwrap_or(record));
+        let record = self.current_record()?;
         if let Some(record) = &record
             && let Some(salt) = record.get(1..=SALT_BYTES)
             && *record == rejection(salt, &pin)
@@ -96,6 +95,25 @@ impl PinFile {
             pin,
             backoff,
         })
+    }
+
+    /// Ends a running delay, and returns whether there was one. A rejection stays.
+    pub(crate) fn end_pause(&self) -> Result<bool, Refusal> {
+        let backoff = self
+            .current_record()?
+            .as_deref()
+            .map(Backoff::decode)
+            .unwrap_or_default();
+        let is_waiting = backoff.is_waiting(SystemClock.now(), self.pause_minutes_max);
+        if is_waiting {
+            self.save(backoff.elapsed().encode());
+        }
+        Ok(is_waiting)
+    }
+
+    fn current_record(&self) -> Result<Option<Vec<u8>>, Refusal> {
+        let record = self.read_record().map_err(|error| self.unusable(&error))?;
+        Ok(record.map(|record| lock(&self.unsaved).clone().unwrap_or(record)))
     }
 
     fn read_pin(&self) -> Result<Secret<String>, FileFault> {

@@ -111,6 +111,16 @@ impl Token {
         })
     }
 
+    /// Ends a pause of logins and logs in. Returns whether there was a pause.
+    pub(crate) fn resume(&self) -> Result<bool, Refusal> {
+        let _exclusive = lock(&self.exclusive);
+        let was_paused = self.pin_file.as_ref().ok_or(Code::NoPinFile)?.end_pause()?;
+        if was_paused {
+            tracing::info!("an operator ended the pause of logins");
+        }
+        self.check().map(|()| was_paused)
+    }
+
     /// Runs an operation that may be repeated.
     pub(crate) fn run<T>(&self, work: impl Fn(&Context<'_>) -> Result<T>) -> Result<T, Refusal> {
         self.retry(RETRY_DELAY, &work)

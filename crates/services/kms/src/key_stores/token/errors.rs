@@ -144,6 +144,7 @@ impl fmt::Display for TokenError {
                 out.write_str("too many requests are waiting for it; try again later")
             }
             Self::Incompatible => client::Error::Incompatible.fmt(out),
+            Self::Refused(refusal) if refusal.is_login_pause() => refusal.fmt(out),
             Self::Refused(refusal) => refusal.code.fmt(out),
         }
     }
