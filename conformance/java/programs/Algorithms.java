@@ -259,6 +259,8 @@ final class Algorithms {
         String name = "Hmac" + hash.replace("-", "");
         SecretKey key = new SecretKeySpec(Fixtures.random(40), name);
         Check.same(mac(JCE, name, key, message), mac(hsm, name, imported(key), message), name);
+        SecretKey aes = new SecretKeySpec(Fixtures.random(32), "AES");
+        Check.same(mac(JCE, name, aes, message), mac(hsm, name, imported(aes), message), name);
     }
 
     private void cmacAndItsKdf() throws Exception {

@@ -40,7 +40,9 @@ final class HsmMac extends MacSpi {
         if (spec != null) {
             throw new InvalidAlgorithmParameterException("a MAC takes no parameters");
         }
-        int type = hash == null ? Pkcs11.CKK_AES : Pkcs11.CKK_GENERIC_SECRET;
+        // As in AWS CloudHSM, HMAC also takes an AES key.
+        boolean isAes = hash == null || token.own(key).type() == Pkcs11.CKK_AES;
+        int type = isAes ? Pkcs11.CKK_AES : Pkcs11.CKK_GENERIC_SECRET;
         this.key = token.usable(key, type, KeyAttribute.SIGN);
         engineReset();
     }
