@@ -46,6 +46,9 @@ def test_users_come_and_go(hsm: CloudHsm) -> None:
         hsm.answer("key list", "crypto-user alice:wrong-guess", status=1)
     assert listed("alice", "crypto-user", "true") in hsm.answer("user list")["users"]
     hsm.answer("key list", "crypto-user alice:password456", status=1)
+    assert "no such user" in hsm.admin("user unlock --username alice --role admin", status=1)
+    assert hsm.admin("user unlock --username alice --role crypto-user") == created
+    hsm.answer("key list", "crypto-user alice:password456")
     hsm.admin("user change-password --username alice --role crypto-user --password password789")
     assert hsm.answer("key list", "crypto-user alice:password789")["total_key_count"] == 0
     hsm.answer("user delete --username alice --role crypto-user", status=1)

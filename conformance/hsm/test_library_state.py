@@ -106,9 +106,9 @@ def test_token_flags_count_wrong_pins(officer: Session, bob: Session) -> None:
         return int(struct.unpack_from("L", info, 96)[0] & (low | final | locked))
 
     bob.call("Logout")
-    for expected in low, low, low, low | final, low | locked:
+    for guess, expected in enumerate([low, low, low, low | final, low | locked]):
         with fails(Rv.PIN_INCORRECT):
-            bob.call("Login", USER, b"bob:wrong")
+            bob.call("Login", USER, b"bob:wrong %d" % guess)
         assert flags() == expected
     officer.call("InitPIN", b"bob:password")
     assert flags() == 0

@@ -53,7 +53,7 @@ def guess_everywhere(zones: Zones, user: str, role: int) -> collections.Counter[
 
     def guess(session: Session) -> str:
         with pytest.raises(CryptokiError) as caught:
-            session.call("Login", role, f"{user}:wrong password".encode())
+            session.call("Login", role, f"{user}:wrong {sessions.index(session)}".encode())
         return str(caught.value)
 
     with contextlib.ExitStack() as stack, ThreadPoolExecutor(30) as pool:

@@ -66,11 +66,14 @@ final class Logins {
         Fixtures.roundTrip(alice, key, new byte[1]);
     }
 
+    /** Numbers the wrong passwords, because the provider stops repeating one. */
+    private static int guesses;
+
     private static void failToLogIn(AuthProvider provider, int times) {
         for (int count = 0; count < times; count++) {
             Check.fails(
                     FailedLoginException.class, "incorrect",
-                    () -> provider.login(null, Fixtures.pin("bob:wrong password")));
+                    () -> provider.login(null, Fixtures.pin("bob:wrong " + guesses++)));
         }
     }
 }

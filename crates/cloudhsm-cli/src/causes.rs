@@ -57,6 +57,7 @@ fn user_cause<'a, C: Command<'a>>(code: ErrorCode) -> Option<&'static str> {
         (
             api::DeleteUser::NUMBER
             | api::ChangePassword::NUMBER
+            | api::UnlockUser::NUMBER
             | api::SetMfaKey::NUMBER
             | api::ExportUserReplica::NUMBER,
             ErrorCode::ArgumentsBad,

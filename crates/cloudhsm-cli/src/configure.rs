@@ -51,6 +51,9 @@ struct AddCluster {
     /// A name to use instead of the ID
     #[arg(long)]
     name: Option<String>,
+    /// The PKCS#11 token label, such as hsm1; defaults to the cluster's own
+    #[arg(long)]
+    label: Option<String>,
     /// The address of an HSM: HOST, HOST:PORT, a socket, or a folder of sockets. May be repeated
     #[arg(long, short = 'a', required = true, value_name = "ADDRESS")]
     address: Vec<String>,
@@ -175,6 +178,9 @@ impl AddCluster {
         cluster.insert("name".to_owned(), name.clone().into());
         if self.name.is_some() {
             cluster.insert("id".to_owned(), self.cluster_id.clone().into());
+        }
+        if let Some(label) = &self.label {
+            cluster.insert("label".to_owned(), label.clone().into());
         }
         if !sockets.is_empty() {
             let sockets = sockets

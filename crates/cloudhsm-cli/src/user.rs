@@ -50,6 +50,13 @@ pub(super) enum Command {
         #[command(flatten)]
         approval: Approval,
     },
+    /// Unlock a user after failed logins; its password stays, and its applications stay logged in
+    Unlock {
+        #[command(flatten)]
+        target: UserArguments,
+        #[command(flatten)]
+        approval: Approval,
+    },
     /// Copy a user, including the password, to a cloned cluster
     Replicate(replicate::ReplicateUser),
     /// Enable or disable multi-factor authentication (MFA) for a user
@@ -125,6 +132,15 @@ impl Command {
                     mfa::deregister(connection, target)?;
                 }
                 change_password(connection, target, &password)?;
+                target.response()
+            }
+            Self::Unlock { target, approval } => {
+                let connection = session.logged_in()?;
+                approval.submit(connection)?;
+                connection.call(&api::UnlockUser {
+                    role: target.role.into(),
+                    name: target.username.as_bytes(),
+                })?;
                 target.response()
             }
             Self::Replicate(arguments) => arguments.run(session),

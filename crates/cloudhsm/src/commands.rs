@@ -289,6 +289,7 @@ impl Hsm {
             api::CreateUser::NUMBER => self.create_user(context, pending, &read(request)?),
             api::DeleteUser::NUMBER => self.delete_user(context, pending, &read(request)?),
             api::ChangePassword::NUMBER => self.change_password(context, pending, &read(request)?),
+            api::UnlockUser::NUMBER => self.unlock_user(context, pending, &read(request)?),
             api::CreateObject::NUMBER => self.create_object(context, pending, &read(request)?),
             api::CopyObject::NUMBER => self.copy_object(context, pending, &read(request)?),
             api::DestroyObject::NUMBER => self.destroy_object(context, pending, &read(request)?),
@@ -333,7 +334,7 @@ impl Hsm {
         state.revalidate(application);
         let records = state.records();
         let is_activated = records.has_admin();
-        let label = records.label().unwrap_or(&state.label).to_owned();
+        let label = records.label().unwrap_or(&state.token_label).to_owned();
         drop(records);
         Ok(api::Greeting {
             label,

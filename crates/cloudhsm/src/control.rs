@@ -254,7 +254,8 @@ impl Hsm {
 
     fn open_cluster(&self, command: &api::OpenCluster<'_>) -> Outcome<api::ClusterSeal> {
         let mut startup = self.startup();
-        let label = String::from_utf8(command.label.to_vec()).map_err(|_| Code::Malformed)?;
+        let text = |bytes: &[u8]| String::from_utf8(bytes.to_vec()).map_err(|_| Code::Malformed);
+        let (label, token_label) = (text(command.label)?, text(command.token_label)?);
         let domain = startup.domain.as_ref().ok_or(Code::Sealed)?;
         let (keys, seal) = if command.seal.is_empty() {
             ClusterKeys::generate(domain, &*self.random, command.mode).ok_or(Code::Failed)?
@@ -273,6 +274,7 @@ impl Hsm {
         startup.loading = Some(Loading {
             keys,
             label,
+            token_label,
             is_for_development: command.is_for_development,
             records: Records::new(self.budget.heap()),
         });
@@ -360,6 +362,7 @@ impl Hsm {
         let state = ClusterState {
             keys: loading.keys,
             label: loading.label,
+            token_label: loading.token_label,
             is_for_development: loading.is_for_development,
             certificate: command.certificate.to_vec(),
             records,

@@ -71,6 +71,7 @@ pub(crate) struct Startup {
 pub(crate) struct Loading {
     pub(crate) keys: ClusterKeys,
     pub(crate) label: String,
+    pub(crate) token_label: String,
     pub(crate) is_for_development: bool,
     pub(crate) records: Records,
 }
@@ -79,6 +80,7 @@ pub(crate) struct Loading {
 pub(crate) struct ClusterState {
     pub(crate) keys: ClusterKeys,
     pub(crate) label: String,
+    pub(crate) token_label: String,
     pub(crate) is_for_development: bool,
     /// The cluster certificate in DER, or empty.
     pub(crate) certificate: Vec<u8>,

@@ -410,6 +410,13 @@ commands! {
         /// The password.
         password: &'a [u8],
     } -> ();
+    /// Clears a user's failed attempts. Its password, logins and tickets stay valid. Admins only.
+    49 UnlockUser<'a> {
+        /// The role.
+        role: Role,
+        /// The name.
+        name: &'a [u8],
+    } -> ();
 
     /// Opens a connection. Every other command fails before it.
     64 Greet<'a> {

@@ -52,6 +52,8 @@ commands! {
         seal: &'a [u8],
         /// The name of the cluster.
         label: &'a [u8],
+        /// The PKCS#11 token label, which a restored cluster shares with its original.
+        token_label: &'a [u8],
         /// Whether this is a development cluster, which allows short passwords.
         is_for_development: bool,
         /// The mode of a new cluster. An existing cluster has the mode in its seal.

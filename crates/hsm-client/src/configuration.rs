@@ -9,6 +9,7 @@ use std::sync::Arc;
 use serde::Deserialize;
 use strongroom_base::{FileFault, input};
 
+use crate::label::{self, LABEL_BYTES_MAX, TokenLabel};
 use crate::{Identity, files};
 
 /// The environment variable that overrides the path of the configuration file.
@@ -30,8 +31,10 @@ pub struct Configuration {
 /// The endpoints of a cluster, and how its HSMs are authenticated.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Cluster {
-    /// The name, which applications see as the token label.
+    /// The name, which applications see in the slot's description.
     pub name: String,
+    /// The token label.
+    pub label: TokenLabel,
     /// The cluster id (`cluster-…`), if it is configured.
     pub id: Option<String>,
     /// The endpoints of its HSMs. There is at least one.
@@ -54,7 +57,7 @@ impl Cluster {
 }
 
 /// The location of an HSM.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Endpoint {
     /// A Unix socket, or a folder of sockets whose names end in `.sock`.
     Socket(PathBuf),
@@ -95,6 +98,8 @@ pub enum ConfigurationError {
     Address(String, &'static str),
     /// A path of the named cluster cannot be resolved.
     Path(String, &'static str),
+    /// The label of the named cluster does not fit a token.
+    Label(String),
     /// A key is not 64 hexadecimal digits.
     Key(String),
     /// Only one of the client certificate and its private key is configured.
@@ -118,6 +123,10 @@ impl fmt::Display for ConfigurationError {
             Self::Path(name, reason) => {
                 write!(out, "a path of cluster {name} is invalid: {reason}")
             }
+            Self::Label(name) => write!(
+                out,
+                "the label of cluster {name} must have 1 to {LABEL_BYTES_MAX} bytes, without control characters or a final space"
+            ),
             Self::Key(name) => write!(
                 out,
                 "the key of cluster {name} must be 64 hexadecimal digits: SHA-256 of its public key"
@@ -158,6 +167,7 @@ struct RawConfiguration {
 #[serde(deny_unknown_fields)]
 struct RawCluster {
     name: String,
+    label: Option<String>,
     id: Option<String>,
     socket: Option<PathBuf>,
     #[serde(default)]
@@ -231,8 +241,14 @@ impl RawCluster {
             }
             (None, None) => Trust::SameUser,
         };
+        let label = match self.label {
+            None => TokenLabel::Reported,
+            Some(text) if label::is_valid(&text) => TokenLabel::Configured(text),
+            Some(_) => return Err(ConfigurationError::Label(self.name)),
+        };
         Ok(Cluster {
             name: self.name,
+            label,
             id,
             endpoints,
             trust,
@@ -312,9 +328,9 @@ impl Configuration {
         let folder = path.parent().unwrap_or(Path::new("."));
         let clusters = raw.cluster.into_iter();
         let clusters = clusters.map(|cluster| cluster.read(folder));
-        Ok(Self {
-            clusters: clusters.collect::<Result<_, _>>()?,
-        })
+        let mut clusters = clusters.collect::<Result<Vec<_>, _>>()?;
+        label::separate_clones(&mut clusters);
+        Ok(Self { clusters })
     }
 }
 

@@ -22,6 +22,7 @@ use crate::channel::PREFIX_BYTES;
 use crate::connection::{Connection, Disconnect};
 use crate::diagnosis;
 use crate::endpoints;
+use crate::rejections::Fingerprint;
 use crate::{Cluster, Endpoint, Trust};
 
 /// The maximum number of idle connections.
@@ -45,6 +46,9 @@ const LOCKED_RETRIES_MAX: u32 = 5;
 /// commits. Together, the retries last two seconds.
 const SLOW_LOCKED_RETRIES_MAX: u32 = 7;
 const SLOW_RETRY_DELAY: Duration = Duration::from_millis(250);
+/// A rejected password is not sent again once its user has this many failed attempts. A new
+/// password resets that count, so a client that was reconfigured first still gets in.
+const REPEATED_FAILURES_MAX: u8 = 2;
 /// The timeout of the handshake that tells a slow command from a server that hangs.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 /// How often a client in use renews its ticket. An admin's or MFA user's lasts only 12 hours.
@@ -257,6 +261,11 @@ impl Hsm {
         Ok(greeting)
     }
 
+    /// Returns the token label that applications see, given the one that the HSM reports.
+    pub fn token_label<'l>(&'l self, reported: &'l str) -> &'l str {
+        self.cluster.label.resolve(reported)
+    }
+
     /// Returns the cluster's mode.
     ///
     /// # Errors
@@ -326,6 +335,10 @@ impl Hsm {
             name: name.as_bytes(),
             password,
         };
+        let fingerprint = Fingerprint::of(&self.cluster, &login);
+        if fingerprint.was_rejected() && self.risks_lockout(&login)? {
+            return Err(ErrorCode::PinIncorrect.into());
+        }
         let mut logged_in = self.call(&login);
         let quick = (0..LOCKED_RETRIES_MAX).map(|_| RETRY_DELAY);
         let slow = (0..SLOW_LOCKED_RETRIES_MAX).map(|_| SLOW_RETRY_DELAY);
@@ -336,12 +349,33 @@ impl Hsm {
             pause(delay);
             logged_in = self.call(&login);
         }
+        if matches!(
+            logged_in,
+            Err(ClientError::Refused(ErrorCode::PinIncorrect))
+        ) {
+            fingerprint.record_rejection();
+        }
         let logged_in = logged_in?;
+        fingerprint.record_success();
         if !logged_in.challenge.is_empty() {
             return Ok(Some(logged_in.challenge));
         }
         self.set_ticket(logged_in.ticket);
         Ok(None)
+    }
+
+    /// Whether the user is on the way to a lockout. An older HSM does not tell.
+    fn risks_lockout(&self, login: &api::Login<'_>) -> Result<bool, ClientError> {
+        let (user, admin) = (login.name, login.name);
+        let state = match self.call(&api::GetTokenState { user, admin }) {
+            Err(ClientError::Refused(_)) => return Ok(false),
+            state => state?,
+        };
+        let attempts = match login.role {
+            Role::Admin => state.admin_attempts,
+            Role::CryptoUser => state.user_attempts,
+        };
+        Ok((REPEATED_FAILURES_MAX..api::ATTEMPTS_MAX).contains(&attempts))
     }
 
     /// Completes a login with the signature over the challenge from [`Hsm::begin_login`].

@@ -10,6 +10,8 @@ mod endpoints;
 mod files;
 mod hsm;
 mod identity;
+mod label;
+mod rejections;
 mod socket;
 
 pub use channel::Channel;
@@ -18,3 +20,4 @@ pub use configuration::{
 };
 pub use hsm::{ClientError, Hsm};
 pub use identity::Identity;
+pub use label::TokenLabel;

@@ -93,6 +93,7 @@ fn serve(folder: &Path, program: &Path) {
         &api::OpenCluster {
             seal: &fs::read(&path).unwrap_or_default(),
             label: b"development",
+            token_label: b"development",
             is_for_development: true,
             mode: Mode::Unrestricted,
         },

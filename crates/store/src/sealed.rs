@@ -222,6 +222,10 @@ SpaceShares = 64,
     KmipNames = 191,
     /// Account, space, Region, id -> when a destroyed KMIP object is deleted.
     KmipDeletions = 192,
+    /// Account, space, Region -> the KMS key of a KMIP space.
+    KmipSpaces = 193,
+    /// Cluster id -> the token label of a restored HSM cluster.
+    HsmLabels = 200,
 }
 
 /// What a record is stored under, in clear.

@@ -18,6 +18,7 @@ fn new(id: &str, address: &str) -> AddCluster {
         hsm_ca_cert: None,
         client_cert_hsm_tls_file: None,
         client_key_hsm_tls_file: None,
+        label: None,
         enable_key_availability_check: false,
     }
 }

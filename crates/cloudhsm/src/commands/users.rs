@@ -1,4 +1,4 @@
-//! Commands that create, list and delete users, and change their passwords.
+//! Commands that create, list, unlock and delete users, and change their passwords.
 
 use std::sync::Arc;
 
@@ -168,6 +168,28 @@ impl Hsm {
         Ok(())
     }
 
+    /// Each unlock allows more guesses, so it needs the same approval as a new password.
+    pub(super) fn unlock_user(
+        self: &Arc<Self>,
+        context: &RequestContext<'_>,
+        pending: PendingReply,
+        command: &api::UnlockUser<'_>,
+    ) -> Result<(), ErrorCode> {
+        require_admin(context)?;
+        let name = name(command.name)?;
+        context.require_approval_of_credentials(command.role)?;
+        let records = context.state.records();
+        let unlocked = records
+            .user_named(command.role, &name)
+            .ok_or(ErrorCode::ArgumentsBad)?
+            .with_attempts(0);
+        let event = user_event(context, "CN_UNLOCK_USER", &name);
+        let edits = vec![Edit::put(&records, Record::User(Arc::new(unlocked)))];
+        drop(records);
+        self.commit(context, pending, edits, event, ());
+        Ok(())
+    }
+
     pub(super) fn reauthenticate(
         self: &Arc<Self>,
         context: &RequestContext<'_>,
@@ -198,7 +220,10 @@ impl Hsm {
             user.map_or(0, |user| user.attempts)
         };
         Ok(api::TokenState {
-            label: records.label().unwrap_or(&context.state.label).to_owned(),
+            label: records
+                .label()
+                .unwrap_or(&context.state.token_label)
+                .to_owned(),
             is_activated: records.has_admin(),
             role: List(match context.caller {
                 Caller::User { role, .. } => vec![role],

@@ -87,6 +87,7 @@ impl Cluster {
                 true => b"clone".as_slice(),
                 false => b"simulated".as_slice(),
             },
+            token_label: b"simulated",
             is_for_development: false,
             mode: Mode::Unrestricted,
         };

@@ -87,9 +87,9 @@ fn a_user_name_is_unique_across_hsms() {
 fn wrong_passwords_are_counted_across_hsms() {
     let first = Harness::with_users();
     let second = first.another();
-    for harness in [&first, &second, &first, &second, &first] {
+    for (guess, harness) in (b'a'..).zip([&first, &second, &first, &second, &first]) {
         let wrong = harness.client();
-        let tried = wrong.log_in(Role::CryptoUser, "alice", b"wrong password");
+        let tried = wrong.log_in(Role::CryptoUser, "alice", &[guess]);
         assert_eq!(error_code(tried), ErrorCode::PinIncorrect);
     }
     for harness in [&first, &second] {
@@ -139,10 +139,8 @@ fn an_admin_lockout_zeroizes_only_one_hsm() {
     admin.log_in(Role::Admin, "admin", PASSWORD).unwrap();
     let policy = LockoutPolicy::Zeroize;
     admin.call(&SetLockoutPolicy { policy }).unwrap();
-    for _ in 0..ATTEMPTS_MAX {
-        let wrong = first
-            .client()
-            .log_in(Role::Admin, "admin", b"wrong password");
+    for guess in b'a'..b'a' + ATTEMPTS_MAX {
+        let wrong = first.client().log_in(Role::Admin, "admin", &[guess]);
         assert_eq!(error_code(wrong), ErrorCode::PinIncorrect);
     }
     assert_eq!(admin.greet().err(), Some(ClientError::Unreachable));
@@ -153,10 +151,8 @@ fn an_admin_lockout_zeroizes_only_one_hsm() {
     let events = second.disk.lock().unwrap().events.clone();
     assert!(events.contains(&("CN_ZEROIZE".into(), 0)));
     // Locking out a crypto user never zeroizes an HSM.
-    for _ in 0..ATTEMPTS_MAX {
-        let wrong = second
-            .client()
-            .log_in(Role::CryptoUser, "bob", b"wrong password");
+    for guess in b'a'..b'a' + ATTEMPTS_MAX {
+        let wrong = second.client().log_in(Role::CryptoUser, "bob", &[guess]);
         assert_eq!(error_code(wrong), ErrorCode::PinIncorrect);
     }
     assert_eq!(count(&alice), 1);

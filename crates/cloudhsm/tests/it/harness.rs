@@ -149,6 +149,7 @@ fn start_member(shared_disk: Arc<Mutex<Disk>>, members: Members) -> Result<Harne
         &api::OpenCluster {
             seal: &disk.cluster,
             label: b"test",
+            token_label: b"test",
             is_for_development: false,
             mode: disk.mode.unwrap_or(Mode::Unrestricted),
         },
@@ -389,6 +390,7 @@ fn cluster(endpoints: Vec<Endpoint>, key: [u8; 32]) -> Cluster {
         endpoints,
         trust: Trust::PinnedKey(key),
         identity: None,
+        label: strongroom_hsm_client::TokenLabel::Reported,
         availability_check: false,
     }
 }

@@ -6,7 +6,7 @@ use strongroom_crypto::rsa::{PrivateKey, Signature};
 use strongroom_hsm_api::application::{
     Approval, ApproveToken, ChangePassword, CopyObject, CreateUser, DeleteTokens, DeleteUser,
     GetAccess, ListTokens, ListUsers, Login, NewChallenge, NewToken, Role, Service, SetMfaKey,
-    SetQuorumValue, Sign, VerifyMfa,
+    SetQuorumValue, Sign, UnlockUser, VerifyMfa,
 };
 use strongroom_hsm_api::attribute::{self as cka, Attributes};
 use strongroom_hsm_api::error::ErrorCode;
@@ -348,4 +348,27 @@ fn mfa_login_requires_a_signature() {
     );
     assert_eq!(first.call(&without), Ok(()));
     assert_eq!(by_password(), Ok(()));
+}
+
+#[test]
+fn each_unlock_needs_the_quorum_of_a_password_change() {
+    let harness = Harness::with_users();
+    let first = admin(&harness, "admin");
+    create(&first, Role::Admin, b"second").unwrap();
+    let [one, two] = ["admin", "second"]
+        .map(|name| Signer::register(&admin(&harness, name), Role::Admin, name, false));
+    let approve_for = |service| approve(&first, &token(&first, service, 0), &[&one, &two]).unwrap();
+    let require = |service| first.call(&SetQuorumValue { service, value: 2 }).unwrap();
+    require(Service::Quorum);
+    approve_for(Service::Quorum);
+    require(Service::User);
+    let unlock = UnlockUser {
+        role: Role::CryptoUser,
+        name: b"alice",
+    };
+    for _ in 0..2 {
+        assert_eq!(first.call(&unlock), fails_with(ErrorCode::QuorumRequired));
+        approve_for(Service::User);
+        assert_eq!(first.call(&unlock), Ok(()));
+    }
 }

@@ -4,7 +4,7 @@ use std::sync::atomic::Ordering;
 
 use strongroom_hsm_api::application::{
     ATTEMPTS_MAX, Activate, ChangePassword, CreateUser, DeleteUser, FindObjects, GetObject,
-    ListUsers, Role,
+    ListUsers, Role, UnlockUser,
 };
 use strongroom_hsm_api::attribute::{self as cka, Attributes};
 use strongroom_hsm_api::error::ErrorCode;
@@ -37,9 +37,9 @@ fn activation_needs_no_login_and_succeeds_once() {
 fn five_wrong_passwords_lock_a_user_until_an_admin_sets_another() {
     let harness = Harness::with_users();
     let hsm = harness.client();
-    for _ in 0..5 {
+    for guess in b'a'..=b'e' {
         assert_eq!(
-            log_in(&hsm, "alice", b"wrong"),
+            log_in(&hsm, "alice", &[guess]),
             fails_with(ErrorCode::PinIncorrect)
         );
     }
@@ -74,13 +74,67 @@ fn five_wrong_passwords_lock_a_user_until_an_admin_sets_another() {
 }
 
 #[test]
+fn only_an_admin_unlocks_a_user_whose_tickets_stay_valid() {
+    let harness = Harness::with_users();
+    let (healthy, hsm, admin) = (
+        harness.application("alice"),
+        harness.client(),
+        harness.client(),
+    );
+    for guess in b'a'..=b'e' {
+        log_in(&hsm, "alice", &[guess]).unwrap_err();
+    }
+    let unlock = UnlockUser {
+        role: Role::CryptoUser,
+        name: b"alice",
+    };
+    assert_eq!(hsm.call(&unlock), fails_with(ErrorCode::UserNotLoggedIn));
+    assert_eq!(
+        healthy.call(&unlock),
+        fails_with(ErrorCode::UserTypeInvalid)
+    );
+    assert_eq!(
+        log_in(&hsm, "alice", PASSWORD),
+        fails_with(ErrorCode::PinLocked)
+    );
+    admin.log_in(Role::Admin, "admin", PASSWORD).unwrap();
+    admin.call(&unlock).unwrap();
+    assert_eq!(log_in(&hsm, "alice", PASSWORD), Ok(()));
+    assert_eq!(healthy.greet().unwrap().state.name, "alice");
+}
+
+#[test]
+fn a_process_stops_repeating_a_rejected_password_until_the_count_is_reset() {
+    let harness = Harness::with_users();
+    let attempt = |password: &[u8]| log_in(&harness.client(), "alice", password);
+    let retry_in_vain = || {
+        for _ in 0..=ATTEMPTS_MAX {
+            assert_eq!(attempt(b"another one"), fails_with(ErrorCode::PinIncorrect));
+        }
+    };
+    retry_in_vain();
+    assert_eq!(attempt(PASSWORD), Ok(()));
+    retry_in_vain();
+    let admin = harness.client();
+    admin.log_in(Role::Admin, "admin", PASSWORD).unwrap();
+    let change = ChangePassword {
+        role: Role::CryptoUser,
+        name: b"alice",
+        current: b"",
+        password: b"another one",
+    };
+    admin.call(&change).unwrap();
+    assert_eq!(attempt(b"another one"), Ok(()));
+}
+
+#[test]
 fn a_correct_password_resets_the_attempt_counter() {
     let harness = Harness::with_users();
-    for _ in 0..3 {
+    for round in b'a'..=b'c' {
         let hsm = harness.client();
-        for _ in 0..4 {
+        for guess in b'a'..=b'd' {
             assert_eq!(
-                log_in(&hsm, "alice", b"wrong"),
+                log_in(&hsm, "alice", &[round, guess]),
                 fails_with(ErrorCode::PinIncorrect)
             );
         }

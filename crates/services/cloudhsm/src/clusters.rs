@@ -29,6 +29,7 @@ use super::{
     authorization, certificates, cluster, cluster_target, health, invalid, lock_clusters,
     not_found, pagination, responses, tags,
 };
+use crate::labels;
 use crate::queries::HsmQueries;
 use crate::queries::HsmWrites;
 
@@ -89,11 +90,16 @@ impl Operation for CreateCluster {
             Some(backup) => Some(source(call, backup.as_str(), input.mode)?),
             None => None,
         };
+        let original = source.as_ref().map(|source| source.record.cluster.clone());
         let record = new_cluster(call, input, source.map(|source| source.record));
         if record.enforces_fips.is_some() && call.kms.records.version()? < StoreVersion::V2 {
             return Err(invalid(FIPS_NEEDS_UPGRADE).into());
         }
-        let changes = Changes::default().put_hsm_cluster(Expect::Absent, &record);
+        let label = match original {
+            Some(original) => labels::inherit(&call.kms.records, &record.id, &original)?,
+            None => Changes::default(),
+        };
+        let changes = label.put_hsm_cluster(Expect::Absent, &record);
         let created = Cluster {
             state: Some(ClusterState::CreateInProgress),
             ..responses::cluster(call.kms, &record)?

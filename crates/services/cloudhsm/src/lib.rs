@@ -31,6 +31,7 @@ pub mod health;
 pub mod hsm_hosting;
 pub(crate) mod hsms;
 pub(crate) mod ids;
+mod labels;
 mod pagination;
 pub(crate) mod placement;
 pub(crate) mod policies;

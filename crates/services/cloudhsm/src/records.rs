@@ -332,11 +332,20 @@ pub struct HsmOriginRecord {
     pub digest: [u8; 32],
 }
 
+/// The token label of a restored cluster.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct HsmLabelRecord {
+    /// The label of the cluster that was backed up.
+    #[n(0)]
+    pub label: String,
+}
+
 records!(
     HsmBackupPartRecord,
     HsmBackupRecord,
     HsmClusterRecord,
     HsmHeadRecord,
+    HsmLabelRecord,
     HsmRecord
 );
 

@@ -24,7 +24,7 @@ public enum Status {
     KEY_UNEXTRACTABLE("the key is not extractable, or not under this wrapping key", 0x69, 0x6a),
     MECHANISM_INVALID("the key does not allow this algorithm or these parameters", 0x70, 0x71),
     PIN_INCORRECT("the user name or password is incorrect; five failures lock the user", 0xa0),
-    PIN_LOCKED("the user is locked; an admin must run `user change-password`", 0xa4),
+    PIN_LOCKED("the user is locked; an admin runs `user unlock` or `user change-password`", 0xa4),
     SIGNATURE_INVALID("the signature is invalid", 0xc0, 0xc1),
     ALREADY_LOGGED_IN("a user is already logged in; log out first", 0x100, 0x104),
     NOT_LOGGED_IN("no user is logged in; call login(), or set HSM_USER and HSM_PASSWORD", 0x101),

@@ -35,6 +35,7 @@ pub(super) fn configuration(plan: &Plan) -> String {
 data = {data}
 listen = "{listen}"
 # New CloudHSM clusters with the mode FIPS refuse the mechanisms that AWS refuses in that mode.
+# systemd-cryptenroll and decryption with GnuPG need a cluster with the mode NON_FIPS.
 enforce_fips_mode = true
 
 [tls]

@@ -7,7 +7,7 @@ use strongroom_base::UnixMillis;
 use strongroom_core::failure::{Failure, skip_damage};
 use strongroom_core::kms::Kms;
 use strongroom_crypto::certificate::Certificate;
-use strongroom_health::{Condition, EXPIRY_NOTICE, Finding, next_expiry};
+use strongroom_health::{Condition, EXPIRY_NOTICE, Finding};
 
 use super::DEVELOPMENT;
 use super::backups::BACKUP_INTERVAL;
@@ -61,7 +61,8 @@ fn trust_anchors(
     now: UnixMillis,
 ) -> Option<Finding> {
     let own = hsms.iter().filter(|(_, hsm)| hsm.cluster == cluster.id);
-    let expiries = own.filter_map(|(_, hsm)| next_expiry(&hsm.trust_anchor_expiries, now));
+    // Machines may still depend on an expired CA, even if a newer one is registered.
+    let expiries = own.filter_map(|(_, hsm)| hsm.trust_anchor_expiries.iter().copied().min());
     // An HSM that is down has not seen a renewal.
     let (condition, verb, end) = match expiries.max()? {
         end if end < now => (Condition::HsmCertificateExpired, "expired", end),

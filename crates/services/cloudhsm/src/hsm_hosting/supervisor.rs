@@ -63,7 +63,7 @@ pub(super) struct Supervisor {
     pub(super) changed: Arc<Notify>,
     /// The HSM's id, `hsm-…`.
     pub(super) id: String,
-    /// The PKCS#11 token label.
+    /// The cluster's id.
     pub(super) label: String,
     /// The PIN of the initial users. Set only for a development server's built-in HSM, which starts
     /// on demand.
@@ -245,10 +245,12 @@ impl Supervisor {
         let opening = async {
             let stored = self.own_cluster()?;
             let identity = stored.identity.as_ref();
+            let token_label = crate::labels::of(&self.kms()?.records, &stored.id)?;
             let opened = control
                 .call(&OpenCluster {
                     seal: identity.map_or(&[][..], |identity| &identity.seal),
                     label: self.label.as_bytes(),
+                    token_label: token_label.as_bytes(),
                     is_for_development: self.development_pin.is_some(),
                     mode: match stored.enforces_fips {
                         Some(true) => Mode::Fips,

@@ -136,6 +136,7 @@ impl Verifier<'_> {
         let command = OpenCluster {
             seal: &identity.seal,
             label: b"",
+            token_label: b"",
             is_for_development: false,
             mode: Mode::Unrestricted,
         };

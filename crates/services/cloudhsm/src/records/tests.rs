@@ -165,3 +165,9 @@ fn the_bytes_that_nodes_add_do_not_change() {
         &format!("0183014102828282030480818261685820{digest}"),
     );
 }
+
+#[test]
+fn a_label_keeps_its_bytes() {
+    let label = "a".to_owned();
+    assert_eq!(HsmLabelRecord { label }.to_bytes(), [1, 0x81, 0x61, b'a']);
+}
