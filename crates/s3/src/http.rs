@@ -19,8 +19,8 @@ use hyper::body::Incoming;
 use hyper::server::conn::http1::Builder;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
-use strongroom_aws::s3::Code;
 use strongroom_aws::s3::admission::TlsVersion;
+use strongroom_aws::s3::{Code, Error};
 use strongroom_aws::unsupported::https_required;
 use strongroom_workers::connections::{Connections, Slot, SlotHandle};
 use strongroom_workers::{BoxFuture, Workers, cleartext};
@@ -296,8 +296,10 @@ async fn respond(
         // Fail closed: policies may depend on the client's address and on TLS.
         (Some(_), None) => reject(Code::ServiceUnavailable, &request),
     };
-    if !is_read.load(Ordering::Relaxed) {
-        // The rest of the body is unread, so the connection cannot be reused.
+    let error = reply.extensions().get::<Error>();
+    let is_unavailable = error.is_some_and(|error| error.code == Code::ServiceUnavailable);
+    // The rest of the body is unread, or the retry should be free to reach another node.
+    if !is_read.load(Ordering::Relaxed) || is_unavailable {
         let close = HeaderValue::from_static("close");
         reply.headers_mut().insert(CONNECTION, close);
     }

@@ -171,6 +171,9 @@ async fn accept_until(server: Arc<Server>, listeners: Listeners, mut stop: BoxFu
     } else if services.iter().any(ServiceSocket::is_for_s3) {
         server.gateway_health.set(GatewayState::Disconnected);
     }
+    for socket in &services {
+        server.kmip_gateways.expect_on(&socket.principal());
+    }
     let of_services = services.len().saturating_mul(SERVICE_CONNECTIONS_MAX);
     let of_xks_proxy = xks_proxy.as_ref().map_or(0, |_| xks::CONNECTIONS_MAX);
     let of_pki = [&pki.crl, &pki.acme].into_iter().flatten().count() * PKI_CONNECTIONS_MAX;
@@ -558,7 +561,8 @@ async fn respond(
             protocol::crl::answer(&server, &request).await
         };
         // Boxed, so that it does not enlarge the future of every API call.
-        return Ok(Box::pin(respond_with(&shared, (request, peer), answer)).await);
+        let response = Box::pin(respond_with(&shared, (request, peer), answer)).await;
+        return Ok(faults::close_if_unavailable(&shared.server, response));
     }
     if api == Api::Aws
         && !matches!(peer.channel, Channel::Service(_))
@@ -589,7 +593,7 @@ async fn respond(
     }));
     Ok(match answered.await {
         Ok(reply) if reply.is_lost => return Err(Lost),
-        Ok(reply) => response(reply),
+        Ok(reply) => faults::close_if_unavailable(&shared.server, response(reply)),
         // A bug ended the request; only this one fails.
         Err(Panicked) => refusal(&shared.server, Fault::Bug),
     })

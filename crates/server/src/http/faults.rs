@@ -125,3 +125,14 @@ pub(super) fn response(reply: Reply) -> Response<Full<Bytes>> {
     );
     response
 }
+
+/// Ends the connection after an error of a node that does not serve. A client that kept it would
+/// send each retry to this node, even through a load balancer.
+pub(super) fn close_if_unavailable<B>(server: &Server, mut response: Response<B>) -> Response<B> {
+    if response.status().is_server_error() && server.is_node() && server.serving().is_err() {
+        response
+            .headers_mut()
+            .insert(CONNECTION, HeaderValue::from_static("close"));
+    }
+    response
+}

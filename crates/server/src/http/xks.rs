@@ -204,7 +204,7 @@ impl Connection {
             if let Ok(request_id) = HeaderValue::from_str(&request_id) {
                 answer.headers_mut().insert("x-amzn-requestid", request_id);
             }
-            answer
+            super::faults::close_if_unavailable(&server, answer)
         });
         answered.await.unwrap_or_else(|Panicked| {
             response(Err(ErrorResponse::new(

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 
+use strongroom_aws::kmip::socket_account;
 use strongroom_base::UnixMillis;
 use strongroom_base::id::AccountId;
 use strongroom_health::{Condition, Finding};
@@ -11,7 +12,7 @@ use tokio::time::Instant;
 use crate::server::gateway_health::HEARTBEAT_TIMEOUT;
 use crate::server::notices::LoadedFiles;
 
-/// The path of a heartbeat, whose body is [`LoadedFiles`] in JSON.
+/// The path of a heartbeat, whose body is [`LoadedFiles`] in JSON, and whose query is the Region.
 pub const HEARTBEAT_PATH: &str = "/kmip/heartbeat";
 
 /// The last heartbeat on the socket of each account.
@@ -19,6 +20,13 @@ pub const HEARTBEAT_PATH: &str = "/kmip/heartbeat";
 pub(crate) struct KmipGateways(Mutex<BTreeMap<AccountId, (LoadedFiles, Instant)>>);
 
 impl KmipGateways {
+    /// Expects a gateway on a socket from now on, if `principal` is that of a KMIP socket.
+    pub(crate) fn expect_on(&self, principal: &str) {
+        if let Some(account) = socket_account(principal) {
+            self.record(account, LoadedFiles::default());
+        }
+    }
+
     pub(crate) fn record(&self, account: AccountId, files: LoadedFiles) {
         let mut heartbeats = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         heartbeats.insert(account, (files, Instant::now()));
@@ -30,9 +38,10 @@ impl KmipGateways {
         for (account, (files, time)) in heartbeats.iter() {
             let gateway = format!("the KMIP gateway of account {account}");
             if time.elapsed() >= HEARTBEAT_TIMEOUT {
-                let next_step = "check its log and start it; if you removed it, restart the server";
+                let next_step = "check its log and start it, or remove its [[service]] and restart";
                 findings.push(
-                    Condition::GatewayDown.found(format!("{gateway} has stopped"), next_step),
+                    Condition::GatewayDown
+                        .found(format!("{gateway} has stopped or never started"), next_step),
                 );
                 continue;
             }
