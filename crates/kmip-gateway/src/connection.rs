@@ -5,12 +5,12 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use strongroom_aws::kmip::{Client, READY_PATH};
+use strongroom_aws::kmip::Client;
 use strongroom_base::id::Region;
 use strongroom_base::{Clock, hex};
 use strongroom_crypto::digest::sha256;
 use strongroom_kmip::ttlv::Writer;
-use strongroom_kmip::{Batch, Failure, Rejection};
+use strongroom_kmip::{Batch, Failure, Reason, Rejection};
 use strongroom_workers::connections::SlotHandle;
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
@@ -58,6 +58,12 @@ pub(crate) async fn serve(
         if !matches!(stream.peek(&mut [0]).await, Ok(1..)) {
             return Ok(None);
         }
+        // Clients try their next server only if the handshake fails.
+        gateway
+            .service
+            .check_ready()
+            .await
+            .map_err(io::Error::other)?;
         stream.set_nodelay(true)?;
         gateway.tls.accept(stream).await.map(Some)
     });
@@ -102,34 +108,51 @@ impl Session<'_> {
                 return Ok(());
             }
             let response = match Batch::parse(request.expose()) {
-                // Clients try their next server after a closed connection, but not after an error.
-                Ok(batch) => self.perform(batch).await.map_err(io::Error::other)?,
+                Ok(batch) => self.perform(batch).await,
                 Err(rejection) => self.reject(&rejection),
             };
             framing::write(stream, response.as_bytes()).await?;
         }
     }
 
-    async fn perform(&mut self, mut batch: Batch<'_>) -> Result<Writer, Unavailable> {
+    async fn perform(&mut self, mut batch: Batch<'_>) -> Writer {
         let service = &self.gateway.service;
-        let mut has_called = false;
-        while let Some(call) = batch.next_call() {
-            let output = service.call(&self.client, batch.version(), &call).await?;
-            has_called = true;
-            if output.is_ok() {
-                self.slot.establish();
-                self.idle_timeout = IDLE_TIMEOUT;
-            }
-            batch.complete(call, output.as_deref().map_err(Failure::clone));
-        }
         // Clients use Query and Discover Versions to choose a working server.
-        if !has_called {
-            service.post(READY_PATH, &[]).await?;
+        if !batch.needs_service()
+            && let Err(cause) = service.check_ready().await
+        {
+            batch.abort(&self.unavailable(&cause));
+        }
+        while let Some(call) = batch.next_call() {
+            match service.call(&self.client, batch.version(), &call).await {
+                Ok(output) => {
+                    if output.is_ok() {
+                        self.slot.establish();
+                        self.idle_timeout = IDLE_TIMEOUT;
+                    }
+                    batch.complete(call, output.as_deref().map_err(Failure::clone));
+                }
+                Err(cause) => {
+                    let failure = self.unavailable(&cause);
+                    batch.complete(call, Err(failure.clone()));
+                    batch.abort(&failure);
+                }
+            }
         }
         for (operation, failure) in batch.failures() {
             self.log(Some(*operation), failure);
         }
-        Ok(batch.finish(self.gateway.clock.now()))
+        batch.finish(self.gateway.clock.now())
+    }
+
+    /// The connection stays open. Ceph never replaces a closed one that it keeps using, and
+    /// Percona's libkmip takes a missing response for an empty result.
+    fn unavailable(&self, cause: &Unavailable) -> Failure {
+        if self.gateway.log.take() {
+            tracing::warn!("{cause}");
+        }
+        Reason::GENERAL_FAILURE
+            .because("the server is sealed or unavailable; a change may or may not have happened")
     }
 
     fn reject(&self, rejection: &Rejection) -> Writer {

@@ -11,7 +11,7 @@ use http::request::Builder;
 use http::{Request, Response, StatusCode};
 use http_body_util::Full;
 use serde_json::Value;
-use strongroom_aws::kmip::{Client, TARGET_PREFIX, result_reason};
+use strongroom_aws::kmip::{Client, READY_PATH, TARGET_PREFIX, result_reason};
 use strongroom_base::Clock;
 use strongroom_kmip::{Call, Failure, Reason, Version};
 use strongroom_workers::socket_client::{SocketClient, SocketError};
@@ -19,6 +19,8 @@ use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
+/// Short enough that a client still tries its next server if this one hangs.
+const READY_TIMEOUT: Duration = Duration::from_secs(4);
 const OUTPUT_BYTES_MAX: usize = 2 << 20;
 /// The socket admits 256 connections, including the idle ones of each worker.
 const CALLS_MAX: usize = 128;
@@ -36,7 +38,7 @@ pub enum Unavailable {
     Socket(SocketError),
     /// The server did not respond in time.
     Timeout,
-    /// The server is sealed, or has lost its cluster.
+    /// The server is sealed, or not ready for another reason.
     NotReady,
     /// The socket belongs to another service.
     WrongSocket,
@@ -60,6 +62,13 @@ impl Service {
             StatusCode::OK => Ok(()),
             _ => Err(Unavailable::WrongSocket),
         }
+    }
+
+    /// Asks whether the server is ready for clients.
+    pub(crate) async fn check_ready(&self) -> Result<(), Unavailable> {
+        timeout(READY_TIMEOUT, self.post(READY_PATH, &[]))
+            .await
+            .map_err(|_| Unavailable::Timeout)?
     }
 
     /// Performs a batch item for `client`, and returns its JSON output.

@@ -95,6 +95,20 @@ impl<'m> Batch<'m> {
         self.record(call.item, written.map(|()| out));
     }
 
+    /// Returns whether any of the remaining items is an operation on objects.
+    pub fn needs_service(&self) -> bool {
+        self.pending
+            .iter()
+            .any(|item| Operation::of(self.version()).any(|known| known as u32 == item.operation))
+    }
+
+    /// Fails the next item, and those after it if the client has asked to continue after a failure.
+    pub fn abort(&mut self, failure: &Failure) {
+        while let Some(item) = self.pending.pop_front() {
+            self.record(item, Err(failure.clone()));
+        }
+    }
+
     /// Returns the failed items, with the numbers of their operations.
     pub fn failures(&self) -> &[(u32, Failure)] {
         &self.failures
