@@ -1,8 +1,8 @@
 //! The messages between the KMIP gateway and the service: one AWS JSON 1.1 call for each batch item.
 //!
 //! Enumerations keep KMIP's numbers, and the service validates them. The gateway handles versions,
-//! batches, the ID placeholder, Query and DiscoverVersions. ListObjects and RestoreObject are not
-//! part of KMIP: administrators send them as signed requests.
+//! batches, the ID placeholder, Query and DiscoverVersions. The operations that KMIP lacks are for
+//! administrators, who send them as signed requests.
 
 mod client;
 mod value;
@@ -20,8 +20,15 @@ pub const TARGET_PREFIX: &str = "Kmip";
 pub const SIGNING_NAME: &str = "kmip";
 /// The user tag that names a client's space. The default is the user's name.
 pub const SPACE_TAG: &str = "kmip:space";
-/// The user tag that names the KMS key of a client's new objects.
+/// The user tag that names the KMS key of a client's new objects, unless its space has one.
 pub const KEY_TAG: &str = "kmip:key";
+/// The KMS key for which neither a space nor a tag names another.
+pub const DEFAULT_KEY: &str = "alias/aws/kmip";
+/// The KMS operations that a client needs on the key of its space.
+pub const KMS_OPERATIONS: [&str; 3] = ["Decrypt", "Encrypt", "GenerateDataKeyWithoutPlaintext"];
+/// The Key Format Type of an opaque object, which has none. Its `SecretDataType` is its Opaque Data
+/// Type. A release without opaque objects refuses this format, and so cannot misread one.
+pub const NO_FORMAT: Enumeration = Enumeration(0);
 
 blob!(secret Data, 0..=65536);
 blob!(secret Material, 1..=4096);
@@ -37,6 +44,7 @@ text!(UniqueIdentifier, 0..=256);
 timestamp!(Time);
 list!(AttributeList of Attribute, 0..=128);
 list!(AttributeNameList of AttributeName, 0..=128);
+list!(ClientSummaryList of ClientSummary);
 list!(ObjectSummaryList of ObjectSummary);
 list!(TextList of Text);
 list!(UniqueIdentifierList of UniqueIdentifier);
@@ -89,6 +97,14 @@ structure! {
     ObjectAttribute {
         id: UniqueIdentifier = "UniqueIdentifier", required;
         attribute: Attribute = "Attribute", required;
+    }
+}
+
+structure! {
+    DeleteAttributeRequest {
+        id: UniqueIdentifier = "UniqueIdentifier", required;
+        name: AttributeName = "Name", required;
+        index: Count = "Index";
     }
 }
 
@@ -224,8 +240,79 @@ structure! {
 }
 
 structure! {
-    RestoreObjectResponse {
+    ObjectSummaryResponse {
         object: ObjectSummary = "Object", required;
+    }
+}
+
+structure! {
+    ObjectReference {
+        object: Text = "Object", required;
+    }
+}
+
+structure! {
+    RenameObjectRequest {
+        object: Text = "Object", required;
+        name: Text = "Name", required;
+    }
+}
+
+structure! {
+    RevokeObjectRequest {
+        object: Text = "Object", required;
+        compromised: Flag = "Compromised";
+    }
+}
+
+structure! {
+    DescribeSpaceRequest {
+        space: Text = "Space", required;
+    }
+}
+
+structure! {
+    DescribeSpaceResponse {
+        key_arn: Text = "KeyArn";
+        object_keys: TextList = "ObjectKeyArns", required;
+        clients: ClientSummaryList = "Clients", required;
+        gateway_regions: TextList = "GatewayRegions", required;
+    }
+}
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    ClientSummary {
+        user_name: Text = "UserName", required;
+        key_tag: Text = "KeyTag";
+    }
+}
+
+structure! {
+    UpdateSpaceRequest {
+        space: Text = "Space", required;
+        key_id: Text = "KeyId", required;
+        previous_key_arn: Text = "PreviousKeyArn";
+    }
+}
+
+structure! {
+    UpdateSpaceResponse {
+        key_arn: Text = "KeyArn", required;
+    }
+}
+
+structure! {
+    CheckClientRequest {
+        space: Text = "Space", required;
+        user_name: Text = "UserName", required;
+        key_id: Text = "KeyId", required;
+    }
+}
+
+structure! {
+    CheckClientResponse {
+        obstacle: Text = "Obstacle";
     }
 }
 
@@ -233,9 +320,13 @@ structure! {
 pub const OPERATIONS: &[OperationModel] = &[
     OperationModel::new::<ObjectRequest, ObjectResponse>("Activate"),
     OperationModel::new::<ObjectAttribute, ObjectAttribute>("AddAttribute"),
+    OperationModel::new::<CheckClientRequest, CheckClientResponse>("CheckClient"),
     OperationModel::new::<CreateRequest, ObjectResponse>("Create"),
     OperationModel::new::<CipherRequest, CipherResponse>("Decrypt"),
+    OperationModel::new::<DeleteAttributeRequest, ObjectAttribute>("DeleteAttribute"),
+    OperationModel::new::<DescribeSpaceRequest, DescribeSpaceResponse>("DescribeSpace"),
     OperationModel::new::<ObjectRequest, ObjectResponse>("Destroy"),
+    OperationModel::new::<ObjectReference, ObjectSummaryResponse>("DestroyObject"),
     OperationModel::new::<CipherRequest, CipherResponse>("Encrypt"),
     OperationModel::new::<GetRequest, GetResponse>("Get"),
     OperationModel::new::<ObjectRequest, GetAttributeListResponse>("GetAttributeList"),
@@ -243,9 +334,13 @@ pub const OPERATIONS: &[OperationModel] = &[
     OperationModel::new::<ListObjectsRequest, ListObjectsResponse>("ListObjects"),
     OperationModel::new::<LocateRequest, LocateResponse>("Locate"),
     OperationModel::new::<ObjectAttribute, ObjectAttribute>("ModifyAttribute"),
+    OperationModel::new::<ObjectReference, ObjectSummaryResponse>("MoveObject"),
     OperationModel::new::<RegisterRequest, ObjectResponse>("Register"),
-    OperationModel::new::<RestoreObjectRequest, RestoreObjectResponse>("RestoreObject"),
+    OperationModel::new::<RenameObjectRequest, ObjectSummaryResponse>("RenameObject"),
+    OperationModel::new::<RestoreObjectRequest, ObjectSummaryResponse>("RestoreObject"),
     OperationModel::new::<RevokeRequest, ObjectResponse>("Revoke"),
+    OperationModel::new::<RevokeObjectRequest, ObjectSummaryResponse>("RevokeObject"),
+    OperationModel::new::<UpdateSpaceRequest, UpdateSpaceResponse>("UpdateSpace"),
 ];
 
 /// Returns the Result Reason (KMIP 1.4 §9.1.3.2.29) for the `__type` of an error.

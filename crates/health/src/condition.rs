@@ -98,7 +98,8 @@ conditions! {
     CertificateRenewalFailed "certificate_renewal_failed" Warning "The managed renewal of a certificate has failed.";
     ImportedCertificateExpiring "imported_certificate_expiring" Warning "An imported certificate expires soon, or has expired.";
     KmipCertificateExpiring "kmip_certificate_expiring" Warning "A certificate of a KMIP client expires soon.";
-    KmipCertificateExpired "kmip_certificate_expired" Critical "All certificates of a KMIP client have expired.";
+    KmipCertificateExpired "kmip_certificate_expired" Critical "An active certificate of a KMIP client has expired.";
+    KmipKeysMixed "kmip_keys_mixed" Warning "A KMIP space depends on several KMS keys.";
     HsmCertificateExpiring "hsm_certificate_expiring" Warning "A certificate of an HSM cluster expires soon.";
     HsmCertificateExpired "hsm_certificate_expired" Critical "All client CAs of an HSM cluster have expired.";
     HsmBackupOverdue "hsm_backup_overdue" Warning "The daily backup of an HSM cluster is overdue.";

@@ -382,6 +382,15 @@ commands! {
         /// The message.
         message: AesMessage<'a>,
     } -> Plaintext;
+    /// Decrypts a data key and returns its SHA-256 digest.
+    62 DigestDataKey<'a> {
+        /// As for [`UseDataKey`].
+        token: &'a [u8],
+        /// The canonical encryption context.
+        context: &'a [u8],
+        /// The data key, encrypted unless `token` is empty.
+        data_key: &'a [u8],
+    } -> Plaintext;
 
     /// Issues a challenge for one proof.
     64 NewChallenge {} -> Challenge;
@@ -534,6 +543,8 @@ crate::message! {
         mode: AesMode,
         /// Whether to encrypt or to decrypt.
         is_encrypting: bool,
+        /// The length in bytes that the data key must have.
+        key_length: u8,
         /// The length of GCM's tag in bytes.
         tag_length: u8,
         /// The initialization vector.

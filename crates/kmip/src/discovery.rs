@@ -2,7 +2,7 @@
 
 use crate::failure::Failure;
 use crate::message::{read_version, write_version};
-use crate::object::{SECRET_DATA, SYMMETRIC_KEY};
+use crate::object::{OPAQUE_OBJECT, SECRET_DATA, SYMMETRIC_KEY};
 use crate::operation::Operation;
 use crate::tag;
 use crate::ttlv::{Structure, Writer};
@@ -32,6 +32,7 @@ pub(crate) fn query(version: Version, payload: Structure<'_>) -> Result<Writer, 
     if functions.contains(&OBJECTS) {
         out.enumeration(tag::OBJECT_TYPE, SYMMETRIC_KEY);
         out.enumeration(tag::OBJECT_TYPE, SECRET_DATA);
+        out.enumeration(tag::OBJECT_TYPE, OPAQUE_OBJECT);
     }
     if functions.contains(&SERVER_INFORMATION) {
         out.text(tag::VENDOR_IDENTIFICATION, "Strongroom");

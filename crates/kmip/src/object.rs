@@ -1,6 +1,8 @@
-//! Symmetric keys and secret data (§2.2), with their key blocks (§2.1.3).
+//! Symmetric keys, secret data and opaque objects (§2.2), and key blocks (§2.1.3).
 
-use strongroom_aws::kmip::{Count, Enumeration, ManagedObject, Material, RegisterRequest};
+use strongroom_aws::kmip::{
+    Count, Enumeration, ManagedObject, Material, NO_FORMAT, RegisterRequest,
+};
 
 use crate::attribute;
 use crate::failure::{Failure, Reason};
@@ -10,6 +12,7 @@ use crate::ttlv::{FromItem, Item, Structure, Writer};
 // §9.1.3.2.12: Object Type.
 pub(crate) const SYMMETRIC_KEY: u32 = 2;
 pub(crate) const SECRET_DATA: u32 = 7;
+pub(crate) const OPAQUE_OBJECT: u32 = 8;
 
 /// §9.1.3.2.3: the Key Format Type whose material is a structure.
 const TRANSPARENT_SYMMETRIC_KEY: Enumeration = Enumeration(7);
@@ -26,6 +29,12 @@ pub(crate) fn read(payload: Structure<'_>) -> Result<RegisterRequest, Failure> {
     let object_tag = tag_of(object_type)?;
     payload.allow(&[tag::OBJECT_TYPE, tag::TEMPLATE_ATTRIBUTE, object_tag])?;
     let object: Structure<'_> = payload.required(object_tag)?;
+    if object_tag == tag::OPAQUE_OBJECT {
+        return Ok(RegisterRequest {
+            object: read_opaque(object)?,
+            attributes: attribute::read_all(payload)?,
+        });
+    }
     object.allow(&[tag::SECRET_DATA_TYPE, tag::KEY_BLOCK])?;
     let block: Structure<'_> = object.required(tag::KEY_BLOCK)?;
     // Compression applies only to EC keys, but libkmip also sends it for AES keys.
@@ -61,6 +70,19 @@ pub(crate) fn read(payload: Structure<'_>) -> Result<RegisterRequest, Failure> {
     Ok(RegisterRequest { object, attributes })
 }
 
+fn read_opaque(object: Structure<'_>) -> Result<ManagedObject, Failure> {
+    object.allow(&[tag::OPAQUE_DATA_TYPE, tag::OPAQUE_DATA_VALUE])?;
+    let value: &[u8] = object.required(tag::OPAQUE_DATA_VALUE)?;
+    Ok(ManagedObject {
+        object_type: Enumeration(OPAQUE_OBJECT.into()),
+        secret_data_type: Some(object.required(tag::OPAQUE_DATA_TYPE)?),
+        key_format_type: NO_FORMAT,
+        material: Material(value.to_vec().into()),
+        algorithm: None,
+        length: None,
+    })
+}
+
 /// Writes the response payload of Get. Key Value has no attributes, which some clients reject.
 pub(crate) fn write(out: &mut Writer, id: &str, object: &ManagedObject) -> Result<(), Failure> {
     let secret_data_type = object.secret_data_type.map(number).transpose()?;
@@ -69,7 +91,12 @@ pub(crate) fn write(out: &mut Writer, id: &str, object: &ManagedObject) -> Resul
     let material = object.material.0.expose();
     out.enumeration(tag::OBJECT_TYPE, number(object.object_type)?);
     out.text(tag::UNIQUE_IDENTIFIER, id);
-    out.structure(tag_of(object.object_type)?, |out| {
+    let object_tag = tag_of(object.object_type)?;
+    out.structure(object_tag, |out| {
+        if let (tag::OPAQUE_OBJECT, Some(kind)) = (object_tag, secret_data_type) {
+            out.enumeration(tag::OPAQUE_DATA_TYPE, kind);
+            return out.bytes(tag::OPAQUE_DATA_VALUE, material);
+        }
         if let Some(kind) = secret_data_type {
             out.enumeration(tag::SECRET_DATA_TYPE, kind);
         }
@@ -97,8 +124,9 @@ fn tag_of(object_type: Enumeration) -> Result<Tag, Failure> {
     match number(object_type)? {
         SYMMETRIC_KEY => Ok(tag::SYMMETRIC_KEY),
         SECRET_DATA => Ok(tag::SECRET_DATA),
+        OPAQUE_OBJECT => Ok(tag::OPAQUE_OBJECT),
         _ => Err(Reason::FEATURE_NOT_SUPPORTED
-            .because("Object Type must be Symmetric Key or Secret Data")),
+            .because("Object Type must be Symmetric Key, Secret Data or Opaque Object")),
     }
 }
 

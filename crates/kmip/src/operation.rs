@@ -14,6 +14,7 @@ pub enum Operation {
     GetAttributeList = 0x0C,
     AddAttribute = 0x0D,
     ModifyAttribute = 0x0E,
+    DeleteAttribute = 0x0F,
     Activate = 0x12,
     Revoke = 0x13,
     Destroy = 0x14,
@@ -23,7 +24,7 @@ pub enum Operation {
 
 impl Operation {
     /// All operations on objects.
-    pub const ALL: [Self; 13] = [
+    pub const ALL: [Self; 14] = [
         Self::Create,
         Self::Register,
         Self::Locate,
@@ -32,6 +33,7 @@ impl Operation {
         Self::GetAttributeList,
         Self::AddAttribute,
         Self::ModifyAttribute,
+        Self::DeleteAttribute,
         Self::Activate,
         Self::Revoke,
         Self::Destroy,

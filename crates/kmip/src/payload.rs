@@ -1,15 +1,17 @@
 //! Translates request payloads (§4) to the service's input, and its output to response payloads.
 
 use strongroom_aws::kmip::{
-    AttributeNameList, Count, CreateRequest, GetAttributeListResponse, GetAttributesRequest,
-    GetAttributesResponse, GetRequest, GetResponse, LocateRequest, LocateResponse, ObjectAttribute,
-    ObjectRequest, ObjectResponse, RevokeRequest, UniqueIdentifier,
+    AttributeNameList, Count, CreateRequest, DeleteAttributeRequest, GetAttributeListResponse,
+    GetAttributesRequest, GetAttributesResponse, GetRequest, GetResponse, LocateRequest,
+    LocateResponse, ObjectAttribute, ObjectRequest, ObjectResponse, RevokeRequest,
+    UniqueIdentifier,
 };
 use strongroom_aws::shape::{self, Shape, encode};
 
 use crate::failure::{Failure, Reason};
 use crate::operation::Operation;
 use crate::ttlv::{Structure, Writer};
+use crate::version::Version;
 use crate::{attribute, cipher, object, tag};
 
 /// Returns the JSON input for a request payload.
@@ -53,6 +55,18 @@ pub(crate) fn read(
             encode(&ObjectAttribute {
                 id: id()?,
                 attribute: attribute::read(payload.required(tag::ATTRIBUTE)?)?,
+            })
+        }
+        Operation::DeleteAttribute => {
+            payload.allow(&[
+                tag::UNIQUE_IDENTIFIER,
+                tag::ATTRIBUTE_NAME,
+                tag::ATTRIBUTE_INDEX,
+            ])?;
+            encode(&DeleteAttributeRequest {
+                id: id()?,
+                name: payload.required::<&str>(tag::ATTRIBUTE_NAME)?.into(),
+                index: payload.optional(tag::ATTRIBUTE_INDEX)?.map(Count),
             })
         }
         Operation::GetAttributeList | Operation::Activate | Operation::Destroy => {
@@ -100,8 +114,9 @@ pub(crate) fn write(
         Operation::GetAttributes => {
             let GetAttributesResponse { id, attributes } = decode(output)?;
             out.text(tag::UNIQUE_IDENTIFIER, id.as_str());
+            let named: Vec<&str> = request.repeated(tag::ATTRIBUTE_NAME)?;
             for attribute in &attributes.0 {
-                if version.has_attribute(attribute.name.as_str()) {
+                if is_shown(version, attribute.name.as_str(), &named) {
                     attribute::write(out, attribute);
                 }
             }
@@ -110,12 +125,12 @@ pub(crate) fn write(
             let GetAttributeListResponse { id, names } = decode(output)?;
             out.text(tag::UNIQUE_IDENTIFIER, id.as_str());
             for name in &names.0 {
-                if version.has_attribute(name.as_str()) {
+                if is_shown(version, name.as_str(), &[]) {
                     out.text(tag::ATTRIBUTE_NAME, name.as_str());
                 }
             }
         }
-        Operation::AddAttribute | Operation::ModifyAttribute => {
+        Operation::AddAttribute | Operation::ModifyAttribute | Operation::DeleteAttribute => {
             let ObjectAttribute { id, attribute } = decode(output)?;
             out.text(tag::UNIQUE_IDENTIFIER, id.as_str());
             attribute::write(out, &attribute);
@@ -127,6 +142,14 @@ pub(crate) fn write(
         Operation::Encrypt | Operation::Decrypt => cipher::write(out, decode(output)?),
     }
     Ok(())
+}
+
+/// PyKMIP fails on the Digest of KMIP 1.0, so only a client that has `named` it gets it.
+fn is_shown(version: Version, attribute: &str, named: &[&str]) -> bool {
+    match (version, attribute) {
+        (Version::V1_0, "Digest") => named.contains(&attribute),
+        _ => version.has_attribute(attribute),
+    }
 }
 
 fn read_id(

@@ -55,6 +55,9 @@ tags! {
     NAME_TYPE = 0x42_0054, "Name Type";
     NAME_VALUE = 0x42_0055, "Name Value";
     OBJECT_TYPE = 0x42_0057, "Object Type";
+    OPAQUE_DATA_TYPE = 0x42_0059, "Opaque Data Type";
+    OPAQUE_DATA_VALUE = 0x42_005A, "Opaque Data Value";
+    OPAQUE_OBJECT = 0x42_005B, "Opaque Object";
     OPERATION = 0x42_005C, "Operation";
     PADDING_METHOD = 0x42_005F, "Padding Method";
     PROTOCOL_VERSION = 0x42_0069, "Protocol Version";

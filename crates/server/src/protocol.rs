@@ -217,13 +217,17 @@ pub async fn answer(server: &Server, request: Request) -> Reply {
     }
     if let Some((account, files)) = kmip::heartbeat(&request) {
         server.kmip_gateways.record(account, files);
+        kmip::note_region(kms.as_deref(), &request, account);
         return reply(server, &ReplyForm::JSON, Ok(Vec::new()), request_id);
     }
     if let Some(Err(restriction)) = kms.as_ref().map(|kms| kms.records.check(Activity::Serve)) {
         return forwarding::refuse(server, restriction, &request, request_id);
     }
-    if kms.is_some() && kmip::is_probe(&request) {
-        return reply(server, &ReplyForm::JSON, Ok(Vec::new()), request_id);
+    if kmip::is_probe(&request) {
+        return match server.restriction(Activity::BeReady) {
+            Some(restriction) => forwarding::refuse(server, restriction, &request, request_id),
+            None => reply(server, &ReplyForm::JSON, Ok(Vec::new()), request_id),
+        };
     }
     let (form, answer) = answer_with(kms.as_deref(), &request, &request_id).await;
     match answer {

@@ -7,7 +7,7 @@ use strongroom_base::id::{AccountId, Region};
 
 /// The service through which KMIP clients use KMS keys.
 pub const PRINCIPAL: &str = "kmip.amazonaws.com";
-/// A request for this path gets status 200 while the server accepts calls, and otherwise 503.
+/// A request for this path gets status 200 while the server is ready, and otherwise 503.
 pub const READY_PATH: &str = "/kmip/ready";
 const SCHEME: &str = "Strongroom-Kmip";
 

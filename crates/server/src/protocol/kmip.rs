@@ -23,7 +23,7 @@ pub(super) fn account(request: &Request) -> Option<AccountId> {
     }
 }
 
-/// Returns whether a gateway asks if the server accepts calls.
+/// Returns whether a gateway asks if the server is ready.
 pub(super) fn is_probe(request: &Request) -> bool {
     account(request).is_some() && request.uri.path() == READY_PATH
 }
@@ -32,6 +32,13 @@ pub(super) fn is_probe(request: &Request) -> bool {
 pub(super) fn heartbeat(request: &Request) -> Option<(AccountId, LoadedFiles)> {
     let account = account(request).filter(|_| request.uri.path() == HEARTBEAT_PATH)?;
     Some((account, serde_json::from_slice(&request.body).ok()?))
+}
+
+/// Notes the Region in a heartbeat. An older gateway sends none.
+pub(super) fn note_region(kms: Option<&Kms>, request: &Request, account: AccountId) {
+    if let (Some(kms), Some(Ok(region))) = (kms, request.uri.query().map(str::parse)) {
+        service::regions::note(kms, account, region);
+    }
 }
 
 /// Returns the client for which a gateway sent `request`.

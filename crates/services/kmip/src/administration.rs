@@ -2,8 +2,9 @@
 
 use strongroom_aws::error::KmipException::{IllegalOperation, InvalidField, ItemNotFound};
 use strongroom_aws::kmip::{
-    Flag, ListObjectsRequest, ListObjectsResponse, ObjectSummary, ObjectSummaryList,
-    RestoreObjectRequest, RestoreObjectResponse, Scalar, TextList, Time, Value,
+    Enumeration, Flag, ListObjectsRequest, ListObjectsResponse, ObjectReference, ObjectSummary,
+    ObjectSummaryList, ObjectSummaryResponse, RenameObjectRequest, RestoreObjectRequest,
+    RevokeObjectRequest, RevokeRequest, Scalar, Text, TextList, Time, Value,
 };
 use strongroom_base::UnixMillis;
 use strongroom_core::access::authorize::{Authorized, Entity, Operation, Target};
@@ -11,14 +12,18 @@ use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::page_tokens;
 use strongroom_core::request::lock_and_reauthorize;
+use strongroom_core::storage::records::Stored;
 use strongroom_core::storage::scan;
 use strongroom_store::{Cursor, Table};
 
 use crate::authorization::{note_names, resource};
 use crate::queries::{self, OBJECT_LOCK};
-use crate::records::{ObjectRecord, Space, State};
-use crate::standard::{NAME_TYPE_TEXT, name, tag};
-use crate::{attributes, lifecycle};
+use crate::records::{ObjectRecord, Space, SpaceRecord, State};
+use crate::standard::{
+    NAME_TYPE_TEXT, REASON_KEY_COMPROMISE, REASON_UNSPECIFIED, TYPE_OPAQUE_OBJECT,
+    TYPE_SECRET_DATA, name, tag,
+};
+use crate::{attributes, lifecycle, material, spaces};
 
 /// The number of objects that one page examines. Filters can leave a page empty.
 const PAGE_OBJECTS: usize = 500;
@@ -75,72 +80,191 @@ pub(crate) struct RestoreObject;
 
 impl Operation for RestoreObject {
     type Input = RestoreObjectRequest;
-    type Output = RestoreObjectResponse;
+    type Output = ObjectSummaryResponse;
 
     fn targets(input: &RestoreObjectRequest) -> Vec<Target<'_>> {
-        let object = Entity::Named(input.object.as_str(), |call, reference| {
-            let (space, id) = parse(call, reference)?;
-            Ok(resource(call, &space, id))
-        });
-        vec![Target::Entity(object)]
+        targets(&input.object)
     }
 
-    async fn run(request: Authorized<'_, Self>) -> Result<RestoreObjectResponse, Failure> {
-        let (call, input) = (request.call(), request.input());
-        let (space, id) = parse(call, input.object.as_str())?;
+    async fn run(request: Authorized<'_, Self>) -> Result<ObjectSummaryResponse, Failure> {
+        let input = request.input();
+        change(request, &input.object, |object, now| {
+            let activates = input.activate == Some(Flag(true)) && object.state != State::Active;
+            if object.deletion.take().is_none() && !activates {
+                let message = format!("The object is {}, not destroyed.", object.state.as_str());
+                return Err(refuse_with(IllegalOperation, message));
+            }
+            if activates {
+                activate(object, now);
+            }
+            input.name.iter().try_for_each(|name| rename(object, name))
+        })
+        .await
+    }
+}
+
+/// Replaces all names of an object.
+pub(crate) struct RenameObject;
+
+impl Operation for RenameObject {
+    type Input = RenameObjectRequest;
+    type Output = ObjectSummaryResponse;
+
+    fn targets(input: &RenameObjectRequest) -> Vec<Target<'_>> {
+        targets(&input.object)
+    }
+
+    async fn run(request: Authorized<'_, Self>) -> Result<ObjectSummaryResponse, Failure> {
+        let input = request.input();
+        change(request, &input.object, |object, _| {
+            rename(object, &input.name)
+        })
+        .await
+    }
+}
+
+/// Revoke for administrators.
+pub(crate) struct RevokeObject;
+
+impl Operation for RevokeObject {
+    type Input = RevokeObjectRequest;
+    type Output = ObjectSummaryResponse;
+
+    fn targets(input: &RevokeObjectRequest) -> Vec<Target<'_>> {
+        targets(&input.object)
+    }
+
+    async fn run(request: Authorized<'_, Self>) -> Result<ObjectSummaryResponse, Failure> {
+        let input = request.input();
+        change(request, &input.object, |object, now| {
+            require_present(object)?;
+            let revocation = RevokeRequest {
+                id: object.id.as_str().into(),
+                reason_code: Enumeration(match input.compromised {
+                    Some(Flag(true)) => REASON_KEY_COMPROMISE,
+                    _ => REASON_UNSPECIFIED,
+                }),
+                message: None,
+                compromise_occurrence_date: None,
+            };
+            lifecycle::revoke(object, &revocation, now)
+        })
+        .await
+    }
+}
+
+/// Destroy for administrators.
+pub(crate) struct DestroyObject;
+
+impl Operation for DestroyObject {
+    type Input = ObjectReference;
+    type Output = ObjectSummaryResponse;
+
+    fn targets(input: &ObjectReference) -> Vec<Target<'_>> {
+        targets(&input.object)
+    }
+
+    async fn run(request: Authorized<'_, Self>) -> Result<ObjectSummaryResponse, Failure> {
+        let (kms, input) = (request.kms(), request.input());
+        change(request, &input.object, |object, _| {
+            require_present(object)?;
+            lifecycle::destroy(kms, object)
+        })
+        .await
+    }
+}
+
+/// Encrypts an object under the key of its space. One commit replaces both key and ciphertext.
+pub(crate) struct MoveObject;
+
+impl Operation for MoveObject {
+    type Input = ObjectReference;
+    type Output = ObjectSummaryResponse;
+
+    fn targets(input: &ObjectReference) -> Vec<Target<'_>> {
+        targets(&input.object)
+    }
+
+    async fn run(request: Authorized<'_, Self>) -> Result<ObjectSummaryResponse, Failure> {
+        let (call, records) = (request.call(), &request.kms().records);
+        let (space, id) = parse(call, request.input().object.as_str())?;
         let (_guard, request) = lock_and_reauthorize(request, OBJECT_LOCK, &id).await?;
-        let (kms, now) = (call.kms, call.kms.env.clock.now());
-        let old = queries::object(&kms.records, &space, id)?
-            .filter(|old| {
-                !old.record
-                    .deletion
-                    .is_some_and(|due| kms.is_window_over(due))
-            })
-            .ok_or_else(|| {
-                let message = "The object does not exist, or was destroyed over 30 days ago.";
-                refuse_with(ItemNotFound, message)
-            })?;
+        let old = find(call, &space, id)?;
+        note_names(call, old.record.names());
+        let row = queries::space_row(&space);
+        let target = records
+            .read::<SpaceRecord>(&row)?
+            .ok_or_else(|| refuse_with(IllegalOperation, "Call UpdateSpace first."))?;
         let mut object = old.record.clone();
-        let activates = input.activate == Some(Flag(true)) && object.state_at(now) != State::Active;
-        if object.deletion.take().is_none() && !activates {
-            let state = object.state_at(now).as_str();
-            return Err(refuse_with(
-                IllegalOperation,
-                format!("The object is {state}, not destroyed."),
-            ));
+        if object.key_arn != target.record.key_arn {
+            material::re_encrypt(call, &mut object, &target.record.key_arn).await?;
+            let changes = queries::put(records, Some(&old), &object)?
+                .relying_on(row, target.version)
+                .with_key_material();
+            request.commit(changes).await?;
         }
-        if activates {
-            activate(&mut object, now);
-        }
-        if let Some(name) = &input.name {
-            let fields = vec![
-                (tag::NAME_VALUE, Scalar::Text(name.as_str().to_owned())),
-                (tag::NAME_TYPE, Scalar::Enumeration(NAME_TYPE_TEXT)),
-            ];
-            object.set(name::NAME, Value::Structure(fields));
-            attributes::check_names(&object)?;
-        }
-        note_names(call, old.record.names().chain(object.names()));
-        lifecycle::stamp(&mut object, now);
-        request
-            .commit(queries::put(&kms.records, Some(&old), &object)?)
-            .await?;
-        Ok(RestoreObjectResponse {
-            object: summary(&object, now),
+        Ok(ObjectSummaryResponse {
+            object: summary(&object, call.kms.env.clock.now()),
         })
     }
+}
+
+fn targets(reference: &Text) -> Vec<Target<'_>> {
+    let object = Entity::Named(reference.as_str(), |call, reference| {
+        let (space, id) = parse(call, reference)?;
+        Ok(resource(call, &space, id))
+    });
+    vec![Target::Entity(object)]
+}
+
+/// As [`lifecycle::change`], for an object of any space, which may be destroyed.
+async fn change<O: Operation>(
+    request: Authorized<'_, O>,
+    reference: &Text,
+    edit: impl FnOnce(&mut ObjectRecord, UnixMillis) -> Result<(), Failure>,
+) -> Result<ObjectSummaryResponse, Failure> {
+    let call = request.call();
+    let (space, id) = parse(call, reference.as_str())?;
+    let (_guard, request) = lock_and_reauthorize(request, OBJECT_LOCK, &id).await?;
+    let object = lifecycle::commit(request, &find(call, &space, id)?, |object, now| {
+        edit(object, now)?;
+        Ok(summary(object, now))
+    })
+    .await?;
+    Ok(ObjectSummaryResponse { object })
+}
+
+fn find(call: &Call<'_>, space: &Space, id: &str) -> Result<Stored<ObjectRecord>, Failure> {
+    let is_over = |due| call.kms.is_window_over(due);
+    queries::object(&call.kms.records, space, id)?
+        .filter(|object| !object.record.deletion.is_some_and(is_over))
+        .ok_or_else(|| {
+            let message = "The object does not exist, or was destroyed over 30 days ago.";
+            refuse_with(ItemNotFound, message)
+        })
+}
+
+fn require_present(object: &ObjectRecord) -> Result<(), Failure> {
+    match object.deletion {
+        Some(_) => Err(refuse_with(IllegalOperation, "The object is destroyed.")),
+        None => Ok(()),
+    }
+}
+
+fn rename(object: &mut ObjectRecord, name: &Text) -> Result<(), Failure> {
+    let fields = vec![
+        (tag::NAME_VALUE, Scalar::Text(name.as_str().to_owned())),
+        (tag::NAME_TYPE, Scalar::Enumeration(NAME_TYPE_TEXT)),
+    ];
+    object.set(name::NAME, Value::Structure(fields));
+    attributes::check_names(object)
 }
 
 fn parse<'r>(call: &Call<'_>, reference: &'r str) -> Result<(Space, &'r str), Failure> {
     let (name, id) = reference
         .split_once('/')
         .ok_or_else(|| refuse_with(InvalidField, "Name the object as SPACE/ID."))?;
-    let space = Space {
-        account: call.caller.account,
-        region: call.region.clone(),
-        name: name.to_owned(),
-    };
-    Ok((space, id))
+    Ok((spaces::named(call, name)?, id))
 }
 
 fn activate(object: &mut ObjectRecord, now: UnixMillis) {
@@ -159,9 +283,10 @@ fn summary(object: &ObjectRecord, now: UnixMillis) -> ObjectSummary {
         id: object.id.as_str().into(),
         space: object.space.name.as_str().into(),
         names: TextList(object.names().map(Into::into).collect()),
-        object_type: match object.secret_data_type {
-            Some(_) => "Secret Data".into(),
-            None => "Symmetric Key".into(),
+        object_type: match object.object_type() {
+            TYPE_OPAQUE_OBJECT => "Opaque Object".into(),
+            TYPE_SECRET_DATA => "Secret Data".into(),
+            _ => "Symmetric Key".into(),
         },
         state: match object.deletion {
             Some(_) => "Destroyed".into(),

@@ -1,19 +1,19 @@
 //! The operations that read and change attributes.
 
 use strongroom_aws::kmip::{
-    Attribute, AttributeList, AttributeNameList, Count, GetAttributeListResponse,
-    GetAttributesRequest, GetAttributesResponse, ObjectAttribute, ObjectRequest, Scalar,
-    UniqueIdentifier,
+    Attribute, AttributeList, AttributeNameList, Count, DeleteAttributeRequest,
+    GetAttributeListResponse, GetAttributesRequest, GetAttributesResponse, ObjectAttribute,
+    ObjectRequest, Scalar, UniqueIdentifier,
 };
 use strongroom_core::access::authorize::{Authorized, Operation, Target};
 use strongroom_core::call::Call;
 use strongroom_core::failure::Failure;
 
-use crate::attributes;
 use crate::authorization::{object_target, read};
 use crate::lifecycle::change;
-use crate::records::ObjectRecord;
+use crate::records::{ObjectRecord, VACANCY};
 use crate::standard::name;
+use crate::{attributes, digest};
 
 /// KMIP 1.4 §4.12. Attributes that the object lacks are omitted.
 pub(crate) struct GetAttributes;
@@ -36,8 +36,18 @@ impl Operation for GetAttributes {
             names.retain(|name| *name != name::REVOCATION_REASON);
         }
         let mut attributes = Vec::new();
-        for name in names {
-            for (index, value) in object.values(name).enumerate() {
+        for &name in &names {
+            if name == name::DIGEST {
+                match digest::attribute(request.call(), &object).await {
+                    Ok(digest) => attributes.push(digest),
+                    // The other attributes, above all State, do not depend on the KMS key.
+                    Err(Failure::Refused(_)) if names.len() > 1 => {
+                        drop(request.call().take_denial())
+                    }
+                    Err(failure) => return Err(failure),
+                }
+            }
+            for (index, value) in object.instances(name) {
                 attributes.push(Attribute {
                     name: name.into(),
                     index: wire_index(index),
@@ -119,6 +129,34 @@ impl Operation for ModifyAttribute {
     }
 }
 
+/// KMIP 1.4 §4.16.
+pub(crate) struct DeleteAttribute;
+
+impl Operation for DeleteAttribute {
+    type Input = DeleteAttributeRequest;
+    type Output = ObjectAttribute;
+
+    fn targets(input: &DeleteAttributeRequest) -> Vec<Target<'_>> {
+        vec![object_target(input.id.as_str())]
+    }
+
+    async fn run(request: Authorized<'_, Self>) -> Result<ObjectAttribute, Failure> {
+        let input = request.input();
+        let value = change(request, &input.id, |object, _| {
+            attributes::delete(object, input.name.as_str(), input.index)
+        })
+        .await?;
+        Ok(ObjectAttribute {
+            id: input.id.clone(),
+            attribute: Attribute {
+                name: input.name.clone(),
+                index: input.index,
+                value,
+            },
+        })
+    }
+}
+
 /// A date that changes the state also needs the operation's other actions, Activate and Revoke.
 fn change_targets(input: &ObjectAttribute) -> Vec<Target<'_>> {
     let target = || object_target(input.id.as_str());
@@ -158,7 +196,8 @@ fn with_derived_attributes(
 }
 
 fn attribute_names(object: &ObjectRecord) -> Vec<&str> {
-    distinct(object.attributes.iter().map(|(name, _)| name.as_str()))
+    let stored = object.attributes.iter().map(|(name, _)| name.as_str());
+    distinct(stored.filter(|name| *name != VACANCY).chain([name::DIGEST]))
 }
 
 fn distinct<'n>(names: impl Iterator<Item = &'n str>) -> Vec<&'n str> {

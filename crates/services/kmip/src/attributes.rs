@@ -1,12 +1,12 @@
 //! The rules for attributes that clients set (KMIP 1.4 §3).
 
 use strongroom_aws::error::KmipException::{
-    FeatureNotSupported, IllegalOperation, InvalidField, PermissionDenied,
+    FeatureNotSupported, IllegalOperation, InvalidField, ItemNotFound, PermissionDenied,
 };
-use strongroom_aws::kmip::{Attribute, Scalar, Value};
+use strongroom_aws::kmip::{Attribute, Count, Scalar, Value};
 use strongroom_core::failure::{Cause, Failure, refuse_with};
 
-use crate::records::{ObjectRecord, State, name_value};
+use crate::records::{ObjectRecord, State, VACANCY, name_value};
 use crate::standard::name;
 
 pub(crate) const ATTRIBUTES_MAX: usize = 64;
@@ -58,6 +58,7 @@ fn rule(name: &str, value: &Value) -> Result<Rule, Failure> {
         custom if custom.starts_with("x-") => (Rule::Multiple, true),
         name::COMPROMISE_DATE
         | name::COMPROMISE_OCCURRENCE_DATE
+        | name::DIGEST
         | name::INITIAL_DATE
         | name::LAST_CHANGE_DATE
         | name::REVOCATION_REASON
@@ -100,16 +101,16 @@ pub(crate) fn initialize(
 /// Adds an instance of an attribute, and returns its index.
 pub(crate) fn add(object: &mut ObjectRecord, attribute: &Attribute) -> Result<usize, Failure> {
     let name = attribute.name.as_str();
-    let index = object.values(name).count();
+    let index = object
+        .instances(name)
+        .zip(0..)
+        .take_while(|((index, _), position)| index == position)
+        .count();
     if require_changeable(object, attribute)? != Rule::Multiple && index > 0 {
         let message = format!("The object already has {name:?}. Use Modify Attribute.");
         return Err(refuse_with(IllegalOperation, message));
     }
-    object
-        .attributes
-        .push((name.to_owned(), attribute.value.clone()));
-    check_limits(object)?;
-    Ok(index)
+    put(object, attribute, index)
 }
 
 /// Replaces an instance of an attribute, and returns its index. Synology names its objects in this
@@ -117,24 +118,59 @@ pub(crate) fn add(object: &mut ObjectRecord, attribute: &Attribute) -> Result<us
 pub(crate) fn modify(object: &mut ObjectRecord, attribute: &Attribute) -> Result<usize, Failure> {
     require_changeable(object, attribute)?;
     let name = attribute.name.as_str();
-    let index = attribute
-        .index
-        .map_or(0, |index| index.0.unsigned_abs() as usize);
-    let instance = object
-        .attributes
-        .iter_mut()
+    let index = index_of(attribute.index);
+    if index > 0 && !object.instances(name).any(|(own, _)| own == index) {
+        return Err(refuse_with(InvalidField, missing(name, index)));
+    }
+    put(object, attribute, index)
+}
+
+/// Deletes an instance of an attribute that restricts nothing, and returns its value.
+pub(crate) fn delete(
+    object: &mut ObjectRecord,
+    name: &str,
+    index: Option<Count>,
+) -> Result<Value, Failure> {
+    let index = index_of(index);
+    let refusal = || {
+        let message = format!("The attribute {name:?} cannot be deleted.");
+        refuse_with(PermissionDenied, message)
+    };
+    if matches!(name, name::DIGEST | name::STATE | name::UNIQUE_IDENTIFIER) {
+        return Err(refusal());
+    }
+    let place = object
+        .place_mut(name, index)
         .filter(|(own, _)| own == name)
-        .nth(index);
-    match instance {
-        Some((_, value)) => value.clone_from(&attribute.value),
-        None if index == 0 => object.set(name, attribute.value.clone()),
-        None => {
-            let message = format!("The object has no attribute {name:?} with the index {index}.");
-            return Err(refuse_with(InvalidField, message));
-        }
+        .ok_or_else(|| refuse_with(ItemNotFound, missing(name, index)))?;
+    if !matches!(rule(name, &place.1)?, Rule::Always | Rule::Multiple) {
+        return Err(refusal());
+    }
+    let vacancy = (VACANCY.to_owned(), Scalar::Text(name.to_owned()).into());
+    let (_, value) = std::mem::replace(place, vacancy);
+    if object.values(name).next().is_none() {
+        object.remove(name);
+    }
+    Ok(value)
+}
+
+fn put(object: &mut ObjectRecord, attribute: &Attribute, index: usize) -> Result<usize, Failure> {
+    let name = attribute.name.as_str();
+    let entry = (name.to_owned(), attribute.value.clone());
+    match object.place_mut(name, index) {
+        Some(place) => *place = entry,
+        None => object.attributes.push(entry),
     }
     check_limits(object)?;
     Ok(index)
+}
+
+fn index_of(index: Option<Count>) -> usize {
+    index.map_or(0, |index| index.0.unsigned_abs() as usize)
+}
+
+fn missing(name: &str, index: usize) -> String {
+    format!("The object has no attribute {name:?} with the index {index}.")
 }
 
 fn require_changeable(object: &ObjectRecord, attribute: &Attribute) -> Result<Rule, Failure> {

@@ -51,7 +51,14 @@ impl Operation for Encrypt {
             (None, None | Some(Flag(true))) => Some(random_iv(call, &parameters)?),
             _ => None,
         };
-        let message = message(input, &parameters, iv.as_ref(), input.data.0.expose(), true)?;
+        let message = message(
+            &object,
+            input,
+            &parameters,
+            iv.as_ref(),
+            input.data.0.expose(),
+            true,
+        )?;
         let mut data = material::apply(call, &object, &message)
             .await?
             .ok_or(Cause::Reply("no ciphertext"))?;
@@ -88,7 +95,8 @@ impl Operation for Decrypt {
         if let Some(tag) = &input.tag {
             ciphertext.extend(&tag.0);
         }
-        let message = message(input, &parameters(&object, input), None, &ciphertext, false)?;
+        let parameters = parameters(&object, input);
+        let message = message(&object, input, &parameters, None, &ciphertext, false)?;
         let Some(data) = material::apply(call, &object, &message).await? else {
             let message = "The data does not decrypt with this key and these parameters.";
             return Err(refuse_with(CryptographicFailure, message));
@@ -200,8 +208,9 @@ fn random_iv(call: &Call<'_>, parameters: &CryptographicParameters) -> Result<Sh
     Ok(ShortBytes(iv))
 }
 
-/// Validates all lengths, so that the key process can only fail on a tag or a padding.
+/// Validates all lengths but that of the material, which only the key process sees.
 fn message<'m>(
+    object: &ObjectRecord,
     input: &'m CipherRequest,
     parameters: &CryptographicParameters,
     random_iv: Option<&'m ShortBytes>,
@@ -241,6 +250,7 @@ fn message<'m>(
     Ok(AesMessage {
         mode,
         is_encrypting,
+        key_length: object.aes_length().ok_or_else(material::wrong_length)?,
         tag_length,
         iv,
         associated_data,

@@ -12,7 +12,7 @@ use strongroom_core::failure::{Failure, refuse_with, skip_damage};
 use strongroom_core::identity::{Caller, Identity};
 use strongroom_core::kms::Kms;
 use strongroom_core::threads::aside::aside;
-use strongroom_health::{Condition, EXPIRY_NOTICE, Finding, OCCURRENCES_MAX, next_expiry};
+use strongroom_health::{Condition, EXPIRY_NOTICE, Finding, OCCURRENCES_MAX};
 use strongroom_service_iam::certificate_index::CertificateIndex;
 use strongroom_store::{StoreVersion, Table};
 
@@ -70,9 +70,7 @@ pub(crate) fn space(call: &Call<'_>) -> Result<Space, Failure> {
         return Err(refuse_with(AuthenticationNotSuccessful, message));
     };
     let name = caller.tag(SPACE_TAG).unwrap_or(&user.record.entity.name);
-    // With a slash, a policy for one space would also cover others.
-    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"+=,.@_-".contains(&byte);
-    if !(1..=SPACE_BYTES_MAX).contains(&name.len()) || !name.bytes().all(is_allowed) {
+    if !is_space_name(name) {
         let message = format!("The user's tag {SPACE_TAG} must have the form of a user name.");
         return Err(refuse_with(PermissionDenied, message));
     }
@@ -81,6 +79,12 @@ pub(crate) fn space(call: &Call<'_>) -> Result<Space, Failure> {
         region: call.region.clone(),
         name: name.to_owned(),
     })
+}
+
+/// With a slash, a policy for one space would also cover others.
+pub(crate) fn is_space_name(name: &str) -> bool {
+    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"+=,.@_-".contains(&byte);
+    (1..=SPACE_BYTES_MAX).contains(&name.len()) && name.bytes().all(is_allowed)
 }
 
 /// Updates the conditions `kmip_certificate_expiring` and `kmip_certificate_expired`.
@@ -95,7 +99,8 @@ pub(crate) async fn report_expiry(kms: &Kms) -> Result<(), Failure> {
         .await?
         .expiries()
         .filter_map(|(owner, expiries)| {
-            let expiry = next_expiry(&expiries, now)?;
+            // The client may never have received a newer certificate.
+            let expiry = expiries.into_iter().min()?;
             (expiry <= now.plus(EXPIRY_NOTICE)).then(|| (owner.to_owned(), expiry))
         })
         .collect();

@@ -16,12 +16,13 @@ use strongroom_core::storage::repository::Changes;
 use crate::attributes::{check_limits, enumeration, initialize};
 use crate::authorization::{note_names, space_target};
 use crate::index::SpaceIndex;
+use crate::queries::SPACE_LOCK;
 use crate::records::{ObjectRecord, State, name_value};
 use crate::standard::{
-    ALGORITHM_AES, FORMAT_RAW, TYPE_SECRET_DATA, TYPE_SYMMETRIC_KEY, USAGE_DECRYPT, USAGE_ENCRYPT,
-    name,
+    ALGORITHM_AES, FORMAT_RAW, TYPE_OPAQUE_OBJECT, TYPE_SECRET_DATA, TYPE_SYMMETRIC_KEY,
+    USAGE_DECRYPT, USAGE_ENCRYPT, name,
 };
-use crate::{clients, lifecycle, material, queries, retrieval};
+use crate::{clients, lifecycle, material, queries, retrieval, spaces};
 
 /// The most objects in a space. Concurrent calls can exceed it slightly.
 pub(crate) const OBJECTS_MAX: usize = 200_000;
@@ -48,8 +49,13 @@ impl Operation for Create {
                 "Only AES keys can be created.",
             ));
         }
-        let bits = key_bits(&object)?;
-        material::generate(call, &mut object, bits / 8).await?;
+        required(&object, name::LENGTH)?;
+        let bytes = object
+            .aes_length()
+            .ok_or_else(|| refuse_with(InvalidField, "An AES key has 128, 192 or 256 bits."))?;
+        let _guard = call.kms.locks.read(SPACE_LOCK, &object.space).await;
+        let key = spaces::key_for_new_objects(call, &object.space).await?;
+        material::generate(call, &mut object, &key, bytes).await?;
         request.commit(insertion(call, &object)?).await?;
         Ok(ObjectResponse {
             id: object.id.into(),
@@ -72,7 +78,9 @@ impl Operation for Register {
         let (call, input) = (request.call(), request.input());
         let mut object = draft(call, input.object.object_type.0, &input.attributes).await?;
         apply_key_block(&mut object, &input.object)?;
-        material::import(call, &mut object, input.object.material.0.expose()).await?;
+        let _guard = call.kms.locks.read(SPACE_LOCK, &object.space).await;
+        let key = spaces::key_for_new_objects(call, &object.space).await?;
+        material::import(call, &mut object, &key, input.object.material.0.expose()).await?;
         request.commit(insertion(call, &object)?).await?;
         Ok(ObjectResponse {
             id: object.id.into(),
@@ -142,15 +150,16 @@ fn apply_key_block(object: &mut ObjectRecord, block: &ManagedObject) -> Result<(
     }
     match (block.object_type.0, block.secret_data_type) {
         (TYPE_SYMMETRIC_KEY, _) => {
-            let is_aes = required(object, name::ALGORITHM)? == ALGORITHM_AES;
-            let (stated, actual) = (key_bits(object)?, block.material.0.expose().len() * 8);
-            // The lengths of other algorithms can exclude parity bits.
-            if is_aes && usize::try_from(stated) != Ok(actual) {
-                let message = format!("The key has {actual} bits, not {stated}.");
+            required(object, name::ALGORITHM)?;
+            // Rook registers a passphrase as an AES key, so only Encrypt and Decrypt check more.
+            if required(object, name::LENGTH)? <= 0 {
+                let message = "The length of a key must be positive.";
                 return Err(refuse_with(InvalidField, message));
             }
         }
-        (TYPE_SECRET_DATA, Some(kind)) => object.secret_data_type = Some(enumeration(kind.0)?),
+        (TYPE_SECRET_DATA | TYPE_OPAQUE_OBJECT, Some(kind)) => {
+            object.secret_data_type = Some(enumeration(kind.0)?);
+        }
         (TYPE_SECRET_DATA, None) => {
             return Err(refuse_with(
                 MissingData,
@@ -158,30 +167,13 @@ fn apply_key_block(object: &mut ObjectRecord, block: &ManagedObject) -> Result<(
             ));
         }
         _ => {
-            let message = "Only symmetric keys and secret data can be registered.";
+            let message = "Only symmetric keys, secret data and opaque objects can be registered.";
             return Err(refuse_with(FeatureNotSupported, message));
         }
     }
     retrieval::require_format(object, block.key_format_type.0)?;
     object.format = enumeration(block.key_format_type.0)?;
     Ok(())
-}
-
-fn key_bits(object: &ObjectRecord) -> Result<i64, Failure> {
-    let bits = required(object, name::LENGTH)?;
-    if object.number(name::ALGORITHM) == Some(ALGORITHM_AES) && !matches!(bits, 128 | 192 | 256) {
-        return Err(refuse_with(
-            InvalidField,
-            "An AES key has 128, 192 or 256 bits.",
-        ));
-    }
-    if bits <= 0 {
-        return Err(refuse_with(
-            InvalidField,
-            "The length of a key must be positive.",
-        ));
-    }
-    Ok(bits)
 }
 
 fn required(object: &ObjectRecord, name: &str) -> Result<i64, Failure> {

@@ -9,14 +9,18 @@ mod cipher;
 mod clients;
 mod creation;
 mod deletion;
+mod digest;
 mod index;
+mod key_index;
 mod lifecycle;
 mod locate;
 mod material;
 pub mod names;
 mod queries;
 pub mod records;
+pub mod regions;
 mod retrieval;
+mod spaces;
 mod standard;
 
 use strongroom_aws::error::{KmipException, Refusal};
@@ -41,6 +45,7 @@ pub static DEFINITION: Definition = Definition {
             Box::pin(clients::report_expiry(kms))
         })
         .even_on_hold(),
+        Job::routine::<key_index::MixedKeys>(key_index::JOB).even_on_hold(),
     ],
     held_work: |kms, work| Box::pin(deletion::review(kms, work)),
     ..Definition::new(&SERVICE, &[OPERATIONS])
@@ -72,8 +77,25 @@ pub static SERVICE: Service = Service {
 
 /// Returns whether a gateway may pass on a call of `op`.
 pub fn is_for_clients(op: &Op) -> bool {
-    *op.service == SERVICE && !matches!(op.name, "ListObjects" | "RestoreObject")
+    *op.service == SERVICE && CLIENT_OPERATIONS.contains(&op.name)
 }
+
+const CLIENT_OPERATIONS: &[&str] = &[
+    "Activate",
+    "AddAttribute",
+    "Create",
+    "Decrypt",
+    "DeleteAttribute",
+    "Destroy",
+    "Encrypt",
+    "Get",
+    "GetAttributeList",
+    "GetAttributes",
+    "Locate",
+    "ModifyAttribute",
+    "Register",
+    "Revoke",
+];
 
 const OBJECT: &str = "the object";
 const SPACE: &str = "all objects of the space";
@@ -81,9 +103,13 @@ const SPACE: &str = "all objects of the space";
 table! {
     "Activate" json::<lifecycle::Activate>, Named(OBJECT) ["kmip:Activate"], Mutation;
     "AddAttribute" json::<attribute_operations::AddAttribute>, Named(OBJECT) ["kmip:AddAttribute", "kmip:Activate", "kmip:Revoke"], Mutation;
+    "CheckClient" json::<spaces::CheckClient>, Named(SPACE) ["kmip:CheckClient"], Read;
     "Create" json::<creation::Create>, Named(SPACE) ["kmip:Create"], Mutation, Arn;
     "Decrypt" json::<cipher::Decrypt>, Named(OBJECT) ["kmip:Decrypt"], Cryptographic;
+    "DeleteAttribute" json::<attribute_operations::DeleteAttribute>, Named(OBJECT) ["kmip:DeleteAttribute"], Mutation;
+    "DescribeSpace" json::<spaces::DescribeSpace>, Named(SPACE) ["kmip:DescribeSpace"], Read;
     "Destroy" json::<lifecycle::Destroy>, Named(OBJECT) ["kmip:Destroy"], Mutation;
+    "DestroyObject" json::<administration::DestroyObject>, Named(OBJECT) ["kmip:DestroyObject"], Mutation;
     "Encrypt" json::<cipher::Encrypt>, Named(OBJECT) ["kmip:Encrypt"], Cryptographic;
     "Get" json::<retrieval::Get>, Named(OBJECT) ["kmip:Get"], Cryptographic;
     "GetAttributeList" json::<attribute_operations::GetAttributeList>, Named(OBJECT) ["kmip:GetAttributeList"], Read;
@@ -91,9 +117,13 @@ table! {
     "ListObjects" json::<administration::ListObjects>, Account ["kmip:ListObjects"], Read;
     "Locate" json::<locate::Locate>, Named(SPACE) ["kmip:Locate"], Read;
     "ModifyAttribute" json::<attribute_operations::ModifyAttribute>, Named(OBJECT) ["kmip:ModifyAttribute", "kmip:Activate", "kmip:Revoke"], Mutation;
+    "MoveObject" json::<administration::MoveObject>, Named(OBJECT) ["kmip:MoveObject"], Mutation;
     "Register" json::<creation::Register>, Named(SPACE) ["kmip:Register"], Mutation, Arn;
+    "RenameObject" json::<administration::RenameObject>, Named(OBJECT) ["kmip:RenameObject"], Mutation;
     "RestoreObject" json::<administration::RestoreObject>, Named(OBJECT) ["kmip:RestoreObject"], Mutation;
     "Revoke" json::<lifecycle::Revoke>, Named(OBJECT) ["kmip:Revoke"], Mutation;
+    "RevokeObject" json::<administration::RevokeObject>, Named(OBJECT) ["kmip:RevokeObject"], Mutation;
+    "UpdateSpace" json::<spaces::UpdateSpace>, Named(SPACE) ["kmip:UpdateSpace"], Mutation;
 }
 
 const DIFFERENCES: &[(&str, &str)] = &[
@@ -102,12 +132,24 @@ const DIFFERENCES: &[(&str, &str)] = &[
         "A date that changes the state also needs kmip:Activate and kmip:Revoke.",
     ),
     (
+        "CheckClient",
+        "A signed request, which `strongroom kmip enroll` and `move` send.",
+    ),
+    (
         "Create",
         "Creates AES keys. AWS has no KMIP service; see [KMIP](../../design/kmip.md).",
     ),
     (
+        "DescribeSpace",
+        "A signed request, which `strongroom kmip enroll` and `move` send.",
+    ),
+    (
         "Destroy",
         "An administrator can restore the object for 30 days.",
+    ),
+    (
+        "DestroyObject",
+        "A signed request, which `strongroom kmip destroy` sends.",
     ),
     ("Encrypt", "Supports AES-CBC and AES-GCM."),
     (
@@ -118,10 +160,29 @@ const DIFFERENCES: &[(&str, &str)] = &[
         "ModifyAttribute",
         "A date that changes the state also needs kmip:Activate and kmip:Revoke.",
     ),
-    ("Register", "Accepts symmetric keys and secret data."),
+    (
+        "MoveObject",
+        "A signed request, which `strongroom kmip move` sends.",
+    ),
+    (
+        "Register",
+        "Accepts symmetric keys, secret data and opaque objects.",
+    ),
+    (
+        "RenameObject",
+        "A signed request, which `strongroom kmip rename` sends.",
+    ),
     (
         "RestoreObject",
         "A signed request, which `strongroom kmip restore` sends.",
+    ),
+    (
+        "RevokeObject",
+        "A signed request, which `strongroom kmip revoke` sends.",
+    ),
+    (
+        "UpdateSpace",
+        "A signed request, which `strongroom kmip enroll` and `move` send.",
     ),
 ];
 

@@ -9,7 +9,9 @@ use strongroom_aws::kmip::{
 use strongroom_base::UnixMillis;
 use strongroom_core::access::authorize::{Authorized, Operation, Target};
 use strongroom_core::failure::{Failure, refuse_with};
+use strongroom_core::kms::Kms;
 use strongroom_core::request::lock_and_reauthorize;
+use strongroom_core::storage::records::Stored;
 
 use crate::attributes::enumeration;
 use crate::authorization::{find, note_names, object_target};
@@ -27,15 +29,24 @@ pub(crate) async fn change<O: Operation, T>(
     edit: impl FnOnce(&mut ObjectRecord, UnixMillis) -> Result<T, Failure>,
 ) -> Result<T, Failure> {
     let (_guard, request) = lock_and_reauthorize(request, OBJECT_LOCK, &id.as_str()).await?;
+    let old = find(request.call(), id)?;
+    commit(request, &old, edit).await
+}
+
+/// As [`change`], for an object that the caller has locked and read.
+pub(crate) async fn commit<O: Operation, T>(
+    request: Authorized<'_, O>,
+    old: &Stored<ObjectRecord>,
+    edit: impl FnOnce(&mut ObjectRecord, UnixMillis) -> Result<T, Failure>,
+) -> Result<T, Failure> {
     let (call, now) = (request.call(), request.env().clock.now());
-    let old = find(call, id)?;
     let mut object = old.record.clone();
     object.state = object.state_at(now);
     let result = edit(&mut object, now).inspect_err(|_| note_names(call, old.record.names()))?;
     note_names(call, old.record.names().chain(object.names()));
     stamp(&mut object, now);
     request
-        .commit(queries::put(&call.kms.records, Some(&old), &object)?)
+        .commit(queries::put(&call.kms.records, Some(old), &object)?)
         .await?;
     Ok(result)
 }
@@ -104,7 +115,7 @@ impl Operation for Revoke {
     }
 }
 
-fn revoke(
+pub(crate) fn revoke(
     object: &mut ObjectRecord,
     input: &RevokeRequest,
     now: UnixMillis,
@@ -156,21 +167,21 @@ impl Operation for Destroy {
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<ObjectResponse, Failure> {
-        let input = request.input();
-        let due = request.kms().later_time().plus(RECOVERY_WINDOW);
-        change(request, &input.id, |object, _| {
-            if object.state == State::Active {
-                return Err(wrong_state(
-                    object.state,
-                    "Revoke it before you destroy it.",
-                ));
-            }
-            object.deletion = Some(due.into());
-            Ok(())
-        })
-        .await?;
+        let (kms, input) = (request.kms(), request.input());
+        change(request, &input.id, |object, _| destroy(kms, object)).await?;
         Ok(ObjectResponse {
             id: input.id.clone(),
         })
     }
+}
+
+pub(crate) fn destroy(kms: &Kms, object: &mut ObjectRecord) -> Result<(), Failure> {
+    if object.state == State::Active {
+        return Err(wrong_state(
+            object.state,
+            "Revoke it before you destroy it.",
+        ));
+    }
+    object.deletion = Some(kms.later_time().plus(RECOVERY_WINDOW).into());
+    Ok(())
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use strongroom_aws::error::KmipException::InvalidField;
+use strongroom_aws::error::KmipException::{FeatureNotSupported, InvalidField};
 use strongroom_aws::kmip::{
     Attribute, Count, LocateRequest, LocateResponse, Scalar, UniqueIdentifierList, Value,
 };
@@ -35,6 +35,15 @@ impl Operation for Locate {
     async fn run(request: Authorized<'_, Self>) -> Result<LocateResponse, Failure> {
         let (call, input) = (request.call(), request.input());
         let (records, space) = (&call.kms.records, clients::space(call)?);
+        if input
+            .attributes
+            .0
+            .iter()
+            .any(|attribute| attribute.name.as_str() == name::DIGEST)
+        {
+            let message = "Objects cannot be located by their Digest.";
+            return Err(refuse_with(FeatureNotSupported, message));
+        }
         let (filters, now) = (filters(input), call.kms.env.clock.now());
         let first = input.offset_items.map_or(0, |offset| offset.0);
         let page = first

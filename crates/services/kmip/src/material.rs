@@ -1,5 +1,5 @@
 //! The KMS calls that protect the material of objects. Each is authorized and audited with the
-//! client's permissions, kms:ViaService, and the object's ARN as its encryption context.
+//! caller's permissions, kms:ViaService, and the object's ARN as its encryption context.
 
 use std::net::Ipv4Addr;
 
@@ -7,15 +7,17 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use strongroom_aws::error::{KmipException, KmsException};
 use strongroom_aws::json::Json;
-use strongroom_aws::kmip::{KEY_TAG, PRINCIPAL};
+use strongroom_aws::kmip::PRINCIPAL;
 use strongroom_aws::kms::{
-    DecryptResponse, EncryptResponse, GenerateDataKeyWithoutPlaintextResponse,
+    DecryptResponse, DescribeKeyResponse, EncryptResponse, GenerateDataKeyWithoutPlaintextResponse,
+    KeySpec, KeyState, ReEncryptResponse,
 };
 use strongroom_aws::shape::{self, Shape};
 use strongroom_base::Secret;
 use strongroom_base::id::uuid;
 use strongroom_core::call::{Call, Source, Via};
 use strongroom_core::failure::{Cause, Failure, refuse_with};
+use strongroom_core::identity::Caller;
 use strongroom_core::operation::Input;
 use strongroom_core::request::{self, Run};
 use strongroom_hsm_api::command::AesMessage;
@@ -23,9 +25,8 @@ use strongroom_hsm_api::wire::Field;
 use strongroom_service_kms::data_key_use::{UseDataKey, UseDataKeyResponse};
 use zeroize::Zeroizing;
 
-use crate::records::ObjectRecord;
+use crate::records::{ObjectRecord, Space};
 
-const DEFAULT_KEY: &str = "alias/aws/kmip";
 const CONTEXT_KEY: &str = "aws:kmip:arn";
 const INCOMPLETE_RESPONSE: Cause = Cause::Invariant("a KMS response lacks a member");
 
@@ -33,10 +34,11 @@ const INCOMPLETE_RESPONSE: Cause = Cause::Invariant("a KMS response lacks a memb
 pub(crate) async fn generate(
     call: &Call<'_>,
     object: &mut ObjectRecord,
-    bytes: i64,
+    key: &str,
+    bytes: u8,
 ) -> Result<(), Failure> {
     let members = vec![
-        key_for_new_objects(call),
+        ("KeyId", text(key)),
         ("NumberOfBytes", Json::Number(bytes.to_string().into())),
     ];
     let response: GenerateDataKeyWithoutPlaintextResponse = call_kms(
@@ -56,11 +58,12 @@ pub(crate) async fn generate(
 pub(crate) async fn import(
     call: &Call<'_>,
     object: &mut ObjectRecord,
+    key: &str,
     material: &[u8],
 ) -> Result<(), Failure> {
     let plaintext = Zeroizing::new(STANDARD.encode(material));
     let members = vec![
-        key_for_new_objects(call),
+        ("KeyId", text(key)),
         ("Plaintext", Json::String(plaintext.as_str().into())),
     ];
     let response: EncryptResponse = call_kms(call, object, "Encrypt", None, members).await?;
@@ -93,12 +96,107 @@ pub(crate) async fn apply(
     let run: Run = request::json::<UseDataKey>;
     let response: UseDataKeyResponse =
         call_kms(call, object, "Decrypt", Some(run), members).await?;
+    if response.has_other_length.0 {
+        return Err(wrong_length());
+    }
     Ok(response.output.map(|output| output.0))
 }
 
-fn key_for_new_objects<'c>(call: &'c Call<'_>) -> (&'static str, Json<'c>) {
-    let key = call.caller.tag(KEY_TAG).unwrap_or(DEFAULT_KEY);
-    ("KeyId", Json::String(key.into()))
+/// Returns the error for a registered key that AES cannot use.
+pub(crate) fn wrong_length() -> Failure {
+    let message = "The key must have 128, 192 or 256 bits, and agree with its stated length.";
+    refuse_with(KmipException::CryptographicFailure, message)
+}
+
+/// Has the key process compute the SHA-256 digest of the material.
+pub(crate) async fn digest(call: &Call<'_>, object: &ObjectRecord) -> Result<Vec<u8>, Failure> {
+    let run: Run = request::json::<UseDataKey>;
+    let response: UseDataKeyResponse =
+        call_kms(call, object, "Decrypt", Some(run), ciphertext(object)).await?;
+    let digest = response.output.ok_or(INCOMPLETE_RESPONSE)?;
+    Ok(digest.0.expose().clone())
+}
+
+/// Encrypts the material under another key.
+pub(crate) async fn re_encrypt(
+    call: &Call<'_>,
+    object: &mut ObjectRecord,
+    key: &str,
+) -> Result<(), Failure> {
+    let blob = STANDARD.encode(&object.ciphertext);
+    let members = vec![
+        ("CiphertextBlob", text(&blob)),
+        ("SourceKeyId", text(&object.key_arn)),
+        ("SourceEncryptionContext", context(object.arn())),
+        ("DestinationKeyId", text(key)),
+        ("DestinationEncryptionContext", context(object.arn())),
+    ];
+    let response: ReEncryptResponse = send(call, "ReEncrypt", None, members).await?;
+    object.key_arn = response.key_id.ok_or(INCOMPLETE_RESPONSE)?.into_string();
+    object.ciphertext = response.ciphertext_blob.ok_or(INCOMPLETE_RESPONSE)?.0;
+    Ok(())
+}
+
+/// Returns the ARN of `key`, if it can protect objects.
+pub(crate) async fn resolve(call: &Call<'_>, key: &str) -> Result<String, Failure> {
+    let response: DescribeKeyResponse =
+        send(call, "DescribeKey", None, vec![("KeyId", text(key))]).await?;
+    let metadata = response.key_metadata.ok_or(INCOMPLETE_RESPONSE)?;
+    if metadata.key_spec != Some(KeySpec::SymmetricDefault)
+        || metadata.key_state != Some(KeyState::Enabled)
+    {
+        let message = "A space needs an enabled key with the spec SYMMETRIC_DEFAULT.";
+        return Err(refuse_with(KmipException::InvalidField, message));
+    }
+    Ok(metadata.arn.ok_or(INCOMPLETE_RESPONSE)?.into_string())
+}
+
+/// Returns why KMS would refuse `operation` to `client`. The dry run is not the client's doing, so
+/// only `call` has an audit record.
+pub(crate) async fn obstacle(
+    call: &Call<'_>,
+    client: &Caller,
+    space: &Space,
+    key: &str,
+    operation: &str,
+) -> Result<Option<String>, Failure> {
+    let id = uuid(&*call.kms.env.random);
+    let members = vec![
+        ("KeyId", text(key)),
+        ("EncryptionContext", context(space.arn(&id))),
+        ("DryRun", Json::Bool(true)),
+        match operation {
+            "Decrypt" => (
+                "DryRunModifiers",
+                Json::Array(vec![text("IGNORE_CIPHERTEXT")]),
+            ),
+            "Encrypt" => ("Plaintext", text("AA==")),
+            _ => ("KeySpec", text("AES_256")),
+        },
+    ];
+    let (inner, run) = prepare(call, client, &id, operation, members)?;
+    match run(&inner).await {
+        Err(Failure::Refused(refusal))
+            if refusal.exception == KmsException::DryRunOperation.into() =>
+        {
+            Ok(None)
+        }
+        Err(Failure::Refused(refusal)) => Ok(Some(
+            refusal
+                .message
+                .unwrap_or_else(|| refusal.exception.name().to_owned()),
+        )),
+        Err(failure) => Err(failure),
+        Ok(_) => Err(Cause::Invariant("a dry run has a result").into()),
+    }
+}
+
+fn text(text: &str) -> Json<'_> {
+    Json::String(text.into())
+}
+
+fn context(arn: String) -> Json<'static> {
+    Json::Object(vec![(CONTEXT_KEY.into(), Json::String(arn.into()))])
 }
 
 fn ciphertext(object: &ObjectRecord) -> Vec<(&'static str, Json<'_>)> {
@@ -117,25 +215,45 @@ async fn call_kms<Response: Shape>(
     handler: Option<Run>,
     mut members: Vec<(&'static str, Json<'_>)>,
 ) -> Result<Response, Failure> {
+    members.push(("EncryptionContext", context(object.arn())));
+    send(call, operation, handler, members).await
+}
+
+async fn send<Response: Shape>(
+    call: &Call<'_>,
+    operation: &str,
+    handler: Option<Run>,
+    members: Vec<(&'static str, Json<'_>)>,
+) -> Result<Response, Failure> {
+    let request_id = uuid(&*call.kms.env.random);
+    let (inner, run) = prepare(call, &call.caller, &request_id, operation, members)?;
+    let result = request::answer(&inner, handler.unwrap_or(run)).await;
+    call.adopt_denial(&inner);
+    let body = Zeroizing::new(result.map_err(relay)?);
+    shape::decode(&body).map_err(|_| Cause::Encoding("a KMS response").into())
+}
+
+/// Returns a KMS call of `caller`, and the handler of its operation.
+fn prepare<'c>(
+    call: &Call<'c>,
+    caller: &Caller,
+    request_id: &'c str,
+    operation: &str,
+    members: Vec<(&'static str, Json<'c>)>,
+) -> Result<(Call<'c>, Run), Failure> {
     let kms = call.kms;
     let row = kms
         .catalog
         .find(&strongroom_service_kms::SERVICE, operation)
         .ok_or(Cause::Invariant("a KMS operation is missing"))?;
-    let context = vec![(CONTEXT_KEY.into(), Json::String(object.arn().into()))];
-    members.push(("EncryptionContext", Json::Object(context)));
     let members = members
         .into_iter()
         .map(|(name, value)| (name.into(), value))
         .collect();
     let input = Input::Json(Json::Object(members));
-    let (caller, region) = (call.caller.clone(), call.region.clone());
-    let request_id = uuid(&*kms.env.random);
-    let inner = Call::new(kms, &row.op, caller, region, &request_id, source(), input);
-    let result = request::answer(&inner, handler.unwrap_or(row.run)).await;
-    call.adopt_denial(&inner);
-    let body = Zeroizing::new(result.map_err(relay)?);
-    shape::decode(&body).map_err(|_| Cause::Encoding("a KMS response").into())
+    let (caller, region) = (caller.clone(), call.region.clone());
+    let inner = Call::new(kms, &row.op, caller, region, request_id, source(), input);
+    Ok((inner, row.run))
 }
 
 /// A missing KMS key must not become Item Not Found, on which clients create a new key.

@@ -7,10 +7,12 @@ use strongroom_core::storage::repository::{Changes, Repository};
 use strongroom_core::threads::locks::LockClass;
 use strongroom_store::{Expect, Name, Table};
 
-use crate::records::{ObjectDeletionRecord, ObjectNameRecord, ObjectRecord, Space};
+use crate::records::{ObjectDeletionRecord, ObjectNameRecord, ObjectRecord, Space, SpaceRecord};
 
 /// Serializes the changes of an object, by id.
 pub(crate) const OBJECT_LOCK: LockClass = LockClass("kmip:object");
+/// Shared by the calls that add objects to a space, and exclusive for a change of its key.
+pub(crate) const SPACE_LOCK: LockClass = LockClass("kmip:space");
 /// The group under which views learn of changes. A member is an encoded space and id.
 pub(crate) const INDEX_GROUP: &str = "kmip";
 
@@ -22,6 +24,16 @@ pub(crate) fn components(space: &Space) -> [&[u8]; 3] {
 fn row(table: Table, space: &Space, last: &str) -> Name {
     let [account, space, region] = components(space);
     Name::new(table, &[account, space, region, last.as_bytes()])
+}
+
+pub(crate) fn space_row(space: &Space) -> Name {
+    Name::new(Table::KmipSpaces, &components(space))
+}
+
+/// Returns the key of a space, if an administrator has set one.
+pub(crate) fn space_key(records: &Repository, space: &Space) -> Result<Option<String>, Failure> {
+    let stored = records.read::<SpaceRecord>(&space_row(space))?;
+    Ok(stored.map(|stored| stored.record.key_arn))
 }
 
 /// Returns an object, even if it is destroyed.

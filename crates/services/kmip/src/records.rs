@@ -6,7 +6,13 @@ use strongroom_base::UnixMillis;
 use strongroom_base::id::{AccountId, Region};
 use strongroom_core::storage::records::{Millis, records, text};
 
-use crate::standard::{name, tag};
+use crate::standard::{
+    ALGORITHM_AES, TYPE_OPAQUE_OBJECT, TYPE_SECRET_DATA, TYPE_SYMMETRIC_KEY, name, tag,
+};
+
+/// Holds the place of a deleted instance of the attribute that is its value, because the later ones
+/// keep their indexes (KMIP 1.4 §2.1.1). Clients cannot set names that begin with `y-`.
+pub(crate) const VACANCY: &str = "y-Deleted";
 
 /// The objects that a client can see.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Encode, Decode)]
@@ -69,7 +75,7 @@ impl State {
     }
 }
 
-/// A symmetric key or secret data.
+/// A symmetric key, secret data or an opaque object.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub(crate) struct ObjectRecord {
     #[n(0)]
@@ -86,13 +92,13 @@ pub(crate) struct ObjectRecord {
     /// The Key Format Type of a Get that asks for none.
     #[n(5)]
     pub format: u32,
-    /// Absent for a symmetric key.
+    /// The Secret Data Type or the Opaque Data Type. Absent for a symmetric key.
     #[n(6)]
     pub secret_data_type: Option<u32>,
     /// The state at the last change, so that a clock that is behind cannot undo a revocation.
     #[n(7)]
     pub state: State,
-    /// An attribute's index is its position among those of the same name.
+    /// An attribute's index is its position among those of the same name, and their vacancies.
     #[n(8)]
     pub attributes: Vec<(String, Value)>,
     /// When a destroyed object is deleted, in domain time.
@@ -107,6 +113,47 @@ impl ObjectRecord {
 
     pub(crate) fn state_at(&self, now: UnixMillis) -> State {
         self.state.at(now, |name| self.number(name))
+    }
+
+    pub(crate) fn object_type(&self) -> i64 {
+        match self.secret_data_type {
+            None => TYPE_SYMMETRIC_KEY,
+            Some(_) if self.number(name::OBJECT_TYPE) == Some(TYPE_OPAQUE_OBJECT) => {
+                TYPE_OPAQUE_OBJECT
+            }
+            Some(_) => TYPE_SECRET_DATA,
+        }
+    }
+
+    /// Returns the stated length in bytes, if this is an AES key with a length that AES has.
+    pub(crate) fn aes_length(&self) -> Option<u8> {
+        match (
+            self.object_type(),
+            self.number(name::ALGORITHM)?,
+            self.number(name::LENGTH)?,
+        ) {
+            (TYPE_SYMMETRIC_KEY, ALGORITHM_AES, bits @ (128 | 192 | 256)) => {
+                u8::try_from(bits / 8).ok()
+            }
+            _ => None,
+        }
+    }
+
+    /// Returns the instances of an attribute with their indexes.
+    pub(crate) fn instances(&self, name: &str) -> impl Iterator<Item = (usize, &Value)> {
+        self.attributes
+            .iter()
+            .filter(move |entry| is_place_of(entry, name))
+            .enumerate()
+            .filter_map(|(index, (own, value))| (own != VACANCY).then_some((index, value)))
+    }
+
+    /// Returns the instance or the vacancy at an index of an attribute.
+    pub(crate) fn place_mut(&mut self, name: &str, index: usize) -> Option<&mut (String, Value)> {
+        self.attributes
+            .iter_mut()
+            .filter(|entry| is_place_of(entry, name))
+            .nth(index)
     }
 
     /// Returns the instances of an attribute.
@@ -140,7 +187,14 @@ impl ObjectRecord {
     }
 
     pub(crate) fn remove(&mut self, name: &str) {
-        self.attributes.retain(|(own, _)| own != name);
+        self.attributes.retain(|entry| !is_place_of(entry, name));
+    }
+}
+
+fn is_place_of((own, value): &(String, Value), name: &str) -> bool {
+    match value {
+        Value::Scalar(Scalar::Text(deleted)) if own == VACANCY => deleted == name,
+        _ => own == name,
     }
 }
 
@@ -180,4 +234,16 @@ pub(crate) struct ObjectDeletionRecord {
     pub due: Millis,
 }
 
-records!(ObjectRecord, ObjectNameRecord, ObjectDeletionRecord);
+/// The KMS key of a space.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub(crate) struct SpaceRecord {
+    #[n(0)]
+    pub key_arn: String,
+}
+
+records!(
+    ObjectRecord,
+    ObjectNameRecord,
+    ObjectDeletionRecord,
+    SpaceRecord
+);

@@ -1,7 +1,9 @@
 //! Get, the only operation that reveals material.
 
 use strongroom_aws::error::KmipException::{KeyFormatTypeNotSupported, NotExtractable, Sensitive};
-use strongroom_aws::kmip::{Count, Enumeration, GetRequest, GetResponse, ManagedObject, Material};
+use strongroom_aws::kmip::{
+    Count, Enumeration, GetRequest, GetResponse, ManagedObject, Material, NO_FORMAT,
+};
 use strongroom_core::access::authorize::{Authorized, Operation, Target};
 use strongroom_core::failure::{Failure, refuse_with};
 
@@ -9,7 +11,7 @@ use crate::authorization::{object_target, read};
 use crate::material;
 use crate::records::ObjectRecord;
 use crate::standard::{
-    FORMAT_OPAQUE, FORMAT_RAW, FORMAT_TRANSPARENT_SYMMETRIC_KEY, TYPE_SECRET_DATA,
+    FORMAT_OPAQUE, FORMAT_RAW, FORMAT_TRANSPARENT_SYMMETRIC_KEY, TYPE_OPAQUE_OBJECT,
     TYPE_SYMMETRIC_KEY, name,
 };
 
@@ -27,31 +29,18 @@ impl Operation for Get {
     async fn run(request: Authorized<'_, Self>) -> Result<GetResponse, Failure> {
         let (call, input) = (request.call(), request.input());
         let object = read(call, &input.id)?;
-        if object.has_flag(name::EXTRACTABLE, false) {
-            return Err(refuse_with(
-                NotExtractable,
-                "The object is not extractable.",
-            ));
-        }
-        if object.has_flag(name::SENSITIVE, true) {
-            let message = "A sensitive object is returned only wrapped, which is not supported.";
-            return Err(refuse_with(Sensitive, message));
-        }
+        require_extractable(&object)?;
         let format = input
             .key_format_type
             .unwrap_or(Enumeration(object.format.into()));
         require_format(&object, format.0)?;
-        let object_type = match object.secret_data_type {
-            Some(_) => TYPE_SECRET_DATA,
-            None => TYPE_SYMMETRIC_KEY,
-        };
         let length = object
             .number(name::LENGTH)
             .and_then(|bits| i32::try_from(bits).ok());
         Ok(GetResponse {
             id: input.id.clone(),
             object: ManagedObject {
-                object_type: Enumeration(object_type),
+                object_type: Enumeration(object.object_type()),
                 secret_data_type: object.secret_data_type.map(|kind| Enumeration(kind.into())),
                 key_format_type: format,
                 material: Material(material::export(call, &object).await?),
@@ -62,10 +51,26 @@ impl Operation for Get {
     }
 }
 
+pub(crate) fn require_extractable(object: &ObjectRecord) -> Result<(), Failure> {
+    if object.has_flag(name::EXTRACTABLE, false) {
+        return Err(refuse_with(
+            NotExtractable,
+            "The object is not extractable.",
+        ));
+    }
+    if object.has_flag(name::SENSITIVE, true) {
+        let message = "A sensitive object is returned only wrapped, which is not supported.";
+        return Err(refuse_with(Sensitive, message));
+    }
+    Ok(())
+}
+
 /// All supported formats hold the same bytes.
 pub(crate) fn require_format(object: &ObjectRecord, format: i64) -> Result<(), Failure> {
-    match (format, object.secret_data_type) {
-        (FORMAT_RAW | FORMAT_OPAQUE, _) | (FORMAT_TRANSPARENT_SYMMETRIC_KEY, None) => Ok(()),
+    match (format, object.object_type()) {
+        (FORMAT_RAW | FORMAT_OPAQUE, _)
+        | (FORMAT_TRANSPARENT_SYMMETRIC_KEY, TYPE_SYMMETRIC_KEY) => Ok(()),
+        (_, TYPE_OPAQUE_OBJECT) if format == NO_FORMAT.0 => Ok(()),
         _ => Err(refuse_with(
             KeyFormatTypeNotSupported,
             "Use the Key Format Type Raw or Opaque.",

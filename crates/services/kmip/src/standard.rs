@@ -10,6 +10,7 @@ pub(crate) mod name {
     pub(crate) const PARAMETERS: &str = "Cryptographic Parameters";
     pub(crate) const USAGE_MASK: &str = "Cryptographic Usage Mask";
     pub(crate) const DEACTIVATION_DATE: &str = "Deactivation Date";
+    pub(crate) const DIGEST: &str = "Digest";
     pub(crate) const EXTRACTABLE: &str = "Extractable";
     pub(crate) const INITIAL_DATE: &str = "Initial Date";
     pub(crate) const LAST_CHANGE_DATE: &str = "Last Change Date";
@@ -28,6 +29,9 @@ pub(crate) mod name {
 pub(crate) mod tag {
     pub(crate) const BLOCK_CIPHER_MODE: u32 = 0x42_0011;
     pub(crate) const ALGORITHM: u32 = 0x42_0028;
+    pub(crate) const DIGEST_VALUE: u32 = 0x42_0035;
+    pub(crate) const HASHING_ALGORITHM: u32 = 0x42_0038;
+    pub(crate) const KEY_FORMAT_TYPE: u32 = 0x42_0042;
     pub(crate) const NAME_TYPE: u32 = 0x42_0054;
     pub(crate) const NAME_VALUE: u32 = 0x42_0055;
     pub(crate) const PADDING_METHOD: u32 = 0x42_005F;
@@ -47,10 +51,13 @@ pub(crate) const MODE_CBC: i64 = 1;
 pub(crate) const MODE_GCM: i64 = 9;
 pub(crate) const PADDING_NONE: i64 = 1;
 pub(crate) const PADDING_PKCS5: i64 = 3;
+pub(crate) const REASON_UNSPECIFIED: i64 = 1;
 pub(crate) const REASON_KEY_COMPROMISE: i64 = 2;
 pub(crate) const REASON_CA_COMPROMISE: i64 = 3;
 pub(crate) const TYPE_SYMMETRIC_KEY: i64 = 2;
 pub(crate) const TYPE_SECRET_DATA: i64 = 7;
+pub(crate) const TYPE_OPAQUE_OBJECT: i64 = 8;
+pub(crate) const HASH_SHA_256: u32 = 6;
 pub(crate) const NAME_TYPE_TEXT: u32 = 1;
 
 // Bit masks (§9.1.3.3).

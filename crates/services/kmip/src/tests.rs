@@ -79,7 +79,7 @@ impl Peer<'_> {
     /// Calls an operation on an object. Members that `input` lacks get valid values.
     async fn with(&self, operation: &str, id: &Json, input: Json) -> Outcome {
         let mut all = json!({
-            "UniqueIdentifier": id, "Names": [], "ReasonCode": 1, "Data": "",
+            "UniqueIdentifier": id, "Name": "x-a", "Names": [], "ReasonCode": 1, "Data": "",
             "Attribute": attribute("x-a", Scalar::Integer(1)),
             "Parameters": {"BlockCipherMode": 9}, "Iv": STANDARD.encode([0; 12]),
         });

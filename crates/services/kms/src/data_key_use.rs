@@ -2,7 +2,7 @@
 //! returning it. Policies, quotas and the audit log see an ordinary Decrypt.
 
 use strongroom_aws::kms::{CiphertextType, EncryptionContextType, KeyIdType};
-use strongroom_aws::{blob, structure};
+use strongroom_aws::{blob, boolean, structure};
 use strongroom_core::access::authorize::{Authorized, Keys, Operation, Target};
 use strongroom_core::failure::{Cause, Failure};
 use strongroom_core::key_process::CallError;
@@ -14,24 +14,26 @@ use crate::cryptography::{canonical_context, encryption_keys, refusal};
 use crate::encryption::named_material;
 
 blob!(secret SecretBytes);
+boolean!(Flag);
 
 structure! {
     UseDataKeyRequest {
         key_id: KeyIdType = "KeyId", required;
         ciphertext: CiphertextType = "CiphertextBlob", required;
         context: EncryptionContextType = "EncryptionContext";
-        message: SecretBytes = "Message", required;
+        message: SecretBytes = "Message";
     }
 }
 
 structure! {
     UseDataKeyResponse {
         output: SecretBytes = "Output";
+        has_other_length: Flag = "HasOtherLength", required;
     }
 }
 
 /// Applies a data key to an encoded [`hsm::AesMessage`]. There is no output if its tag or padding
-/// is wrong.
+/// is wrong, or the key has another length. Without a message, the output is the key's SHA-256.
 pub struct UseDataKey;
 
 impl Operation for UseDataKey {
@@ -66,20 +68,38 @@ impl Operation for UseDataKey {
                 (&[][..], plaintext.expose())
             }
         };
-        let message = Reader::new(input.message.0.expose())
-            .field()
-            .map_err(|_| Cause::Encoding("an AES message"))?;
-        let command = hsm::UseDataKey {
-            token,
-            context: &context,
-            data_key,
-            message,
+        let (key_process, context) = (&request.kms().key_process, &context);
+        let reply = match &input.message {
+            Some(message) => {
+                let message = Reader::new(message.0.expose())
+                    .field()
+                    .map_err(|_| Cause::Encoding("an AES message"))?;
+                let command = hsm::UseDataKey {
+                    token,
+                    context,
+                    data_key,
+                    message,
+                };
+                key_process.call(&command).await
+            }
+            None => {
+                let command = hsm::DigestDataKey {
+                    token,
+                    context,
+                    data_key,
+                };
+                key_process.call(&command).await
+            }
         };
-        let output = match request.kms().key_process.call(&command).await {
+        let has_other_length = Flag(matches!(reply, Err(CallError::Refused(Code::InputRefused))));
+        let output = match reply {
             Ok(reply) => Some(SecretBytes(reply.plaintext)),
-            Err(CallError::Refused(Code::MacRefused)) => None,
+            Err(CallError::Refused(Code::MacRefused | Code::InputRefused)) => None,
             Err(error) => return Err(refusal(error)),
         };
-        Ok(UseDataKeyResponse { output })
+        Ok(UseDataKeyResponse {
+            output,
+            has_other_length,
+        })
     }
 }

@@ -1,7 +1,8 @@
-//! UseDataKey: AES with a data key that stays in this process.
+//! AES and SHA-256 with a data key that stays in this process.
 
 use strongroom_base::Secret;
 use strongroom_crypto::cipher::{Cipher, Direction, Mode, WrongLength};
+use strongroom_crypto::digest::sha256;
 use strongroom_crypto::padding::{pad, unpad};
 use strongroom_hsm_api::Code;
 use strongroom_hsm_api::command::{self as api, AesMessage, AesMode};
@@ -18,31 +19,48 @@ impl Core {
         &self,
         command: api::UseDataKey<'_>,
     ) -> Outcome<api::Plaintext> {
-        let key = match command.token {
-            [] => Secret::new(command.data_key.to_vec()),
-            token => {
-                let decryption = api::Decrypt {
-                    token,
-                    scheme: EncryptionScheme::Symmetric,
-                    context: command.context,
-                    ciphertext: command.data_key,
-                    recipient: &[],
-                };
-                self.decrypt(decryption)?.plaintext
-            }
-        };
+        let key = self.open_data_key(command.token, command.context, command.data_key)?;
         let output =
             apply(key.expose(), &command.message).map_err(|WrongLength| Code::InputRefused)?;
         Ok(api::Plaintext {
             plaintext: output.ok_or(Code::MacRefused)?,
         })
     }
+
+    pub(in crate::core) fn digest_data_key(
+        &self,
+        command: api::DigestDataKey<'_>,
+    ) -> Outcome<api::Plaintext> {
+        let key = self.open_data_key(command.token, command.context, command.data_key)?;
+        Ok(api::Plaintext {
+            plaintext: Secret::new(sha256(&[key.expose()]).to_vec()),
+        })
+    }
+
+    fn open_data_key(
+        &self,
+        token: &[u8],
+        context: &[u8],
+        data_key: &[u8],
+    ) -> Outcome<Secret<Vec<u8>>> {
+        if token.is_empty() {
+            return Ok(Secret::new(data_key.to_vec()));
+        }
+        let decryption = api::Decrypt {
+            token,
+            scheme: EncryptionScheme::Symmetric,
+            context,
+            ciphertext: data_key,
+            recipient: &[],
+        };
+        Ok(self.decrypt(decryption)?.plaintext)
+    }
 }
 
 /// Returns `None` if the tag or the padding is wrong.
 fn apply(key: &[u8], message: &AesMessage<'_>) -> Result<Option<Secret<Vec<u8>>>, WrongLength> {
     let (data, tag_length) = (message.data, usize::from(message.tag_length));
-    if data.len() > DATA_BYTES_MAX {
+    if data.len() > DATA_BYTES_MAX || key.len() != usize::from(message.key_length) {
         return Err(WrongLength);
     }
     let mode = match message.mode {

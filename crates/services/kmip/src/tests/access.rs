@@ -160,6 +160,27 @@ async fn a_certificate_identifies_its_first_user_while_it_is_active_and_valid() 
     bench.run(DAY * 30).await;
     assert_eq!(conditions().await, ["kmip_certificate_expired"]);
     assert!(outcome(account).await.contains("has expired"));
+
+    // A renewal does not show that the client has its new files.
+    let renewed = CertificateParams::default()
+        .self_signed(&KeyPair::generate().unwrap())
+        .unwrap();
+    let pem = pem.replace(&body, &STANDARD.encode(renewed.der()));
+    let user = ("UserName", "first");
+    bench
+        .iam(
+            "UploadSigningCertificate",
+            &[user, ("CertificateBody", &pem)],
+        )
+        .await;
+    assert_eq!(conditions().await, ["kmip_certificate_expired"]);
+    bench
+        .iam(
+            "DeleteSigningCertificate",
+            &[user, ("CertificateId", &ids[0])],
+        )
+        .await;
+    assert!(conditions().await.is_empty());
 }
 
 #[tokio::test]
@@ -194,4 +215,52 @@ async fn the_audit_log_has_names_but_no_material_or_other_values() {
     operations.sort();
     operations.dedup();
     assert_eq!(operations, ["Decrypt", "Encrypt", "Get", "Register"]);
+}
+
+#[tokio::test]
+async fn every_operation_of_administrators_needs_its_action_on_its_space() {
+    let bench = Bench::new().await;
+    let id = bench.client("a").await.create(vec![]).await.unwrap();
+    let object = format!("a/{}", id.as_str().unwrap());
+    let input = json!({"Object": object, "Space": "a", "Name": "k", "UserName": "a", "KeyId": "k"});
+    for op in crate::OPERATIONS
+        .iter()
+        .map(|row| &row.op)
+        .filter(|op| !crate::is_for_clients(op))
+    {
+        for statement in [
+            json!({"Effect": "Allow", "NotAction": op.actions[0], "Resource": "*"}),
+            json!({"Effect": "Allow", "Action": "*", "Resource": "arn:aws:kmip:*:*:object/b/*"}),
+        ] {
+            let caller = Peer(&bench, bench.user_with("b", json!([statement])).await);
+            let outcome = caller.call(op.name, input.clone()).await;
+            assert_eq!(outcome, Err("AccessDeniedException"), "{}", op.name);
+        }
+    }
+}
+
+#[tokio::test]
+async fn only_a_client_that_may_get_a_password_learns_its_digest() {
+    let bench = Bench::new().await;
+    let client = bench.client("a").await;
+    let object =
+        json!({"ObjectType": 7, "SecretDataType": 1, "KeyFormatType": 2, "Material": "AA=="});
+    let input = json!({"Object": object, "Attributes": []});
+    let id = client.call("Register", input).await.unwrap()["UniqueIdentifier"].take();
+    let has_digest = async |client: &Peer<'_>| {
+        let all = client.with("GetAttributes", &id, json!({})).await.unwrap();
+        all.to_string().contains("Digest")
+    };
+    assert!(has_digest(&client).await);
+    let statement = json!({"Effect": "Allow", "NotAction": "kmip:Get", "Resource": "*"});
+    assert!(!has_digest(&bench.client_with("a", statement).await).await);
+    let client = bench.client("a").await;
+    let hide = json!({"Attribute": attribute(name::EXTRACTABLE, Scalar::Boolean(false))});
+    client.with("AddAttribute", &id, hide).await.unwrap();
+    let reveal = json!({"Name": name::EXTRACTABLE});
+    assert_eq!(
+        client.with("DeleteAttribute", &id, reveal).await,
+        Err("PermissionDenied")
+    );
+    assert!(!has_digest(&client).await);
 }

@@ -5,7 +5,9 @@ use strongroom_workbench::all_at_once;
 
 use super::*;
 use crate::deletion::delete_due;
-use crate::records::{ObjectDeletionRecord, ObjectNameRecord, ObjectRecord, Space, State};
+use crate::records::{
+    ObjectDeletionRecord, ObjectNameRecord, ObjectRecord, Space, SpaceRecord, State,
+};
 
 #[tokio::test]
 async fn states_follow_operations_even_if_the_clock_goes_back() {
@@ -244,6 +246,8 @@ fn records_keep_their_bytes() {
         id: object.id.clone(),
     };
     assert_eq!(hex::encode(&name.to_bytes()), "01816169");
+    let key_arn = object.key_arn;
+    assert_eq!(hex::encode(&SpaceRecord { key_arn }.to_bytes()), "0181616b");
     let timer = ObjectDeletionRecord {
         space,
         id: object.id,

@@ -1,0 +1,140 @@
+//! The KMS keys that the objects of each space are under, and the condition `kmip_keys_mixed`.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use strongroom_core::failure::{Failure, skip_damage};
+use strongroom_core::kms::Kms;
+use strongroom_core::runner::{Next, Routine};
+use strongroom_core::storage::repository::Repository;
+use strongroom_core::storage::repository::views::{Changed, View};
+use strongroom_core::storage::scan::Listed;
+use strongroom_core::threads::aside::aside;
+use strongroom_health::{Condition, Finding, OCCURRENCES_MAX};
+use strongroom_store::{Cursor, Table};
+
+use crate::index::{SpaceIndex, hash};
+use crate::queries;
+use crate::records::{ObjectRecord, Space};
+
+pub(crate) const JOB: &str = "the check of KMIP spaces";
+const INTERVAL: Duration = Duration::from_secs(2);
+/// The pause is at least this many times as long as a round, up to the maximum.
+const PAUSE_FACTOR: u32 = 100;
+const PAUSE_MAX: Duration = Duration::from_secs(60);
+
+/// The hashed ids of the objects that are not destroyed, by space and key ARN.
+#[derive(Default)]
+pub(crate) struct KeyIndex(HashMap<Space, BTreeMap<String, HashSet<u64>>>);
+
+impl KeyIndex {
+    pub(crate) fn keys(&self, space: &Space) -> BTreeSet<String> {
+        self.0
+            .get(space)
+            .into_iter()
+            .flat_map(BTreeMap::keys)
+            .cloned()
+            .collect()
+    }
+}
+
+impl View for KeyIndex {
+    type Scope = ();
+    type Id = (Space, String);
+    type Record = ObjectRecord;
+
+    fn locate(changed: Changed<'_>) -> Option<((), Self::Id)> {
+        Some(((), SpaceIndex::locate(changed)?))
+    }
+
+    fn list(
+        records: &Repository,
+        (): &(),
+        after: Option<&Cursor>,
+        limit: usize,
+    ) -> Result<Listed<ObjectRecord>, Failure> {
+        let page = records.list_readable(Table::KmipObjects, &[], after, limit)?;
+        Ok(page.without_versions())
+    }
+
+    fn read(
+        records: &Repository,
+        (): &(),
+        (space, id): &Self::Id,
+    ) -> Result<Option<ObjectRecord>, Failure> {
+        Ok(skip_damage(SpaceIndex::read(records, space, id))?.flatten())
+    }
+
+    fn insert(&mut self, object: ObjectRecord) {
+        if object.deletion.is_none() {
+            let keys = self.0.entry(object.space).or_default();
+            keys.entry(object.key_arn)
+                .or_default()
+                .insert(hash(&object.id));
+        }
+    }
+
+    fn remove(&mut self, (space, id): &Self::Id) {
+        let Some(keys) = self.0.get_mut(space) else {
+            return;
+        };
+        keys.retain(|_, ids| {
+            ids.remove(&hash(id));
+            !ids.is_empty()
+        });
+        if keys.is_empty() {
+            self.0.remove(space);
+        }
+    }
+}
+
+/// Keeps the condition `kmip_keys_mixed` current.
+#[derive(Default)]
+pub(crate) struct MixedKeys;
+
+impl Routine for MixedKeys {
+    async fn round(&mut self, kms: Arc<Kms>) -> Next {
+        let start = kms.env.clock.monotonic();
+        if kms.is_current() {
+            let result = report(&kms).await;
+            kms.record_job(JOB, result.as_ref().err());
+        }
+        let pause = kms.env.clock.monotonic().since(start) * PAUSE_FACTOR;
+        Next::After(pause.clamp(INTERVAL, PAUSE_MAX))
+    }
+}
+
+async fn report(kms: &Kms) -> Result<(), Failure> {
+    let mut findings = Vec::new();
+    if kms.records.has_any(Table::KmipObjects, &[])? {
+        let index = kms.records.view::<KeyIndex>(&()).await?;
+        for space in index.0.keys() {
+            let mut keys = index.keys(space);
+            keys.extend(skip_damage(queries::space_key(&kms.records, space))?.flatten());
+            if keys.len() > 1 && findings.len() < OCCURRENCES_MAX {
+                findings.push(finding(space));
+            }
+            aside().await;
+        }
+    }
+    kms.health.post("KMIP spaces", findings);
+    Ok(())
+}
+
+fn finding(
+    Space {
+        account,
+        region,
+        name,
+    }: &Space,
+) -> Finding {
+    let cause = format!(
+        "the KMIP space {name} of account {account} uses several KMS keys, so clients may be \
+         unable to read some objects, and disabling one key does not stop all"
+    );
+    let next_step = format!("run `strongroom kmip move {name} --region {region} --key KEY`");
+    Condition::KmipKeysMixed
+        .found(cause, next_step)
+        .in_account(account)
+}
