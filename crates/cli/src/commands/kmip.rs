@@ -3,7 +3,9 @@
 mod client_files;
 mod enrollment;
 mod gateway;
+mod moving;
 mod objects;
+mod space;
 
 use crate::{Failed, forward_proxy, server, supervision};
 
@@ -24,8 +26,16 @@ enum Action {
     Renew(enrollment::Client),
     /// List the objects of all clients, including destroyed ones that can be restored
     Objects(objects::List),
-    /// Bring back an object that a client destroyed within the last 30 days
+    /// Bring back an object that was destroyed within the last 30 days
     Restore(objects::Restore),
+    /// Replace the names of an object
+    Rename(objects::Rename),
+    /// Revoke an object, so that it no longer encrypts; some databases then shut down
+    Revoke(objects::Revoke),
+    /// Destroy an object that is not Active; you can restore it for 30 days
+    Destroy(objects::Object),
+    /// Encrypt all objects of a space under another KMS key, while its clients keep working
+    Move(moving::Move),
 }
 
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
@@ -40,5 +50,9 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
         Action::Renew(client) => enrollment::renew(client),
         Action::Objects(arguments) => objects::list(arguments),
         Action::Restore(arguments) => objects::restore(arguments),
+        Action::Rename(arguments) => objects::rename(arguments),
+        Action::Revoke(arguments) => objects::revoke(arguments),
+        Action::Destroy(object) => objects::destroy(object),
+        Action::Move(arguments) => moving::run(arguments),
     }
 }

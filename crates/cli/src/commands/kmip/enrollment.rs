@@ -1,19 +1,20 @@
 //! `strongroom kmip enroll` and `renew`. A client is an IAM user with a signing certificate.
 
+use std::collections::BTreeSet;
+
 use serde_json::{Value, json};
-use strongroom_aws::kmip::{KEY_TAG, SPACE_TAG};
+use strongroom_aws::kmip::{DEFAULT_KEY, KEY_TAG, SPACE_TAG};
 use strongroom_base::Env;
-use strongroom_client::Service;
 use strongroom_kmip::Operation;
 
 use super::client_files::{ClientFiles, FileOptions};
-use crate::customer::{Api, Asked, Customer, IAM};
+use super::space::{Space, is_exception, key_arn, key_statement, parse_name};
+use crate::customer::{Api, Customer, IAM};
 use crate::table::printable;
 use crate::{Failed, input, output};
 
 const POLICY_NAME: &str = "kmip";
-/// IAM's limits on a user's name and signing certificates.
-const NAME_LENGTH_MAX: usize = 64;
+/// IAM's limit on a user's signing certificates.
 const CERTIFICATES_MAX: usize = 2;
 
 #[derive(clap::Args)]
@@ -31,7 +32,7 @@ pub(super) struct Client {
 pub(super) struct Enroll {
     #[command(flatten)]
     client: Client,
-    /// The KMS key that encrypts the client's objects; defaults to alias/aws/kmip
+    /// The KMS key of a new space; defaults to the space's key, or else to alias/aws/kmip
     #[arg(long, value_parser = input::identifier)]
     key: Option<String>,
     /// Share objects with the other clients of this space; defaults to the client's name
@@ -43,13 +44,23 @@ pub(super) fn enroll(arguments: &Enroll) -> Result<(), Failed> {
     let Client { name, files, api } = &arguments.client;
     let space = arguments.space.as_deref().unwrap_or(name);
     let mut customer = api.open()?;
-    // Unlike a call, this fails without an endpoint instead of contacting AWS.
-    customer.switch_to(Service::KMS)?;
     let key = arguments
         .key
         .as_deref()
         .map(|key| key_arn(&mut customer, key))
         .transpose()?;
+    let described = if_available(Space::describe(&mut customer, space))?;
+    let (described, key) = match described {
+        Some(described) => {
+            let described = in_gateway_region(&mut customer, described, key.as_deref())?;
+            let key = choose_key(&mut customer, &described, key)?;
+            (Some(described), key)
+        }
+        None if key.is_none() && space != name => {
+            return Err(format!("pass the key of the space {space} to --key").into());
+        }
+        None => (None, key),
+    };
     customer.switch_to(IAM)?;
     let files = ClientFiles::write(&Env::system(), files, name)?;
     let mut user = vec![
@@ -64,7 +75,7 @@ pub(super) fn enroll(arguments: &Enroll) -> Result<(), Failed> {
         ]);
     }
     let created = customer.call_iam("CreateUser", &user).map_err(|error| {
-        if !error.to_string().starts_with("EntityAlreadyExists") {
+        if !is_exception(&error, "EntityAlreadyExists") {
             return error;
         }
         format!("{error}\n  choose another name, or run `strongroom kmip renew {name}`").into()
@@ -78,7 +89,18 @@ pub(super) fn enroll(arguments: &Enroll) -> Result<(), Failed> {
     ];
     customer
         .call_iam("PutUserPolicy", &inline)
-        .and_then(|_| upload(&mut customer, name, &files))
+        .and_then(|_| {
+            if let Some(space) = &described {
+                let key = key.as_deref().unwrap_or(DEFAULT_KEY);
+                if_available(space.check_client(&mut customer, name, key))?;
+                match space.set_key(&mut customer, key) {
+                    // Until the space has a key, the tag has the same effect.
+                    result if space.state.key_arn.is_none() => drop(if_available(result)?),
+                    result => result?,
+                }
+            }
+            upload(&mut customer, name, &files)
+        })
         .inspect_err(|_| remove_user(&mut customer, name))?;
     let files = files.keep();
     Ok(output::print(&format!(
@@ -112,14 +134,72 @@ pub(super) fn renew(Client { name, files, api }: &Client) -> Result<(), Failed> 
     Ok(())
 }
 
-/// Resolves an alias, because the policy needs an ARN.
-fn key_arn(customer: &mut Customer, key: &str) -> Result<String, Failed> {
-    customer.go_to(key)?;
-    let output = customer.call(&Asked::about("DescribeKey", key), &json!({ "KeyId": key }))?;
-    let field = |name: &str| output.get("KeyMetadata")?.get(name)?.as_str();
-    match (field("Arn"), field("KeySpec"), field("KeyState")) {
-        (Some(arn), Some("SYMMETRIC_DEFAULT"), Some("Enabled")) => Ok(arn.to_owned()),
-        _ => Err("--key must name an enabled key with the spec SYMMETRIC_DEFAULT".into()),
+/// Enrolling needs only IAM. It warns of each step that the server or the caller's policy lacks.
+fn if_available<T>(result: Result<T, Failed>) -> Result<Option<T>, Failed> {
+    match result {
+        Err(error)
+            if is_exception(&error, "AccessDenied") || is_exception(&error, "UnknownOperation") =>
+        {
+            output::note(&format!(
+                "strongroom: warning: cannot verify the key of the space, so test the client: {error}"
+            ));
+            Ok(None)
+        }
+        result => result.map(Some),
+    }
+}
+
+/// Goes to the Region of the only gateway, unless `key` or `--region` has chosen one.
+fn in_gateway_region<'n>(
+    customer: &mut Customer,
+    mut space: Space<'n>,
+    key: Option<&str>,
+) -> Result<Space<'n>, Failed> {
+    if let (None, [region]) = (key, space.state.gateway_regions.0.as_slice())
+        && region.as_str() != customer.current_region().as_str()
+    {
+        customer.go_to(&format!("arn:aws:kmip:{}", region.as_str()))?;
+        space = Space::describe(customer, space.name)?;
+    }
+    space.require_gateway(customer)?;
+    Ok(space)
+}
+
+/// Returns the ARN of the new client's key, or `None` for the default key.
+fn choose_key(
+    customer: &mut Customer,
+    space: &Space<'_>,
+    wanted: Option<String>,
+) -> Result<Option<String>, Failed> {
+    let mut keys = BTreeSet::new();
+    for key in space.keys() {
+        keys.insert(match key.contains(":key/") {
+            true => key.to_owned(),
+            false => key_arn(customer, key)?,
+        });
+    }
+    let name = space.name;
+    let is_untagged = space
+        .state
+        .clients
+        .0
+        .iter()
+        .all(|client| client.key_tag.is_none());
+    let remedy = format!("run `strongroom kmip move {name} --key KEY` first");
+    match (keys.pop_first(), wanted) {
+        _ if !keys.is_empty() => {
+            Err(format!("the space {name} uses several KMS keys; {remedy}").into())
+        }
+        (Some(key), Some(wanted)) if key != wanted => {
+            Err(format!("the space {name} uses the key {key}; omit --key, or {remedy}").into())
+        }
+        // Without a tag, the client can use the default key of any Region.
+        (Some(key), None)
+            if is_untagged && key_arn(customer, DEFAULT_KEY).is_ok_and(|arn| arn == key) =>
+        {
+            Ok(None)
+        }
+        (key, wanted) => Ok(key.or(wanted)),
     }
 }
 
@@ -132,14 +212,7 @@ fn policy(user_arn: &str, space: &str, key: Option<&str>) -> Result<Value, Faile
     let actions = Operation::ALL.map(|operation| format!("kmip:{operation:?}"));
     let objects = format!("arn:{partition}:kmip:*:{account}:object/{space}/*");
     let mut statements = vec![json!({ "Effect": "Allow", "Action": actions, "Resource": objects })];
-    if let Some(key) = key {
-        statements.push(json!({
-            "Effect": "Allow",
-            "Action": ["kms:Decrypt", "kms:Encrypt", "kms:GenerateDataKeyWithoutPlaintext"],
-            "Resource": key,
-            "Condition": { "StringLike": { "kms:ViaService": "kmip.*" } },
-        }));
-    }
+    statements.extend(key.map(key_statement));
     Ok(json!({ "Version": "2012-10-17", "Statement": statements }))
 }
 
@@ -148,6 +221,7 @@ fn upload(customer: &mut Customer, name: &str, files: &ClientFiles) -> Result<()
         ("UserName", name),
         ("CertificateBody", files.certificate.as_str()),
     ];
+    customer.switch_to(IAM)?;
     let output = customer.call_iam("UploadSigningCertificate", &parameters)?;
     if elements(&output, "CertificateId").is_empty() {
         return Err("the endpoint did not return a certificate ID; check its URL".into());
@@ -157,12 +231,15 @@ fn upload(customer: &mut Customer, name: &str, files: &ClientFiles) -> Result<()
 
 /// Undoes an incomplete enrollment, so that the command can be repeated.
 fn remove_user(customer: &mut Customer, name: &str) {
-    // The policy may not exist. If it remains, DeleteUser fails.
-    let _ = customer.call_iam(
-        "DeleteUserPolicy",
-        &[("UserName", name), ("PolicyName", POLICY_NAME)],
-    );
-    if let Err(error) = customer.call_iam("DeleteUser", &[("UserName", name)]) {
+    let removed = customer.switch_to(IAM).and_then(|()| {
+        // The policy may not exist. If it remains, DeleteUser fails.
+        let _ = customer.call_iam(
+            "DeleteUserPolicy",
+            &[("UserName", name), ("PolicyName", POLICY_NAME)],
+        );
+        customer.call_iam("DeleteUser", &[("UserName", name)])
+    });
+    if let Err(error) = removed {
         output::note(&format!(
             "strongroom: the incomplete user {name} remains; delete it before you try again: {error}"
         ));
@@ -177,14 +254,4 @@ fn elements(xml: &str, name: &str) -> Vec<String> {
         .filter_map(|rest| rest.split('<').next())
         .map(printable)
         .collect()
-}
-
-/// Accepts IAM's user names, which cannot act as wildcards in a policy.
-fn parse_name(text: &str) -> Result<String, &'static str> {
-    let name = input::identifier(text)?;
-    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"+=,.@_-".contains(&byte);
-    if name.len() > NAME_LENGTH_MAX || !name.bytes().all(is_allowed) {
-        return Err("expected at most 64 letters, digits and characters of +=,.@_-");
-    }
-    Ok(name)
 }

@@ -99,16 +99,17 @@ async fn start(
     let clock = Env::system().clock;
     let service = Arc::new(Service::new(socket.to_owned(), Arc::clone(&clock)));
     let tls = certificate.acceptor_with(client_verifier(), &[])?;
+    let notices = Arc::<Notices>::default();
     if !options.child {
-        let notices = Arc::<Notices>::default();
         let renewals = vec![Arc::new(certificate).renewal(EXPIRY_NOTICE)];
         tokio::spawn(renewal::keep_up(
             renewals,
             Arc::clone(&notices),
             Some(hangup),
         ));
-        tokio::spawn(send_heartbeats(Arc::clone(&service), notices));
     }
+    let path = format!("{HEARTBEAT_PATH}?{}", options.region);
+    tokio::spawn(send_heartbeats(Arc::clone(&service), path, notices));
     let (version, address) = (env!("CARGO_PKG_VERSION"), listener.local_addr()?);
     output::print(&format!("Strongroom {version} for KMIP at {address}\n"))?;
     supervision::notify_ready();
@@ -135,11 +136,11 @@ fn folders(files: [&Path; 2]) -> Vec<PathBuf> {
 }
 
 /// Lets the server report a stopped gateway or an expiring certificate as a health condition.
-async fn send_heartbeats(service: Arc<Service>, notices: Arc<Notices>) {
+async fn send_heartbeats(service: Arc<Service>, path: String, notices: Arc<Notices>) {
     let mut was_accepted = true;
     loop {
         let files = serde_json::json!(notices.noted().files).to_string();
-        let sent = service.post(HEARTBEAT_PATH, files.as_bytes()).await;
+        let sent = service.post(&path, files.as_bytes()).await;
         match (&sent, was_accepted) {
             (Err(error), true) => tracing::warn!("{error}"),
             (Ok(()), false) => tracing::info!("connected to the server"),

@@ -1,13 +1,12 @@
-//! `strongroom kmip objects` and `strongroom kmip restore`.
+//! `strongroom kmip objects`, and the commands that change one object.
 
 use std::io::Write;
 
 use serde_json::{Value, json};
-use strongroom_aws::kmip::{ObjectSummary, SIGNING_NAME, TARGET_PREFIX};
-use strongroom_aws::shape;
+use strongroom_aws::kmip::ObjectSummary;
 use strongroom_aws::time::iso8601;
-use strongroom_client::Service;
 
+use super::space::{KMIP, decode};
 use crate::Failed;
 use crate::customer::{Api, Asked, Customer};
 use crate::output::{self, Standard};
@@ -26,31 +25,48 @@ pub(super) struct List {
 }
 
 #[derive(clap::Args)]
-pub(super) struct Restore {
+pub(super) struct Object {
     /// The object's space
     #[arg(value_parser = crate::input::identifier)]
     space: String,
     /// The object's unique identifier
     #[arg(value_parser = crate::input::identifier)]
     id: String,
+    #[command(flatten)]
+    api: Api,
+}
+
+#[derive(clap::Args)]
+pub(super) struct Rename {
+    #[command(flatten)]
+    object: Object,
+    /// The new name
+    name: String,
+}
+
+#[derive(clap::Args)]
+pub(super) struct Revoke {
+    #[command(flatten)]
+    object: Object,
+    /// Make it Compromised instead of Deactivated
+    #[arg(long)]
+    compromised: bool,
+}
+
+#[derive(clap::Args)]
+pub(super) struct Restore {
+    #[command(flatten)]
+    object: Object,
     /// Replace its names with this one, if another object has taken them
     #[arg(long)]
     name: Option<String>,
     /// Make it Active; this also undoes the revocation of an object that is not destroyed
     #[arg(long)]
     activate: bool,
-    #[command(flatten)]
-    api: Api,
 }
 
 pub(super) fn list(arguments: &List) -> Result<(), Failed> {
-    let input = json!({ "Space": arguments.space });
-    let objects = open(&arguments.api)?.list_pages(
-        &Asked::of("ListObjects"),
-        "Objects",
-        input,
-        ["NextMarker", "Marker"],
-    )?;
+    let objects = fetch(&mut arguments.api.open()?, arguments.space.as_deref())?;
     if arguments.json {
         writeln!(Standard, "{:#}", Value::from(objects))?;
         return Ok(());
@@ -58,23 +74,57 @@ pub(super) fn list(arguments: &List) -> Result<(), Failed> {
     print(&objects)
 }
 
-pub(super) fn restore(arguments: &Restore) -> Result<(), Failed> {
-    let input = json!({
-        "Object": format!("{}/{}", arguments.space, arguments.id),
-        "Name": arguments.name,
-        "Activate": arguments.activate,
-    });
-    let response = open(&arguments.api)?.call(&Asked::of("RestoreObject"), &input)?;
-    print(&[response.get("Object").cloned().unwrap_or_default()])
+pub(super) fn fetch(customer: &mut Customer, space: Option<&str>) -> Result<Vec<Value>, Failed> {
+    customer.switch_to(KMIP)?;
+    customer.list_pages(
+        &Asked::of("ListObjects"),
+        "Objects",
+        json!({ "Space": space }),
+        ["NextMarker", "Marker"],
+    )
 }
 
-fn open(api: &Api) -> Result<Customer, Failed> {
-    let mut customer = api.open()?;
-    customer.switch_to(Service {
-        signing_name: SIGNING_NAME,
-        target_prefix: Some(TARGET_PREFIX),
-    })?;
-    Ok(customer)
+pub(super) fn restore(
+    Restore {
+        object,
+        name,
+        activate,
+    }: &Restore,
+) -> Result<(), Failed> {
+    let input = json!({ "Object": object.reference(), "Name": name, "Activate": activate });
+    object.change("RestoreObject", &input)
+}
+
+pub(super) fn rename(Rename { object, name }: &Rename) -> Result<(), Failed> {
+    let input = json!({ "Object": object.reference(), "Name": name });
+    object.change("RenameObject", &input)
+}
+
+pub(super) fn revoke(
+    Revoke {
+        object,
+        compromised,
+    }: &Revoke,
+) -> Result<(), Failed> {
+    let input = json!({ "Object": object.reference(), "Compromised": compromised });
+    object.change("RevokeObject", &input)
+}
+
+pub(super) fn destroy(object: &Object) -> Result<(), Failed> {
+    object.change("DestroyObject", &json!({ "Object": object.reference() }))
+}
+
+impl Object {
+    fn reference(&self) -> String {
+        format!("{}/{}", self.space, self.id)
+    }
+
+    fn change(&self, operation: &'static str, input: &Value) -> Result<(), Failed> {
+        let mut customer = self.api.open()?;
+        customer.switch_to(KMIP)?;
+        let response = customer.call(&Asked::of(operation), input)?;
+        print(&[response.get("Object").cloned().unwrap_or_default()])
+    }
 }
 
 fn print(objects: &[Value]) -> Result<(), Failed> {
@@ -93,8 +143,7 @@ fn print(objects: &[Value]) -> Result<(), Failed> {
 }
 
 fn row(object: &Value) -> Result<[String; 6], Failed> {
-    let object: ObjectSummary = shape::decode(object.to_string().as_bytes())
-        .map_err(|_| "the endpoint did not return a KMIP object; check its URL")?;
+    let object: ObjectSummary = decode(object)?;
     let names: Vec<&str> = object.names.0.iter().map(|name| name.as_str()).collect();
     Ok([
         object.space.into_string(),

@@ -1,0 +1,160 @@
+//! `strongroom kmip move`. Clients get access to the new key before any object is under it, and lose
+//! access to a former key only when none is, so the command can be interrupted and repeated.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::json;
+use strongroom_aws::kmip::{KEY_TAG, ObjectSummary};
+
+use super::objects;
+use super::space::{Space, decode, is_exception, key_arn, key_statement, parse_name};
+use crate::customer::{Api, Asked, Customer, IAM};
+use crate::{Failed, input, output};
+
+#[derive(clap::Args)]
+pub(super) struct Move {
+    /// The space, which by default has the name of its client
+    #[arg(value_parser = parse_name)]
+    space: String,
+    /// The new KMS key
+    #[arg(long, value_parser = input::identifier)]
+    key: String,
+    #[command(flatten)]
+    api: Api,
+}
+
+pub(super) fn run(
+    Move {
+        space: name,
+        key,
+        api,
+    }: &Move,
+) -> Result<(), Failed> {
+    let customer = &mut api.open()?;
+    let key = key_arn(customer, key)?;
+    let space = Space::describe(customer, name)?;
+    if space.state.object_keys.0.is_empty() {
+        space.require_gateway(customer)?;
+    }
+    let mut former: BTreeSet<String> = space.keys().into_iter().map(str::to_owned).collect();
+    former.extend(
+        list(customer, name)?
+            .into_iter()
+            .map(|object| object.key_arn.into_string()),
+    );
+    if former.is_empty() {
+        let region = customer.current_region();
+        return Err(format!(
+            "the space {name} has no clients or objects in {region}; see `strongroom kmip objects`"
+        )
+        .into());
+    }
+    let is_new = !former.remove(&key);
+    if let Err(error) = grant(customer, &space, &key) {
+        if is_new {
+            withdraw(customer, &space, &key);
+        }
+        return Err(error);
+    }
+    space.set_key(customer, &key)?;
+    retag(customer, &space, &key)?;
+    let count = move_objects(customer, name, &key)?;
+    let current = Space::describe(customer, name)?;
+    if current.keys().iter().any(|used| *used != key)
+        || current.state.clients.0.len() > space.state.clients.0.len()
+    {
+        return Err("the space has changed during the move; run the command again".into());
+    }
+    for key in &former {
+        withdraw(customer, &space, key);
+    }
+    Ok(output::print(&format!(
+        "The space {name} uses only {key}. Objects moved: {count}.\n"
+    ))?)
+}
+
+/// Each key has a policy of its own, so that an administrator's changes to the others remain.
+fn policy_name(key: &str) -> String {
+    format!("kmip-{}", key.rsplit('/').next().unwrap_or(key))
+}
+
+fn grant(customer: &mut Customer, space: &Space<'_>, key: &str) -> Result<(), Failed> {
+    let policy = json!({ "Version": "2012-10-17", "Statement": [key_statement(key)] }).to_string();
+    for client in &space.state.clients.0 {
+        let user = client.user_name.as_str();
+        let parameters = [
+            ("UserName", user),
+            ("PolicyName", &policy_name(key)),
+            ("PolicyDocument", &policy),
+        ];
+        customer.switch_to(IAM)?;
+        customer.call_iam("PutUserPolicy", &parameters)?;
+        space.check_client(customer, user, key)?;
+    }
+    Ok(())
+}
+
+fn withdraw(customer: &mut Customer, space: &Space<'_>, key: &str) {
+    for client in &space.state.clients.0 {
+        let (user, policy) = (client.user_name.as_str(), policy_name(key));
+        let parameters = [("UserName", user), ("PolicyName", &policy)];
+        let deleted = customer
+            .switch_to(IAM)
+            .and_then(|()| customer.call_iam("DeleteUserPolicy", &parameters));
+        if let Err(error) = deleted
+            && !is_exception(&error, "NoSuchEntity")
+        {
+            output::note(&format!(
+                "strongroom: {user} may keep the unused policy {policy}: {error}"
+            ));
+        }
+    }
+}
+
+/// A node of an earlier release knows only the tag.
+fn retag(customer: &mut Customer, space: &Space<'_>, key: &str) -> Result<(), Failed> {
+    customer.switch_to(IAM)?;
+    for client in &space.state.clients.0 {
+        let parameters = [
+            ("UserName", client.user_name.as_str()),
+            ("Tags.member.1.Key", KEY_TAG),
+            ("Tags.member.1.Value", key),
+        ];
+        customer.call_iam("TagUser", &parameters)?;
+    }
+    Ok(())
+}
+
+/// Returns the number of objects that it moved. One unusable key does not hold up the others.
+fn move_objects(customer: &mut Customer, space: &str, key: &str) -> Result<usize, Failed> {
+    let (mut moved, mut failures) = (0, BTreeMap::new());
+    for object in list(customer, space)? {
+        let former = object.key_arn.into_string();
+        if former == key || failures.contains_key(&former) {
+            continue;
+        }
+        let input = json!({ "Object": format!("{space}/{}", object.id.as_str()) });
+        match customer.call(&Asked::of("MoveObject"), &input) {
+            Ok(_) => moved += 1,
+            // Its 30 days have ended.
+            Err(error) if is_exception(&error, "ItemNotFound") => {}
+            Err(error) => drop(failures.insert(former, error)),
+        }
+    }
+    if failures.is_empty() {
+        return Ok(moved);
+    }
+    let mut message =
+        "the move is incomplete; keep these keys, and run the command again".to_owned();
+    for (former, error) in failures {
+        message.push_str(&format!("\n  {former}: {error}"));
+    }
+    Err(message.into())
+}
+
+fn list(customer: &mut Customer, space: &str) -> Result<Vec<ObjectSummary>, Failed> {
+    objects::fetch(customer, Some(space))?
+        .iter()
+        .map(decode)
+        .collect()
+}
