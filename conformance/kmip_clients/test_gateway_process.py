@@ -9,14 +9,14 @@ import dev_server
 import pytest
 from deployment import eventually
 from kmip_gateway import Gateway, Identity, development, gateway, self_signed
-from kmip_wire import connect, request, step
+from kmip_wire import connect
 
 SOCKET = "--service=000000000000.kmip.amazonaws.com=kmip.sock"
 
 
-def responds(server: Gateway, identity: Identity, operation: str = "query") -> bool:
+def responds(server: Gateway, identity: Identity) -> bool:
     with connect(server, identity) as client:
-        return bool(client.exchange(request(4, step(operation))))
+        return client.reason("query") == 0
 
 
 def operate(folder: Path, name: str) -> str:
@@ -27,7 +27,8 @@ def operate(folder: Path, name: str) -> str:
 def test_the_gateway_waits_for_its_server_and_reloads_its_certificate(tmp_path: Path) -> None:
     stranger = self_signed(tmp_path / "stranger")
     with gateway(tmp_path, tmp_path / "data/kmip.sock") as server:
-        assert not responds(server, stranger) and not responds(server, stranger, "locate")
+        with pytest.raises(OSError), connect(server, stranger):
+            pass
         eventually(lambda: "cannot reach the server" in server.log.read_text())
         for thread in Path(f"/proc/{server.process.pid}/task").iterdir():
             assert "NoNewPrivs:\t1\nSeccomp:\t2" in (thread / "status").read_text()

@@ -1,8 +1,6 @@
 """Objects of production servers survive kills, the loss of a site, and a change of the leader."""
 
-import contextlib
 import itertools
-from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -12,28 +10,12 @@ from journal_outage import begin, outage
 from journal_site import Site, destroy, wait
 from key_stores import Store, add_kmsuser, cluster_settings
 from kmip.core import enums
-from kmip_gateway import Gateway, Identity, enroll, gateway
+from kmip_gateway import Gateway, Identity
+from kmip_nodes import gateway_of, new_client
 from kmip_objects import DENIED, GENERAL_FAILURE, UNAUTHENTICATED, create, creation, locate, material
-from kmip_service import SOCKET, section
+from kmip_service import section
 from kmip_wire import connect, only, reasons, request
 from nodes import ACCOUNT, Node, running
-
-
-@pytest.fixture
-def site(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
-    with Site(tmp_path_factory.mktemp("j")) as site:
-        site.more_configuration = section(ACCOUNT)
-        yield site
-
-
-def gateway_of(node: Node) -> Gateway:
-    return node.nodes.enter_context(gateway(node.folder, node.data / SOCKET))
-
-
-def new_client(node: Node, server: Gateway, *options: str) -> Identity:
-    root = node.nodes.root
-    env = {"AWS_ACCESS_KEY_ID": root["AccessKeyId"], "AWS_SECRET_ACCESS_KEY": root["SecretAccessKey"]}
-    return enroll(server, "db", node.nodes.folder, env | {"AWS_ENDPOINT_URL": node.endpoint}, *options)
 
 
 def kill_during_creation(node: Node, server: Gateway, identity: Identity, prefix: str) -> dict[str, str]:
@@ -41,10 +23,11 @@ def kill_during_creation(node: Node, server: Gateway, identity: Identity, prefix
     confirmed: dict[str, str] = {}
 
     def write(writer: int) -> None:
-        with connect(server, identity) as client, contextlib.suppress(OSError):
+        with connect(server, identity) as client:
             for number in itertools.count():
                 name = f"{prefix}-{writer}-{number}"
-                if not (results := client.exchange(request(4, creation(name)))):
+                results = client.exchange(request(4, creation(name)))
+                if reasons(results) == [GENERAL_FAILURE]:
                     return
                 confirmed[name] = str(only(results[0], "response_payload", "unique_identifier"))
 

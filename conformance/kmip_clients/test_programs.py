@@ -1,5 +1,6 @@
 """Unmodified KMIP clients, with the settings of the guide."""
 
+import hashlib
 import os
 import subprocess
 import sys
@@ -38,7 +39,7 @@ def settings(dev: Dev, text: str, language: str) -> str:
 def test_pykmip(dev: Dev, identity: Identity, minor: int) -> None:
     with pykmip(dev.gateway, identity, (1, minor)) as client:
         query = client.proxy.query(query_functions=[enums.QueryFunction(number) for number in (1, 2, 3)])
-        assert (len(query.operations), query.vendor_identification) == ([12, 13, 15, 15, 15][minor], "Strongroom")
+        assert (len(query.operations), query.vendor_identification) == ([13, 14, 16, 16, 16][minor], "Strongroom")
         assert [version.minor for version in client.proxy.discover_versions().protocol_versions] == [4, 3, 2, 1, 0]
 
         key = client.create(AES, 256, name=f"created-{minor}")
@@ -51,6 +52,10 @@ def test_pykmip(dev: Dev, identity: Identity, minor: int) -> None:
         assert sorted(found) == client.get_attribute_list(key)
         material = client.get(key).value
         assert len(material) == 32
+        if minor >= 1:
+            assert found["Digest"].digest_value.value == hashlib.sha256(material).digest()
+        client.delete_attribute(key, attribute_name="Name")
+        assert client.locate(attributes=[name]) == []
 
         if minor >= 2:
             iv = os.urandom(16)
@@ -63,6 +68,7 @@ def test_pykmip(dev: Dev, identity: Identity, minor: int) -> None:
         for own in (
             objects.SymmetricKey(AES, 128, os.urandom(16), name=f"registered-{minor}"),
             objects.SecretData(b"a password", enums.SecretDataType.PASSWORD, name=f"secret-{minor}"),
+            objects.OpaqueObject(b"a blob", enums.OpaqueDataType.NONE, name=f"opaque-{minor}"),
         ):
             assert client.get(client.register(own)) == own
 

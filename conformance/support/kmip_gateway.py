@@ -74,11 +74,11 @@ def development(folder: Path, *options: str | Path) -> Iterator[Dev]:
 
 
 @contextlib.contextmanager
-def gateway(folder: Path, socket: Path, *options: str) -> Iterator[Gateway]:
+def gateway(folder: Path, socket: Path, listen: str = "127.0.0.1:0") -> Iterator[Gateway]:
     """Runs a gateway for a server's socket, with its log and a new certificate in `folder`."""
     tls, log = self_signed(folder / "kmip-tls"), folder / "kmip.log"
     files = [f"--service={socket}", f"--certificate={tls.certificate}", f"--key={tls.key}"]
-    with _running(log, "kmip", "--listen=127.0.0.1:0", *files, *options) as (process, line):
+    with _running(log, "kmip", f"--listen={listen}", *files) as (process, line):
         yield Gateway(int(line.rpartition(":")[2]), tls.certificate, log, process)
 
 

@@ -20,9 +20,9 @@ use crate::Outcome;
 use crate::run::root;
 use crate::tidy;
 use crate::tools::{
-    self, CERTIFICATE_CLIENTS, CHROMIUM, DATABASES, FOR_BOOTING, FOR_DISKS, FOR_HARDWARE,
-    FOR_JAVA_APPLICATIONS, FOR_NODES, FOR_OPENSSL, FOR_OPENTOFU, FOR_RECIPES, FOR_SYSTEMD,
-    FOR_TPM2_PKCS11, FOR_UNATTENDED, JDK, MICROMAMBA, OPENSC, OPENSSL, PKCS11_CLIENTS,
+    self, CEPH, CERTIFICATE_CLIENTS, CHROMIUM, DATABASES, FOR_BOOTING, FOR_CRYPTENROLL, FOR_DISKS,
+    FOR_HARDWARE, FOR_JAVA_APPLICATIONS, FOR_NODES, FOR_OPENSSL, FOR_OPENTOFU, FOR_RECIPES,
+    FOR_SYSTEMD, FOR_TPM2_PKCS11, FOR_UNATTENDED, JDK, MICROMAMBA, OPENSC, OPENSSL, PKCS11_CLIENTS,
     ROOT_ON_DEBIAN, Tool,
 };
 
@@ -63,13 +63,14 @@ pub(crate) const SUITES: &[Suite] = &[
     ci("cloudhsm", "cloudhsm", "the CloudHSM API"),
     ci("cloudhsm-cli", "cloudhsm_cli", "the CloudHSM command line"),
     ci("key-stores", "key_stores", "custom key stores"),
-    ci("kmip", "kmip_clients", "KMIP clients"),
+    ci("kmip", "kmip_clients", "KMIP clients")
+        .needs(&[Programs(FOR_NODES)]),
     ci("xks", "xks", "the XKS proxy"),
     ci("encryption-sdk", "encryption_sdk", "the AWS Encryption SDK"),
     ci("helm", "helm", "the chart's lint and schema")
         .needs(&[Programs(&[MICROMAMBA]), HELM]),
-    ci("disks", "disks", "unlocking disks with Clevis")
-        .needs(&[Programs(FOR_DISKS)]),
+    ci("disks", "disks", "unlocking disks with Clevis and PKCS#11")
+        .needs(&[Programs(FOR_DISKS), Programs(FOR_CRYPTENROLL)]),
     ci("policy", "policy", "a second policy evaluator")
         .needs(&[Value("STRONGROOM_TWIN_DECISIONS", "20000")]),
     ci("managed-policies", "programs/test_managed_policies.py", "our managed policies against AWS's")
@@ -102,6 +103,8 @@ pub(crate) const SUITES: &[Suite] = &[
         .needs(&[Programs(FOR_OPENSSL), PKCS11_PROVIDER, PREVIOUS_RELEASE]),
     prove("disks-long", "disks/long", "as root: booting from an encrypted disk in qemu")
         .needs(&[Programs(FOR_BOOTING), Programs(FOR_DISKS), BOOT_IMAGE]),
+    prove("kmip-long", "kmip_clients/long", "Ceph's gateway through outages")
+        .needs(&[Programs(CEPH)]),
     prove("explanations", "python/test_access_agreement.py", "thousands of explained access decisions"),
     prove("prowler", "prowler", "Prowler under SecurityAudit")
         .needs(&[PROWLER]),

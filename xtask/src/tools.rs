@@ -177,6 +177,14 @@ pub(crate) const CERTIFICATE_CLIENTS: &[Tool] = &[
         "dehydrated",
     ),
 ];
+/// systemd-cryptenroll, and the programs that prepare its key and open its disk.
+pub(crate) const FOR_CRYPTENROLL: &[Tool] = &[CRYPTSETUP, OPENSC, SYSTEMD];
+/// Ceph's S3 gateway, and the smallest cluster behind it.
+pub(crate) const CEPH: &[Tool] = &[
+    tool(&["ceph-mon", "--version"], "ceph-mon", "Ceph's monitor"),
+    tool(&["ceph-osd", "--version"], "ceph-osd", "Ceph's OSD"),
+    tool(&["radosgw", "--version"], "radosgw", "radosgw"),
+];
 /// The client of the `disks` suite, and the server that it compares answers with.
 pub(crate) const FOR_DISKS: &[Tool] = &[
     CRYPTSETUP,

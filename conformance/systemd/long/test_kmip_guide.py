@@ -20,7 +20,7 @@ def send(machine: Machine, folder: str, *steps: dict[str, object]) -> list[Field
     files = f"-cert {folder}/client.pem -key {folder}/client.key -CAfile {folder}/ca.pem"
     machine.run(f"{CONNECT} {files} -quiet -verify_return_error -verify_hostname kms.example.com < request > response")
     response = decode(machine.path("response").read_bytes(), 4)
-    return list(response["response_message"][0]["batch_item"]) if response else []
+    return list(response["response_message"][0]["batch_item"])
 
 
 def visible(machine: Machine, prefix: str, paths: list[str]) -> list[str]:
@@ -48,7 +48,7 @@ def test_the_guide(machine: Machine) -> None:
     assert reasons(send(machine, "orders-db", step("locate"))) == [3]
 
     machine.run(f"strongroom seal --config {CONFIG}")
-    assert send(machine, "orders-db-2", step("query")) == send(machine, "orders-db-2", step("locate")) == []
+    assert "no peer certificate" in machine.run(f"{CONNECT} < /dev/null || true")
     machine.run(f"strongroom unseal --config {CONFIG}\nsystemctl restart strongroom", TYPED)
     assert send(machine, "orders-db-2", step("locate"), step("get"))[1] == created[1]
     assert machine.show(UNIT, "NRestarts") == "0"

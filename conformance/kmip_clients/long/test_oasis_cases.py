@@ -1,0 +1,70 @@
+"""OASIS's mandatory test cases for the life of a symmetric key, and for opaque objects.
+
+They are not ours to distribute. KMIP_TEST_CASES names a folder with their XML files, from
+https://docs.oasis-open.org/kmip/profiles/v1.4/os/test-cases/.
+"""
+
+import datetime
+import enum
+import os
+import re
+import time
+from pathlib import Path
+from xml.etree import ElementTree
+
+import pytest
+from kmip.core import enums
+from kmip_gateway import Dev, Identity
+from kmip_wire import BYTES, ENUMERATION, INTEGER, STRUCTURE, TEXT, Fields, connect, decode, item
+
+FOLDER = os.environ.get("KMIP_TEST_CASES")
+CASES = sorted(path for kind in ("SKLC", "OMOS") for path in Path(FOLDER).rglob(f"{kind}?M*.xml")) if FOLDER else []
+DATE_TIME = 9
+VARIABLE_FIELDS = ("digest_value", "result_message")
+
+
+def number(members: type[enum.Enum], name: str) -> int:
+    if re.match(r"\d", name):
+        return int(name, 0)
+    [found] = (member for member in members if member.name.replace("_", "") == name.replace("_", "").upper())
+    return int(found.value)
+
+
+def encode(element: ElementTree.Element, identifier: str, attribute: str = "") -> bytes:
+    tag, value = number(enums.Tags, element.tag), element.get("value", "")
+    match element.get("type"):
+        case "TextString":
+            return item(tag, TEXT, value.replace("$UNIQUE_IDENTIFIER_0", identifier).encode())
+        case "ByteString":
+            return item(tag, BYTES, bytes.fromhex(value))
+        case "Integer":
+            bits = sum(number(enums.CryptographicUsageMask, part) for part in value.split())
+            return item(tag, INTEGER, bits.to_bytes(4))
+        case "Enumeration":
+            return item(tag, ENUMERATION, number(getattr(enums, attribute or element.tag), value).to_bytes(4))
+        case "DateTime":
+            seconds = time.time() if value == "$NOW" else datetime.datetime.fromisoformat(value).timestamp()
+            return item(tag, DATE_TIME, int(seconds).to_bytes(8))
+    attribute = element[0].attrib["value"].replace(" ", "") if element.tag == "Attribute" else ""
+    return item(tag, STRUCTURE, b"".join(encode(child, identifier, attribute) for child in element))
+
+
+def without_variables(fields: Fields) -> Fields:
+    is_date = any(name.endswith(" Date") for name in fields.get("attribute_name", []))
+    variables = (*VARIABLE_FIELDS, "attribute_value") if is_date else VARIABLE_FIELDS
+    return {
+        name: [without_variables(one) if isinstance(one, dict) else one for one in values if name not in variables]
+        for name, values in fields.items()
+    }
+
+
+@pytest.mark.parametrize("case", CASES, ids=[case.stem for case in CASES])
+def test_case(dev: Dev, identity: Identity, case: Path) -> None:
+    messages, identifier = ElementTree.parse(case).getroot(), ""
+    minor = int(next(messages.iter("ProtocolVersionMinor")).attrib["value"])
+    with connect(dev.gateway, identity, minor) as client:
+        for sent, response in zip(messages[::2], messages[1::2], strict=True):
+            results = client.exchange(encode(sent, identifier))
+            identifier = identifier or results[0]["response_payload"][0]["unique_identifier"][0]
+            expected = decode(encode(response, identifier), minor)["response_message"][0]["batch_item"]
+            assert list(map(without_variables, results)) == list(map(without_variables, expected))
