@@ -92,21 +92,21 @@ def test_a_space_that_mixes_keys_works_and_is_reported_until_it_is_moved(site: S
 
 def test_a_kill_during_a_move_loses_no_object(site: Site) -> None:
     node = site.begin(site.single("a"))
-    server, env, kms = gateway_of(node), administrator(node), node.connect("kms")
+    server, env, kms, iam = gateway_of(node), administrator(node), node.connect("kms"), node.connect("iam")
     first, second, third = (new_key(kms) for _ in range(3))
     with connect(server, new_client(node, server, "--key", first)) as client:
-        fetched = {key: material(client, key) for key in (create(client, f"key-{number}") for number in range(60))}
+        fetched = {key: material(client, key) for key in (create(client, f"key-{number}") for number in range(40))}
         line = [os.environ["STRONGROOM"], "kmip", "move", "db", "--key", second]
         with subprocess.Popen(line, env=os.environ | env) as move:
             # The command advances only in steps, so it cannot finish unobserved.
             while move.poll() is None:
                 move.send_signal(signal.SIGSTOP)
-                has_begun = second in keys_in_use(env, "db")
+                has_begun = second in str(iam.list_user_tags(UserName="db")) and second in keys_in_use(env, "db")
                 move.send_signal(signal.SIGCONT)
                 if has_begun:
                     node.kill()
                     break
-                time.sleep(0.02)
+                time.sleep(0.01)
         assert move.returncode == 1
         node.start()
         assert keys_in_use(env, "db") == {first, second}

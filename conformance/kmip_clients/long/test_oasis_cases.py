@@ -20,6 +20,7 @@ from kmip_wire import BYTES, ENUMERATION, INTEGER, STRUCTURE, TEXT, Fields, conn
 FOLDER = os.environ.get("KMIP_TEST_CASES")
 CASES = sorted(path for kind in ("SKLC", "OMOS") for path in Path(FOLDER).rglob(f"{kind}?M*.xml")) if FOLDER else []
 DATE_TIME = 9
+PYKMIP_NAMES = {"OpaqueObject": "OpaqueData"}
 VARIABLE_FIELDS = ("digest_value", "result_message")
 
 
@@ -41,6 +42,7 @@ def encode(element: ElementTree.Element, identifier: str, attribute: str = "") -
             bits = sum(number(enums.CryptographicUsageMask, part) for part in value.split())
             return item(tag, INTEGER, bits.to_bytes(4))
         case "Enumeration":
+            value = PYKMIP_NAMES.get(value, value)
             return item(tag, ENUMERATION, number(getattr(enums, attribute or element.tag), value).to_bytes(4))
         case "DateTime":
             seconds = time.time() if value == "$NOW" else datetime.datetime.fromisoformat(value).timestamp()
