@@ -5,9 +5,8 @@ use std::sync::Arc;
 use strongroom_base::Secret;
 use strongroom_hsm_api::application::{self as api, Purpose};
 use strongroom_hsm_api::attribute::class;
-use strongroom_hsm_api::attribute::key_type;
 use strongroom_hsm_api::error::ErrorCode;
-use strongroom_hsm_api::mechanism::{Family, Mechanism, Parameter, uses};
+use strongroom_hsm_api::mechanism::{Mechanism, Parameter, uses};
 
 use super::RequestContext;
 use crate::authorization::{Action, authorize, check_mechanism, check_wrapping};
@@ -32,11 +31,7 @@ impl RequestContext<'_> {
         let object = self.object(key);
         let authorized = authorize(self, action, object.as_deref())?;
         check_mechanism(authorized.object(), mechanism.number)?;
-        match (mechanism.family, authorized.object().key_type()) {
-            // AWS's Java provider allows this. PKCS#11 does not, so its library refuses it.
-            (Family::Hmac, key_type::AES) => {}
-            (_, found) => mechanism.check_key_type(found)?,
-        }
+        mechanism.check_key_type(authorized.object().key_type())?;
         check_call(
             self.caller,
             authorized.object(),

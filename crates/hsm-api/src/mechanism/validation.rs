@@ -31,7 +31,8 @@ impl Mechanism {
             | Family::AesCmac
             | Family::AesKeyWrap
             | Family::AesKeyWrapPadded => found == key_type::AES,
-            Family::Hmac => key_type::is_plain_secret(found),
+            // Applications for AWS CloudHSM also use AES keys.
+            Family::Hmac => key_type::is_plain_secret(found) || found == key_type::AES,
             _ => false,
         };
         fits.then_some(()).ok_or(ErrorCode::KeyTypeInconsistent)
