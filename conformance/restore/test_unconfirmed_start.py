@@ -3,8 +3,11 @@
 import pathlib
 import shutil
 
+import pytest
 from journal_site import Site, assert_decrypts, encrypt, keys, new_key, wait, wait_for_copy
+from moved_clock import MovedClock
 from nodes import Node
+from recovering import recover
 from snapshots import key_state, remedy, revert, take_snapshot
 from standbys import catch_up, create_standby
 
@@ -282,3 +285,66 @@ def test_retention_removes_the_former_history_only_after_the_confirmation(site: 
     wait(main, lambda: not any(file.exists() for file in former))
     main.stop()
     assert keys(site.restored("b")) == {key}
+
+
+def test_a_confirmation_postpones_the_deletions_that_are_due(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
+    main, clock = site.single("a"), MovedClock(site.folder)
+    main.program = clock.program
+    clock.sign_requests(monkeypatch)
+    kms, key = site.begin(main).connect("kms"), new_key(main)
+    date = kms.schedule_key_deletion(KeyId=key, PendingWindowInDays=7)["DeletionDate"]
+    take_snapshot(main)
+    revert_and_lose_target(site, main)
+    start_unconfirmed(site, main)
+    clock.set_ahead(8 * 86400)
+    main.command("domain", "confirm-clock")
+
+    for decision in ("--dry-run", "--yes"):
+        assert key in main.command("resume", "--keep", "store", decision)
+    wait(main, lambda: not main.status()["restrictions"])
+    assert (main.connect("kms").describe_key(KeyId=key)["KeyMetadata"]["DeletionDate"] - date).days >= 30
+
+
+def test_a_backup_shows_that_a_journal_is_incomplete(site: Site) -> None:
+    main = site.begin(site.single("a", keep=100, interval="1s"))
+    take_snapshot(main)
+    new_key(main)
+    last, made = site.files()[-1], main.log().count("backup created")
+    wait(main, lambda: main.log().count("backup created") >= made + 2)
+    revert(main)
+    for file in site.files()[site.files().index(last) + 1 :]:
+        file.unlink()
+    main.start()
+    assert f"{max(site.target.glob('*.backup')).name} is newer" in main.command("resume", "--yes", status=1)
+
+
+def test_a_snapshot_from_before_the_journal_notices_an_emptied_target(site: Site) -> None:
+    main = site.begin(site.single("a", journal="off"))
+    key = new_key(main)
+    main.settings["backup"]["journal"] = "required"
+    main.configure()
+    take_snapshot(main)
+    changes = Changes(main, key)
+    lost = revert_and_lose_target(site, main)
+    start_unconfirmed(site, main)
+    shutil.copytree(lost, site.target, dirs_exist_ok=True)
+    changes.recover(main)
+
+
+def test_the_keys_of_three_branches_can_be_united(site: Site) -> None:
+    main = site.begin(site.single("a"))
+    take_snapshot(main)
+    created, copies = {}, []
+    for name in ("first", "second"):
+        created[site.files()[-1].parent.name] = new_key(main)
+        copies.append(revert_and_lose_target(site, main).rename(site.folder / name))
+        start_unconfirmed(site, main)
+    own = new_key(main)
+    for copy in copies:
+        shutil.copytree(copy, site.target, dirs_exist_ok=True)
+
+    assert "several journals" in main.command("resume", "--keep", "journal", "--yes", status=1)
+    main.command("resume", "--keep", "store", "--yes")
+    for name, key in created.items():
+        recover(main, key, "--until", "end", "--journal", name)
+    assert keys(main) == {own, *created.values()}

@@ -458,6 +458,6 @@ impl Scheduler {
     }
 }
 
-pub(crate) fn node_name(kms: &Kms) -> Option<&str> {
+fn node_name(kms: &Kms) -> Option<&str> {
     kms.nodes().map(|nodes| nodes.name())
 }

@@ -195,7 +195,9 @@ impl Backups {
                     tracing::error!(%fault, journal = history.archive.name, "cannot read the changes that the store lacks");
                     match role {
                         Role::Newcomer if is_own => return hold(HoldCause::Behind),
-                        _ if own.is_none() || is_own => return hold(HoldCause::Forked),
+                        _ if own.is_none() || is_own || store.may_continue_in(history) => {
+                            return hold(HoldCause::Forked);
+                        }
                         // `resume` reports it.
                         _ => {}
                     }

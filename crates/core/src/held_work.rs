@@ -21,6 +21,8 @@ pub enum Intent {
     List,
     /// The hold is about to end.
     Resume,
+    /// A server that is not on hold is about to run its deletions again.
+    Release,
 }
 
 /// A kind of held work.
@@ -96,7 +98,7 @@ impl HeldWork {
         }
         let new_date = self.now.plus(DAY * WAITING_DAYS);
         self.add(Kind::PostponedDeletion, arn, Some(new_date));
-        self.is_resuming().then_some(new_date.into())
+        (self.intent != Intent::List).then_some(new_date.into())
     }
 
     /// Lists `subject` instead of failing if its records are damaged. No job can act on them, and

@@ -43,7 +43,28 @@ pub async fn review(
     if expect == Expect::Absent || restore.history.is_some() {
         return Ok(None);
     }
-    if intent == Intent::Resume {
+    let work = collect(kms, intent).await?;
+    if work.is_resuming() {
+        end_hold(kms, expect, restore, &work, settled).await?;
+    }
+    Ok(Some(work))
+}
+
+/// Returns the deletions of a server that may destroy nothing, although it is not on hold. Unless they
+/// are only listed, those that are due get a new waiting period.
+pub async fn review_deletions(kms: &Kms, intent: Intent) -> Result<HeldWork, Unchanged> {
+    let intent = if intent == Intent::List {
+        intent
+    } else {
+        Intent::Release
+    };
+    let mut work = collect(kms, intent).await?;
+    work.items.remove(&Kind::Delivery);
+    Ok(work)
+}
+
+async fn collect(kms: &Kms, intent: Intent) -> Result<HeldWork, Unchanged> {
+    if intent != Intent::List {
         check_clock(kms)?;
     }
     let mut work = HeldWork::new(intent, kms.later_time());
@@ -54,12 +75,11 @@ pub async fn review(
     for record in kms.records.damaged_records() {
         work.add(Kind::Damage, record, None);
     }
-    if work.is_resuming() {
+    if intent != Intent::List {
         // The review has noted the damaged records that it met.
         check_damage(kms)?;
-        end_hold(kms, expect, restore, &work, settled).await?;
     }
-    Ok(Some(work))
+    Ok(work)
 }
 
 /// Returns the ID of a new history, which sorts after all `known` ones even if a clock is or was wrong.

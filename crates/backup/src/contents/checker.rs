@@ -14,7 +14,7 @@ use super::survey::{Scope, Survey};
 use crate::journal::archive::Archive;
 use crate::journal::fault::{Fault, Flaw};
 use crate::making::read_domain;
-use crate::schedule::{LastBackup, Series, node_name};
+use crate::schedule::Series;
 use crate::takeover::own_history;
 use crate::{Backups, disk};
 
@@ -115,12 +115,7 @@ impl Backups {
             history: own_history(kms.records.journal_keys()).ok()?,
         };
         let archive = Archive::new(&self.schedule.as_ref()?.target, series);
-        let status = self.backup_status()?;
-        // Another node may have a folder of its own.
-        let is_here = |last: &LastBackup| {
-            last.target == status.target && last.node.as_deref() == node_name(&kms)
-        };
-        let backup = status.last.filter(is_here).map(|last| last.name);
+        let backup = self.last_backup_here();
         let last_file = self
             .report()
             .last

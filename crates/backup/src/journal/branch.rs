@@ -4,8 +4,9 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use strongroom_base::UnixMillis;
 use strongroom_base::history::HistoryId;
-use strongroom_core::restriction::Activity;
+use strongroom_core::restriction::{Activity, Restriction};
 use strongroom_core::resumption::next_history;
 use strongroom_core::storage::records::lineage::BranchState;
 use strongroom_core::storage::repository::Changes;
@@ -27,8 +28,8 @@ impl Backups {
             .as_ref()
             .and_then(|lineage| lineage.target.as_ref())
         else {
-            // It has never written one.
-            return Ok(true);
+            // It has never written one, unless it is a snapshot from before that.
+            return Ok(own.tip.is_some() || !self.has_lost_backups(&own.archive).await?);
         };
         if own.ends_at_or_after(store.last_stored)
             || *former == own.archive.target.to_string()
@@ -89,15 +90,36 @@ impl Backups {
             return Ok(Vec::new());
         }
         let store = self.describe_open_store().await?;
-        let others = self.read_others(&store.archive, &[]).await?.into_iter();
-        Ok(others
-            .filter(|other| store.has_absorbed(other))
-            .map(|other| other.archive)
-            .collect())
+        let mut absorbed = Vec::new();
+        for other in self.read_others(&store.archive, &[]).await? {
+            let Some(tip) = other.tip.as_ref().filter(|_| store.has_absorbed(&other)) else {
+                continue;
+            };
+            // Nothing shows what a backup has that was made without the journal.
+            let time = tip.file.summary.made;
+            let find = move |archive: &Archive| {
+                archive
+                    .backup_after(time, UnixMillis(i64::MAX))
+                    .map_err(Fault::Target)
+            };
+            if other.archive.run(find).await?.is_none() {
+                absorbed.push(other.archive);
+            }
+        }
+        Ok(absorbed)
+    }
+
+    /// Returns whether this server has backed up to `archive`, which has no backup now.
+    async fn has_lost_backups(&self, archive: &Archive) -> Result<bool, Fault> {
+        let is_empty = |archive: &Archive| Ok(archive.backups().map_err(Fault::Target)?.is_empty());
+        Ok(self.last_backup_here().is_some() && archive.run(is_empty).await?)
     }
 
     pub(crate) fn branch_health(&self) -> Option<Finding> {
-        let (target, branch) = (self.journal_target()?, self.kms()?.records.branch().ok()??);
+        let kms = self
+            .kms()
+            .filter(|kms| !kms.records.is(Restriction::Superseded))?;
+        let (target, branch) = (self.journal_target()?, kms.records.branch().ok()??);
         (branch.state == BranchState::Unconfirmed).then(|| Condition::DeletionHeld.found(
             format!("{target} lacked the end of the journal when the server started, so a reverted \
                      snapshot would go unnoticed"),

@@ -171,6 +171,15 @@ impl Backups {
         })
     }
 
+    /// Returns the name of the last backup, if this server stored it in its present target. Another node
+    /// may have a folder of its own.
+    pub(crate) fn last_backup_here(&self) -> Option<String> {
+        let (target, kms) = (&self.schedule.as_ref()?.target, self.last_kms()?);
+        let last = BackupRecord::read_own(&kms).ok()??.record;
+        (last.target == target.to_string() && last.node.as_deref() == super::node_name(&kms))
+            .then_some(last.name)
+    }
+
     /// Returns when the last backup was made, which is the epoch before the first. Returns `None`
     /// as [`Self::backup_status`] does.
     pub fn last_backup_time(&self) -> Option<UnixMillis> {

@@ -27,14 +27,11 @@ pub struct Comparison {
     pub has_other_history: bool,
     /// Whether the server, or the one that it was restored from, has started without the end of its journal.
     pub is_unconfirmed: bool,
+    /// Whether resuming concerns a server that is not on hold.
+    pub needs_settling: bool,
 }
 
 impl Comparison {
-    /// Returns whether resuming concerns a server that is not on hold.
-    pub fn needs_settling(&self) -> bool {
-        self.has_other_history || self.is_unconfirmed
-    }
-
     /// Returns how many keys and secrets resuming loses.
     pub fn lost_keys(&self) -> usize {
         self.differences

@@ -13,6 +13,7 @@ use crate::journal::file::JournalFile;
 use crate::journal::replayed::has_writes;
 use crate::journal::{numbering, relocation};
 use crate::link::Content;
+use crate::schedule::Name;
 
 /// How long another journal counts as unchanged if its last file has no direct successor.
 const LISTING_AGE_MAX: Duration = Duration::from_secs(5 * 60);
@@ -31,6 +32,8 @@ pub(crate) struct History {
     pub(crate) archive: Archive,
     /// The highest number in its folder, or 0.
     pub(crate) listed: u64,
+    /// A backup that was made after the last of these files, which shows that others are missing.
+    later_backup: Option<Name>,
     /// The last authentic file with rows.
     pub(crate) tip: Option<Tip>,
     /// The file with which a promotion has ended it.
@@ -60,11 +63,21 @@ impl History {
     /// Returns whether its last file is authentic, continues nowhere else, and has at least `number`.
     pub(crate) fn ends_at_or_after(&self, number: u64) -> bool {
         let last = self.tip.as_ref().map(|tip| tip.file.link.number);
-        last == Some(self.listed) && self.listed >= number && self.moved_to.is_none()
+        last == Some(self.listed)
+            && self.listed >= number
+            && self.moved_to.is_none()
+            && self.later_backup.is_none()
     }
 
-    /// Describes its last file, if that is damaged or forged.
+    /// Describes its last file, if that is missing, damaged or forged.
     pub(super) fn unusable_end(&self) -> Option<String> {
+        if let Some(backup) = &self.later_backup {
+            return Some(format!(
+                "{} is newer than the end of {}, so the store may lack keys and revocations",
+                backup.as_str(),
+                self.archive.name
+            ));
+        }
         let last = self.end.as_ref().or(self.tip.as_ref().map(|tip| &tip.file));
         let path = self.archive.path(self.listed);
         (self.listed > last.map_or(0, |file| file.link.number))
@@ -82,6 +95,7 @@ impl History {
         Self {
             archive: archive.clone(),
             listed: 0,
+            later_backup: None,
             tip: None,
             end: None,
             failure: None,
@@ -193,9 +207,17 @@ impl Backups {
     /// Lists the whole journal only if nothing from the number `hint` on is usable.
     async fn read_history(&self, archive: &Archive, hint: u64) -> Result<History, Fault> {
         let mut history = History::empty(archive, Moment::now(&*self.site.env.clock));
+        // First, because a backup is stored after the file that it names.
+        let base = archive
+            .run(|archive| archive.newest_base().map_err(Fault::Target))
+            .await?;
         for first in (hint > 1).then_some(hint).into_iter().chain([1]) {
             let numbers = archive.run(move |archive| archive.numbers(first)).await?;
             history.listed = numbers.last().copied().unwrap_or(0);
+            history.later_backup = base
+                .clone()
+                .filter(|(_, number)| *number > history.listed)
+                .map(|(name, _)| name);
             for number in numbers.into_iter().rev() {
                 match self.read_file(archive, number).await? {
                     Some(end) if end.file.link.content == Content::End => {

@@ -17,6 +17,9 @@ use crate::link::Link;
 const CHOOSE: &str = "stop any other server that writes the journal, and then run `strongroom \
                       resume --keep journal` or `strongroom resume --keep store`; `--dry-run` \
                       lists what each loses";
+const SEVERAL: &str = "run `strongroom resume --keep store`, and get the keys of each journal with \
+                       `strongroom backup recover KEY --until end --journal NAME`; to go on with \
+                       one of them instead, first restore it into a new data folder";
 const UNREADABLE: &str = "fix that and run `strongroom resume` again, or run `strongroom resume \
                           --keep store` and lose the journal's later changes";
 const DAMAGED_END: &str = "put a good copy back and run `strongroom resume` again, or do without it: \
@@ -80,6 +83,7 @@ impl Backups {
             change: None,
         }));
         comparison.is_unconfirmed = store.is_unconfirmed();
+        comparison.needs_settling = comparison.is_unconfirmed && !store.is_held;
         let evidence = archive
             .unless_stalled(2 * WAIT_MAX, self.read_evidence(archive))
             .await?;
@@ -101,6 +105,7 @@ impl Backups {
                 .iter()
                 .any(|other| store.competes_with(other));
 
+        comparison.needs_settling |= comparison.has_other_history;
         plan.last_file = evidence.own.tip.as_ref().map(|tip| tip.file.link);
         let mut undecided = Vec::new();
         for history in evidence.all().skip(usize::from(!store.is_held)) {
@@ -198,10 +203,10 @@ impl Plan {
                 }
         };
         let successor = store.choose_successor(&copies);
+        let candidate =
+            successor.or_else(|| copies.iter().rposition(|copy| continues_all(copy, &copies)));
         let chosen = match keep {
-            Some(_) => successor
-                .or_else(|| copies.iter().rposition(|copy| continues_all(copy, &copies)))
-                .or(copies.len().checked_sub(1)),
+            Some(_) => candidate,
             None => successor.filter(|index| copies.get(*index).is_some_and(is_followed)),
         };
         let comparison = &mut self.comparison;
@@ -235,6 +240,9 @@ impl Plan {
                 self.source = Some((copies.swap_remove(index), cause));
                 return;
             }
+            None if !copies.is_empty() && candidate.is_none() => format!(
+                "several journals have different changes that this store lacks\n  {SEVERAL}"
+            ),
             None if !copies.is_empty() => {
                 format!("a journal has changes that this store lacks\n  {CHOOSE}")
             }

@@ -10,7 +10,7 @@ use strongroom_core::held_work::{HeldWork, Intent};
 use strongroom_core::kms::Kms;
 use strongroom_core::restriction::Restriction;
 use strongroom_core::storage::journal::WAIT_MAX;
-use strongroom_core::storage::records::lineage::BranchState;
+use strongroom_core::storage::records::lineage::{BranchState, Settled};
 use strongroom_core::storage::records::restores::HoldCause;
 use strongroom_core::storage::repository::Changes;
 use strongroom_core::{domain, resumption};
@@ -29,7 +29,7 @@ const STILL_RUNNING: &str = "the server has caught up, but stays on hold, becaus
 pub struct Review {
     /// The comparison that was, or would be, acted on.
     pub comparison: Comparison,
-    /// The work that was waiting; absent if the server was not on hold.
+    /// The work that was waiting; absent if nothing restricted the server.
     pub work: Option<HeldWork>,
 }
 
@@ -96,25 +96,34 @@ impl Backups {
                 comparison.differences.extend(next.comparison.differences);
                 comparison.warnings = next.comparison.warnings;
                 settled = next.settled;
-            } else if comparison.needs_settling() {
-                let changes = Changes::default().using_reserve();
-                self.unsealed()?
-                    .records
-                    .commit_with_journal_record(changes, |record| {
-                        record.settle(&settled);
-                        if let Some(branch) = &mut record.branch {
-                            branch.state = BranchState::Confirmed;
-                        }
-                    })
-                    .await?;
             }
             self.keep_store(last_file).await?;
         }
-        let work = resumption::review(&*self.unsealed()?, intent, &settled).await?;
-        if intent == Intent::Resume && (work.is_some() || comparison.has_other_history) {
+        let mut work = resumption::review(&*self.unsealed()?, intent, &settled).await?;
+        if work.is_none() && comparison.needs_settling {
+            work = Some(self.settle(intent, &settled).await?);
+        }
+        if intent == Intent::Resume && work.is_some() {
             self.report().comparison = None;
         }
         Ok(Review { comparison, work })
+    }
+
+    /// Keeps the store of a server that is not on hold. Its deletions may have been cancelled elsewhere.
+    async fn settle(&self, intent: Intent, settled: &[Settled]) -> Result<HeldWork, Unchanged> {
+        let kms = self.unsealed()?;
+        let work = resumption::review_deletions(&kms, intent).await?;
+        if intent == Intent::Resume {
+            kms.records
+                .commit_with_journal_record(Changes::default().using_reserve(), |record| {
+                    record.settle(settled);
+                    if let Some(branch) = &mut record.branch {
+                        branch.state = BranchState::Confirmed;
+                    }
+                })
+                .await?;
+        }
+        Ok(work)
     }
 
     /// Prepares a store that was behind or forked to go on without the journal up to `last_file`.

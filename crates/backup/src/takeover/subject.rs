@@ -220,8 +220,8 @@ impl Subject {
     /// Returns whether `other` shows that the store was behind when it branched.
     pub(crate) fn has_branched_behind(&self, other: &History) -> bool {
         let id = other.archive.id();
-        (self.has_left(id) || (self.is_unconfirmed() && id < self.archive.id()))
-            && self.must_answer_for(other)
+        let is_unknown = self.branch().is_some() && id < self.archive.id() && !self.is_settled(id);
+        (self.has_left(id) || is_unknown) && self.must_answer_for(other)
     }
 
     /// Returns whether `other` is a later branch with further changes.
@@ -246,6 +246,12 @@ impl Subject {
             let replaced = file.link.replaced.filter(|id| *id < other.archive.id())?;
             (replaced == self.archive.id() || self.has_left(replaced)).then_some(file)
         })
+    }
+
+    fn is_settled(&self, id: [u8; 8]) -> bool {
+        self.lineage
+            .as_ref()
+            .is_some_and(|lineage| lineage.settlement(id).is_some())
     }
 
     fn branch(&self) -> Option<&Branch> {
@@ -323,11 +329,7 @@ impl Subject {
 
     pub(super) fn competes_with(&self, other: &History) -> bool {
         let id = other.archive.id();
-        let is_settled = self
-            .lineage
-            .as_ref()
-            .is_some_and(|lineage| lineage.settlement(id).is_some());
-        (id > self.archive.id() && !is_settled) || self.lacks_changes_of(other)
+        (id > self.archive.id() && !self.is_settled(id)) || self.lacks_changes_of(other)
     }
 
     /// Returns the target in which `own` says that it continues, unless the store has been there.

@@ -71,7 +71,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
         let mut report = Map::from_iter([
             (
                 "on_hold".to_owned(),
-                json!(groups.is_some() && !arguments.yes),
+                json!(groups.is_some() && !comparison.needs_settling && !arguments.yes),
             ),
             ("work".to_owned(), json!(groups.unwrap_or_default())),
         ]);
@@ -81,7 +81,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
         return Ok(writeln!(Standard, "{:#}", Value::Object(report))?);
     }
     let (groups, listed) = ask(server, &arguments.question(true, None))?;
-    if groups.is_none() && !listed.needs_settling() && listed.refusal.is_none() {
+    if groups.is_none() && listed.refusal.is_none() {
         return Ok(writeln!(
             Standard,
             "The server is not on hold. Nothing changed."
@@ -95,7 +95,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
         if let Some(refusal) = &listed.refusal {
             writeln!(Standard, "It cannot be resumed as it is: {refusal}")?;
         }
-        let state = if groups.is_some() {
+        let state = if groups.is_some() && !listed.needs_settling {
             "The server stays on hold."
         } else {
             "Nothing changed."

@@ -58,8 +58,10 @@ pub(super) async fn review(
         .backups
         .backup_status()
         .map(|status| format!("backups to {}", status.target));
-    for destination in webhooks.chain(syslog).chain(backups) {
-        work.add(Kind::Delivery, destination, None);
+    if !comparison.needs_settling {
+        for destination in webhooks.chain(syslog).chain(backups) {
+            work.add(Kind::Delivery, destination, None);
+        }
     }
     Ok((
         Some(work.items.into_iter().map(group).collect()),
