@@ -37,6 +37,8 @@ def test_a_server_is_recovered_twice_without_naming_a_journal(site: Site) -> Non
         assert "strongroom serve --config server.toml" in recover(node)
         assert_in_service(node, *ciphertexts)
     assert len(json.loads(node.command("backup", "list", "--json"))["histories"]) == 3
+    assert "succeeded" in recover(node, "--drill")
+    assert "add --journal NAME" in recover(node, "--drill", "--until", "1", status=1)
 
 
 def test_a_terminal_is_asked_for_the_shares_and_once_to_agree(site: Site) -> None:
@@ -72,6 +74,7 @@ def test_bad_input_changes_nothing_and_the_command_can_run_again(
     new_key(node)
     assert "move it aside" in recover(node, status=1)
     destroy(node)
+    unanchored = site.single("b")
     (site.folder / "empty").mkdir()
     shutil.copytree(site.target, site.folder / "gap", ignore=shutil.ignore_patterns(site.files()[-2].name))
     shutil.copytree(site.target, site.folder / "half", ignore=shutil.ignore_patterns("*.journal"))
@@ -79,7 +82,8 @@ def test_bad_input_changes_nothing_and_the_command_can_run_again(
 
     with Site(tmp_path_factory.mktemp("j")) as other:
         other.begin(other.single("a")).stop()
-        assert "another server" in recover(node, str(other.target), status=1)
+        for settings in (node, unanchored):
+            assert "another server" in recover(settings, str(other.target), status=1)
         assert "does not open" in node.command(
             "recover", "--yes", "--secret-file", str(other.folder / "secret"), status=1
         )
@@ -143,3 +147,20 @@ def test_a_drill_decrypts_keys_and_secrets_and_leaves_nothing(site: Site, monkey
         assert "secrets    2, with 2 values that decrypt" in printed
         assert "1 values were not decrypted" in printed and "hunter2" not in printed
     assert contents(site.folder) == before and not list(temporary.iterdir())
+
+
+def test_a_drill_notices_the_keys_that_an_earlier_recovery_missed(site: Site) -> None:
+    node = site.begin(site.single("a"))
+    wait_for_copy(node)
+    known, ciphertext = set(site.files()), encrypt(node, new_key(node))
+    destroy(node)
+    tail = {file: file.rename(site.folder / file.name) for file in set(site.files()) - known}
+    recover(node)
+    for file, aside in tail.items():
+        aside.rename(file)
+    assert "may have keys and revocations" in recover(node, "--drill", status=1)
+
+    other = site.single("b")
+    assert "add --keep" in recover(other, status=1)
+    recover(other, "--keep", "journal")
+    assert_in_service(other, ciphertext)

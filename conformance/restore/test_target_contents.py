@@ -4,17 +4,22 @@ import json
 import re
 import shutil
 
+import pytest
 from journal_site import Site, destroy, keys, new_key, wait
 from recovering import lost, recover
 
 
-def test_an_emptied_file_is_reported_and_bridged(site: Site) -> None:
+@pytest.mark.parametrize("is_readable", [True, False])
+def test_a_bad_file_is_reported_and_bridged(site: Site, is_readable: bool) -> None:
     main = site.begin(site.single("a"))
     created = {new_key(main) for _ in range(4)}
     main.stop()
     assert "intact" in main.command("backup", "verify", str(shutil.copytree(site.target, site.folder / "copy")))
     damaged, last = site.files()[-3], int(site.files()[-1].stem)
     damaged.write_bytes(b"")
+    if not is_readable:
+        damaged.unlink()
+        damaged.symlink_to(".")
     assert damaged.name in main.command("backup", "verify", status=1)
 
     main.start()

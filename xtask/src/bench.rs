@@ -27,6 +27,7 @@ mod overload;
 mod peers;
 mod pkcs11;
 mod profiled;
+mod read_back;
 mod s3;
 mod secrets;
 mod signing;
@@ -111,6 +112,7 @@ const ROWS: &[Row] = &[
     Row::asked("java", java::measure),
     Row::asked("nodes", nodes::measure),
     Row::asked("audit-copies", nodes::copying::measure),
+    Row::asked("read-back", read_back::measure),
     Row::asked("journal", journal::measure_calls),
     Row::asked("promotion", journal::measure_promotion),
     Row::asked("restore", journal::measure_restores),

@@ -24,6 +24,7 @@ use crate::journal::fault::Fault;
 use crate::journal::file::peek;
 use crate::journal::relocation;
 use crate::journal::restoring::unreadable;
+use crate::schedule::folder::Unreadable;
 use crate::schedule::{Name, Series, Target};
 use survey::Survey;
 
@@ -100,6 +101,11 @@ impl Index {
         Self::read(target).map_err(|error| unreadable(&**target, &error))
     }
 
+    /// Returns the domain of each history.
+    pub fn domains(&self) -> Vec<[u8; 16]> {
+        self.series.iter().map(|series| series.domain).collect()
+    }
+
     /// Returns the backup to restore from a `target` without a journal, unless that is in doubt. Blocks.
     pub fn newest_backup(&self, target: &Arc<dyn Target>) -> Result<&Name, String> {
         let Some(newest) = self.backups.last() else {
@@ -161,7 +167,9 @@ impl Index {
                         .series
                         .extend(Name::parse(&series, text).map(|_| series));
                 }
-                Err(BackupFault::Read(error)) => return Err(error),
+                Err(BackupFault::Read(error)) if Unreadable::of(&error).is_none() => {
+                    return Err(error);
+                }
                 Err(_) => illegible.extend([text.clone()]),
             }
         }

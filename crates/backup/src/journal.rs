@@ -19,6 +19,7 @@ pub(crate) mod standby;
 pub(crate) mod status;
 mod writer;
 
+pub use choice::competing_journals;
 pub use follower::{STAGED_FILE, Until};
 pub use replayed::{Replayed, apply_intents};
 pub use restoring::{Request, Restored, fill, newer_than};

@@ -18,7 +18,7 @@ use crate::output::{self, Binary, Standard};
 /// What stands for standard input and output.
 const STANDARD: &str = "-";
 /// The exit status of a program that was interrupted, as shells have it.
-const INTERRUPTED: i32 = 130;
+pub(crate) const INTERRUPTED: i32 = 130;
 
 /// What to read, and where the result goes.
 #[derive(clap::Args)]

@@ -11,6 +11,7 @@ use strongroom_core::storage::journal::Moment;
 use strongroom_health::{Condition, Finding};
 
 use super::survey::{Scope, Survey};
+use crate::detached::detach;
 use crate::journal::archive::Archive;
 use crate::journal::fault::{Fault, Flaw};
 use crate::making::read_domain;
@@ -74,6 +75,7 @@ struct Pass {
 /// Checks on a schedule that the target restores.
 pub struct Checker {
     backups: Arc<Backups>,
+    is_new: bool,
     last: Option<Pass>,
     backoff: Backoff,
 }
@@ -84,6 +86,7 @@ impl Backups {
         self.schedule.as_ref()?;
         Some(Checker {
             backups: Arc::clone(self),
+            is_new: true,
             last: None,
             backoff: Backoff::default(),
         })
@@ -95,16 +98,14 @@ impl Backups {
     }
 
     /// Notes whether one disk has both the data folder and the target.
-    async fn locate_target(&self, archive: &Archive) {
-        let data = self.site.data.clone();
-        let locate = move |archive: &Archive| {
-            Ok(archive
-                .target
-                .folder()
-                .is_some_and(|folder| disk::is_shared(folder, &data)))
-        };
-        let shares_disk = archive.run(locate).await.unwrap_or_default();
+    async fn locate_target(&self) -> Option<()> {
+        let (folder, data) = (
+            self.schedule.as_ref()?.target.folder()?.to_owned(),
+            self.site.data.clone(),
+        );
+        let shares_disk = detach(move || disk::is_shared(&folder, &data)).await.ok()?;
         self.report().shares_disk = shares_disk;
+        Some(())
     }
 
     /// Returns `None` unless this server has stored something, and still leads.
@@ -132,6 +133,9 @@ impl Backups {
 
 impl Worker for Checker {
     async fn round(&mut self) -> Next {
+        if std::mem::take(&mut self.is_new) {
+            self.backups.locate_target().await;
+        }
         match self.backups.last_stored() {
             None => (self.last, self.backups.report().read_back) = Default::default(),
             // The writer reports the outage, which a read-back follows.
@@ -177,7 +181,7 @@ impl Checker {
 
     async fn check(&mut self, stored: Stored) -> Pass {
         let (archive, clock) = (&stored.archive, &*self.backups.site.env.clock);
-        self.backups.locate_target(archive).await;
+        self.backups.locate_target().await;
         let sound = match self.survey(&stored).await {
             Ok(survey) => {
                 let is_sound = stored.is_reached_by(&survey);

@@ -14,6 +14,7 @@ use super::fault::{Fault, Flaw};
 use super::file::{JournalFile, peek};
 use super::pulse::Pulse;
 use crate::detached::detach;
+use crate::schedule::folder::Unreadable;
 use crate::schedule::name::{Name, Series};
 use crate::schedule::target::{JOURNAL_PREFIX, Target, journal_file};
 
@@ -174,7 +175,7 @@ impl Archive {
         };
         match peek(source) {
             Ok((_, link)) => Ok(link.map(|link| link.number)),
-            Err(BackupFault::Read(error)) => Err(error),
+            Err(BackupFault::Read(error)) if Unreadable::of(&error).is_none() => Err(error),
             Err(_) => Ok(None),
         }
     }

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use strongroom_aws::time::iso8601;
 use strongroom_base::UnixMillis;
 use strongroom_base::history::HistoryId;
+use strongroom_core::storage::records::restores::JournalRecord;
 use strongroom_store::BackupFault;
 
 use super::archive::Archive;
@@ -115,21 +116,62 @@ pub(crate) fn choose(request: &Request<'_>) -> Result<Archive, String> {
         .clone()
         .rfind(|end| end.link.content != Content::End)
         .filter(succeeds_all)
-        .ok_or_else(undecided)?;
+        .ok_or_else(|| {
+            format!(
+                "no journal is known to continue all others\n  {}",
+                undecided()
+            )
+        })?;
     let later = newest.archive.successors().map_err(failed)?.pop();
     if let Some(history) = later.and_then(|later| later.series.history) {
         return Err(format!(
-            "{target} also has the later history {history}; restore one of its backup files, or \
-             choose with --journal NAME:{listing}"
+            "{target} also has the later history {history}, but not its journal; finish the copy, \
+             restore one of its backup files, or choose with --journal NAME:{listing}"
         ));
     }
     let in_force = match request.until {
         Until::Time(time) => legible.rfind(|end| {
             end.archive.series.domain == newest.archive.series.domain && end.start() <= time
         }),
+        Until::File(_)
+            if legible
+                .filter(|end| end.link.content != Content::End)
+                .count()
+                > 1 =>
+        {
+            return Err(format!(
+                "each journal of {target} has its own numbers; add --journal NAME:{listing}"
+            ));
+        }
         Until::End | Until::File(_) => None,
     };
     Ok(in_force.unwrap_or(newest).archive.clone())
+}
+
+/// Returns the journals of `domain` whose last change `lineage` has neither adopted nor discarded,
+/// other than the one that it was `restored` from. Blocks.
+pub fn competing_journals(
+    target: &Arc<dyn Target>,
+    domain: [u8; 16],
+    restored: &str,
+    lineage: &JournalRecord,
+) -> io::Result<Vec<String>> {
+    let competes = |end: &JournalEnd| {
+        let discarded = lineage
+            .settlement(end.archive.id())
+            .and_then(|settled| settled.change);
+        end.archive.series.domain == domain
+            && end.link.content != Content::End
+            && end
+                .link
+                .change
+                .is_some_and(|change| !lineage.has(change) && discarded != Some(change))
+    };
+    let journals = JournalEnd::read_all(target)?.into_iter();
+    Ok(journals
+        .filter(|(name, end)| name != restored && end.as_ref().is_some_and(competes))
+        .map(|(name, _)| name)
+        .collect())
 }
 
 fn describe(name: &str, end: Option<&JournalEnd>) -> String {

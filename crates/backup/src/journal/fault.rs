@@ -2,11 +2,13 @@
 
 use std::{fmt, io};
 
+use rustix::io::Errno;
 use strongroom_core::failure::Failure;
 use strongroom_health::{Condition, Finding};
 use strongroom_store::{BackupFault, StoreError};
 
 use crate::making::NotMade;
+use crate::schedule::folder::Unreadable;
 use crate::schedule::target::Target;
 
 /// Why a journal cannot be written or read.
@@ -37,6 +39,7 @@ pub(crate) enum Fault {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Flaw {
     Missing,
+    Unreadable(Errno),
     Cut,
     Damaged,
     Newer,
@@ -52,9 +55,16 @@ impl Fault {
         Self::Local(error.to_string())
     }
 
+    pub(crate) fn of_read(error: io::Error) -> Self {
+        match Unreadable::of(&error) {
+            Some(file) => Self::File(file.name.clone(), Flaw::Unreadable(file.errno)),
+            None => Self::Target(error),
+        }
+    }
+
     pub(crate) fn of_file(name: &str, fault: BackupFault) -> Self {
         let flaw = match fault {
-            BackupFault::Read(error) => return Self::Target(error),
+            BackupFault::Read(error) => return Self::of_read(error),
             BackupFault::Cut { .. } => Flaw::Cut,
             BackupFault::Newer { .. } => Flaw::Newer,
             BackupFault::NotABackup | BackupFault::Damaged { .. } => Flaw::Damaged,
@@ -71,6 +81,9 @@ impl Fault {
         match self {
             Self::Target(error) => target.remedy(error),
             Self::File(_, Flaw::Newer) => "upgrade this server",
+            Self::File(_, Flaw::Unreadable(_)) => {
+                "let the server's user read that file, or replace it"
+            }
             Self::File(..) => {
                 "put the right file back, or remove it and restart the main server, which then \
                  copies its whole store; if the journal was begun again, create the standby again"
@@ -136,6 +149,7 @@ impl fmt::Display for Flaw {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         out.write_str(match self {
             Self::Missing => "is missing",
+            Self::Unreadable(errno) => return write!(out, "cannot be read: {errno}"),
             Self::Cut => "is truncated",
             Self::Damaged => "is damaged",
             Self::Newer => "was written by a newer version of Strongroom",

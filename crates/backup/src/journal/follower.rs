@@ -191,7 +191,7 @@ impl Follower {
     fn download(&self, mut source: impl Read) -> Result<SpooledTempFile, Fault> {
         let mut content = spooled_tempfile_in(MEMORY_BYTES_MAX, &self.data);
         let mut chunk = vec![0; CHUNK_BYTES];
-        while let count @ 1.. = source.read(&mut chunk).map_err(Fault::Target)? {
+        while let count @ 1.. = source.read(&mut chunk).map_err(Fault::of_read)? {
             content
                 .write_all(chunk.get(..count).unwrap_or_default())
                 .map_err(Fault::local)?;

@@ -131,9 +131,14 @@ fn check_unambiguous(archive: &Archive, time: UnixMillis) -> Result<(), String> 
     let Some(files) = meanings else {
         return Ok(());
     };
-    let lines = files
-        .iter()
-        .map(|file| format!("\n  --until {}  dated {}", file.number, iso8601(file.time)));
+    let lines = files.iter().map(|file| {
+        format!(
+            "\n  --until {} --journal {}  dated {}",
+            file.number,
+            archive.name,
+            iso8601(file.time)
+        )
+    });
     Err(format!(
         "the server's clock was set back across {}, so that time is ambiguous; choose a file, of which a higher number is later:{}",
         iso8601(time),
@@ -182,7 +187,7 @@ fn check_complete(
     if let Some(target) = relocation::new_target(archive, number).map_err(failed)? {
         let alternative = match request.is_standby {
             true => String::new(),
-            false => format!(", or pass --until {number} to omit those changes"),
+            false => format!(", or pass --until {number} --journal {name} to omit those changes"),
         };
         return Err(format!(
             "{} lacks the changes after {time}, because the server then changed its backup target \
@@ -196,7 +201,7 @@ fn check_complete(
     {
         Some(backup) => Err(format!(
             "{name} reaches only {time}, because it was off or failing, and {} is newer\n  \
-             restore that backup, or pass --until {number}",
+             restore that backup, or pass --until {number} --journal {name}",
             backup.as_str()
         )),
         _ => Ok(()),
@@ -211,6 +216,7 @@ pub(crate) fn unreadable(target: &dyn Target, error: &io::Error) -> String {
 }
 
 fn explain(archive: &Archive, fault: &Fault, (number, time): (u64, UnixMillis)) -> String {
+    let name = &archive.name;
     let remedy = match (fault.is_of_one_file(), number) {
         (false, _) => fault.remedy(&*archive.target).to_owned(),
         (true, 0) => {
@@ -218,7 +224,7 @@ fn explain(archive: &Archive, fault: &Fault, (number, time): (u64, UnixMillis)) 
         }
         (true, _) => format!(
             "the last good position is file {number}, of {}; put the right file back, or pass \
-             --until {number} and lose all later changes",
+             --until {number} --journal {name} and lose all later changes",
             iso8601(time)
         ),
     };
@@ -233,7 +239,7 @@ fn explain_missing_base(archive: &Archive) -> String {
     match archive.oldest_base().unwrap_or_default() {
         Some((backup, number)) => format!(
             "that is before the oldest backup of {name}, which was made at {}\n  \
-             pass a later time, or --until {number}; for an earlier history, pass --journal NAME",
+             pass a later time, or --until {number} --journal {name}; `strongroom backup list` shows any earlier history",
             iso8601(backup.time())
         ),
         None => format!(

@@ -1,14 +1,14 @@
 //! A folder as the target of backups. Other files, other domains and other nodes may share it.
 
 mod journals;
+mod stored_file;
 
 use std::fmt;
-use std::fs::{self, File, OpenOptions, TryLockError};
+use std::fs::{self, OpenOptions, TryLockError};
 use std::io::{self, ErrorKind, Read};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use rustix::fs::{Advice, fadvise};
 use strongroom_base::access::READ_ONLY_REMEDY;
 use strongroom_base::durable::Draft;
 use strongroom_base::mounts::MountGuard;
@@ -18,6 +18,8 @@ use super::name::{Name, Series};
 use super::source::Source;
 use super::target::{Journals, Target, check_listed};
 use crate::making::NotMade;
+use stored_file::StoredFile;
+pub(crate) use stored_file::Unreadable;
 
 /// Ends the name of a backup while it is written. Its writer holds a lock on the file.
 const PARTIAL: &str = ".partial";
@@ -100,10 +102,8 @@ impl Target for FolderTarget {
     }
 
     fn open(&self, name: &Name) -> io::Result<Box<dyn Read>> {
-        let file = File::open(self.path.join(name.as_str()))?;
-        // Drops the cached pages, so that the disk is verified instead of memory. It is only advice.
-        let _ignored = fadvise(&file, 0, None, Advice::DontNeed);
-        Ok(Box::new(file))
+        let file = StoredFile::open(&self.path, name.as_str().to_owned())?;
+        Ok(Box::new(file.uncached()))
     }
 
     fn remove(&self, name: &Name) -> io::Result<()> {

@@ -192,6 +192,8 @@ impl Backups {
                 Tip::verify(file, &self.site.store().await?, &root)
             }
             Err(Fault::File(_, Flaw::Missing)) => return Ok(None),
+            // It may be intact, and become readable again.
+            Err(fault @ Fault::File(_, Flaw::Unreadable(_))) => return Err(fault),
             Err(fault) if fault.is_of_one_file() => None,
             Err(fault) => return Err(fault),
         };

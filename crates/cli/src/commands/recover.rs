@@ -7,17 +7,17 @@ mod process;
 mod source;
 mod takeover;
 
-use std::io::Write;
+use std::io::{self, IsTerminal, Write};
 use std::path::{Path, PathBuf};
 
-use strongroom_backup::Summary;
+use strongroom_backup::journal::competing_journals;
 use strongroom_base::Secret;
-use strongroom_core::key_process::anchor;
 use strongroom_store::{FolderDraft, read_file, remove_file, replace_file};
 
 use super::backup::keys::{self, EARLIER_SECRET};
 use super::backup::scratch::Scratch;
 use super::restore::JournalPoint;
+use super::resume::Keep;
 use crate::config::Config;
 use crate::confirmation::Confirmation;
 use crate::operator::Server;
@@ -51,6 +51,9 @@ pub(crate) struct Arguments {
     /// Read the passphrase or shares from this file (- for standard input) instead of prompting
     #[arg(long, value_name = "FILE")]
     secret_file: Option<PathBuf>,
+    /// If another journal has changes that the restored store lacks, keep this side
+    #[arg(long, value_name = "SIDE", conflicts_with = "drill")]
+    keep: Option<Keep>,
     /// Recover without asking
     #[arg(long)]
     yes: bool,
@@ -83,18 +86,28 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
                 .into(),
         );
     }
+    if !arguments.yes && !io::stdin().is_terminal() {
+        return Err(
+            "nothing was changed; without a terminal, pass --yes and --secret-file FILE, or \
+                    rehearse with --drill"
+                .into(),
+        );
+    }
     let owner = Owner::of_new(&config.data);
     let secrets = arguments.restore(&config, owner)?;
-    let incomplete =
-        |error| format!("{error}\n  the data folder is restored; repeat this command to continue");
+    let incomplete = |error| {
+        format!(
+            "{error}\n  the data folder is restored; once that is resolved, repeat this command"
+        )
+    };
     let mut process = Process::start(server, path, owner).map_err(incomplete)?;
-    takeover::run(server, &mut process, &secrets, arguments.yes).map_err(incomplete)?;
+    takeover::run(arguments, &mut process, &secrets).map_err(incomplete)?;
     remove_file(&config.data, PROGRESS_FILE)?;
     if process.is_temporary() {
         drop(process);
         return Ok(writeln!(
             Standard,
-            "The server is recovered. Start it as usual:\n{}",
+            "The server is recovered. Start it with this command, and unseal it as usual:\n{}",
             server.command("serve")
         )?);
     }
@@ -120,9 +133,18 @@ pub(super) fn drill_end(
 fn drill(source: Source<'_>, secret_file: Option<&Path>) -> Result<(), Failed> {
     let scratch = Scratch::new()?;
     let draft = FolderDraft::begin(&scratch.data())?;
-    let summary = source.fill(&draft)?;
-    draft.finish(summary.kind)?;
-    keys::check(&scratch, &summary, secret_file)
+    let found = source.fill(&draft)?;
+    draft.finish(found.summary.kind)?;
+    let report = keys::check(&scratch, &found.summary, secret_file)?;
+    let Some(((target, journal), lineage)) = found.default_journal.zip(report.lineage) else {
+        return Ok(());
+    };
+    match competing_journals(&target, found.summary.domain, &journal, &lineage)?.first() {
+        Some(other) => Err(format!("{other} may have keys and revocations that {journal} lacks, so a recovery would \
+             need a choice\n  on the server, run `strongroom resume --dry-run`; to rehearse one of them, \
+             run `strongroom recover --drill --journal NAME`").into()),
+        None => Ok(()),
+    }
 }
 
 impl Arguments {
@@ -144,9 +166,8 @@ impl Arguments {
         let (summary, draft) = owner.run(|| {
             let draft = FolderDraft::begin(data).map_err(explain)?;
             replace_file(draft.content(), PROGRESS_FILE, request.as_bytes())?;
-            Ok((source.fill(&draft)?, draft))
+            Ok((source.fill(&draft)?.summary, draft))
         })?;
-        check_anchor(config, &summary)?;
         let secrets = self.confirm(draft.content())?;
         owner.run(|| draft.finish(summary.kind).map_err(explain))?;
         Ok(secrets)
@@ -167,22 +188,12 @@ impl Arguments {
 fn check_interrupted(data: &Path, request: &str) -> Result<(), Failed> {
     let problem = match read_file(&data.join(PROGRESS_FILE), PROGRESS_BYTES_MAX)? {
         Some(earlier) if earlier == request.as_bytes() => return Ok(()),
-        Some(_) => "has an incomplete recovery with other options; to begin again,",
-        None => "is not empty, and may have the newest keys and audit records;",
+        Some(_) => "was restored with other options",
+        None => "is not empty",
     };
     Err(format!(
-        "{} {problem} stop its server and move it aside",
+        "{} {problem}, and may have the newest keys and audit records\n  stop its server and move it aside",
         data.display()
     )
     .into())
-}
-
-/// An anchor that has survived on another disk shows whose settings these are.
-fn check_anchor(config: &Config, summary: &Summary) -> Result<(), Failed> {
-    match &config.anchor.file {
-        Some(file) if anchor::stated_domain(file).is_some_and(|domain| domain != summary.domain) => Err(format!(
-            "these backups are of another server than the anchor {}\n  name the right target, or \
-             another file in [anchor]", file.display()).into()),
-        _ => Ok(()),
-    }
 }

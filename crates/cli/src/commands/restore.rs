@@ -15,7 +15,9 @@ use crate::owner::Owner;
 use crate::progress::Progress;
 use crate::{Failed, data_folder, files, object_backup, output, ownership};
 
-pub(crate) use journal::{JournalPoint, open_scheduled, target, warn_if_newer, warn_if_old};
+pub(crate) use journal::{
+    JournalPoint, ask_target, open_scheduled, target, warn_if_newer, warn_if_old,
+};
 
 #[derive(clap::Args)]
 pub(crate) struct Arguments {

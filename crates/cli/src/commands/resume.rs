@@ -43,31 +43,33 @@ pub(crate) struct Arguments {
 }
 
 #[derive(Clone, Copy, clap::ValueEnum)]
-enum Keep {
+pub(super) enum Keep {
     Store,
     Journal,
 }
 
-impl Arguments {
-    fn question(&self, is_dry_run: bool, listed_keys: Option<usize>) -> Question {
-        let side = match self.keep {
-            Some(Keep::Store) => Side::Store,
-            Some(Keep::Journal) => Side::Journal,
-            None if is_dry_run => return Question::ListHeldWork,
-            None => return Question::Resume,
-        };
-        Question::ResumeKeeping {
-            side,
-            is_dry_run,
-            listed_keys,
-        }
+pub(super) fn question(
+    keep: Option<Keep>,
+    is_dry_run: bool,
+    listed_keys: Option<usize>,
+) -> Question {
+    let side = match keep {
+        Some(Keep::Store) => Side::Store,
+        Some(Keep::Journal) => Side::Journal,
+        None if is_dry_run => return Question::ListHeldWork,
+        None => return Question::Resume,
+    };
+    Question::ResumeKeeping {
+        side,
+        is_dry_run,
+        listed_keys,
     }
 }
 
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     let server = &arguments.server;
     if arguments.json {
-        let (groups, comparison) = ask(server, &arguments.question(arguments.dry_run, None))?;
+        let (groups, comparison) = ask(server, &question(arguments.keep, arguments.dry_run, None))?;
         let mut report = Map::from_iter([
             (
                 "on_hold".to_owned(),
@@ -80,7 +82,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
         }
         return Ok(writeln!(Standard, "{:#}", Value::Object(report))?);
     }
-    let (groups, listed) = ask(server, &arguments.question(true, None))?;
+    let (groups, listed) = ask(server, &question(arguments.keep, true, None))?;
     if groups.is_none() && listed.refusal.is_none() {
         return Ok(writeln!(
             Standard,
@@ -108,7 +110,10 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     if !arguments.yes {
         CONFIRMATION.require()?;
     }
-    let (groups, applied) = ask(server, &arguments.question(false, Some(listed.lost_keys())))?;
+    let (groups, applied) = ask(
+        server,
+        &question(arguments.keep, false, Some(listed.lost_keys())),
+    )?;
     comparison::show_if_changed(&listed, &applied)?;
     let has_caught_up = applied
         .differences

@@ -1,6 +1,6 @@
 //! Journals as subfolders of a backup folder.
 
-use std::fs::{self, File, FileType};
+use std::fs::{self, FileType};
 use std::io::{self, ErrorKind, Read, Seek, Write};
 use std::path::{Path, PathBuf};
 
@@ -10,7 +10,7 @@ use strongroom_base::{Random, hex};
 use strongroom_store::make_folder;
 use tempfile::SpooledTempFile;
 
-use super::{FolderTarget, PARTIAL, is_locked};
+use super::{FolderTarget, PARTIAL, StoredFile, is_locked};
 use crate::schedule::target::{Journals, add_number, journal_file};
 
 impl FolderTarget {
@@ -76,7 +76,7 @@ impl Journals for FolderTarget {
     }
 
     fn read(&self, journal: &str, number: u64) -> io::Result<Option<Box<dyn Read>>> {
-        match File::open(self.journal_path(journal, number)) {
+        match StoredFile::open(&self.path, format!("{journal}/{}", journal_file(number))) {
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
             opened => Ok(Some(Box::new(opened?))),
         }

@@ -19,6 +19,9 @@ use crate::progress::Meter;
 use crate::table::size;
 use crate::{Failed, cluster, data_folder, files, object_backup, output};
 
+/// File names that were probably meant as commands.
+const VERBS: [&str; 7] = ["check", "delete", "info", "ls", "prune", "restore", "show"];
+
 #[derive(clap::Args)]
 #[group(skip)]
 pub(super) struct Arguments {
@@ -73,6 +76,11 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
                 None => (server(target)?, std::fs::metadata(target)?.len()),
             };
             output::note(&told(&target.display().to_string(), &made, length));
+            if VERBS.iter().any(|verb| target == Path::new(verb)) {
+                output::note(
+                    "strongroom: warning: that is no subcommand, so a backup of that name was created",
+                );
+            }
             note_omitted_samples(&data);
             if arguments.objects.is_none() && arguments.server.has_service(s3::PRINCIPAL) {
                 output::note("S3 objects are not in this backup; --objects DIR includes a folder");

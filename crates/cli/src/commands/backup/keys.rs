@@ -28,18 +28,19 @@ pub(crate) fn check(
     scratch: &Scratch,
     summary: &Summary,
     secret_file: Option<&Path>,
-) -> Result<(), Failed> {
+) -> Result<KeyReport, Failed> {
     if summary.kind == strongroom_store::Kind::Dev {
         return Err(
             "a development server has no passphrase or shares\n  omit --secret-file".into(),
         );
     }
     let (program, data) = (Program::itself(), scratch.data());
-    show(&scratch.runtime.block_on(async {
+    let report = scratch.runtime.block_on(async {
         let (trial, secrets) = open(&data, secret_file, EARLIER_SECRET).await?;
         writeln!(Standard, "secret     opens the backup")?;
         Ok::<_, Failed>(key_check::run(&program, &trial, &secrets, &data, summary).await?)
-    })?)
+    })?;
+    show(&report).map(|()| report)
 }
 
 /// Opens the seal in `data`, and returns the passphrase or shares that did. `remedy` is for a wrong one.
@@ -120,6 +121,7 @@ fn show(report: &KeyReport) -> Result<(), Failed> {
         secrets,
         hsms,
         faults,
+        lineage: _,
     } = report;
     writeln!(
         Standard,

@@ -53,21 +53,23 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
             verify_server(&folder.join(object_backup::SERVER), secret_file)?;
             writeln!(Standard, "objects    {bytes} bytes, {}", size(bytes))?;
         }
-        folder => {
-            verify_target(&arguments.server, folder)?;
-            if secret_file.is_some() {
-                recover::drill_end(&arguments.server, folder, secret_file)?;
-            }
-        }
+        folder => verify_target(&arguments.server, folder, secret_file)?,
     }
     Ok(writeln!(Standard, "intact")?)
 }
 
-fn verify_target(server: &Server, folder: Option<&Path>) -> Result<(), Failed> {
+fn verify_target(
+    server: &Server,
+    folder: Option<&Path>,
+    secret_file: Option<&Path>,
+) -> Result<(), Failed> {
     let env = Env::system();
     let (start, target) = (env.clock.now(), target(server, folder, &env)?);
     let contents = Contents::of(&target, Scope::Everything)?;
     list::show(&contents)?;
+    if secret_file.is_some() {
+        recover::drill_end(server, folder, secret_file)?;
+    }
     if !contents.faults.is_empty() {
         return Err(
             "files are missing or unusable, so only the listed times can be restored\n  put \
@@ -131,7 +133,7 @@ fn verify_server(file: &Path, secret_file: Option<&Path>) -> Result<(), Failed> 
         Some(Stop::Read(error)) => return Err(error.into()),
     }
     scratch.map_or(Ok(()), |scratch| {
-        super::keys::check(&scratch, &summary, secret_file)
+        super::keys::check(&scratch, &summary, secret_file).map(drop)
     })
 }
 

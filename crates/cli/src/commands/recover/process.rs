@@ -8,10 +8,11 @@ use std::time::Duration;
 
 use rustix::process::{Pid, Signal, geteuid, kill_process};
 use strongroom_server::operators::admin::{Answer, Question, StatusAnswer};
+use tokio::runtime::Runtime;
 
 use crate::operator::Server;
 use crate::owner::Owner;
-use crate::{Failed, package, server};
+use crate::{Failed, files, package, server};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// How many polls in a row a server that is no child may leave unanswered: half a minute.
@@ -21,8 +22,8 @@ const LOG_LINES: usize = 5;
 
 /// A running server. Dropping it stops a child in order.
 pub(super) struct Process {
-    /// With its log.
-    child: Option<(Child, File)>,
+    /// With its log, and the runtime that passes a signal on to it.
+    child: Option<(Child, File, Runtime)>,
 }
 
 impl Process {
@@ -55,8 +56,17 @@ impl Process {
             .stdin(Stdio::null())
             .stdout(Stdio::null())
             .stderr(log.try_clone()?);
+        let runtime = Runtime::new()?;
+        let signal = runtime.block_on(async { server::told_to_end() })?;
+        let child = owner.run(|| Ok(command.spawn()?))?;
+        let id = Pid::from_child(&child);
+        runtime.spawn(async move {
+            signal.await;
+            let _gone = kill_process(id, Signal::TERM);
+            std::process::exit(files::INTERRUPTED);
+        });
         Ok(Self {
-            child: Some((owner.run(|| Ok(command.spawn()?))?, log)),
+            child: Some((child, log, runtime)),
         })
     }
 
@@ -87,7 +97,7 @@ impl Process {
     }
 
     fn check_running(&mut self) -> Result<(), Failed> {
-        let Some((child, log)) = &mut self.child else {
+        let Some((child, log, _)) = &mut self.child else {
             return Ok(());
         };
         let Some(status) = child.try_wait()? else {
@@ -110,7 +120,7 @@ impl Process {
 impl Drop for Process {
     fn drop(&mut self) {
         // Until it has been waited for, its ID cannot be another process's.
-        if let Some((child, _)) = &mut self.child
+        if let Some((child, ..)) = &mut self.child
             && matches!(child.try_wait(), Ok(None))
         {
             let _gone = kill_process(Pid::from_child(child), Signal::TERM);

@@ -9,18 +9,32 @@ use strongroom_backup::contents::Index;
 use strongroom_backup::schedule::Target;
 use strongroom_backup::{self as backup, Summary};
 use strongroom_base::{Env, hex};
+use strongroom_core::key_process::anchor::stated_domain;
 use strongroom_store::{FolderDraft, Kind};
 
-use crate::commands::restore::{JournalPoint, target, warn_if_newer};
+use crate::commands::restore::{JournalPoint, ask_target, target, warn_if_newer};
 use crate::operator::Server;
 use crate::output::Standard;
 use crate::table::printable;
-use crate::{Failed, files, object_backup};
+use crate::{Failed, config, files, object_backup};
 
 /// It is opened as the caller, and read as the server's user.
-pub(super) enum Source<'s> {
+pub(super) struct Source<'s> {
+    place: Place<'s>,
+    /// The domains that the settings lead to; empty if nothing has survived that names one.
+    expected: Vec<[u8; 16]>,
+}
+
+enum Place<'s> {
     Target(Arc<dyn Target>, &'s JournalPoint),
     Backup(&'s Path, files::Input, &'s Server),
+}
+
+/// What was restored.
+pub(super) struct Found {
+    pub(super) summary: Summary,
+    /// The target and its journal, unless the operator has named a point or a backup.
+    pub(super) default_journal: Option<(Arc<dyn Target>, String)>,
 }
 
 impl<'s> Source<'s> {
@@ -29,39 +43,62 @@ impl<'s> Source<'s> {
         path: Option<&'s Path>,
         point: &'s JournalPoint,
     ) -> Result<Self, Failed> {
-        match path {
+        let place = match path {
             Some(file) if !file.is_dir() && !point.is_given() => {
-                Ok(Self::Backup(file, files::open(file)?, server))
+                let input = files::open(file).map_err(|error| {
+                    format!("{error}\n  name a backup, or the folder of the backups")
+                })?;
+                Place::Backup(file, input, server)
             }
-            Some(folder) if object_backup::has_parts(folder) => Err(
+            Some(folder) if object_backup::has_parts(folder) => return Err(
                 "this backup also contains S3 objects\n  use `strongroom restore --objects DIR`"
                     .into(),
             ),
-            folder => Ok(Self::Target(target(server, folder, &Env::system())?, point)),
-        }
+            folder => Place::Target(target(server, folder, &Env::system())?, point),
+        };
+        Ok(Self {
+            place,
+            expected: expected_domains(server, path.is_some()),
+        })
     }
 
-    pub(super) fn fill(self, draft: &FolderDraft) -> Result<Summary, Failed> {
-        let summary = match self {
-            Self::Target(target, point) => from_target(target, point, draft)?,
-            Self::Backup(path, file, server) => {
+    pub(super) fn fill(self, draft: &FolderDraft) -> Result<Found, Failed> {
+        let found = match self.place {
+            Place::Target(target, point) => from_target(target, point, draft)?,
+            Place::Backup(path, file, server) => {
                 from_backup(&path.to_string_lossy(), file.content, draft)
-                    .inspect(|summary| warn_if_newer(server, summary))?
+                    .inspect(|found| warn_if_newer(server, &found.summary))?
             }
         };
+        let summary = &found.summary;
+        if !self.expected.is_empty() && !self.expected.contains(&summary.domain) {
+            return Err("these backups are of another server than the data folder, anchor or backup \
+                        target in the settings\n  name this server's backups, or pass --config with \
+                        the other server's settings".into());
+        }
         if summary.kind == Kind::Dev {
             return Err(
                 "this backup is of a development server\n  use `strongroom restore`".into(),
             );
         }
         writeln!(Standard, "domain     {}", hex::encode(&summary.domain))?;
-        writeln!(
-            Standard,
-            "store      {} records, as of {}",
-            summary.records,
-            iso8601(summary.made)
-        )?;
-        Ok(summary)
+        writeln!(Standard, "store      {} records", summary.records)?;
+        writeln!(Standard, "state of   {}", iso8601(summary.made))?;
+        Ok(found)
+    }
+}
+
+fn expected_domains(server: &Server, has_other_source: bool) -> Vec<[u8; 16]> {
+    let Some(Ok(config)) = server.config().map(config::read) else {
+        return Vec::new();
+    };
+    let anchored = config.anchor.file.as_deref().and_then(stated_domain);
+    match backup::read_domain(&config.data).ok().or(anchored) {
+        Some(domain) => vec![domain],
+        None if has_other_source => {
+            ask_target(server, |target| Some(Index::of(target).ok()?.domains())).unwrap_or_default()
+        }
+        None => Vec::new(),
     }
 }
 
@@ -69,11 +106,11 @@ fn from_target(
     target: Arc<dyn Target>,
     point: &JournalPoint,
     draft: &FolderDraft,
-) -> Result<Summary, Failed> {
+) -> Result<Found, Failed> {
     writeln!(Standard, "target     {target}")?;
     let index = Index::of(&target)?;
     if index.has_journal || point.is_given() {
-        let restored = point.fill(target, draft, false)?;
+        let restored = point.fill(Arc::clone(&target), draft, false)?;
         let extent = if restored.is_at_end {
             "its last"
         } else {
@@ -85,13 +122,16 @@ fn from_target(
             "journal    {} up to file {}, {extent}",
             restored.journal, restored.file
         )?;
-        return Ok(restored.summary);
+        return Ok(Found {
+            summary: restored.summary,
+            default_journal: (!point.is_given()).then_some((target, restored.journal)),
+        });
     }
     let newest = index.newest_backup(&target)?;
     from_backup(newest.as_str(), target.open(newest)?, draft)
 }
 
-fn from_backup(name: &str, source: impl Read, draft: &FolderDraft) -> Result<Summary, Failed> {
+fn from_backup(name: &str, source: impl Read, draft: &FolderDraft) -> Result<Found, Failed> {
     let name = printable(name);
     let summary = backup::fill(&Env::system(), BufReader::new(source), draft)
         .map_err(|error| format!("{name}: {error}"))?;
@@ -100,5 +140,8 @@ fn from_backup(name: &str, source: impl Read, draft: &FolderDraft) -> Result<Sum
         Standard,
         "journal    none, so any later keys and revocations are omitted"
     )?;
-    Ok(summary)
+    Ok(Found {
+        summary,
+        default_journal: None,
+    })
 }

@@ -4,10 +4,10 @@ use std::io::Write;
 use std::time::Duration;
 
 use strongroom_backup::Origin;
-use strongroom_backup::takeover::Side;
 use strongroom_base::{Env, Secret};
 use strongroom_server::operators::admin::{Question, StatusAnswer};
 
+use super::Arguments;
 use super::process::Process;
 use crate::commands::resume::{self, comparison};
 use crate::commands::unseal::{boxed, exchange_key, hsms};
@@ -28,11 +28,11 @@ const DISCARD: Confirmation = Confirmation {
 };
 
 pub(super) fn run(
-    server: &Server,
+    arguments: &Arguments,
     process: &mut Process,
     secrets: &[Secret<Vec<u8>>],
-    is_confirmed: bool,
 ) -> Result<(), Failed> {
+    let server = &arguments.server;
     if unseal(server, process, secrets)?.state == "unanchored" {
         let origin =
             Origin::read(&server.data()?)?.ok_or("the data folder does not name its backup")?;
@@ -41,7 +41,7 @@ pub(super) fn run(
         })?;
     }
     admin_env::point_at(server);
-    end_hold(server, process, is_confirmed)?;
+    end_hold(arguments)?;
     if !process.is_temporary() {
         hsms::unseal(server, secrets)?;
     }
@@ -72,32 +72,35 @@ fn unseal(
     }
 }
 
-fn end_hold(server: &Server, process: &Process, is_confirmed: bool) -> Result<(), Failed> {
-    let (Some(_), listed) = resume::ask(server, &Question::ListHeldWork)? else {
-        return Ok(());
-    };
+fn end_hold(arguments: &Arguments) -> Result<(), Failed> {
+    let (server, keep) = (&arguments.server, arguments.keep);
+    let (work, listed) = resume::ask(server, &resume::question(keep, true, None))?;
+    if work.is_none() || listed.needs_settling {
+        return Ok(writeln!(
+            Standard,
+            "It had already been resumed, so nothing was restored again."
+        )?);
+    }
     comparison::show(&listed)?;
-    let explain = |refusal: String| match process.is_temporary() {
-        true => format!(
-            "{refusal}\n  before that, start the server with `{}`, and unseal it",
-            server.command("serve")
-        ),
-        false => refusal,
-    };
     if let Some(refusal) = listed.refusal {
-        return Err(explain(refusal).into());
+        return Err(format!(
+            "{refusal}\n  instead of `resume`, you can add --keep to this command"
+        )
+        .into());
     }
     // They can be listed only now that the store is open.
-    if !is_confirmed
+    if !arguments.yes
         && listed
             .differences
             .iter()
-            .any(|found| found.kept == Some(Side::Store))
+            .any(|found| found.losses().is_some())
     {
         DISCARD.require()?;
     }
-    let (work, applied) =
-        resume::ask(server, &Question::Resume).map_err(|error| explain(error.to_string()))?;
+    let (work, applied) = resume::ask(
+        server,
+        &resume::question(keep, false, Some(listed.lost_keys())),
+    )?;
     comparison::show_if_changed(&listed, &applied)?;
     Ok(resume::show(&work.unwrap_or_default())?)
 }
@@ -119,7 +122,7 @@ fn report_health(server: &Server, process: &mut Process) -> Result<(), Failed> {
             || clock.monotonic().since(start) >= BACKUP_WAIT_MAX
     })?;
     if let Some(last) = status.backup.and_then(|backup| backup.last) {
-        writeln!(Standard, "Its first backup is {}.", last.name)?;
+        writeln!(Standard, "The first new backup is {}.", last.name)?;
     }
     for found in status.conditions.iter().flatten() {
         output::note(&format!(

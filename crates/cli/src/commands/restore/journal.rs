@@ -121,19 +121,26 @@ pub(crate) fn warn_if_old(age: Duration) {
 /// Warns if the configured target has a journal that goes on after `backup`. `resume` decides, and
 /// reports a target that cannot be read.
 pub(crate) fn warn_if_newer(server: &Server, backup: &Summary) {
-    let Ok(target) = target(server, None, &Env::system()) else {
-        return;
-    };
-    let ((sender, receiver), backup) = (mpsc::channel(), backup.clone());
-    // The target may hang.
-    let _detached = std::thread::Builder::new()
-        .spawn(move || sender.send(journal::newer_than(&target, &backup)));
-    if let Ok(Ok(Some((name, time)))) = receiver.recv_timeout(TARGET_WAIT_MAX) {
+    let backup = backup.clone();
+    if let Some((name, time)) = ask_target(server, move |target| {
+        journal::newer_than(target, &backup).ok()?
+    }) {
         output::note(&format!(
             "strongroom: warning: {name} is newer than this backup, and reaches {}\n  to get its keys and revocations, restore with --until end, or resume with --keep journal",
             iso8601(time)
         ));
     }
+}
+
+/// Returns the result of `read`, unless the configured target is absent or hangs.
+pub(crate) fn ask_target<T: Send + 'static>(
+    server: &Server,
+    read: impl FnOnce(&Arc<dyn Target>) -> Option<T> + Send + 'static,
+) -> Option<T> {
+    let target = target(server, None, &Env::system()).ok()?;
+    let (sender, receiver) = mpsc::channel();
+    let _detached = std::thread::Builder::new().spawn(move || sender.send(read(&target)));
+    receiver.recv_timeout(TARGET_WAIT_MAX).ok()?
 }
 
 /// Opens the scheduled backup that is called `name` in the configured target, if there is one.
