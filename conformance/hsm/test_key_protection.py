@@ -102,6 +102,7 @@ def test_a_salt_key_is_authorized_like_the_base_key(user: Session) -> None:
     ("key_type", "function", "number"),
     [
         (KeyType.GENERIC_SECRET, "Sign", M.SHA256_HMAC),
+        (KeyType.AES, "Sign", M.SHA256_HMAC),
         (KeyType.AES, "Sign", M.AES_CMAC),
         (KeyType.AES, "Encrypt", M.AES_ECB),
     ],

@@ -1,9 +1,9 @@
 //! The HSM itself enforces the guards of docs/design/key-protection.md, whatever a client checks.
 
 use strongroom_hsm_api::application::{
-    CreateObject, DestroyObject, Encrypt, ExportKeyReplica, ExposesWrappedKeys, GenerateKeyPair,
-    ImportKeyReplica, InitOperation, Purpose, Reauthenticate, Role, SetAttributes, SetTrusted,
-    Sign, UpdateOperation, WrapKey,
+    CreateObject, DestroyObject, Encrypt, ExportKeyReplica, ExposesWrappedKeys, GenerateKey,
+    GenerateKeyPair, ImportKeyReplica, InitOperation, Purpose, Reauthenticate, Role, SetAttributes,
+    SetTrusted, Sign, UpdateOperation, WrapKey,
 };
 use strongroom_hsm_api::attribute::{self as cka, Attributes};
 use strongroom_hsm_api::error::ErrorCode;
@@ -108,9 +108,15 @@ fn an_active_operation_loses_the_block_cipher_with_the_right_to_decrypt() {
 fn a_key_is_used_only_with_mechanisms_of_its_type() {
     let harness = Harness::with_users();
     let alice = harness.application("alice");
-    let key = generate_aes(&alice, Template::new()).handle;
+    let template = Template::new().number(cka::VALUE_LEN, 32).encode();
+    let secret = GenerateKey {
+        mechanism: ckm::GENERIC_SECRET_KEY_GEN,
+        parameter: Parameter::None,
+        template: Attributes::from_encoded(&template),
+    };
+    let key = alice.call(&secret).unwrap().handle;
     let signed = alice.call(&Sign {
-        mechanism: ckm::SHA256_HMAC,
+        mechanism: ckm::AES_CMAC,
         parameter: Parameter::None,
         key,
         data: b"data",
