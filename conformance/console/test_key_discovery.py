@@ -67,6 +67,7 @@ def site(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
 
 def test_keys_follow_the_provider_and_outlast_its_outage_and_a_restart(site: Site) -> None:
     site.idle.keys = site.timed.keys = ["second"]
+    site.idle.next_statuses += [503, 502]
     assert site.assume(site.idle, "second") == "OK"
     # A known key causes no fetch, so it is the timer that withdraws it.
     until(lambda: site.assume(site.timed, "first"), "OK".__ne__)

@@ -41,6 +41,8 @@ class Proxy(http.server.ThreadingHTTPServer):
         self.signer = S3SigV4Auth(Credentials(account, "test"), "s3", "us-east-1")
         # Responses by a pattern for "METHOD PATH".
         self.responses: dict[str, tuple[int, bytes]] = {}
+        # Responses for the next reads, each used once.
+        self.read_faults: list[tuple[int, bytes]] = []
         self.access_keys: set[str] = set()
         self.backdates = False
 
@@ -57,6 +59,9 @@ class Relay(http.server.BaseHTTPRequestHandler):
         for pattern, (status, content) in list(self.server.responses.items()):
             if re.search(pattern, f"{self.command} {self.path}"):
                 return self.respond(status, {"content-length": str(len(content))}, content)
+        if self.command == "GET" and self.server.read_faults:
+            status, content = self.server.read_faults.pop()
+            return self.respond(status, {"content-length": str(len(content))}, content)
         dropped = {"host", "authorization", "content-length"}
         if self.command == "DELETE" or "x-amz-copy-source" in self.headers:
             dropped |= {"if-match", "if-none-match"}
@@ -195,6 +200,14 @@ def test_one_conditional_write_wins_across_gateways(site: Site, s3: Client, name
     with ThreadPoolExecutor() as pool:
         assert sorted(pool.map(create, [site.s3, site.new_gateway()])) == ["OK", "PreconditionFailed"]
     eventually(lambda: "Uploads" not in s3.list_multipart_uploads(Bucket=name))
+
+
+def test_a_read_is_repeated_after_a_transient_error(site: Site, name: str) -> None:
+    site.s3.put_object(Bucket=name, Key="k", Body=b"x")
+    site.proxy.read_faults += [error(503, "SlowDown"), error(500, "InternalError")]
+    found = site.s3.get_object(Bucket=name, Key="k")
+    assert (found["Body"].read(), found["ResponseMetadata"]["RetryAttempts"]) == (b"x", 0)
+    assert not site.proxy.read_faults
 
 
 def test_a_deny_by_tag_needs_no_optional_header(site: Site, name: str) -> None:

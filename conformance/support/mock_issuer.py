@@ -37,6 +37,8 @@ class Issuer(ThreadingHTTPServer):
         self.metadata = {"issuer": f"https://{self.host}", "jwks_uri": f"http://{self.host}/keys"}
         self.keys = ["first"]
         self.faults: dict[str, tuple[int, object]] = {}
+        # The statuses of the next responses, each used once.
+        self.next_statuses: list[int] = []
         self.connections = 0
         self.before_post: Callable[[], object] = lambda: None
 
@@ -78,6 +80,7 @@ class _Handler(BaseHTTPRequestHandler):
 
     def do_GET(self) -> None:
         status, document = self.server.faults.get(self.path, (200, self.server.document(self.path)))
+        status = self.server.next_statuses.pop() if self.server.next_statuses else status
         with contextlib.suppress(OSError):
             if status == 0:
                 self.rfile.read()

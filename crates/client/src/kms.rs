@@ -1,5 +1,5 @@
-//! The KMS API, as its callers see it (AWS JSON 1.1). It repeats what was throttled, and nothing else: whether another call
-//! was heeded is not known.
+//! The KMS API, as its callers see it (AWS JSON 1.1). A call that changes something is repeated only
+//! if it was throttled, because after another failure it may have taken effect.
 
 use std::fmt;
 use std::sync::Arc;
@@ -17,6 +17,7 @@ use strongroom_crypto::digest::sha256;
 use tokio::time::{sleep, timeout};
 
 use crate::endpoint::{Connection, Endpoint, Unreachable};
+use crate::retry::{Backoff, is_transient};
 
 const AGENT: &str = concat!("strongroom/", env!("CARGO_PKG_VERSION"));
 const TARGET: HeaderName = HeaderName::from_static("x-amz-target");
@@ -29,6 +30,20 @@ const PAUSES: [Duration; 3] = [
     Duration::from_millis(100),
     Duration::from_millis(400),
     Duration::from_millis(1600),
+];
+/// How the names of the operations that are safe to repeat begin.
+const REPEATABLE: [&str; 11] = [
+    "Decrypt",
+    "Describe",
+    "Encrypt",
+    "GenerateDataKey",
+    "Get",
+    "List",
+    "Lookup",
+    "ReEncrypt",
+    "Search",
+    "Sign",
+    "Verify",
 ];
 
 /// An AWS API.
@@ -145,7 +160,7 @@ impl KmsClient {
     pub async fn call(&mut self, operation: &str, input: &[u8]) -> Result<Bytes, NotDone> {
         let mut pauses = PAUSES.into_iter();
         loop {
-            let answer = self.send(operation, input).await?;
+            let answer = self.send_with_retries(operation, input).await?;
             let refused = match judge(answer) {
                 Ok(output) => return Ok(output),
                 Err(refused) => refused,
@@ -154,6 +169,27 @@ impl KmsClient {
                 Some(pause) if refused.is_throttled() => sleep(pause).await,
                 _ => return Err(refused),
             }
+        }
+    }
+
+    async fn send_with_retries(
+        &mut self,
+        operation: &str,
+        input: &[u8],
+    ) -> Result<Response<Bytes>, NotDone> {
+        let is_repeatable = REPEATABLE.iter().any(|verb| operation.starts_with(verb));
+        let mut backoff = Backoff::default();
+        loop {
+            let outcome = self.send(operation, input).await;
+            let may_pass = match &outcome {
+                Ok(response) => is_transient(response.status()),
+                Err(error) => matches!(error, NotDone::Unreachable(cause) if cause.is_transient()),
+            };
+            if !(is_repeatable && may_pass && backoff.wait().await) {
+                return outcome;
+            }
+            // A load balancer may pass a new connection to another node.
+            self.connection = None;
         }
     }
 

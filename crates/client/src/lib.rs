@@ -5,6 +5,7 @@ mod endpoint;
 mod flow;
 mod kms;
 mod proxy;
+mod retry;
 mod s3;
 mod tls;
 
@@ -12,5 +13,6 @@ pub use endpoint::{Connection, Endpoint, Unreachable};
 pub use flow::{Flow, Flowing};
 pub use kms::{Credentials, KmsClient, NotDone, Service};
 pub use proxy::{Exemption, InvalidProxy, Proxy, set_proxy};
+pub use retry::{Backoff, is_transient};
 pub use s3::{S3Client, S3Options};
 pub use tls::{TlsFault, Trusted, certificates, private_key, read_pem, roots, roots_with_system};

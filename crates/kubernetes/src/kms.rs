@@ -10,19 +10,13 @@ use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 use strongroom_client::{KmsClient, NotDone};
 use tokio::sync::Semaphore;
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 
 use crate::grpc::{Code, Status};
 
 const CONNECTIONS_MAX: usize = 16;
 /// Limits a call, including its wait for a connection and its retries.
 const CALL_TIMEOUT: Duration = Duration::from_secs(10);
-/// The first retry is immediate, because the usual cause is an idle connection that KMS has closed.
-const RETRY_DELAYS: [Duration; 3] = [
-    Duration::ZERO,
-    Duration::from_millis(100),
-    Duration::from_millis(500),
-];
 
 /// KMS API, DryRun: the error of a request that would have succeeded.
 const DRY_RUN_SUCCEEDED: &str = "DryRunOperationException";
@@ -143,22 +137,13 @@ impl Kms {
         let _permit = self.permits.acquire().await;
         let idle = self.idle().pop();
         let mut client = idle.unwrap_or_else(&self.new_client);
-        let mut delays = RETRY_DELAYS.into_iter();
-        loop {
-            let result = match client.call(operation, input).await {
-                Err(NotDone::Refused { code, .. }) if code == DRY_RUN_SUCCEEDED => {
-                    Ok(bytes::Bytes::new())
-                }
-                result => result,
-            };
-            let is_transient = matches!(&result, Err(error) if code_of(error) == Code::Unavailable);
-            let Some(delay) = delays.next().filter(|_| is_transient) else {
-                self.idle().push(client);
-                return result;
-            };
-            // A load balancer may pass a new connection to another node.
-            client = (self.new_client)();
-            sleep(delay).await;
+        let result = client.call(operation, input).await;
+        self.idle().push(client);
+        match result {
+            Err(NotDone::Refused { code, .. }) if code == DRY_RUN_SUCCEEDED => {
+                Ok(bytes::Bytes::new())
+            }
+            result => result,
         }
     }
 

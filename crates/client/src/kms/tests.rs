@@ -12,13 +12,18 @@ use super::{Credentials, KmsClient, NotDone};
 use crate::Endpoint;
 
 /// Gives these answers in turn, each to one request of the same connection, and returns the requests.
+/// After a server error it expects a new connection.
 async fn server(answers: &'static [(u16, &'static str)]) -> (String, JoinHandle<Vec<String>>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let endpoint = format!("http://{}/base", listener.local_addr().unwrap());
     let serving = tokio::spawn(async move {
         let (mut stream, _) = listener.accept().await.unwrap();
         let mut requests = Vec::new();
+        let mut has_failed = false;
         for (status, body) in answers {
+            if std::mem::replace(&mut has_failed, *status >= 500) {
+                (stream, _) = listener.accept().await.unwrap();
+            }
             let mut request = String::new();
             while !request.ends_with("{}") {
                 let mut bytes = [0; 4096];
@@ -79,7 +84,16 @@ async fn calls_are_signed_and_share_a_connection() {
 }
 
 #[tokio::test]
-async fn what_is_throttled_is_repeated_and_nothing_else() {
+async fn a_read_is_repeated_three_times_after_a_server_error() {
+    let (endpoint, _serving) = server(&[(503, ""), (500, ""), (502, ""), (200, "{}")]).await;
+    assert!(client(&endpoint).call("Decrypt", b"{}").await.is_ok());
+    let (endpoint, _serving) = server(&[(503, ""); 4]).await;
+    let refused = client(&endpoint).call("ListKeys", b"{}").await.unwrap_err();
+    assert_eq!(refused.to_string(), "HTTP status 503 Service Unavailable");
+}
+
+#[tokio::test]
+async fn a_change_is_repeated_only_if_it_was_throttled() {
     let throttled = (400, r#"{"__type":"ThrottlingException","message":"slow"}"#);
     let failed = (500, r#"{"__type":"KMSInternalException"}"#);
     let (endpoint, serving) = server(Box::leak(Box::new([throttled, (200, "{}")]))).await;
@@ -108,7 +122,7 @@ async fn refusals_have_a_code_and_a_message() {
         (301, "", "HTTP status 301 Moved Permanently"),
     ] {
         let (endpoint, _serving) = server(Box::leak(Box::new([(status, body)]))).await;
-        let refused = client(&endpoint).call("DescribeKey", b"{}").await;
+        let refused = client(&endpoint).call("DisableKey", b"{}").await;
         assert_eq!(refused.unwrap_err().to_string(), expected);
     }
 }

@@ -9,7 +9,7 @@ use http::header::{AUTHORIZATION, CONTENT_TYPE, HOST, USER_AGENT};
 use http::{HeaderValue, Method, Request, Response, Uri};
 use strongroom_aws::xml::uri_encode;
 use strongroom_base::Secret;
-use strongroom_client::{Endpoint, Trusted, Unreachable};
+use strongroom_client::{Backoff, Endpoint, Trusted, Unreachable, is_transient};
 use tokio::time::timeout;
 
 /// How long the server waits for a provider.
@@ -53,6 +53,7 @@ impl fmt::Display for ExchangeError {
 
 impl Exchange<'_> {
     /// Sends the request on a new connection, and waits up to `limit` for the whole response.
+    /// A GET is repeated after a transient failure. A form is not, because its code is valid once.
     pub async fn send(self, limit: Duration) -> Result<Response<Bytes>, ExchangeError> {
         let origin =
             secure_origin(self.url).map_err(|reason| invalid(format!("the URL {reason}")))?;
@@ -72,10 +73,26 @@ impl Exchange<'_> {
             request = request.header(AUTHORIZATION, value);
         }
         let body = self.form.unwrap_or_default().to_owned();
-        let request = request.body(body.into()).map_err(invalid)?;
-        let exchange = async {
+        let request = request.body(Bytes::from(body)).map_err(invalid)?;
+        let attempt = || async {
             let mut connection = endpoint.connect().await?;
-            connection.send(request, RESPONSE_KIB_MAX << 10).await
+            connection
+                .send(request.clone().map(Into::into), RESPONSE_KIB_MAX << 10)
+                .await
+        };
+        let exchange = async {
+            let mut backoff = Backoff::default();
+            loop {
+                let outcome = attempt().await;
+                let may_pass = match &outcome {
+                    Ok(response) => is_transient(response.status()),
+                    Err(Unreachable::Ended(reason)) => reason != LIMIT_EXCEEDED,
+                    Err(cause) => cause.is_transient(),
+                };
+                if !(self.form.is_none() && may_pass && backoff.wait().await) {
+                    return outcome;
+                }
+            }
         };
         match timeout(limit, exchange)
             .await

@@ -15,7 +15,7 @@ use hyper::body::Incoming;
 use strongroom_aws::s3::admission::StoreFault;
 use strongroom_aws::sigv4::{self, S3};
 use strongroom_base::Clock;
-use strongroom_client::{Credentials, Endpoint, Flow, Flowing, Unreachable};
+use strongroom_client::{Backoff, Credentials, Endpoint, Flow, Flowing, Unreachable, is_transient};
 use strongroom_crypto::legacy_digest::Md5;
 use strongroom_workers::pool::ConnectionPool;
 use tokio::time::timeout;
@@ -178,6 +178,8 @@ impl Client {
         response
     }
 
+    /// Repeats a read after a transient failure. Only the caller can repeat a write, whose body is
+    /// not kept.
     async fn transmit(
         self: &Arc<Self>,
         method: Method,
@@ -189,14 +191,34 @@ impl Client {
             0 if !headers.contains_key("x-amz-copy-source") => RESPONSE_TIMEOUT,
             _ => TRANSFER_TIMEOUT,
         };
-        let request = self.request(method, target, headers, sent)?;
+        let is_read = method == Method::GET || method == Method::HEAD;
+        let (mut backoff, mut sent) = (Backoff::default(), sent);
+        loop {
+            let request = self.request(method.clone(), target, headers.clone(), sent)?;
+            let outcome = self.attempt(request, limit).await;
+            let may_pass = match &outcome {
+                Ok(response) => is_transient(response.status),
+                Err(cause) => cause.is_transient(),
+            };
+            if !(is_read && may_pass && backoff.wait().await) {
+                return outcome.map_err(|cause| failed(&cause));
+            }
+            sent = empty_body();
+        }
+    }
+
+    async fn attempt(
+        self: &Arc<Self>,
+        request: Request<Flowing>,
+        limit: Duration,
+    ) -> Result<Response, Unreachable> {
         let mut flow = match self.pool.take(Flow::is_ready) {
             Some(flow) => flow,
-            None => self.endpoint.open_flow().await.map_err(|it| failed(&it))?,
+            None => self.endpoint.open_flow().await?,
         };
         let response = timeout(limit, flow.send(request)).await;
         let response = response.unwrap_or(Err(Unreachable::Timeout));
-        let (parts, body) = response.map_err(|it| failed(&it))?.into_parts();
+        let (parts, body) = response?.into_parts();
         Ok(Response {
             client: Arc::clone(self),
             flow: Some(flow),
