@@ -1,11 +1,17 @@
 //! An S3 bucket as the target of backups. Each is one PutObject, which a store applies completely
 //! or not at all, so a kill leaves nothing behind.
 
+mod document;
+mod download;
 mod exchange;
 mod journals;
+mod read_ahead;
+mod retry;
+mod upload;
 
 use std::fmt;
 use std::io::{self, ErrorKind, Read};
+use std::sync::Arc;
 
 use http::Method;
 use strongroom_base::percent::encode;
@@ -15,17 +21,22 @@ use super::name::{Name, Series};
 use super::source::Source;
 use super::target::{Journals, LISTED_MAX, Target, check_listed};
 use crate::making::NotMade;
-use exchange::{Download, Refused, Upload, texts};
+use document::{Refused, texts};
+use download::Download;
+use exchange::{Request, Store};
+use upload::Upload;
 
 /// S3 User Guide, "Uploading objects": the limit of a single PUT.
 const OBJECT_BYTES_MAX: u64 = 5 << 30;
 /// The most pages of a listing. A full one has 1,000 keys.
 const PAGES_MAX: usize = LISTED_MAX / 100;
+/// A longer page is cut, and so is malformed.
+const PAGE_BYTES_MAX: usize = 8 << 20;
 const LISTING: &str = "ListBucketResult";
 
 /// A bucket that stores backups.
 pub struct BucketTarget {
-    client: S3Client,
+    store: Arc<Store>,
     bucket: String,
     prefix: String,
 }
@@ -34,14 +45,20 @@ impl BucketTarget {
     /// Returns the target whose keys begin with `prefix`, which is empty or ends in a slash.
     pub fn new(client: S3Client, bucket: String, prefix: String) -> Self {
         Self {
-            client,
+            store: Arc::new(Store::new(client)),
             bucket,
             prefix,
         }
     }
 
     fn bucket_path(&self) -> String {
-        let base = self.client.endpoint().uri().path().trim_end_matches('/');
+        let base = self
+            .store
+            .client
+            .endpoint()
+            .uri()
+            .path()
+            .trim_end_matches('/');
         format!("{base}/{}", escape(&self.bucket))
     }
 
@@ -59,7 +76,11 @@ impl BucketTarget {
         let first = format!("{}?list-type=2&prefix={prefix}{query}", self.bucket_path());
         let mut path = first.clone();
         for _ in 0..pages_max {
-            let page = exchange::send(&self.client, Method::GET, &path, None)?.document()?;
+            let request = Request {
+                buffered_bytes: PAGE_BYTES_MAX,
+                ..Request::new(Method::GET, path)
+            };
+            let page = self.store.send(request)?.received;
             // The listing repeats its own prefix in the same element as those of subfolders.
             let folders = texts(&page, LISTING, "Prefix")?
                 .into_iter()
@@ -77,17 +98,32 @@ impl BucketTarget {
     }
 
     fn delete_object(&self, name: &str) -> io::Result<()> {
-        match self.send(Method::DELETE, name, None) {
+        match self
+            .store
+            .send(Request::new(Method::DELETE, self.object_path(name)))
+        {
             Err(error) if Refused::code_of(&error) == Some("NoSuchKey") => Ok(()),
             sent => sent.map(drop),
         }
     }
 
-    fn send(&self, method: Method, name: &str, upload: Option<Upload>) -> io::Result<Download> {
+    fn get_object(&self, name: &str) -> io::Result<Download> {
+        let path = self.object_path(name);
+        let response = self.store.send(Request::new(Method::GET, path.clone()))?;
+        Ok(Download::new(&self.store, path, response))
+    }
+
+    fn put_request(&self, name: &str, upload: Upload) -> Request {
+        Request {
+            upload: Some(upload),
+            ..Request::new(Method::PUT, self.object_path(name))
+        }
+    }
+
+    fn object_path(&self, name: &str) -> String {
         let key = format!("{}{}", self.prefix, name);
         let key: Vec<_> = key.split('/').map(escape).collect();
-        let path = format!("{}/{}", self.bucket_path(), key.join("/"));
-        exchange::send(&self.client, method, &path, upload)
+        format!("{}/{}", self.bucket_path(), key.join("/"))
     }
 }
 
@@ -109,19 +145,19 @@ impl Target for BucketTarget {
             NotMade::Write(error) => NotMade::File(source.data.clone(), error),
             error => error,
         })?;
-        if upload.length() > OBJECT_BYTES_MAX {
+        if upload.length > OBJECT_BYTES_MAX {
             let text = "it exceeds 5 GiB, the limit of one upload";
             return Err(NotMade::Write(io::Error::new(
                 ErrorKind::FileTooLarge,
                 text,
             )));
         }
-        let sent = self.send(Method::PUT, name.as_str(), Some(upload));
+        let sent = self.store.send(self.put_request(name.as_str(), upload));
         sent.map(drop).map_err(NotMade::Write)
     }
 
     fn open(&self, name: &Name) -> io::Result<Box<dyn Read>> {
-        Ok(Box::new(self.send(Method::GET, name.as_str(), None)?))
+        Ok(Box::new(self.get_object(name.as_str())?))
     }
 
     fn remove(&self, name: &Name) -> io::Result<()> {
@@ -162,7 +198,13 @@ impl Target for BucketTarget {
 impl fmt::Display for BucketTarget {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         // The host alone, because the rest of a URL may contain a password.
-        let host = self.client.endpoint().uri().host().unwrap_or_default();
+        let host = self
+            .store
+            .client
+            .endpoint()
+            .uri()
+            .host()
+            .unwrap_or_default();
         write!(out, "s3://{}/{} at {host}", self.bucket, self.prefix)
     }
 }
@@ -172,3 +214,6 @@ fn escape(text: &str) -> String {
     encode(text.as_bytes(), &mut escaped);
     escaped
 }
+
+#[cfg(test)]
+mod tests;

@@ -17,6 +17,9 @@ pub(super) const JOURNAL_FILES_MAX: usize = 40_000_000;
 /// Begins the name of a journal's folder.
 pub(crate) const JOURNAL_PREFIX: &str = "journal-";
 
+/// Reads the file with a number, if it exists.
+pub(super) type JournalReader<'j> = Box<dyn FnMut(u64) -> io::Result<Option<Box<dyn Read>>> + 'j>;
+
 /// A folder or a bucket, which is displayed as its address. Every method may block.
 pub trait Target: Display + Send + Sync {
     /// Returns the backups of `series`, in any order.
@@ -70,6 +73,11 @@ pub trait Journals {
 
     /// Reads a file, if it exists.
     fn read(&self, journal: &str, number: u64) -> io::Result<Option<Box<dyn Read>>>;
+
+    /// As [`Self::read`], for one pass over many files. It may read ahead of consecutive numbers.
+    fn reader<'j>(&'j self, journal: &'j str) -> JournalReader<'j> {
+        Box::new(move |number| self.read(journal, number))
+    }
 
     /// Removes a file, unless it is already gone.
     fn delete(&self, journal: &str, number: u64) -> io::Result<()>;

@@ -97,6 +97,6 @@ impl<K: Clone + Ord, V: Clone> Sharded<K, V> {
 }
 
 /// What `mutex` guards, whether or not a thread that held it panicked.
-pub fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+pub fn locked<T: ?Sized>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

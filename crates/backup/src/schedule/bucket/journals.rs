@@ -2,27 +2,34 @@
 
 use std::io::{self, Cursor, ErrorKind, Read};
 
-use http::Method;
+use http::HeaderValue;
+use http::header::IF_NONE_MATCH;
 use tempfile::SpooledTempFile;
 
-use super::exchange::{Refused, Upload};
+use super::document::Refused;
+use super::download::Download;
+use super::read_ahead::ReadAhead;
+use super::upload::Upload;
 use super::{BucketTarget, PAGES_MAX, escape};
-use crate::schedule::target::{JOURNAL_FILES_MAX, Journals, add_number, journal_file};
+use crate::schedule::target::{
+    JOURNAL_FILES_MAX, JournalReader, Journals, add_number, journal_file,
+};
 
 /// The object on which conditional writes are tested.
 const PROBE: &str = "probe";
 
 impl BucketTarget {
-    fn create_object(&self, name: &str, mut upload: Upload) -> io::Result<()> {
-        upload.is_exclusive = true;
-        let Err(error) = self.send(Method::PUT, name, Some(upload)) else {
+    fn create_object(&self, name: &str, upload: Upload) -> io::Result<()> {
+        let mut request = self.put_request(name, upload);
+        request
+            .headers
+            .insert(IF_NONE_MATCH, HeaderValue::from_static("*"));
+        let Err(error) = self.store.send(request) else {
             return Ok(());
         };
         // S3 User Guide, "Conditional write behavior".
         Err(match Refused::code_of(&error) {
-            Some("PreconditionFailed" | "ConditionalRequestConflict") => {
-                ErrorKind::AlreadyExists.into()
-            }
+            Some("PreconditionFailed") => ErrorKind::AlreadyExists.into(),
             Some("NotImplemented") => unconditional(),
             _ => error,
         })
@@ -69,18 +76,40 @@ impl Journals for BucketTarget {
     }
 
     fn create(&self, journal: &str, number: u64, content: SpooledTempFile) -> io::Result<()> {
-        self.create_object(&key(journal, number), Upload::of(content)?)
+        let upload = Upload::of(content)?;
+        let created = self.create_object(&key(journal, number), upload.clone());
+        // An attempt whose answer was lost may have created the file.
+        if created
+            .as_ref()
+            .is_err_and(|error| error.kind() == ErrorKind::AlreadyExists)
+            && let Some(existing) = self.read(journal, number)?
+            && upload.equals(existing)?
+        {
+            return Ok(());
+        }
+        created
     }
 
     fn read(&self, journal: &str, number: u64) -> io::Result<Option<Box<dyn Read>>> {
-        match self.send(Method::GET, &key(journal, number), None) {
-            Err(error) if Refused::code_of(&error) == Some("NoSuchKey") => Ok(None),
-            sent => Ok(Some(Box::new(sent?))),
-        }
+        if_found(self.get_object(&key(journal, number)))
+    }
+
+    fn reader<'j>(&'j self, journal: &'j str) -> JournalReader<'j> {
+        let mut files = ReadAhead::new(&self.store, move |number| {
+            self.object_path(&key(journal, number))
+        });
+        Box::new(move |number| if_found(files.read(number)))
     }
 
     fn delete(&self, journal: &str, number: u64) -> io::Result<()> {
         self.delete_object(&key(journal, number))
+    }
+}
+
+fn if_found(outcome: io::Result<Download>) -> io::Result<Option<Box<dyn Read>>> {
+    match outcome {
+        Err(error) if Refused::code_of(&error) == Some("NoSuchKey") => Ok(None),
+        outcome => Ok(Some(Box::new(outcome?))),
     }
 }
 
