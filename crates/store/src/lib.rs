@@ -37,8 +37,8 @@ pub use shared::{
     scale_to_lease,
 };
 pub use sqlite::{
-    FREE_BYTES_RESERVE, Inventory, LOG_BYTES_RESERVE, OpenError, Row, Snapshot, Sqlite,
-    SqliteOptions, make_store,
+    FREE_BYTES_RESERVE, Inventory, LOG_BYTES_RESERVE, NotReplayed, OpenError, Row, Snapshot,
+    Sqlite, SqliteOptions, StoreDraft, make_store,
 };
 pub use strongroom_base::durable::{folder_of, remove_file, replace_file, replace_file_with};
 pub use version::{Marker, StoreVersion};

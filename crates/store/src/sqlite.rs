@@ -21,6 +21,7 @@ use crate::engine::{
 use crate::folder::{Folder, Lock};
 use crate::replay::Replay;
 
+mod draft;
 mod failure;
 mod keys;
 mod listing;
@@ -33,6 +34,7 @@ mod snapshot;
 mod survey;
 mod writer;
 
+pub use draft::{NotReplayed, StoreDraft};
 pub use open::OpenError;
 pub use reserve::LOG_BYTES_RESERVE;
 pub(crate) use snapshot::Tally;

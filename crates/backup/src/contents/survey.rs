@@ -96,7 +96,7 @@ impl Survey {
             Scope::LatestChain => bases.keys().next().copied().unwrap_or(1),
             Scope::Everything | Scope::Journal => 1,
         };
-        survey.read_journal(archive, first, &bases)?;
+        survey.read_journal(archive, first, &bases, scope)?;
         Ok(survey)
     }
 
@@ -125,13 +125,24 @@ impl Survey {
         Ok(link.map(|link| (link.number, summary.position)))
     }
 
-    fn read_journal(&mut self, archive: &Archive, first: u64, bases: &Bases) -> Result<(), Fault> {
+    fn read_journal(
+        &mut self,
+        archive: &Archive,
+        first: u64,
+        bases: &Bases,
+        scope: Scope,
+    ) -> Result<(), Fault> {
         let numbers = archive.numbers(first)?;
         // Retention removes a backup before the files that follow it.
         let first_needed = bases.keys().next().copied().unwrap_or(0);
+        let mut read_ahead = archive.reader();
         for &number in &numbers {
-            let read = archive
-                .open(number)
+            let opened = match scope {
+                // The server's own check must not compete with its writer.
+                Scope::LatestChain => archive.open(number),
+                _ => read_ahead(number),
+            };
+            let read = opened
                 .and_then(|source| self.counting(source, |source| archive.check(number, source)));
             let follows_gap = std::mem::replace(&mut self.listed, number) + 1 != number;
             if number < first_needed && matches!(read, Err(Fault::File(_, Flaw::Missing))) {

@@ -131,11 +131,18 @@ impl Archive {
     }
 
     pub(crate) fn open(&self, number: u64) -> Result<Box<dyn Read>, Fault> {
-        let found = self.target.journals().read(&self.name, number);
-        found
-            .map_err(Fault::Target)?
-            .map(|source| self.pulse.watch(source))
-            .ok_or_else(|| self.flawed(number, Flaw::Missing))
+        self.reader()(number)
+    }
+
+    /// As [`Self::open`], for one pass over many files. It may read ahead of consecutive numbers.
+    pub(crate) fn reader(&self) -> impl FnMut(u64) -> Result<Box<dyn Read>, Fault> {
+        let mut read = self.target.journals().reader(&self.name);
+        move |number| {
+            read(number)
+                .map_err(Fault::Target)?
+                .map(|source| self.pulse.watch(source))
+                .ok_or_else(|| self.flawed(number, Flaw::Missing))
+        }
     }
 
     /// Reads `source`, and checks that it is this journal's file `number`.

@@ -1,5 +1,7 @@
 //! Finds the times that a journal has passed more than once, because a clock was set back.
 
+use std::io::Read;
+
 use strongroom_base::UnixMillis;
 use strongroom_store::BackupFault;
 
@@ -23,8 +25,9 @@ pub(super) fn meanings(archive: &Archive, time: UnixMillis) -> Result<Option<Vec
         return Ok(None);
     }
     let (mut ends, mut candidate) = (Vec::new(), None);
+    let mut open = archive.reader();
     for number in numbers {
-        match read(archive, number)? {
+        match read(number, open(number))? {
             Some(file) if file.time <= time => candidate = Some(file),
             Some(_) => ends.extend(candidate.take()),
             None => {}
@@ -41,7 +44,7 @@ fn is_repeated(archive: &Archive, numbers: &[u64], time: UnixMillis) -> Result<b
         if number > limit {
             continue;
         }
-        let Some(file) = read(archive, number)? else {
+        let Some(file) = read(number, archive.open(number))? else {
             continue;
         };
         if later.is_some_and(|later| (later..file.time).contains(&time)) {
@@ -53,8 +56,8 @@ fn is_repeated(archive: &Archive, numbers: &[u64], time: UnixMillis) -> Result<b
 }
 
 /// Returns `None` for an unusable file, and for an end, which has the time of another server.
-fn read(archive: &Archive, number: u64) -> Result<Option<Dated>, Fault> {
-    match archive.open(number).map(peek) {
+fn read(number: u64, opened: Result<impl Read, Fault>) -> Result<Option<Dated>, Fault> {
+    match opened.map(peek) {
         Ok(Ok((summary, Some(link)))) if link.number == number && link.content != Content::End => {
             Ok(Some(Dated {
                 number,

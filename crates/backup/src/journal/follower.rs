@@ -4,11 +4,13 @@ use std::fs::{self, File};
 use std::io::{self, BufReader, ErrorKind, Read, Seek, Write};
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, PoisonError};
 
 use strongroom_base::UnixMillis;
 use strongroom_core::threads::sharded::locked;
-use strongroom_store::{Engine, Replay, SealedStore, StoreError, replace_file_with};
+use strongroom_store::{
+    Engine, NotReplayed, Replay, SealedStore, StoreDraft, StoreError, replace_file_with,
+};
 use tempfile::{SpooledTempFile, spooled_tempfile_in};
 
 use super::archive::Archive;
@@ -59,12 +61,20 @@ pub(crate) enum Stop {
 pub(crate) struct Follower {
     pub(crate) archive: Archive,
     data: PathBuf,
-    engine: Arc<dyn Engine>,
+    store: Destination,
     position: Mutex<Option<Replayed>>,
     /// Held while the data folder changes. If it is true, no file is applied.
     is_frozen: Mutex<bool>,
     /// No file up to this one is a usable full one.
     searched: AtomicU64,
+}
+
+/// Where a follower puts the rows.
+enum Destination {
+    /// Each file becomes durable at once.
+    Open(Arc<dyn Engine>),
+    /// Nothing is durable before [`Follower::finish`].
+    Draft(Box<Mutex<StoreDraft>>),
 }
 
 /// One pass over the journal.
@@ -87,10 +97,36 @@ impl Follower {
         engine: Arc<dyn Engine>,
         position: Option<Replayed>,
     ) -> Self {
+        Self::with(archive, data, Destination::Open(engine), position)
+    }
+
+    /// Begins a store in the folder `data`, which has none until [`Self::finish`].
+    pub(crate) fn begin(archive: Archive, data: PathBuf) -> io::Result<Self> {
+        let draft = Box::new(Mutex::new(StoreDraft::begin(&data)?));
+        Ok(Self::with(archive, data, Destination::Draft(draft), None))
+    }
+
+    /// Makes the applied files durable.
+    pub(crate) fn finish(self) -> io::Result<()> {
+        match self.store {
+            Destination::Open(_) => Ok(()),
+            Destination::Draft(draft) => draft
+                .into_inner()
+                .unwrap_or_else(PoisonError::into_inner)
+                .finish(),
+        }
+    }
+
+    fn with(
+        archive: Archive,
+        data: PathBuf,
+        store: Destination,
+        position: Option<Replayed>,
+    ) -> Self {
         Self {
             archive,
             data,
-            engine,
+            store,
             position: Mutex::new(position),
             is_frozen: Mutex::new(false),
             searched: AtomicU64::new(0),
@@ -182,9 +218,17 @@ impl Follower {
             is_full,
             root: *root,
         };
-        match self.engine.replay(replay).wait() {
-            Err(StoreError::Damaged) => Err(mismatch),
-            outcome => Ok(outcome.map(drop)?),
+        match &self.store {
+            Destination::Open(engine) => match engine.replay(replay).wait() {
+                Err(StoreError::Damaged) => Err(mismatch),
+                outcome => Ok(outcome.map(drop)?),
+            },
+            Destination::Draft(draft) => {
+                locked(draft).replay(replay).map_err(|cause| match cause {
+                    NotReplayed::Mismatch => mismatch,
+                    NotReplayed::Io(error) => Fault::local(error),
+                })
+            }
         }
     }
 
@@ -246,14 +290,15 @@ impl Pass<'_> {
 
     /// Applies the files that follow without a gap. It lists nothing.
     pub(crate) fn advance(&mut self) -> Result<Stop, Fault> {
+        let mut open = self.follower.archive.reader();
         loop {
             let (position, _) = self.follower.position();
             if self.until == Until::File(position) {
                 return Ok(Stop::Limit);
             }
-            let (file, content) = match self.fetch(position + 1) {
+            let (file, content) = match open(position + 1) {
                 Err(Fault::File(_, Flaw::Missing)) => return Ok(Stop::Exhausted),
-                fetched => fetched?,
+                source => self.fetch(position + 1, source?)?,
             };
             if !self.until.admits(file.link.number, file.summary.made) {
                 return Ok(Stop::Limit);
@@ -287,11 +332,11 @@ impl Pass<'_> {
                 return Ok(true);
             }
         }
-        let mut is_all_legible = true;
+        let (mut is_all_legible, mut open) = (true, archive.reader());
         for number in
             archive.numbers(position.max(follower.searched.load(Ordering::Relaxed)) + 1)?
         {
-            let attempt = match peek(archive.open(number)?) {
+            let attempt = match peek(open(number)?) {
                 Ok((summary, _)) if !self.until.admits(number, summary.made) => break,
                 Ok((_, Some(link))) if link.content == Content::Full => {
                     self.apply_base(number, None)
@@ -313,7 +358,7 @@ impl Pass<'_> {
     }
 
     fn apply_base(&mut self, number: u64, backup: Option<&Name>) -> Result<bool, Fault> {
-        let (file, content) = self.fetch(number)?;
+        let (file, content) = self.fetch(number, self.follower.archive.open(number)?)?;
         if !self.until.admits(number, file.summary.made) || file.link.content == Content::End {
             return Ok(false);
         }
@@ -340,9 +385,13 @@ impl Pass<'_> {
         self.apply(file, content, backup).map(|()| true)
     }
 
-    fn fetch(&self, number: u64) -> Result<(JournalFile, SpooledTempFile), Fault> {
+    fn fetch(
+        &self,
+        number: u64,
+        source: impl Read,
+    ) -> Result<(JournalFile, SpooledTempFile), Fault> {
         let archive = &self.follower.archive;
-        let mut content = self.follower.download(archive.open(number)?)?;
+        let mut content = self.follower.download(source)?;
         let _local = archive.pulse.local_step();
         let file = archive.check(number, &mut content)?;
         match self.keys.is_none_or(|keys| file.is_authentic(keys)) {

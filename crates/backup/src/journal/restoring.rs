@@ -11,7 +11,7 @@ use strongroom_core::audit::keys::PUBLIC_KEYS_FOLDER;
 use strongroom_core::state::hold;
 use strongroom_core::storage::records::lineage::BranchState;
 use strongroom_core::storage::records::restores::HoldCause;
-use strongroom_store::{FolderDraft, Sqlite, SqliteOptions, make_folder, replace_file};
+use strongroom_store::{FolderDraft, make_folder, replace_file};
 
 use super::archive::Archive;
 use super::choice::{self, JournalEnd};
@@ -61,14 +61,9 @@ pub fn fill(env: &Env, request: &Request<'_>, draft: &FolderDraft) -> Result<Res
     if let Until::Time(time) = request.until {
         check_unambiguous(&archive, time)?;
     }
-    let engine =
-        Sqlite::open(&draft.folder(), SqliteOptions::default()).map_err(|it| it.to_string())?;
-    let follower = Follower::new(
-        archive.clone(),
-        draft.content().to_owned(),
-        Arc::new(engine),
-        None,
-    );
+    let unwritten = |error| format!("the data folder cannot be written: {error}");
+    let follower =
+        Follower::begin(archive.clone(), draft.content().to_owned()).map_err(unwritten)?;
     let mut pass = follower.pass(request.until, None);
     let stop = pass
         .run()
@@ -76,7 +71,7 @@ pub fn fill(env: &Env, request: &Request<'_>, draft: &FolderDraft) -> Result<Res
     let (Some(file), Some(base)) = (pass.applied, pass.base) else {
         return Err(explain_missing_base(&archive));
     };
-    drop(follower);
+    follower.finish().map_err(unwritten)?;
     check_complete(&archive, request, &file, stop)?;
     let later = archive
         .successors()
@@ -90,7 +85,7 @@ pub fn fill(env: &Env, request: &Request<'_>, draft: &FolderDraft) -> Result<Res
     };
     write_files(env, draft.content(), &file, request.is_standby)
         .and_then(|()| hold::mark_as(draft.content(), cause))
-        .map_err(|error| format!("the data folder cannot be written: {error}"))?;
+        .map_err(unwritten)?;
     Ok(Restored {
         summary: file.summary,
         base,

@@ -145,18 +145,15 @@ fn restore(archive: &Archive, data: &Path, number: u64) -> Result<(Scratch, Jour
         .and_then(|()| tempfile::tempdir_in(&parent))
         .map_err(Fault::local)?;
     let lock = Folder::create(folder.path(), Kind::Server).map_err(Fault::local)?;
-    let engine: Arc<dyn Engine> =
-        Arc::new(Sqlite::open(&lock, SqliteOptions::default()).map_err(Fault::local)?);
-    let follower = Follower::new(
-        archive.clone(),
-        folder.path().to_owned(),
-        Arc::clone(&engine),
-        None,
-    );
+    let follower =
+        Follower::begin(archive.clone(), folder.path().to_owned()).map_err(Fault::local)?;
     let mut pass = follower.pass(Until::File(number), None);
     pass.run()?;
     let file = pass.applied.filter(|file| file.link.number == number);
     let file = file.ok_or_else(|| archive.flawed(number, Flaw::Disconnected))?;
+    let _local = archive.pulse.local_step();
+    follower.finish().map_err(Fault::local)?;
+    let engine = Arc::new(Sqlite::open(&lock, SqliteOptions::default()).map_err(Fault::local)?);
     fs::remove_file(folder.path().join(SEAL_FILE)).map_err(Fault::local)?;
     Ok((
         Scratch {

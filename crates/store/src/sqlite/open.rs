@@ -30,7 +30,7 @@ const SCHEMA_VERSION: i64 = StoreVersion::NEWEST.number() as i64 + SCHEMA_OFFSET
 const PAGE_BYTES: u32 = 4096;
 /// Larger files are not read as a whole when they are opened.
 const QUICK_CHECK_BYTES_MAX: u64 = 64 * 1024 * 1024;
-const CACHE_KIBIBYTES: usize = 8 * 1024;
+pub(super) const CACHE_KIBIBYTES: usize = 8 * 1024;
 /// A log that a burst made longer is cut to this when it starts anew.
 const LOG_BYTES_KEPT: i64 = LOG_BYTES_RESERVE.cast_signed();
 const UNFINISHED_FILE: &str = "store.db.new";
@@ -276,19 +276,30 @@ pub(super) fn create<E: From<io::Error>>(
     folder: &Path,
     fill: impl FnOnce(&Connection) -> Result<(), E>,
 ) -> Result<(), E> {
+    let (draft, connection) = begin_file(folder)?;
+    fill(&connection)?;
+    Ok(finish_file(connection, draft)?)
+}
+
+/// Begins an empty store under another name.
+pub(super) fn begin_file(folder: &Path) -> io::Result<(Draft, Connection)> {
     let path = folder.join(UNFINISHED_FILE);
     for suffix in ["-wal", "-shm", "-journal"] {
         match std::fs::remove_file(folder.join(format!("{UNFINISHED_FILE}{suffix}"))) {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error.into()),
+            Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
             _ => {}
         }
     }
     // SQLite gives the log and its index the mode of this file.
     let draft = Draft::at(path, &folder.join(STORE_FILE))?;
     let connection = lay_out(draft.path()).map_err(unwritten)?;
-    fill(&connection)?;
+    Ok((draft, connection))
+}
+
+/// Makes the result of [`begin_file`] the store of its folder, durably.
+pub(super) fn finish_file(connection: Connection, draft: Draft) -> io::Result<()> {
     finish(connection).map_err(unwritten)?;
-    Ok(draft.replace()?)
+    draft.replace()
 }
 
 fn lay_out(path: &Path) -> rusqlite::Result<Connection> {

@@ -7,7 +7,8 @@ use std::sync::Arc;
 
 use strongroom_base::UnixMillis;
 use strongroom_store::{
-    BackupWriter, ChangeLog, Engine, Expect, Head, Replay, Root, Row, Snapshot, StoreError,
+    BackupWriter, ChangeLog, Engine, Expect, Folder, Head, Kind, NotReplayed, Replay, Root, Row,
+    Snapshot, StoreDraft, StoreError,
 };
 
 use crate::anchor::{fasten, root, value};
@@ -90,4 +91,63 @@ fn a_copy_takes_exactly_the_changes_of_its_original() {
 
     fasten(&copy);
     assert_eq!(replay(None), Err(StoreError::Closed));
+}
+
+#[test]
+fn a_draft_becomes_a_store_only_with_all_changes_since_a_full_file() {
+    let here = scratch();
+    let original = open(here.path());
+    fasten(&original);
+    let file = |keys: &str| {
+        let changed = keys.bytes().map(|key| vec![key]).collect();
+        rows(
+            here.path(),
+            (keys != "*").then_some(changed),
+            root(&original),
+        )
+    };
+    must(
+        &original,
+        [b"a", b"b", b"c"].map(|key| put(key, Expect::Absent, &value(1))),
+    );
+    // The keys of each file, and whether it applies.
+    let cases: [&[(&str, bool)]; 4] = [
+        &[("abdx", true), ("abd", true)],
+        &[("*", true)],
+        &[("ad", false), ("abd", false)],
+        &[("ab", false), ("*", true)],
+    ];
+    let cases = cases.map(|files| (file("*"), files));
+    must(
+        &original,
+        [
+            put(b"a", Expect::At(1), &value(2)),
+            delete(b"b", Expect::At(1)),
+            put(b"d", Expect::Absent, &value(3)),
+        ],
+    );
+    for (base, files) in cases {
+        let there = scratch();
+        drop(Folder::create(there.path(), Kind::Server).unwrap());
+        let mut draft = StoreDraft::begin(there.path()).unwrap();
+        draft.replay(base).unwrap();
+        for (keys, applies) in files {
+            let outcome = draft.replay(file(keys));
+            assert!(
+                matches!(
+                    (outcome, applies),
+                    (Ok(()), true) | (Err(NotReplayed::Mismatch), false)
+                ),
+                "{files:?}"
+            );
+        }
+        let &(_, is_complete) = files.last().unwrap();
+        assert_eq!(draft.finish().is_ok(), is_complete);
+        assert_eq!(there.path().join("store.db").exists(), is_complete);
+        if is_complete {
+            let copy = open(there.path());
+            assert_eq!(copy.scan(b"", None, 10), original.scan(b"", None, 10));
+            assert_eq!(root(&copy), root(&original));
+        }
+    }
 }
