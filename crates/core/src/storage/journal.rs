@@ -1,7 +1,7 @@
 //! Where commits with key material wait for the writer of the backup journal
 //! (docs/design/journal.md).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,10 +10,18 @@ use strongroom_store::{ChangeLog, Commit, Table};
 use tokio::sync::{Notify, watch};
 use tokio::time::timeout;
 
-/// How long a commit waits for its copy.
+use crate::threads::locks::{LockClass, LockTable};
+use crate::threads::queue::{Party, Throttled};
+
+/// How long a commit waits to become an intent, and then for each file.
 pub const WAIT_MAX: Duration = Duration::from_secs(5);
 /// Further intents wait while the others have this many bytes.
 const INTENT_BYTES_MAX: usize = 8 << 20;
+/// The bytes of intents that parties share equally, though each may always have one intent. It
+/// keeps files small enough for a slow link.
+const SHARED_BYTES: usize = 256 << 10;
+/// Admits the commits of each party in order.
+const ADMISSION_LOCK: LockClass = LockClass("journal admission");
 
 /// The tables that a server updates by itself, and whose last minute can be lost without harm.
 const BOOKKEEPING: [Table; 18] = [
@@ -101,12 +109,13 @@ pub struct Journal {
     /// Notified when the writer should store a file at once.
     pub wake: Notify,
     state: watch::Sender<State>,
+    locks: LockTable,
 }
 
 #[derive(Default)]
 struct State {
     /// By ticket.
-    intents: BTreeMap<u64, Arc<Commit>>,
+    intents: BTreeMap<u64, Admitted>,
     last_ticket: u64,
     /// A stored file was begun after all tickets up to this one.
     copied_ticket: u64,
@@ -115,6 +124,12 @@ struct State {
     /// Whether the writer has tried to learn if a standby was promoted.
     is_checked: bool,
     confirmation: Option<Confirmation>,
+}
+
+struct Admitted {
+    commit: Arc<Commit>,
+    bytes: usize,
+    payer: Option<Party>,
 }
 
 /// A commit that every file repeats until this value is dropped.
@@ -138,45 +153,79 @@ impl Journal {
             changes: Arc::default(),
             wake: Notify::new(),
             state: watch::Sender::default(),
+            locks: LockTable::default(),
         }
     }
 
     /// Waits until a stored file has `commit`. Returns `None` if the target is unusable or too slow.
-    pub(super) async fn copy(self: &Arc<Self>, commit: Commit) -> Option<Intent> {
-        let mut states = self.state.subscribe();
-        let commit = Arc::new(commit);
-        let copying = async {
-            let intent = loop {
-                if states.borrow_and_update().is_down {
-                    return None;
-                }
-                match self.admit(&commit) {
-                    Some(intent) => break intent,
-                    None => states.changed().await.ok()?,
-                }
-            };
-            self.wake.notify_one();
-            let is_copied = |state: &State| state.copied_ticket >= intent.ticket;
-            let state = states
-                .wait_for(|state| is_copied(state) || state.is_down)
-                .await;
-            let is_durable = state.is_ok_and(|state| is_copied(&state));
-            is_durable.then_some(intent)
+    ///
+    /// # Errors
+    /// If earlier intents leave no room in time. Without a `payer`, no share limits that room.
+    pub(super) async fn copy(
+        self: &Arc<Self>,
+        payer: Option<Party>,
+        commit: Commit,
+    ) -> Result<Option<Intent>, Throttled> {
+        let admitted = timeout(WAIT_MAX, self.wait_for_room(payer, commit)).await;
+        let Some(intent) = admitted.map_err(|_| Throttled)? else {
+            return Ok(None);
         };
-        timeout(WAIT_MAX, copying).await.unwrap_or_else(|_| {
-            self.set_down(true);
-            None
-        })
+        self.wake.notify_one();
+        Ok(self.wait_for_file(intent.ticket).await.then_some(intent))
+    }
+
+    async fn wait_for_room(
+        self: &Arc<Self>,
+        payer: Option<Party>,
+        commit: Commit,
+    ) -> Option<Intent> {
+        let _first = match payer {
+            Some(party) => Some(self.locks.write(ADMISSION_LOCK, &party).await),
+            None => None,
+        };
+        let (mut states, commit) = (self.state.subscribe(), Arc::new(commit));
+        while !states.borrow_and_update().is_down {
+            if let Some(intent) = self.admit(payer, &commit) {
+                return Some(intent);
+            }
+            states.changed().await.ok()?;
+        }
+        None
+    }
+
+    /// Returns whether `ticket` was copied. A file of earlier intents may be under way, and has a
+    /// time limit of its own.
+    async fn wait_for_file(&self, ticket: u64) -> bool {
+        let mut states = self.state.subscribe();
+        loop {
+            let copied = match &*states.borrow() {
+                state if state.copied_ticket >= ticket => return true,
+                state if state.is_down => return false,
+                state => state.copied_ticket,
+            };
+            let stored = states.wait_for(|state| state.copied_ticket != copied || state.is_down);
+            if timeout(WAIT_MAX, stored).await.is_err() {
+                self.set_down(true);
+            }
+        }
     }
 
     /// A restore could not tell which of two overlapping intents has won, so they take turns.
-    fn admit(self: &Arc<Self>, commit: &Arc<Commit>) -> Option<Intent> {
-        let mut ticket = None;
+    fn admit(self: &Arc<Self>, payer: Option<Party>, commit: &Arc<Commit>) -> Option<Intent> {
+        let (mut ticket, bytes) = (None, commit.size());
         self.state.send_if_modified(|state| {
-            let bytes: usize = state.intents.values().map(|other| other.size()).sum();
-            if bytes < INTENT_BYTES_MAX && !state.intents.values().any(|it| it.overlaps(commit)) {
+            let overlaps = |other: &Admitted| other.commit.overlaps(commit);
+            if state.has_room(payer, bytes) && !state.intents.values().any(overlaps) {
+                let commit = Arc::clone(commit);
                 state.last_ticket += 1;
-                state.intents.insert(state.last_ticket, Arc::clone(commit));
+                state.intents.insert(
+                    state.last_ticket,
+                    Admitted {
+                        commit,
+                        bytes,
+                        payer,
+                    },
+                );
                 ticket = Some(state.last_ticket);
             }
             false
@@ -191,7 +240,11 @@ impl Journal {
     pub fn intents(&self) -> Intents {
         let state = self.state.borrow();
         Intents {
-            commits: state.intents.values().cloned().collect(),
+            commits: state
+                .intents
+                .values()
+                .map(|intent| Arc::clone(&intent.commit))
+                .collect(),
             ticket: state.last_ticket,
         }
     }
@@ -254,6 +307,21 @@ impl Journal {
     }
 }
 
+impl State {
+    fn has_room(&self, payer: Option<Party>, bytes: usize) -> bool {
+        let (mut total, mut own, mut payers) = (0, 0, HashSet::new());
+        for intent in self.intents.values() {
+            total += intent.bytes;
+            match intent.payer {
+                Some(_) if intent.payer == payer => own += intent.bytes,
+                other => payers.extend(other),
+            }
+        }
+        let share = SHARED_BYTES / (payers.len() + 1);
+        total < INTENT_BYTES_MAX && (own == 0 || own + bytes <= share)
+    }
+}
+
 impl Drop for Intent {
     fn drop(&mut self) {
         self.journal
@@ -280,9 +348,50 @@ mod tests {
             writes: vec![write],
         };
         let journal = Arc::clone(journal);
-        let copying = tokio::spawn(async move { journal.copy(commit).await });
+        let copying = tokio::spawn(async move { journal.copy(None, commit).await.unwrap() });
         settle().await;
         copying
+    }
+
+    /// Stores a secret of the largest size, and returns whether it was copied.
+    async fn copy_secret(journal: Arc<Journal>, account: &str, key: u8) -> Result<bool, Throttled> {
+        let write = Write {
+            key: vec![key],
+            expect: Expect::Absent,
+            change: Change::Put(vec![0; 64 << 10]),
+        };
+        let commit = Commit {
+            reads: Vec::new(),
+            writes: vec![write],
+        };
+        let payer = Party::Account(account.parse().unwrap());
+        Ok(journal.copy(Some(payer), commit).await?.is_some())
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_burst_is_throttled_while_other_accounts_are_copied() {
+        const BYTES_PER_MILLI: usize = 64;
+        let journal = Arc::new(Journal::new(Mode::Preferred));
+        let start = |account, key| tokio::spawn(copy_secret(Arc::clone(&journal), account, key));
+        let burst = Vec::from_iter((1..=200).map(|key| start("111111111111", key)));
+        settle().await;
+        let mut other = None;
+        while journal.is_awaited() {
+            let file = journal.intents();
+            other.get_or_insert_with(|| start("222222222222", 0));
+            let bytes: usize = file.commits.iter().map(|commit| commit.size()).sum();
+            tokio::time::sleep(Duration::from_millis((bytes / BYTES_PER_MILLI) as u64)).await;
+            assert!(!journal.is_down());
+            journal.confirm(&file);
+            settle().await;
+        }
+        assert_eq!(other.unwrap().await.unwrap(), Ok(true));
+        let mut outcomes = Vec::new();
+        for call in burst {
+            outcomes.push(call.await.unwrap());
+        }
+        outcomes.dedup();
+        assert_eq!(outcomes, [Ok(true), Err(Throttled)]);
     }
 
     async fn settle() {

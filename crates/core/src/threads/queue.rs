@@ -295,7 +295,7 @@ impl Drop for QueueTurn {
     }
 }
 
-fn may_refuse(party: Party) -> bool {
+pub(crate) fn may_refuse(party: Party) -> bool {
     party != Party::Server && !scope::has_committed()
 }
 

@@ -157,7 +157,10 @@ impl Operation for CreateKey {
 /// Returns whether a failed commit is known to have had no effect.
 fn is_certain(failure: &Failure) -> bool {
     matches!(failure, Failure::Conflict | Failure::Refused(_))
-        || matches!(failure, Failure::Internal(Cause::SpaceShare))
+        || matches!(
+            failure,
+            Failure::Internal(Cause::SpaceShare | Cause::Backlog)
+        )
         || failure.is_not_leader()
         || failure.is_journal_refusal()
 }

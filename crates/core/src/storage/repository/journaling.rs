@@ -12,6 +12,8 @@ use super::{Changes, Repository};
 use crate::failure::Failure;
 use crate::restriction::{Activity, Restriction};
 use crate::storage::journal::{Journal, Mode};
+use crate::threads::queue::may_refuse;
+use crate::threads::scope;
 
 /// The most commits that [`Repository::uncopied`] returns.
 const UNCOPIED_MAX: usize = 10 * SCAN_ENTRIES_MAX;
@@ -32,6 +34,11 @@ impl Repository {
         journal.set_confirmation(None);
         self.gate.clock.get_or_init(|| Arc::clone(clock));
         self.journal.get_or_init(|| Arc::clone(journal));
+    }
+
+    /// Returns whether a journal is configured.
+    pub(crate) fn has_journal(&self) -> bool {
+        self.journal.get().is_some()
     }
 
     /// Returns the keys that authenticate journal files. Do not commit through the result.
@@ -61,7 +68,8 @@ impl Repository {
         if self.writes_journal() {
             let commit = self.store.seal_transaction(changes.transaction.clone())?;
             commit.check_limits()?;
-            changes.intent = journal.copy(commit).await;
+            let payer = Some(scope::party()).filter(|party| may_refuse(*party));
+            changes.intent = journal.copy(payer, commit).await?;
         }
         if self.leading_term().is_none() {
             return Err(StoreError::NotLeader.into());
@@ -100,7 +108,7 @@ impl Repository {
     pub async fn flush_journal(&self) {
         if let Some(journal) = self.journal.get()
             && self.writes_journal()
-            && journal.copy(Commit::default()).await.is_none()
+            && !matches!(journal.copy(None, Commit::default()).await, Ok(Some(_)))
         {
             tracing::warn!("the backup journal lacks the latest changes");
         }

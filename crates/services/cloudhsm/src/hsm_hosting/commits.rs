@@ -132,6 +132,7 @@ pub(super) fn is_known_uncommitted(failure: &Failure) -> bool {
         Failure::Internal(cause) => matches!(
             cause,
             Cause::Restricted(_)
+                | Cause::Backlog
                 | Cause::SpaceShare
                 | Cause::Store(
                     StoreError::Full
