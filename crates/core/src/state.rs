@@ -46,7 +46,7 @@ pub struct State {
     pub services: Arc<[String]>,
     /// All records.
     pub records: Repository,
-    /// The records that only this server has, if it is a node or has been one.
+    /// The records that only this server has, if it is or was a node, or has had a journal.
     local: OnceLock<Repository>,
     /// The key process.
     pub key_process: KeyProcess,
@@ -113,12 +113,20 @@ impl State {
         (self.local).get_or_init(|| Repository::new(store, &self.metrics));
     }
 
-    /// Returns where metrics and the position of the syslog stream are kept.
+    /// Returns where the server's own metrics are kept.
     pub fn local_records(&self) -> &Repository {
         self.local.get().unwrap_or(&self.records)
     }
 
-    /// Returns where they were kept before this server became a node, if it ever did.
+    /// Returns where custom metrics are kept. A single server backs them up.
+    pub(crate) fn custom_metric_records(&self) -> &Repository {
+        match self.nodes() {
+            Some(_) => self.local_records(),
+            None => &self.records,
+        }
+    }
+
+    /// Returns the main records if there are local ones too. Both can hold metrics.
     pub fn earlier_records(&self) -> Option<&Repository> {
         self.local.get().map(|_| &self.records)
     }

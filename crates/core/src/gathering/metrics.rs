@@ -137,6 +137,7 @@ pub async fn samples(
         None => Vec::new(),
     };
     let (own, read) = own_samples(kms, series, minutes).await?;
+    let _reading = kms.measurements.reading(&series.account).await;
     let (earlier, read_earlier) = series::measured_earlier(kms, series, minutes)?;
     let all = others.into_iter().chain([own, earlier]).flatten();
     Ok((all.collect(), read + read_earlier))

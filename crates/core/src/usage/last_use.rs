@@ -231,7 +231,10 @@ pub async fn flush_if_due<U: Usage>(state: &State, uses: &LastUses<U>) -> Result
         return first;
     }
     warn_of_dropped(uses);
-    let shards = locked(&uses.turns).advance(uses.shard_sizes());
+    let shards = match state.records.has_journal() {
+        true => locked(&uses.turns).advance_slowly(uses.shard_sizes()),
+        false => locked(&uses.turns).advance(uses.shard_sizes()),
+    };
     let due = uses.keys.selected(shards);
     let stored = store_all(state, uses, &due, Deadline::default()).await;
     first.and(stored).map(|()| true)

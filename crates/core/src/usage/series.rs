@@ -111,8 +111,8 @@ struct Schedule {
     turns: Turns,
     /// How many dropped measurements the log was told of.
     told: u64,
-    /// Where the search for what is too old goes on.
-    swept: Option<Cursor>,
+    /// Where the search for what is too old goes on, in the local and the main records.
+    swept: [Option<Cursor>; 2],
     /// A failure of that search since the last flush, which the next flush reports.
     sweep_failure: Option<Failure>,
 }
@@ -332,7 +332,7 @@ pub fn measured(
     Ok((found, read))
 }
 
-/// What `series` measured in `minutes` before this server became a node.
+/// What `series` measured in `minutes`, according to [`State::earlier_records`].
 pub(crate) fn measured_earlier(
     state: &State,
     series: &Series,

@@ -13,6 +13,11 @@ pub const FLUSH_ENTRIES_MIN: usize = 2_048;
 /// A shard with more entries is stored out of turn, which leaves room for new ones.
 pub const SHARD_ENTRIES_DEFERRED_MAX: usize = 8_192;
 
+/// With a journal, only a buffer of up to this size is stored whole.
+const JOURNALED_ENTRIES_MAX: usize = 16;
+/// Of a larger one, one shard is stored in this many flushes.
+const JOURNALED_FLUSHES_PER_TURN: usize = 7;
+
 /// The memory of a buffered series that is stored each minute.
 const ENTRY_BYTES: usize = 512;
 /// A series that waits for its turn grows to at most this many times that size.
@@ -33,14 +38,17 @@ impl Deadline {
     }
 }
 
-/// The order in which shards are stored. Each is stored at least once in [`SHARDS`] flushes.
+/// The order in which shards are stored.
 #[derive(Default)]
 pub(super) struct Turns {
     next: usize,
+    /// The flushes since the last turn of [`Self::advance_slowly`].
+    flushes: usize,
 }
 
 impl Turns {
-    /// Returns which of the shards with these `sizes` the current flush stores.
+    /// Returns which of the shards with these `sizes` the current flush stores. Each is stored at
+    /// least once in [`SHARDS`] flushes.
     pub(super) fn advance(&mut self, sizes: impl Iterator<Item = usize>) -> [bool; SHARDS] {
         let mut due = [false; SHARDS];
         let mut shards: Vec<_> = due.iter_mut().zip(sizes).collect();
@@ -52,12 +60,30 @@ impl Turns {
                 entries += size;
                 self.next = (self.next + 1) % SHARDS;
             }
-            *is_due = has_turn
-                || size
-                    > SHARD_ENTRIES_DEFERRED_MAX.min(shard_entries_in_limit() / DEFERRED_GROWTH);
+            *is_due = has_turn || is_crowded(size);
         }
         due
     }
+
+    /// As [`Self::advance`], for entries that a journal copies each time they are stored.
+    pub(super) fn advance_slowly(&mut self, sizes: impl Iterator<Item = usize>) -> [bool; SHARDS] {
+        let sizes = Vec::from_iter(sizes);
+        if sizes.iter().sum::<usize>() <= JOURNALED_ENTRIES_MAX {
+            return [true; SHARDS];
+        }
+        self.flushes = (self.flushes + 1) % JOURNALED_FLUSHES_PER_TURN;
+        let turn = (self.flushes == 0).then(|| {
+            self.next = (self.next + 1) % SHARDS;
+            self.next
+        });
+        std::array::from_fn(|shard| {
+            turn == Some(shard) || sizes.get(shard).copied().is_some_and(is_crowded)
+        })
+    }
+}
+
+fn is_crowded(shard_entries: usize) -> bool {
+    shard_entries > SHARD_ENTRIES_DEFERRED_MAX.min(shard_entries_in_limit() / DEFERRED_GROWTH)
 }
 
 #[cfg(test)]
@@ -88,6 +114,26 @@ mod tests {
         let third = [FLUSH_ENTRIES_MIN / 3 + 1; SHARDS];
         assert_eq!(advance(&mut turns, third), [0, 1, 2]);
         assert_eq!(advance(&mut turns, third), [3, 4, 5]);
+    }
+
+    #[test]
+    fn with_a_journal_each_shard_of_a_busy_buffer_is_stored_once_an_hour() {
+        let flushes = 3600 / crate::usage::last_use::FLUSH_SECONDS_MAX.as_secs();
+        for (size, times) in [
+            (1, flushes..=flushes),
+            (64, 1..=2),
+            (SHARD_ENTRIES_DEFERRED_MAX + 1, flushes..=flushes),
+        ] {
+            let (mut turns, mut stored) = (Turns::default(), [0; SHARDS]);
+            for _ in 0..flushes {
+                let due = turns.advance_slowly([size; SHARDS].into_iter());
+                (0..SHARDS).for_each(|shard| stored[shard] += u64::from(due[shard]));
+            }
+            assert!(
+                stored.iter().all(|count| times.contains(count)),
+                "{size}: {stored:?}"
+            );
+        }
     }
 
     #[test]

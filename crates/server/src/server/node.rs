@@ -48,7 +48,7 @@ pub(super) const NO_ROLLBACK: &str = "a node's copy cannot be accepted, because 
     from the other nodes'; remove this node and join it again, or if it is the last one, run \
     `strongroom move --abandon-etcd --to sqlite` first";
 
-/// The folder of the records that only one node has, in its data folder.
+/// The folder of the records that only one server has, in its data folder.
 pub const LOCAL_FOLDER: &str = "local";
 
 /// Keeps a restored or copied data folder out of a cluster that may be its original. A hold thus
@@ -63,12 +63,13 @@ pub(super) fn refuse_copy(parts: &Parts) -> io::Result<()> {
     )))
 }
 
-/// Opens the store of the records that change too often for etcd: metrics, and the position of the
-/// syslog stream. It is sealed, but not anchored, since no decision depends on it.
+/// Opens the store of the records that change too often for etcd or a journal: metrics, and a node's
+/// position in the syslog stream. It is sealed, but not anchored, since no decision depends on it.
 pub(super) fn open_local_engine(parts: &Parts) -> io::Result<Option<Arc<dyn Engine>>> {
     let path = parts.folder.path().join(LOCAL_FOLDER);
+    let is_wanted = parts.node.is_some() || parts.settings.journal.is_some();
     // Any other folder of that name in a single server's data folder is not ours.
-    if parts.node.is_none() && Folder::check(&path, Kind::Server).is_err() {
+    if !is_wanted && Folder::check(&path, Kind::Server).is_err() {
         return Ok(None);
     }
     let failed = |error: &dyn std::fmt::Display| {
@@ -77,9 +78,19 @@ pub(super) fn open_local_engine(parts: &Parts) -> io::Result<Option<Arc<dyn Engi
             path.display()
         ))
     };
-    let folder = Folder::open_or_create(&path, Kind::Server).map_err(|it| failed(&it))?;
-    let engine = Sqlite::open(&folder, SqliteOptions::default()).map_err(|it| failed(&it))?;
-    Ok(Some(Arc::new(engine)))
+    let opened = Folder::open_or_create(&path, Kind::Server)
+        .map_err(|error| failed(&error))
+        .and_then(|folder| {
+            Sqlite::open(&folder, SqliteOptions::default()).map_err(|error| failed(&error))
+        });
+    match opened {
+        // A single server must also start on a full disk.
+        Err(error) if parts.node.is_none() && is_wanted => {
+            tracing::warn!(%error, "metrics enlarge the journal until the next start");
+            Ok(None)
+        }
+        opened => Ok(Some(Arc::new(opened?))),
+    }
 }
 
 impl Server {
@@ -163,7 +174,7 @@ impl Server {
         ))
     }
 
-    /// Opens the records that only this server has, if it is a node or has been one.
+    /// Opens the records that only this server has, if there are any.
     pub(super) async fn open_local_records(&self, kms: &Kms) -> Result<(), StartError> {
         if let Some(engine) = &self.local_engine {
             let keys = self.key_process.call(&GetStoreKeys {}).await;

@@ -1,10 +1,12 @@
 use std::cell::Cell;
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 use serde_json::json;
 use strongroom_aws::kms::KeyLastUsageTrackingOperation as Operation;
 use strongroom_base::UnixMillis;
+use strongroom_core::domain::sealed_store;
 use strongroom_core::storage::key::KeyName;
 use strongroom_core::storage::records::{MetricDimension, MetricKind};
 use strongroom_core::storage::repository::{Changes, Series, Span};
@@ -17,7 +19,8 @@ use strongroom_core::usage::series::{
     tick,
 };
 use strongroom_core::usage::turns::FLUSH_ENTRIES_MIN;
-use strongroom_store::{Expect, Name, Table};
+use strongroom_hsm_api::command::GetStoreKeys;
+use strongroom_store::{Expect, Memory, Name, Table};
 use strongroom_workbench::{DAY, unreadable_record};
 
 use crate::workbench::Bench;
@@ -256,6 +259,33 @@ async fn every_series_is_swept_in_its_turn() {
             .await
             .unwrap();
         assert_eq!((0..count).filter(|one| rolled(*one)).count(), done);
+    }
+}
+
+#[tokio::test]
+async fn a_single_server_ages_the_samples_in_both_of_its_stores() {
+    let bench = Bench::new().await;
+    let (kms, count) = (&bench.kms, retention::SERIES_PER_STEP + 1);
+    (0..count).for_each(|number| note(&bench, &own(number), 0, 1));
+    flush(kms, &kms.measurements).await.unwrap();
+    let keys = kms.key_process.call(&GetStoreKeys {}).await.unwrap();
+    kms.keep_locally(sealed_store(keys, Arc::new(Memory::default()), &kms.env));
+    note(&bench, &own(0), 1, 1);
+    flush(kms, &kms.measurements).await.unwrap();
+    bench.clock.run(DAY * 16);
+    kms.domain_time();
+    for _ in 0..2 {
+        retention::sweep(kms, &kms.measurements).await.unwrap();
+    }
+    for (records, count) in [(&kms.records, count), (kms.local_records(), 1)] {
+        for series in (0..count).map(|number| encrypts(&own(number))) {
+            assert!(
+                records
+                    .samples(&series, Span::Day(START.day()))
+                    .unwrap()
+                    .is_some()
+            );
+        }
     }
 }
 

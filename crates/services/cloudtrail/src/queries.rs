@@ -2,6 +2,7 @@
 
 use strongroom_base::id::Region;
 use strongroom_core::failure::Failure;
+use strongroom_core::state::State;
 use strongroom_core::storage::records::Stored;
 use strongroom_core::storage::repository::{Changes, Repository, TrailName};
 use strongroom_core::storage::scan::Listed;
@@ -50,6 +51,16 @@ impl DeliveryQueries for Repository {
 
     fn stream(&self) -> Result<Option<Stored<StreamRecord>>, Failure> {
         self.read(&stream_store_name())
+    }
+}
+
+/// Returns where the position of the syslog stream is kept. A single server backs it up, unless it
+/// has a local one from its time as a node.
+pub(crate) fn stream_records(state: &State) -> &Repository {
+    let local = state.local_records();
+    match state.nodes().is_some() || matches!(local.stream(), Ok(Some(_))) {
+        true => local,
+        false => &state.records,
     }
 }
 

@@ -19,7 +19,7 @@ use tokio::sync::{OwnedRwLockReadGuard, RwLock};
 use crate::copies::forks::{self, Checked};
 use crate::copies::registry::Registry;
 use crate::copies::{self, LogId, files};
-use crate::queries::{DeliveryQueries, DeliveryWrites};
+use crate::queries::{DeliveryQueries, DeliveryWrites, stream_records};
 use crate::records::{DeliveryStepRecord, LogPositionRecord, LogsRecord, TrailDeliveryRecord};
 
 /// Keeps a replacement apart from the steps of delivery.
@@ -99,7 +99,7 @@ async fn find_fork(kms: &Kms, unreached: Option<LogPosition>) -> Result<Option<F
 /// damaged record report it.
 fn stored_positions(kms: &Kms) -> Result<Vec<LogPosition>, Failure> {
     let id = kms.audit.id();
-    let stream = kms.local_records().stream().ok().flatten();
+    let stream = stream_records(kms).stream().ok().flatten();
     let stream = stream.filter(|stored| stored.record.log == Some(id));
     let mut positions = Vec::from_iter(stream.map(|stored| stored.record.position.into()));
     positions.extend(

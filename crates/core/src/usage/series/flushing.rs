@@ -13,7 +13,7 @@ use super::{Measurements, retention, stored};
 use crate::failure::Failure;
 use crate::state::State;
 use crate::storage::records::{MetricKind, SeriesRecord, Stored};
-use crate::storage::repository::{Changes, Series, Span};
+use crate::storage::repository::{Changes, Repository, Series, Span};
 use crate::threads::aside::aside;
 use crate::threads::sharded::SHARDS;
 use crate::usage::turns::{Deadline, FLUSH_ENTRIES_MIN};
@@ -45,7 +45,7 @@ pub(super) async fn flush_if_due(
 ) -> Result<bool, Failure> {
     if !measurements.is_due(state.env.clock.monotonic()) {
         // A pass over the series continues at every tick, so that it keeps pace with many of them.
-        let is_sweeping = measurements.schedule().swept.is_some();
+        let is_sweeping = measurements.schedule().swept.iter().any(Option::is_some);
         if is_sweeping && let Err(failure) = retention::sweep(state, measurements).await {
             measurements.schedule().sweep_failure = Some(failure);
         }
@@ -166,6 +166,7 @@ pub async fn store_directly(
         }
         parts.push((series, hours));
     }
+    let records = state.custom_metric_records();
     let mut parts = parts.iter().peekable();
     while parts.peek().is_some() {
         aside().await;
@@ -174,10 +175,10 @@ pub async fn store_directly(
         while let Some((series, hours)) =
             parts.next_if(|(_, hours)| writes + hours.len() < COMMIT_WRITES_MAX)
         {
-            changes = put(state, changes, series, hours)?;
+            changes = put(records, changes, series, hours)?;
             writes += hours.len() + 1;
         }
-        state.local_records().commit(changes).await?;
+        records.commit(changes).await?;
     }
     Ok(())
 }
@@ -194,7 +195,7 @@ async fn store(state: &State, measurements: &Measurements, page: &[Series]) -> R
             .get(series)
             .map(first_hours);
         let Some(hours) = hours else { continue };
-        changes = put(state, changes, series, &hours)?;
+        changes = put(state.local_records(), changes, series, &hours)?;
         taken.push((series, hours.into_values().flatten().collect()));
     }
     if taken.is_empty() {
@@ -222,21 +223,21 @@ fn first_hours(noted: &Buffered) -> BTreeMap<i64, Samples> {
 }
 
 fn put(
-    state: &State,
+    records: &Repository,
     mut changes: Changes,
     series: &Series,
     hours: &BTreeMap<i64, Samples>,
 ) -> Result<Changes, Failure> {
     for (hour, samples) in hours {
         let span = Span::Hour(*hour);
-        let old = state.local_records().samples(series, span)?;
+        let old = records.samples(series, span)?;
         let more = samples
             .iter()
             .map(|(minute, one)| (minute.in_hour(), one.clone()));
         let record = stored::with(old.as_ref().map(|old| &old.record), more);
         changes = changes.put_samples(series, span, expected(old.as_ref()), &record);
     }
-    let old = state.local_records().series(series)?;
+    let old = records.series(series)?;
     let record = extended(series, old.as_ref(), hours.keys());
     let is_known = old.as_ref().is_some_and(|old| old.record == record);
     Ok(match is_known {

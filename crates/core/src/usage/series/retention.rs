@@ -11,7 +11,7 @@ use crate::failure::Failure;
 use crate::restriction::Activity;
 use crate::state::State;
 use crate::storage::records::{Sample, SeriesRecord, Stored};
-use crate::storage::repository::{Changes, Series, Span};
+use crate::storage::repository::{Changes, Repository, Series, Span};
 
 /// How long samples are kept by the minute.
 pub(super) const MINUTES_KEPT_DAYS: i64 = 15;
@@ -26,20 +26,30 @@ pub async fn sweep(state: &State, measurements: &Measurements) -> Result<(), Fai
         return Ok(());
     }
     let today = Minute::of(state.deletion_time()).day();
-    let after = measurements.schedule().swept.take();
-    let page = state
-        .local_records()
-        .list_all_series(after.as_ref(), SERIES_PER_STEP)?;
-    measurements.schedule().swept = page.next;
+    // Only a leader could change the main records of a cluster.
+    let main = state.earlier_records().filter(|_| state.nodes().is_none());
+    let mut cursors = std::mem::take(&mut measurements.schedule().swept);
+    let is_new_pass = cursors.iter().all(Option::is_none);
     let mut result = Ok(());
-    for stored in &page.records {
-        result = result.and(age(state, measurements, stored, today).await);
+    for (records, cursor) in std::iter::once(state.local_records())
+        .chain(main)
+        .zip(&mut cursors)
+    {
+        if !is_new_pass && cursor.is_none() {
+            continue;
+        }
+        let page = records.list_all_series(cursor.as_ref(), SERIES_PER_STEP)?;
+        *cursor = page.next;
+        for stored in &page.records {
+            result = result.and(age(records, measurements, stored, today).await);
+        }
     }
+    measurements.schedule().swept = cursors;
     result
 }
 
 async fn age(
-    state: &State,
+    records: &Repository,
     measurements: &Measurements,
     stored: &Stored<SeriesRecord>,
     today: i64,
@@ -50,17 +60,17 @@ async fn age(
     };
     let record = &stored.record;
     if let Some(day) = oldest(&record.days_by_hour, HOURS_KEPT_DAYS) {
-        return forget(state, measurements, stored, day).await;
+        return forget(records, measurements, stored, day).await;
     }
     match oldest(&record.days_by_minute, MINUTES_KEPT_DAYS) {
-        Some(day) => roll(state, measurements, stored, day).await,
+        Some(day) => roll(records, measurements, stored, day).await,
         None => Ok(()),
     }
 }
 
 /// Forgets a day that was kept by the hour, and with its last day the series.
 async fn forget(
-    state: &State,
+    records: &Repository,
     measurements: &Measurements,
     old: &Stored<SeriesRecord>,
     day: i64,
@@ -70,7 +80,7 @@ async fn forget(
     let _moving = measurements.moving().await;
     let span = Span::Day(day);
     let mut changes = Changes::default();
-    if let Some(samples) = state.local_records().samples(&series, span)? {
+    if let Some(samples) = records.samples(&series, span)? {
         changes = changes.delete_samples(&series, span, samples.version);
     }
     let mut record = old.record.clone();
@@ -80,12 +90,12 @@ async fn forget(
         true => changes.delete_series(&series, old.version),
         false => changes.put_series(&series, expected(Some(old)), &record),
     };
-    state.local_records().commit(changes).await
+    records.commit(changes).await
 }
 
 /// Makes of the hours of a day, by the minute, one day by the hour.
 async fn roll(
-    state: &State,
+    records: &Repository,
     measurements: &Measurements,
     old: &Stored<SeriesRecord>,
     day: i64,
@@ -97,7 +107,7 @@ async fn roll(
     let mut by_hour = BTreeMap::<u8, Sample>::new();
     for (at, hour) in (0_u8..).zip(hours_of_day(day)) {
         let span = Span::Hour(hour);
-        let Some(stored) = state.local_records().samples(&series, span)? else {
+        let Some(stored) = records.samples(&series, span)? else {
             continue;
         };
         for one in stored.record.samples {
@@ -106,12 +116,12 @@ async fn roll(
         changes = changes.delete_samples(&series, span, stored.version);
     }
     let span = Span::Day(day);
-    let known = state.local_records().samples(&series, span)?;
+    let known = records.samples(&series, span)?;
     let samples = stored::with(known.as_ref().map(|known| &known.record), by_hour);
     let changes = changes
         .put_samples(&series, span, expected(known.as_ref()), &samples)
         .put_series(&series, expected(Some(old)), &rolled(&old.record, day));
-    state.local_records().commit(changes).await
+    records.commit(changes).await
 }
 
 fn rolled(record: &SeriesRecord, day: i64) -> SeriesRecord {

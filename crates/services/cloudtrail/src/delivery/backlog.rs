@@ -22,7 +22,7 @@ use super::progress::{blocking, is_over};
 use super::reader::{self, Unread};
 use super::steps::{REGIONS_MAX, Wanted};
 use super::{Delivery, logs, rounds};
-use crate::queries::DeliveryQueries;
+use crate::queries::{DeliveryQueries, stream_records};
 use crate::records::LogPositionRecord as Position;
 
 /// A recipient of audit records.
@@ -77,7 +77,7 @@ impl Backlog {
             started: None,
         };
         if delivery.is_some_and(|delivery| delivery.syslog.is_some()) {
-            let stream = kms.local_records().stream()?;
+            let stream = stream_records(kms).stream()?;
             backlog.syslog = Some(stream.map_or(start_of(0), |stored| stored.record.position));
         }
         let mut names: Vec<_> = rounds::trails(kms)?.into_keys().collect();

@@ -25,7 +25,7 @@ use super::sink::SinkError;
 use super::syslog::{Connection, SyslogSink};
 use super::{Delivery, Pause};
 use crate::copies::{LogId, files};
-use crate::queries::{DeliveryQueries, DeliveryWrites};
+use crate::queries::{DeliveryQueries, DeliveryWrites, stream_records};
 use crate::records::{LogPositionRecord as Position, StreamRecord};
 use crate::reverts;
 
@@ -175,7 +175,7 @@ impl<'a> Stream<'a> {
             };
             let expect = version.map_or(Expect::Absent, Expect::At);
             let changes = Changes::default().put_stream(expect, &record);
-            kms.local_records().commit(changes).await?;
+            stream_records(&kms).commit(changes).await?;
         }
     }
 
@@ -204,7 +204,7 @@ async fn position(kms: &Weak<Kms>, log: &Path) -> Result<Option<Progress>, Stopp
     if kms.nodes().is_none() {
         drop(reverts::check(&kms).await?);
     }
-    let stored = match kms.local_records().stream()? {
+    let stored = match stream_records(&kms).stream()? {
         Some(Stored { version, record }) => Some((version, record)),
         None => take_earlier_position(&kms).await?.map(|record| (1, record)),
     };
