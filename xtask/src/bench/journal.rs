@@ -1,5 +1,7 @@
 //! The backup journal in a folder: its cost for calls, and the time to restore or promote.
 
+pub(crate) mod traffic;
+
 use std::fs;
 use std::process::{Command, Stdio};
 use std::rc::Rc;
@@ -88,6 +90,51 @@ pub(crate) fn measure_restores(lab: &mut Lab) -> Outcome<Vec<Finding>> {
         of_base(what, &large, &small, name, LINEAR)
     });
     findings.collect()
+}
+
+/// Restores one journal of `--keys` keys with this build and with that in the folder `--before`.
+pub(crate) fn compare_restores(lab: &mut Lab) -> Outcome<Vec<Finding>> {
+    let earlier = lab
+        .before
+        .clone()
+        .ok_or("name the folder of an earlier build with --before")?;
+    let keys = lab.plan().keys;
+    let (site, main) = Deployment::init(lab, "restore-before", None, &backup_table("required"))?;
+    site.fill(lab, &main, keys)?;
+    drop(main);
+    site.configure("copy")?;
+    let programs = [
+        ("before", earlier.join("strongroom")),
+        ("after", lab.program("strongroom")),
+    ];
+    let mut sides = [Vec::new(), Vec::new()];
+    for round in 0..lab.plan().rounds {
+        for ((name, program), runs) in programs.iter().zip(&mut sides) {
+            let program = fs::canonicalize(program)
+                .map_err(|error| format!("{}: {error}", program.display()))?;
+            let mut command = Command::new(program);
+            command.current_dir(site.folder());
+            command.args(["restore", "--until", "end", "--config=copy.toml"]);
+            let start = Instant::now();
+            let (_, mib) = output_and_peak_mib(command)?;
+            let seconds = start.elapsed().as_secs_f64();
+            fs::remove_dir_all(site.folder().join("copy"))
+                .map_err(|error| format!("the copy: {error}"))?;
+            let line = format!("{{\"seconds\":{seconds},\"MiB\":{mib}}}");
+            lab.keep(name, round, &line);
+            runs.push(Run::new(&line));
+        }
+    }
+    fs::remove_dir_all(site.folder()).map_err(|error| format!("the store: {error}"))?;
+    let [before, after] = &sides;
+    let finding = |(name, limit)| {
+        let what = format!("`restore` of {keys} keys: {name} / before");
+        of_base(what, after, before, name, Goal::AtMost(limit))
+    };
+    [("seconds", 1.0 / 3.0), ("MiB", 1.0)]
+        .into_iter()
+        .map(finding)
+        .collect()
 }
 
 fn backup_table(mode: &str) -> String {
