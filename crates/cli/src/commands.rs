@@ -43,4 +43,5 @@ pub(crate) mod unseal;
 pub(crate) mod upgrade;
 pub(crate) mod usage;
 pub(crate) mod vault_token;
+pub(crate) mod whoami;
 pub(crate) mod zeroize;

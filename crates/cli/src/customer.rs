@@ -3,32 +3,46 @@
 
 mod advice;
 mod data_keys;
+mod profile;
+mod selection;
 mod settings;
+mod variables;
 
 use std::net::IpAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use http::Uri;
 use serde_json::{Value, json};
 use strongroom_base::id::Region;
-use strongroom_base::{Env, percent};
-use strongroom_client::{Endpoint, KmsClient, NotDone, Service, roots};
+use strongroom_base::{Env, Instant, percent};
+use strongroom_client::{Credentials, Endpoint, KmsClient, NotDone, Service, roots};
 use tokio::runtime::{Builder, Handle, Runtime};
 
-use crate::Failed;
-use crate::login::Login;
+use crate::{Failed, output};
 pub(crate) use advice::Asked;
-pub(crate) use settings::{
-    Destination, credentials_of_environment, redirecting_variable, region_of_environment,
-};
-use settings::{Settings, without_login};
+use selection::Context;
+pub(crate) use settings::{Destination, Selected, development_endpoint, without_login};
+use settings::{PROCESS, Settings};
+pub(crate) use variables::{credentials_of_environment, redirecting_variable, variable};
 
 pub(crate) const IAM: Service = Service {
     signing_name: "iam",
     target_prefix: None,
 };
+const STS: Service = Service {
+    signing_name: "sts",
+    target_prefix: None,
+};
+pub(crate) const SECRETS_MANAGER: Service = Service {
+    signing_name: "secretsmanager",
+    target_prefix: Some(strongroom_aws::secretsmanager::TARGET_PREFIX),
+};
+const SECRETS_MANAGER_ID: &str = "secrets_manager";
+/// After a longer pause, as at a prompt, the server may have closed the connection.
+const IDLE_TIME_MAX: Duration = Duration::from_secs(2);
 const IAM_VERSION: &str = "2010-05-08";
 /// The pages that one list is read in, at most.
 const PAGES_MAX: usize = 10_000;
@@ -36,7 +50,12 @@ const PAGES_MAX: usize = 10_000;
 const MARKERS: [&str; 2] = ["NextMarker", "Marker"];
 /// The member that proves the result of an operation. Without it, a command would print nothing and
 /// succeed against any web server.
-const RESULTS: [(&str, &str); 5] = [
+const RESULTS: [(&str, &str); 10] = [
+    ("CreateSecret", "VersionId"),
+    ("DeleteSecret", "ARN"),
+    ("ListSecrets", "SecretList"),
+    ("PutSecretValue", "VersionId"),
+    ("RestoreSecret", "ARN"),
     ("CreateKey", "KeyMetadata"),
     ("DescribeKey", "KeyMetadata"),
     ("ListAliases", "Aliases"),
@@ -45,9 +64,9 @@ const RESULTS: [(&str, &str); 5] = [
 ];
 
 /// Where the KMS API is, and whose certificates are trusted. Credentials are never arguments.
-#[derive(clap::Args)]
+#[derive(Clone, Default, clap::Args)]
 pub(crate) struct Api {
-    /// The API endpoint; defaults to AWS_ENDPOINT_URL_KMS, then AWS_ENDPOINT_URL, then AWS
+    /// The API endpoint; defaults to AWS_ENDPOINT_URL, then that of your profile or login
     #[arg(long, value_name = "URL")]
     endpoint_url: Option<String>,
     /// The Region; defaults to the Region in the key's ARN, then AWS_REGION
@@ -56,12 +75,15 @@ pub(crate) struct Api {
     /// Trust the certificates in this PEM file instead of the system's; defaults to AWS_CA_BUNDLE
     #[arg(long, value_name = "FILE")]
     ca: Option<PathBuf>,
+    /// Use this profile of ~/.aws/config; defaults to AWS_PROFILE, and otherwise to none
+    #[arg(long, value_name = "NAME", value_parser = crate::input::identifier)]
+    profile: Option<String>,
 }
 
 impl Api {
     /// Returns whether an option names the endpoint or its certificates.
     pub(crate) fn is_named(&self) -> bool {
-        self.endpoint_url.is_some() || self.ca.is_some()
+        self.endpoint_url.is_some() || self.ca.is_some() || self.profile.is_some()
     }
 
     /// Returns the value of `--region`.
@@ -71,18 +93,69 @@ impl Api {
 
     /// Gets ready to call; nothing is sent yet.
     pub(crate) fn open(&self) -> Result<Customer, Failed> {
-        let settings = Settings::find(self, Login::load)?;
-        let client = connect(&settings, &settings.region)?;
-        // One worker goes on while this thread encrypts: it waits for signals.
-        let runtime = Builder::new_multi_thread()
-            .worker_threads(1)
-            .enable_all()
-            .build()?;
-        Ok(Customer {
-            settings,
-            client,
-            runtime,
-        })
+        self.open_for("")
+    }
+
+    /// As [`Api::open`], in the Region of `resource` if that is an ARN.
+    pub(crate) fn open_for(&self, resource: &str) -> Result<Customer, Failed> {
+        Customer::new(
+            Settings::find(self, &PROCESS, region_of(resource))?,
+            resource,
+        )
+    }
+
+    /// As [`Api::open_for`], for Secrets Manager.
+    pub(crate) fn open_secrets(&self, secret: &str) -> Result<Customer, Failed> {
+        let context = Context {
+            service_id: SECRETS_MANAGER_ID,
+            ..PROCESS
+        };
+        let mut settings = Settings::find(self, &context, region_of(secret))?;
+        // A forgotten variable must not send secrets to AWS.
+        if settings.endpoint.is_none() && self.profile.is_none() {
+            return Err("no endpoint is set; pass --endpoint-url or set AWS_ENDPOINT_URL, or pass --profile for AWS".into());
+        }
+        settings.service = SECRETS_MANAGER;
+        Customer::new(settings, secret)
+    }
+
+    /// Opens KMS or Secrets Manager with a second profile. Of the environment, which describes the
+    /// first server, only the Region applies.
+    pub(crate) fn open_other(profile: &str, service: Service) -> Result<Customer, Failed> {
+        let api = Self {
+            profile: Some(profile.to_owned()),
+            ..Self::default()
+        };
+        let context = Context {
+            service_id: if service == SECRETS_MANAGER {
+                SECRETS_MANAGER_ID
+            } else {
+                "kms"
+            },
+            variable: &|name| variable(name).filter(|_| variables::REGION.contains(&name)),
+            ..PROCESS
+        };
+        Customer::new(
+            Settings {
+                service,
+                ..Settings::find(&api, &context, None)?
+            },
+            "",
+        )
+    }
+
+    /// Returns the credentials and Region for a command that calls no server.
+    pub(crate) fn credentials(
+        profile: Option<String>,
+        region: Option<String>,
+    ) -> Result<(Arc<Credentials>, Region), Failed> {
+        let api = Self {
+            profile,
+            region,
+            ..Self::default()
+        };
+        let settings = Settings::find(&api, &PROCESS, None)?;
+        Ok((settings.credentials, settings.region))
     }
 
     /// Returns a function that creates clients for a key in `region`, for a service with its own
@@ -93,11 +166,19 @@ impl Api {
     ) -> Result<impl Fn() -> KmsClient + Send + Sync + use<>, Failed> {
         let api = Self {
             region: self.region.clone().or_else(|| Some(region.to_string())),
-            endpoint_url: self.endpoint_url.clone(),
-            ca: self.ca.clone(),
+            ..self.clone()
         };
         // A service must not depend on a person's session, which expires.
-        let settings = Settings::find(&api, || Ok(None))?;
+        let context = Context {
+            load_login: || Ok(None),
+            ..PROCESS
+        };
+        let settings = Settings::find(&api, &context, None)?;
+        if settings.credentials.session_token.is_some()
+            && credentials_of_environment().is_none_or(|_| api.profile.is_some())
+        {
+            return Err("the profile has temporary credentials, which this service does not renew; use an access key".into());
+        }
         if settings.region != *region {
             return Err(format!("the key is in {region}; remove --region").into());
         }
@@ -121,14 +202,38 @@ pub(crate) struct Customer {
     settings: Settings,
     client: KmsClient,
     runtime: Runtime,
+    last_call: Instant,
 }
 
 impl Customer {
-    /// Goes to the Region of `key` when that is an ARN and no other Region was asked for.
+    fn new(settings: Settings, resource: &str) -> Result<Self, Failed> {
+        if settings.endpoint.is_none() {
+            output::note(&format!(
+                "strongroom: the {} names no endpoint, so it selects AWS",
+                settings.source
+            ));
+        }
+        let mut customer = Self {
+            client: connect(&settings, &settings.region)?,
+            settings,
+            // One worker goes on while this thread encrypts: it waits for signals.
+            runtime: Builder::new_multi_thread()
+                .worker_threads(1)
+                .enable_all()
+                .build()?,
+            last_call: Env::system().clock.monotonic(),
+        };
+        customer.go_to(resource)?;
+        Ok(customer)
+    }
+
+    /// Goes to the Region of `key` if that is an ARN and `--region` is absent, and otherwise to the
+    /// default Region.
     pub(crate) fn go_to(&mut self, key: &str) -> Result<(), Failed> {
-        let region = region_of(key).filter(|region| region != self.client.region());
-        if let Some(region) = region.filter(|_| !self.settings.is_region_asked_for) {
-            self.client = connect(&self.settings, &region)?;
+        let region = region_of(key).filter(|_| !self.settings.is_region_asked_for);
+        let region = region.as_ref().unwrap_or(&self.settings.region);
+        if region != self.client.region() {
+            self.client = connect(&self.settings, region)?;
         }
         Ok(())
     }
@@ -138,8 +243,33 @@ impl Customer {
         if self.settings.endpoint.is_none() {
             return Err("no endpoint is set; pass --endpoint-url or set AWS_ENDPOINT_URL".into());
         }
-        self.client = connect(&self.settings, self.client.region())?.for_service(service);
+        self.use_service(service)
+    }
+
+    /// As [`Customer::switch_to`], for a service that AWS has too.
+    pub(crate) fn use_service(&mut self, service: Service) -> Result<(), Failed> {
+        self.settings.service = service;
+        self.client = connect(&self.settings, self.client.region())?;
         Ok(())
+    }
+
+    /// Returns the URL of the following calls.
+    pub(crate) fn url(&self) -> Result<String, Failed> {
+        Ok(without_login(&self.settings.url(self.client.region())?))
+    }
+
+    /// Returns where the credentials come from.
+    pub(crate) fn source(&self) -> &str {
+        &self.settings.source
+    }
+
+    /// Returns the XML output of GetCallerIdentity.
+    pub(crate) fn caller_identity(&mut self) -> Result<String, Failed> {
+        self.use_service(STS)?;
+        self.call_query(
+            "GetCallerIdentity",
+            "Action=GetCallerIdentity&Version=2011-06-15",
+        )
     }
 
     /// Returns the Region of the following calls.
@@ -150,6 +280,20 @@ impl Customer {
     /// Runs what waits for signals.
     pub(crate) fn runtime(&self) -> &Handle {
         self.runtime.handle()
+    }
+
+    /// Returns the KeyMetadata of `key`.
+    pub(crate) fn describe_key(&mut self, key: &str) -> Result<Value, Failed> {
+        let output = self.call(&Asked::about("DescribeKey", key), &json!({ "KeyId": key }))?;
+        Ok(crate::json::member(&output, "KeyMetadata").clone())
+    }
+
+    /// Replaces an alias with the ARN of its key, for the operations that take no alias.
+    pub(crate) fn resolve(&mut self, key: &str) -> Result<String, Failed> {
+        match key.contains("alias/") {
+            true => Ok(crate::json::text(&self.describe_key(key)?, "Arn").to_owned()),
+            false => Ok(key.to_owned()),
+        }
     }
 
     /// Calls an operation, and returns its output.
@@ -187,6 +331,10 @@ impl Customer {
             form.push_str(&format!("&{name}="));
             percent::encode(value.as_bytes(), &mut form);
         }
+        self.call_query(action, &form)
+    }
+
+    fn call_query(&mut self, action: &str, form: &str) -> Result<String, Failed> {
         let output = self
             .runtime
             .block_on(self.client.call(action, form.as_bytes()))
@@ -266,10 +414,24 @@ impl Customer {
         })
     }
 
+    /// Leaves out the members of `input` that are null.
     fn send(&mut self, operation: &str, input: &Value) -> Result<Bytes, NotDone> {
+        let mut input = input.clone();
+        if let Some(members) = input.as_object_mut() {
+            members.retain(|_, value| !value.is_null());
+        }
         let input = input.to_string();
-        let calling = self.client.call(operation, input.as_bytes());
-        self.runtime.block_on(calling)
+        let clock = Env::system().clock;
+        if clock.monotonic().since(self.last_call) > IDLE_TIME_MAX
+            && let Ok(client) = connect(&self.settings, self.client.region())
+        {
+            self.client = client;
+        }
+        let output = self
+            .runtime
+            .block_on(self.client.call(operation, input.as_bytes()));
+        self.last_call = clock.monotonic();
+        output
     }
 
     /// Adds advice to an error of [`Customer::try_call`].
@@ -281,7 +443,7 @@ impl Customer {
 fn connect(settings: &Settings, region: &Region) -> Result<KmsClient, Failed> {
     let endpoint = endpoint(settings, region)?;
     let (credentials, clock) = (Arc::clone(&settings.credentials), Env::system().clock);
-    Ok(KmsClient::new(endpoint, region.clone(), credentials, clock))
+    Ok(KmsClient::new(endpoint, region.clone(), credentials, clock).for_service(settings.service))
 }
 
 fn log_endpoint(uri: &Uri) {
@@ -310,7 +472,7 @@ fn endpoint(settings: &Settings, region: &Region) -> Result<Endpoint, Failed> {
 }
 
 /// The Region that an ARN names.
-fn region_of(key: &str) -> Option<Region> {
+pub(crate) fn region_of(key: &str) -> Option<Region> {
     let mut parts = key.split(':');
     let is_arn = parts.next() == Some("arn");
     let region = parts.nth(2).filter(|_| is_arn);

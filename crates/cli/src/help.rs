@@ -9,13 +9,20 @@ use clap::Command;
 use clap::builder::Styles;
 
 /// The headings of `strongroom --help`, each with its commands.
-const GROUPS: [(&str, &[&str]); 5] = [
+const GROUPS: [(&str, &[&str]); 6] = [
     (
-        "Use keys",
+        "Use keys and secrets",
         &[
-            "login", "logout", "key", "alias", "encrypt", "decrypt", "ca", "disk", "cloudhsm",
+            "key",
+            "alias",
+            "encrypt",
+            "decrypt",
+            "whoami",
+            "login",
+            "logout",
         ],
     ),
+    ("Certificates, disks and HSMs", &["ca", "disk", "cloudhsm"]),
     (
         "Run a server",
         &[

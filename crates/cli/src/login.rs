@@ -104,7 +104,7 @@ impl Login {
             return Ok(());
         }
         let (endpoint, time) = (&self.endpoint, self.expiration);
-        Err(format!("your login to {endpoint} expired at {time}; run `strongroom login`").into())
+        Err(format!("your login to {endpoint} expired at {time}; run `strongroom login`, or `strongroom logout` to forget it").into())
     }
 
     /// Returns the output of a `credential_process` (AWS SDKs and Tools Reference Guide, "Process

@@ -23,6 +23,7 @@ mod forward_proxy;
 mod help;
 mod identity_provider;
 mod joining;
+mod json;
 mod key_sets;
 mod kmip_process;
 mod local_ca;
@@ -87,21 +88,11 @@ struct Arguments {
 
 #[derive(Subcommand)]
 enum Command {
-    /// Sign in through the server's identity provider
-    ///
-    /// The commands key, alias, encrypt, decrypt, ca and disk then use the session, unless the
-    /// environment has an access key. The endpoint defaults to that of the saved login.
-    #[command(after_help = help::examples(&[
-        "strongroom login --endpoint-url https://kms.example.com:4599 --role admin",
-    ]))]
-    Login(commands::login::Arguments),
-    /// Delete the session that `strongroom login` saved
-    Logout,
-    /// List, create and describe KMS keys
+    /// Create, list, rotate, import and delete KMS keys
     #[command(after_help = help::examples(&[
         "strongroom key create --alias files",
         "strongroom key create --alias signing --spec ECC_NIST_P256 --usage SIGN_VERIFY",
-        "strongroom key describe alias/files",
+        "strongroom key rotate files",
         "strongroom key list",
     ]))]
     Key(commands::key::Arguments),
@@ -117,8 +108,8 @@ enum Command {
     /// The file is encrypted locally with a data key from KMS, in the format of the AWS Encryption
     /// SDK. The output defaults to FILE.encrypted.
     #[command(after_help = help::examples(&[
-        "strongroom encrypt report.pdf --key alias/files",
-        "strongroom encrypt report.pdf --key alias/files --context tenant=7 --output report.bin",
+        "strongroom encrypt report.pdf --key files",
+        "strongroom encrypt report.pdf --key files --key spare --context tenant=7 --output report.bin",
     ]))]
     Encrypt(commands::encrypt::Arguments),
     /// Decrypt a file
@@ -130,6 +121,18 @@ enum Command {
         "strongroom decrypt report.bin --context tenant=7 --output copy.pdf",
     ]))]
     Decrypt(commands::decrypt::Arguments),
+    /// Show the server and the identity that commands use
+    Whoami(commands::whoami::Arguments),
+    /// Sign in through the server's identity provider
+    ///
+    /// The commands that call the API then use the session, unless the
+    /// environment has an access key. The endpoint defaults to that of the saved login.
+    #[command(after_help = help::examples(&[
+        "strongroom login --endpoint-url https://kms.example.com:4599 --role admin",
+    ]))]
+    Login(commands::login::Arguments),
+    /// Delete the session that `strongroom login` saved
+    Logout,
     /// Manage certificate authorities, their certificates and ACME
     #[command(after_help = help::examples(&[
         r#"strongroom ca create "Example Root CA""#,
@@ -372,6 +375,7 @@ impl Command {
                 | Self::Alias(_)
                 | Self::Encrypt(_)
                 | Self::Decrypt(_)
+                | Self::Whoami(_)
                 | Self::Ca(_)
                 | Self::Disk(_)
                 | Self::Kmip(_)
@@ -435,6 +439,7 @@ fn main() -> ExitCode {
         Command::Alias(arguments) => commands::alias::run(&arguments),
         Command::Encrypt(arguments) => commands::encrypt::run(&arguments),
         Command::Decrypt(arguments) => commands::decrypt::run(&arguments),
+        Command::Whoami(arguments) => commands::whoami::run(&arguments),
         Command::Ca(arguments) => commands::ca::run(&arguments),
         Command::Disk(arguments) => commands::disk::run(&arguments),
         Command::VaultToken(arguments) => commands::vault_token::run(&arguments),

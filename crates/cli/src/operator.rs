@@ -1,5 +1,7 @@
 //! Talking to a running server as its operator, over the socket in its data folder.
 
+mod default;
+
 use std::io::{self, BufRead, BufReader, ErrorKind, Write};
 use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
@@ -12,8 +14,10 @@ use strongroom_server::operators::admin::{Answer, Question, SOCKET_FILE, socket_
 use strongroom_server::operators::proof::from_hex;
 use strongroom_store::{Folder, FolderError, Kind};
 
+use crate::customer::Selected;
 use crate::secret_source::Sources;
 use crate::{Failed, config, output, ownership, package};
+use default::DEFAULT;
 
 /// How often, and how long each time, a server is waited for that is starting: ten seconds in all.
 const LOOKS_MAX: usize = 100;
@@ -55,10 +59,10 @@ impl Server {
 
     /// The package's configuration stands in only where there is no other server to mean.
     pub(crate) fn config(&self) -> Option<&Path> {
-        self.config.as_deref().or_else(|| {
-            let is_unnamed = self.data.is_none() && Path::new(DATA).symlink_metadata().is_err();
-            Some(Path::new(package::default_config()?)).filter(|file| is_unnamed && file.exists())
-        })
+        match self.is_named() {
+            true => self.config.as_deref(),
+            false => DEFAULT.config,
+        }
     }
 
     /// Returns whether an option names it.
@@ -70,8 +74,20 @@ impl Server {
         self.data.as_deref().unwrap_or(Path::new(DATA))
     }
 
+    /// Returns the default data folder, unless the environment or a login selects another server.
+    pub(crate) fn selected_data() -> Option<PathBuf> {
+        match (&DEFAULT.other, DEFAULT.config) {
+            (Some(_), _) => None,
+            (None, Some(path)) => Some(config::read(path).ok()?.data),
+            (None, None) => Some(DATA.into()),
+        }
+    }
+
     /// The data folder.
     pub(crate) fn data(&self) -> Result<PathBuf, Failed> {
+        if !self.is_named() {
+            DEFAULT.announce()?;
+        }
         match self.config() {
             Some(path) => Ok(config::read(path)?.data),
             None => Ok(self.folder().to_owned()),
@@ -209,7 +225,9 @@ impl Server {
     pub(crate) fn command(&self, name: &str) -> String {
         match self.config() {
             Some(config) => command(name, config),
-            None if self.folder() == Path::new(DATA) => format!("strongroom {name}"),
+            None if self.folder() == Path::new(DATA) && Selected::find().is_none() => {
+                format!("strongroom {name}")
+            }
             None => format!("strongroom {name} --data {}", quoted(self.folder())),
         }
     }

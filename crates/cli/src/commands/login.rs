@@ -232,7 +232,7 @@ async fn assume_role(
 }
 
 /// Returns the text of an element. Credentials and session ARNs contain nothing that XML escapes.
-fn element(xml: &str, name: &str) -> Result<String, Failed> {
+pub(super) fn element(xml: &str, name: &str) -> Result<String, Failed> {
     let rest = xml.split_once(&format!("<{name}>"));
     let text = rest.and_then(|(_, rest)| rest.split('<').next());
     let text = text.ok_or_else(|| format!("the server's response has no {name}"))?;

@@ -5,19 +5,25 @@ use strongroom_aws::sigv4::BearerToken;
 use strongroom_base::id::Region;
 use strongroom_base::{Secret, input};
 
-use crate::customer::{credentials_of_environment, region_of_environment};
-use crate::{Failed, output};
+use crate::customer::Api;
+use crate::{Failed, json, output};
 
 #[derive(clap::Args)]
 pub(crate) struct Arguments {
     /// The Region of the secrets; defaults to AWS_REGION
     #[arg(long, value_parser = input::region)]
     region: Option<Region>,
+    /// Use the access key of this profile; defaults to AWS_PROFILE, and otherwise to none
+    #[arg(long, value_name = "NAME")]
+    profile: Option<String>,
+    /// Print JSON
+    #[arg(long)]
+    json: bool,
 }
 
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
-    let credentials = credentials_of_environment()
-        .ok_or("set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY to an access key of an IAM user")?;
+    let region = arguments.region.as_ref().map(Region::to_string);
+    let (credentials, region) = Api::credentials(arguments.profile.clone(), region)?;
     if credentials.session_token.is_some() {
         return Err("temporary credentials have no token; use an access key of an IAM user, and unset AWS_SESSION_TOKEN".into());
     }
@@ -28,11 +34,12 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     {
         return Err("AWS_ACCESS_KEY_ID is not a valid access key ID".into());
     }
-    let region = arguments.region.clone().or_else(region_of_environment);
-    let region = region.ok_or(
-        "no valid Region is set; pass --region or set AWS_REGION, for example to us-east-1",
-    )?;
     let token = BearerToken::issue(id, credentials.secret_access_key.expose(), &region);
+    if arguments.json {
+        return Ok(json::print(
+            &serde_json::json!({ "token": token.expose() }),
+        )?);
+    }
     let line = Secret::new([token.expose(), "\n"].concat());
     Ok(output::print(line.expose())?)
 }

@@ -2,9 +2,10 @@
 
 use std::io::ErrorKind;
 
-use strongroom_base::id::{KeyId, Region};
+use strongroom_base::id::Region;
 use strongroom_client::{KmsClient, NotDone, TlsFault, Unreachable};
 
+use super::region_of;
 use super::settings::{Settings, without_login};
 use crate::table::printable;
 
@@ -166,8 +167,8 @@ fn after_refusal(
 ) -> Option<String> {
     let key = asked.key.map(quoted);
     match code {
-        "NotFoundException" if asked.key.is_some_and(is_bare_name) => {
-            Some(format!("an alias needs its prefix: alias/{}", key?))
+        "NotFoundException" if asked.key.and_then(region_of).is_some_and(|own| own != *region) => {
+            Some(format!("the key is not in {region}; remove --region"))
         }
         "NotFoundException" => Some(format!(
             "list those in {region}: strongroom {} list",
@@ -202,7 +203,10 @@ fn after_refusal(
                 asked.operation
             ))
         }
-        "DisabledException" => Some(format!("enable it: aws kms enable-key --key-id {}", key?)),
+        "UnsupportedOperationException" if asked.operation == "GetPublicKey" => Some(
+            "this needs an asymmetric key: strongroom key create --spec ECC_NIST_P256 --usage SIGN_VERIFY".to_owned(),
+        ),
+        "DisabledException" => Some(format!("enable it: strongroom key enable {}", key?)),
         "KMSInvalidStateException" => {
             Some(format!("check its state: strongroom key describe {}", key?))
         }
@@ -212,11 +216,6 @@ fn after_refusal(
 
 fn is_about_time(message: &str) -> bool {
     message.starts_with("Signature expired") || message.starts_with("Signature not yet current")
-}
-
-/// Whether it is neither a key id nor anything with a prefix.
-fn is_bare_name(key: &str) -> bool {
-    !key.contains(['/', ':']) && key.parse::<KeyId>().is_err()
 }
 
 /// The text as a shell takes it for one word.

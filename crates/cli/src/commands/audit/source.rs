@@ -11,12 +11,11 @@ use strongroom_core::audit::audit_folder;
 use strongroom_service_cloudtrail::search::Gap;
 
 use crate::Failed;
-use crate::customer::{Api, Asked, Customer, Destination};
-use crate::login::Login;
+use crate::customer::{Api, Asked, Customer, Selected};
 use crate::operator::{Server, unexpected};
 
 #[derive(clap::Args)]
-#[command(mut_arg("endpoint_url", |url| url.help("Use the API at this URL [default: without a data folder, AWS_ENDPOINT_URL or your login]")))]
+#[command(mut_arg("endpoint_url", |url| url.help("Use the API at this URL [default: AWS_ENDPOINT_URL or your login, unless that server is on this machine]")))]
 pub(crate) struct Source {
     #[command(flatten)]
     pub(crate) server: Server,
@@ -29,23 +28,18 @@ impl Source {
     pub(crate) fn remote(&self, resource: Option<&str>) -> Result<Option<Customer>, Failed> {
         let is_remote = match (self.server.is_named(), self.api.is_named()) {
             (true, true) => {
-                return Err("--config and --data name a server on this machine; remove them, or --endpoint-url and --ca".into());
+                return Err("--config and --data name a server on this machine; remove them, or --endpoint-url, --profile and --ca".into());
             }
             (false, false) => {
-                let is_local = self
-                    .server
-                    .data()
-                    .is_ok_and(|data| audit_folder(&data).exists());
-                !is_local
-                    && Destination::find(&self.api, Login::load().ok().flatten().as_ref()).is_ok()
+                Selected::find().is_some()
+                    && !Server::selected_data().is_some_and(|data| audit_folder(&data).exists())
             }
             (_, is_named) => is_named,
         };
         if !is_remote {
             return Ok(None);
         }
-        let mut customer = self.api.open()?;
-        customer.go_to(resource.unwrap_or_default())?;
+        let mut customer = self.api.open_for(resource.unwrap_or_default())?;
         customer.switch_to(Service::STRONGROOM)?;
         Ok(Some(customer))
     }

@@ -1,7 +1,8 @@
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt;
 
-use super::{Api, Settings, left_by_development};
+use super::{Api, Context, Settings, left_by_development};
+use crate::Failed;
 
 const KEYS: [(&str, &str); 2] = [
     ("AWS_ACCESS_KEY_ID", "id"),
@@ -12,8 +13,17 @@ fn api(endpoint_url: Option<&str>, region: Option<&str>) -> Api {
     Api {
         endpoint_url: endpoint_url.map(str::to_owned),
         region: region.map(str::to_owned),
-        ca: None,
+        ..Api::default()
     }
+}
+
+fn find(api: &Api, variable: &dyn Fn(&str) -> Option<String>) -> Result<Settings, Failed> {
+    let context = Context {
+        service_id: "kms",
+        variable,
+        load_login: || Ok(None),
+    };
+    Settings::find(api, &context, None)
 }
 
 fn settings(api: &Api, variables: &[(&str, &str)]) -> Result<Settings, String> {
@@ -22,7 +32,7 @@ fn settings(api: &Api, variables: &[(&str, &str)]) -> Result<Settings, String> {
         let found = all.find(|(name, _)| *name == wanted);
         found.map(|(_, value)| (*value).to_owned())
     };
-    Settings::of(api, &variable).map_err(|error| error.to_string())
+    find(api, &variable).map_err(|error| error.to_string())
 }
 
 /// Where a call goes, with these arguments and variables.
@@ -73,7 +83,7 @@ fn what_is_missing_is_asked_for() {
     let refused = |variables: &[(&str, &str)]| settings(&api(None, None), variables).err().unwrap();
     assert!(refused(&[]).contains("AWS_REGION"));
     assert!(refused(&[("AWS_REGION", "evil.example/")]).contains("is not a valid Region"));
-    let none = Settings::of(&api(None, Some("us-east-1")), &|_| None);
+    let none = find(&api(None, Some("us-east-1")), &|_| None);
     assert!(
         none.err()
             .unwrap()

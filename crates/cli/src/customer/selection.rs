@@ -1,0 +1,155 @@
+//! The rule that chooses the server of every command: options, then the environment, then the saved
+//! login, and last the development server of the working directory. Choosing calls nothing.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use super::Api;
+use super::profile::Profile;
+use super::variables::{
+    ACCESS_KEY_ID, DEVELOPMENT, ENDPOINT, PROFILE, REGION, SECRET_ACCESS_KEY, configured_endpoint,
+    first, ignores_endpoints, left_by_development,
+};
+use crate::Failed;
+use crate::login::Login;
+
+/// The chosen server and caller.
+pub(super) struct Selection {
+    /// `None` stands for AWS.
+    pub(super) endpoint: Option<String>,
+    pub(super) region: Option<String>,
+    pub(super) ca: Option<String>,
+    pub(super) source: Source,
+}
+
+/// Where the credentials come from.
+pub(super) enum Source {
+    Environment,
+    Profile(Profile),
+    Login(Login),
+    Development(BTreeMap<String, String>),
+    /// There are none, for this reason if it is known.
+    Missing(Option<Failed>),
+}
+
+/// The inputs of the rule besides the options.
+pub(super) struct Context<'a> {
+    /// The name of the service in variables and profiles, such as `secrets_manager`.
+    pub(super) service_id: &'a str,
+    pub(super) variable: &'a dyn Fn(&str) -> Option<String>,
+    pub(super) load_login: fn() -> Result<Option<Login>, Failed>,
+}
+
+impl Selection {
+    pub(super) fn find(api: &Api, context: &Context<'_>) -> Result<Self, Failed> {
+        let variable = context.variable;
+        let mut selection = Self {
+            endpoint: api.endpoint_url.clone(),
+            region: api.region.clone(),
+            ca: None,
+            source: Source::Missing(None),
+        };
+        let option = api.profile.as_deref().map(Profile::load).transpose()?;
+        if let Some(profile) = &option {
+            selection.add_profile(profile, context);
+        }
+        selection.add_variables(context.service_id, variable);
+        selection.source = match option {
+            Some(profile) => Source::Profile(profile),
+            None => selection
+                .find_source(context)
+                .unwrap_or_else(|error| Source::Missing(Some(error))),
+        };
+        Ok(selection)
+    }
+
+    fn find_source(&mut self, context: &Context<'_>) -> Result<Source, Failed> {
+        let variable = context.variable;
+        let profile = variable(PROFILE).map(|name| Profile::load(&name));
+        let loaded = profile.as_ref().and_then(|profile| profile.as_ref().ok());
+        if first(&[ACCESS_KEY_ID, SECRET_ACCESS_KEY], variable).is_some() {
+            if let Some(profile) = loaded.filter(|_| self.endpoint.is_none()) {
+                self.add_profile(profile, context);
+            }
+            return Ok(Source::Environment);
+        }
+        // Many shells export a profile for AWS itself, which must not take the place of a login.
+        let of_server = loaded.filter(|profile| profile.endpoint(context.service_id).is_some());
+        if let Some(profile) = of_server {
+            self.add_profile(profile, context);
+        }
+        let login = match of_server.is_some_and(Profile::has_credentials) {
+            true => None,
+            false => (context.load_login)()?,
+        };
+        match (login, profile) {
+            (Some(login), _) if self.endpoint.as_ref().is_none_or(|url| login.is_for(url)) => {
+                self.add_login(&login);
+                Ok(Source::Login(login))
+            }
+            (_, Some(profile)) => {
+                let profile = profile?;
+                self.add_profile(&profile, context);
+                if self.endpoint.is_none() && Path::new(DEVELOPMENT).exists() {
+                    return Err(format!(
+                        "{PROFILE} selects AWS, but this folder has a development server\n  \
+                         for that server, run `. {DEVELOPMENT}`; for AWS, pass --profile"
+                    )
+                    .into());
+                }
+                Ok(Source::Profile(profile))
+            }
+            (Some(login), None) => Err(format!(
+                "no credentials found for this endpoint: your login is for {}\n  \
+                 check --endpoint-url and AWS_ENDPOINT_URL, or run `strongroom login` again",
+                login.endpoint
+            )
+            .into()),
+            (None, None) if self.endpoint.is_some() || first(&ENDPOINT, variable).is_some() => {
+                Ok(Source::Missing(None))
+            }
+            (None, None) => self.add_development(),
+        }
+    }
+
+    fn add_development(&mut self) -> Result<Source, Failed> {
+        let saved = left_by_development(Path::new(DEVELOPMENT))?;
+        // A bundle that the machine sets for other servers lacks the development CA.
+        self.ca = saved.get("AWS_CA_BUNDLE").cloned().or(self.ca.take());
+        self.add_variables("kms", &|name| saved.get(name).cloned());
+        Ok(match self.endpoint {
+            Some(_) => Source::Development(saved),
+            None => Source::Missing(None),
+        })
+    }
+
+    fn add_variables(&mut self, service_id: &str, variable: &dyn Fn(&str) -> Option<String>) {
+        self.add(
+            configured_endpoint(service_id, variable),
+            first(&REGION, variable),
+            variable("AWS_CA_BUNDLE"),
+        );
+    }
+
+    fn add_profile(&mut self, profile: &Profile, context: &Context<'_>) {
+        let endpoint = profile
+            .endpoint(context.service_id)
+            .filter(|_| !ignores_endpoints(context.variable));
+        self.add(endpoint, profile.get("region"), profile.get("ca_bundle"));
+    }
+
+    pub(super) fn add_login(&mut self, login: &Login) {
+        self.add(
+            Some(login.endpoint.clone()),
+            Some(login.region.clone()),
+            login.ca.clone(),
+        );
+    }
+
+    /// Fills in the settings that no earlier source has.
+    fn add(&mut self, endpoint: Option<String>, region: Option<String>, ca: Option<String>) {
+        self.endpoint = self.endpoint.take().or(endpoint);
+        self.region = self.region.take().or(region);
+        self.ca = self.ca.take().or(ca);
+    }
+}
