@@ -13,6 +13,7 @@ use clap::builder::{PathBufValueParser, PossibleValuesParser, StyledStr, TypedVa
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{Arg, Command, Parser};
 use http::Uri;
+use strongroom_base::id::KeyId;
 use strongroom_base::input::{self, address, path};
 
 /// The commands that prompt for an unseal secret.
@@ -40,6 +41,16 @@ pub fn identifier(text: &str) -> Result<String, &'static str> {
     match input::trim(text) {
         "" => Err("the value is blank; if it comes from a shell variable, check that it is set"),
         text => Ok(text.to_owned()),
+    }
+}
+
+/// Parses the ID, ARN or alias of a KMS key. An alias may lack its prefix.
+pub fn key(text: &str) -> Result<String, &'static str> {
+    let key = identifier(text)?;
+    let is_id = key.to_ascii_lowercase().parse::<KeyId>().is_ok();
+    match is_id || key.contains(':') || key.starts_with("alias/") {
+        true => Ok(key),
+        false => Ok(format!("alias/{key}")),
     }
 }
 
@@ -94,7 +105,7 @@ fn redact(mut error: clap::Error) -> clap::Error {
 fn redact_stray_secret(mut error: clap::Error, subcommand: &OsStr) -> clap::Error {
     let argument = error.get(ContextKind::InvalidArg).map(ToString::to_string);
     if error.kind() == ErrorKind::UnknownArgument
-        && SECRET_COMMANDS.iter().any(|name| subcommand == *name)
+        && (subcommand == "secret" || SECRET_COMMANDS.iter().any(|name| subcommand == *name))
         && argument.is_some_and(|argument| !argument.starts_with('-'))
     {
         let tip = "secrets are never arguments; enter them at the prompt, or pass a file";

@@ -22,6 +22,8 @@ const PIPE_PAUSE: Timespec = Timespec {
     tv_sec: 3,
     tv_nsec: 0,
 };
+/// termios(3): a terminal discards the rest of a longer line.
+const LINE_BYTES_MAX: usize = 4095;
 const STANDARD_INPUT: &str = "standard input";
 const SECRET_FILE: &str = "the secret file";
 
@@ -37,24 +39,60 @@ pub fn unseal_secret(kind: Kind, file: Option<&Path>) -> Result<Secret<String>, 
 /// Reads a new passphrase from `file`, or asks for it twice.
 pub fn new_passphrase(prompt: &str, file: Option<&Path>) -> Result<Secret<String>, Failed> {
     let file = unless_terminal(file);
-    let first = secret(prompt, file)?;
-    if unseal_secret::is_fragile(first.expose()) {
+    loop {
+        let first = secret(prompt, file)?;
+        let fault = match check_passphrase(first.expose()) {
+            Err(fault) => fault,
+            Ok(())
+                if file.is_some() || first.matches(secret("Again", None)?.expose().as_bytes()) =>
+            {
+                return Ok(first);
+            }
+            Ok(()) => "the two passphrases differ; nothing was created".into(),
+        };
+        ask_again(fault, file)?;
+    }
+}
+
+/// Prints `fault` if a person can correct the secret at the next prompt, and otherwise returns it.
+pub fn ask_again(fault: Failed, file: Option<&Path>) -> Result<(), Failed> {
+    if unless_terminal(file).is_some() || !std::io::stdin().is_terminal() {
+        return Err(fault);
+    }
+    output::note(&format!("strongroom: {fault}"));
+    Ok(())
+}
+
+fn check_passphrase(passphrase: &str) -> Result<(), Failed> {
+    if unseal_secret::is_fragile(passphrase) {
         return Err(
             "a passphrase must be one line with no white space except plain spaces between words, \
              because other white space is easily lost when it is typed or saved"
                 .into(),
         );
     }
-    if first.expose().len() < PASSPHRASE_LENGTH_MIN {
+    if passphrase.len() < PASSPHRASE_LENGTH_MIN {
         return Err(format!("a passphrase needs at least {PASSPHRASE_LENGTH_MIN} bytes").into());
     }
-    if first.expose().len() > PASSPHRASE_LENGTH_MAX {
+    if passphrase.len() > PASSPHRASE_LENGTH_MAX {
         return Err(format!("a passphrase can have at most {PASSPHRASE_LENGTH_MAX} bytes").into());
     }
-    if file.is_none() && !first.matches(secret("Again", None)?.expose().as_bytes()) {
-        return Err("the two passphrases differ; nothing was created".into());
-    }
-    Ok(first)
+    Ok(())
+}
+
+/// Asks for one line on the terminal, and refuses a paste that the line does not hold completely.
+pub fn whole_line(prompt: &str) -> Result<Secret<String>, Failed> {
+    ask(prompt, || {
+        let line = read_line()?;
+        // In canonical mode, a last line without a line break would not count as input.
+        let mut modes = tcgetattr(std::io::stdin())?;
+        modes.local_modes.remove(LocalModes::ICANON);
+        tcsetattr(std::io::stdin(), OptionalActions::Now, &modes)?;
+        if is_input_waiting()? || line.expose().len() >= LINE_BYTES_MAX {
+            return Err("the prompt takes one short line; pass a longer value in a file".into());
+        }
+        Ok(line)
+    })
 }
 
 /// The secret in `file`, or one that is typed after `prompt`. Final line breaks are not part of it.

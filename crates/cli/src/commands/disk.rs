@@ -36,7 +36,7 @@ enum Action {
         #[arg(long, value_name = "CIDR", value_parser = network)]
         allow: Vec<Network>,
         /// Use this ECC_NIST_P521 key for KEY_AGREEMENT, such as one imported from Tang
-        #[arg(long, value_parser = crate::input::identifier)]
+        #[arg(long, value_parser = crate::input::key)]
         key: Option<String>,
         /// Print JSON
         #[arg(long)]
@@ -89,7 +89,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
             key,
             json,
         } => {
-            let mut customer = target.api.open()?;
+            let mut customer = target.api.open_for(key.as_deref().unwrap_or_default())?;
             let url = machine::listener_url(&mut customer)?;
             let networks = match allow.as_slice() {
                 [] if url.contains("://127.0.0.1:") => "127.0.0.1/32".to_owned(),

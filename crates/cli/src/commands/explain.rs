@@ -12,13 +12,14 @@ use strongroom_server::operators::admin::{Answer, Question};
 use strongroom_server::services::explain::{ExplainQuestion, Explanation, MatchedStatement};
 
 use super::audit::source::Source;
+use crate::customer::region_of;
 use crate::export::printable_lines;
 use crate::input::identifier;
 use crate::operator::unexpected;
 use crate::{Failed, output};
 
 #[derive(clap::Args)]
-#[command(mut_arg("region", |region| region.help("The Region of the request [default: us-east-1 on the server, else AWS_REGION]")))]
+#[command(mut_arg("region", |region| region.help("The Region of the request [default: that of the resource, then us-east-1 on the server, else AWS_REGION]")))]
 pub(crate) struct Arguments {
     #[command(flatten)]
     source: Source,
@@ -75,11 +76,22 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
         };
         return Ok(output::print(&text)?);
     }
+    let action = arguments.action.clone().ok_or("pass --action")?;
+    let resource = match arguments.resource.as_deref() {
+        Some(key) if key != "*" && action.to_ascii_lowercase().starts_with("kms:") => {
+            Some(crate::input::key(key)?)
+        }
+        _ => arguments.resource.clone(),
+    };
+    let own_region = resource.as_deref().and_then(region_of);
+    let region = api
+        .region_option()
+        .or(own_region.as_ref().map(|region| region.as_str()));
     let question = ExplainQuestion {
         principal: arguments.principal.clone().ok_or("pass --principal")?,
-        action: arguments.action.clone().ok_or("pass --action")?,
-        resource: arguments.resource.clone(),
-        region: input::trim(api.region_option().unwrap_or("us-east-1")).to_ascii_lowercase(),
+        action,
+        resource,
+        region: input::trim(region.unwrap_or("us-east-1")).to_ascii_lowercase(),
         context: arguments.context.clone(),
     };
     let explanation = match customer {

@@ -33,7 +33,7 @@ pub(super) struct Enroll {
     #[command(flatten)]
     client: Client,
     /// The KMS key of a new space; defaults to the space's key, or else to alias/aws/kmip
-    #[arg(long, value_parser = input::identifier)]
+    #[arg(long, value_parser = input::key)]
     key: Option<String>,
     /// Share objects with the other clients of this space; defaults to the client's name
     #[arg(long, value_parser = parse_name)]

@@ -245,14 +245,19 @@ impl Arguments {
 
 fn new_pin(file: Option<&Path>) -> Result<Secret<String>, Failed> {
     let file = terminal::unless_terminal(file);
-    let pin = terminal::secret("New PIN", file)?;
-    if pin.expose().is_empty() || is_fragile(pin.expose()) {
-        return Err("a PIN must be one line, not empty, and without white space around it".into());
+    loop {
+        let pin = terminal::secret("New PIN", file)?;
+        let fault = if pin.expose().is_empty() || is_fragile(pin.expose()) {
+            "a PIN must be one line, not empty, and without white space around it"
+        } else if file.is_none()
+            && !pin.matches(terminal::secret("Again", None)?.expose().as_bytes())
+        {
+            "the two PINs differ; nothing was changed"
+        } else {
+            return Ok(pin);
+        };
+        terminal::ask_again(fault.into(), file)?;
     }
-    if file.is_none() && !pin.matches(terminal::secret("Again", None)?.expose().as_bytes()) {
-        return Err("the two PINs differ; nothing was changed".into());
-    }
-    Ok(pin)
 }
 
 fn show_shares(recipient: &Recipient, boxes: &[String]) -> Result<(), Failed> {
