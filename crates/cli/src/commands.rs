@@ -29,6 +29,7 @@ pub(crate) mod node;
 pub(crate) mod pause;
 pub(crate) mod promote;
 pub(crate) mod recover;
+pub(crate) mod reencrypt;
 pub(crate) mod report;
 pub(crate) mod restore;
 pub(crate) mod resume;

@@ -4,7 +4,7 @@ use std::fmt::Write;
 use std::path::Path;
 
 use serde_json::{Value, json};
-use strongroom_envelope::{Context, RESERVED_PREFIX, Suite};
+use strongroom_envelope::{Context, EncryptedDataKey, RESERVED_PREFIX, Suite};
 
 use crate::Failed;
 use crate::table::{printable, size};
@@ -49,13 +49,21 @@ pub(crate) fn listed(context: &Context) -> String {
     pairs.join(", ")
 }
 
+/// Returns the names of the keys that open a message: ARNs, for KMS keys.
+pub(crate) fn key_arns(data_keys: &[EncryptedDataKey]) -> Vec<String> {
+    data_keys
+        .iter()
+        .map(|key| String::from_utf8_lossy(&key.provider_info).into_owned())
+        .collect()
+}
+
 /// A file that was encrypted or decrypted.
 pub(crate) struct Done<'a> {
     /// What was made; standard output without it.
     pub(crate) target: Option<&'a Path>,
     /// The length of the plaintext.
     pub(crate) bytes: u64,
-    pub(crate) key_arn: &'a str,
+    pub(crate) key_arns: &'a [String],
     pub(crate) context: &'a Context,
     pub(crate) suite: Suite,
 }
@@ -66,7 +74,11 @@ impl Done<'_> {
         let target = self
             .target
             .map_or("standard output".into(), Path::to_string_lossy);
-        let mut text = format!("{target}: {} under {}", size(self.bytes), self.key_arn);
+        let mut text = format!(
+            "{target}: {} under {}",
+            size(self.bytes),
+            self.key_arns.join(" and ")
+        );
         let context = listed(&of_people(self.context));
         if !context.is_empty() {
             // Writing to a string does not fail.
@@ -79,7 +91,8 @@ impl Done<'_> {
         json!({
             "output": self.target.map(Path::to_string_lossy),
             "bytes": self.bytes,
-            "keyArn": self.key_arn,
+            "keyArn": self.key_arns.first(),
+            "keyArns": self.key_arns,
             "encryptionContext": of_people(self.context),
             "algorithmSuite": self.suite.name(),
         })

@@ -6,9 +6,9 @@ use std::path::{Path, PathBuf};
 use strongroom_base::csv;
 use tokio::runtime::{Builder, Runtime};
 
-use crate::Failed;
 use crate::files::{self, Output, Readers};
 use crate::table::printable;
+use crate::{Failed, output};
 
 /// The options that name the destination.
 #[derive(clap::Args)]
@@ -35,6 +35,18 @@ impl Destination {
         self.output
             .as_deref()
             .filter(|path| !files::is_standard(path))
+    }
+
+    /// As [`Destination::open`], but `--output json` leaves no plaintext in a file of that name.
+    pub(crate) fn open_for_secrets(&self) -> Result<Export, Failed> {
+        match self.path().filter(|path| files::is_format_name(path)) {
+            Some(path) => Err(format!(
+                "--output names a file, not a format; pass --json, or --output ./{}",
+                path.display()
+            )
+            .into()),
+            None => self.open(),
+        }
     }
 
     /// Starts the export. Only its owner can read the file.
@@ -68,9 +80,19 @@ impl Export {
         self.write_all(text.as_bytes())
     }
 
-    /// Flushes the export, and gives a file its name.
+    /// Flushes the export, and gives a file its name and reports it.
     pub(crate) fn finish(self) -> Result<(), Failed> {
-        self.output.finish()
+        self.finish_with(None)
+    }
+
+    /// As [`Export::finish`], with a summary of the content.
+    pub(crate) fn finish_with(self, summary: Option<&str>) -> Result<(), Failed> {
+        self.output.finish()?;
+        if let Some(path) = self.path {
+            let summary = summary.map(|text| format!(": {text}")).unwrap_or_default();
+            output::note(&printable(&format!("wrote {}{summary}", path.display())));
+        }
+        Ok(())
     }
 
     /// Adds the file's name, so that a full disk is not taken for the server's.

@@ -1,12 +1,14 @@
 //! Files that are read whole and files that are made: a new one has its name only when it is complete.
 
 use std::fs::{self, File};
-use std::io::{self, BufWriter, ErrorKind, IsTerminal, Write};
+use std::io::{self, BufWriter, ErrorKind, IsTerminal, Read, Write};
 use std::os::fd::{AsFd, BorrowedFd};
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
+use std::sync::{Mutex, PoisonError};
 
-use strongroom_base::access;
 use strongroom_base::durable::Draft;
+use strongroom_base::{FileFault, Secret, access};
 use strongroom_store::folder_of;
 use tokio::runtime::Handle;
 use tokio::signal::unix::{SignalKind, signal};
@@ -33,7 +35,7 @@ pub(crate) struct Files {
     force: bool,
     /// Print JSON
     #[arg(long)]
-    json: bool,
+    pub(crate) json: bool,
 }
 
 /// Who may read a file that is made.
@@ -71,6 +73,14 @@ pub(crate) struct Input {
     pub(crate) length: Option<u64>,
 }
 
+impl Input {
+    /// Returns whether it is the file at `path`.
+    pub(crate) fn is_file(&self, path: &Path) -> bool {
+        let files = (self.content.metadata(), path.metadata());
+        matches!(files, (Ok(own), Ok(other)) if (own.dev(), own.ino()) == (other.dev(), other.ino()))
+    }
+}
+
 impl Files {
     /// Opens the file to read.
     pub(crate) fn open(&self) -> Result<Input, Failed> {
@@ -79,6 +89,24 @@ impl Files {
             return Err(format!("{} {told}", self.file.display()).into());
         }
         open(&self.file)
+    }
+
+    /// Fails if a stream of no `bytes` would replace `target`, as after a failure in a pipeline.
+    pub(crate) fn check_not_emptied(
+        &self,
+        bytes: u64,
+        target: Option<&Path>,
+    ) -> Result<(), Failed> {
+        let is_stream = is_standard(&self.file) || !self.file.is_file();
+        match target.filter(|target| bytes == 0 && is_stream && target.exists()) {
+            Some(target) => Err(format!(
+                "{} is empty, so {} was not replaced\n  check the command that writes the input",
+                self.name().display(),
+                target.display()
+            )
+            .into()),
+            None => Ok(()),
+        }
     }
 
     /// The name of the file to read, for people.
@@ -239,7 +267,52 @@ impl Unfinished {
         named.map_err(|error| match error.kind() {
             ErrorKind::AlreadyExists => exists(&self.target),
             _ => fault(error).into(),
-        })
+        })?;
+        if is_format_name(&self.target) {
+            output::note(&format!(
+                "strongroom: warning: ./{} is a file; unlike in the AWS CLI, --output selects no format, but --json does",
+                self.target.display()
+            ));
+        }
+        Ok(())
+    }
+}
+
+/// Returns whether the value of `--output` may have been meant as a format.
+pub(crate) fn is_format_name(path: &Path) -> bool {
+    ["json", "text", "table", "yaml", "csv", "html", "env"]
+        .iter()
+        .any(|name| path.as_os_str().eq_ignore_ascii_case(name))
+}
+
+/// Returns `file` with `ending` after its name.
+pub(crate) fn with_ending(file: &Path, ending: &str) -> PathBuf {
+    let mut name = file.as_os_str().to_owned();
+    name.push(ending);
+    name.into()
+}
+
+/// Reads all of `file` unchanged. Errors name `option`, because the path may be a misplaced secret.
+pub(crate) fn read_secret(
+    file: &Path,
+    option: &'static str,
+    bytes_max: usize,
+) -> Result<Secret<Vec<u8>>, Failed> {
+    let content = match is_standard(file) {
+        true => duplicate(io::stdin().as_fd())?,
+        false => File::open(file).map_err(|error| FileFault::unopened(option, file, &error))?,
+    };
+    let mut bytes = Secret::new(Vec::new());
+    content
+        .take(bytes_max as u64 + 1)
+        .read_to_end(bytes.expose_mut())
+        .map_err(|error| FileFault::unreadable(file, &error))?;
+    match bytes.expose().len() {
+        0 => Err(format!("{option} is empty; nothing was changed").into()),
+        length if length > bytes_max => {
+            Err(format!("{option} exceeds {bytes_max} bytes; nothing was changed").into())
+        }
+        _ => Ok(bytes),
     }
 }
 
@@ -257,7 +330,7 @@ fn duplicate(stream: BorrowedFd<'_>) -> io::Result<File> {
     stream.try_clone_to_owned().map(File::from)
 }
 
-fn not_created(target: &Path, error: &io::Error) -> String {
+pub(crate) fn not_created(target: &Path, error: &io::Error) -> String {
     let folder = folder_of(target);
     let reason = match error.kind() {
         ErrorKind::NotFound => format!("the folder {} does not exist; create it", folder.display()),
@@ -278,7 +351,10 @@ pub(crate) fn remove_when_ended(runtime: &Handle, path: &Path) -> Result<(), Fai
     let mut interrupt = signal(SignalKind::interrupt())?;
     let mut terminate = signal(SignalKind::terminate())?;
     let mut hangup = signal(SignalKind::hangup())?;
-    let path = path.to_owned();
+    // Any one of several tasks may be the one that ends the program.
+    static PATHS: Mutex<Vec<PathBuf>> = Mutex::new(Vec::new());
+    let paths = || PATHS.lock().unwrap_or_else(PoisonError::into_inner);
+    paths().push(path.to_owned());
     runtime.spawn(async move {
         tokio::select! {
             _ = interrupt.recv() => {}
@@ -286,7 +362,9 @@ pub(crate) fn remove_when_ended(runtime: &Handle, path: &Path) -> Result<(), Fai
             _ = hangup.recv() => {}
         }
         // It may be complete, and have its name, by now.
-        let _gone = fs::remove_file(&path).or_else(|_| fs::remove_dir_all(&path));
+        for path in paths().iter() {
+            let _gone = fs::remove_file(path).or_else(|_| fs::remove_dir_all(path));
+        }
         std::process::exit(INTERRUPTED);
     });
     Ok(())

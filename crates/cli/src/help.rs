@@ -17,6 +17,7 @@ const GROUPS: [(&str, &[&str]); 6] = [
             "alias",
             "encrypt",
             "decrypt",
+            "reencrypt",
             "whoami",
             "login",
             "logout",

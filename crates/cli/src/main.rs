@@ -121,6 +121,12 @@ enum Command {
         "strongroom decrypt report.bin --context tenant=7 --output copy.pdf",
     ]))]
     Decrypt(commands::decrypt::Arguments),
+    /// Move encrypted files to other keys, in place
+    ///
+    /// Each file gets a new data key, and keeps its encryption context, owner and permissions. It is
+    /// replaced atomically, and no plaintext is written to disk.
+    #[command(after_help = help::examples(&["strongroom reencrypt report.pdf.encrypted --key files-2"]))]
+    Reencrypt(commands::reencrypt::Arguments),
     /// Show the server and the identity that commands use
     Whoami(commands::whoami::Arguments),
     /// Sign in through the server's identity provider
@@ -375,6 +381,7 @@ impl Command {
                 | Self::Alias(_)
                 | Self::Encrypt(_)
                 | Self::Decrypt(_)
+                | Self::Reencrypt(_)
                 | Self::Whoami(_)
                 | Self::Ca(_)
                 | Self::Disk(_)
@@ -439,6 +446,7 @@ fn main() -> ExitCode {
         Command::Alias(arguments) => commands::alias::run(&arguments),
         Command::Encrypt(arguments) => commands::encrypt::run(&arguments),
         Command::Decrypt(arguments) => commands::decrypt::run(&arguments),
+        Command::Reencrypt(arguments) => commands::reencrypt::run(&arguments),
         Command::Whoami(arguments) => commands::whoami::run(&arguments),
         Command::Ca(arguments) => commands::ca::run(&arguments),
         Command::Disk(arguments) => commands::disk::run(&arguments),

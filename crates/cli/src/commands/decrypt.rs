@@ -11,9 +11,9 @@ use strongroom_envelope::{Context, Message, OpenError, Suite};
 use super::encrypt::ENDING;
 use crate::Failed;
 use crate::customer::Api;
-use crate::envelope::{Done, Pair, context, listed, of_people, pair};
+use crate::envelope::{Done, Pair, context, key_arns, listed, of_people, pair};
 use crate::files::{Files, Readers};
-use crate::input::identifier;
+use crate::input;
 use crate::progress::Progress;
 use crate::server;
 use crate::table::printable;
@@ -25,9 +25,9 @@ const HELD_BYTES_MAX: usize = 64 << 20;
 pub(crate) struct Arguments {
     #[command(flatten)]
     files: Files,
-    /// Decrypt only with this key ID, ARN or alias; by default, any key that the file names
-    #[arg(short, long, value_parser = identifier)]
-    key: Option<String>,
+    /// Decrypt only with this key ID, ARN or alias, which may be repeated; by default, any key that the file names
+    #[arg(short, long, value_parser = input::key)]
+    key: Vec<String>,
     /// Require this encryption context pair, such as tenant=7; may be repeated
     #[arg(short, long, value_name = "KEY=VALUE", value_parser = pair)]
     context: Vec<Pair>,
@@ -55,10 +55,15 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     if is_held && length.is_some_and(|length| !can_be_held(length)) {
         return Err(TOO_LONG_TO_HOLD.into());
     }
-    let mut customer = arguments.api.open()?;
+    let named = key_arns(message.data_keys());
+    let arn = arguments
+        .key
+        .iter()
+        .chain(&named)
+        .find(|key| key.starts_with("arn:"));
+    let mut customer = arguments.api.open_for(arn.map_or("", String::as_str))?;
     let mut output = files.make(target.as_deref(), Readers::Owner, customer.runtime())?;
-    let key = arguments.key.as_deref();
-    let opened = customer.decrypt_data_key(message.data_keys(), key, &bound_to)?;
+    let opened = customer.decrypt_data_key(message.data_keys(), &arguments.key, &bound_to)?;
     let bytes = if is_held {
         let mut held = Held::with_room(length);
         let bytes = message.open(&opened.data_key, &mut held).map_err(fault)?;
@@ -71,7 +76,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     files.tell(&Done {
         target: target.as_deref(),
         bytes,
-        key_arn: &opened.key_arn,
+        key_arns: &[opened.key_arn],
         context: &bound_to,
         suite,
     })?;
@@ -87,7 +92,7 @@ fn fault_in(name: &Path, error: OpenError) -> Failed {
 }
 
 /// Every pair that is asked for must be there; others may be, and are told.
-fn check_context(wanted: &Context, found: &Context) -> Result<(), Failed> {
+pub(super) fn check_context(wanted: &Context, found: &Context) -> Result<(), Failed> {
     let is_there = |(key, value): (&String, &String)| found.get(key) == Some(value);
     if wanted.iter().all(is_there) {
         return Ok(());
@@ -122,6 +127,7 @@ fn without_ending(file: &Path) -> PathBuf {
 const TOO_LONG_TO_HOLD: &str = "a signed file is held in memory until its signature is \
      verified, and this one exceeds the limit of 64 MiB for standard output\n  \
      write it to a file: --output FILE\n  \
+     to change its key: strongroom reencrypt FILE --key KEY\n  \
      or encrypt it without a signature: --unsigned";
 
 /// A plaintext that waits for its signature.

@@ -1,17 +1,14 @@
 //! `strongroom encrypt`: a file of any size, encrypted under a key of KMS. The file stays on this machine: KMS makes the data
 //! key, and the result is a message of the AWS Encryption SDK.
 
-use std::ffi::OsString;
-use std::path::{Path, PathBuf};
-
 use strongroom_base::Env;
 use strongroom_envelope::{Draft, Suite};
 
 use crate::Failed;
 use crate::customer::Api;
-use crate::envelope::{Done, Pair, context, pair};
+use crate::envelope::{Done, Pair, context, key_arns, pair};
 use crate::files::{self, Files, Readers};
-use crate::input::identifier;
+use crate::input;
 use crate::progress::Progress;
 use crate::server;
 
@@ -22,9 +19,9 @@ pub(crate) const ENDING: &str = ".encrypted";
 pub(crate) struct Arguments {
     #[command(flatten)]
     files: Files,
-    /// The key ID, ARN or alias, such as alias/files
-    #[arg(short, long, value_parser = identifier)]
-    key: Option<String>,
+    /// The key ID, ARN or alias, such as files; repeat it so that any one of the keys opens the file
+    #[arg(short, long, value_parser = input::key)]
+    key: Vec<String>,
     /// Bind the file to this encryption context pair, such as tenant=7, which is not secret; may be
     /// repeated
     #[arg(short, long, value_name = "KEY=VALUE", value_parser = pair)]
@@ -39,7 +36,7 @@ pub(crate) struct Arguments {
 
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     server::forbid_dumps()?;
-    let key = arguments.key.as_deref().ok_or(
+    let key = arguments.key.first().ok_or(
         "no key was given; pass --key\n  \
          list the keys: strongroom key list\n  \
          create one: strongroom key create --alias files",
@@ -53,38 +50,27 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     let bound_to = draft.context().clone();
     let (files, env) = (&arguments.files, Env::system());
     let input = files.open()?;
-    let target = files.target(with_ending)?;
+    let target = files.target(|file| files::with_ending(file, ENDING))?;
     if target.is_none() && files::is_output_seen() {
         return Err(
             "cannot write encrypted data to a terminal\n  name a file: --output FILE".into(),
         );
     }
-    let mut customer = arguments.api.open()?;
+    let mut customer = arguments.api.open_for(key)?;
     let mut output = files.make(target.as_deref(), Readers::Usual, customer.runtime())?;
-    let (data_key, encrypted) = customer.generate_data_key(key, &bound_to)?;
-    let key_arn = String::from_utf8_lossy(&encrypted.provider_info).into_owned();
+    let (data_key, encrypted) = customer.generate_data_keys(&arguments.key, &bound_to)?;
+    let key_arns = key_arns(&encrypted);
     let mut input = Progress::of(input, &env);
-    let bytes = draft.seal(
-        &*env.random,
-        &data_key,
-        vec![encrypted],
-        &mut input,
-        &mut output,
-    )?;
+    let bytes = draft.seal(&*env.random, &data_key, encrypted, &mut input, &mut output)?;
     drop(input);
+    files.check_not_emptied(bytes, target.as_deref())?;
     output.finish()?;
     files.tell(&Done {
         target: target.as_deref(),
         bytes,
-        key_arn: &key_arn,
+        key_arns: &key_arns,
         context: &bound_to,
         suite,
     })?;
     Ok(())
-}
-
-fn with_ending(file: &Path) -> PathBuf {
-    let mut name = OsString::from(file);
-    name.push(ENDING);
-    name.into()
 }

@@ -12,13 +12,16 @@ use strongroom_client::Service;
 use crate::customer::{Api, Asked};
 use crate::export::Destination;
 use crate::progress::Meter;
-use crate::{Failed, files, output};
+use crate::{Failed, files};
 
 #[derive(clap::Args)]
 pub(crate) struct Arguments {
     /// The format; defaults to the extension of --output, then csv
     #[arg(long, value_parser = PossibleValuesParser::new(ReportFormat::ALL.iter().map(|format| format.as_str())))]
     format: Option<String>,
+    /// Print JSON; the same as --format json
+    #[arg(long, conflicts_with = "format")]
+    json: bool,
     #[command(flatten)]
     destination: Destination,
     /// Report keys and access keys that were unused for this long; defaults to 90
@@ -46,6 +49,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     let format = arguments
         .format
         .as_deref()
+        .or(arguments.json.then_some("json"))
         .unwrap_or_else(|| format_of(path).as_str());
     let mut customer = arguments.api.open()?;
     customer.switch_to(Service::STRONGROOM)?;
@@ -74,15 +78,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
         export.write_text(&page.content)?;
     }
     drop(meter);
-    export.finish()?;
-    if let Some((path, summary)) = path.zip(page.summary) {
-        output::note(&format!(
-            "wrote {}: {}",
-            path.display(),
-            crate::table::printable(&summary)
-        ));
-    }
-    Ok(())
+    export.finish_with(page.summary.as_deref())
 }
 
 fn format_of(path: Option<&Path>) -> ReportFormat {

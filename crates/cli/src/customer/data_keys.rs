@@ -10,6 +10,7 @@ use strongroom_envelope::{Context, DATA_KEY_BYTES, DataKey, EncryptedDataKey};
 
 use super::{Asked, Customer};
 use crate::Failed;
+use crate::json::{blob, text};
 
 /// How messages name KMS as who has the key.
 const PROVIDER: &str = "aws-kms";
@@ -23,8 +24,45 @@ pub(crate) struct OpenedDataKey {
 }
 
 impl Customer {
+    /// Returns a new data key, and its ciphertext under each of `keys`.
+    pub(crate) fn generate_data_keys(
+        &mut self,
+        keys: &[String],
+        context: &Context,
+    ) -> Result<(DataKey, Vec<EncryptedDataKey>), Failed> {
+        let (first, others) = keys
+            .split_first()
+            .filter(|_| keys.len() <= TRIED_MAX)
+            .ok_or_else(|| format!("pass --key 1 to {TRIED_MAX} times"))?;
+        self.go_to(first)?;
+        let (data_key, encrypted) = self.generate_data_key(first, context)?;
+        let mut all = vec![encrypted];
+        for key in others {
+            self.go_to(key)?;
+            let input = json!({
+                "KeyId": key,
+                "Plaintext": STANDARD.encode(data_key.expose()),
+                "EncryptionContext": context,
+            });
+            let output = self.call(&Asked::about("Encrypt", key), &input)?;
+            let arn = text(&output, "KeyId").as_bytes();
+            if all.iter().any(|known| known.provider_info == arn) {
+                return Err(format!(
+                    "{key} is the same key as an earlier --key; name each key once"
+                )
+                .into());
+            }
+            all.push(EncryptedDataKey {
+                provider_id: PROVIDER.to_owned(),
+                provider_info: arn.to_vec(),
+                ciphertext: blob(&output, "CiphertextBlob")?,
+            });
+        }
+        Ok((data_key, all))
+    }
+
     /// A new data key under `key`, bound to `context`.
-    pub(crate) fn generate_data_key(
+    fn generate_data_key(
         &mut self,
         key: &str,
         context: &Context,
@@ -47,20 +85,22 @@ impl Customer {
         Ok((data_key(output.plaintext, asked.operation)?, encrypted))
     }
 
-    /// Has one of `data_keys` decrypted: under `key`, or without it under the key that each names.
+    /// Has one of `data_keys` decrypted: under one of `keys`, or without any under the key that each names.
     pub(crate) fn decrypt_data_key(
         &mut self,
         data_keys: &[EncryptedDataKey],
-        key: Option<&str>,
+        keys: &[String],
         context: &Context,
     ) -> Result<OpenedDataKey, Failed> {
         let of_kms = data_keys.iter().filter(|one| one.provider_id == PROVIDER);
         let mut refusals = Vec::new();
         for encrypted in of_kms.take(TRIED_MAX) {
-            let named = String::from_utf8_lossy(&encrypted.provider_info);
-            match self.try_data_key(encrypted, key.unwrap_or(&named), context) {
-                Ok(opened) => return Ok(opened),
-                Err(refusal) => refusals.push(refusal.to_string()),
+            let named = [String::from_utf8_lossy(&encrypted.provider_info).into_owned()];
+            for key in if keys.is_empty() { &named } else { keys } {
+                match self.try_data_key(encrypted, key, context) {
+                    Ok(opened) => return Ok(opened),
+                    Err(refusal) => refusals.push(refusal.to_string()),
+                }
             }
         }
         if refusals.is_empty() {
