@@ -34,8 +34,8 @@ enum Action {
         /// The alias name, such as files or alias/files
         #[arg(value_parser = identifier)]
         name: String,
-        /// The ID or ARN of the key
-        #[arg(value_parser = identifier)]
+        /// The ID, ARN or another alias of the key
+        #[arg(value_parser = crate::input::key)]
         key: String,
         #[command(flatten)]
         api: Api,
@@ -61,9 +61,9 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
             Ok(())
         }
         Action::Create { name, key, api } => {
-            let mut customer = api.open()?;
-            customer.go_to(key)?;
-            create(&mut customer, name, key)
+            let mut customer = api.open_for(key)?;
+            let key = customer.resolve(key)?;
+            create(&mut customer, name, &key)
         }
         Action::Delete { name, api } => {
             let name = full_name(name);
@@ -89,6 +89,19 @@ pub(super) fn create(customer: &mut Customer, name: &str, key: &str) -> Result<(
     let input = json!({ "AliasName": full_name(name), "TargetKeyId": key });
     let created = customer.call(&Asked::about("CreateAlias", key), &input);
     created.map(drop)
+}
+
+/// Returns the full name of a new alias, unless CreateAlias would refuse it.
+pub(super) fn check_name(name: &str) -> Result<String, &'static str> {
+    let name = full_name(name);
+    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"/_-".contains(&byte);
+    if name == PREFIX || name.len() > 256 || !name.bytes().all(is_allowed) {
+        return Err("an alias has 1 to 250 letters, digits and the characters /_-");
+    }
+    if name.starts_with("alias/aws/") {
+        return Err("aliases that start with aws/ are reserved");
+    }
+    Ok(name)
 }
 
 /// The name as the API has it.

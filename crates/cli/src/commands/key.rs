@@ -1,20 +1,29 @@
 //! `strongroom key`: the keys of a Region, as the KMS API tells of them.
 
+mod changes;
 mod columns;
+mod create;
+mod delete;
+mod import;
 mod list;
+mod material;
 mod source;
 
 use std::collections::HashMap;
 use std::io::{self, Write};
 
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
 use jiff::{SignedDuration, Timestamp};
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 
 use super::alias;
 use crate::Failed;
 use crate::customer::{Api, Asked, Customer};
-use crate::input::{constant, identifier};
-use crate::output::{self, Standard};
+use crate::export::Destination;
+use crate::input;
+use crate::json::{blob, text};
+use crate::output::Standard;
 use crate::table::printable;
 
 #[derive(clap::Args)]
@@ -37,37 +46,42 @@ enum Action {
         "strongroom key create --alias files",
         "strongroom key create --alias signing --spec ECC_NIST_P256 --usage SIGN_VERIFY",
     ]))]
-    Create(Create),
+    Create(create::Arguments),
     /// Show the metadata and aliases of a key
-    Describe {
-        /// The key ID, ARN or alias, such as alias/files
-        #[arg(value_parser = identifier)]
-        key: String,
-        #[command(flatten)]
-        api: Api,
-        /// Print JSON
-        #[arg(long)]
-        json: bool,
-    },
+    Describe(Target),
+    /// Give a key new material now, or set its rotation schedule
+    Rotate(changes::Rotate),
+    /// Enable a key
+    Enable(Target),
+    /// Disable a key, so that nobody can use it until you enable it
+    Disable(Target),
+    /// Show what depends on a key, and schedule its deletion
+    Delete(delete::Arguments),
+    /// Cancel the deletion of a key, which stays disabled
+    CancelDeletion(Target),
+    /// Import key material into a new or an existing key
+    #[command(after_help = crate::help::examples(&[
+        "strongroom key import material.bin --alias orders",
+        "strongroom key import private.pem --alias signing",
+        "strongroom key import material.hex --encoding hex --key orders --new-material",
+    ]))]
+    Import(import::Arguments),
+    /// Print the public key of an asymmetric key in PEM
+    Public(Public),
+    /// Show or replace the policy of a key
+    #[command(after_help = crate::help::examples(&[
+        "strongroom key policy files > policy.json",
+        "strongroom key policy files --set policy.json",
+    ]))]
+    Policy(changes::Policy),
 }
 
+/// The arguments of a command for one key.
 #[derive(clap::Args)]
-struct Create {
-    /// An alias for the key, such as files
-    #[arg(long, value_name = "NAME", value_parser = identifier)]
-    alias: Option<String>,
-    /// A description of the key
-    #[arg(long, value_name = "TEXT")]
-    description: Option<String>,
-    /// The key spec, such as RSA_2048 or HMAC_256; file encryption needs SYMMETRIC_DEFAULT
-    #[arg(long, default_value = "SYMMETRIC_DEFAULT")]
-    spec: String,
-    /// The key usage, such as SIGN_VERIFY or GENERATE_VERIFY_MAC; defaults to ENCRYPT_DECRYPT
-    #[arg(long)]
-    usage: Option<String>,
-    /// Create a multi-Region key, which can be replicated to other Regions
-    #[arg(long)]
-    multi_region: bool,
+struct Target {
+    /// The key ID, ARN or alias, such as files
+    #[arg(value_parser = input::key)]
+    key: String,
     #[command(flatten)]
     api: Api,
     /// Print JSON
@@ -75,75 +89,71 @@ struct Create {
     json: bool,
 }
 
+#[derive(clap::Args)]
+struct Public {
+    #[command(flatten)]
+    destination: Destination,
+    #[command(flatten)]
+    target: Target,
+}
+
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     match &arguments.action {
-        Action::List(arguments) => list::run(arguments)?,
-        Action::Create(arguments) => {
-            let key = create(arguments)?;
-            let printed = print(&key, arguments.json);
-            printed.inspect_err(|_| {
-                let id = text(&key, "KeyId");
-                output::note(&format!("strongroom: the key {id} was created"));
-            })?;
+        Action::List(arguments) => list::run(arguments),
+        Action::Create(arguments) => create::run(arguments),
+        Action::Describe(target) => Ok(print(
+            &describe(&mut target.open()?, &target.key)?,
+            target.json,
+        )?),
+        Action::Rotate(arguments) => changes::rotate(arguments),
+        Action::Enable(target) => changes::apply(target, "EnableKey", None, "is enabled"),
+        Action::Disable(target) => changes::apply(target, "DisableKey", None, "is disabled"),
+        Action::Delete(arguments) => delete::run(arguments),
+        Action::CancelDeletion(target) => {
+            let outcome = "will not be deleted; to use it again, run `strongroom key enable`";
+            changes::apply(target, "CancelKeyDeletion", None, outcome)
         }
-        Action::Describe { key, api, json } => {
-            let mut customer = api.open()?;
-            customer.go_to(key)?;
-            print(&describe(&mut customer, key)?, *json)?;
-        }
+        Action::Import(arguments) => import::run(arguments),
+        Action::Public(arguments) => print_public_key(arguments),
+        Action::Policy(arguments) => changes::policy(arguments),
     }
-    Ok(())
 }
 
-fn create(arguments: &Create) -> Result<Value, Failed> {
-    let mut customer = arguments.api.open()?;
-    if let Some(name) = &arguments.alias {
-        require_free(&mut customer, &alias::full_name(name))?;
+impl Target {
+    fn open(&self) -> Result<Customer, Failed> {
+        self.api.open_for(&self.key)
     }
-    let mut input = Map::new();
-    input.insert("KeySpec".to_owned(), constant(&arguments.spec).into());
-    input.insert("MultiRegion".to_owned(), arguments.multi_region.into());
-    for (name, value) in [
-        ("Description", &arguments.description),
-        ("KeyUsage", &arguments.usage.as_deref().map(constant)),
-    ] {
-        input.extend(
-            value
-                .iter()
-                .map(|value| (name.to_owned(), value.clone().into())),
-        );
-    }
-    let mut key = metadata(customer.call(&Asked::of("CreateKey"), &input.into())?);
-    if let Some(name) = &arguments.alias {
-        let id = text(&key, "KeyId");
-        let named = alias::create(&mut customer, name, id);
-        named.map_err(|error| format!("the key {id} was created, but has no alias: {error}"))?;
-        key = with_names(key, vec![alias::full_name(name)]);
-    }
-    Ok(key)
 }
 
-/// Refuses the name of another key before there is a key that would lack it. Who may not list aliases learns it from CreateAlias.
-fn require_free(customer: &mut Customer, name: &str) -> Result<(), Failed> {
-    let aliases = alias::list_if_allowed(customer)?;
-    let known = aliases
-        .iter()
-        .find(|alias| text(alias, "AliasName") == name);
-    match known.map(|alias| text(alias, "TargetKeyId")) {
-        None => Ok(()),
-        Some(key) => Err(format!(
-            "{name} already exists and refers to the key {key}; no key was created"
-        )
-        .into()),
+fn print_public_key(
+    Public {
+        destination,
+        target,
+    }: &Public,
+) -> Result<(), Failed> {
+    let mut out = destination.open()?;
+    let input = json!({ "KeyId": target.key });
+    let public = target
+        .open()?
+        .call(&Asked::about("GetPublicKey", &target.key), &input)?;
+    let der = blob(&public, "PublicKey")?;
+    if target.json {
+        writeln!(out, "{public:#}")?;
+    } else {
+        writeln!(out, "-----BEGIN PUBLIC KEY-----")?;
+        // RFC 7468 §2: lines of 64 characters.
+        for line in der.chunks(48) {
+            writeln!(out, "{}", STANDARD.encode(line))?;
+        }
+        writeln!(out, "-----END PUBLIC KEY-----")?;
     }
+    out.finish()
 }
 
 fn describe(customer: &mut Customer, key: &str) -> Result<Value, Failed> {
-    let input = json!({ "KeyId": key });
-    let output = customer.call(&Asked::about("DescribeKey", key), &input)?;
+    let key = customer.describe_key(key)?;
     // Whoever may describe a key need not be allowed to list aliases.
     let aliases = alias::list_if_allowed(customer)?;
-    let key = metadata(output);
     let names = names_by_key(&aliases).remove(text(&key, "KeyId"));
     Ok(with_names(key, names.unwrap_or_default()))
 }
@@ -203,7 +213,7 @@ fn print(key: &Value, as_json: bool) -> io::Result<()> {
 }
 
 /// A value of the API as people read it; numbers are times.
-fn shown(value: &Value) -> String {
+pub(super) fn shown(value: &Value) -> String {
     match value {
         Value::String(text) => text.clone(),
         Value::Bool(true) => "yes".to_owned(),
@@ -220,8 +230,4 @@ fn time(seconds: f64) -> String {
         .ok()
         .and_then(|duration| Timestamp::from_duration(duration).ok());
     time.map(|time| time.to_string()).unwrap_or_default()
-}
-
-fn text<'a>(value: &'a Value, name: &str) -> &'a str {
-    value.get(name).and_then(Value::as_str).unwrap_or_default()
 }

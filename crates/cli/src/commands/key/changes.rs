@@ -1,0 +1,105 @@
+//! The commands that change a key with one call: its state, rotation and policy.
+
+use std::path::PathBuf;
+
+use serde_json::{Map, Value, json};
+use strongroom_audit::cloudtrail::without_controls;
+use strongroom_base::{FileFault, saved};
+
+use super::Target;
+use crate::customer::Asked;
+use crate::json::{self, text};
+use crate::table::printable;
+use crate::{Failed, documents, files, output};
+
+const POLICY_BYTES_MAX: u64 = 128 << 10;
+
+#[derive(clap::Args)]
+pub(super) struct Rotate {
+    /// Rotate automatically at this interval, from 90 to 2560 days, instead of now
+    #[arg(long, value_name = "DAYS", value_parser = clap::value_parser!(u16).range(90..=2560))]
+    every: Option<u16>,
+    /// Turn automatic rotation off
+    #[arg(long, conflicts_with = "every")]
+    off: bool,
+    #[command(flatten)]
+    target: Target,
+}
+
+#[derive(clap::Args)]
+pub(super) struct Policy {
+    /// Replace the whole policy with this JSON file, or - for standard input
+    #[arg(long, value_name = "FILE")]
+    set: Option<PathBuf>,
+    #[command(flatten)]
+    target: Target,
+}
+
+pub(super) fn rotate(Rotate { every, off, target }: &Rotate) -> Result<(), Failed> {
+    match *every {
+        Some(days) => {
+            let period = ("RotationPeriodInDays", days.into());
+            apply(
+                target,
+                "EnableKeyRotation",
+                Some(period),
+                &format!("rotates every {days} days"),
+            )
+        }
+        None if *off => apply(
+            target,
+            "DisableKeyRotation",
+            None,
+            "does not rotate automatically",
+        ),
+        None => apply(
+            target,
+            "RotateKeyOnDemand",
+            None,
+            "was rotated, and still decrypts earlier data",
+        ),
+    }
+}
+
+pub(super) fn policy(Policy { set, target }: &Policy) -> Result<(), Failed> {
+    if let Some(file) = set {
+        let policy = saved::read_text(files::open(file)?.content, POLICY_BYTES_MAX)
+            .map_err(|error| FileFault::unreadable(file, &error))?;
+        documents::from_json::<Value>(file, policy.expose())?;
+        let member = ("Policy", policy.expose().as_str().into());
+        return apply(target, "PutKeyPolicy", Some(member), "has the new policy");
+    }
+    let mut customer = target.open()?;
+    let key = customer.resolve(&target.key)?;
+    let response = customer.call(
+        &Asked::about("GetKeyPolicy", &key),
+        &json!({ "KeyId": key }),
+    )?;
+    match text(&response, "Policy").trim_end() {
+        "" => Err("the response has no Policy".into()),
+        policy => Ok(output::print(
+            &(without_controls(policy.to_owned()) + "\n"),
+        )?),
+    }
+}
+
+/// Calls `operation` with the key and one optional member. `outcome` follows the key in the report.
+pub(super) fn apply(
+    target: &Target,
+    operation: &str,
+    member: Option<(&str, Value)>,
+    outcome: &str,
+) -> Result<(), Failed> {
+    let mut customer = target.open()?;
+    let key = customer.resolve(&target.key)?;
+    let members = member.into_iter().chain([("KeyId", key.as_str().into())]);
+    let input: Map<_, _> = members
+        .map(|(name, value)| (name.to_owned(), value))
+        .collect();
+    customer.call(&Asked::about(operation, &key), &input.into())?;
+    match target.json {
+        true => json::print(&json!({ "KeyId": key }))?,
+        false => output::note(&printable(&format!("{key} {outcome}"))),
+    }
+    Ok(())
+}

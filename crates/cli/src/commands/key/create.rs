@@ -1,0 +1,135 @@
+//! `strongroom key create`, and the creation of a key for `key import`.
+
+use serde_json::{Value, json};
+use strongroom_client::NotDone;
+
+use super::{metadata, print, with_names};
+use crate::commands::alias;
+use crate::customer::{Api, Asked, Customer};
+use crate::input::{constant, identifier};
+use crate::json::text;
+use crate::{Failed, output};
+
+#[derive(clap::Args)]
+pub(super) struct Arguments {
+    #[command(flatten)]
+    key: NewKey,
+    /// The key spec, such as RSA_2048 or HMAC_256; file encryption needs SYMMETRIC_DEFAULT
+    #[arg(long, default_value = "SYMMETRIC_DEFAULT")]
+    spec: String,
+    /// The key usage, such as SIGN_VERIFY or GENERATE_VERIFY_MAC; defaults to ENCRYPT_DECRYPT
+    #[arg(long)]
+    usage: Option<String>,
+    #[command(flatten)]
+    api: Api,
+    /// Print JSON
+    #[arg(long)]
+    json: bool,
+}
+
+#[derive(clap::Args)]
+pub(super) struct NewKey {
+    /// An alias for the key, such as files
+    #[arg(long, value_name = "NAME", value_parser = identifier)]
+    alias: Option<String>,
+    /// A description of the key
+    #[arg(long, value_name = "TEXT")]
+    description: Option<String>,
+    /// Create a multi-Region key, which can be replicated to other Regions
+    #[arg(long)]
+    multi_region: bool,
+}
+
+pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
+    let mut customer = arguments.api.open()?;
+    let usage = arguments.usage.as_deref().map(constant);
+    let key = arguments.key.create(
+        &mut customer,
+        &constant(&arguments.spec),
+        usage.as_deref(),
+        None,
+    )?;
+    let key = arguments.key.add_alias(&mut customer, key)?;
+    Ok(print(&key, arguments.json).inspect_err(|_| {
+        output::note(&format!(
+            "strongroom: the key {} was created",
+            text(&key, "KeyId")
+        ));
+    })?)
+}
+
+impl NewKey {
+    /// Checks the alias, creates the key without it, and returns the key's metadata.
+    pub(super) fn create(
+        &self,
+        customer: &mut Customer,
+        spec: &str,
+        usage: Option<&str>,
+        origin: Option<&str>,
+    ) -> Result<Value, Failed> {
+        if let Some(name) = &self.alias {
+            let name = alias::check_name(name)
+                .map_err(|reason| format!("--alias: {reason}; no key was created"))?;
+            require_free(customer, &name)?;
+        }
+        let input = json!({
+            "KeySpec": spec,
+            "KeyUsage": usage,
+            "Origin": origin,
+            "MultiRegion": self.multi_region,
+            "Description": self.description,
+        });
+        Ok(metadata(customer.call(&Asked::of("CreateKey"), &input)?))
+    }
+
+    pub(super) fn add_alias(&self, customer: &mut Customer, key: Value) -> Result<Value, Failed> {
+        let Some(name) = self.alias.as_deref().map(alias::full_name) else {
+            return Ok(key);
+        };
+        let id = text(&key, "KeyId");
+        let Err(refusal) = customer.try_call(
+            "CreateAlias",
+            &json!({ "AliasName": name, "TargetKeyId": id }),
+        ) else {
+            return Ok(with_names(key, vec![name]));
+        };
+        let error = customer.explained(&refusal, &Asked::about("CreateAlias", id));
+        // After any other error the alias may exist, and the key may already be in use.
+        let definite = [
+            "AccessDeniedException",
+            "AlreadyExistsException",
+            "LimitExceededException",
+        ];
+        Err(match refusal {
+            NotDone::Refused { code, .. } if definite.contains(&&*code) => {
+                discard(customer, id, &error)
+            }
+            _ => format!("the key {id} was created, but may have no alias: {error}").into(),
+        })
+    }
+}
+
+/// Schedules the deletion of a key that this command created and could not complete.
+pub(super) fn discard(customer: &mut Customer, id: &str, error: &Failed) -> Failed {
+    let input = json!({ "KeyId": id, "PendingWindowInDays": 7 });
+    let outcome = match customer.try_call("ScheduleKeyDeletion", &input) {
+        Ok(_) => "is scheduled for deletion",
+        Err(_) => "remains; remove it with `strongroom key delete`",
+    };
+    format!("{error}\n  the new key {id} {outcome}").into()
+}
+
+/// A caller who may not list aliases learns of a conflict only from CreateAlias.
+fn require_free(customer: &mut Customer, name: &str) -> Result<(), Failed> {
+    let aliases = alias::list_if_allowed(customer)?;
+    let known = aliases
+        .iter()
+        .find(|alias| text(alias, "AliasName") == name);
+    match known.map(|alias| text(alias, "TargetKeyId")) {
+        None => Ok(()),
+        Some(key) => Err(format!(
+            "{name} already exists and refers to the key {key}; no key was created"
+        )
+        .into()),
+    }
+}

@@ -1,0 +1,131 @@
+//! `strongroom key delete`. A check that could not run is never shown as an empty result.
+
+use serde_json::{Value, json};
+use strongroom_client::Service;
+
+use super::{Target, describe, shown};
+use crate::confirmation::Confirmation;
+use crate::customer::{Asked, Customer};
+use crate::json::{self, items, member, text};
+use crate::table::printable;
+use crate::{Failed, output};
+
+const NAMES_SHOWN_MAX: usize = 10;
+const CONFIRMATION: Confirmation = Confirmation {
+    warning: "The key stops working at once. After the waiting period, nothing that depends on it can be recovered.",
+    question: "Schedule its deletion?",
+    declined: "the key was not changed",
+    action: "schedule its deletion",
+};
+
+#[derive(clap::Args)]
+pub(super) struct Arguments {
+    /// The waiting period, from 7 to 30 days, in which you can cancel the deletion
+    #[arg(long, default_value_t = 30, value_parser = clap::value_parser!(u8).range(7..=30))]
+    days: u8,
+    /// Do not ask for confirmation
+    #[arg(long)]
+    yes: bool,
+    #[command(flatten)]
+    target: Target,
+}
+
+pub(super) fn run(Arguments { days, yes, target }: &Arguments) -> Result<(), Failed> {
+    let mut customer = target.open()?;
+    let key = describe(&mut customer, &target.key)?;
+    let arn = text(&key, "Arn");
+    if key.get("DeletionDate").is_some() {
+        return Err(format!(
+            "the key is already scheduled for deletion at {}",
+            shown(member(&key, "DeletionDate"))
+        )
+        .into());
+    }
+    show("key", arn);
+    show("aliases", &shown(member(&key, "Aliases")));
+    show("description", text(&key, "Description"));
+    show("last use", &last_use(&mut customer, arn));
+    match dependents(&mut customer, arn) {
+        Ok(dependents) => show_dependents(&dependents),
+        Err(error) => show("dependents", &format!("could not be checked: {error}")),
+    }
+    if !yes {
+        CONFIRMATION.require()?;
+    }
+    customer.use_service(Service::KMS)?;
+    let input = json!({ "KeyId": arn, "PendingWindowInDays": days });
+    let scheduled = customer.call(&Asked::about("ScheduleKeyDeletion", arn), &input)?;
+    let time = match scheduled.get("DeletionDate") {
+        Some(date) => format!("at {}", shown(date)),
+        None => format!("{days} days after its last replica"),
+    };
+    output::note(&format!(
+        "The key will be deleted {time}. To keep it: strongroom key cancel-deletion {}",
+        printable(arn)
+    ));
+    if target.json {
+        json::print(&scheduled)?;
+    }
+    Ok(())
+}
+
+fn last_use(customer: &mut Customer, arn: &str) -> String {
+    let usage = match customer.try_call("GetKeyLastUsage", &json!({ "KeyId": arn })) {
+        Ok(usage) => usage,
+        Err(error) => return format!("could not be checked: {error}"),
+    };
+    let last = member(&usage, "KeyLastUsage");
+    match last.get("Timestamp") {
+        Some(time) => format!("{} at {}", text(last, "Operation"), shown(time)),
+        None => format!(
+            "none recorded since {}",
+            shown(member(&usage, "TrackingStartDate"))
+        ),
+    }
+}
+
+fn dependents(customer: &mut Customer, arn: &str) -> Result<Value, Failed> {
+    customer.switch_to(Service::STRONGROOM)?;
+    Ok(customer.try_call("ListKeyDependents", &json!({ "KeyId": arn }))?)
+}
+
+fn show_dependents(response: &Value) {
+    let (groups, gaps) = (
+        items(response, "Dependents"),
+        items(response, "IncompleteReasons"),
+    );
+    if groups.is_empty() && gaps.is_empty() {
+        show("dependents", "none found");
+    }
+    for group in groups {
+        show(
+            "dependents",
+            &format!(
+                "{} ({}). {}",
+                text(group, "Title"),
+                member(group, "Count"),
+                text(group, "Consequence")
+            ),
+        );
+        let resources = items(group, "Resources");
+        for resource in resources.iter().take(NAMES_SHOWN_MAX) {
+            show(
+                "",
+                format!("  {}  {}", text(resource, "Name"), text(resource, "Note")).trim_end(),
+            );
+        }
+        if resources.len() > NAMES_SHOWN_MAX {
+            show("", "  and more");
+        }
+    }
+    for gap in gaps.iter().chain([member(response, "NotChecked")]) {
+        show("not checked", &shown(gap));
+    }
+}
+
+/// Uses standard error, like the question that follows.
+fn show(title: &str, value: &str) {
+    if !value.is_empty() {
+        output::note(&format!("{title:<12}  {}", printable(value)));
+    }
+}

@@ -1,0 +1,167 @@
+//! Reads key material for an import, recognizes its key spec, and wraps it.
+
+use std::path::{Path, PathBuf};
+
+use rustls::pki_types::PrivateKeyDer;
+use rustls::pki_types::pem::PemObject;
+use strongroom_base::{Env, Secret, saved};
+use strongroom_crypto::rsa_encryption::{OaepHash, RsaDecryptingKey, oaep_encrypt};
+use strongroom_crypto::signature::{Curve, EcKeyPair, Ed25519KeyPair};
+use strongroom_crypto::sm2::Sm2KeyPair;
+use strongroom_crypto::{key_wrap, pkcs8, rsa};
+
+use crate::{Failed, files, input};
+
+pub(super) const SYMMETRIC: &str = "SYMMETRIC_DEFAULT";
+const FILE_BYTES_MAX: usize = 64 << 10;
+
+#[derive(clap::Args)]
+pub(super) struct MaterialFile {
+    /// The file with an AES or HMAC key, or a private key in PEM or DER; - for standard input
+    file: PathBuf,
+    /// Decode the file from this encoding
+    #[arg(long, value_enum)]
+    encoding: Option<Encoding>,
+    /// Unwrap the material in memory with this RSA private key, as after OpenBao's byok-export
+    ///
+    /// The format is CKM_RSA_AES_KEY_WRAP with SHA-256 and AES-256.
+    #[arg(long, value_name = "FILE")]
+    unwrap_with: Option<PathBuf>,
+}
+
+#[derive(Clone, Copy, clap::ValueEnum)]
+enum Encoding {
+    Hex,
+    Base64,
+}
+
+/// Raw bytes, or a private key in PKCS #8.
+pub(super) struct Material {
+    bytes: Secret<Vec<u8>>,
+    /// The key spec, for a private key.
+    pub(super) private_spec: Option<String>,
+}
+
+impl MaterialFile {
+    pub(super) fn read(&self) -> Result<Material, Failed> {
+        let mut bytes = files::read_secret(&self.file, "the key material", FILE_BYTES_MAX)?;
+        if let Some(encoding) = self.encoding {
+            let text = saved::text(bytes);
+            let decoded = str::from_utf8(text.expose()).ok().and_then(match encoding {
+                Encoding::Hex => strongroom_base::input::hex,
+                Encoding::Base64 => input::base64,
+            });
+            bytes = Secret::new(decoded.ok_or("the key material does not have this --encoding")?);
+        }
+        if let Some(file) = &self.unwrap_with {
+            bytes = unwrap(file, bytes.expose())?;
+        }
+        let pem = saved::pem(Secret::new(bytes.expose().clone()));
+        let is_pem = pem.expose().windows(10).any(|text| text == b"-----BEGIN");
+        if is_pem {
+            let key = PrivateKeyDer::from_pem_slice(pem.expose())
+                .map_err(|_| "the file has no plain PEM private key; if it is encrypted, pipe it through `openssl pkey`")?;
+            bytes = Secret::new(key.secret_der().to_vec());
+        }
+        if let Ok(pair) = pkcs8::read(bytes.expose()) {
+            bytes = pair.private;
+        }
+        let private_spec = spec_of(bytes.expose());
+        if is_pem && private_spec.is_none() {
+            return Err("the private key is damaged, or KMS cannot import its type".into());
+        }
+        Ok(Material {
+            bytes,
+            private_spec,
+        })
+    }
+}
+
+impl Material {
+    /// Fails if ImportKeyMaterial would refuse it for `spec`, which it does without a reason.
+    pub(super) fn check(&self, spec: &str) -> Result<(), Failed> {
+        let (least, most) = match (self.private_spec.as_deref(), spec) {
+            (Some(own), _) if own == spec => return Ok(()),
+            (Some(own), _) => {
+                return Err(format!("the file has a key of the spec {own}, not {spec}").into());
+            }
+            (None, SYMMETRIC) => (32, 32),
+            (None, "HMAC_224") => (28, 64),
+            (None, "HMAC_256") => (32, 64),
+            (None, "HMAC_384") => (48, 128),
+            (None, "HMAC_512") => (64, 128),
+            (None, _) => {
+                return Err(format!("the file has no private key of the spec {spec}").into());
+            }
+        };
+        let length = self.bytes.expose().len();
+        if (least..=most).contains(&length) {
+            return Ok(());
+        }
+        let needed = if least == most {
+            least.to_string()
+        } else {
+            format!("{least} to {most}")
+        };
+        Err(format!(
+            "the key material has {length} bytes, but {spec} needs {needed}\n  \
+             for text, pass --encoding hex or base64; for an HMAC key, pass --spec"
+        )
+        .into())
+    }
+
+    pub(super) fn wrapping_algorithm(&self) -> &'static str {
+        match self.is_rsa() {
+            true => "RSA_AES_KEY_WRAP_SHA_256",
+            false => "RSAES_OAEP_SHA_256",
+        }
+    }
+
+    /// Returns the EncryptedKeyMaterial for a wrapping key from GetParametersForImport.
+    pub(super) fn wrap(&self, public_key: &[u8]) -> Option<Vec<u8>> {
+        let encrypt = |plaintext: &[u8]| oaep_encrypt(public_key, OaepHash::Sha256, plaintext).ok();
+        if !self.is_rsa() {
+            return encrypt(self.bytes.expose());
+        }
+        let key: Secret<[u8; 32]> = Secret::new(Env::system().random_bytes());
+        Some(
+            [
+                encrypt(key.expose())?,
+                key_wrap::wrap(key.expose(), self.bytes.expose()).ok()?,
+            ]
+            .concat(),
+        )
+    }
+
+    fn is_rsa(&self) -> bool {
+        self.private_spec
+            .as_ref()
+            .is_some_and(|spec| spec.starts_with("RSA_"))
+    }
+}
+
+fn unwrap(key_file: &Path, wrapped: &[u8]) -> Result<Secret<Vec<u8>>, Failed> {
+    let key = strongroom_client::private_key(key_file, "--unwrap-with")?;
+    let key = pkcs8::read(key.secret_der())
+        .ok()
+        .and_then(|pair| RsaDecryptingKey::from_pkcs8(pair.private.expose()).ok())
+        .ok_or("--unwrap-with needs an RSA key of 2048, 3072 or 4096 bits")?;
+    key.unwrap_aes_wrapped(OaepHash::Sha256, wrapped)
+        .map_err(|_| "cannot unwrap the key material; check --unwrap-with and --encoding".into())
+}
+
+fn spec_of(pkcs8: &[u8]) -> Option<String> {
+    if let Ok(key) = rsa::PrivateKey::from_pkcs8(pkcs8) {
+        return Some(format!("RSA_{}", key.bits()));
+    }
+    let spec = match EcKeyPair::from_pkcs8(pkcs8).map(|pair| pair.curve()) {
+        Ok(Curve::P256) => "ECC_NIST_P256",
+        Ok(Curve::P384) => "ECC_NIST_P384",
+        Ok(Curve::P521) => "ECC_NIST_P521",
+        Ok(Curve::Secp256k1) => "ECC_SECG_P256K1",
+        _ if Ed25519KeyPair::from_pkcs8(pkcs8).is_ok() => "ECC_NIST_EDWARDS25519",
+        _ if Sm2KeyPair::from_pkcs8(pkcs8).is_ok() => "SM2",
+        _ => return None,
+    };
+    Some(spec.to_owned())
+}
