@@ -37,6 +37,7 @@ pub(crate) mod s3;
 pub(crate) mod seal;
 pub(crate) mod serve;
 pub(crate) mod setup;
+pub(crate) mod sign;
 pub(crate) mod slot;
 pub(crate) mod status;
 pub(crate) mod tls;

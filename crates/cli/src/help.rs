@@ -18,6 +18,8 @@ const GROUPS: [(&str, &[&str]); 6] = [
             "encrypt",
             "decrypt",
             "reencrypt",
+            "sign",
+            "verify",
             "whoami",
             "login",
             "logout",

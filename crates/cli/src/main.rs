@@ -127,6 +127,16 @@ enum Command {
     /// replaced atomically, and no plaintext is written to disk.
     #[command(after_help = help::examples(&["strongroom reencrypt report.pdf.encrypted --key files-2"]))]
     Reencrypt(commands::reencrypt::Arguments),
+    /// Sign a file of any size with a KMS key
+    ///
+    /// The output defaults to FILE.sig. You need kms:GetPublicKey and kms:Sign.
+    #[command(after_help = help::examples(&["strongroom sign release.tar --key signing"]))]
+    Sign(commands::sign::Sign),
+    /// Verify the signature of a file
+    ///
+    /// The exit status is 0 only for a valid signature. You need kms:GetPublicKey and kms:Verify.
+    #[command(after_help = help::examples(&["strongroom verify release.tar --key signing"]))]
+    Verify(commands::sign::Verify),
     /// Show the server and the identity that commands use
     Whoami(commands::whoami::Arguments),
     /// Sign in through the server's identity provider
@@ -382,6 +392,8 @@ impl Command {
                 | Self::Encrypt(_)
                 | Self::Decrypt(_)
                 | Self::Reencrypt(_)
+                | Self::Sign(_)
+                | Self::Verify(_)
                 | Self::Whoami(_)
                 | Self::Ca(_)
                 | Self::Disk(_)
@@ -447,6 +459,8 @@ fn main() -> ExitCode {
         Command::Encrypt(arguments) => commands::encrypt::run(&arguments),
         Command::Decrypt(arguments) => commands::decrypt::run(&arguments),
         Command::Reencrypt(arguments) => commands::reencrypt::run(&arguments),
+        Command::Sign(arguments) => commands::sign::sign(&arguments),
+        Command::Verify(arguments) => commands::sign::verify(&arguments),
         Command::Whoami(arguments) => commands::whoami::run(&arguments),
         Command::Ca(arguments) => commands::ca::run(&arguments),
         Command::Disk(arguments) => commands::disk::run(&arguments),
