@@ -33,6 +33,7 @@ pub(crate) mod reencrypt;
 pub(crate) mod report;
 pub(crate) mod restore;
 pub(crate) mod resume;
+pub(crate) mod run;
 pub(crate) mod s3;
 pub(crate) mod seal;
 pub(crate) mod serve;

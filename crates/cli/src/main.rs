@@ -44,6 +44,7 @@ mod retention;
 mod rotation_functions;
 mod s3_process;
 mod secret_source;
+mod secrets;
 mod seed;
 mod server;
 mod sign_in;
@@ -137,6 +138,15 @@ enum Command {
     /// The exit status is 0 only for a valid signature. You need kms:GetPublicKey and kms:Verify.
     #[command(after_help = help::examples(&["strongroom verify release.tar --key signing"]))]
     Verify(commands::sign::Verify),
+    /// Run a program with secrets in its environment
+    ///
+    /// The program replaces this command, so signals and the exit status are its own. If a secret is
+    /// missing or refused, the program does not start, and the exit status is 125.
+    #[command(after_help = help::examples(&[
+        "strongroom run --secret shop/env -- ./server --port 8080",
+        "strongroom run --secret PGPASSWORD=shop/db#password -- psql",
+    ]))]
+    Run(commands::run::Arguments),
     /// Show the server and the identity that commands use
     Whoami(commands::whoami::Arguments),
     /// Sign in through the server's identity provider
@@ -394,6 +404,7 @@ impl Command {
                 | Self::Reencrypt(_)
                 | Self::Sign(_)
                 | Self::Verify(_)
+                | Self::Run(_)
                 | Self::Whoami(_)
                 | Self::Ca(_)
                 | Self::Disk(_)
@@ -461,6 +472,7 @@ fn main() -> ExitCode {
         Command::Reencrypt(arguments) => commands::reencrypt::run(&arguments),
         Command::Sign(arguments) => commands::sign::sign(&arguments),
         Command::Verify(arguments) => commands::sign::verify(&arguments),
+        Command::Run(arguments) => return commands::run::run(&arguments),
         Command::Whoami(arguments) => commands::whoami::run(&arguments),
         Command::Ca(arguments) => commands::ca::run(&arguments),
         Command::Disk(arguments) => commands::disk::run(&arguments),

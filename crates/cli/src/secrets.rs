@@ -1,0 +1,251 @@
+//! The Secrets Manager calls that `strongroom secret` and `strongroom run` share. No error contains
+//! a value, and the program's allocator wipes the copies in requests and responses.
+
+pub(crate) mod dotenv;
+pub(crate) mod environment;
+pub(crate) mod fields;
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use serde_json::{Value, json};
+use strongroom_base::{Env, Secret, hex};
+use strongroom_client::NotDone;
+
+use crate::customer::{Asked, Customer};
+use crate::json::{blob, member, text};
+use crate::table::printable;
+use crate::{Failed, input};
+
+pub(crate) const VALUE_BYTES_MAX: usize = 65_536;
+pub(crate) const NAME_RULE: &str =
+    "the name of a secret has up to 512 letters, digits and the characters /_+=.@-";
+const TOKENS: [&str; 2] = ["NextToken"; 2];
+
+/// The value of one version.
+pub(crate) enum Content {
+    Text(Secret<String>),
+    Binary(Secret<Vec<u8>>),
+}
+
+/// A client of Secrets Manager.
+pub(crate) struct Secrets(pub(crate) Customer);
+
+impl Content {
+    pub(crate) fn of_text(text: &str) -> Self {
+        Self::Text(Secret::new(text.to_owned()))
+    }
+
+    pub(crate) fn of_bytes(bytes: Secret<Vec<u8>>) -> Self {
+        match str::from_utf8(bytes.expose()) {
+            Ok(text) if !text.contains('\0') => Self::of_text(text),
+            _ => Self::Binary(bytes),
+        }
+    }
+
+    /// Reads the output of GetSecretValue.
+    pub(crate) fn of_response(response: &Value) -> Result<Self, Failed> {
+        match member(response, "SecretString").as_str() {
+            Some(text) => Ok(Self::of_text(text)),
+            None => Ok(Self::Binary(Secret::new(blob(response, "SecretBinary")?))),
+        }
+    }
+
+    pub(crate) fn bytes(&self) -> &[u8] {
+        match self {
+            Self::Text(text) => text.expose().as_bytes(),
+            Self::Binary(bytes) => bytes.expose(),
+        }
+    }
+
+    pub(crate) fn text(&self) -> Option<&str> {
+        match self {
+            Self::Text(text) => Some(text.expose()),
+            Self::Binary(_) => None,
+        }
+    }
+
+    /// Returns the SecretBinary of a binary value.
+    pub(crate) fn base64(&self) -> Option<String> {
+        self.text().is_none().then(|| STANDARD.encode(self.bytes()))
+    }
+
+    pub(crate) fn matches(&self, other: &Self) -> bool {
+        match (self, other) {
+            (Self::Text(own), Self::Text(_)) => own.matches(other.bytes()),
+            (Self::Binary(own), Self::Binary(_)) => own.matches(other.bytes()),
+            _ => false,
+        }
+    }
+
+    /// Returns the members of a value that is a JSON object.
+    pub(crate) fn fields(&self) -> Option<Vec<(String, Self)>> {
+        let fields = fields::split(self.text()?).ok()?;
+        Some(
+            fields
+                .into_iter()
+                .map(|field| (field.name.clone(), Self::Text(field.text())))
+                .collect(),
+        )
+    }
+
+    /// Returns one member of the secret `name`.
+    pub(crate) fn field(&self, name: &str, field: &str) -> Result<Self, Failed> {
+        let fields = self
+            .fields()
+            .ok_or_else(|| format!("{name} has no fields, because it is not a JSON object"))?;
+        let found = fields.into_iter().rfind(|(own, _)| own == field);
+        found
+            .map(|(_, value)| value)
+            .ok_or_else(|| format!("{name} has no field {field}").into())
+    }
+}
+
+impl Secrets {
+    /// Calls an operation on the secret `name`. Returns `None` if it or its version does not exist.
+    pub(crate) fn find(
+        &mut self,
+        operation: &str,
+        name: &str,
+        mut input: Value,
+    ) -> Result<Option<Value>, Failed> {
+        if let Some(members) = input.as_object_mut() {
+            let member = if operation == "CreateSecret" {
+                "Name"
+            } else {
+                "SecretId"
+            };
+            members.insert(member.to_owned(), name.into());
+        }
+        self.0.go_to(name)?;
+        match self.0.try_call(operation, &input) {
+            Ok(output) => Ok(Some(output)),
+            Err(NotDone::Refused { code, .. }) if code == "ResourceNotFoundException" => Ok(None),
+            Err(error) => Err(format!(
+                "{}: {}",
+                printable(name),
+                self.0.explained(&error, &Asked::of(operation))
+            )
+            .into()),
+        }
+    }
+
+    /// As [`Secrets::find`], but a missing secret is an error.
+    pub(crate) fn call(
+        &mut self,
+        operation: &str,
+        name: &str,
+        input: Value,
+    ) -> Result<Value, Failed> {
+        self.find(operation, name, input)?.ok_or_else(|| {
+            format!(
+                "{}: there is no such secret or version in {}\n  list the secrets: strongroom secret list",
+                printable(name), self.0.current_region()
+            ).into()
+        })
+    }
+
+    /// Returns the current value.
+    pub(crate) fn get(&mut self, name: &str) -> Result<Content, Failed> {
+        Content::of_response(&self.call("GetSecretValue", name, json!({}))?)
+    }
+
+    /// Returns the value of a version, by default the current one, if it exists.
+    pub(crate) fn find_version(
+        &mut self,
+        name: &str,
+        id: Option<&str>,
+    ) -> Result<Option<Content>, Failed> {
+        let response = self.find("GetSecretValue", name, json!({ "VersionId": id }))?;
+        response.as_ref().map(Content::of_response).transpose()
+    }
+
+    /// Returns the descriptions of the secrets below `prefix`, sorted by name.
+    pub(crate) fn list(&mut self, prefix: &str) -> Result<Vec<Value>, Failed> {
+        let filters = (!prefix.is_empty()).then(|| json!([{ "Key": "name", "Values": [prefix] }]));
+        let input = json!({ "Filters": filters, "MaxResults": 100 });
+        self.0.go_to(prefix)?;
+        let mut found =
+            self.0
+                .list_pages(&Asked::of("ListSecrets"), "SecretList", input, TOKENS)?;
+        found.retain(|secret| text(secret, "Name").starts_with(prefix));
+        found.sort_by(|one, other| text(one, "Name").cmp(text(other, "Name")));
+        Ok(found)
+    }
+
+    /// Returns the current values below `prefix`, under the rest of their names. There is at least one.
+    pub(crate) fn get_all(&mut self, prefix: &str) -> Result<Vec<(String, Content)>, Failed> {
+        let mut values = Vec::new();
+        for secret in self.list(prefix)? {
+            let name = text(&secret, "Name");
+            values.push((
+                name.strip_prefix(prefix).unwrap_or(name).to_owned(),
+                self.get(name)?,
+            ));
+        }
+        if values.is_empty() {
+            return Err(format!(
+                "no secret in {} has a name that starts with \"{prefix}\"",
+                self.0.current_region()
+            )
+            .into());
+        }
+        Ok(values)
+    }
+
+    /// Returns the descriptions of all versions, oldest first.
+    pub(crate) fn versions(&mut self, name: &str) -> Result<Vec<Value>, Failed> {
+        let input = json!({ "SecretId": name, "IncludeDeprecated": true, "MaxResults": 100 });
+        let mut versions = self.0.list_pages(
+            &Asked::of("ListSecretVersionIds"),
+            "Versions",
+            input,
+            TOKENS,
+        )?;
+        // Strongroom lists the newest first, which orders those of the same millisecond.
+        versions.reverse();
+        let created = |version: &Value| member(version, "CreatedDate").as_f64().unwrap_or_default();
+        versions.sort_by(|one, other| created(one).total_cmp(&created(other)));
+        Ok(versions)
+    }
+}
+
+/// Adds a version to the input of CreateSecret or PutSecretValue. Its ID is random by default.
+pub(crate) fn with_version(mut input: Value, id: Option<&str>, content: &Content) -> Value {
+    let id = id.map_or_else(|| hex::encode(&Env::system().id::<16>()), str::to_owned);
+    if let Some(members) = input.as_object_mut() {
+        members.insert("ClientRequestToken".to_owned(), id.into());
+        members.insert("SecretString".to_owned(), content.text().into());
+        members.insert("SecretBinary".to_owned(), content.base64().into());
+    }
+    input
+}
+
+/// Fails if `--key` is not how the output of DescribeSecret names the secret's key.
+pub(crate) fn check_key(described: &Value, key: Option<&str>) -> Result<(), Failed> {
+    let own = member(described, "KmsKeyId")
+        .as_str()
+        .unwrap_or("alias/aws/secretsmanager");
+    match key.filter(|key| *key != own) {
+        Some(_) => Err(printable(&format!(
+            "{} already exists under the key {own}; omit --key, or change the key with `aws secretsmanager update-secret`",
+            text(described, "Name")
+        )).into()),
+        None => Ok(()),
+    }
+}
+
+pub(crate) fn is_valid_name(name: &str) -> bool {
+    (1..=512).contains(&name.len())
+        && name
+            .bytes()
+            .all(|byte| byte.is_ascii_alphanumeric() || b"/_+=.@-".contains(&byte))
+}
+
+/// Parses a prefix, and ends it with a slash, so that `shop` does not select `shopping/`.
+pub(crate) fn prefix(text: &str) -> Result<String, &'static str> {
+    let prefix = format!("{}/", input::identifier(text)?.trim_end_matches('/'));
+    is_valid_name(&prefix).then_some(prefix).ok_or(NAME_RULE)
+}
+
+#[cfg(test)]
+mod tests;

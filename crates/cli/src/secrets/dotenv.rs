@@ -1,0 +1,149 @@
+//! Reads and writes `.env` files. Unlike dotenv libraries, it never expands `$`, which would change
+//! passwords, and its errors quote nothing.
+
+use strongroom_base::Secret;
+
+const BLANKS: [char; 2] = [' ', '\t'];
+const QUOTES: [char; 2] = ['\'', '"'];
+const UNCLOSED: &str = "the quote is not closed";
+
+pub(crate) struct Entry {
+    pub(crate) name: String,
+    pub(crate) value: Secret<String>,
+    /// The position of the entry in the text.
+    pub(crate) offset: usize,
+}
+
+/// Returns the entries, or the position of the first invalid one and the reason.
+pub(crate) fn parse(text: &str) -> Result<Vec<Entry>, (usize, &'static str)> {
+    let (mut rest, mut entries) = (text.trim_start(), Vec::new());
+    while !rest.is_empty() {
+        let offset = text.len() - rest.len();
+        let fault = |reason| (offset, reason);
+        if rest.starts_with('#') {
+            take_line(&mut rest).map_err(fault)?;
+        } else {
+            let name = take_name(&mut rest).map_err(fault)?.to_owned();
+            let value = Secret::new(take_value(&mut rest).map_err(fault)?);
+            entries.push(Entry {
+                name,
+                value,
+                offset,
+            });
+        }
+        rest = rest.trim_start();
+    }
+    Ok(entries)
+}
+
+/// Returns an assignment that both [`parse`] and a POSIX shell read as exactly `value`.
+pub(crate) fn assignment(name: &str, value: &str) -> String {
+    format!("{name}='{}'\n", value.replace('\'', r"'\''"))
+}
+
+fn take_name<'a>(rest: &mut &'a str) -> Result<&'a str, &'static str> {
+    const EXPECTED: &str = "expected NAME=VALUE; put a value of several lines in quotes";
+    let (name, after) = rest.split_once('=').ok_or(EXPECTED)?;
+    let name = name.trim_end_matches(BLANKS);
+    let name = match name.split_once(BLANKS) {
+        Some(("export", name)) => name.trim_start_matches(BLANKS),
+        _ => name,
+    };
+    if name.is_empty()
+        || !name
+            .bytes()
+            .all(|byte| byte.is_ascii_alphanumeric() || b"_.-".contains(&byte))
+    {
+        return Err(EXPECTED);
+    }
+    *rest = after;
+    Ok(name)
+}
+
+fn take_value(rest: &mut &str) -> Result<String, &'static str> {
+    let start = rest.trim_start_matches(BLANKS);
+    if !start.starts_with(QUOTES) {
+        let value = without_comment(take_line(rest)?);
+        if value.starts_with("-----BEGIN") && !value.contains("-----END") {
+            return Err("put a value of several lines in quotes");
+        }
+        if value.starts_with(['“', '‘', '„']) {
+            return Err("the value starts with a typographic quote; put it in straight quotes");
+        }
+        return Ok(value.to_owned());
+    }
+    *rest = start;
+    let value = take_quoted(rest)?;
+    let written = start.strip_suffix(*rest).unwrap_or_default();
+    if !without_comment(take_line(rest)?).is_empty() {
+        return Err(
+            "text follows the closing quote; close each quote, and escape those in a value",
+        );
+    }
+    // A CR is part of the value only if the entry itself ends without one.
+    match rest.starts_with('\n') {
+        true => Ok(value),
+        false => take_quoted(&mut written.replace("\r\n", "\n").as_str()),
+    }
+}
+
+fn take_quoted(rest: &mut &str) -> Result<String, &'static str> {
+    let mut value = String::new();
+    if let Some(inside) = rest.strip_prefix('"') {
+        let mut characters = inside.chars();
+        loop {
+            match characters.next().ok_or(UNCLOSED)? {
+                '"' => break,
+                '\\' => match characters.next().ok_or(UNCLOSED)? {
+                    'n' => value.push('\n'),
+                    'r' => value.push('\r'),
+                    't' => value.push('\t'),
+                    escaped @ ('"' | '\\' | '$' | '`') => value.push(escaped),
+                    _ => {
+                        return Err(
+                            "a backslash starts an unknown escape; double it, or use single quotes",
+                        );
+                    }
+                },
+                character => value.push(character),
+            }
+        }
+        *rest = characters.as_str();
+        return Ok(value);
+    }
+    while let Some(inside) = rest.strip_prefix('\'') {
+        let (part, after) = inside.split_once('\'').ok_or(UNCLOSED)?;
+        value.push_str(part);
+        // These are the two ways in which shells continue with a literal quote.
+        let continued = after
+            .strip_prefix(r"\'")
+            .or_else(|| after.strip_prefix("\"'\""));
+        *rest = continued.unwrap_or(after);
+        match continued {
+            Some(_) => value.push('\''),
+            None => break,
+        }
+    }
+    Ok(value)
+}
+
+/// Takes the text before the next line break.
+fn take_line<'a>(rest: &mut &'a str) -> Result<&'a str, &'static str> {
+    let (line, after) = rest.split_at(rest.find(['\r', '\n']).unwrap_or(rest.len()));
+    *rest = after;
+    match after.trim_start_matches('\r').chars().next() {
+        None | Some('\n') => Ok(line),
+        Some(_) => Err("a line ends with CR alone; save the file with LF or CRLF"),
+    }
+}
+
+fn without_comment(line: &str) -> &str {
+    let start = [" #", "\t#"]
+        .iter()
+        .filter_map(|mark| line.find(mark))
+        .min();
+    start
+        .and_then(|start| line.get(..start))
+        .unwrap_or(line)
+        .trim_matches(BLANKS)
+}

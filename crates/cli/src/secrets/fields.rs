@@ -1,0 +1,58 @@
+//! Splits a JSON object into the text of its members, so that numbers keep all their digits.
+
+use serde::de::{DeserializeOwned, IgnoredAny};
+use serde_json::{Deserializer, Value};
+use strongroom_base::Secret;
+
+pub(crate) struct Field<'a> {
+    pub(crate) name: String,
+    /// The value as it is written.
+    pub(crate) json: &'a str,
+    /// The position of the value in the object's text.
+    pub(crate) offset: usize,
+}
+
+impl Field<'_> {
+    /// Returns the content of a string, and any other value as JSON.
+    pub(crate) fn text(&self) -> Secret<String> {
+        Secret::new(serde_json::from_str(self.json).unwrap_or_else(|_| self.json.to_owned()))
+    }
+}
+
+/// Returns the members in their order, or the line at which `text` is not a JSON object.
+pub(crate) fn split(text: &str) -> Result<Vec<Field<'_>>, usize> {
+    serde_json::from_str::<Value>(text).map_err(|error| error.line())?;
+    split_valid(text).ok_or(1)
+}
+
+/// Returns the JSON of the member `name`.
+pub(crate) fn find<'a>(text: &'a str, name: &str) -> Option<&'a str> {
+    Some(
+        split(text)
+            .ok()?
+            .iter()
+            .find(|field| field.name == name)?
+            .json,
+    )
+}
+
+fn split_valid(text: &str) -> Option<Vec<Field<'_>>> {
+    let mut rest = text.trim_start().strip_prefix('{')?.trim_start();
+    let mut fields = Vec::new();
+    while !rest.starts_with('}') {
+        let (name, _) = take(&mut rest)?;
+        let offset = text.len() - rest.len();
+        let (IgnoredAny, json) = take(&mut rest)?;
+        fields.push(Field { name, json, offset });
+    }
+    Some(fields)
+}
+
+/// Takes one value and its separator.
+fn take<'a, T: DeserializeOwned>(rest: &mut &'a str) -> Option<(T, &'a str)> {
+    let mut values = Deserializer::from_str(rest).into_iter();
+    let value = values.next()?.ok()?;
+    let (json, after) = rest.split_at_checked(values.byte_offset())?;
+    *rest = after.trim_start_matches([' ', '\t', '\r', '\n', ':', ',']);
+    Some((value, json))
+}
