@@ -36,6 +36,7 @@ pub(crate) mod resume;
 pub(crate) mod run;
 pub(crate) mod s3;
 pub(crate) mod seal;
+pub(crate) mod secret;
 pub(crate) mod serve;
 pub(crate) mod setup;
 pub(crate) mod sign;

@@ -20,6 +20,7 @@ const GROUPS: [(&str, &[&str]); 6] = [
             "reencrypt",
             "sign",
             "verify",
+            "secret",
             "run",
             "whoami",
             "login",

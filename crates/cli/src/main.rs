@@ -138,6 +138,13 @@ enum Command {
     /// The exit status is 0 only for a valid signature. You need kms:GetPublicKey and kms:Verify.
     #[command(after_help = help::examples(&["strongroom verify release.tar --key signing"]))]
     Verify(commands::sign::Verify),
+    /// Read, store, import and export secrets
+    #[command(after_help = help::examples(&[
+        "strongroom secret put shop/api-key",
+        "strongroom secret get shop/api-key",
+        "strongroom secret import .env --name shop/env",
+    ]))]
+    Secret(commands::secret::Arguments),
     /// Run a program with secrets in its environment
     ///
     /// The program replaces this command, so signals and the exit status are its own. If a secret is
@@ -404,6 +411,7 @@ impl Command {
                 | Self::Reencrypt(_)
                 | Self::Sign(_)
                 | Self::Verify(_)
+                | Self::Secret(_)
                 | Self::Run(_)
                 | Self::Whoami(_)
                 | Self::Ca(_)
@@ -472,6 +480,7 @@ fn main() -> ExitCode {
         Command::Reencrypt(arguments) => commands::reencrypt::run(&arguments),
         Command::Sign(arguments) => commands::sign::sign(&arguments),
         Command::Verify(arguments) => commands::sign::verify(&arguments),
+        Command::Secret(arguments) => commands::secret::run(&arguments),
         Command::Run(arguments) => return commands::run::run(&arguments),
         Command::Whoami(arguments) => commands::whoami::run(&arguments),
         Command::Ca(arguments) => commands::ca::run(&arguments),

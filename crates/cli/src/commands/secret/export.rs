@@ -1,0 +1,84 @@
+//! `strongroom secret export`. It writes nothing unless it can write every value.
+
+use std::path::Path;
+
+use serde_json::{Map, Value, json};
+use strongroom_audit::cloudtrail::without_controls;
+
+use crate::customer::Api;
+use crate::export::Destination;
+use crate::json::text;
+use crate::secrets::environment::Environment;
+use crate::secrets::{self, Content, Secrets, dotenv};
+use crate::{Failed, input};
+
+#[derive(clap::Args)]
+#[command(group = clap::ArgGroup::new("secrets").required(true))]
+pub(super) struct Arguments {
+    /// Export the fields of this secret
+    #[arg(group = "secrets", value_parser = input::identifier)]
+    name: Option<String>,
+    /// Export each secret below this prefix, under the rest of its name
+    #[arg(long, group = "secrets", value_parser = secrets::prefix)]
+    prefix: Option<String>,
+    /// Export every secret of the Region
+    #[arg(long, group = "secrets")]
+    all: bool,
+    /// Write JSON, which keeps all names and binary values; implied by --output FILE.json
+    #[arg(long)]
+    json: bool,
+    /// Let a .env file set this variable, although it can control a program; may be repeated
+    #[arg(long, value_name = "VARIABLE")]
+    allow: Vec<String>,
+    #[command(flatten)]
+    destination: Destination,
+    #[command(flatten)]
+    api: Api,
+}
+
+pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
+    let mut out = arguments.destination.open_for_secrets()?;
+    out.write_text(&render(arguments)?)?;
+    out.finish()
+}
+
+fn render(arguments: &Arguments) -> Result<String, Failed> {
+    let extension = arguments.destination.path().and_then(Path::extension);
+    let is_json = arguments.json || extension.is_some_and(|text| text.eq_ignore_ascii_case("json"));
+    let mut secrets = Secrets(
+        arguments
+            .api
+            .open_secrets(arguments.name.as_deref().unwrap_or_default())?,
+    );
+    let mut environment = Environment::new(&arguments.allow);
+    if let Some(id) = &arguments.name {
+        let response = secrets.call("GetSecretValue", id, json!({}))?;
+        let (name, content) = (text(&response, "Name"), Content::of_response(&response)?);
+        match content.text() {
+            Some(object) if is_json && content.fields().is_some() => return Ok(object.to_owned()),
+            _ if is_json => return Ok(to_json(&[(name.to_owned(), content)])),
+            _ => environment.add_secret(name, &content)?,
+        }
+    } else {
+        let prefix = arguments.prefix.as_deref();
+        let values = secrets.get_all(prefix.unwrap_or_default())?;
+        if is_json {
+            return Ok(to_json(&values));
+        }
+        environment.add_all(prefix.unwrap_or("the export"), &values)?;
+    }
+    Ok(environment
+        .variables
+        .iter()
+        .map(|(name, value)| dotenv::assignment(name, value.expose()))
+        .collect())
+}
+
+fn to_json(values: &[(String, Content)]) -> String {
+    let member = |(name, content): &(String, Content)| match content.text() {
+        Some(text) => (name.clone(), text.into()),
+        None => (name.clone(), json!({ "SecretBinary": content.base64() })),
+    };
+    let members: Map<_, _> = values.iter().map(member).collect();
+    without_controls(format!("{:#}\n", Value::from(members)))
+}

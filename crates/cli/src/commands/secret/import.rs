@@ -1,0 +1,176 @@
+//! `strongroom secret import`: reads a whole source, compares it with the server, and only then
+//! writes.
+
+mod batch;
+mod file;
+mod plan;
+mod secrets_manager;
+mod vault;
+
+use std::path::PathBuf;
+
+use serde_json::json;
+use strongroom_base::Env;
+
+use crate::customer::Api;
+use crate::progress::Meter;
+use crate::secrets::{self, Secrets};
+use crate::table::printable;
+use crate::{Failed, input, json, output};
+use batch::{Batch, Item};
+use plan::Plan;
+
+const PROBLEMS_SHOWN_MAX: usize = 20;
+
+#[derive(clap::Args)]
+#[command(group = clap::ArgGroup::new("source").required(true))]
+pub(super) struct Arguments {
+    /// A .env file or a JSON object, or - for standard input; each entry becomes a secret
+    #[arg(group = "source")]
+    file: Option<PathBuf>,
+    /// Store the whole file as this one secret, with a field for each entry
+    #[arg(long, value_parser = input::identifier, conflicts_with_all = ["prefix", "from_vault", "from_profile", "exclude"])]
+    name: Option<String>,
+    /// Read this KV mount, or a folder in it, from OpenBao or Vault
+    ///
+    /// The command reads BAO_ADDR, BAO_TOKEN, BAO_CACERT and BAO_NAMESPACE, their equivalents with
+    /// VAULT_, and ~/.vault-token. MOUNT/PATH becomes the secret MOUNT/PATH.
+    #[arg(long, value_name = "MOUNT", group = "source", value_parser = input::identifier)]
+    from_vault: Option<String>,
+    /// Read the Secrets Manager of this profile
+    #[arg(long, value_name = "NAME", group = "source", value_parser = input::identifier)]
+    from_profile: Option<String>,
+    /// Read only the secrets of --from-profile below this prefix
+    #[arg(long, value_name = "PREFIX", conflicts_with_all = ["file", "from_vault"], value_parser = secrets::prefix)]
+    from_prefix: Option<String>,
+    /// Start the new names with this prefix, in place of the mount or --from-prefix
+    #[arg(long, value_parser = secrets::prefix)]
+    prefix: Option<String>,
+    /// Leave out the secret that has this name in the source; may be repeated
+    #[arg(long, value_name = "NAME")]
+    exclude: Vec<String>,
+    /// Copy only current values; version numbers change, so never use this for database keys
+    #[arg(long, conflicts_with = "file")]
+    current_only: bool,
+    /// The KMS key of the secrets; defaults to aws/secretsmanager
+    #[arg(short, long, value_parser = input::key)]
+    key: Option<String>,
+    /// Compare and report, but change nothing
+    #[arg(long)]
+    dry_run: bool,
+    /// Print JSON
+    #[arg(long)]
+    json: bool,
+    #[command(flatten)]
+    api: Api,
+}
+
+pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
+    let mut target = Secrets(arguments.api.open_secrets("")?);
+    let unchanged = |error| format!("{error}\n  nothing was changed");
+    let items = read(arguments).map_err(unchanged)?;
+    let key = arguments.key.as_deref();
+    let plans = compare(&mut target, &items, key).map_err(unchanged)?;
+    if !arguments.dry_run {
+        let mut meter =
+            Meter::counting("secrets imported", Some(plans.len() as u64), &Env::system());
+        for (done, plan) in plans.iter().enumerate() {
+            plan.apply(&mut target, key).map_err(|error| {
+                format!(
+                    "{error}\n  {done} of {} secrets are complete; repeat the command to continue",
+                    plans.len()
+                )
+            })?;
+            meter.advance(1);
+        }
+    }
+    report(arguments, &plans)
+}
+
+fn read(arguments: &Arguments) -> Result<Vec<Item>, Failed> {
+    let mut batch = Batch::new(arguments);
+    if let Some(path) = &arguments.file {
+        file::read(&mut batch, path, arguments.name.as_deref())?;
+    } else if let Some(path) = &arguments.from_vault {
+        vault::read(&mut batch, path)?;
+    } else if let Some(profile) = &arguments.from_profile {
+        secrets_manager::read(
+            &mut batch,
+            profile,
+            arguments.from_prefix.as_deref().unwrap_or_default(),
+        )?;
+    }
+    batch.finish()
+}
+
+fn compare<'a>(
+    target: &mut Secrets,
+    items: &'a [Item],
+    key: Option<&str>,
+) -> Result<Vec<Plan<'a>>, Failed> {
+    let mut meter = Meter::counting("secrets compared", Some(items.len() as u64), &Env::system());
+    let (mut plans, mut problems) = (Vec::new(), Vec::new());
+    for item in items {
+        match Plan::make(target, item, key)? {
+            Ok(plan) => plans.push(plan),
+            Err(reason) => problems.push(printable(&format!("{}: {reason}", item.origin))),
+        }
+        meter.advance(1);
+    }
+    let count = problems.len();
+    problems.truncate(PROBLEMS_SHOWN_MAX);
+    match count {
+        0 => Ok(plans),
+        _ => Err(format!(
+            "{count} of {} secrets cannot be imported\n  {}",
+            items.len(),
+            problems.join("\n  ")
+        )
+        .into()),
+    }
+}
+
+fn report(arguments: &Arguments, plans: &[Plan<'_>]) -> Result<(), Failed> {
+    if arguments.json {
+        let row = |plan: &Plan<'_>| {
+            json!({
+                "name": plan.item.name,
+                "action": plan.action.name(),
+                "versions": plan.missing.len(),
+                "note": plan.note(),
+            })
+        };
+        let rows: Vec<_> = plans.iter().map(row).collect();
+        return Ok(json::print(
+            &json!({ "dryRun": arguments.dry_run, "secrets": rows }),
+        )?);
+    }
+    let line = |plan: &Plan<'_>| {
+        let note = plan
+            .note()
+            .map(|note| format!(": {note}"))
+            .unwrap_or_default();
+        printable(&format!(
+            "{:<9}  {}{note}",
+            plan.action.name(),
+            plan.item.name
+        )) + "\n"
+    };
+    let lines: String = plans.iter().map(line).collect();
+    let counts = plan::Action::ALL.map(|action| {
+        format!(
+            "{} {}",
+            plans.iter().filter(|plan| plan.action == action).count(),
+            action.name()
+        )
+    });
+    let versions: usize = plans.iter().map(|plan| plan.missing.len()).sum();
+    let outcome = match arguments.dry_run {
+        true => format!("Dry run: nothing was changed. Versions to write: {versions}."),
+        false => format!("Versions written and read back: {versions}."),
+    };
+    Ok(output::print(&format!(
+        "{lines}{}. {outcome}\n",
+        counts.join(", ")
+    ))?)
+}

@@ -1,0 +1,133 @@
+//! The secrets of an import, which stay in memory until all of them are checked.
+
+use std::collections::BTreeSet;
+
+use serde_json::Value;
+use strongroom_base::Env;
+
+use super::Arguments;
+use crate::Failed;
+use crate::progress::Meter;
+use crate::secrets::Content;
+
+pub(super) const CURRENT: &str = "AWSCURRENT";
+pub(super) const PREVIOUS: &str = "AWSPREVIOUS";
+/// Strongroom's limit for one secret.
+pub(super) const VERSIONS_MAX: usize = 1000;
+const BYTES_MAX: usize = 1 << 30;
+
+pub(super) struct Batch<'a> {
+    arguments: &'a Arguments,
+    items: Vec<Item>,
+    excluded: BTreeSet<String>,
+    bytes: usize,
+    meter: Meter,
+}
+
+/// A secret of the source. It is skipped if it has no version.
+#[derive(Default)]
+pub(super) struct Item {
+    /// The name to give it.
+    pub(super) name: String,
+    /// Its name in the source, or its file and line.
+    pub(super) origin: String,
+    /// The oldest comes first.
+    pub(super) versions: Vec<Version>,
+    /// Whether clients ask for versions by their position, as those of Vault do.
+    pub(super) is_numbered: bool,
+    pub(super) description: Option<String>,
+    pub(super) tags: Vec<Value>,
+    /// What the import cannot bring along.
+    pub(super) note: Option<String>,
+}
+
+pub(super) struct Version {
+    /// The same in each run. `None` for the only value of a source without versions.
+    pub(super) id: Option<String>,
+    /// `None` if the source has deleted it.
+    pub(super) content: Option<Content>,
+    pub(super) labels: Vec<String>,
+}
+
+impl Version {
+    /// Returns the versions of a secret without a history.
+    pub(super) fn only(content: Content) -> Vec<Self> {
+        vec![Self {
+            id: None,
+            content: Some(content),
+            labels: vec![CURRENT.to_owned()],
+        }]
+    }
+
+    pub(super) fn is_current(&self) -> bool {
+        self.labels.iter().any(|label| label == CURRENT)
+    }
+}
+
+impl<'a> Batch<'a> {
+    pub(super) fn new(arguments: &'a Arguments) -> Self {
+        Self {
+            arguments,
+            items: Vec::new(),
+            excluded: BTreeSet::new(),
+            bytes: 0,
+            meter: Meter::counting("secrets read", None, &Env::system()),
+        }
+    }
+
+    pub(super) fn keeps_versions(&self) -> bool {
+        !self.arguments.current_only
+    }
+
+    /// Adds the secret `name` of the source's `folder`, unless it is excluded. `read` fills it in.
+    pub(super) fn add(
+        &mut self,
+        folder: &str,
+        name: &str,
+        read: impl FnOnce(&mut Item) -> Result<(), Failed>,
+    ) -> Result<(), Failed> {
+        let origin = format!("{folder}{name}");
+        if self.arguments.exclude.contains(&origin) {
+            self.excluded.insert(origin);
+            return Ok(());
+        }
+        let name = format!(
+            "{}{name}",
+            self.arguments.prefix.as_deref().unwrap_or(folder)
+        );
+        let mut item = Item {
+            name,
+            origin,
+            ..Item::default()
+        };
+        read(&mut item)?;
+        let values = item
+            .versions
+            .iter()
+            .filter_map(|version| version.content.as_ref());
+        self.bytes += size_of::<Item>()
+            + size_of_val(item.versions.as_slice())
+            + values.map(|content| content.bytes().len()).sum::<usize>();
+        if self.bytes > BYTES_MAX {
+            return Err("the secrets exceed 1 GiB; import one folder at a time".into());
+        }
+        self.items.push(item);
+        self.meter.advance(1);
+        Ok(())
+    }
+
+    pub(super) fn finish(self) -> Result<Vec<Item>, Failed> {
+        if let Some(name) = self
+            .arguments
+            .exclude
+            .iter()
+            .find(|name| !self.excluded.contains(*name))
+        {
+            return Err(format!("--exclude: the source has no secret {name}").into());
+        }
+        if self.items.is_empty() {
+            return Err("the source has no secrets; check its folder and Region".into());
+        }
+        Ok(self.items)
+    }
+}

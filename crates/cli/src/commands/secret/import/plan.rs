@@ -1,0 +1,274 @@
+//! Compares one secret with the server, and writes the difference. A history is only ever continued:
+//! versions that were added on both sides would give one number to two values.
+
+use serde_json::{Value, json};
+
+use super::batch::{CURRENT, Item, PREVIOUS, VERSIONS_MAX, Version};
+use crate::Failed;
+use crate::json::{items, text};
+use crate::secrets::{
+    Content, NAME_RULE, Secrets, VALUE_BYTES_MAX, check_key, is_valid_name, with_version,
+};
+
+const KEEP_VERSIONS_TAG: &str = "strongroom:keep-versions";
+/// Without that tag, the server deletes older versions.
+const VERSIONS_KEPT: usize = 100;
+/// A version that is written without a label would become the current one.
+const TEMPORARY_LABEL: &str = "strongroom-import";
+/// Holds the number of a deleted version. It is not a JSON object, so the Vault port refuses it.
+const PLACEHOLDER: &str = "This version was deleted before the import.";
+const DIVERGED: &str =
+    "the secret exists here with other versions; pass --exclude, or another --prefix";
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Action {
+    Create,
+    Update,
+    Keep,
+    Skip,
+}
+
+pub(super) struct Plan<'a> {
+    pub(super) item: &'a Item,
+    pub(super) action: Action,
+    /// The versions to write.
+    pub(super) missing: &'a [Version],
+}
+
+/// A plan, or the reason why the secret cannot be imported.
+type Verdict<'a> = Result<Plan<'a>, &'static str>;
+
+impl Action {
+    pub(super) const ALL: [Self; 4] = [Self::Create, Self::Update, Self::Keep, Self::Skip];
+
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Self::Create => "new",
+            Self::Update => "changed",
+            Self::Keep => "unchanged",
+            Self::Skip => "skipped",
+        }
+    }
+}
+
+impl<'a> Plan<'a> {
+    /// Only reads from the server.
+    pub(super) fn make(
+        target: &mut Secrets,
+        item: &'a Item,
+        key: Option<&str>,
+    ) -> Result<Verdict<'a>, Failed> {
+        let plan = |action, missing| {
+            Ok(Ok(Self {
+                item,
+                action,
+                missing,
+            }))
+        };
+        let Some(first) = item.versions.first() else {
+            return plan(Action::Skip, &[]);
+        };
+        if let Err(reason) = check_limits(item) {
+            return Ok(Err(reason));
+        }
+        let Some(described) = target.find("DescribeSecret", &item.name, json!({}))? else {
+            return plan(Action::Create, &item.versions);
+        };
+        if described.get("DeletedDate").is_some() {
+            return Ok(Err(
+                "the secret is deleted here; run `strongroom secret restore`, or pass --exclude",
+            ));
+        }
+        check_key(&described, key)?;
+        if first.id.is_none() {
+            return match is_stored(target, item, first)? {
+                true => plan(Action::Keep, &[]),
+                false => plan(Action::Update, &item.versions),
+            };
+        }
+        let stored = target.versions(&item.name)?;
+        let Some((shared, missing)) = split_history(item, &stored) else {
+            return Ok(Err(DIVERGED));
+        };
+        for version in shared {
+            if !is_stored(target, item, version)? {
+                return Ok(Err(DIVERGED));
+            }
+        }
+        let is_ahead =
+            stored.last().map(id_of) != shared.last().and_then(|version| version.id.as_deref());
+        match (is_ahead, missing) {
+            (true, []) => plan(Action::Skip, &[]),
+            (true, _) => Ok(Err(DIVERGED)),
+            (false, []) if next_label_move(item, &stored).is_none() => plan(Action::Keep, &[]),
+            (false, _) => plan(Action::Update, missing),
+        }
+    }
+
+    pub(super) fn note(&self) -> Option<&str> {
+        match self.action == Action::Skip && !self.item.versions.is_empty() {
+            true => Some("it has all these versions here, and newer ones"),
+            false => self.item.note.as_deref(),
+        }
+    }
+
+    /// Writes the missing versions, and fails unless the server then has what the source has.
+    pub(super) fn apply(&self, target: &mut Secrets, key: Option<&str>) -> Result<(), Failed> {
+        if matches!(self.action, Action::Keep | Action::Skip) {
+            return Ok(());
+        }
+        let (item, placeholder) = (self.item, Content::of_text(PLACEHOLDER));
+        if self.action == Action::Update && needs_retention(item) {
+            target.call(
+                "TagResource",
+                &item.name,
+                json!({ "Tags": [retention_tag()] }),
+            )?;
+        }
+        for (index, version) in self.missing.iter().enumerate() {
+            let (operation, input) = match (self.action, index) {
+                (Action::Create, 0) => (
+                    "CreateSecret",
+                    json!({ "KmsKeyId": key, "Description": item.description, "Tags": tags(item) }),
+                ),
+                _ if version.is_current() => ("PutSecretValue", json!({})),
+                _ => (
+                    "PutSecretValue",
+                    json!({ "VersionStages": [TEMPORARY_LABEL] }),
+                ),
+            };
+            let content = version.content.as_ref().unwrap_or(&placeholder);
+            target.call(
+                operation,
+                &item.name,
+                with_version(input, version.id.as_deref(), content),
+            )?;
+        }
+        if item.versions.iter().any(|version| version.id.is_some()) {
+            self.move_labels(target)?;
+        }
+        match Self::make(target, item, key)? {
+            Ok(Self {
+                action: Action::Keep,
+                ..
+            }) => Ok(()),
+            _ => Err(format!(
+                "{} differs from the source after the import; stop other writers",
+                item.name
+            )
+            .into()),
+        }
+    }
+
+    fn move_labels(&self, target: &mut Secrets) -> Result<(), Failed> {
+        let item = self.item;
+        // Each label moves at most once, but AWSCURRENT also moves AWSPREVIOUS.
+        for _ in labels(item) {
+            let Some(input) = next_label_move(item, &target.versions(&item.name)?) else {
+                break;
+            };
+            target.call("UpdateSecretVersionStage", &item.name, input)?;
+        }
+        Ok(())
+    }
+}
+
+fn check_limits(item: &Item) -> Result<(), &'static str> {
+    if !is_valid_name(&item.name) {
+        return Err(NAME_RULE);
+    }
+    if item.versions.len() > VERSIONS_MAX {
+        return Err("it has too many versions; pass --exclude or --current-only");
+    }
+    let mut values = item
+        .versions
+        .iter()
+        .filter_map(|version| version.content.as_ref());
+    values.try_for_each(|content| match content.bytes().len() {
+        0 => Err("a secret cannot be empty; remove the entry, or store the file as one secret with --name"),
+        1..=VALUE_BYTES_MAX => Ok(()),
+        _ => Err("a secret holds at most 64 KiB; use `strongroom encrypt` for this value"),
+    })
+}
+
+/// A version that the source has deleted matches any value.
+fn is_stored(target: &mut Secrets, item: &Item, version: &Version) -> Result<bool, Failed> {
+    let Some(content) = &version.content else {
+        return Ok(true);
+    };
+    let stored = target.find_version(&item.name, version.id.as_deref())?;
+    Ok(stored.is_some_and(|stored| stored.matches(content)))
+}
+
+/// Splits the source's versions into the stored ones and the rest, unless a number would change.
+fn split_history<'a>(item: &'a Item, stored: &[Value]) -> Option<(&'a [Version], &'a [Version])> {
+    let is_same = |version: &Version, stored| version.id.as_deref() == Some(id_of(stored));
+    if item.is_numbered
+        && !item
+            .versions
+            .iter()
+            .zip(stored)
+            .all(|(version, stored)| is_same(version, stored))
+    {
+        return None;
+    }
+    let shared = item
+        .versions
+        .iter()
+        .take_while(|version| stored.iter().any(|stored| is_same(version, stored)));
+    item.versions.split_at_checked(shared.count())
+}
+
+fn id_of(stored: &Value) -> &str {
+    text(stored, "VersionId")
+}
+
+/// Returns the labels that follow the source, in the order in which they must move.
+fn labels(item: &Item) -> impl Iterator<Item = &str> {
+    let own = item
+        .versions
+        .iter()
+        .flat_map(|version| &version.labels)
+        .map(String::as_str);
+    [TEMPORARY_LABEL, CURRENT, PREVIOUS, "AWSPENDING"]
+        .into_iter()
+        .chain(own)
+}
+
+/// Returns the input of UpdateSecretVersionStage for the first label that is in the wrong place.
+fn next_label_move(item: &Item, stored: &[Value]) -> Option<Value> {
+    labels(item).find_map(|label| {
+        let from = stored.iter().find(|version| {
+            items(version, "VersionStages")
+                .iter()
+                .any(|own| own == label)
+        });
+        let to = item
+            .versions
+            .iter()
+            .find(|version| version.labels.iter().any(|own| own == label));
+        let (from, to) = (
+            from.map(id_of),
+            to.and_then(|version| version.id.as_deref()),
+        );
+        (from != to).then(
+            || json!({ "VersionStage": label, "RemoveFromVersionId": from, "MoveToVersionId": to }),
+        )
+    })
+}
+
+fn needs_retention(item: &Item) -> bool {
+    item.is_numbered || item.versions.len() > VERSIONS_KEPT
+}
+
+fn retention_tag() -> Value {
+    json!({ "Key": KEEP_VERSIONS_TAG, "Value": "true" })
+}
+
+fn tags(item: &Item) -> Option<Vec<Value>> {
+    let mut tags = item.tags.clone();
+    if needs_retention(item) && !tags.iter().any(|tag| text(tag, "Key") == KEEP_VERSIONS_TAG) {
+        tags.push(retention_tag());
+    }
+    (!tags.is_empty()).then_some(tags)
+}

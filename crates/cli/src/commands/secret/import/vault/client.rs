@@ -1,0 +1,133 @@
+//! Reads from OpenBao or Vault with the settings of their command lines. It follows no redirect, so
+//! the token goes only to the configured address.
+
+use std::path::Path;
+use std::time::Duration;
+
+use bytes::Bytes;
+use http::header::HOST;
+use http::{Request, Response, StatusCode};
+use serde_json::Value;
+use strongroom_base::{Secret, percent};
+use strongroom_client::{Connection, Endpoint, Unreachable, roots};
+use tokio::runtime::{Builder, Runtime};
+use tokio::time::timeout;
+
+use crate::customer::{variable, without_login};
+use crate::json::items;
+use crate::secrets::fields;
+use crate::table::printable;
+use crate::{Failed, documents, input};
+
+const RESPONSE_TIME_MAX: Duration = Duration::from_secs(60);
+const RESPONSE_BYTES_MAX: usize = 64 << 20;
+const TOKEN_BYTES_MAX: u64 = 16 << 10;
+
+pub(super) struct Client {
+    endpoint: Endpoint,
+    token: Secret<String>,
+    namespace: Option<String>,
+    connection: Option<Connection>,
+    runtime: Runtime,
+}
+
+impl Client {
+    pub(super) fn from_environment() -> Result<Self, Failed> {
+        let setting = |name: &str| {
+            variable(&format!("BAO_{name}")).or_else(|| variable(&format!("VAULT_{name}")))
+        };
+        let address =
+            setting("ADDR").ok_or("set BAO_ADDR or VAULT_ADDR to the URL of the source")?;
+        let url =
+            input::url(&address).map_err(|reason| format!("BAO_ADDR or VAULT_ADDR: {reason}"))?;
+        let trusted = setting("CACERT")
+            .map(|file| roots(Path::new(&file)))
+            .transpose()?;
+        let saved = || {
+            documents::read_text(&std::env::home_dir()?.join(".vault-token"), TOKEN_BYTES_MAX).ok()
+        };
+        let token = setting("TOKEN")
+            .or_else(saved)
+            .ok_or("set BAO_TOKEN or VAULT_TOKEN, or run `bao login`")?;
+        Ok(Self {
+            endpoint: Endpoint::new(url, trusted)?,
+            token: Secret::new(token.trim().to_owned()),
+            namespace: setting("NAMESPACE"),
+            connection: None,
+            runtime: Builder::new_current_thread().enable_all().build()?,
+        })
+    }
+
+    /// Returns the JSON of the response's `data`, or `None` if `path` does not exist.
+    pub(super) fn get(
+        &mut self,
+        path: &str,
+        query: &str,
+    ) -> Result<Option<Secret<String>>, Failed> {
+        let response = self.send(path, query)?;
+        let body = str::from_utf8(response.body()).unwrap_or_default();
+        let document: Value = serde_json::from_str(body).unwrap_or_default();
+        let errors: Vec<_> = items(&document, "errors")
+            .iter()
+            .filter_map(Value::as_str)
+            .collect();
+        let remedy = match (response.status(), fields::find(body, "data")) {
+            (StatusCode::OK, Some(data)) => return Ok(Some(Secret::new(data.to_owned()))),
+            // An unknown route has this status too, but with a message.
+            (StatusCode::NOT_FOUND, _) if document.is_object() && errors.is_empty() => {
+                return Ok(None);
+            }
+            (StatusCode::FORBIDDEN, _) => {
+                "check the mount, and that the token may list and read its data and metadata"
+            }
+            _ => {
+                "check that BAO_ADDR or VAULT_ADDR names the active, unsealed node of OpenBao or Vault"
+            }
+        };
+        let cause = format!(
+            "{path}: the source answered {} {}",
+            response.status(),
+            errors.join(" ")
+        );
+        Err(format!(
+            "{}\n  {remedy}",
+            printable(&cause.split_whitespace().collect::<Vec<_>>().join(" "))
+        )
+        .into())
+    }
+
+    fn send(&mut self, path: &str, query: &str) -> Result<Response<Bytes>, Failed> {
+        let mut target = format!("{}/v1", self.endpoint.uri().path().trim_end_matches('/'));
+        for segment in path.split('/') {
+            target.push('/');
+            percent::encode(segment.as_bytes(), &mut target);
+        }
+        let mut request = Request::get(target + query)
+            .header(HOST, self.endpoint.authority())
+            .header("x-vault-request", "true")
+            .header("x-vault-token", self.token.expose());
+        if let Some(namespace) = &self.namespace {
+            request = request.header("x-vault-namespace", namespace);
+        }
+        let request = request
+            .body(Bytes::new().into())
+            .map_err(|_| "the token or the namespace has invalid characters")?;
+        let response = self.runtime.block_on(async {
+            let connection = match self.connection.take().filter(Connection::is_open) {
+                Some(connection) => connection,
+                None => self.endpoint.connect().await?,
+            };
+            let sending = self
+                .connection
+                .insert(connection)
+                .send(request, RESPONSE_BYTES_MAX);
+            timeout(RESPONSE_TIME_MAX, sending)
+                .await
+                .unwrap_or(Err(Unreachable::Timeout))
+        });
+        response.map_err(|error| {
+            let url = without_login(&self.endpoint.uri().to_string());
+            format!("cannot reach {url}: {error}\n  check BAO_ADDR and BAO_CACERT, or VAULT_ADDR and VAULT_CACERT").into()
+        })
+    }
+}
