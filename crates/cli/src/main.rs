@@ -19,6 +19,7 @@ mod envelope;
 mod ephemeral;
 mod export;
 mod files;
+mod findings;
 mod forward_proxy;
 mod help;
 mod identity_provider;

@@ -5,13 +5,14 @@ mod recovery;
 
 use std::io::{self, Write};
 
+use serde_json::json;
 use strongroom_base::input;
 use strongroom_server::operators::accounts::parse_user_name;
 use strongroom_server::operators::admin::{AccountAnswer, Answer, Question};
 
-use crate::Failed;
 use crate::operator::{Server, unexpected};
 use crate::output::{self, Standard};
+use crate::{Failed, json};
 
 #[derive(clap::Args)]
 pub(crate) struct Arguments {
@@ -31,11 +32,17 @@ enum Action {
         /// Give the credentials to a new IAM user with AdministratorAccess, not to the root
         #[arg(long, value_name = "NAME", value_parser = parse_user_name)]
         administrator: Option<String>,
+        /// Print JSON
+        #[arg(long)]
+        json: bool,
     },
     /// List the stored accounts
     List {
         #[command(flatten)]
         server: Server,
+        /// Print JSON
+        #[arg(long)]
+        json: bool,
     },
     /// Turn strict audit on or off for an account
     Audit {
@@ -86,6 +93,9 @@ enum GuardrailAction {
     Get {
         #[command(flatten)]
         of: OfAccount,
+        /// Print JSON even if there is no guardrail: null
+        #[arg(long)]
+        json: bool,
     },
     /// Remove the guardrail of an account
     Remove {
@@ -109,8 +119,9 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
             server,
             id,
             administrator,
-        } => create(server, id.as_deref(), administrator.clone()),
-        Action::List { server } => list(server),
+            json,
+        } => create(server, id.as_deref(), administrator.clone(), *json),
+        Action::List { server, json } => list(server, *json),
         Action::Audit {
             server,
             account,
@@ -126,7 +137,12 @@ fn account_id(text: &str) -> Result<String, Failed> {
     Ok(input::account_id(text)?.as_str().to_owned())
 }
 
-fn create(server: &Server, id: Option<&str>, administrator: Option<String>) -> Result<(), Failed> {
+fn create(
+    server: &Server,
+    id: Option<&str>,
+    administrator: Option<String>,
+    as_json: bool,
+) -> Result<(), Failed> {
     let holder = match &administrator {
         Some(name) => format!("administrator {name}"),
         None => "root".to_owned(),
@@ -147,7 +163,7 @@ fn create(server: &Server, id: Option<&str>, administrator: Option<String>) -> R
         ));
         error
     };
-    show_credentials(&holder, &id, &access_key_id, &secret_access_key)
+    show_credentials(&holder, &id, &access_key_id, &secret_access_key, as_json)
         .map_err(|error| void(error.into()))?;
     match conversation.answer(&Question::StoreAccount) {
         Ok(Answer::Done) => Ok(()),
@@ -165,13 +181,18 @@ fn show_credentials(
     id: &str,
     access_key_id: &str,
     secret_access_key: &str,
+    as_json: bool,
 ) -> io::Result<()> {
+    if as_json {
+        let credentials = json!({ "Account": id, "AccessKeyId": access_key_id, "SecretAccessKey": secret_access_key });
+        return output::show_once(&format!("{credentials:#}\n"));
+    }
     output::show_once(&format!(
         "# {holder} of account {id}\nexport AWS_ACCESS_KEY_ID={access_key_id}\nexport AWS_SECRET_ACCESS_KEY={secret_access_key}\n"
     ))
 }
 
-fn list(server: &Server) -> Result<(), Failed> {
+fn list(server: &Server, as_json: bool) -> Result<(), Failed> {
     let mut found = Vec::new();
     let mut after = None;
     loop {
@@ -186,6 +207,9 @@ fn list(server: &Server) -> Result<(), Failed> {
         after = next;
     }
     found.sort_by(|one, other| one.id.cmp(&other.id));
+    if as_json {
+        return Ok(json::print(&serde_json::to_value(found)?)?);
+    }
     for AccountAnswer {
         id,
         created,
@@ -214,7 +238,7 @@ fn guardrail(action: &GuardrailAction) -> Result<(), Failed> {
             let (account, document) = (account_id(&of.account)?, file.document()?);
             (of, Question::SetGuardrail { account, document })
         }
-        GuardrailAction::Get { of } => {
+        GuardrailAction::Get { of, .. } => {
             let account = account_id(&of.account)?;
             (of, Question::GetGuardrail { account })
         }
@@ -228,6 +252,11 @@ fn guardrail(action: &GuardrailAction) -> Result<(), Failed> {
         Answer::Guardrail {
             document: Some(document),
         } => writeln!(Standard, "{document}")?,
+        Answer::Guardrail { document: None }
+            if matches!(action, GuardrailAction::Get { json: true, .. }) =>
+        {
+            writeln!(Standard, "null")?
+        }
         Answer::Guardrail { document: None } => {
             output::note(&format!("Account {} has no guardrail.", of.account));
         }

@@ -53,11 +53,17 @@ enum Action {
     Checkpoint {
         #[command(flatten)]
         server: Server,
+        /// Print JSON
+        #[arg(long)]
+        json: bool,
     },
     /// Print the public keys that verify checkpoints, in PEM, to store off the server
     Key {
         #[command(flatten)]
         server: Server,
+        /// Print JSON
+        #[arg(long)]
+        json: bool,
     },
     /// Remove old records, and sign a statement of what was removed
     ///
@@ -76,8 +82,8 @@ enum Action {
 pub(crate) fn run(arguments: &Arguments) -> ExitCode {
     let result = match &arguments.action {
         Action::List(arguments) => list::run(arguments),
-        Action::Checkpoint { server } => checkpoint::run(server),
-        Action::Key { server } => keys::run(server),
+        Action::Checkpoint { server, json } => checkpoint::run(server, *json),
+        Action::Key { server, json } => keys::run(server, *json),
         Action::AcceptGaps { server } => accept_gaps::run(server),
         Action::Prune(arguments) => prune::run(arguments),
         Action::Verify(arguments) => return verified(verify::run(arguments)),

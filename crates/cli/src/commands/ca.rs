@@ -56,6 +56,9 @@ enum Action {
         authority: String,
         #[command(flatten)]
         api: Api,
+        /// Print JSON
+        #[arg(long)]
+        json: bool,
     },
 }
 
@@ -80,17 +83,23 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
         }
         Action::Certificates(arguments) => certificates::search(arguments),
         Action::Revoke(arguments) => certificates::revoke(arguments),
-        Action::Root { authority, api } => {
+        Action::Root {
+            authority,
+            api,
+            json,
+        } => {
             let root = root_certificate(&mut open(api, Some(authority.as_str()))?, authority)?;
-            Ok(output::print(&root)?)
+            match json {
+                true => Ok(crate::json::print(&json!({ "Certificate": root }))?),
+                false => Ok(output::print(&root)?),
+            }
         }
     }
 }
 
 /// Connects to Private CA, in the Region of `authority` if there is one.
 fn open(api: &Api, authority: Option<&str>) -> Result<Customer, Failed> {
-    let mut customer = api.open()?;
-    customer.go_to(authority.unwrap_or_default())?;
+    let mut customer = api.open_for(authority.unwrap_or_default())?;
     customer.switch_to(PRIVATE_CA)?;
     Ok(customer)
 }

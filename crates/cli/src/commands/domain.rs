@@ -2,12 +2,13 @@
 
 use std::io::Write;
 
+use serde_json::json;
 use strongroom_base::Env;
 use strongroom_server::operators::admin::{Answer, Question};
 
-use crate::Failed;
 use crate::operator::{Server, unexpected};
 use crate::output::Standard;
+use crate::{Failed, json};
 
 #[derive(clap::Args)]
 pub(crate) struct Arguments {
@@ -21,6 +22,9 @@ enum Action {
     Rotate {
         #[command(flatten)]
         server: Server,
+        /// Print JSON
+        #[arg(long)]
+        json: bool,
     },
     /// Destroy the domain key of an old epoch
     ///
@@ -43,7 +47,7 @@ enum Action {
 
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     let answer = match &arguments.action {
-        Action::Rotate { server } => server.ask(&Question::RotateDomain)?,
+        Action::Rotate { server, .. } => server.ask(&Question::RotateDomain)?,
         Action::Retire { server, epoch } => server.ask(&Question::RetireEpoch { epoch: *epoch })?,
         Action::ConfirmClock { server } => {
             let now = Env::system().clock.now().0;
@@ -51,6 +55,13 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
         }
     };
     match answer {
+        Answer::Rotated {
+            epoch,
+            rewrapped,
+            left,
+        } if matches!(arguments.action, Action::Rotate { json: true, .. }) => {
+            json::print(&json!({ "epoch": epoch, "rewrapped": rewrapped, "left": left }))?;
+        }
         Answer::Rotated {
             epoch,
             rewrapped,

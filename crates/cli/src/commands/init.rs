@@ -24,6 +24,9 @@ use crate::{Failed, config, data_folder, operator, output, ownership, package, s
 /// More than the most shares and an access key take as text.
 const SECRETS_BYTES_MAX: usize = 64 * 1024;
 
+/// Formats the secrets of a new server.
+type Render = fn(&Draft) -> Result<Secret<String>, Failed>;
+
 #[derive(clap::Args)]
 pub(crate) struct Arguments {
     /// The configuration file
@@ -53,6 +56,9 @@ pub(crate) struct Arguments {
     /// Initialize only if no node has data; create no account, and print no secret
     #[arg(long, requires = "passphrase_file", conflicts_with = "account")]
     unattended: bool,
+    /// Print the shares and credentials as JSON
+    #[arg(long, conflicts_with = "unattended")]
+    json: bool,
 }
 
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
@@ -96,8 +102,13 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
                 .into(),
         );
     }
+    let render = if arguments.json {
+        secrets_json
+    } else {
+        secrets
+    };
     let owner = Owner::of_new(&config.data);
-    owner.run(|| server::block_on(make(&config, &env, &seal, account)))?;
+    owner.run(|| server::block_on(make(&config, &env, &seal, account, render)))?;
     if let Some(store) = &arguments.store {
         let shared = owner.run(|| server::block_on(share(&config, &env, store)));
         shared.map_err(|error| {
@@ -107,6 +118,9 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
                  {error}; to finish, run `{next}`, with another prefix if this one is in use"
             )
         })?;
+    }
+    if arguments.json {
+        return Ok(());
     }
     let next = |name| operator::command(name, &arguments.config);
     Ok(output::print(&format!(
@@ -132,6 +146,7 @@ async fn make(
     env: &Env,
     seal: &NewSeal<'_>,
     account: AccountId,
+    render: Render,
 ) -> Result<(), Failed> {
     let data = &config.data;
     // What cannot be looked at cannot be opened either, which says why.
@@ -141,7 +156,16 @@ async fn make(
     let folder = folder.map_err(|error| data_folder::explain(data, &error))?;
     let in_folder = || data.join(ANCHOR_FILE);
     let anchor = config.anchor.file.clone().unwrap_or_else(in_folder);
-    let made = fill(&folder, env, &config.key_program(), seal, &anchor, account).await;
+    let made = fill(
+        &folder,
+        env,
+        &config.key_program(),
+        seal,
+        &anchor,
+        account,
+        render,
+    )
+    .await;
     if made.is_err() {
         // Whatever stays is taken up again, too.
         let _emptied = folder.clear_unused();
@@ -160,13 +184,14 @@ async fn fill(
     seal: &NewSeal<'_>,
     anchor: &Path,
     account: AccountId,
+    render: Render,
 ) -> Result<(), Failed> {
     let data = folder.path().display();
     if domain::exists(folder)? {
         return Err(format!("{data} is already initialized; choose another folder").into());
     }
     let draft = bootstrap::draft(env, program, seal, anchor, account).await?;
-    output::show_once(secrets(&draft)?.expose()).inspect_err(|_| {
+    output::show_once(render(&draft)?.expose()).inspect_err(|_| {
         output::note(&format!(
             "strongroom: {data} was not created; any secrets shown are invalid"
         ));
@@ -214,6 +239,28 @@ fn secrets(draft: &Draft) -> Result<Secret<String>, Failed> {
     Ok(secrets)
 }
 
+fn secrets_json(draft: &Draft) -> Result<Secret<String>, Failed> {
+    let shares: Vec<_> = draft
+        .shares
+        .iter()
+        .map(share_text)
+        .collect::<Result<_, _>>()?;
+    let secrets = serde_json::json!({
+        "Shares": shares.iter().map(Secret::expose).collect::<Vec<_>>(),
+        "Account": draft.account.id.as_str(),
+        "AccessKeyId": draft.account.access_key_id,
+        "SecretAccessKey": draft.account.secret_access_key.expose(),
+    });
+    Ok(Secret::new(format!("{secrets:#}\n")))
+}
+
+fn share_text(share: &Secret<Vec<u8>>) -> Result<Secret<String>, Failed> {
+    let share = UnsealShare::from_bytes(share.expose());
+    Ok(share
+        .map_err(|_| "the key process returned an invalid share")?
+        .to_text())
+}
+
 /// Returns new shares under their heading, or an empty text if there are none.
 pub(super) fn shares_text(shares: &[Secret<Vec<u8>>]) -> Result<Secret<String>, Failed> {
     // There is room for all of it: growing would leave copies.
@@ -223,9 +270,7 @@ pub(super) fn shares_text(shares: &[Secret<Vec<u8>>]) -> Result<Secret<String>, 
         text.push_str("The unseal shares are shown only once. Give each to a different person:\n");
     }
     for share in shares {
-        let share = UnsealShare::from_bytes(share.expose())
-            .map_err(|_| "the key process returned an invalid share")?;
-        writeln!(text, "{}", share.to_text().expose())?;
+        writeln!(text, "{}", share_text(share)?.expose())?;
     }
     Ok(secrets)
 }

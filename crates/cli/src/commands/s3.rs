@@ -91,7 +91,7 @@ pub(crate) struct Arguments {
 #[derive(clap::Subcommand)]
 enum Action {
     /// List the buckets of a folder or store, and whether the server knows them
-    Buckets(Box<adopt::Targets>),
+    Buckets(Box<adopt::List>),
     /// Attach a bucket of a folder or store to the server, for example after a restore
     Adopt(Box<adopt::Adopt>),
     /// Let a cluster accept another folder or store; stop all of its gateways first

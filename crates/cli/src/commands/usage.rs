@@ -39,6 +39,9 @@ pub(crate) struct Arguments {
     /// The output format
     #[arg(long, value_enum, default_value_t = Format::Table)]
     format: Format,
+    /// Print JSON; the same as --format json
+    #[arg(long, conflicts_with = "format")]
+    json: bool,
     /// Estimate the cost with the prices in this TOML file
     #[arg(long, value_name = "FILE")]
     prices: Option<PathBuf>,
@@ -81,7 +84,12 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
         without_server: standing.err().map(|error| error.to_string()),
         prices,
     };
-    Ok(output::print(&text(&printed, arguments.format)?)?)
+    let format = if arguments.json {
+        Format::Json
+    } else {
+        arguments.format
+    };
+    Ok(output::print(&text(&printed, format)?)?)
 }
 
 fn text(printed: &Printed, format: Format) -> Result<String, Failed> {

@@ -25,6 +25,9 @@ pub(super) struct Options {
     /// prompting
     #[arg(long, value_name = "FILE")]
     secret_file: Option<PathBuf>,
+    /// Print JSON
+    #[arg(long)]
+    json: bool,
 }
 
 pub(super) fn reset_root(options: &Options, account: &str) -> Result<(), Failed> {
@@ -57,7 +60,8 @@ pub(super) fn reset_root(options: &Options, account: &str) -> Result<(), Failed>
         output::note("strongroom: the root was not reset; any credentials shown are invalid");
         error
     };
-    show_credentials("root", &account, &key.id, &secret).map_err(|error| void(error.into()))?;
+    show_credentials("root", &account, &key.id, &secret, options.json)
+        .map_err(|error| void(error.into()))?;
     let reset = options.request(Action::ResetRoot { account, key })?;
     match options.send(&mut prover, &reset).map_err(void)? {
         Answer::Uncertain { reason } => Err(format!(

@@ -3,15 +3,21 @@
 use std::io::Write;
 use std::path::PathBuf;
 
+use serde_json::json;
 use strongroom_audit::{Checkpoint, LogReader};
 
 use super::segments;
-use crate::Failed;
 use crate::operator::Server;
 use crate::output::Standard;
+use crate::{Failed, json};
 
-pub(super) fn run(server: &Server) -> Result<(), Failed> {
+pub(super) fn run(server: &Server, as_json: bool) -> Result<(), Failed> {
     let last = segments::read_unpruned(&server.data()?, last_in)?;
+    if as_json {
+        return Ok(json::print(
+            &json!({ "checkpoint": last.to_string(), "records": last.sequence, "time": super::verify::time(last.time) }),
+        )?);
+    }
     Ok(writeln!(Standard, "{last}")?)
 }
 

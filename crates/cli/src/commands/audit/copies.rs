@@ -1,6 +1,5 @@
 //! Lists and verifies the copies of other nodes' logs in a data folder.
 
-use std::io::Write;
 use std::path::{Path, PathBuf};
 
 use strongroom_audit::{Begins, Checkpoint};
@@ -15,7 +14,7 @@ use strongroom_service_cloudtrail::copies::registry::{Coverage, EXPIRED, Log, Re
 use super::keys::Keys;
 use super::verify::{time, verify_segments};
 use crate::Failed;
-use crate::output::Standard;
+use crate::findings::Findings;
 use crate::table::printable;
 
 /// How often pruning may overtake the verification of one copy.
@@ -51,22 +50,29 @@ pub(crate) fn segments(data: &Path, log: &Log) -> Result<Vec<(u64, PathBuf)>, Fa
 }
 
 /// Prints a line for each copy and each problem.
-pub(super) fn verify(data: &Path, keys: &Keys, kept: &[Checkpoint]) -> Result<Outcome, Failed> {
+pub(super) fn verify(
+    out: &mut Findings,
+    data: &Path,
+    keys: &Keys,
+    kept: &[Checkpoint],
+) -> Result<Outcome, Failed> {
     let mut outcome = Outcome::default();
     for replaced in replacement::pending(&audit_folder(data))? {
         outcome.has_problem = true;
-        writeln!(
-            Standard,
-            "{GAP:12} audit/copies/{}: this server's earlier log lacks records; unseal the server, \
+        out.add(
+            GAP,
+            format_args!(
+                "audit/copies/{}: this server's earlier log lacks records; unseal the server, \
              and verify again",
-            hex::encode(&replaced.fork.log)
+                hex::encode(&replaced.fork.log)
+            ),
         )?;
     }
     for log in logs(data)? {
         for (label, text) in verify_unpruned(data, log, keys, kept)? {
             outcome.has_problem |= matches!(label, FAULT | GAP);
             outcome.is_signed |= label == COPY;
-            writeln!(Standard, "{label:12} {}", printable(&text))?;
+            out.add(label, printable(&text))?;
         }
     }
     Ok(outcome)

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
-use std::io::{self, Read, Write};
+use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
 use base64::Engine;
@@ -17,7 +17,7 @@ use strongroom_base::{FileFault, UnixMillis};
 use strongroom_service_cloudtrail::delivery::folder::METADATA_SUFFIX;
 
 use super::Verdict;
-use crate::output::Standard;
+use crate::findings::Findings;
 use crate::{Failed, documents};
 
 /// The most files in the folder.
@@ -40,7 +40,7 @@ pub(super) struct Asked<'a> {
     pub(super) digests: &'a [String],
 }
 
-pub(super) fn run(asked: &Asked<'_>) -> Result<Verdict, Failed> {
+pub(super) fn run(out: &mut Findings, asked: &Asked<'_>) -> Result<Verdict, Failed> {
     let scope = Scope {
         since: asked.since.map(time).transpose()?,
         kept: asked
@@ -51,15 +51,15 @@ pub(super) fn run(asked: &Asked<'_>) -> Result<Verdict, Failed> {
     };
     let keys = trusted(asked.public_keys)?;
     let report = exported::verify(&Folder(asked.folder), &keys, &scope)?;
-    show(&report)?;
-    show_limits(asked, &report)?;
+    show(out, &report)?;
+    show_limits(out, asked, &report)?;
     if !report.is_intact() {
         return Ok(Verdict::Fault);
     }
     if report.digests_valid == 0 {
         return Err("this folder contains no digests, so nothing was verified".into());
     }
-    writeln!(Standard, "intact")?;
+    out.pass("intact")?;
     Ok(Verdict::Intact)
 }
 
@@ -102,7 +102,7 @@ fn trusted(files: &[PathBuf]) -> Result<PublicKeys, Failed> {
     Ok(keys)
 }
 
-fn show(report: &Report) -> io::Result<()> {
+fn show(out: &mut Findings, report: &Report) -> io::Result<()> {
     let Report {
         digests_valid,
         digests_invalid,
@@ -111,67 +111,73 @@ fn show(report: &Report) -> io::Result<()> {
         ..
     } = report;
     let (digests, logs) = (digests_valid + digests_invalid, logs_valid + logs_invalid);
-    writeln!(Standard, "digests      {digests_valid}/{digests} valid")?;
-    writeln!(Standard, "logs         {logs_valid}/{logs} valid")?;
+    out.add("digests", format_args!("{digests_valid}/{digests} valid"))?;
+    out.add("logs", format_args!("{logs_valid}/{logs} valid"))?;
     for (place, signature) in &report.newest {
-        writeln!(Standard, "newest       {} {signature}", told(place))?;
+        out.add("newest", format_args!("{} {signature}", told(place)))?;
     }
     for gap in &report.gaps {
         let (start, end) = (iso8601(gap.start), iso8601(gap.end));
-        writeln!(
-            Standard,
-            "gap          no log files were delivered between {start} and {end}"
+        out.add(
+            "gap",
+            format_args!("no log files were delivered between {start} and {end}"),
         )?;
     }
     for first in &report.restores {
-        writeln!(
-            Standard,
-            "restore      a restored server began a new chain with {}; events from before the \
+        out.add(
+            "restore",
+            format_args!(
+                "a restored server began a new chain with {}; events from before the \
              restore may be missing or repeated",
-            told(first)
+                told(first)
+            ),
         )?;
     }
     for fault in &report.faults {
-        writeln!(Standard, "FAULT        {fault}")?;
+        out.add("FAULT", fault)?;
     }
     if report.is_kept_missing {
-        writeln!(
-            Standard,
-            "FAULT        the digest given with --digest is missing: the newest digests were \
-             removed, or it belongs to another trail"
+        out.add(
+            "FAULT",
+            "the digest given with --digest is missing: the newest digests were \
+             removed, or it belongs to another trail",
         )?;
     }
     Ok(())
 }
 
 /// What an answer of "intact" does not say.
-fn show_limits(asked: &Asked<'_>, report: &Report) -> io::Result<()> {
+fn show_limits(out: &mut Findings, asked: &Asked<'_>, report: &Report) -> io::Result<()> {
     if report.logs_uncovered > 0 {
-        writeln!(
-            Standard,
-            "caution      {} log files are not covered by a digest: they are newer than the last \
+        out.add(
+            "caution",
+            format_args!(
+                "{} log files are not covered by a digest: they are newer than the last \
              digest, or were added after delivery",
-            report.logs_uncovered
+                report.logs_uncovered
+            ),
         )?;
     }
     if asked.digests.is_empty() {
-        writeln!(
-            Standard,
-            "caution      removal of the newest digests cannot be detected without --digest"
+        out.add(
+            "caution",
+            "removal of the newest digests cannot be detected without --digest",
         )?;
     } else if report.chains_unpinned > 0 {
-        writeln!(
-            Standard,
-            "caution      {} chains have no --digest, so removal of their newest digests cannot be \
+        out.add(
+            "caution",
+            format_args!(
+                "{} chains have no --digest, so removal of their newest digests cannot be \
              detected",
-            report.chains_unpinned
+                report.chains_unpinned
+            ),
         )?;
     }
     if !report.restores.is_empty() {
-        writeln!(
-            Standard,
-            "caution      removal of a chain from before a restore is detected only with its own \
-             --digest"
+        out.add(
+            "caution",
+            "removal of a chain from before a restore is detected only with its own \
+             --digest",
         )?;
     }
     Ok(())

@@ -11,22 +11,27 @@ use strongroom_core::audit::audit_folder;
 use strongroom_core::audit::keys::PUBLIC_KEYS_FOLDER;
 
 use crate::operator::Server;
-use crate::{Failed, output};
+use crate::{Failed, json, output};
 
 const SUFFIX: &str = "pem";
 
 /// Public keys by their ids, as DER SubjectPublicKeyInfo.
 pub(crate) type Keys = BTreeMap<CheckpointKeyId, Vec<u8>>;
 
-pub(super) fn run(server: &Server) -> Result<(), Failed> {
+pub(super) fn run(server: &Server, as_json: bool) -> Result<(), Failed> {
     let data = server.data()?;
     let files = beside(&data)?;
     if files.is_empty() {
         let folder = audit_folder(&data).join(PUBLIC_KEYS_FOLDER);
         return Err(format!("{}: there is no public key yet", folder.display()).into());
     }
-    for path in files {
-        output::print(&read(&path)?)?;
+    let keys: Vec<String> = files
+        .iter()
+        .map(|path| read(path))
+        .collect::<Result<_, _>>()?;
+    match as_json {
+        true => json::print(&keys.into())?,
+        false => output::print(&keys.concat())?,
     }
     Ok(())
 }

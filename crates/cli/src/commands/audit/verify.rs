@@ -1,6 +1,6 @@
 //! `strongroom audit verify`: whether the log is what was written. Says plainly what it cannot know.
 
-use std::io::{self, Write};
+use std::io;
 use std::path::{Path, PathBuf};
 
 use strongroom_audit::{Begins, Checkpoint, CheckpointKeyId, Fault, Note, Report, Stop, Verifier};
@@ -9,8 +9,8 @@ use strongroom_base::{UnixMillis, hex};
 use strongroom_service_cloudtrail::copies::registry::Log;
 
 use super::{Verdict, copies, exported, keys, segments};
+use crate::findings::Findings;
 use crate::operator::Server;
-use crate::output::Standard;
 use crate::table::printable;
 use crate::{Failed, documents};
 
@@ -47,18 +47,31 @@ pub(super) struct Arguments {
     /// each chain
     #[arg(long, value_name = "SIGNATURE", conflicts_with = "checkpoint")]
     digest: Vec<String>,
+    /// Print JSON
+    #[arg(long)]
+    json: bool,
 }
 
 pub(super) fn run(arguments: &Arguments) -> Result<Verdict, Failed> {
+    let mut out = Findings::new(arguments.json, 12);
+    let verdict = check(&mut out, arguments);
+    out.finish()?;
+    verdict
+}
+
+fn check(out: &mut Findings, arguments: &Arguments) -> Result<Verdict, Failed> {
     if let [folder] = arguments.files.as_slice()
         && folder.is_dir()
     {
-        return exported::run(&exported::Asked {
-            folder,
-            public_keys: &arguments.public_key,
-            since: arguments.since.as_deref(),
-            digests: &arguments.digest,
-        });
+        return exported::run(
+            out,
+            &exported::Asked {
+                folder,
+                public_keys: &arguments.public_key,
+                since: arguments.since.as_deref(),
+                digests: &arguments.digest,
+            },
+        );
     }
     if arguments.since.is_some() || !arguments.digest.is_empty() {
         return Err("--since and --digest apply only to a folder of delivered files".into());
@@ -82,13 +95,13 @@ pub(super) fn run(arguments: &Arguments) -> Result<Verdict, Failed> {
         .partition(|kept| others.iter().any(|log| log.id == kept.writer));
     match verify(arguments, &kept)? {
         Ok(report) => {
-            show(&report)?;
+            show(out, &report)?;
             let copied = match &data {
-                Some(data) => copies::verify(data, &trusted_keys(arguments)?, &of_copies)?,
+                Some(data) => copies::verify(out, data, &trusted_keys(arguments)?, &of_copies)?,
                 None => copies::Outcome::default(),
             };
-            let lacks_predecessor = show_replaced(&report, &others)?;
-            show_limits(arguments, &kept, &report)?;
+            let lacks_predecessor = show_replaced(out, &report, &others)?;
+            show_limits(out, arguments, &kept, &report)?;
             if copied.has_problem {
                 return Ok(Verdict::Fault);
             }
@@ -98,13 +111,13 @@ pub(super) fn run(arguments: &Arguments) -> Result<Verdict, Failed> {
                 return Err(NOTHING_SIGNED.into());
             }
             match lacks_predecessor {
-                true => writeln!(Standard, "intact, but the replaced log is absent")?,
-                false => writeln!(Standard, "intact")?,
+                true => out.pass("intact, but the replaced log is absent")?,
+                false => out.pass("intact")?,
             }
             Ok(Verdict::Intact)
         }
         Err(fault) => {
-            show_fault(&fault)?;
+            show_fault(out, &fault)?;
             Ok(Verdict::Fault)
         }
     }
@@ -171,62 +184,72 @@ fn checkpoints(path: &Path) -> Result<Vec<Checkpoint>, Failed> {
     Ok(kept)
 }
 
-fn show(report: &Report) -> io::Result<()> {
+fn show(out: &mut Findings, report: &Report) -> io::Result<()> {
     let pruned = report.pruned.as_ref().map_or(0, |_| report.earlier);
-    writeln!(
-        Standard,
-        "records      {} in {} segments",
-        report.records.saturating_sub(pruned),
-        report.segments
+    out.set("records", report.records.saturating_sub(pruned));
+    out.set("checkpoints", report.checkpoints);
+    out.set("unsigned", report.unsigned);
+    out.add(
+        "records",
+        format_args!(
+            "{} in {} segments",
+            report.records.saturating_sub(pruned),
+            report.segments
+        ),
     )?;
     if let Some(statement) = &report.pruned {
         let newest = statement.newest.map(iso8601);
-        writeln!(
-            Standard,
-            "pruned       {pruned} earlier records{}, by {}",
-            newest
-                .map(|time| format!(" up to {time}"))
-                .unwrap_or_default(),
-            statement.reason.escape_debug()
+        out.add(
+            "pruned",
+            format_args!(
+                "{pruned} earlier records{}, by {}",
+                newest
+                    .map(|time| format!(" up to {time}"))
+                    .unwrap_or_default(),
+                statement.reason.escape_debug()
+            ),
         )?;
     }
     if report.unchained > 0 {
-        writeln!(
-            Standard,
-            "unchained    {} more, written by a version without the hash chain: they cannot be \
+        out.add(
+            "unchained",
+            format_args!(
+                "{} more, written by a version without the hash chain: they cannot be \
              verified",
-            report.unchained
+                report.unchained
+            ),
         )?;
     }
     match &report.last {
-        Some(last) => writeln!(
-            Standard,
-            "checkpoints  {}, the last covers {} records, signed {}",
-            report.checkpoints,
-            last.sequence,
-            time(last.time)
+        Some(last) => out.add(
+            "checkpoints",
+            format_args!(
+                "{}, the last covers {} records, signed {}",
+                report.checkpoints,
+                last.sequence,
+                time(last.time)
+            ),
         )?,
-        None => writeln!(Standard, "checkpoints  none")?,
+        None => out.add("checkpoints", "none")?,
     }
-    writeln!(
-        Standard,
-        "unsigned     {} records after it",
-        report.unsigned
+    out.add(
+        "unsigned",
+        format_args!("{} records after it", report.unsigned),
     )?;
     for note in report.notes.iter().take(NOTES_SHOWN_MAX) {
-        writeln!(Standard, "note         {}", told(note))?;
+        out.add("note", told(note))?;
     }
     let shown = u64::try_from(NOTES_SHOWN_MAX.min(report.notes.len())).unwrap_or(0);
     let all = u64::try_from(report.notes.len()).unwrap_or(0);
     let more = all.saturating_sub(shown).saturating_add(report.more_notes);
     if more > 0 {
-        writeln!(Standard, "note         {more} more")?;
+        out.add("note", format_args!("{more} more"))?;
     }
     Ok(())
 }
 
 /// Prints cautions about replaced logs. Returns whether one of them is not `listed`.
-fn show_replaced(report: &Report, listed: &[Log]) -> io::Result<bool> {
+fn show_replaced(out: &mut Findings, report: &Report, listed: &[Log]) -> io::Result<bool> {
     let mut is_absent = false;
     for note in &report.notes {
         let Note::Replaced {
@@ -239,18 +262,22 @@ fn show_replaced(report: &Report, listed: &[Log]) -> io::Result<bool> {
         };
         let name = hex::encode(id);
         if *is_doubtful {
-            writeln!(
-                Standard,
-                "caution      records taken over from log {name} may have been edited or lost; \
+            out.add(
+                "caution",
+                format_args!(
+                    "records taken over from log {name} may have been edited or lost; \
                  compare them with its copies"
+                ),
             )?;
         }
         if listed.iter().all(|log| log.id != *id) {
             is_absent = true;
-            writeln!(
-                Standard,
-                "caution      the replaced log {name} was not verified; verify a data folder \
+            out.add(
+                "caution",
+                format_args!(
+                    "the replaced log {name} was not verified; verify a data folder \
                  that lists it in audit/copies"
+                ),
             )?;
         }
     }
@@ -258,36 +285,43 @@ fn show_replaced(report: &Report, listed: &[Log]) -> io::Result<bool> {
 }
 
 /// What an answer of "intact" does not say.
-fn show_limits(arguments: &Arguments, kept: &[Checkpoint], report: &Report) -> io::Result<()> {
+fn show_limits(
+    out: &mut Findings,
+    arguments: &Arguments,
+    kept: &[Checkpoint],
+    report: &Report,
+) -> io::Result<()> {
     if arguments.public_key.is_empty() {
-        writeln!(
-            Standard,
-            "caution      the public keys beside the log were used: anyone with write access \
-             could have replaced them; pass --public-key"
+        out.add(
+            "caution",
+            "the public keys beside the log were used: anyone with write access \
+             could have replaced them; pass --public-key",
         )?;
     }
     if kept.is_empty() {
-        writeln!(
-            Standard,
-            "caution      truncation of the log at a checkpoint cannot be detected without \
-             --checkpoint"
+        out.add(
+            "caution",
+            "truncation of the log at a checkpoint cannot be detected without \
+             --checkpoint",
         )?;
     }
     if report.unsigned > 0 {
-        writeln!(
-            Standard,
-            "caution      changes to the {} unsigned records cannot be detected",
-            report.unsigned
+        out.add(
+            "caution",
+            format_args!(
+                "changes to the {} unsigned records cannot be detected",
+                report.unsigned
+            ),
         )?;
     }
     Ok(())
 }
 
-fn show_fault(fault: &Fault) -> io::Result<()> {
-    writeln!(Standard, "FAULT        {fault}")?;
+fn show_fault(out: &mut Findings, fault: &Fault) -> io::Result<()> {
+    out.add("FAULT", fault)?;
     for (what, checkpoint) in [("after", &fault.after), ("before", &fault.before)] {
         if let Some(checkpoint) = checkpoint {
-            writeln!(Standard, "{what:12} {checkpoint}")?;
+            out.add(what, checkpoint)?;
         }
     }
     Ok(())

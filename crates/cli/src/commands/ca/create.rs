@@ -46,6 +46,9 @@ pub(super) struct Arguments {
     crl_host: Option<String>,
     #[command(flatten)]
     api: Api,
+    /// Print JSON
+    #[arg(long)]
+    json: bool,
 }
 
 #[derive(Clone, Copy, clap::ValueEnum)]
@@ -104,7 +107,10 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
         };
         return Err(format!("{error}\n  the new CA {arn} {outcome}").into());
     }
-    writeln!(Standard, "{arn}")?;
+    match arguments.json {
+        true => crate::json::print(&created)?,
+        false => writeln!(Standard, "{arn}")?,
+    }
     let id = arn.rsplit('/').next().unwrap_or_default();
     output::note(&format!(
         "strongroom: the CA is active, and its KMS key is {id}\n  \

@@ -4,6 +4,7 @@
 
 use std::io::Write;
 
+use serde_json::json;
 use strongroom_base::{Env, input};
 use strongroom_s3::store::{Binding, folder};
 use strongroom_server::operators::admin::{Adoption, Answer, Question};
@@ -20,6 +21,15 @@ pub(super) struct Targets {
     location: Location,
     #[command(flatten)]
     server: Server,
+}
+
+#[derive(clap::Args)]
+pub(super) struct List {
+    #[command(flatten)]
+    targets: Targets,
+    /// Print JSON
+    #[arg(long)]
+    json: bool,
 }
 
 #[derive(clap::Args)]
@@ -47,7 +57,7 @@ enum State {
     Unbound(String),
 }
 
-pub(super) fn list(targets: &Targets) -> Result<(), Failed> {
+pub(super) fn list(List { targets, json }: &List) -> Result<(), Failed> {
     targets.location.proxy.apply()?;
     let bindings = match targets.location.backend(&Env::system())? {
         Backend::Folder(path) => {
@@ -64,7 +74,7 @@ pub(super) fn list(targets: &Targets) -> Result<(), Failed> {
             Ok(all)
         })?,
     };
-    let mut rows = Vec::new();
+    let (mut rows, mut objects) = (Vec::new(), Vec::new());
     for (name, binding) in bindings {
         let state = match &binding {
             Ok(binding) => match state(&targets.server, &name, binding.as_ref())? {
@@ -79,6 +89,8 @@ pub(super) fn list(targets: &Targets) -> Result<(), Failed> {
         let (account, region) = binding
             .map(|it| (it.account, it.region))
             .unwrap_or_default();
+        objects
+            .push(json!({ "bucket": name, "state": state, "account": account, "region": region }));
         let cell = |text: Option<String>| printable(text.as_deref().unwrap_or("-"));
         rows.push([
             printable(&name),
@@ -86,6 +98,9 @@ pub(super) fn list(targets: &Targets) -> Result<(), Failed> {
             cell(account),
             cell(region),
         ]);
+    }
+    if *json {
+        return Ok(crate::json::print(&objects.into())?);
     }
     write!(
         Standard,
