@@ -15,3 +15,11 @@ def test_the_first_screen(tmp_path: pathlib.Path) -> None:
     printed = Shell(tmp_path).run(HERE, development(start), encrypt, more, others, read_back)
     assert "\na secret\n" in printed
     assert "Secret Key Object; AES length 32" in printed
+
+
+def test_getting_started_needs_no_aws_cli(tmp_path: pathlib.Path) -> None:
+    start, *steps = (text.replace("key delete files", "key delete files --yes") for text in blocks("docs/start.md"))
+    printed = Shell(tmp_path).run(HERE, "aws() { false; }", development(start), *steps)
+    assert printed.count("\na secret\n") == 2
+    assert "Verified OK" in printed
+    assert printed.count("correct horse") == 2
