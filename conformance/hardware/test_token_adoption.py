@@ -11,6 +11,7 @@ from clients import refused
 from cluster import until
 from key_stores import Store, kms_reads
 from nodes import ACCOUNT
+from pages import Shell, block
 from slot_tokens import KNOWN_KEY, PIN, token_program
 from slots import Server
 from tokens import CLUSTER, FaultyToken, adopt_pair, offers, saying, signing_key, token_store
@@ -66,6 +67,18 @@ def test_adopted_keys_keep_working_when_others_get_their_names(faulty: FaultyTok
     assert kms.verify(KeyId=key, Signature=kms.sign(KeyId=key, **SIGNED)["Signature"], **SIGNED)["SignatureValid"]
     for call in calls:
         call()
+
+
+def test_the_migration_guide_adopts_a_key(
+    faulty: FaultyToken, dev: DevServer, faulty_store: Store, tmp_path_factory: pytest.TempPathFactory
+) -> None:
+    faulty.generate_pair("release")
+    faulty.tool("--read-object --type pubkey --label release --output-file public")
+    faulty.start(PIN, *offers("release"))
+    verify = f"openssl dgst -sha256 -verify {faulty.folder}/public -keyform DER -signature release.tar.sig release.tar"
+    steps = ["echo data > release.tar", block("docs/operations/migration.md", "--xks-key-id"), verify]
+    variables = {"AWS_ENDPOINT_URL": dev.endpoint, "AWS_ACCESS_KEY_ID": ACCOUNT, "STORE": faulty_store.id}
+    assert "Verified OK" in Shell(tmp_path_factory.mktemp("guide")).run(*steps, **variables)
 
 
 def test_an_account_adopts_only_what_it_is_offered(faulty: FaultyToken, dev: DevServer, faulty_store: Store) -> None:

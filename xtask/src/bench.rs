@@ -6,6 +6,7 @@ mod audit_search;
 mod before;
 mod certificates;
 mod clusters;
+mod commands;
 mod console;
 mod deployment;
 mod disks;
@@ -107,6 +108,7 @@ const ROWS: &[Row] = &[
     Row::asked("before", before::measure),
     Row::asked("tenants", tenants::measure),
     Row::asked("audit-search", audit_search::measure),
+    Row::asked("commands", commands::measure),
     Row::asked("inventory", inventory::measure),
     Row::asked("kmip", kmip::measure),
     Row::asked("java", java::measure),

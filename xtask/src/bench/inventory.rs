@@ -30,6 +30,11 @@ pub(crate) fn measure(lab: &mut Lab) -> Outcome<Vec<Finding>> {
     );
     let printed = output(&mut command)?;
     server.stop()?;
+    findings(&printed)
+}
+
+/// Reads the output of a script that prints one finding on each line.
+pub(super) fn findings(printed: &str) -> Outcome<Vec<Finding>> {
     printed
         .lines()
         .map(|line| finding(line).ok_or_else(|| format!("not a finding: {line}")))

@@ -1,0 +1,114 @@
+"""Which server a command uses in the folder of a development server, while a second server exists."""
+
+import json
+from collections.abc import Iterator
+from pathlib import Path
+
+import dev_server
+import pytest
+from deployment import eventually
+from workstation import Workstation
+
+BARE = dict.fromkeys(["AWS_ENDPOINT_URL", "AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_REGION"], "")
+
+
+@pytest.fixture(scope="module")
+def development(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Workstation]:
+    folder = tmp_path_factory.mktemp("d")
+    with dev_server.running(folder) as endpoint:
+        yield Workstation(folder, endpoint)
+
+
+@pytest.fixture
+def me(tmp_path: Path, development: Workstation) -> Workstation:
+    (tmp_path / "strongroom-data").symlink_to(development.folder / "data")
+    return Workstation(tmp_path)
+
+
+def save_login(me: Workstation, expiration: str = "2999-01-01T00:00:00Z") -> None:
+    credentials = me.client("sts").get_session_token()["Credentials"] | {"Expiration": expiration}
+    login = {"Version": 1, "Endpoint": me.endpoint, "Region": "us-east-1", "Arn": "alice", "Credentials": credentials}
+    me.write(".cache/strongroom/login.json", json.dumps(login)).chmod(0o600)
+
+
+def test_a_login_comes_before_the_development_server(me: Workstation) -> None:
+    key = me.json("key create --alias files")["Arn"]
+    save_login(me)
+    notes = me.notes("encrypt - --key files", **BARE)
+    assert key in notes
+    assert f"using your login to {me.endpoint}" in notes
+    assert f"your login selects {me.endpoint}" in me.refused("account create", **BARE)
+    save_login(me, "2020-01-01T00:00:00Z")
+    assert "expired" in me.refused("key list", **BARE)
+    me.run("logout")
+    assert "strongroom-data" in me.notes("key list", **BARE)
+
+
+def test_operator_commands_never_take_the_development_server_for_another(
+    me: Workstation, development: Workstation
+) -> None:
+    for command in ["account create", "status", "seal", "backup copy", "audit verify", "usage", "domain rotate"]:
+        assert f"your environment selects {me.endpoint}" in me.refused(command)
+    me.run("alias list")
+    eventually(lambda: me.account.encode() in me.run("audit list --json"))
+    assert "using the development server" in me.notes("account list", **BARE)
+    assert not me.notes("account list --data strongroom-data")
+    assert not me.notes("account list", AWS_ENDPOINT_URL=development.endpoint.replace("127.0.0.1", "localhost"))
+
+
+def test_a_profile_counts_only_if_it_is_named(me: Workstation, development: Workstation) -> None:
+    me.write(".aws/config", me.profile("default").replace("profile ", "") + "[profile aws]\nregion = eu-west-1\n")
+    assert me.json("whoami", **BARE)["Endpoint"] == development.endpoint
+    assert me.json("whoami", **BARE, AWS_PROFILE="default")["Account"] == me.account
+    chosen = me.json("whoami --profile default", **development.environment | {"HOME": str(me.folder)})
+    assert (chosen["Endpoint"], chosen["Account"]) == (me.endpoint, me.account)
+    assert "your environment selects" in me.refused("status", **BARE, AWS_PROFILE="default")
+    assert "has a development server" in me.refused("key create", **BARE, AWS_PROFILE="aws")
+    assert "does not exist" in me.refused("key create", **BARE, AWS_PROFILE="typo")
+    assert "does not exist" in me.refused("key create --profile typo")
+    save_login(me)
+    assert me.json("whoami", **BARE, AWS_PROFILE="aws")["CredentialSource"] == "login"
+
+
+def test_a_credential_process_gets_no_input_and_its_output_is_never_shown(
+    me: Workstation, development: Workstation
+) -> None:
+    def configure(setting: str) -> None:
+        me.write(".aws/config", f"[profile p]\nendpoint_url = {me.endpoint}\n{setting}\n")
+
+    save_login(me)
+    configure(f"credential_process = sh -c 'cat > /dev/null; strongroom credentials --endpoint-url {me.endpoint}'")
+    me.run("secret put name --profile p", b"value", AWS_ENDPOINT_URL=development.endpoint)
+    assert me.run("secret get name") == b"value"
+    assert "your login is for" in me.refused(f"whoami --profile p --endpoint-url {development.endpoint}")
+    for setting, cause in [
+        ("credential_process = echo hunter2", "expected JSON"),
+        ("credential_process = false hunter2", "exit status: 1"),
+        ("credential_process = absent hunter2", "cannot run absent"),
+        ("role_arn = hunter2", "has role_arn"),
+        ("hunter2", "line 3"),
+    ]:
+        configure(setting)
+        refusal = me.refused("whoami --profile p")
+        assert cause in refusal
+        assert "hunter2" not in refusal
+
+
+def test_commands_that_print_data_print_json(me: Workstation) -> None:
+    me.environment |= BARE
+    account = me.json("account create")["Account"]
+    assert account in [found["id"] for found in me.json("account list")]
+    assert me.json(f"account reset-root {account} --reason test")["SecretAccessKey"]
+    assert me.json(f"account guardrail get --account {account}") is None
+    authority = me.json("ca create Root")["CertificateAuthorityArn"]
+    assert me.json(f"ca root {authority}")["Certificate"].encode() == me.run(f"ca root {authority}")
+    eventually(lambda: me.attempt("audit checkpoint")[0] == 0)
+    me.write("kept", me.json("audit checkpoint")["checkpoint"])
+    me.write("key.pem", "".join(me.json("audit key")))
+    assert me.json("audit verify --checkpoint kept --public-key key.pem")["intact"]
+    status, output, _ = me.attempt("audit verify --checkpoint key.pem --json")
+    assert (status, json.loads(output)["intact"]) == (2, False)
+    for command in ["usage", "report", "vault-token", "domain rotate"]:
+        assert me.json(command)
+    me.write("server.toml", 'data = "data"\n')
+    assert len(me.json("init --config server.toml --shares 3 --threshold 2")["Shares"]) == 3

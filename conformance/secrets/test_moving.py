@@ -1,0 +1,196 @@
+"""The guide to moving in and out, with a real OpenBao, MariaDB and a second server."""
+
+import base64
+import json
+import os
+from collections.abc import Iterator
+from pathlib import Path
+
+import dev_server
+import hvac
+import openbao
+import pytest
+from databases import MariaDb
+from dev_server import Client
+from pages import Shell, block, free_ports
+from secret_clients import labels, value
+from workstation import Workstation
+
+PAGE = "docs/operations/migration.md"
+
+
+@pytest.fixture(scope="module")
+def bao(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Client]:
+    with openbao.running(tmp_path_factory.mktemp("b")) as client:
+        client.sys.enable_secrets_engine("transit")
+        yield client
+
+
+@pytest.fixture(scope="module")
+def vault_port() -> str:
+    return f"http://127.0.0.1:{free_ports(1)[0]}"
+
+
+@pytest.fixture(scope="module")
+def endpoint(tmp_path_factory: pytest.TempPathFactory, vault_port: str) -> Iterator[str]:
+    with dev_server.running(tmp_path_factory.mktemp("m"), "--vault", vault_port) as endpoint:
+        yield endpoint
+
+
+@pytest.fixture
+def me(tmp_path: Path, endpoint: str, bao: Client) -> Workstation:
+    me = Workstation(tmp_path, endpoint)
+    me.environment |= openbao.variables(bao) | {"AWS_CONFIG_FILE": str(tmp_path / "config")}
+    return me
+
+
+@pytest.fixture
+def other(me: Workstation) -> Workstation:
+    """An account of another server, which is the profile `aws`."""
+    other = Workstation(me.folder)
+    me.write("config", me.profile("strongroom") + other.profile("aws"))
+    return other
+
+
+@pytest.fixture
+def shell(me: Workstation) -> Shell:
+    shell = Shell(me.folder)
+    shell.environment |= me.environment | {"PATH": shell.environment["PATH"]}
+    return shell
+
+
+def put(bao: Client, mount: str, path: str, data: object) -> None:
+    bao.secrets.kv.v2.create_or_update_secret(path, {"data": data}, mount_point=mount)
+
+
+def actions(me: Workstation, options: str) -> dict[str, str]:
+    return {row["name"]: row["action"] for row in me.json(f"secret import {options}")["secrets"]}
+
+
+def test_mariadb_reads_its_tables_after_moving_in_and_out(bao: Client, shell: Shell, vault_port: str) -> None:
+    keys = [os.urandom(32).hex() for _ in range(4)]
+    openbao.mount(bao, "mariadb")
+    openbao.mount(bao, "returned")
+    with MariaDb.running() as database:
+
+        def restart(url: str, token: str) -> None:
+            database.stop()
+            plugin = "--hashicorp-key-management"
+            database.start(
+                "--plugin-load-add=hashicorp_key_management", f"{plugin}-vault-url={url}", f"{plugin}-token={token}"
+            )
+
+        for number, key in enumerate(keys, 1):
+            put(bao, "mariadb", "1", key)
+            if number % 2 == 0:
+                restart(f"{bao.url}/v1/mariadb", bao.token)
+                database.administer(f"CREATE TABLE t{number} ENCRYPTED=YES AS SELECT {number} AS n")
+        bao.secrets.kv.v2.destroy_secret_versions("1", [3], "mariadb")
+        shell.run(block(PAGE, "--from-vault"), block(PAGE, "vault-token"))
+        shell.run(block(PAGE, "agent.hcl").replace("http://127.0.0.1:8200", vault_port), block(PAGE, "returned/data"))
+        assert (shell.folder / "rendered").read_text() == keys[-1]
+        token = (shell.folder / "token").read_text().strip()
+        versions = "SELECT min_key_version FROM information_schema.innodb_tablespaces_encryption"
+        for source in [(f"{vault_port}/v1/mariadb", token), (f"{bao.url}/v1/returned", bao.token)]:
+            restart(*source)
+            assert database.administer("SELECT * FROM t2, t4") == [(2, 4)]
+            assert database.administer(f"{versions} WHERE name LIKE 'shop/t%' ORDER BY name") == [(2,), (4,)]
+
+
+def test_a_repeated_import_continues_a_history_and_never_renumbers_it(
+    bao: Client, me: Workstation, vault_port: str
+) -> None:
+    openbao.mount(bao, "kv")
+    for number in range(1, 13):
+        put(bao, "kv", "a/b", number)
+    put(bao, "kv", "gone", 1)
+    bao.secrets.kv.v2.delete_latest_version_of_secret("gone", "kv")
+    put(bao, "kv", "odd name", 1)
+    assert "kv/odd name: the name" in me.refused("secret import --from-vault kv")
+    source = "--from-vault kv --exclude 'kv/odd name'"
+    assert actions(me, f"{source} --dry-run") == {"kv/a/b": "new", "kv/gone": "skipped"}
+    assert me.json("secret list") == []
+    limited = me.user("secretsmanager:*Secret", "secretsmanager:TagResource")
+    assert "repeat the command" in me.refused(f"secret import {source}", **limited)
+    assert [actions(me, source)["kv/a/b"] for _ in range(2)] == ["changed", "unchanged"]
+    put(bao, "kv", "a/b", 13)
+    assert actions(me, source)["kv/a/b"] == "changed"
+    ours = hvac.Client(vault_port, me.json("vault-token", **me.user("secretsmanager:*"))["token"])
+    assert [ours.read(f"kv/data/a/b?version={n}")["data"]["data"]["data"] for n in [3, 12, 13, 0]] == [3, 12, 13, 13]
+    with pytest.raises(hvac.exceptions.InvalidRequest):
+        ours.read("kv/data/a/b?version=2")
+    put(ours, "kv", "a/b", "ours")
+    assert actions(me, source)["kv/a/b"] == "skipped"
+    put(bao, "kv", "a/b", "theirs")
+    assert "other versions" in me.refused(f"secret import {source}")
+    assert me.run("secret get kv/a/b --field data") == b"ours"
+    assert actions(me, "--from-vault kv/a --prefix new --current-only") == {"new/b": "new"}
+
+
+def test_kv_version_1_and_unusable_sources(bao: Client, me: Workstation) -> None:
+    bao.sys.enable_secrets_engine("kv", "team/old")
+    bao.write_data("team/old/a/b", data={"n": 10**30})
+    me.run("secret import --from-vault team/old/")
+    assert json.loads(me.run("secret get team/old/a/b")) == {"n": 10**30}
+    for path, cause in [("transit", "not in a KV mount"), ("absent", "check the mount"), ("team/old/x", "no secrets")]:
+        assert cause in me.refused(f"secret import --from-vault {path}")
+    assert "permission denied" in me.refused("secret import --from-vault team/old", BAO_TOKEN="wrong")
+
+
+def test_transit_keys_and_ciphertexts(bao: Client, me: Workstation, shell: Shell) -> None:
+    transit, text = bao.secrets.transit, base64.b64encode(b"text").decode()
+    shell.run(block(PAGE, "genpkey"))
+
+    def move(kind: str, options: str = "", **more: int) -> None:
+        bao.write_data(f"transit/keys/{kind}", data={"type": kind, **more})
+        shell.run(f"{block(PAGE, 'byok-export').replace('release', kind).rstrip()} {options}")
+
+    for kind in ["ecdsa-p256", "ed25519", "rsa-2048"]:
+        move(kind)
+        signed = bao.write_data(f"transit/sign/{kind}", data={"input": text, "signature_algorithm": "pkcs1v15"})
+        me.write("signature", signed["data"]["signature"].removeprefix("vault:v1:"))
+        me.run(f"verify - --signature signature --key {kind}", b"text")
+    move("aes256-gcm96")
+    move("hmac", "--spec HMAC_256", key_size=32)
+    mac = me.client("kms").generate_mac(KeyId="alias/hmac", Message=b"text", MacAlgorithm="HMAC_SHA_256")["Mac"]
+    assert transit.generate_hmac("hmac", text)["data"]["hmac"] == f"vault:v1:{base64.b64encode(mac).decode()}"
+    me.write("order.vault", transit.encrypt_data("orders", text)["data"]["ciphertext"])
+    shell.run(block(PAGE, "order.vault"))
+    assert me.run("decrypt order.encrypted -o -") == b"text"
+
+
+def test_another_secrets_manager_keeps_version_ids_and_labels(
+    me: Workstation, other: Workstation, shell: Shell
+) -> None:
+    theirs, ours, tags = other.client("secretsmanager"), me.client("secretsmanager"), [{"Key": "team", "Value": "a"}]
+    first = theirs.create_secret(Name="db", SecretString="1", Description="about", Tags=tags)["VersionId"]
+    for content in [b"2", b"\xff"]:
+        other.run("secret put db", content)
+    theirs.put_secret_value(SecretId="db", SecretString="4", VersionStages=["AWSPENDING", "mine"])
+    theirs.create_secret(Name="empty")
+    shell.run(block(PAGE, "aws --dry-run"))
+    assert labels(ours, "db") == labels(theirs, "db")
+    assert (me.run("secret get db"), value(ours, "db", VersionId=first)) == (b"\xff", "1")
+    assert [(found["Tags"], found["Description"]) for found in me.json("secret list")] == [(tags, "about")]
+    current = labels(theirs, "db")["AWSCURRENT"]
+    theirs.update_secret_version_stage(
+        SecretId="db", VersionStage="AWSCURRENT", RemoveFromVersionId=current, MoveToVersionId=first
+    )
+    assert actions(me, "--from-profile aws") == {"db": "changed", "empty": "skipped"}
+    assert labels(ours, "db") == labels(theirs, "db")
+
+
+def test_ciphertexts_move_in_and_out(me: Workstation, other: Workstation, shell: Shell) -> None:
+    key, context = other.json("key create")["Arn"], {"app": "shop"}
+    other.run(f"encrypt - -k {key} -o report.encrypted", b"report")
+    me.write(
+        "cipher", other.client("kms").encrypt(KeyId=key, Plaintext=b"text", EncryptionContext=context)["CiphertextBlob"]
+    )
+    shell.run(block(PAGE, "--alias moved"), block(PAGE, "cipher.moved"))
+    assert me.run("decrypt report.encrypted -o -") == b"report"
+    moved = (me.folder / "cipher.moved").read_bytes()
+    assert me.client("kms").decrypt(CiphertextBlob=moved, EncryptionContext=context)["Plaintext"] == b"text"
+    me.run("secret put a/b", b"value")
+    shell.run(block(PAGE, "--alias returned"), block(PAGE, "secrets.json"))
+    assert (other.run("decrypt report.encrypted -o -"), other.run("secret get a/b")) == (b"report", b"value")
+    assert json.loads((me.folder / "secrets.json").read_text()) == {"a/b": "value"}

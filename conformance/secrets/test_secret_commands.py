@@ -1,0 +1,120 @@
+"""`strongroom secret` and `strongroom run`."""
+
+import json
+import signal
+import subprocess
+from pathlib import Path
+
+import pytest
+from pages import Shell, blocks
+from workstation import Workstation
+
+PEM = "-----BEGIN KEY-----\nAAAA==\n-----END KEY-----\n"
+ENV = f"""# it's a comment\nexport A=pa$$w#rd=1 # note\n\nb = "größe \\"x\\""\nC='${{A}} # kept'\nPEM="{PEM}"\n"""
+VALUES = {"A": "pa$$w#rd=1", "b": 'größe "x"', "C": "${A} # kept", "PEM": PEM}
+
+
+@pytest.fixture
+def me(tmp_path: Path) -> Workstation:
+    return Workstation(tmp_path)
+
+
+def test_the_guide(tmp_path: Path) -> None:
+    printed = Shell(tmp_path).run(*blocks("docs/operations/application-secrets.md"))
+    assert printed.endswith("DB_PASSWORD='pa$$word'\nDB_USER='shop'\npa$$word\ncorrect horse\n")
+
+
+def test_values_keep_their_bytes_and_empty_input_replaces_none(me: Workstation) -> None:
+    for value in [bytes(range(256)) * 256, b"\xef\xbb\xbf line\r\n", b'{"n": 1.10}']:
+        me.run("secret put s", value)
+        assert me.run("secret get s") == value
+    for value in [b"", b"\n", bytes(65537)]:
+        assert "nothing was changed" in me.refused("secret put s", value)
+    for command in ["secret put s hunter2", "secret put s --file hunter2", "secret put s --key other"]:
+        assert "hunter2" not in me.refused(command, b"hunter2")
+    assert me.run("secret get s --field n") == b"1.10"
+    assert me.run("secret get s --version-stage AWSPREVIOUS").endswith(b"line\r\n")
+    assert "not a format" in me.refused("secret get s --output json")
+    assert "--yes" in me.refused("secret delete s")
+    me.run("secret delete s --yes")
+    assert me.json("secret list") == []
+    me.run("secret restore s")
+    assert me.json("secret get s")["Name"] == "s"
+
+
+def test_the_prompt_stores_no_part_of_a_paste(me: Workstation) -> None:
+    for typed, status in [("typed\n", 0), (PEM, 1), ("one\ntwo", 1), ("x" * 5000 + "\n", 1)]:
+        assert me.converse("secret put s", ("Value: ", typed))[0] == status
+        assert me.run("secret get s") == b"typed"
+
+
+@pytest.mark.parametrize(("encoding", "ending"), [("utf-8", "\n"), ("utf-8-sig", "\r\n"), ("utf-16", "\r\n")])
+def test_env_files_import_exactly(me: Workstation, encoding: str, ending: str) -> None:
+    me.write(".env", ENV.replace("\n", ending).encode(encoding))
+    me.run("secret import .env --prefix app --dry-run")
+    assert me.json("secret list") == []
+    me.run("secret import .env --prefix app")
+    me.run("secret import .env --name apple")
+    assert me.json("secret export --prefix app") == json.loads(me.run("secret get apple")) == VALUES
+    assert b"4 unchanged" in me.run("secret import .env --prefix app")
+
+
+def test_a_bad_file_names_the_line_shows_no_value_and_changes_nothing(me: Workstation) -> None:
+    lines = [b"hunter2", b"B='hunter2", b"A=hunter2", b"B=hunter2\xe9", b"hunter2=", b"B=" + b"hunter2" * 10_000]
+    members = [b'"b": hunter2', b'"a": "hunter2"', b'"b c": "hunter2"', b'"b": null']
+    for content in [b"A=1\n%s\n" % line for line in lines] + [b'{"a": "1",\n%s}' % member for member in members]:
+        refusal = me.refused("secret import -", content)
+        assert "line 2" in refusal
+        assert "hunter2" not in refusal
+    assert me.json("secret list") == []
+
+
+def test_an_export_imports_the_same_bytes_and_runs_nothing_in_a_shell(me: Workstation) -> None:
+    value = b"'; touch ran #\r\n$(touch ran) `touch ran` \"\\'\\n\r \x1b!\n"
+    me.run("secret put a/V", value)
+    me.run("secret export --prefix a -o out.env")
+    assert (me.folder / "out.env").stat().st_mode & 0o077 == 0
+    for shell in ["sh", "bash"]:
+        assert subprocess.check_output([shell, "-c", '. ./out.env; printf %s "$V"'], cwd=me.folder) == value
+    assert not (me.folder / "ran").exists()
+    me.run("secret import out.env --prefix b")
+    me.run("secret put a/raw", b"\xff\0")
+    assert "binary" in me.refused("secret export --prefix a")
+    me.run("secret import - --prefix c", me.run("secret export --prefix a --json"))
+    assert [me.run(f"secret get {name}") for name in ["b/V", "c/V", "c/raw"]] == [value, value, b"\xff\0"]
+    for name in ["RANDOM", "PS1", "a;b"]:
+        me.run("secret put fields", json.dumps({name: "x"}).encode())
+        assert name in me.refused("secret export fields")
+
+
+def test_run_starts_nothing_with_a_missing_secret_or_a_protected_variable(me: Workstation) -> None:
+    me.run("secret put app/path", b"/nowhere")
+    me.run("secret put env", b'{"LD_PRELOAD": "", "A": "1"}')
+    for options in [
+        "-s absent",
+        "-s app/path",
+        "--prefix app",
+        "--prefix none",
+        "-s env",
+        "-s env#B",
+        "-s env#A -s A=env",
+    ]:
+        assert me.attempt(f"run {options} -- /bin/echo started")[:2] == (125, b"")
+    assert (
+        me.run("run -s env --allow LD_PRELOAD -s B=env#A -s PATH=app/path -- /usr/bin/printenv A B PATH")
+        == b"1\n1\n/nowhere\n"
+    )
+    assert list(me.folder.iterdir()) == []
+
+
+def test_run_keeps_the_process_its_signals_and_its_status(me: Workstation) -> None:
+    me.run("secret put a", b"1")
+    assert me.attempt("run -s a -- sh -c 'cat; exit 42'", b"input")[:2] == (42, b"input")
+    assert me.attempt("run -s a -- absent")[0] == 127
+    with me.start("run -s a -- sh -c 'echo $$; read line'") as process:
+        assert process.stdout
+        assert int(process.stdout.readline()) == process.pid
+        process.terminate()
+        assert process.wait() == -signal.SIGTERM
+    state = "grep -hE SigIgn|SigBlk|THP_|core /proc/self/status /proc/self/limits"
+    assert me.run(f"run -s a -- {state}") == subprocess.check_output(state.split())
