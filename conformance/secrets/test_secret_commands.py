@@ -38,6 +38,7 @@ def test_values_keep_their_bytes_and_empty_input_replaces_none(me: Workstation) 
     assert "--yes" in me.refused("secret delete s")
     me.run("secret delete s --yes")
     assert me.json("secret list") == []
+    assert "secret restore" in me.refused("secret put s", b"x")
     me.run("secret restore s")
     assert me.json("secret get s")["Name"] == "s"
 

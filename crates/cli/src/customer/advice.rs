@@ -206,6 +206,9 @@ fn after_refusal(
         "UnsupportedOperationException" if asked.operation == "GetPublicKey" => Some(
             "this needs an asymmetric key: strongroom key create --spec ECC_NIST_P256 --usage SIGN_VERIFY".to_owned(),
         ),
+        "InvalidRequestException" if message.contains("marked for deletion") => {
+            Some("to use it again: strongroom secret restore NAME".to_owned())
+        }
         "DisabledException" => Some(format!("enable it: strongroom key enable {}", key?)),
         "KMSInvalidStateException" => {
             Some(format!("check its state: strongroom key describe {}", key?))
