@@ -227,9 +227,16 @@ impl Customer {
         Ok(customer)
     }
 
-    /// Goes to the Region of `key` if that is an ARN and `--region` is absent, and otherwise to the
-    /// default Region.
+    /// Goes to the Region of `key` when that is an ARN and no other Region was asked for.
     pub(crate) fn go_to(&mut self, key: &str) -> Result<(), Failed> {
+        match region_of(key) {
+            Some(_) => self.go_to_own_region(key),
+            None => Ok(()),
+        }
+    }
+
+    /// As [`Customer::go_to`], but a name that is not an ARN returns to the default Region.
+    pub(crate) fn go_to_own_region(&mut self, key: &str) -> Result<(), Failed> {
         let region = region_of(key).filter(|_| !self.settings.is_region_asked_for);
         let region = region.as_ref().unwrap_or(&self.settings.region);
         if region != self.client.region() {

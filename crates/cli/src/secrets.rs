@@ -116,7 +116,7 @@ impl Secrets {
             };
             members.insert(member.to_owned(), name.into());
         }
-        self.0.go_to(name)?;
+        self.0.go_to_own_region(name)?;
         match self.0.try_call(operation, &input) {
             Ok(output) => Ok(Some(output)),
             Err(NotDone::Refused { code, .. }) if code == "ResourceNotFoundException" => Ok(None),
@@ -163,7 +163,7 @@ impl Secrets {
     pub(crate) fn list(&mut self, prefix: &str) -> Result<Vec<Value>, Failed> {
         let filters = (!prefix.is_empty()).then(|| json!([{ "Key": "name", "Values": [prefix] }]));
         let input = json!({ "Filters": filters, "MaxResults": 100 });
-        self.0.go_to(prefix)?;
+        self.0.go_to_own_region(prefix)?;
         let mut found =
             self.0
                 .list_pages(&Asked::of("ListSecrets"), "SecretList", input, TOKENS)?;

@@ -34,11 +34,11 @@ impl Customer {
             .split_first()
             .filter(|_| keys.len() <= TRIED_MAX)
             .ok_or_else(|| format!("pass --key 1 to {TRIED_MAX} times"))?;
-        self.go_to(first)?;
+        self.go_to_own_region(first)?;
         let (data_key, encrypted) = self.generate_data_key(first, context)?;
         let mut all = vec![encrypted];
         for key in others {
-            self.go_to(key)?;
+            self.go_to_own_region(key)?;
             let input = json!({
                 "KeyId": key,
                 "Plaintext": STANDARD.encode(data_key.expose()),
@@ -119,7 +119,7 @@ impl Customer {
         key: &str,
         context: &Context,
     ) -> Result<OpenedDataKey, Failed> {
-        self.go_to(key)?;
+        self.go_to_own_region(key)?;
         let input = json!({
             "KeyId": key,
             "CiphertextBlob": STANDARD.encode(&encrypted.ciphertext),

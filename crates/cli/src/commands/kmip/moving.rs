@@ -17,7 +17,7 @@ pub(super) struct Move {
     #[arg(value_parser = parse_name)]
     space: String,
     /// The new KMS key
-    #[arg(long, value_parser = input::identifier)]
+    #[arg(long, value_parser = input::key)]
     key: String,
     #[command(flatten)]
     api: Api,
