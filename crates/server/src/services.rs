@@ -1,18 +1,17 @@
 //! The list of services. Routing, authorization, audit, metrics, the reference and the exhaustive
-//! tests all read it. The services in this folder span the others, which have crates of their own.
+//! tests all read it. All but the tagging API have crates of their own.
 
 use std::sync::LazyLock;
 
 use strongroom_core::catalog::{Catalog, Definition, Row};
 use strongroom_core::operation::{Op, Service};
 
-pub mod explain;
 pub mod quotas;
 pub mod reference;
-mod strongroom;
 mod tagging;
 
-pub(crate) use self::strongroom::HealthSource;
+pub(crate) use strongroom_service_strongroom::HealthSource;
+pub use strongroom_service_strongroom::explain;
 
 /// Every service, in the order of the reference.
 static SERVICES: &[&Definition] = &[
@@ -28,7 +27,7 @@ static SERVICES: &[&Definition] = &[
     &strongroom_service_certificates::acm_pca::DEFINITION,
     &strongroom_service_certificates::acm::DEFINITION,
     &strongroom_service_kmip::DEFINITION,
-    &strongroom::DEFINITION,
+    &strongroom_service_strongroom::DEFINITION,
 ];
 
 /// The index of all services and their operations.

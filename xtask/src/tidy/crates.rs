@@ -171,6 +171,8 @@ fn may_use(package: &str, used: &str) -> bool {
         ("strongroom", ..) => !FOR_DEVELOPMENT.contains(&ours),
         ("strongroom-server", _, Some(_)) | ("strongroom-backup", _, Some("cloudhsm")) => true,
         ("strongroom-server", ..) if ours == "backup" => true,
+        // Its answers span the other services.
+        (_, Some("strongroom"), Some(_)) => true,
         (_, Some(service), Some(other)) => is_listed(SERVICE_USES, service, other),
         _ if is_in_server(package) => is_below_services,
         _ => is_listed(ALLOWED, package, ours),

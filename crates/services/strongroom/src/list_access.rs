@@ -18,7 +18,7 @@ use strongroom_store::Cursor;
 
 use super::permissions;
 use super::question::{Question, check_context, text_list};
-use crate::services::explain::Explanation;
+use crate::explain::Explanation;
 
 const PAGE_SIZE_DEFAULT: usize = 50;
 

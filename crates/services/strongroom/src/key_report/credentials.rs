@@ -9,7 +9,7 @@ use strongroom_service_iam::credential_report::{Credential, Credentials};
 
 use super::findings::{Finding, OLD_CREDENTIAL, ROOT_CREDENTIAL, UNDETERMINED, UNUSED_CREDENTIAL};
 use super::model::{CredentialEntry, Scope, date_or_never};
-use crate::services::strongroom::permissions::may;
+use crate::permissions::may;
 
 /// Returns the credentials of `user`, or those of the root for `None`.
 pub(super) async fn read(

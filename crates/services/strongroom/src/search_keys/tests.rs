@@ -7,7 +7,7 @@ use strongroom_core::usage::turns::Deadline;
 
 use super::budget::Budget;
 use super::index::reclaim;
-use crate::services::strongroom::SERVICE;
+use crate::SERVICE;
 use crate::workbench::Bench;
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);

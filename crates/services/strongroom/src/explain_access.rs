@@ -14,7 +14,7 @@ use strongroom_policy::Principal;
 
 use super::permissions;
 use super::question::{Question, check_context, text_list};
-use crate::services::explain::{Explanation, MatchedStatement, PolicyWeighed, Resource};
+use crate::explain::{Explanation, MatchedStatement, PolicyWeighed, Resource};
 
 pub(super) struct ExplainAccess;
 

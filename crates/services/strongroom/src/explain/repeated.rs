@@ -37,7 +37,7 @@ const SECRET_KEYS: [&str; 2] = [
 ];
 
 /// The decision that a recorded call would get now.
-pub(in crate::services) struct Repeated {
+pub(crate) struct Repeated {
     /// `allowed`, `explicit-deny`, `implicit-deny` or `unknown`.
     pub decision: &'static str,
     /// The cause, as a clause.
@@ -45,7 +45,7 @@ pub(in crate::services) struct Repeated {
 }
 
 /// The resource of a recorded denial, as it is now.
-pub(in crate::services) struct CurrentResource {
+pub(crate) struct CurrentResource {
     pub resource: Resource,
     /// False for the types whose tags explanations do not look up.
     pub has_tags: bool,
@@ -53,7 +53,7 @@ pub(in crate::services) struct CurrentResource {
 
 /// Looks up the resource of `decision`. Returns `None` unless it still has that ARN in the caller's
 /// account, or is of a type that needs no lookup.
-pub(in crate::services) fn current_resource(
+pub(crate) fn current_resource(
     call: &Call<'_>,
     decision: &DecisionRecord,
 ) -> Result<Option<CurrentResource>, Failure> {
@@ -151,7 +151,7 @@ fn leads_to_same_key(
 }
 
 /// Decides the permission of `decision` again. `current` is the result of [`current_resource`].
-pub(in crate::services) fn repeat(
+pub(crate) fn repeat(
     call: &Call<'_>,
     decision: &DecisionRecord,
     current: Option<CurrentResource>,

@@ -21,7 +21,7 @@ use strongroom_policy::{
 
 use super::actions::Actions;
 use super::subject::{Kind, Subject};
-use crate::services::strongroom::permissions::{may, may_evaluate};
+use crate::permissions::{may, may_evaluate};
 
 #[derive(Default)]
 pub(super) struct Directory {

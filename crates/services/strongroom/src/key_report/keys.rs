@@ -18,8 +18,8 @@ use super::grants::{self, Grants};
 use super::key_policy::KeyPolicy;
 use super::model::{KeyEntry, Scope, date_or_never};
 use super::{access, exposure, life_cycle};
-use crate::services::strongroom::permissions::may;
-use crate::services::strongroom::search_keys;
+use crate::permissions::may;
+use crate::search_keys;
 
 /// Reads the keys of one page.
 pub(super) struct KeyReader<'r> {

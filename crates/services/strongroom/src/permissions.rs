@@ -13,7 +13,7 @@ use strongroom_core::storage::records::TagRecord;
 use strongroom_core::storage::records::decisions::HolderRecord;
 use strongroom_policy::{Arn, Principal};
 
-use crate::services::explain::{Finding, Resource, Unexplained, bucket_of};
+use crate::explain::{Finding, Resource, Unexplained, bucket_of};
 
 /// AWS requires this action to evaluate the policies of a principal.
 const SIMULATE: &str = "iam:SimulatePrincipalPolicy";

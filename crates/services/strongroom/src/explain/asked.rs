@@ -18,7 +18,7 @@ use strongroom_core::identity::{
     Bound, Caller, Identity, Role, Session, bound, policies_of, policy_arn, role_arn, user_arn,
 };
 use strongroom_core::kms::Kms;
-use strongroom_core::operation::ResourceKind;
+use strongroom_core::operation::{Op, ResourceKind};
 use strongroom_core::storage::buckets::Bucket;
 use strongroom_core::storage::key::{Key, alias_arn};
 use strongroom_core::storage::records::{
@@ -30,7 +30,6 @@ use strongroom_policy::{Arn, Context, Decision, MapContext, Outcome, Principal, 
 
 use super::question::CONTEXT_VALUES_MAX;
 use super::{ExplainQuestion, Unexplained};
-use crate::services::operations;
 
 /// The name of the session that a role is asked about as.
 const SESSION_NAME: &str = "explain";
@@ -38,7 +37,7 @@ const SESSION_SECONDS: u64 = 3600;
 const PAIR_PREFIX: &str = "kms:encryptioncontext:";
 const TAG_PREFIX: &str = "aws:requesttag/";
 /// Prefixes of condition keys that stand for one pair of a map, and so have one value.
-pub(in crate::services) const PAIR_PREFIXES: [&str; 2] = [PAIR_PREFIX, TAG_PREFIX];
+pub(crate) const PAIR_PREFIXES: [&str; 2] = [PAIR_PREFIX, TAG_PREFIX];
 const PRINCIPAL_TAG_PREFIX: &str = "aws:principaltag/";
 const RESOURCE_TAG_PREFIX: &str = "aws:resourcetag/";
 /// Condition keys that describe the connection, for which a question assumes a local one.
@@ -63,7 +62,7 @@ const MULTIVALUED: &[&str] = &[
 ];
 
 /// What a question is about.
-pub(in crate::services) enum Resource {
+pub(crate) enum Resource {
     /// Nothing in particular.
     Nothing,
     /// Something only identity policies speak of: its ARN and tags.
@@ -80,7 +79,7 @@ pub(in crate::services) enum Resource {
 
 impl Resource {
     /// Its ARN, `*` of nothing in particular.
-    pub(in crate::services) fn arn(&self) -> &str {
+    pub(crate) fn arn(&self) -> &str {
         match self {
             Self::Nothing => "*",
             Self::Own(arn, _) | Self::Role(arn, _) | Self::InBucket(arn, _) => arn,
@@ -90,7 +89,7 @@ impl Resource {
     }
 
     /// Returns the tags that `aws:ResourceTag` tests.
-    pub(in crate::services) fn tags(&self) -> &[TagRecord] {
+    pub(crate) fn tags(&self) -> &[TagRecord] {
         match self {
             Self::Nothing | Self::InBucket(..) => &[],
             Self::Own(_, tags) => tags,
@@ -101,7 +100,7 @@ impl Resource {
     }
 
     /// It as decisions take it.
-    pub(in crate::services) fn thing(&self) -> Thing<'_> {
+    pub(crate) fn thing(&self) -> Thing<'_> {
         match self {
             Self::Nothing => Thing::Own("*", &[]),
             Self::Own(arn, tags) => Thing::Own(arn, tags),
@@ -131,7 +130,7 @@ pub(super) struct Posed {
 impl Posed {
     /// Looks up what `question` names.
     pub(super) fn new(kms: &Kms, question: &ExplainQuestion) -> Result<Self, Unexplained> {
-        let action = action(&question.action)?;
+        let action = action(kms, &question.action)?;
         let named = question.resource.as_deref().unwrap_or("*");
         let region = region(named, &question.region)?;
         let caller = caller(kms, &question.principal, named, &region)?;
@@ -260,14 +259,15 @@ impl Posed {
     }
 
     /// Whether operations that need the action reach the key's account.
-    pub(super) fn is_in_reach(&self) -> bool {
+    pub(super) fn is_in_reach(&self, kms: &Kms) -> bool {
         let Resource::Key(key, _) = &self.resource else {
             return true;
         };
         if key.name.account == self.caller.account {
             return true;
         }
-        let mut operations = operations().filter(|op| op.actions.contains(&self.action.as_str()));
+        let mut operations =
+            operations(kms).filter(|op| op.actions.contains(&self.action.as_str()));
         operations.any(|op| {
             matches!(
                 op.resource,
@@ -277,9 +277,9 @@ impl Posed {
     }
 
     /// Returns caveats of the answer. `open_keys` are the condition keys that could change it.
-    pub(super) fn notes(&self, open_keys: &BTreeSet<String>) -> Vec<String> {
+    pub(super) fn notes(&self, kms: &Kms, open_keys: &BTreeSet<String>) -> Vec<String> {
         let mut notes = Vec::new();
-        if known_action(&self.action).is_none() {
+        if known_action(kms, &self.action).is_none() {
             notes.push(format!(
                 "no operation is named {}; check the spelling",
                 self.action
@@ -398,7 +398,7 @@ fn suffix<'k>(key: &'k str, folded: &str, prefix: &str) -> Option<&'k str> {
     folded.strip_prefix(prefix).and(key.get(prefix.len()..))
 }
 
-fn action(text: &str) -> Result<String, Unexplained> {
+fn action(kms: &Kms, text: &str) -> Result<String, Unexplained> {
     let is_plain = text.split_once(':').is_some_and(|(service, name)| {
         [service, name].into_iter().all(|part| {
             !part.is_empty()
@@ -411,7 +411,7 @@ fn action(text: &str) -> Result<String, Unexplained> {
         let text = format!("'{text}' is not an action; expected SERVICE:NAME without wildcards");
         return Err(Unexplained::Question(text));
     }
-    let known = known_action(text).unwrap_or(text);
+    let known = known_action(kms, text).unwrap_or(text);
     if known == "kms:RetireGrant" {
         let text = "the grant itself determines who may retire it; see `aws kms list-grants`";
         return Err(Unexplained::Question(text.to_owned()));
@@ -419,10 +419,14 @@ fn action(text: &str) -> Result<String, Unexplained> {
     Ok(known.to_owned())
 }
 
-fn known_action(text: &str) -> Option<&'static str> {
+fn operations(kms: &Kms) -> impl Iterator<Item = &'static Op> {
+    kms.catalog.rows().iter().map(|row| &row.op)
+}
+
+fn known_action(kms: &Kms, text: &str) -> Option<&'static str> {
     let of_objects =
         (ROUTES.iter()).flat_map(|it| std::iter::once(it.action).chain(it.version_action));
-    let mut actions = operations()
+    let mut actions = operations(kms)
         .flat_map(|op| op.actions)
         .copied()
         .chain(of_objects);
@@ -477,7 +481,7 @@ fn caller(
 }
 
 /// Looks up the bucket in the ARN of a bucket or an object.
-pub(in crate::services) fn bucket_of(kms: &Kms, arn: &Arn) -> Result<Option<Arc<Bucket>>, Failure> {
+pub(crate) fn bucket_of(kms: &Kms, arn: &Arn) -> Result<Option<Arc<Bucket>>, Failure> {
     kms.records
         .bucket(arn.resource().split('/').next().unwrap_or_default())
 }
@@ -518,7 +522,7 @@ fn session(kms: &Kms, role: &str, name: &str) -> SessionRecord {
 }
 
 /// What is needed to find out what a resource is.
-pub(in crate::services) struct Finding<'f> {
+pub(crate) struct Finding<'f> {
     pub kms: &'f Kms,
     pub caller: &'f Caller,
     pub region: &'f Region,
@@ -526,7 +530,7 @@ pub(in crate::services) struct Finding<'f> {
 }
 
 impl Finding<'_> {
-    pub(in crate::services) fn resource(&self, text: &str) -> Result<Resource, Unexplained> {
+    pub(crate) fn resource(&self, text: &str) -> Result<Resource, Unexplained> {
         if text == "*" {
             return Ok(Resource::Nothing);
         }

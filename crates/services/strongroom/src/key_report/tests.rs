@@ -2,7 +2,7 @@ use std::time::Duration;
 
 use serde_json::json;
 
-use crate::services::strongroom::SERVICE;
+use crate::SERVICE;
 use crate::workbench::Bench;
 
 const WEEK: Duration = Duration::from_secs(7 * 24 * 60 * 60);

@@ -18,7 +18,7 @@ use super::findings::{
     counted,
 };
 use super::model::Scope;
-use crate::services::strongroom::permissions::may;
+use crate::permissions::may;
 
 /// The longest waiting period of a deletion.
 const PENDING_DAYS_MAX: i64 = 30;

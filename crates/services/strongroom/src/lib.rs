@@ -13,6 +13,7 @@ use strongroom_service_cloudtrail::history::CALLS_OF_ACCOUNT_PER_SECOND_MAX;
 
 mod describe_disk_listener;
 mod describe_health;
+pub mod explain;
 mod explain_access;
 mod explain_denial;
 mod key_report;
@@ -22,13 +23,13 @@ mod question;
 mod search_events;
 mod search_keys;
 
-pub(crate) use describe_health::HealthSource;
+pub use describe_health::HealthSource;
 
 /// The operations of Strongroom's own API.
-pub(super) static DEFINITION: Definition = Definition::new(&SERVICE, &[OPERATIONS]);
+pub static DEFINITION: Definition = Definition::new(&SERVICE, &[OPERATIONS]);
 
 /// The description of the service.
-pub(super) static SERVICE: Service = Service {
+pub(crate) static SERVICE: Service = Service {
     name: "strongroom",
     title: "Strongroom",
     action_prefix: "strongroom",
@@ -96,7 +97,7 @@ const DIFFERENCES: &[(&str, &str)] = &[
 const LIMITS: &[Limit] = &[
     Limit(
         "values of condition keys in a request",
-        Most::Count(&super::explain::CONTEXT_VALUES_MAX),
+        Most::Count(&explain::CONTEXT_VALUES_MAX),
         "ValidationException",
     ),
     Limit(
@@ -105,3 +106,6 @@ const LIMITS: &[Limit] = &[
         "ThrottlingException",
     ),
 ];
+
+#[cfg(test)]
+mod workbench;

@@ -11,7 +11,7 @@ use strongroom_core::identity::{Bound, bound};
 use strongroom_policy::folded;
 
 use super::permissions;
-use crate::services::explain::{
+use crate::explain::{
     ExplainQuestion, Explainer, Explanation, PAIR_PREFIXES, Resource, Unexplained,
 };
 

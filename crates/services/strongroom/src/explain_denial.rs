@@ -21,7 +21,7 @@ use strongroom_service_cloudtrail::history::{Found, Query};
 
 use super::permissions;
 use super::question::text_list;
-use crate::services::explain::{Repeated, current_resource, repeat};
+use crate::explain::{Repeated, current_resource, repeat};
 
 /// The permission to read explanations, which is the same for past and hypothetical calls.
 const EXPLAIN: &str = "strongroom:ExplainAccess";

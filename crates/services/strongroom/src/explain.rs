@@ -28,7 +28,7 @@ pub(super) use repeated::{Repeated, current_resource, repeat};
 
 /// Why there is no explanation.
 #[derive(Debug)]
-pub(crate) enum Unexplained {
+pub enum Unexplained {
     /// The question cannot be answered; for the operator.
     Question(String),
     /// The resource cannot be resolved; a real call would fail with this error.
@@ -107,7 +107,7 @@ pub struct PolicyWeighed {
 }
 
 /// Answers `question` as things are now. Nothing is changed, and no key is made.
-pub(crate) fn explain(kms: &Kms, question: &ExplainQuestion) -> Result<Explanation, Unexplained> {
+pub fn explain(kms: &Kms, question: &ExplainQuestion) -> Result<Explanation, Unexplained> {
     let answer = Explainer::default().explain(kms, question);
     answer.map(|(explanation, _)| explanation)
 }
@@ -133,7 +133,7 @@ impl Explainer {
         let weighed = Weighed::of(&requester, &posed.resource)?;
         let (decision, grant) = posed.decide(&requester)?;
         let dependence = Dependence::of((posed, &requester), (&decision, &weighed), &mut self.0)?;
-        let mut notes = posed.notes(&dependence.keys);
+        let mut notes = posed.notes(kms, &dependence.keys);
         notes.extend(dependence.notes(&posed.action));
         let mut explanation = Explanation {
             allowed: decision.is_allowed(),
@@ -151,7 +151,7 @@ impl Explainer {
             keys_without_value: dependence.keys.into_iter().collect(),
             notes,
         };
-        if !posed.is_in_reach() {
+        if !posed.is_in_reach(kms) {
             explanation.out_of_reach(posed, &requester);
         }
         if requester.policies.own.boundary.is_some() {

@@ -17,7 +17,7 @@ const ASK_OPERATOR: &str = "ask the server's operator to run `strongroom status`
 
 /// Collects the server's conditions, sorted, with at least those of the given account. It returns
 /// `None` once the server is gone.
-pub(crate) struct HealthSource(pub(crate) Box<Collect>);
+pub struct HealthSource(pub Box<Collect>);
 
 type Collect = dyn Fn(AccountId) -> Option<Vec<Finding>> + Send + Sync;
 

@@ -154,11 +154,15 @@ mod tests {
     use strongroom_core::operation::ResourceKind;
 
     use super::Actions;
-    use crate::services::operations;
 
     #[test]
     fn every_operation_that_uses_or_changes_a_key_is_reported() {
-        for op in operations().filter(|op| op.service.name == "kms") {
+        let rows = strongroom_service_kms::DEFINITION
+            .tables
+            .iter()
+            .copied()
+            .flatten();
+        for op in rows.map(|row| &row.op) {
             let is_read = ["Describe", "Get", "List"]
                 .iter()
                 .any(|verb| op.name.starts_with(verb));

@@ -17,10 +17,7 @@ use super::summary::material_date;
 const LIST_ALIASES: &str = "kms:ListAliases";
 
 /// Returns what the caller may read of `key`. A damaged record leaves the row incomplete.
-pub(in crate::services::strongroom) async fn entry(
-    call: &Call<'_>,
-    key: &Key,
-) -> Result<InventoryKey, Failure> {
+pub(crate) async fn entry(call: &Call<'_>, key: &Key) -> Result<InventoryKey, Failure> {
     let requester = Requester::of_call(call)?;
     let mut row = InventoryKey {
         key_id: key.name.id.as_str().into(),

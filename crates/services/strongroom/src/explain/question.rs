@@ -21,4 +21,4 @@ pub struct ExplainQuestion {
 }
 
 /// The most values of condition keys in a question.
-pub(in crate::services) const CONTEXT_VALUES_MAX: usize = 256;
+pub(crate) const CONTEXT_VALUES_MAX: usize = 256;

@@ -1,0 +1,8 @@
+//! The bench of this crate's tests.
+
+strongroom_workbench::bench!(
+    crate::DEFINITION,
+    strongroom_service_iam::DEFINITION,
+    strongroom_service_iam::sts::DEFINITION,
+    strongroom_service_kms::DEFINITION
+);
