@@ -333,12 +333,13 @@ impl Applications {
 
     /// Adds a connection to the ticket's application, or to a new one if there is no ticket. An
     /// application that this HSM does not know gets the ticket's login, if `find` returns its user.
+    /// Also returns whether the connection is the first of its application.
     pub(crate) fn join(
         &self,
         ticket: Option<Ticket>,
         find: impl FnOnce(&Ticket) -> Option<Arc<User>>,
         random: &dyn Random,
-    ) -> Arc<Application> {
+    ) -> (Arc<Application>, bool) {
         // `find` locks the records, so calling it under the lock below could deadlock.
         let login = ticket.as_ref().and_then(find).map(|user| Login::new(&user));
         let mut all = lock(&self.0);
@@ -355,8 +356,8 @@ impl Applications {
                     application
                 }
             };
-        application.connections.fetch_add(1, Ordering::Relaxed);
-        application
+        let is_first = application.connections.fetch_add(1, Ordering::Relaxed) == 0;
+        (application, is_first)
     }
 
     /// Frees memory while `is_memory_low`: first operations, which can be repeated, and then the

@@ -61,6 +61,7 @@ impl ClusterState {
         application: &'v Arc<Application>,
         now: Instant,
     ) -> RequestContext<'v> {
+        self.ticket_logins.retry(&self.changes, now);
         let access_revision = self.records().access_revision();
         let LoginState { login, epoch } = self.revalidate(application);
         let (caller, user) = match &login {
@@ -321,11 +322,24 @@ impl Hsm {
         }
         let now = self.clock.now();
         let ticket = Ticket::open(&state.keys.tickets, command.ticket);
+        let mut login = None;
         let find = |ticket: &Ticket| {
             let user = state.records().user(ticket.user).cloned();
-            user.filter(|user| ticket.restores(user, &state.label, now))
+            let name = user
+                .as_ref()
+                .map(|user| user.name.clone())
+                .unwrap_or_default();
+            let user = user.filter(|user| ticket.restores(user, &state.label, now));
+            let error = user.is_none().then_some(ErrorCode::UserNotLoggedIn);
+            login = (ticket.user != 0).then_some((name, error));
+            user
         };
-        let joined = state.applications.join(ticket, find, &*self.random);
+        let (joined, is_first) = state.applications.join(ticket, find, &*self.random);
+        if let Some(login) = login.filter(|_| is_first) {
+            state
+                .ticket_logins
+                .audit(&state.changes, login, self.clock.monotonic());
+        }
         if let Err(joined) = connection.attach(joined) {
             // A repeated Greet leaves the connection with its first application.
             state.applications.leave(&joined);

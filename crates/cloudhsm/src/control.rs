@@ -370,6 +370,7 @@ impl Hsm {
             staged: Mutex::default(),
             vault: Vault::new(self.key_cache_bytes, Arc::clone(&self.budget)),
             applications: Applications::default(),
+            ticket_logins: Default::default(),
             attempts: Attempts::default(),
             tls: tls.map_err(|_| Code::Failed)?,
         };

@@ -22,6 +22,7 @@ use crate::jobs::{Job, Worker};
 use crate::lease::Lease;
 use crate::memory::MemoryBudget;
 use crate::records::Records;
+use crate::ticket_logins::TicketLogins;
 use crate::users::User;
 use crate::vault::Vault;
 
@@ -89,6 +90,7 @@ pub(crate) struct ClusterState {
     pub(crate) staged: Mutex<Staged>,
     pub(crate) vault: Vault,
     pub(crate) applications: Applications,
+    pub(crate) ticket_logins: Arc<TicketLogins>,
     pub(crate) attempts: Attempts,
     pub(crate) tls: Arc<ServerConfig>,
 }

@@ -30,6 +30,7 @@ mod read_set;
 mod records;
 mod sealing;
 mod ticket;
+mod ticket_logins;
 mod trust_anchors;
 mod users;
 mod vault;

@@ -144,4 +144,33 @@ fn a_ticket_restores_a_login_in_a_clone_only_with_the_same_password() {
     let mut names: Vec<_> = names.collect();
     names.sort_unstable();
     assert_eq!(names, ["", "alice"]);
+    let refused = (
+        "CN_TICKET_LOGIN".to_owned(),
+        ErrorCode::UserNotLoggedIn.number(),
+    );
+    let has_refusal = |harness: &Harness| {
+        // This login is committed after the ticket's event.
+        admin(harness);
+        harness.disk.lock().unwrap().events.contains(&refused)
+    };
+    assert_ne!(has_refusal(&harness), has_refusal(&clone));
+}
+
+#[test]
+fn a_login_by_ticket_is_audited_once() {
+    let harness = Harness::with_users();
+    let clone = start(harness.disk.lock().unwrap().clone()).unwrap();
+    let sockets = [harness.socket(), clone.socket()];
+    let alice = harness.client_at(sockets.map(strongroom_hsm_client::Endpoint::Socket).into());
+    alice.log_in(Role::CryptoUser, "alice", PASSWORD).unwrap();
+    for _ in 0..2 {
+        assert_eq!(alice.greet_all().len(), 2);
+    }
+    let events = [&harness, &clone].map(|harness| {
+        admin(harness);
+        harness.disk.lock().unwrap().events.clone()
+    });
+    let mut logins = events.concat();
+    logins.retain(|(operation, _)| operation == "CN_TICKET_LOGIN");
+    assert_eq!(logins, [("CN_TICKET_LOGIN".to_owned(), 0)]);
 }
