@@ -94,6 +94,36 @@ impl CompiledPolicy {
             .any(|(_, statement)| statement.has_action(action))
     }
 
+    /// Returns whether an Allow covers an action of `service` that does more than list or describe.
+    pub fn could_allow_in(&self, service: &str) -> bool {
+        let is_of_service = |pattern: &str| {
+            let (prefix, name) = pattern.split_once(':').unwrap_or((pattern, ""));
+            matches_ignoring_case(prefix, service)
+                && !name.starts_with("list")
+                && !name.starts_with("describe")
+        };
+        self.of(Effect::Allow)
+            .any(|(_, statement)| match &statement.actions {
+                Some(Listed::These(patterns)) => {
+                    patterns.iter().any(|pattern| is_of_service(pattern))
+                }
+                _ => statement.has_action(&format!("{service}:*")),
+            })
+    }
+
+    /// Returns whether a Deny covers `action` for all principals, resources and requests.
+    pub fn always_denies(&self, action: &str) -> bool {
+        self.of(Effect::Deny).any(|(_, statement)| {
+            let Resources::Listed(Listed::These(patterns)) = &statement.resources else {
+                return false;
+            };
+            patterns.contains(&ResourcePattern::Everything)
+                && statement.principals.is_none()
+                && statement.clauses.is_empty()
+                && statement.has_action(action)
+        })
+    }
+
     /// The first statement of this effect that matches the caller, action, resource and conditions of `case`. Of the
     /// policies of the case only the boundary counts, and only in that there is one. Statements are counted from 0.
     pub fn first_match(

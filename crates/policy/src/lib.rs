@@ -48,4 +48,4 @@ pub use policy::{
     default_key_policy,
 };
 pub use principal::{IdentityKind, Principal};
-pub use shared_issuers::{OpenTrust, open_trust};
+pub use shared_issuers::{OpenTrust, open_trust, public_trust};

@@ -31,6 +31,35 @@ const OTHER_TENANT_CLAIMS: &[&str] = &[
     "terraform_organization_name",
 ];
 
+/// Issuers at which anyone can get an account, and so a token for any public application.
+const PUBLIC_ISSUERS: &[&str] = &[
+    "accounts.google.com",
+    "appleid.apple.com",
+    "graph.facebook.com",
+    // Personal Microsoft accounts.
+    "login.microsoftonline.com/9188040d-6c67-4c5b-b112-36a304b66dad/v2.0",
+    "www.amazon.com",
+    "www.facebook.com",
+];
+/// The domains of the addresses that they give to anyone.
+const PUBLIC_MAIL_DOMAINS: &[&str] = &[
+    "gmail.com",
+    "googlemail.com",
+    "hotmail.com",
+    "icloud.com",
+    "outlook.com",
+];
+/// Their claims that name a person or an organization.
+const PERSON_CLAIMS: &[&str] = &[
+    "sub",
+    "email",
+    "hd",
+    "id",
+    "oid",
+    "user_id",
+    "google/organization_number",
+];
+
 /// A shared issuer that a statement trusts without naming a tenant. It displays as IAM's refusal.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OpenTrust {
@@ -54,6 +83,19 @@ impl fmt::Display for OpenTrust {
 
 /// Returns the first shared issuer for which an Allow of the trust policy names no tenant.
 pub fn open_trust(policy: &Policy) -> Option<OpenTrust> {
+    find_provider(policy, open_provider)
+}
+
+/// As [`open_trust`], but also finds an issuer with public sign-up for which an Allow names no
+/// person. AWS accepts such a policy, because a public application needs it.
+pub fn public_trust(policy: &Policy) -> Option<OpenTrust> {
+    open_trust(policy).or_else(|| find_provider(policy, public_provider))
+}
+
+fn find_provider(
+    policy: &Policy,
+    test: fn(&str, &[Condition]) -> Option<OpenTrust>,
+) -> Option<OpenTrust> {
     policy
         .statements()
         .iter()
@@ -63,7 +105,7 @@ pub fn open_trust(policy: &Policy) -> Option<OpenTrust> {
                 return None;
             };
             principals.iter().find_map(|principal| match principal {
-                Principal::Federated(provider) => open_provider(provider, &statement.conditions),
+                Principal::Federated(provider) => test(provider, &statement.conditions),
                 _ => None,
             })
         })
@@ -155,6 +197,33 @@ fn open_provider(provider: &str, conditions: &[Condition]) -> Option<OpenTrust> 
     (!is_scoped).then(|| OpenTrust {
         principal: provider.to_owned(),
         keys: required.iter().map(key).collect(),
+    })
+}
+
+fn public_provider(provider: &str, conditions: &[Condition]) -> Option<OpenTrust> {
+    let issuer = provider.rsplit(":oidc-provider/").next()?;
+    let is_public = PUBLIC_ISSUERS
+        .iter()
+        .any(|public| public.eq_ignore_ascii_case(issuer.trim_end_matches('/')));
+    let names_people = |condition: &Condition| {
+        // A wildcard before the domain of an organization admits no stranger.
+        let mut condition = condition.clone();
+        for value in &mut condition.values {
+            if let Some((_, domain)) = value.rsplit_once('@')
+                && !PUBLIC_MAIL_DOMAINS
+                    .iter()
+                    .any(|public| public.eq_ignore_ascii_case(domain))
+            {
+                *value = domain.to_owned();
+            }
+        }
+        PERSON_CLAIMS
+            .iter()
+            .any(|claim| names_tenant(&condition, &format!("{issuer}:{claim}"), &[""]))
+    };
+    (is_public && !conditions.iter().any(names_people)).then(|| OpenTrust {
+        principal: provider.to_owned(),
+        keys: vec![format!("{issuer}:sub")],
     })
 }
 
