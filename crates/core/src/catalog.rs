@@ -7,6 +7,7 @@ use std::sync::{Arc, Weak};
 use strongroom_base::id::AccountId;
 use strongroom_health::Finding;
 
+use crate::dependents;
 use crate::failure::Failure;
 use crate::held_work::HeldWork;
 use crate::kms::Kms;
@@ -37,6 +38,8 @@ pub struct Definition {
     /// Returns the service's health conditions. It runs every second, so slow checks belong in a
     /// task that posts to [`Kms::health`]. If an account is named, others may be left out.
     pub health: fn(&Kms, Option<AccountId>) -> Result<Vec<Finding>, Failure>,
+    /// The kinds of its resources that stop working without their KMS key.
+    pub dependents: &'static [dependents::Kind],
 }
 
 impl Definition {
@@ -50,6 +53,7 @@ impl Definition {
             jobs: &[],
             held_work: |_, _| Box::pin(async { Ok(()) }),
             health: |_, _| Ok(Vec::new()),
+            dependents: &[],
         }
     }
 }

@@ -7,6 +7,7 @@ pub mod access;
 pub mod audit;
 pub mod call;
 pub mod catalog;
+pub mod dependents;
 pub mod domain;
 pub mod failure;
 pub mod gathering;

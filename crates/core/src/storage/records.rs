@@ -31,10 +31,9 @@ use strongroom_hsm_api::key::MaterialId;
 use crate::failure::Unreadable;
 
 pub use audit_keys::{AuditKeyRecord, AuditKeyUse};
-pub(crate) use buckets::OwnedBucketRecord;
 pub use buckets::{
-    BucketRecord, CorsRuleRecord, EncryptionKeys, EncryptionRuleRecord, OwnershipRecord,
-    PublicAccessRecord, VersioningRecord,
+    BucketRecord, CorsRuleRecord, EncryptionKeys, EncryptionRuleRecord, OwnedBucketRecord,
+    OwnershipRecord, PublicAccessRecord, VersioningRecord,
 };
 pub use denials::{ConditionRecord, DenialRecord};
 pub use grants::{

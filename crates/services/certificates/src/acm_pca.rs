@@ -21,6 +21,7 @@ pub(super) mod authority;
 mod creation;
 mod crl_entries;
 pub mod crls;
+mod dependents;
 mod health;
 pub mod inventory;
 pub(super) mod issuance;
@@ -53,6 +54,7 @@ pub static DEFINITION: Definition = Definition {
         .even_on_hold(),
     ],
     held_work: |kms, work| Box::pin(timers::review_held_work(kms, work)),
+    dependents: &[dependents::AUTHORITIES],
     ..Definition::new(&SERVICE, &[OPERATIONS])
 };
 

@@ -28,6 +28,7 @@ mod advanced_selectors;
 pub mod copies;
 pub mod data_events;
 pub mod delivery;
+mod dependents;
 pub(crate) mod encryption;
 pub mod events;
 pub mod gathering;
@@ -66,6 +67,7 @@ pub static DEFINITION: Definition = Definition {
         .even_on_hold(),
     ],
     held_work: |kms, work| Box::pin(delivery::held_work::review(kms, work)),
+    dependents: &[dependents::TRAILS],
     ..Definition::new(&SERVICE, &[OPERATIONS])
 };
 

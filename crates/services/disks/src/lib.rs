@@ -6,6 +6,7 @@
 
 mod advertisement;
 mod calls;
+pub mod dependents;
 mod exchange;
 mod jwk;
 mod machine;

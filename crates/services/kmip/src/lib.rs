@@ -9,8 +9,10 @@ mod cipher;
 mod clients;
 mod creation;
 mod deletion;
+mod dependents;
 mod digest;
 mod index;
+pub mod inventory;
 mod key_index;
 mod lifecycle;
 mod locate;
@@ -48,6 +50,7 @@ pub static DEFINITION: Definition = Definition {
         Job::routine::<key_index::MixedKeys>(key_index::JOB).even_on_hold(),
     ],
     held_work: |kms, work| Box::pin(deletion::review(kms, work)),
+    dependents: &[dependents::OBJECTS],
     ..Definition::new(&SERVICE, &[OPERATIONS])
 };
 

@@ -17,6 +17,7 @@ mod cryptography;
 pub mod data_key_use;
 mod data_keys;
 mod deletion;
+mod dependents;
 mod encryption;
 mod grants;
 mod health;
@@ -58,6 +59,7 @@ pub static DEFINITION: Definition = Definition {
     ],
     health: health::findings,
     held_work: |kms, work| Box::pin(held_work::review(kms, work)),
+    dependents: &[dependents::GRANTS, dependents::REPLICAS],
     ..Definition::new(&SERVICE, &[OPERATIONS])
 };
 

@@ -19,6 +19,7 @@ mod buckets;
 mod condition_keys;
 mod cors;
 mod decision;
+mod dependents;
 mod encryption;
 mod errors;
 pub(crate) mod events;
@@ -54,6 +55,7 @@ pub static DEFINITION: Definition = Definition {
         })
         .even_on_hold(),
     ],
+    dependents: &[dependents::BUCKETS],
     ..Definition::new(&SERVICE, &[OPERATIONS])
 };
 

@@ -27,7 +27,7 @@ const CUSTOMER: &[&str] = &[
     "x-amz-server-side-encryption-customer-key-md5",
 ];
 /// The AWS managed key, used if no other key is named.
-const AWS_KEY: &str = "alias/aws/s3";
+pub(super) const AWS_KEY: &str = "alias/aws/s3";
 /// The encryption context key that S3 adds.
 const ARN: &str = "aws:s3:arn";
 

@@ -17,6 +17,7 @@ mod change;
 mod creation;
 mod cross_account;
 mod deletion;
+pub mod dependents;
 mod description;
 mod draft;
 mod encryption;
@@ -65,6 +66,7 @@ pub static DEFINITION: Definition = Definition {
         .even_on_hold(),
     ],
     held_work: |kms, work| Box::pin(held_work::review(kms, work)),
+    dependents: &[dependents::SECRETS],
     ..Definition::new(&SERVICE, &[OPERATIONS])
 };
 

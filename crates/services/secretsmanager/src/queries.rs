@@ -146,6 +146,16 @@ impl SecretWrites for Changes {
     }
 }
 
+/// Reads a value, bypassing the cache.
+pub(crate) fn stored_value(
+    records: &Repository,
+    id: ValueId,
+) -> Result<Option<SecretValueRecord>, Failure> {
+    Ok(records
+        .read(&value_store_name(id))?
+        .map(|stored| stored.record))
+}
+
 /// Returns the secrets whose timers are known to be damaged.
 pub(crate) async fn with_damaged_timers(records: &Repository) -> Result<Vec<SecretName>, Failure> {
     records

@@ -237,7 +237,7 @@ fn unreserved(key: &Key) -> KeyRecord {
     }
 }
 
-fn key_name(authority: &AuthorityRecord) -> KeyName {
+pub(super) fn key_name(authority: &AuthorityRecord) -> KeyName {
     KeyName {
         account: authority.name.account,
         region: authority.name.region.clone(),

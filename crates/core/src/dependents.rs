@@ -1,0 +1,261 @@
+//! Finds the resources that depend on KMS keys. Each service declares its kinds of them in its
+//! [`Definition`](crate::catalog::Definition).
+//!
+//! INVARIANT: a search for a caller depends only on what that caller may read, and names each check
+//! that it omits. So test a permission before you compare a key.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use strongroom_base::id::{AccountId, Region};
+use strongroom_store::Table;
+
+use crate::access::authorize::{Requester, Thing, Verdict};
+use crate::access::resolve::{self, Naming, Reference};
+use crate::catalog::Task;
+use crate::failure::{Failure, skip_damage};
+use crate::identity::Caller;
+use crate::kms::Kms;
+use crate::storage::key::Key;
+use crate::storage::records::Record;
+use crate::storage::scan::RECORDS_AT_ONCE;
+use crate::threads::aside::aside;
+
+/// The most resources that one group names.
+const RESOURCES_MAX: usize = 100;
+
+/// A kind of resource that can depend on a key.
+pub struct Kind {
+    /// Its name in the API, such as `secret`.
+    pub id: &'static str,
+    /// A heading in the plural.
+    pub title: &'static str,
+    /// A sentence on the effect of the key's deletion.
+    pub consequence: &'static str,
+    /// Selects the keys that such a resource can use.
+    pub can_use: fn(&Key) -> bool,
+    /// Adds the resources to the search.
+    pub find: for<'s> fn(&'s mut Search<'_>) -> Task<'s, Result<(), Failure>>,
+}
+
+/// A resource that depends on a key.
+pub struct Dependent {
+    /// The owner, who need not own the key.
+    pub account: AccountId,
+    /// The name that people know it by.
+    pub name: String,
+    /// Its ARN, or that of the key if it has none.
+    pub arn: String,
+    /// Whether it is in service, and fails without the key.
+    pub is_live: bool,
+    /// Qualifies the consequence of its kind.
+    pub note: Option<&'static str>,
+}
+
+/// The dependents of one kind on one key.
+pub struct Group {
+    /// Their kind.
+    pub kind: &'static Kind,
+    /// Their number.
+    pub count: usize,
+    /// The first of them: the live ones, and then by name.
+    pub resources: Vec<Dependent>,
+    /// The owners of the live ones.
+    pub live_accounts: BTreeSet<AccountId>,
+}
+
+/// The dependents of one key.
+#[derive(Default)]
+pub struct Dependents {
+    /// The kinds that have any.
+    pub groups: Vec<Group>,
+    /// A sentence for each reason why some can be missing.
+    pub gaps: BTreeSet<String>,
+}
+
+/// The search for one kind of dependents.
+pub struct Search<'s> {
+    /// The server.
+    pub kms: &'s Kms,
+    /// The keys whose dependents are wanted.
+    pub keys: &'s [&'s Key],
+    /// The caller. A search without one covers all accounts.
+    pub requester: Option<&'s Requester<'s>>,
+    kind: &'static Kind,
+    found: &'s mut BTreeMap<String, Dependents>,
+    gaps: BTreeSet<String>,
+}
+
+/// Returns the dependents of each of `keys`, by its ARN. It reads all resources once.
+pub async fn find(
+    kms: &Kms,
+    requester: Option<&Requester<'_>>,
+    keys: &[Arc<Key>],
+) -> Result<BTreeMap<String, Dependents>, Failure> {
+    let mut found: BTreeMap<_, _> = keys
+        .iter()
+        .map(|key| (key.arn.clone(), Dependents::default()))
+        .collect();
+    let kinds: Vec<&Kind> = kms
+        .catalog
+        .definitions()
+        .flat_map(|definition| definition.dependents)
+        .collect();
+    for kind in kinds {
+        let keys: Vec<&Key> = keys
+            .iter()
+            .map(Arc::as_ref)
+            .filter(|key| (kind.can_use)(key))
+            .collect();
+        if keys.is_empty() {
+            continue;
+        }
+        let mut search = Search {
+            kms,
+            keys: &keys,
+            requester,
+            kind,
+            found: &mut found,
+            gaps: BTreeSet::new(),
+        };
+        let result = (kind.find)(&mut search).await;
+        search.skip_damage(result)?;
+        for key in &keys {
+            if let Some(dependents) = search.found.get_mut(&key.arn) {
+                dependents.gaps.extend(search.gaps.iter().cloned());
+            }
+        }
+    }
+    Ok(found)
+}
+
+impl Search<'_> {
+    /// Returns whether the caller has `action` on `thing`, and notes a gap if not.
+    pub fn may(&mut self, action: &str, thing: &Thing<'_>) -> Result<bool, Failure> {
+        let Some(requester) = self.requester else {
+            return Ok(true);
+        };
+        if matches!(requester.decide(action, thing, &|_| {})?, Verdict::Allowed) {
+            return Ok(true);
+        }
+        match thing {
+            Thing::Key(key) => {
+                let gap = self.denial(action);
+                self.found
+                    .entry(key.arn.clone())
+                    .or_default()
+                    .gaps
+                    .insert(gap);
+            }
+            _ => self.note_denial(action),
+        }
+        Ok(false)
+    }
+
+    /// Notes that some resources are not checked, because the caller lacks `action`.
+    pub fn note_denial(&mut self, action: &str) {
+        self.gaps.insert(self.denial(action));
+    }
+
+    /// Visits the records of `table`, whose names must begin with their account, if the caller has
+    /// `list_action`.
+    pub async fn scan<R: Record + Send>(
+        &mut self,
+        table: Table,
+        list_action: &str,
+        visit: fn(&mut Search<'_>, R) -> Result<(), Failure>,
+    ) -> Result<(), Failure> {
+        if !self.may(list_action, &Thing::Own("*", &[]))? {
+            return Ok(());
+        }
+        let leading = self
+            .requester
+            .map(|requester| requester.caller.account.as_str().as_bytes());
+        let mut after = None;
+        loop {
+            aside().await;
+            // A visit can read further records.
+            let page = self.kms.records.list_readable::<R>(
+                table,
+                leading.as_slice(),
+                after.as_ref(),
+                RECORDS_AT_ONCE / 4,
+            )?;
+            if page.skipped > 0 {
+                self.note_damage();
+            }
+            for stored in page.records {
+                let result = visit(self, stored.record);
+                self.skip_damage(result)?;
+            }
+            after = page.next;
+            if after.is_none() {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Returns whether one of the keys is in `region`.
+    pub fn covers(&self, region: &Region) -> bool {
+        self.keys.iter().any(|key| key.name.region == *region)
+    }
+
+    /// Returns the key that an ID, alias or ARN means in `account` and `region`, if there is one.
+    pub fn resolve(
+        &self,
+        account: AccountId,
+        region: &Region,
+        key_id: &str,
+    ) -> Result<Option<Arc<Key>>, Failure> {
+        let owner = Caller::root(account, String::new(), region);
+        let key = Reference::parse(key_id, Naming::KeyOrAlias, &owner, region)
+            .map_err(Failure::from)
+            .and_then(|reference| resolve::key(&self.kms.records, &reference));
+        match key {
+            Err(Failure::Refused(_)) => Ok(None),
+            key => Ok(Some(self.kms.as_of_now(key?))),
+        }
+    }
+
+    /// Adds a resource, if `key_arn` is one of the keys.
+    pub fn add(&mut self, key_arn: &str, dependent: Dependent) {
+        let Some(Dependents { groups, .. }) = self.found.get_mut(key_arn) else {
+            return;
+        };
+        let mut group = groups
+            .pop_if(|group| group.kind.id == self.kind.id)
+            .unwrap_or(Group {
+                kind: self.kind,
+                count: 0,
+                resources: Vec::new(),
+                live_accounts: BTreeSet::new(),
+            });
+        group.count += 1;
+        group
+            .live_accounts
+            .extend(dependent.is_live.then_some(dependent.account));
+        let position = group.resources.partition_point(|other| {
+            (!other.is_live, &other.name) < (!dependent.is_live, &dependent.name)
+        });
+        group.resources.insert(position, dependent);
+        group.resources.truncate(RESOURCES_MAX);
+        groups.push(group);
+    }
+
+    /// Turns the failure to read a damaged record into a gap.
+    pub fn skip_damage<T>(&mut self, result: Result<T, Failure>) -> Result<Option<T>, Failure> {
+        let value = skip_damage(result)?;
+        if value.is_none() {
+            self.note_damage();
+        }
+        Ok(value)
+    }
+
+    fn note_damage(&mut self) {
+        self.gaps.insert(format!("{} can be missing, because a record is damaged. Ask an operator to run `strongroom status`.", self.kind.title));
+    }
+
+    fn denial(&self, action: &str) -> String {
+        format!("{} can be missing without {action}.", self.kind.title)
+    }
+}
