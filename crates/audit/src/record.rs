@@ -8,6 +8,7 @@ use strongroom_base::UnixMillis;
 use strongroom_base::id::{AccountId, Region};
 
 mod bounds;
+mod failures;
 mod first_format;
 pub(crate) mod items;
 mod second_format;
@@ -16,6 +17,8 @@ mod value;
 mod view;
 mod words;
 
+pub use failures::NOT_DESTROYED;
+pub(crate) use failures::has_derived_outcome;
 pub(crate) use third_format::{is_failure, split};
 pub use value::{DEPTH_MAX, MEMBERS_MAX, Value};
 pub use view::{IdentityView, RecordView};
@@ -213,6 +216,7 @@ impl Record {
             Some((&other, _)) => Err(RecordError::UnknownFormat(other)),
             None => Err(RecordError::Malformed),
         }
+        .map(Self::with_derived_outcome)
     }
 
     /// The event id in the bytes of a record, even of one that names something in a dictionary which is not at hand.

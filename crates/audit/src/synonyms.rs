@@ -59,6 +59,12 @@ pub struct Synonyms {
     /// What is known of the searched names themselves.
     #[cbor(n(3), default)]
     pub facts: BTreeSet<Fact>,
+    /// The access key IDs of the sessions that the principal started. The search limits their number.
+    #[cbor(n(4), default)]
+    pub sessions: BTreeSet<String>,
+    /// Whether one of those sessions belongs to another account.
+    #[cbor(n(5), default)]
+    pub has_foreign_session: bool,
 }
 
 impl Synonyms {
@@ -77,9 +83,11 @@ impl Synonyms {
         self.names().filter(|name| is_renamable(name)).count()
     }
 
-    /// Adds the facts of `other`, and its names that are new and fit.
-    pub fn add(&mut self, other: Self) {
+    /// Adds the facts and sessions of `other`, and its names that are new and fit.
+    pub fn add(&mut self, mut other: Self) {
         self.facts.extend(&other.facts);
+        self.sessions.append(&mut other.sessions);
+        self.has_foreign_session |= other.has_foreign_session;
         if other.is_empty() {
             return;
         }

@@ -18,12 +18,13 @@ boolean!(IsIncomplete);
 boolean!(IsSelfSigned);
 integer!(EventPageSize, 1..=500);
 integer!(PageSize, 1..=100);
+integer!(SessionCount);
 integer!(StatementNumber);
 text!(ActionName, 3..=128);
 text!(ContextKey, 3..=2048);
 text!(ContextValue, 0..=8192);
 text!(EventId, 36..=36);
-text!(EventMarker, 1..=32768);
+text!(EventMarker, 1..=65536);
 text!(Marker, 1..=1024);
 text!(OperationName, 1..=128);
 text!(PrincipalName, 1..=2048);
@@ -291,6 +292,7 @@ structure! {
         is_incomplete: IsIncomplete = "Incomplete";
         incomplete_reasons: TextList = "IncompleteReasons";
         synonyms: TextList = "Synonyms";
+        session_count: SessionCount = "SessionCount";
         history_start: EventTime = "HistoryStart";
     }
 }

@@ -4,9 +4,11 @@ use std::path::{Path, PathBuf};
 
 use serde::Deserialize;
 use strongroom_base::Env;
+use strongroom_core::domain::SEAL_FILE;
+use strongroom_hsm::keys::seal::Seal;
 use strongroom_hsm_api::slot::SlotInfo;
 use strongroom_server::server::sensor::{Reading, Sensor};
-use strongroom_server::server::tamper::{SurvivesAlarm, TamperOptions};
+use strongroom_server::server::tamper::{SlotDestruction, TamperOptions};
 use strongroom_store::folder_of;
 
 use crate::Failed;
@@ -71,12 +73,14 @@ impl Configured {
             .collect()
     }
 
-    pub(crate) fn options(&self) -> TamperOptions {
+    pub(crate) fn options(&self, config: &Path) -> TamperOptions {
+        let config = config.to_owned();
         TamperOptions {
             sensors: self.sensors.clone(),
-            destroy_slots: self
-                .destroy_slots
-                .then_some::<SurvivesAlarm>(survives_alarm),
+            destroy_slots: self.destroy_slots.then(|| SlotDestruction {
+                survives: survives_alarm,
+                find_survivors: Box::new(move |data, node| survivors(&config, data, node)),
+            }),
         }
     }
 
@@ -101,6 +105,37 @@ impl Configured {
 /// Returns where `setup` and the production guide put an unseal secret, beside the file `config`.
 pub(crate) fn usual_secret_files(config: &Path) -> [PathBuf; 2] {
     [UNSEAL_FILE, CREDENTIAL_FILE].map(|name| folder_of(config).join(name))
+}
+
+fn survivors(config: &Path, data: &Path, node: Option<&str>) -> Vec<String> {
+    let files = usual_secret_files(config)
+        .into_iter()
+        .chain([data.join(kms::FILE)]);
+    let mut found: Vec<_> = files
+        .filter(|file| file.exists())
+        .map(|file| format!("the unseal secret {} remains", file.display()))
+        .collect();
+    let seal = std::fs::read(data.join(SEAL_FILE))
+        .map_err(|error| error.to_string())
+        .and_then(|bytes| Seal::parse(&bytes).map_err(|_| "it is damaged".to_owned()));
+    let slots = seal
+        .map(|seal| seal.slots(|_| false))
+        .unwrap_or_else(|error| {
+            found.push(format!("cannot check the slots in {SEAL_FILE}: {error}"));
+            Vec::new()
+        });
+    for slot in slots
+        .iter()
+        .map(|slot| &slot.info)
+        .filter(|slot| survives_alarm(slot))
+    {
+        if slot.node.is_empty() {
+            found.push(format!("slot {} survives", slot.name));
+        } else if node.is_none_or(|node| node == slot.node) {
+            found.push(format!("slot {} of node {} survives", slot.name, slot.node));
+        }
+    }
+    found
 }
 
 fn survives_alarm(slot: &SlotInfo) -> bool {

@@ -4,7 +4,7 @@ use std::fmt;
 
 use minicbor::{Decode, Encode};
 
-use super::{ACCESS_DENIED, EVENTS_OF_S3, Event};
+use super::{ACCESS_DENIED, EVENTS_OF_S3, Event, SessionQuery};
 use crate::log::Summary;
 use crate::name::{Name, session_name};
 use crate::record::Outcome;
@@ -53,6 +53,9 @@ pub struct Filter {
     /// Whether it selects the events that reveal further synonyms or facts instead.
     #[cbor(n(7), default)]
     pub is_resolving: bool,
+    /// What it selects of sessions while it resolves.
+    #[n(8)]
+    pub session_query: Option<SessionQuery>,
 }
 
 /// A class of outcomes.
@@ -149,7 +152,7 @@ impl Filter {
         let link = Link::of(event.record).unwrap_or_default();
         let mut synonyms = Synonyms {
             facts: self.facts_in(event, &link.labels),
-            ..Synonyms::default()
+            ..self.session_in(event).unwrap_or_default()
         };
         if matches!(
             event.record.operation.as_str(),
@@ -166,7 +169,7 @@ impl Filter {
     /// Returns whether it selects `event`.
     pub fn matches(&self, event: &Event<'_>) -> bool {
         if self.is_resolving {
-            return self.synonyms_in(event) != Synonyms::default();
+            return self.resolves(event);
         }
         let is_operation = |name: &String| {
             name.eq_ignore_ascii_case(&event.record.operation)
@@ -179,17 +182,14 @@ impl Filter {
             && (self.operations.is_empty() || self.operations.iter().any(is_operation))
             && self.request.as_ref().is_none_or(is_request)
             && !(self.excludes_console_reads && event.is_console_read())
-            && (self.principal.is_none() || event.has_principal(&|name| self.is_principal(name)))
+            && (self.principal.is_none() || self.is_caller(event))
             && (self.resource.is_none() || event.has_resource(&|name| self.is_resource(name)))
     }
 
     /// Returns false only if it selects no event of the summarized records.
     pub fn may_match(&self, summary: &Summary) -> bool {
         if self.is_resolving {
-            return self
-                .principals()
-                .chain(self.resources())
-                .any(|name| summary.may_link(name));
+            return self.may_resolve(summary);
         }
         let has_outcome = |wanted| match wanted {
             OutcomeFilter::Success => summary.may_have_success(),
@@ -205,19 +205,23 @@ impl Filter {
         let has_name = |name: &String| summary.may_name(name);
         self.outcome.is_none_or(has_outcome)
             && (self.operations.is_empty() || self.operations.iter().any(has_operation))
-            && (self.principal.is_none() || self.principals().any(has_name))
+            && (self.principal.is_none()
+                || self
+                    .principals()
+                    .chain(&self.synonyms.sessions)
+                    .any(has_name))
             && (self.resource.is_none() || self.resources().any(has_name))
     }
 
-    fn principals(&self) -> impl Iterator<Item = &String> {
+    pub(super) fn principals(&self) -> impl Iterator<Item = &String> {
         self.principal.iter().chain(&self.synonyms.principals)
     }
 
-    fn resources(&self) -> impl Iterator<Item = &String> {
+    pub(super) fn resources(&self) -> impl Iterator<Item = &String> {
         self.resource.iter().chain(&self.synonyms.resources)
     }
 
-    fn is_principal(&self, name: Name<'_>) -> bool {
+    pub(super) fn is_principal(&self, name: Name<'_>) -> bool {
         self.principals().any(|wanted| name.matches(wanted))
     }
 

@@ -10,14 +10,15 @@ use strongroom_crypto::digest::sha256;
 
 use super::dictionary::Dictionary;
 use super::{CHECK_BYTES, LENGTH_BYTES, PayloadKind, payload_length};
-use crate::Record;
+use crate::cloudtrail::sessions::{STARTING_OPERATIONS, starter_hashes};
 use crate::name::{hashes, is_unsearched};
 use crate::record::items::{self, Item};
-use crate::record::{DEPTH_MAX, is_failure, split, word};
+use crate::record::{DEPTH_MAX, has_derived_outcome, is_failure, split, word};
 use crate::synonyms::{LINKING_OPERATIONS, Link};
+use crate::{Outcome, Record};
 
 /// The first byte of a stored summary. Another layout or hash takes another byte.
-const FORMAT: u8 = 3;
+const FORMAT: u8 = 4;
 /// A summary with more names claims to have all.
 const NAMES_MAX: usize = 1 << 16;
 /// The size of the largest stored summary.
@@ -107,6 +108,13 @@ impl Summary {
         self.flags & ALL_NAMES != 0 || label_hashes(name).any(|hash| self.names.contains(&hash))
     }
 
+    /// Returns whether the principal `name` may have started a session. The bytes of these hashes are
+    /// swapped, to tell them from those of its other calls.
+    pub(crate) fn may_start_session(&self, name: &str) -> bool {
+        self.flags & ALL_NAMES != 0
+            || hashes(name).any(|hash| self.names.contains(&hash.swap_bytes()))
+    }
+
     /// Returns `format ‖ flags ‖ oldest i64 ‖ newest i64 ‖ hashes u32 ‖ SHA-256(version ‖ all that)`,
     /// big endian. `version` identifies the state of the segment's file.
     pub fn to_bytes(&self, version: &[u8]) -> Vec<u8> {
@@ -175,9 +183,17 @@ impl Summary {
                 note(self, item)
             })?;
         }
-        if LINKING_OPERATIONS.contains(&text_of(operation, dictionary)?) {
+        let operation = text_of(operation, dictionary)?;
+        if LINKING_OPERATIONS.contains(&operation)
+            || STARTING_OPERATIONS.contains(&operation)
+            || has_derived_outcome(text_of(service, dictionary)?, operation)
+        {
             let expanded = dictionary.expand(payload);
             let record = Record::decode(expanded.as_deref().unwrap_or(payload)).ok()?;
+            if record.outcome != Outcome::Success {
+                self.flags |= FAILURE;
+            }
+            self.add_hashes(starter_hashes(&record).into_iter().map(u32::swap_bytes));
             for label in Link::of(&record).iter().flat_map(|link| &link.labels) {
                 self.add_hashes(label_hashes(label));
             }
@@ -286,7 +302,7 @@ mod tests {
         let bytes = summary.to_bytes(b"one");
         assert_eq!(
             hex::encode(&bytes[..bytes.len() - 32]),
-            "030000000000000000010000000000000002e40c292c"
+            "040000000000000000010000000000000002e40c292c"
         );
         assert_eq!(Summary::from_bytes(&bytes, b"one"), Some(summary));
         assert_eq!(Summary::from_bytes(&bytes, b"two"), None);

@@ -26,7 +26,6 @@ use crate::secret_source::Sources;
 use crate::secret_source::errand::{ByErrand, Reload};
 use crate::server::Addresses;
 use crate::supervision::reload_requests;
-use crate::tamper::Configured;
 use crate::{Failed, config, data_folder, operator, output, ownership, package, ports, server};
 
 /// Where HSMs are reached if no folder is named, in the data folder.
@@ -56,7 +55,7 @@ async fn start(path: &Path, config: Config) -> Result<(), Failed> {
     let tamper = config
         .tamper
         .as_ref()
-        .map(Configured::options)
+        .map(|table| table.options(path))
         .unwrap_or_default();
     tamper
         .respond_before_start(&config.data, &env.clock)

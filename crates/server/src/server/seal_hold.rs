@@ -11,6 +11,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use arc_swap::ArcSwapOption;
 use serde::{Deserialize, Serialize};
+use strongroom_audit::record::NOT_DESTROYED;
 use strongroom_store::{read_file, replace_file};
 
 use super::erasure::is_link;
@@ -23,8 +24,6 @@ const FILE_BYTES_MAX: u64 = 65_536;
 const OPERATOR: &str = "operator";
 const ALARM_PREFIX: &str = "alarm ";
 const UNAUDITED_PREFIX: &str = "unaudited ";
-/// Begins [`Alarm::slot_keys`] if a key file could not be erased.
-pub(super) const NOT_DESTROYED: &str = "not all destroyed";
 
 /// The cause of a hold.
 #[derive(Debug, PartialEq, Eq)]

@@ -8,6 +8,7 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use strongroom_audit::record::NOT_DESTROYED;
 use strongroom_audit::{Record, Value};
 use strongroom_aws::time::iso8601;
 use strongroom_base::Clock;
@@ -21,7 +22,7 @@ use strongroom_store::{Folder, Kind};
 use tokio::runtime::Handle;
 
 use super::erasure::{SLOT_KEY_PREFIX, erase, files_starting_with, slot_key_name};
-use super::seal_hold::{Alarm, Cause, NOT_DESTROYED, SealHold};
+use super::seal_hold::{Alarm, Cause, SealHold};
 use super::sensor::{Reading, Sensor};
 use super::{Server, StartError};
 
@@ -31,13 +32,25 @@ const UPKEEP_INTERVAL: Duration = Duration::from_secs(1);
 /// Returns whether a slot would still open without a person after an alarm.
 pub type SurvivesAlarm = fn(&SlotInfo) -> bool;
 
+/// Describes everything in and beside a data folder that still unseals without a person. It gets
+/// the name of this node, if that is known.
+pub type FindSurvivors = Box<dyn Fn(&Path, Option<&str>) -> Vec<String> + Send + Sync>;
+
+/// Tells what the destruction of the slots leaves usable.
+pub struct SlotDestruction {
+    /// Tests a slot before an alarm.
+    pub survives: SurvivesAlarm,
+    /// Checks the result of an alarm, when no key process is left to ask.
+    pub find_survivors: FindSurvivors,
+}
+
 /// The settings of `[tamper]`. The default watches nothing.
 #[derive(Default)]
 pub struct TamperOptions {
     /// The files of the sensors.
     pub sensors: Vec<PathBuf>,
     /// Present if an alarm destroys this machine's unattended slots.
-    pub destroy_slots: Option<SurvivesAlarm>,
+    pub destroy_slots: Option<SlotDestruction>,
 }
 
 /// The tamper response that is in effect.
@@ -71,7 +84,9 @@ impl TamperOptions {
                 let hold = SealHold::load(data);
                 let Alarm {
                     sensor, slot_keys, ..
-                } = self.respond(&sensor.path, &**clock, data, &hold, || ()).0;
+                } = self
+                    .respond(&sensor.path, &**clock, data, None, &hold, || ())
+                    .0;
                 if let Err(error) = hold.store() {
                     tracing::error!(%error, "cannot store the seal hold");
                 }
@@ -93,6 +108,7 @@ impl TamperOptions {
         sensor: &Path,
         clock: &dyn Clock,
         data: &Path,
+        node: Option<&str>,
         hold: &SealHold,
         end_processes: impl FnOnce() -> T,
     ) -> (Alarm, T) {
@@ -105,20 +121,23 @@ impl TamperOptions {
         let alarm = Alarm {
             sensor,
             time,
-            slot_keys: self.destroy_slot_keys(data),
+            slot_keys: self.destroy_slot_keys(data, node),
         };
         hold.add_unaudited(alarm.clone());
         (alarm, ended)
     }
 
     /// Erases the slots' key files if that is configured, and describes the outcome.
-    fn destroy_slot_keys(&self, data: &Path) -> String {
-        if self.destroy_slots.is_none() {
+    fn destroy_slot_keys(&self, data: &Path, node: Option<&str>) -> String {
+        let Some(destruction) = &self.destroy_slots else {
             return "kept".to_owned();
-        }
-        match files_starting_with(data, SLOT_KEY_PREFIX).and_then(|files| erase(&files)) {
-            Ok(()) => "destroyed".to_owned(),
-            Err(error) => format!("{NOT_DESTROYED}: {error}"),
+        };
+        let erased = files_starting_with(data, SLOT_KEY_PREFIX).and_then(|files| erase(&files));
+        let mut remains = Vec::from_iter(erased.err().map(|error| error.to_string()));
+        remains.extend((destruction.find_survivors)(data, node));
+        match remains.is_empty() {
+            true => "destroyed".to_owned(),
+            false => format!("{NOT_DESTROYED}: {}", remains.join("; ")),
         }
     }
 }
@@ -141,6 +160,8 @@ impl Drop for Ended {
 pub(super) struct Tamper {
     options: TamperOptions,
     sensors: OnceLock<Vec<Sensor>>,
+    /// The name of this node, once it has been unsealed.
+    node: OnceLock<String>,
     processes: Mutex<Vec<ExitWatch>>,
     auditing: tokio::sync::Mutex<()>,
 }
@@ -150,6 +171,7 @@ impl Tamper {
         Self {
             options,
             sensors: OnceLock::new(),
+            node: OnceLock::new(),
             processes: Mutex::default(),
             auditing: tokio::sync::Mutex::default(),
         }
@@ -196,7 +218,7 @@ impl Server {
         let sensors = options.sensors.iter().map(|path| self.watch_sensor(path));
         let sensors = sensors.collect::<io::Result<Vec<_>>>()?;
         self.tamper.sensors.get_or_init(|| sensors);
-        if let Some(survives) = options.destroy_slots {
+        if let Some(SlotDestruction { survives, .. }) = options.destroy_slots {
             tokio::spawn(watch_slots(self.itself.clone(), survives));
         }
         Ok(())
@@ -319,10 +341,13 @@ impl Server {
         server_events::of_server(&self.env, operation)
             .map_err(Into::into)
             .and_then(|record| {
-                encoded(&Record {
-                    details: Some(details),
-                    ..record
-                })
+                encoded(
+                    &Record {
+                        details: Some(details),
+                        ..record
+                    }
+                    .with_derived_outcome(),
+                )
             })
             .inspect_err(
                 |failure| tracing::error!(%failure, operation, "cannot encode an audit record"),
@@ -372,8 +397,15 @@ impl Server {
     fn respond_to_alarm(&self, sensor: &Path) {
         let end_processes = || self.end_key_processes();
         let (options, data) = (&self.tamper.options, self.folder.path());
-        let (alarm, _ended) =
-            options.respond(sensor, &*self.env.clock, data, &self.hold, end_processes);
+        let node = self.tamper.node.get().map(String::as_str);
+        let (alarm, _ended) = options.respond(
+            sensor,
+            &*self.env.clock,
+            data,
+            node,
+            &self.hold,
+            end_processes,
+        );
         self.store_seal_hold();
         tracing::error!(
             sensor = alarm.sensor,
@@ -416,6 +448,9 @@ async fn watch_slots(server: Weak<Server>, survives: SurvivesAlarm) {
     while let Some(server) = server.upgrade() {
         // A sealed node does not know its name.
         let nodes = server.nodes();
+        if let Some(nodes) = &nodes {
+            server.tamper.node.get_or_init(|| nodes.name().to_owned());
+        }
         if (nodes.is_some() || !server.is_node())
             && let Ok(status) = server.key_process_status().await
         {

@@ -134,7 +134,9 @@ impl Server {
             kms.records.cut_off();
         }
         let stored = self.hold.store();
-        let details = Value::texts([("cause", Cause::Operator.text())]);
+        let error = stored.as_ref().err().map(ToString::to_string);
+        let error = error.as_deref().map(|error| ("error", error));
+        let details = Value::texts([("cause", Cause::Operator.text())].into_iter().chain(error));
         self.audit_hold("BeginSealHold", details).await;
         stored.map_err(|error| {
             self.store_seal_hold();

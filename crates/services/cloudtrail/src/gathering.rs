@@ -50,6 +50,8 @@ pub(crate) struct Merged {
     pub(crate) is_incomplete: bool,
     /// Whether a node of version 0.3.0 answered, which ignores synonyms and some filters.
     pub(crate) has_outdated_node: bool,
+    /// Whether all nodes that answered follow sessions.
+    pub(crate) follows_sessions: bool,
     /// The latest time before which one of the logs was pruned.
     pub(crate) pruned_before: Option<Millis>,
 }
@@ -297,6 +299,7 @@ pub(crate) async fn events(
     is_incomplete |= pages.values().any(|page| page.damaged.is_some());
     absent.retain(|key, cursor| cursor.is_some() || missing.contains(key));
     is_incomplete |= !absent.is_empty();
+    let follows_sessions = pages.values().all(|page| page.follows_sessions);
     let has_outdated_node = pages.values().any(|page| page.pruned_before.is_none());
     let pruned_before = pages.values().filter_map(|page| page.pruned_before).max();
     let (found, mut next) = merge(pages, limit);
@@ -309,6 +312,7 @@ pub(crate) async fn events(
         next,
         is_incomplete,
         has_outdated_node,
+        follows_sessions,
         pruned_before,
     })
 }
@@ -444,8 +448,7 @@ mod tests {
         Page {
             found,
             next,
-            damaged: None,
-            pruned_before: None,
+            ..Page::default()
         }
     }
 

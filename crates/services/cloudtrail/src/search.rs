@@ -4,16 +4,17 @@
 //! forged marker returns only the caller's own events.
 
 mod gap;
+mod sessions;
 
 use std::collections::BTreeSet;
 use std::mem::take;
 
-use strongroom_audit::cloudtrail::{Fact, Filter, OutcomeFilter, Synonyms};
+use strongroom_audit::cloudtrail::{Fact, Filter, OutcomeFilter, SessionQuery, Synonyms};
 use strongroom_aws::cloudtrail::EventsList;
 use strongroom_aws::error::{KmsException, Refusal};
 use strongroom_aws::strongroom::{
     EventOutcome, EventPageSize, EventTime, IsIncomplete, SearchEventsRequest,
-    SearchEventsResponse, TextList,
+    SearchEventsResponse, SessionCount, TextList,
 };
 use strongroom_aws::text::cloudtrail as text;
 use strongroom_base::UnixMillis;
@@ -81,6 +82,7 @@ pub async fn page(
         Some(marker) => Some(search.resume(marker.as_str())?),
         None => {
             search.resolve(current).await?;
+            search.follow_sessions(&search.query(input)).await?;
             None
         }
     };
@@ -147,8 +149,11 @@ impl Search<'_> {
         }
         let (mut position, mut renamings) = (None::<String>, 0);
         for _ in 0..RESOLVING_PAGES_MAX {
+            // One session shows that there are some to follow.
+            let seeks_session = self.filter.synonyms.sessions.is_empty();
             let query = self.whole_history(Filter {
                 is_resolving: true,
+                session_query: seeks_session.then_some(SessionQuery::StartsAndSynonyms),
                 ..self.filter.clone()
             });
             let (mut found, next) = self
@@ -253,6 +258,10 @@ impl Search<'_> {
                 filter.principal.is_some() || filter.resource.is_some() || filter.request.is_some();
             if page.has_outdated_node && has_names {
                 self.gaps.insert(Gap::OutdatedNode);
+            } else if !page.follows_sessions
+                && (filter.principal.is_some() || filter.outcome == Some(OutcomeFilter::Failed))
+            {
+                self.gaps.insert(Gap::EarlierRelease);
             }
             (
                 page.found,
@@ -291,8 +300,8 @@ impl Search<'_> {
         let synonyms = &self.filter.synonyms;
         self.gaps
             .extend(synonyms.is_truncated.then_some(Gap::TooManySynonyms));
-        let carried =
-            encode_token(SYNONYMS_FORMAT, &self.asked, synonyms).filter(|_| !synonyms.is_empty());
+        let carried = encode_token(SYNONYMS_FORMAT, &self.asked, synonyms)
+            .filter(|_| !synonyms.is_empty() || !synonyms.sessions.is_empty());
         let marker = position.map(|position| match carried {
             Some(carried) => format!("{position}.{carried}"),
             None => position,
@@ -307,6 +316,12 @@ impl Search<'_> {
             synonyms: Some(TextList(
                 synonyms.names().map(|name| name.as_str().into()).collect(),
             )),
+            session_count: self
+                .filter
+                .principal
+                .as_ref()
+                .and(synonyms.sessions.len().try_into().ok())
+                .map(SessionCount),
             history_start: self
                 .pruned_before
                 .max(self.call.kms.restore_time())

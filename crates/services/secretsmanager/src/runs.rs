@@ -209,7 +209,8 @@ pub(super) fn put_event(
             &secret.account,
             secret.region.clone(),
         )
-    };
+    }
+    .with_derived_outcome();
     Ok(changes.put_outbox(&record.event_id, &encoded(&record)?))
 }
 

@@ -27,6 +27,8 @@ const PAGE_SIZE: i32 = 500;
 /// The API's period, less an hour for the difference between this clock and the server's.
 const HISTORY: Duration = Duration::from_secs((90 * 24 - 1) * 60 * 60);
 
+const LAST_SECOND_OF_DAY: Duration = Duration::from_secs(24 * 60 * 60 - 1);
+
 #[derive(clap::Args)]
 #[command(mut_arg("region", |region| region.help("Only this Region [default: all on the server, else AWS_REGION]")))]
 pub(super) struct Arguments {
@@ -43,7 +45,8 @@ pub(super) struct Arguments {
     /// Only calls that ended this way; `failed` includes denied calls
     #[arg(long, value_enum)]
     outcome: Option<Outcome>,
-    /// Only calls by this user, role or session (name or ARN), email address, access key or account
+    /// Only calls by this user, role or session (name or ARN), email address, access key or account,
+    /// and by the sessions that it started
     #[arg(long, value_name = "NAME")]
     principal: Option<String>,
     /// Only calls on this key or other resource (name, alias, ID or ARN)
@@ -55,15 +58,40 @@ pub(super) struct Arguments {
     /// Only records from this UTC date, or a time such as 2026-11-01T12:00:00Z
     #[arg(long, value_name = "TIME", value_parser = typed::time)]
     from: Option<UnixMillis>,
-    /// Only records up to this time; a date means its start
-    #[arg(long, value_name = "TIME", value_parser = typed::time)]
-    to: Option<UnixMillis>,
+    /// Only records up to this time; a date means its start, so that day is left out
+    #[arg(long, value_name = "TIME", value_parser = End::parse)]
+    to: Option<End>,
+    /// As --to, but a date includes that whole UTC day
+    #[arg(long, value_name = "TIME", value_parser = End::parse, conflicts_with = "to")]
+    through: Option<End>,
     /// Only this node's own log, without those of former nodes
     #[arg(long)]
     own: bool,
     /// Also this node's copies of the logs of the other current nodes, as with --principal and --key
     #[arg(long, conflicts_with = "own")]
     all_nodes: bool,
+}
+
+/// The end of a period, as it was typed.
+#[derive(Clone, Copy)]
+enum End {
+    /// The start of a day that was given without a time.
+    Date(UnixMillis),
+    Time(UnixMillis),
+}
+
+impl End {
+    fn parse(text: &str) -> Result<Self, &'static str> {
+        let time = typed::time(text)?;
+        let is_date = input::trim(text)
+            .bytes()
+            .all(|byte| matches!(byte, b'0'..=b'9' | b'-' | b'/'));
+        Ok(if is_date {
+            Self::Date(time)
+        } else {
+            Self::Time(time)
+        })
+    }
 }
 
 #[derive(Clone, Copy, clap::ValueEnum)]
@@ -85,8 +113,16 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
         .filter()
         .check()
         .map_err(|error| error.to_string())?;
+    if let Some(End::Date(start)) = arguments.to
+        && let Some((day, _)) = iso8601(start).split_once('T')
+    {
+        output::note(&format!(
+            "strongroom: --to ends at 00:00:00 UTC, and leaves out the rest of {day}; to include that day, use --through {day}"
+        ));
+    }
     if arguments.period().is_empty() {
-        return Err("--from is later than --to; swap them".into());
+        let end = arguments.through.map_or("--to", |_| "--through");
+        return Err(format!("--from is later than {end}; swap them").into());
     }
     let mut remote = arguments.source.remote(arguments.key.as_deref())?;
     if remote.is_some() && arguments.own {
@@ -126,7 +162,14 @@ impl Arguments {
     /// Events show whole seconds, so it includes the whole second at each end.
     fn period(&self) -> RangeInclusive<UnixMillis> {
         let start = self.from.map_or(UnixMillis(i64::MIN), start_of_second);
-        start..=self.to.map_or(UnixMillis(i64::MAX), end_of_second)
+        start..=self.end().map_or(UnixMillis(i64::MAX), end_of_second)
+    }
+
+    fn end(&self) -> Option<UnixMillis> {
+        Some(match self.through.or(self.to)? {
+            End::Date(start) if self.through.is_some() => start.plus(LAST_SECOND_OF_DAY),
+            End::Date(time) | End::Time(time) => time,
+        })
     }
 
     fn format(&self) -> Format {
@@ -201,7 +244,7 @@ impl Arguments {
             request_id: None,
             exclude_console_reads: None,
             start_time: self.from.map(EventTime),
-            end_time: self.to.map(EventTime),
+            end_time: self.end().map(EventTime),
             limit: Some(EventPageSize(PAGE_SIZE)),
             marker: None,
         };
@@ -253,6 +296,15 @@ impl Arguments {
                 coverage.synonyms.join(", ")
             ));
         }
+        match (&self.principal, coverage.sessions) {
+            (None, _) | (_, Some(0)) => {}
+            (Some(name), Some(count)) => note(&format!(
+                "also searched the sessions that {name} started: {count}"
+            )),
+            (Some(name), None) => note(&format!(
+                "this server misses the calls of roles that {name} assumed; upgrade it"
+            )),
+        }
         if let Some(start) = coverage.start {
             let time = iso8601(start);
             match remote.map(Customer::current_region) {
@@ -262,7 +314,7 @@ impl Arguments {
                 None if self.has_names() => note(&format!("the log is continuous since {time}")),
                 None => {}
             }
-            let asks_for_earlier = match (self.from, self.to, remote) {
+            let asks_for_earlier = match (self.from, self.end(), remote) {
                 (Some(from), ..) => from < start,
                 (_, Some(to), _) if to < start => true,
                 (.., Some(_)) => Env::system().clock.now() < start.plus(HISTORY),

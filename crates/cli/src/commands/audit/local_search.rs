@@ -1,11 +1,11 @@
 //! Searches the logs in a data folder, without the store or the index.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 
 use strongroom_audit::Record;
-use strongroom_audit::cloudtrail::{self, Event, Filter};
+use strongroom_audit::cloudtrail::{self, Event, Filter, SessionQuery, started_session};
 use strongroom_base::{Env, UnixMillis};
 use strongroom_core::audit::server_events::ends_restore;
 use strongroom_core::state::hold::MARKER_FILE;
@@ -19,12 +19,52 @@ use crate::Failed;
 /// The most event IDs that are remembered. Duplicates are close together.
 const SEEN_MAX: usize = 1 << 20;
 
+/// The most sessions that are followed.
+const SESSIONS_MAX: usize = 1 << 20;
+
 /// The other nodes whose logs are searched.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum OtherNodes {
     None,
     Former,
     All,
+}
+
+/// Finds the earliest start of the unattributed sessions that made calls in the period.
+#[derive(Default)]
+struct Origins {
+    /// The start of the chain of each chained session, by access key ID.
+    chains: HashMap<String, UnixMillis>,
+    earliest: Option<UnixMillis>,
+}
+
+impl Origins {
+    fn note(&mut self, filter: &Filter, period: &RangeInclusive<UnixMillis>, record: &Record) {
+        if filter.principal.is_none() || record.identity.session.is_none() {
+            return;
+        }
+        let Some(start) = cloudtrail::events(record)
+            .first()
+            .and_then(|event| filter.unattributed_since(event))
+        else {
+            return;
+        };
+        let origin = *self
+            .chains
+            .get(&record.identity.access_key_id)
+            .unwrap_or(&start);
+        if let Some(id) = started_session(record)
+            && self.chains.len() < SESSIONS_MAX
+        {
+            self.chains.insert(id.to_owned(), origin);
+        }
+        if period.contains(&record.time) {
+            self.earliest = Some(
+                self.earliest
+                    .map_or(origin, |earliest| earliest.min(origin)),
+            );
+        }
+    }
 }
 
 /// Passes each record with matching events to `take`, log by log, oldest first.
@@ -88,9 +128,11 @@ pub(super) fn search(
     // A restore that no server has recorded yet may have lost any event until now.
     let is_unrecorded = data.join(MARKER_FILE).exists();
     let mut restored = is_unrecorded.then(|| Env::system().clock.now());
+    let mut origins = Origins::default();
     for (_, path) in listed {
         segments::read(&path, &mut |record| {
             restored = restored.max(ends_restore(record).then_some(record.time));
+            origins.note(&filter, period, record);
             if seen.len() >= SEEN_MAX {
                 seen.clear();
             }
@@ -110,29 +152,43 @@ pub(super) fn search(
     coverage.synonyms = filter.synonyms.names().cloned().collect();
     let pruned_before = pruned_before.max(coverage.start);
     coverage.start = coverage.start.max(restored);
-    let gap = Gap::of_names(&filter, Scope::Folder, pruned_before, *period.start());
+    let sessions = filter.synonyms.sessions.len();
+    coverage.sessions = Some(sessions);
+    let is_origin_lost = origins.earliest.is_some() && origins.earliest < coverage.start;
+    let gaps = [
+        Gap::of_names(&filter, Scope::Folder, pruned_before, *period.start()),
+        is_origin_lost.then_some(Gap::PrunedSignIn),
+        (sessions >= SESSIONS_MAX).then_some(Gap::TooManySessions),
+    ];
     coverage
         .gaps
-        .extend(gap.map(|gap| gap.message().to_owned()));
+        .extend(gaps.iter().flatten().map(|gap| gap.message().to_owned()));
     Ok(coverage)
 }
 
 /// Collects synonyms from all records. Their limit also ends the passes.
 fn resolve(filter: &mut Filter, listed: &[(u64, PathBuf)]) {
     filter.add_spellings();
+    // Each of these can lead to a record that the pass has already read.
+    let leads = |filter: &Filter| {
+        let known = &filter.synonyms;
+        known.renamings() + known.principals.len() + known.sessions.len()
+    };
     loop {
-        let renamings = filter.synonyms.renamings();
+        let known = leads(filter);
         for (_, path) in listed {
             // The search itself reports damage, after the records before it.
             let _ = segments::read(path, &mut |record| {
                 for event in cloudtrail::events(record) {
+                    filter.session_query = (filter.synonyms.sessions.len() < SESSIONS_MAX)
+                        .then_some(SessionQuery::StartsAndSynonyms);
                     let synonyms = filter.synonyms_in(&event);
                     filter.synonyms.add(synonyms);
                 }
                 Ok(())
             });
         }
-        if filter.synonyms.renamings() == renamings {
+        if leads(filter) == known {
             return;
         }
     }

@@ -49,6 +49,8 @@ impl Source {
 #[derive(Default)]
 pub(crate) struct Coverage {
     pub(crate) synonyms: Vec<String>,
+    /// The number of sessions that were followed, unless the server follows none.
+    pub(crate) sessions: Option<usize>,
     /// The time before which nothing was searched.
     pub(crate) start: Option<UnixMillis>,
     pub(crate) gaps: BTreeSet<String>,
@@ -82,6 +84,7 @@ impl Pages {
         let coverage = &mut self.coverage;
         let synonyms = page.synonyms.iter().flat_map(|list| &list.0);
         coverage.synonyms = synonyms.map(|name| name.as_str().to_owned()).collect();
+        coverage.sessions = page.session_count.and_then(|count| count.0.try_into().ok());
         coverage.start = coverage.start.max(page.history_start.map(|time| time.0));
         let reasons = page.incomplete_reasons.iter().flat_map(|list| &list.0);
         coverage

@@ -57,4 +57,5 @@ fn record(env: &Env, operation: &str, name: ResourceName, details: Value) -> Rec
         details: Some(details),
         ..server_events::event(env, SERVICE.name, operation, &name.account, name.region)
     }
+    .with_derived_outcome()
 }

@@ -109,6 +109,9 @@ pub struct Page {
     /// synonyms, omits it.
     #[n(3)]
     pub pruned_before: Option<Millis>,
+    /// False from a release that neither follows sessions nor derives the outcomes of HSM events.
+    #[cbor(n(4), default)]
+    pub follows_sessions: bool,
 }
 
 /// At most `limit` events of `cursor` that `query` asks for, newest first. Errors: a folder or segment that cannot
@@ -179,6 +182,7 @@ pub(super) fn page_within(
         found,
         next,
         damaged: scan.damaged,
+        follows_sessions: true,
         pruned_before: Some(pruned_before.map_or(Millis(0), Millis::from)),
     })
 }

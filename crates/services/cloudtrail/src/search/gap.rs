@@ -6,7 +6,7 @@ use strongroom_audit::cloudtrail::{Fact, Filter};
 use strongroom_base::UnixMillis;
 
 /// How long a session can outlast the record of its sign-in.
-const SESSION_MAX: Duration = Duration::from_secs(12 * 60 * 60);
+pub(super) const SESSION_MAX: Duration = Duration::from_secs(12 * 60 * 60);
 
 /// Where a search looked for the holders of its names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,6 +38,12 @@ pub enum Gap {
     PrunedName,
     /// The sign-ins that link a subject to its sessions may have been pruned.
     PrunedSignIn,
+    /// A node does not follow sessions, and takes some failures for successes.
+    EarlierRelease,
+    /// The principal's sessions exceed their limit.
+    TooManySessions,
+    /// The principal assumed a role of another account.
+    ForeignSession,
 }
 
 impl Gap {
@@ -86,6 +92,15 @@ impl Gap {
             }
             Self::OutdatedNode => {
                 "A node runs an earlier version, which finds fewer names. Search again after its upgrade."
+            }
+            Self::EarlierRelease => {
+                "A node runs an earlier version, which misses the calls of a principal's role sessions, and failed HSM logins and rotations. Search again after its upgrade."
+            }
+            Self::TooManySessions => {
+                "This principal has started too many sessions to follow them all. Search a shorter period, search for the role, or ask an operator to search on the server."
+            }
+            Self::ForeignSession => {
+                "This principal assumed a role of another account, whose history has the calls of that session. Search there for the principal's unique ID, or ask an operator to search on the server."
             }
             Self::TooManySynonyms => {
                 "Too many resources or sessions have had this name. Search for one ARN at a time."

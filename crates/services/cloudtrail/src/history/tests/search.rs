@@ -184,6 +184,60 @@ fn every_form_of_a_name_matches_or_is_rejected() {
 }
 
 #[test]
+fn a_failure_that_was_stored_as_a_success_is_found() {
+    let failed = Filter {
+        outcome: Some(OutcomeFilter::Failed),
+        ..Filter::default()
+    };
+    for (service, operation, detail, expected) in [
+        ("cloudhsm", "CN_LOGIN", ("response", "0"), "Success"),
+        ("cloudhsm", "CN_LOGIN", ("response", "164"), "PinLocked"),
+        ("cloudhsm", "CN_CHANGE_PSWD", ("response", "48"), "HsmError"),
+        (
+            "secretsmanager",
+            "RotationFailed",
+            ("reason", "timeout"),
+            "RotationFailed",
+        ),
+        (
+            "strongroom",
+            "TamperAlarm",
+            ("slotKeys", "destroyed"),
+            "Success",
+        ),
+        (
+            "strongroom",
+            "TamperAlarm",
+            ("slotKeys", "not all destroyed: a link"),
+            "SlotsNotDestroyed",
+        ),
+        (
+            "strongroom",
+            "BeginSealHold",
+            ("error", "full"),
+            "HoldNotStored",
+        ),
+    ] {
+        let stored = Record {
+            service: service.to_owned(),
+            operation: operation.to_owned(),
+            identity: strongroom_audit::Identity::internal(),
+            details: Some(Value::texts([detail])),
+            outcome: Outcome::Success,
+            ..call(1)
+        }
+        .encode()
+        .unwrap();
+        let mut summary = strongroom_audit::log::Summary::default();
+        summary.add(&stored);
+        let record = Record::decode(&stored).unwrap();
+        assert_eq!(record.outcome.to_string(), expected);
+        assert_eq!(failed.matches(&events(&record)[0]), expected != "Success");
+        assert_eq!(failed.may_match(&summary), expected != "Success");
+    }
+}
+
+#[test]
 fn an_arn_does_not_match_a_namesake_of_another_type() {
     let mut record = call(1);
     record.service = "iam".to_owned();
