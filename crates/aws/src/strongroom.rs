@@ -1,9 +1,11 @@
 //! The shapes of Strongroom's own API, which explains access decisions, reports health and lists
 //! issued certificates. AWS has no equivalent, but the protocol is AWS JSON 1.1.
 
+mod dependents;
 mod keys;
 mod report;
 
+pub use dependents::*;
 pub use keys::*;
 pub use report::*;
 
@@ -13,6 +15,7 @@ use crate::{boolean, enumeration, integer, list, structure, text, timestamp};
 
 boolean!(Allowed);
 boolean!(ExcludeConsoleReads);
+boolean!(IncludeOthers);
 boolean!(IsAuthority);
 boolean!(IsIncomplete);
 boolean!(IsSelfSigned);
@@ -33,6 +36,7 @@ text!(SearchText, 1..=256);
 text!(Text);
 timestamp!(CertificateTime);
 timestamp!(EventTime);
+enumeration!(AccessLevel { Always = "always", Conditional = "conditional", Never = "never" });
 enumeration!(CertificateState { Issued = "ISSUED", Expired = "EXPIRED", Revoked = "REVOKED" });
 enumeration!(EventOutcome { Success = "success", Denied = "denied", Failed = "failed" });
 enumeration!(PrincipalType { Root = "Root", User = "User", Role = "Role" });
@@ -43,6 +47,7 @@ list!(ContextValueList of ContextValue, 1..=256);
 list!(HealthConditionList of HealthCondition);
 list!(IssuedCertificateList of IssuedCertificate);
 list!(OperationList of OperationName, 1..=20);
+list!(OtherPrincipalList of OtherPrincipal);
 list!(PolicyList of EvaluatedPolicy);
 list!(PrincipalAccessList of PrincipalAccess);
 list!(StatementList of DecidingStatement);
@@ -188,6 +193,7 @@ structure! {
     ListAccessRequest {
         resource: ResourceName = "Resource", required;
         actions: ActionList = "Actions", required;
+        include_others: IncludeOthers = "IncludeOthers";
         context: ContextEntryList = "Context";
         limit: PageSize = "Limit";
         marker: Marker = "Marker";
@@ -199,7 +205,18 @@ structure! {
     ListAccessResponse {
         resource: Text = "Resource", required;
         principals: PrincipalAccessList = "Principals", required;
+        others: OtherPrincipalList = "Others";
         next_marker: Marker = "NextMarker";
+    }
+}
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    OtherPrincipal {
+        principal: Text = "Principal", required;
+        kind: Text = "Type", required;
+        actions: TextList = "Actions", required;
+        depends_on: TextList = "DependsOn", required;
     }
 }
 
@@ -217,6 +234,8 @@ structure! {
     #[derive(Clone, Debug, PartialEq, Eq)]
     ActionResult {
         action: Text = "Action", required;
+        access: AccessLevel = "Access";
+        depends_on: TextList = "DependsOn";
         allowed: Allowed = "Allowed", required;
         decision: Text = "Decision", required;
         reason: Text = "Reason", required;
@@ -313,6 +332,7 @@ pub const OPERATIONS: &[OperationModel] = &[
     OperationModel::new::<ListIssuedCertificatesRequest, ListIssuedCertificatesResponse>(
         "ListIssuedCertificates",
     ),
+    OperationModel::new::<ListKeyDependentsRequest, ListKeyDependentsResponse>("ListKeyDependents"),
     OperationModel::new::<SearchEventsRequest, SearchEventsResponse>("SearchEvents"),
     OperationModel::new::<SearchKeysRequest, SearchKeysResponse>("SearchKeys"),
 ];

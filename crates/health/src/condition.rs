@@ -86,6 +86,7 @@ conditions! {
     KeyMaterialExpired "key_material_expired" Critical "Imported key material has expired.";
     KeyRotationOverdue "key_rotation_overdue" Warning "The rotation of a key is overdue.";
     KeyDeletionOverdue "key_deletion_overdue" Warning "The deletion of a key is overdue.";
+    NeededKeyPendingDeletion "needed_key_pending_deletion" Critical "Live data depends on a key that is pending deletion.";
     KeyStoreDisconnected "key_store_disconnected" Warning "A custom key store that has keys is disconnected.";
     KeyStoreFailing "key_store_failing" Critical "A custom key store cannot be used.";
     TokenKeyMissing "token_key_missing" Critical "The material of a key is missing from its token.";

@@ -47,6 +47,7 @@ const CORE: &[&str] = &[
     "runner",
     "call",
     "access",
+    "dependents",
     "request",
     "gathering",
     "domain",

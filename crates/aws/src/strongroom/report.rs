@@ -1,11 +1,12 @@
 //! The shapes of GetKeyReport.
 
-use super::{Marker, Text};
-use crate::{enumeration, integer, list, structure};
+use super::Text;
+use crate::{enumeration, integer, list, structure, text};
 
 integer!(ReportCount);
 integer!(ReportDays, 1..=36500);
 integer!(ReportPageSize, 1..=1000);
+text!(ReportMarker, 1..=65536);
 enumeration!(ReportFormat { Csv = "csv", Json = "json", Html = "html" });
 list!(ReportFindingList of ReportFinding);
 
@@ -16,7 +17,7 @@ structure! {
         unused_days: ReportDays = "UnusedDays";
         rotation_days: ReportDays = "RotationDays";
         limit: ReportPageSize = "Limit";
-        marker: Marker = "Marker";
+        marker: ReportMarker = "Marker";
     }
 }
 
@@ -28,7 +29,7 @@ structure! {
         keys_done: ReportCount = "KeysDone", required;
         keys_total: ReportCount = "KeysTotal";
         summary: Text = "Summary";
-        next_marker: Marker = "NextMarker";
+        next_marker: ReportMarker = "NextMarker";
     }
 }
 

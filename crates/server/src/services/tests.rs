@@ -50,6 +50,8 @@ fn every_row_needs_the_action_of_its_name() {
             (ResourceKind::Account, ["cloudtrail:LookupEvents"]) => {}
             // SearchKeys and GetKeyReport authorize each property of a key separately.
             (ResourceKind::Account, ["kms:ListKeys"]) => {}
+            // So does ListKeyDependents with each kind of resource.
+            (ResourceKind::Named(_), ["kms:DescribeKey"]) => {}
             (ResourceKind::TwoKeys, ["kms:ReEncryptFrom", "kms:ReEncryptTo"]) => {}
             // A session with a source identity needs an action of its own.
             (ResourceKind::Role, ["sts:AssumeRole", "sts:TagSession", "sts:SetSourceIdentity"])
@@ -85,6 +87,8 @@ fn every_row_needs_the_action_of_its_name() {
                     "iam:PassRole",
                 ],
             ) => {}
+            // On a key, the permissions of GetKeyReport can replace the action of ListAccess.
+            (ResourceKind::Named(_), [_, _, "strongroom:ListAccess", _]) => {}
             // ExplainDenial reveals no more than these actions do together.
             (
                 ResourceKind::Named(_),

@@ -1,36 +1,34 @@
-//! GetKeyReport: the keys of a Region, who can use them, the account's credentials, and findings.
+//! GetKeyReport: the keys, secrets and KMIP spaces of a Region, who can use them, the account's
+//! credentials, and findings.
 //!
 //! The server renders the report, and a client only concatenates its pages. The marker holds all
 //! state, so any node can serve the next page. The report reveals nothing that the caller could not
 //! read with other operations.
 
-mod access;
-mod actions;
 mod credentials;
 mod csv;
-mod directory;
-mod evaluation;
 mod exposure;
 mod findings;
-mod grants;
 mod html;
 mod json;
-mod key_policy;
 mod keys;
+mod kmip_spaces;
 mod life_cycle;
+mod listing;
 mod model;
+mod overview;
 mod page;
-mod subject;
+mod readers;
+mod roles;
+mod secrets;
 
 use serde::{Deserialize, Serialize};
 use strongroom_aws::error::KmsException;
 use strongroom_aws::strongroom::{GetKeyReportRequest, GetKeyReportResponse, ReportCount};
-use strongroom_base::hex;
 use strongroom_core::access::authorize::{Authorized, Operation, Target, Thing};
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::page_tokens;
-use strongroom_core::storage::key::Key;
 use strongroom_core::storage::records::{KeyRecord, UserRecord};
 use strongroom_core::storage::repository::Readable;
 use strongroom_core::storage::scan::RECORDS_AT_ONCE;
@@ -38,8 +36,8 @@ use strongroom_core::threads::aside::aside;
 use strongroom_store::{Cursor, Table};
 
 use super::permissions::may;
-use keys::KeyReader;
-use model::{Scope, Summary};
+use listing::After;
+use model::{Scope, Section, Summary};
 use page::Page;
 
 pub(super) struct GetKeyReport;
@@ -48,15 +46,8 @@ pub(super) struct GetKeyReport;
 #[derive(Serialize, Deserialize)]
 struct Position {
     section: Section,
-    /// The cursor within the section, in hexadecimal.
-    after: Option<String>,
+    after: Option<After>,
     summary: Summary,
-}
-
-#[derive(Clone, Copy, Serialize, Deserialize)]
-enum Section {
-    Keys,
-    Credentials,
 }
 
 impl Operation for GetKeyReport {
@@ -83,16 +74,30 @@ impl Operation for GetKeyReport {
             keys_total = Some(count_keys(call).await?);
             page.begin();
         }
-        let next = match section {
-            Section::Keys => match add_keys(call, &mut page, after).await? {
-                None => Some((Section::Credentials, None)),
-                after => Some((Section::Keys, after)),
-            },
-            Section::Credentials => {
-                let after = add_credentials(call, &mut page, after).await?;
-                after.map(|after| (Section::Credentials, Some(after)))
-            }
+        if after.is_none() {
+            page.begin_section(section);
+        }
+        let after = after.as_ref();
+        let (rest, following) = match section {
+            Section::Keys => (
+                keys::add(call, &mut page, after).await?,
+                Some(Section::Credentials),
+            ),
+            Section::Credentials => (
+                add_credentials(call, &mut page, after.and_then(After::cursor)).await?,
+                Some(Section::Secrets),
+            ),
+            Section::Secrets => (
+                secrets::add(call, &mut page, after).await?,
+                Some(Section::KmipSpaces),
+            ),
+            Section::KmipSpaces => (
+                kmip_spaces::add(call, &mut page, after).await?,
+                Some(Section::OpenRoles),
+            ),
+            Section::OpenRoles => (roles::add(call, &mut page, after).await?, None),
         };
+        let next = rest.as_ref().map_or(following, |_| Some(section));
         if next.is_none() {
             page.end();
         }
@@ -104,11 +109,10 @@ impl Operation for GetKeyReport {
             keys_done: count(summary.keys),
             keys_total: keys_total.map(count),
             summary: next.is_none().then(|| summary.to_string().into()),
-            next_marker: next.map(|(section, after)| {
-                let after = after.map(|after| hex::encode(after.as_bytes()));
+            next_marker: next.map(|section| {
                 let position = Position {
                     section,
-                    after,
+                    after: rest,
                     summary,
                 };
                 page_tokens::issue(&list, &json::text(&position)).into()
@@ -129,13 +133,10 @@ fn list_name(call: &Call<'_>, input: &GetKeyReportRequest) -> String {
     ))
 }
 
-fn parse_marker(list: &str, marker: &str) -> Option<(Section, Option<Cursor>, Summary)> {
+fn parse_marker(list: &str, marker: &str) -> Option<(Section, Option<After>, Summary)> {
     let position: Position = serde_json::from_str(&page_tokens::position(list, marker)?).ok()?;
-    let after = match position.after {
-        Some(after) => Some(Cursor::from_bytes(&hex::decode(&after)?)),
-        None => None,
-    };
-    Some((position.section, after, position.summary))
+
+    Some((position.section, position.after, position.summary))
 }
 
 fn list_keys(
@@ -162,43 +163,12 @@ async fn count_keys(call: &Call<'_>) -> Result<usize, Failure> {
     }
 }
 
-/// Fills `page` with keys, and returns the cursor of the remaining ones.
-async fn add_keys(
-    call: &Call<'_>,
-    page: &mut Page<'_>,
-    mut after: Option<Cursor>,
-) -> Result<Option<Cursor>, Failure> {
-    let mut reader = KeyReader::new(call, page.scope).await?;
-    page.start_timer();
-    loop {
-        aside().await;
-        // One key can fill a page, so each needs its own cursor.
-        let listed = list_keys(call, after.as_ref(), 1)?;
-        page.summary.damaged_keys = page.summary.damaged_keys.saturating_add(listed.skipped);
-        for stored in listed.records {
-            let key = call
-                .kms
-                .as_of_now(Key::new(stored.record, stored.version).into());
-            if let Some(entry) = reader.read(&key).await? {
-                page.add_key(&entry);
-            }
-        }
-        after = listed.next;
-        if after.is_none() || page.is_full() {
-            return Ok(after);
-        }
-    }
-}
-
 /// Fills `page` with credentials, and returns the cursor of the remaining users.
 async fn add_credentials(
     call: &Call<'_>,
     page: &mut Page<'_>,
     mut after: Option<Cursor>,
-) -> Result<Option<Cursor>, Failure> {
-    if after.is_none() {
-        page.begin_credentials();
-    }
+) -> Result<Option<After>, Failure> {
     if !may(call, "iam:GetCredentialReport", &Thing::Own("*", &[]))? {
         page.summary.credentials_denied = true;
         return Ok(None);
@@ -215,7 +185,7 @@ async fn add_credentials(
         }
         after = listed.next;
         if after.is_none() || page.is_full() {
-            return Ok(after);
+            return Ok(after.as_ref().map(After::of));
         }
     }
 }

@@ -4,13 +4,15 @@
 use strongroom_aws::kms::CONTENT_TYPE;
 use strongroom_aws::shape::NotShape;
 use strongroom_aws::strongroom as wire;
-use strongroom_core::catalog::Definition;
+use strongroom_core::catalog::{Definition, Job};
 use strongroom_core::operation::{ErrorForm, JsonForm, Limit, Most, Place, Service};
 use strongroom_core::request::json;
 use strongroom_core::table;
 use strongroom_service_certificates::acm_pca::inventory;
 use strongroom_service_cloudtrail::history::CALLS_OF_ACCOUNT_PER_SECOND_MAX;
+use strongroom_service_disks::dependents as disks;
 
+mod access;
 mod describe_disk_listener;
 mod describe_health;
 pub mod explain;
@@ -18,6 +20,8 @@ mod explain_access;
 mod explain_denial;
 mod key_report;
 mod list_access;
+mod list_key_dependents;
+mod needed_keys;
 mod permissions;
 mod question;
 mod search_events;
@@ -26,7 +30,12 @@ mod search_keys;
 pub use describe_health::HealthSource;
 
 /// The operations of Strongroom's own API.
-pub static DEFINITION: Definition = Definition::new(&SERVICE, &[OPERATIONS]);
+pub static DEFINITION: Definition = Definition {
+    jobs: &[Job::routine::<needed_keys::Watch>(needed_keys::JOB).even_on_hold()],
+    // Disks have no operations, and so no definition of their own.
+    dependents: &[disks::DISKS, disks::BINDINGS],
+    ..Definition::new(&SERVICE, &[OPERATIONS])
+};
 
 /// The description of the service.
 pub(crate) static SERVICE: Service = Service {
@@ -56,8 +65,9 @@ table! {
     "ExplainAccess" json::<explain_access::ExplainAccess>, Named("the resource; the principal") ["strongroom:ExplainAccess", "iam:SimulatePrincipalPolicy"], Read;
     "ExplainDenial" json::<explain_denial::ExplainDenial>, Named("the event history; the resource; the principal") ["cloudtrail:LookupEvents", "strongroom:ExplainAccess", "iam:SimulatePrincipalPolicy"], Read;
     "GetKeyReport" json::<key_report::GetKeyReport>, Account ["kms:ListKeys"], Read;
-    "ListAccess" json::<list_access::ListAccess>, Named("the resource; all users and roles") ["strongroom:ListAccess", "iam:ListUsers", "iam:ListRoles", "iam:SimulatePrincipalPolicy"], Read;
+    "ListAccess" json::<list_access::ListAccess>, Named("all users and roles; the resource") ["iam:ListUsers", "iam:ListRoles", "strongroom:ListAccess", "iam:SimulatePrincipalPolicy"], Read;
     "ListIssuedCertificates" json::<inventory::ListIssuedCertificates>, Named("the certificate authority") ["strongroom:ListIssuedCertificates"], Read;
+    "ListKeyDependents" json::<list_key_dependents::ListKeyDependents>, Named("the key") ["kms:DescribeKey"], Read;
     "SearchEvents" json::<search_events::SearchEvents>, Account ["cloudtrail:LookupEvents"], Read;
     "SearchKeys" json::<search_keys::SearchKeys>, Account ["kms:ListKeys"], Read;
 }
@@ -83,6 +93,10 @@ const DIFFERENCES: &[(&str, &str)] = &[
     (
         "ListIssuedCertificates",
         "AWS has no such operation. See [Find certificates](../../operations/certificates.md#find-certificates).",
+    ),
+    (
+        "ListKeyDependents",
+        "AWS has no such operation. See [Dependents](../../operations/key-inventory.md#find-what-depends-on-a-key).",
     ),
     (
         "SearchEvents",

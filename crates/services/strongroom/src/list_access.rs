@@ -1,5 +1,7 @@
 //! ListAccess: the decisions on one resource for the account's root, users and roles.
 
+mod key;
+
 use strongroom_aws::error::{KmsException, Refusal};
 use strongroom_aws::strongroom::{
     ActionResult, ActionResultList, Allowed, ListAccessRequest, ListAccessResponse, Marker,
@@ -18,7 +20,8 @@ use strongroom_store::Cursor;
 
 use super::permissions;
 use super::question::{Question, check_context, text_list};
-use crate::explain::Explanation;
+use crate::explain::{Explanation, Resource};
+use key::KeyAccess;
 
 const PAGE_SIZE_DEFAULT: usize = 50;
 
@@ -27,6 +30,7 @@ pub(super) struct ListAccess;
 /// A principal to evaluate.
 struct Candidate {
     kind: PrincipalType,
+    id: String,
     name: String,
     arn: String,
 }
@@ -45,9 +49,9 @@ impl Operation for ListAccess {
     type Input = ListAccessRequest;
     type Output = ListAccessResponse;
 
-    fn targets(input: &ListAccessRequest) -> Vec<Target<'_>> {
+    fn targets(_: &ListAccessRequest) -> Vec<Target<'_>> {
+        // `run` authorizes the resource, for which either of two sets of permissions suffices.
         vec![
-            permissions::target(input.resource.as_str()),
             Target::Entity(Entity::New("user", "/", "")),
             Target::Entity(Entity::New("role", "/", "")),
         ]
@@ -59,10 +63,29 @@ impl Operation for ListAccess {
 
     async fn run(request: Authorized<'_, Self>) -> Result<ListAccessResponse, Failure> {
         let (call, input) = (request.call(), request.input());
+        let resource = permissions::resource(call, input.resource.as_str())?;
+        permissions::require_on_resource(call, input.resource.as_str(), &resource)?;
         let limit = input.limit.and_then(|limit| usize::try_from(limit.0).ok());
         let start = Position::parse(call, input.marker.as_ref())?;
         aside().await;
         let page = Page::read(call, start, limit.unwrap_or(PAGE_SIZE_DEFAULT))?;
+        let mut key = match &resource {
+            Resource::Key(key, _) => Some(KeyAccess::read(call, key).await?),
+            _ => None,
+        };
+        let others = match (
+            &mut key,
+            input.include_others.is_some_and(|includes| includes.0),
+        ) {
+            (_, false) => None,
+            (Some(key), true) => Some(key.others().await?),
+            (None, true) => {
+                return Err(refuse_with(
+                    KmsException::Validation,
+                    "IncludeOthers needs an existing KMS key as the Resource.",
+                ));
+            }
+        };
         let mut question = Question::new(call, input.resource.as_str(), input.context.as_ref());
         let mut evaluated: Option<String> = None;
         let mut principals = Vec::with_capacity(page.candidates.len());
@@ -77,6 +100,10 @@ impl Operation for ListAccess {
                 };
                 evaluated.get_or_insert_with(|| explanation.resource.clone());
                 results.push(result(explanation));
+            }
+            if let Some(key) = &mut key {
+                key.add_levels(&candidate.id, input.context.as_ref(), &mut results)
+                    .await?;
             }
             principals.push(PrincipalAccess {
                 arn: candidate.arn.into(),
@@ -99,6 +126,7 @@ impl Operation for ListAccess {
                 .unwrap_or(input.resource.as_str())
                 .into(),
             principals: PrincipalAccessList(principals),
+            others,
             next_marker: page.next.map(|position| position.marker(call)),
         })
     }
@@ -114,7 +142,12 @@ impl Page {
                 PrincipalType::Root => {
                     let arn = root_arn(call.region.partition(), &call.caller.account);
                     let name = "root".to_owned();
-                    page.candidates.push(Candidate { kind, name, arn });
+                    page.candidates.push(Candidate {
+                        kind,
+                        id: call.caller.account.to_string(),
+                        name,
+                        arn,
+                    });
                     Some(Position(PrincipalType::User, None))
                 }
                 PrincipalType::User => page
@@ -143,7 +176,12 @@ impl Page {
                 PrincipalType::Root | PrincipalType::User => user_arn(partition, entity),
             };
             let name = entity.name.clone();
-            Candidate { kind, name, arn }
+            Candidate {
+                kind,
+                id: entity.id.clone(),
+                name,
+                arn,
+            }
         }));
         Ok(listed.next.map(|cursor| Position(kind, Some(cursor))))
     }
@@ -181,6 +219,8 @@ fn list_name(call: &Call<'_>) -> String {
 fn result(explanation: Explanation) -> ActionResult {
     ActionResult {
         action: explanation.action.into(),
+        access: None,
+        depends_on: None,
         allowed: Allowed(explanation.allowed),
         decision: explanation.decision.into(),
         reason: explanation.reason.into(),

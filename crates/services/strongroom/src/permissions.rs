@@ -4,19 +4,29 @@
 use strongroom_aws::error::KmsException;
 use strongroom_aws::text::Where;
 use strongroom_core::access::authorize::{
-    Entity, NamedResource, Requester, Target, Thing, Verdict,
+    Denied, Entity, NamedResource, Requester, Target, Thing, Verdict, secrets,
 };
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::identity::{Bound, bound, role_arn, root_arn, user_arn};
+use strongroom_core::storage::key::Key;
 use strongroom_core::storage::records::TagRecord;
 use strongroom_core::storage::records::decisions::HolderRecord;
-use strongroom_policy::{Arn, Principal};
+use strongroom_core::storage::secrets::Secret;
+use strongroom_policy::{Arn, Denial, PolicyType, Principal};
 
 use crate::explain::{Finding, Resource, Unexplained, bucket_of};
 
 /// AWS requires this action to evaluate the policies of a principal.
 const SIMULATE: &str = "iam:SimulatePrincipalPolicy";
+
+/// The permissions on a key with which the report shows everything that decides on it.
+const KEY_READS: [&str; 4] = [
+    "kms:DescribeKey",
+    "kms:GetKeyPolicy",
+    "kms:ListGrants",
+    "kms:ListResourceTags",
+];
 
 /// Returns the target for a key ID, an alias, an ARN or `*`.
 pub(super) fn target(reference: &str) -> Target<'_> {
@@ -24,19 +34,36 @@ pub(super) fn target(reference: &str) -> Target<'_> {
 }
 
 /// Requires the call's own action on the resource that was evaluated, because an alias may have
-/// been moved to another key since the call was authorized.
+/// been moved to another key since the call was authorized. For ListAccess on a key, the
+/// permissions of the report can replace a missing Allow.
 pub(super) fn require_on_resource(
     call: &Call<'_>,
     reference: &str,
     resource: &Resource,
 ) -> Result<(), Failure> {
-    let action = call.op.actions.first().copied().unwrap_or_default();
-    require(
-        call,
-        action,
-        &Thing::Own(resource.arn(), resource.tags()),
-        reference,
-    )
+    let action = format!("strongroom:{}", call.op.name);
+    let thing = Thing::Own(resource.arn(), resource.tags());
+    if let ("ListAccess", Resource::Key(key, _)) = (call.op.name, resource)
+        && let Verdict::Denied(Denied(Denial::Missing(PolicyType::Identity))) =
+            Requester::of_call(call)?.decide(&action, &thing, &|_| {})?
+        && is_in_report(call, key)?
+    {
+        return Ok(());
+    }
+    require(call, &action, &thing, reference)
+}
+
+/// Returns whether the caller's report has the whole access list of `key`.
+fn is_in_report(call: &Call<'_>, key: &Key) -> Result<bool, Failure> {
+    let on_key = KEY_READS.map(|action| (action, Thing::Key(key)));
+    let on_account =
+        ["kms:ListAliases", "kms:ListKeys"].map(|action| (action, Thing::Own("*", &[])));
+    for (action, thing) in on_key.iter().chain(&on_account) {
+        if !may(call, action, thing)? {
+            return Ok(false);
+        }
+    }
+    Ok(true)
 }
 
 /// Requires [`SIMULATE`] on a principal. A service has no identity-based policies, and needs
@@ -132,6 +159,18 @@ pub(super) fn may(call: &Call<'_>, action: &str, thing: &Thing<'_>) -> Result<bo
     Ok(matches!(verdict, Verdict::Allowed))
 }
 
+/// Returns whether the caller has `action` on `secret`.
+pub(super) fn may_on_secret(
+    call: &Call<'_>,
+    action: &str,
+    secret: &Secret,
+) -> Result<bool, Failure> {
+    let verdict = secrets::decide(&Requester::of_call(call)?, action, secret, &|keys| {
+        secrets::condition_keys(secret, keys)
+    })?;
+    Ok(matches!(verdict, Verdict::Allowed))
+}
+
 /// A denial names `reference` and not the ARN, which would reveal whether the thing exists.
 pub(super) fn require(
     call: &Call<'_>,
@@ -144,7 +183,7 @@ pub(super) fn require(
 }
 
 /// An alias stands for its key, so that it cannot bypass a Deny on that key.
-fn look_up(call: &Call<'_>, reference: &str) -> Result<NamedResource, Failure> {
+pub(super) fn resource(call: &Call<'_>, reference: &str) -> Result<Resource, Failure> {
     if let Ok(arn) = reference.parse() {
         require_in_scope(call, &arn)?;
     }
@@ -166,6 +205,11 @@ fn look_up(call: &Call<'_>, reference: &str) -> Result<NamedResource, Failure> {
     if matches!(resource, Resource::Key(..) | Resource::Secret(_)) {
         call.note_resource(resource.arn().to_owned());
     }
+    Ok(resource)
+}
+
+fn look_up(call: &Call<'_>, reference: &str) -> Result<NamedResource, Failure> {
+    let resource = resource(call, reference)?;
     Ok(NamedResource {
         arn: resource.arn().to_owned(),
         tags: resource.tags().to_vec(),

@@ -4,5 +4,6 @@ strongroom_workbench::bench!(
     crate::DEFINITION,
     strongroom_service_iam::DEFINITION,
     strongroom_service_iam::sts::DEFINITION,
-    strongroom_service_kms::DEFINITION
+    strongroom_service_kms::DEFINITION,
+    strongroom_service_secretsmanager::DEFINITION
 );

@@ -3,7 +3,10 @@
 use strongroom_base::csv;
 
 use super::findings::Finding;
-use super::model::{CredentialEntry, Format, KeyEntry, NOTES, Scope, Summary, UNKNOWN};
+use super::model::{
+    CredentialEntry, Format, KeyEntry, NOTES, ResourceEntry, Scope, Section, Summary, UNKNOWN,
+    joined,
+};
 
 const COLUMNS: [&str; 23] = [
     "row",
@@ -68,15 +71,44 @@ impl Format for Csv {
                     ("principal", &access.principal),
                     ("use", &uses),
                     ("administer", &administer),
-                    ("depends_on", &access.conditions()),
+                    ("depends_on", &joined(&access.depends_on)),
                     ("assumable_by", &access.assumable_by.join(" ")),
                 ],
+            );
+        }
+        for group in key.dependents.iter().flatten() {
+            rows += &about.row(
+                "dependents",
+                &[("type", group.kind), ("detail", &group.describe())],
             );
         }
         rows + &about.findings(&key.findings)
     }
 
-    fn begin_credentials(&self) -> &'static str {
+    fn resource(&self, section: Section, _: usize, resource: &ResourceEntry) -> String {
+        let about = About(&resource.arn, &resource.name);
+        let keys = resource.keys.as_ref().map_or(UNKNOWN.to_owned(), joined);
+        let mut rows = match section {
+            Section::Secrets => about.row("secret", &[("detail", &keys)]),
+            Section::KmipSpaces => about.row("kmip-space", &[("detail", &keys)]),
+            _ => String::new(),
+        };
+        for reader in resource.access.iter().flatten() {
+            rows += &about.row(
+                "reader",
+                &[
+                    ("type", reader.kind),
+                    ("principal", &reader.principal),
+                    ("use", &reader.permissions()),
+                    ("depends_on", &joined(&reader.depends_on)),
+                    ("assumable_by", &reader.assumable_by.join(" ")),
+                ],
+            );
+        }
+        rows + &about.findings(&resource.findings)
+    }
+
+    fn section(&self, _: Section) -> &'static str {
         ""
     }
 

@@ -1,15 +1,28 @@
-//! The findings that follow from the access list of a key.
+//! The findings that follow from the access list of a key or secret.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use strongroom_core::call::Call;
 use strongroom_core::failure::Failure;
+use strongroom_core::operation::ResourceKind;
+use strongroom_core::threads::aside::aside;
 
-use super::actions::Actions;
-use super::directory::Directory;
-use super::findings::{ADMINISTERS_AND_USES, Finding, OPEN_TO_ACCOUNTS, OPEN_TO_EVERYONE};
-use super::model::{Access, short_name};
-use super::subject::{Kind, Subject};
+use super::findings::{
+    ADMINISTERS_AND_USES, Finding, OPEN_ROLE, OPEN_TO_ACCOUNTS, OPEN_TO_EVERYONE,
+};
+use super::model::{joined, short_name};
+use crate::access::actions::Actions;
+use crate::access::directory::{Directory, Trusted};
+use crate::access::evaluation::Access;
+use crate::access::subject::{Kind, Subject};
+
+/// Those outside the account who have access to a resource.
+#[derive(Default)]
+pub(super) struct Outsiders {
+    everyone: Option<Finding>,
+    named: Vec<String>,
+    open_roles: BTreeSet<String>,
+}
 
 /// The permissions that count for the separation of one principal's duties.
 #[derive(Default)]
@@ -29,18 +42,13 @@ pub(super) async fn assess(
     list: &mut [(Subject, Access)],
     separable: Actions,
 ) -> Result<Vec<Finding>, Failure> {
-    let (mut findings, mut outsiders) = (Vec::new(), Vec::new());
+    let mut outsiders = Outsiders::default();
     let mut duties: BTreeMap<String, Duties> = BTreeMap::new();
     for (subject, access) in list {
-        if subject.kind == Kind::Everyone {
-            let conditions = access.conditions();
-            findings.push(OPEN_TO_EVERYONE.with(format!(
-                "The key policy allows principals of any account, subject to {conditions}."
-            )));
-            continue;
-        }
+        let trusted = outsiders
+            .add(call, directory, subject, &access.depends_on)
+            .await?;
         if subject.account != call.caller.account {
-            outsiders.push(subject.name.clone());
             continue;
         }
         // Key users commonly manage the grants of AWS services, under a condition.
@@ -50,27 +58,96 @@ pub(super) async fn assess(
             let duties = duties.entry(subject.name.clone()).or_default();
             (duties.own, duties.certain) = (actions, actions - access.conditional);
         }
-        if let Some(role) = subject.role_arn() {
-            let trusted = directory.trusted_by(call, role).await?;
-            for member in &trusted.members {
-                duties.entry(member.clone()).or_default().assumed |= actions;
-            }
-            for outsider in &trusted.outsiders {
-                outsiders.push(format!("{outsider}, if it can assume {}", short_name(role)));
-            }
-            access.assumable_by = [trusted.members, trusted.outsiders, trusted.providers]
-                .into_iter()
-                .flatten()
-                .collect();
+        for member in &trusted.members {
+            duties.entry(member.clone()).or_default().assumed |= actions;
         }
+        access.assumable_by.extend(trusted.names());
     }
     let both = duties
         .iter()
         .filter_map(|(arn, duties)| Some(format!("{}{}", short_name(arn), duties.conflict()?)));
-    findings.extend(OPEN_TO_ACCOUNTS.naming("Allowed from outside the account", outsiders));
+    let mut findings = outsiders.findings();
     findings
         .extend(ADMINISTERS_AND_USES.naming("Can both administer and use the key", both.collect()));
     Ok(findings)
+}
+
+/// Returns the findings about those of `subjects` outside the account who are not on the access
+/// list, although the resource policy `allows` them another action of `service`.
+pub(super) async fn other_actions(
+    call: &Call<'_>,
+    service: &str,
+    subjects: &[Subject],
+    allows: impl Fn(&Subject, &'static str) -> Result<bool, Failure>,
+) -> Result<Vec<Finding>, Failure> {
+    let (mut findings, mut named) = (Vec::new(), Vec::new());
+    for subject in subjects {
+        if subject.account == call.caller.account {
+            continue;
+        }
+        aside().await;
+        let mut allowed = BTreeSet::new();
+        for op in call.kms.catalog.rows().iter().map(|row| &row.op) {
+            if op.service.name == service
+                && op.resource != ResourceKind::Account
+                && let Some(action) = op.actions.first()
+                && allows(subject, action)?
+            {
+                allowed.insert(op.name.to_owned());
+            }
+        }
+        match (subject.kind, joined(&allowed).as_str()) {
+            (_, "") => {}
+            (Kind::Everyone, actions) => findings.push(OPEN_TO_EVERYONE.with(format!(
+                "Its policy names principals of any account for {actions}."
+            ))),
+            (_, actions) => named.push(format!("{} for {actions}", subject.name)),
+        }
+    }
+    findings.extend(OPEN_TO_ACCOUNTS.naming("Its policy names", named));
+    Ok(findings)
+}
+
+/// Returns the finding about roles that admit strangers, if there are any.
+pub(super) fn open_roles(descriptions: BTreeSet<String>) -> Option<Finding> {
+    OPEN_ROLE.naming("A trust policy is too wide", Vec::from_iter(descriptions))
+}
+
+impl Outsiders {
+    /// Considers a subject with access, and returns who can assume it if it is a role.
+    pub(super) async fn add(
+        &mut self,
+        call: &Call<'_>,
+        directory: &Directory,
+        subject: &Subject,
+        depends_on: &BTreeSet<String>,
+    ) -> Result<Trusted, Failure> {
+        if subject.kind == Kind::Everyone {
+            self.everyone = Some(OPEN_TO_EVERYONE.with(format!(
+                "Its policy allows principals of any account, subject to {}.",
+                joined(depends_on)
+            )));
+        } else if subject.account != call.caller.account {
+            self.named.push(subject.name.clone());
+        } else if let Some(role) = subject.role_arn() {
+            let trusted = directory.trusted_by(call, role).await?;
+            for outsider in &trusted.outsiders {
+                self.named
+                    .push(format!("{outsider}, if it can assume {}", short_name(role)));
+            }
+            self.open_roles.extend(trusted.open_roles.iter().cloned());
+            return Ok(trusted);
+        }
+        Ok(Trusted::default())
+    }
+
+    pub(super) fn findings(self) -> Vec<Finding> {
+        let named = OPEN_TO_ACCOUNTS.naming("Allowed from outside the account", self.named);
+        [self.everyone, open_roles(self.open_roles), named]
+            .into_iter()
+            .flatten()
+            .collect()
+    }
 }
 
 impl Duties {

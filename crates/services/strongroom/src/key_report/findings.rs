@@ -11,6 +11,12 @@ pub(super) const CALLED_PENDING_DELETION: Kind = kind(
     "high",
     "Called while pending deletion",
 );
+pub(super) const NEEDED_PENDING_DELETION: Kind = kind(
+    "needed-pending-deletion",
+    "high",
+    "Needed but pending deletion",
+);
+pub(super) const OPEN_ROLE: Kind = kind("open-role", "high", "Open to strangers through a role");
 pub(super) const ROOT_CREDENTIAL: Kind = kind("root-credential", "high", "Active root credential");
 pub(super) const OPEN_TO_ACCOUNTS: Kind =
     kind("open-to-other-accounts", "medium", "Open to other accounts");
@@ -24,8 +30,10 @@ pub(super) const UNUSED_KEY: Kind = kind("unused-key", "low", "Unused key");
 pub(super) const UNDETERMINED: Kind = kind("undetermined", "unknown", "Not determined");
 
 /// All kinds, the most severe first.
-pub(super) const KINDS: [Kind; 11] = [
+pub(super) const KINDS: [Kind; 13] = [
     OPEN_TO_EVERYONE,
+    OPEN_ROLE,
+    NEEDED_PENDING_DELETION,
     CALLED_PENDING_DELETION,
     ROOT_CREDENTIAL,
     OPEN_TO_ACCOUNTS,
@@ -52,6 +60,24 @@ pub(super) struct Finding {
     #[serde(flatten)]
     pub kind: Kind,
     pub detail: String,
+}
+
+impl Finding {
+    /// Returns the detail, unless it is a date or an age, which no other resource shares.
+    pub(super) fn cause(&self) -> &str {
+        let shared = [
+            OPEN_TO_EVERYONE,
+            OPEN_ROLE,
+            OPEN_TO_ACCOUNTS,
+            ADMINISTERS_AND_USES,
+            UNDETERMINED,
+        ];
+        if shared.iter().any(|kind| kind.id == self.kind.id) {
+            &self.detail
+        } else {
+            ""
+        }
+    }
 }
 
 impl Kind {

@@ -3,10 +3,15 @@
 //! The summary is known last. The style sheet moves it to the top, where it replaces a warning
 //! that the file is incomplete.
 
+use std::collections::BTreeMap;
+
 use strongroom_aws::xml::escape;
 
 use super::findings::{Finding, KINDS};
-use super::model::{Access, CredentialEntry, Format, KeyEntry, NOTES, Scope, Summary, UNKNOWN};
+use super::model::{
+    CredentialEntry, Format, KeyEntry, NOTES, ResourceEntry, Scope, Section, Summary, UNKNOWN,
+    joined, short_name, some_names,
+};
 
 const STYLE: &str = include_str!("report.css");
 
@@ -19,7 +24,7 @@ impl Format for Html {
             scope.account, scope.region
         ));
         let properties = properties(&scope.properties());
-        let notes = NOTES.map(|note| element("li", note)).concat();
+
         format!(
             r#"<!doctype html>
 <html lang="en"><head><meta charset="utf-8">
@@ -28,35 +33,79 @@ impl Format for Html {
 <title>{title}</title><style>{STYLE}</style></head><body><main>
 <header><h1>Key report</h1>{properties}
 <p id="incomplete">This report is incomplete. It is still loading, or its export was interrupted.</p></header>
-<section><h2>How to read this report</h2><ul>{notes}</ul></section>
-<section><h2>Keys</h2>
 "#
         )
     }
 
     fn key(&self, _: usize, key: &KeyEntry) -> String {
-        let access = match key.access.as_deref() {
-            None => element("p", "Who can use or administer this key is unknown."),
-            Some([]) => element(
-                "p",
-                "No principal was found that can use or administer this key.",
-            ),
-            Some(list) => {
-                let head = ["Principal", "Use", "Administer", "Depends on"]
-                    .map(|name| element("th", name))
-                    .concat();
-                let rows: String = list.iter().map(|access| access_row(key, access)).collect();
-                format!("<table><thead><tr>{head}</tr></thead><tbody>{rows}</tbody></table>")
-            }
-        };
-        let (name, arn) = (element("h3", key.name()), element("small", &key.arn));
-        let (properties, findings) = (properties(&key.properties()), findings(&key.findings));
-        format!("<article>{name}{arn}{findings}{properties}{access}</article>\n")
+        let rows = key.access.as_ref().map(|list| {
+            let rows = list.iter().map(|access| {
+                let [uses, administer] = access.permissions(key);
+                (
+                    principal(
+                        &key.arn,
+                        &access.principal,
+                        access.kind,
+                        &access.assumable_by,
+                    ),
+                    vec![uses, administer, joined(&access.depends_on)],
+                )
+            });
+            rows.collect()
+        });
+        let access = access_table(&["Use", "Administer", "Depends on"], rows);
+        let mut listed = key.properties().to_vec();
+        listed.retain(|(name, value)| *name != "aliases" || value != key.name());
+        listed.extend(
+            key.dependents
+                .iter()
+                .flatten()
+                .map(|group| (group.title, group.describe())),
+        );
+        article(
+            key.name(),
+            &key.arn,
+            &[findings(&key.findings), properties(&listed), access].concat(),
+        )
     }
 
-    fn begin_credentials(&self) -> &'static str {
-        "</section><section><h2>Credentials</h2><table><thead><tr><th>Credential</th><th>State</th>\
-         <th>Created</th><th>Last used</th><th>Findings</th></tr></thead><tbody>\n"
+    fn resource(&self, section: Section, _: usize, resource: &ResourceEntry) -> String {
+        let mut content = findings(&resource.findings);
+        if section != Section::OpenRoles {
+            let rows = resource.access.as_ref().map(|list| {
+                let rows = list.iter().map(|reader| {
+                    (
+                        principal(
+                            &resource.arn,
+                            &reader.principal,
+                            reader.kind,
+                            &reader.assumable_by,
+                        ),
+                        vec![reader.permissions(), joined(&reader.depends_on)],
+                    )
+                });
+                rows.collect()
+            });
+            content += &properties(&[(
+                "keys",
+                resource.keys.as_ref().map_or(UNKNOWN.to_owned(), joined),
+            )]);
+            content += &access_table(&["Read", "Depends on"], rows);
+        }
+        article(&resource.name, &resource.arn, &content)
+    }
+
+    fn section(&self, section: Section) -> &'static str {
+        match section {
+            Section::Keys => "<section><h2>Keys</h2>\n",
+            Section::Credentials => {
+                "</section><section><h2>Credentials</h2><table><thead><tr><th>Credential</th><th>State</th>\
+                 <th>Created</th><th>Last used</th><th>Findings</th></tr></thead><tbody>\n"
+            }
+            Section::Secrets => "</tbody></table></section><section><h2>Secrets</h2>\n",
+            Section::KmipSpaces => "</section><section><h2>KMIP spaces</h2>\n",
+            Section::OpenRoles => "</section><section><h2>Roles that admit strangers</h2>\n",
+        }
     }
 
     fn credential(&self, _: usize, credential: &CredentialEntry) -> String {
@@ -77,18 +126,33 @@ impl Format for Html {
     }
 
     fn end(&self, _: &Scope, summary: &Summary, gaps: &[Finding]) -> String {
-        let rows = KINDS.map(|kind| {
+        let (mut rows, mut absent) = (String::new(), Vec::new());
+        for kind in KINDS {
             let (title, severity, count) = (kind.title, kind.severity, summary.count(kind.id));
-            let class = if count > 0 { severity } else { "none" };
-            format!(
-                r#"<tr class="{class}"><td>{title}</td><td>{severity}</td><td>{count}</td></tr>"#
-            )
-        });
-        let (rows, gaps) = (rows.concat(), findings(gaps));
+            if count == 0 {
+                absent.push(title);
+                continue;
+            }
+            rows += &format!(
+                r#"<tr><td><b class="{severity}">{title}</b></td><td>{severity}</td><td>{count}</td><td>"#
+            );
+            for cause in summary.causes.iter().filter(|cause| cause.kind == kind.id) {
+                rows.extend([
+                    element("p", &some_names(&cause.names, cause.count)),
+                    element("small", &cause.text),
+                ]);
+            }
+            rows += "</td></tr>";
+        }
+        let absent = properties(&[("No finding of these kinds", absent.join("; "))]);
+        let (notes, gaps) = (
+            NOTES.map(|note| element("li", note)).concat(),
+            findings(gaps),
+        );
         format!(
-            r#"</tbody></table></section>
-<section id="summary"><h2>Summary</h2><p>{summary}.</p>{gaps}
-<table><thead><tr><th>Finding</th><th>Severity</th><th>Count</th></tr></thead><tbody>{rows}</tbody></table></section>
+            r#"</section><section><h2>How to read this report</h2>{gaps}<ul>{notes}</ul></section>
+<section id="summary"><h2>Summary</h2><p>{summary}.</p>
+<table><thead><tr><th>Finding</th><th>Severity</th><th>Count</th><th>Resources and cause</th></tr></thead><tbody>{rows}</tbody></table>{absent}</section>
 <footer>End of report.</footer></main></body></html>
 "#
         )
@@ -124,16 +188,52 @@ fn findings(findings: &[Finding]) -> String {
     findings.iter().map(paragraph).collect()
 }
 
-fn access_row(key: &KeyEntry, access: &Access) -> String {
-    let principal = escape(&access.principal);
-    let remark = match access.assumable_by.as_slice() {
-        [] if access.principal.ends_with('*') => element("small", access.kind),
-        [] => String::new(),
-        names => element("small", &format!("Assumable by {}", names.join(", "))),
+fn article(name: &str, arn: &str, content: &str) -> String {
+    format!(
+        "<article><hgroup>{}{}</hgroup>{content}</article>\n",
+        element("h3", name),
+        element("small", arn)
+    )
+}
+
+/// Renders a principal. Those of the account of `resource` need no full ARN.
+fn principal(resource: &str, name: &str, kind: &str, assumable_by: &[String]) -> String {
+    let show = |name: &str| {
+        let is_own = name.split(':').nth(4) == resource.split(':').nth(4) && !name.ends_with(":*");
+        if is_own { short_name(name) } else { name }.to_owned()
     };
-    let [uses, administer] = access.permissions(key);
-    let cells = [uses, administer, access.conditions()]
-        .map(|text| element("td", &text))
-        .concat();
-    format!("<tr><td>{principal}{remark}</td>{cells}</tr>")
+    let remark = match assumable_by {
+        [] if name.ends_with('*') => format!(" ({kind})"),
+        [] => String::new(),
+        names => format!(
+            " (assumable by {})",
+            Vec::from_iter(names.iter().map(|name| show(name))).join(", ")
+        ),
+    };
+    show(name) + &remark
+}
+
+/// Principals with the same cells share a row.
+fn access_table(columns: &[&str], rows: Option<Vec<(String, Vec<String>)>>) -> String {
+    let Some(rows) = rows else {
+        return element("p", "Who has access is unknown.");
+    };
+    if rows.is_empty() {
+        return element("p", "No principal with access was found.");
+    }
+    let mut groups: BTreeMap<Vec<String>, Vec<String>> = BTreeMap::new();
+    for (principal, cells) in rows {
+        groups.entry(cells).or_default().push(principal);
+    }
+    let head: String = ["Principals"]
+        .iter()
+        .chain(columns)
+        .map(|name| element("th", name))
+        .collect();
+    let mut body = String::new();
+    for (cells, principals) in groups.iter().rev() {
+        let cells: String = cells.iter().map(|text| element("td", text)).collect();
+        body += &format!("<tr>{}{cells}</tr>", element("td", &principals.join("; ")));
+    }
+    format!("<table><thead><tr>{head}</tr></thead><tbody>{body}</tbody></table>")
 }

@@ -1,16 +1,18 @@
-//! The report as one JSON object, with a line for each key and credential.
+//! The report as one JSON object, with a line for each entry.
 
 use serde::Serialize;
 
 use super::findings::Finding;
-use super::model::{CredentialEntry, Format, KeyEntry, NOTES, Scope, Summary};
+use super::model::{
+    CredentialEntry, Format, KeyEntry, NOTES, ResourceEntry, Scope, Section, Summary,
+};
 
 pub(super) struct Json;
 
 impl Format for Json {
     fn begin(&self, scope: &Scope) -> String {
         format!(
-            "{{\"report\":{},\n\"notes\":{},\n\"keys\":[",
+            "{{\"report\":{},\n\"notes\":{},\n",
             text(scope),
             text(&NOTES)
         )
@@ -20,8 +22,18 @@ impl Format for Json {
         element(index, key)
     }
 
-    fn begin_credentials(&self) -> &'static str {
-        "\n],\n\"credentials\":["
+    fn section(&self, section: Section) -> &'static str {
+        match section {
+            Section::Keys => "\"keys\":[",
+            Section::Credentials => "\n],\n\"credentials\":[",
+            Section::Secrets => "\n],\n\"secrets\":[",
+            Section::KmipSpaces => "\n],\n\"kmip_spaces\":[",
+            Section::OpenRoles => "\n],\n\"open_roles\":[",
+        }
+    }
+
+    fn resource(&self, _: Section, index: usize, resource: &ResourceEntry) -> String {
+        element(index, resource)
     }
 
     fn credential(&self, index: usize, credential: &CredentialEntry) -> String {

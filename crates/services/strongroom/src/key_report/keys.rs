@@ -4,44 +4,103 @@ use std::sync::Arc;
 
 use strongroom_aws::strongroom::InventoryKey;
 use strongroom_aws::time::iso8601;
-use strongroom_core::access::authorize::documents::key_policy_document;
 use strongroom_core::access::authorize::{Requester, Thing};
 use strongroom_core::call::Call;
+use strongroom_core::dependents::{self, Dependents};
 use strongroom_core::failure::{Failure, Unreadable};
-use strongroom_core::storage::key::Key;
+use strongroom_core::storage::key::{Key, KeyName};
+use strongroom_core::storage::records::KeyRecord;
+use strongroom_core::threads::aside::aside;
+use strongroom_core::usage::quotas::ALIASES_PER_KEY_MAX;
+use strongroom_store::Table;
 
-use super::actions::Actions;
-use super::directory::Directory;
-use super::evaluation::Evaluation;
-use super::findings::UNDETERMINED;
-use super::grants::{self, Grants};
-use super::key_policy::KeyPolicy;
-use super::model::{KeyEntry, Scope, date_or_never};
-use super::{access, exposure, life_cycle};
+use super::findings::{NEEDED_PENDING_DELETION, UNDETERMINED};
+use super::listing::{self, After};
+use super::model::{DependentGroup, KeyEntry, Scope, date_or_never};
+use super::page::Page;
+use super::{exposure, life_cycle};
+use crate::access::actions::Actions;
+use crate::access::directory::Directory;
+use crate::access::evaluation::{Evaluation, PolicyCache, Rules};
+use crate::access::routes::Routes;
+use crate::access::subjects;
+use crate::needed_keys::{deletion_time, is_pending};
 use crate::permissions::may;
 use crate::search_keys;
 
+/// The most dependents of one kind that an entry names.
+const DEPENDENTS_MAX: usize = 10;
+
 /// Reads the keys of one page.
-pub(super) struct KeyReader<'r> {
+struct KeyReader<'r> {
     call: &'r Call<'r>,
     scope: &'r Scope,
     directory: Directory,
-    /// The policy of the previous key and its document. Many keys have the same one.
-    previous: Option<(String, Arc<KeyPolicy>)>,
+    routes: Routes,
+    policies: PolicyCache,
 }
 
-impl<'r> KeyReader<'r> {
-    pub(super) async fn new(call: &'r Call<'r>, scope: &'r Scope) -> Result<Self, Failure> {
-        Ok(Self {
-            call,
-            scope,
-            directory: Directory::read(call).await?,
-            previous: None,
+/// Fills `page` with keys, and returns the position of the remaining ones.
+pub(super) async fn add(
+    call: &Call<'_>,
+    page: &mut Page<'_>,
+    after: Option<&After>,
+) -> Result<Option<After>, Failure> {
+    let has_aliases = may(call, "kms:ListAliases", &Thing::Own("*", &[]))?;
+    let sort_key = |key: &KeyRecord| {
+        let alias = has_aliases.then(|| first_alias(call, key)).flatten();
+        format!(
+            "{} {}",
+            alias.as_deref().unwrap_or("~").to_lowercase(),
+            key.id.as_str()
+        )
+    };
+    let items = listing::read(call, page, Table::Keys, after, sort_key).await?;
+    let items: Vec<_> = items
+        .into_iter()
+        .map(|item| {
+            let key = item.record.map(|stored| {
+                call.kms
+                    .as_of_now(Key::new(stored.record, stored.version).into())
+            });
+            (key, item.skipped, item.next)
         })
+        .collect();
+    let keys: Vec<_> = items.iter().filter_map(|(key, ..)| key.clone()).collect();
+    let mut dependents =
+        dependents::find(call.kms, Some(&Requester::of_call(call)?), &keys).await?;
+    let mut reader = KeyReader {
+        call,
+        scope: page.scope,
+        directory: Directory::read(call).await?,
+        routes: Routes::default(),
+        policies: PolicyCache::default(),
+    };
+    page.start_timer();
+    let mut rest = None;
+    for (key, skipped, next) in items {
+        aside().await;
+        page.summary.damaged_keys = page.summary.damaged_keys.saturating_add(skipped);
+        if let Some(key) = key
+            && let Some(mut entry) = reader.read(&key).await?
+        {
+            // As in ListKeyDependents, they need kms:DescribeKey.
+            if let Some(dependents) = entry.state.and(dependents.remove(&key.arn)) {
+                add_dependents(page, &key, dependents, &mut entry);
+            }
+            page.add_key(&entry);
+        }
+        rest = next;
+        if page.is_full() {
+            break;
+        }
     }
+    Ok(rest)
+}
 
+impl KeyReader<'_> {
     /// Returns the entry of `key`, unless the key was deleted meanwhile.
-    pub(super) async fn read(&mut self, key: &Key) -> Result<Option<KeyEntry>, Failure> {
+    async fn read(&mut self, key: &Arc<Key>) -> Result<Option<KeyEntry>, Failure> {
         match self.read_intact(key).await {
             Err(_) if self.call.kms.records.key(&key.name)?.is_none() => Ok(None),
             Err(failure) if failure.is_damage() => {
@@ -57,28 +116,22 @@ impl<'r> KeyReader<'r> {
         }
     }
 
-    async fn read_intact(&mut self, key: &Key) -> Result<KeyEntry, Failure> {
+    async fn read_intact(&mut self, key: &Arc<Key>) -> Result<KeyEntry, Failure> {
         let row = search_keys::entry(self.call, key).await?;
         if row.damaged.is_some() {
             return Err(Unreadable.into());
         }
         let mut denied: Vec<&str> = row.denied.0.iter().map(|action| action.as_str()).collect();
         let mut entry = properties(key, &row, &denied);
-        let mut is_allowed = |action: &'static str| -> Result<bool, Failure> {
-            let is_allowed = may(self.call, action, &Thing::Key(key))?;
-            denied.extend((!is_allowed).then_some(action));
-            Ok(is_allowed)
-        };
-        let (has_policy, has_grants) = (
-            is_allowed("kms:GetKeyPolicy")?,
-            is_allowed("kms:ListGrants")?,
-        );
-        if has_policy {
-            let grants = match has_grants {
-                true => grants::read(self.call, key).await?,
-                false => Grants::new(),
-            };
-            self.add_access(key, &grants, &mut entry).await?;
+        for action in ["kms:GetKeyPolicy", "kms:ListGrants"] {
+            denied.extend((!may(self.call, action, &Thing::Key(key))?).then_some(action));
+        }
+        if !denied.contains(&"kms:GetKeyPolicy") {
+            let rules = Rules::read(self.call, &mut self.policies, key, &denied).await?;
+            self.add_access(&rules, &mut entry).await?;
+            if self.routes.read_if_needed(self.call).await? {
+                self.add_access(&rules, &mut entry).await?;
+            }
             denied.extend(self.directory.denied.iter().copied());
         }
         if row.metadata.is_some() {
@@ -94,41 +147,78 @@ impl<'r> KeyReader<'r> {
         Ok(entry)
     }
 
-    async fn add_access(
-        &mut self,
-        key: &Key,
-        grants: &Grants,
-        entry: &mut KeyEntry,
-    ) -> Result<(), Failure> {
-        let policy = self.policy(key)?;
+    async fn add_access(&self, rules: &Rules, entry: &mut KeyEntry) -> Result<(), Failure> {
         let requester = Requester::of_call(self.call)?;
         let evaluation = Evaluation {
             requester: &requester,
-            key,
-            entry,
-            policy: &policy,
-            grants,
+            rules,
+            routes: &self.routes,
         };
-        let mut list = access::list(self.call, &self.directory, &evaluation).await?;
+        let mut list = subjects::list(self.call, &self.directory, &evaluation).await?;
         // Nobody administers an AWS managed key, although its users can revoke grants.
-        let separable = match key.record.managed_for {
+        let separable = match rules.key.record.managed_for {
             Some(_) => Actions::USE,
             None => Actions::ALL,
         };
         entry.findings = exposure::assess(self.call, &self.directory, &mut list, separable).await?;
+        let mut others = subjects::others(self.call, &self.directory, &rules.classes).await?;
+        others.retain(|other| list.iter().all(|(listed, _)| listed.name != other.name));
+        entry.findings.extend(
+            exposure::other_actions(self.call, "kms", &others, |subject, action| {
+                evaluation.policy_allows(subject, action)
+            })
+            .await?,
+        );
         entry.access = Some(list.into_iter().map(|(_, access)| access).collect());
         Ok(())
     }
+}
 
-    fn policy(&mut self, key: &Key) -> Result<Arc<KeyPolicy>, Failure> {
-        let document = key_policy_document(self.call.kms, key)?;
-        let policy = match self.previous.take() {
-            Some((previous, policy)) if previous == document => policy,
-            _ => Arc::new(KeyPolicy::new(&document, key.name.region.partition())?),
+/// The entry of the key reports a failure to read its aliases.
+fn first_alias(call: &Call<'_>, key: &KeyRecord) -> Option<String> {
+    let aliases = call
+        .kms
+        .records
+        .list_key_aliases(&KeyName::of(key), None, ALIASES_PER_KEY_MAX)
+        .ok()?;
+    aliases.records.into_iter().map(|alias| alias.name).min()
+}
+
+fn add_dependents(page: &mut Page<'_>, key: &Key, dependents: Dependents, entry: &mut KeyEntry) {
+    let (mut groups, mut needed) = (Vec::new(), Vec::new());
+    for found in dependents.groups {
+        let names = found
+            .resources
+            .into_iter()
+            .take(DEPENDENTS_MAX)
+            .map(|resource| resource.name);
+        let group = DependentGroup {
+            kind: found.kind.id,
+            title: found.kind.title,
+            count: found.count,
+            names: names.collect(),
         };
-        self.previous = Some((document, Arc::clone(&policy)));
-        Ok(policy)
+        if !found.live_accounts.is_empty() {
+            needed.push(format!("{} ({})", group.title, group.describe()));
+        }
+        groups.push(group);
     }
+    entry.dependents = (dependents.gaps.is_empty() || !groups.is_empty()).then_some(groups);
+    if is_pending(&key.record) {
+        let lead = format!(
+            "The key will be deleted {}, but these depend on it",
+            deletion_time(&key.record)
+        );
+        entry
+            .findings
+            .extend(NEEDED_PENDING_DELETION.naming(&lead, needed));
+    }
+    page.summary.omissions.extend(
+        dependents
+            .gaps
+            .iter()
+            .map(|gap| format!("Among the dependents of keys: {gap}")),
+    );
 }
 
 fn properties(key: &Key, row: &InventoryKey, denied: &[&str]) -> KeyEntry {
@@ -180,6 +270,7 @@ fn properties(key: &Key, row: &InventoryKey, denied: &[&str]) -> KeyEntry {
             date_or_never(row.last_used_date.map(|date| date.0)),
         ),
         access: None,
+        dependents: None,
         findings: Vec::new(),
         actions: record.map_or(Actions::ALL, Actions::of_key),
     }

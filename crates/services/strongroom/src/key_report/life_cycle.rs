@@ -8,7 +8,7 @@ use strongroom_core::failure::Failure;
 use strongroom_core::gathering;
 use strongroom_core::storage::key::Key;
 use strongroom_core::storage::records::{
-    KeyOrigin, KeyRecord, KeySpec, KeyState, MetricDimension, MetricKind,
+    KeyOrigin, KeyRecord, KeySpec, MetricDimension, MetricKind,
 };
 use strongroom_core::storage::repository::Series;
 use strongroom_core::usage::series::{Detail, Minute, Minutes, dimension};
@@ -18,6 +18,7 @@ use super::findings::{
     counted,
 };
 use super::model::Scope;
+use crate::needed_keys::{deletion_time, is_pending};
 use crate::permissions::may;
 
 /// The longest waiting period of a deletion.
@@ -36,10 +37,7 @@ pub(super) async fn assess(
     key: &Key,
     row: &InventoryKey,
 ) -> Result<Vec<Finding>, Failure> {
-    if matches!(
-        key.state(),
-        KeyState::PendingDeletion | KeyState::PendingReplicaDeletion
-    ) {
+    if is_pending(&key.record) {
         let finding = calls_while_pending(call, scope, key)
             .await?
             .or_else(|| scope.recent_restore("Calls", PENDING_DAYS_MAX.unsigned_abs()));
@@ -111,10 +109,7 @@ async fn calls_while_pending(
         gathered => gathered?.0,
     };
     let calls: u64 = samples.iter().map(|(_, sample)| sample.count).sum();
-    let deletion = match key.record.deletion {
-        Some(date) => format!("at {}", iso8601(date.into())),
-        None => "after its replicas".to_owned(),
-    };
+    let deletion = deletion_time(&key.record);
     Ok(samples
         .iter()
         .map(|(minute, _)| minute.start())

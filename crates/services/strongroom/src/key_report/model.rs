@@ -9,17 +9,20 @@ use strongroom_aws::time::iso8601;
 use strongroom_base::UnixMillis;
 use strongroom_core::call::Call;
 
-use super::actions::Actions;
 use super::findings::{Finding, UNDETERMINED, counted};
+use super::overview::Cause;
+use crate::access::actions::Actions;
+use crate::access::evaluation::Access;
+use crate::list_key_dependents::NOT_CHECKED;
 
 pub(super) const UNKNOWN: &str = "unknown";
 /// The limits of the report, which every copy states.
-pub(super) const NOTES: [&str; 7] = [
+pub(super) const NOTES: [&str; 9] = [
     "This report is evidence for an audit. It does not establish compliance with any standard.",
     "It covers one account and one Region, and only what its author may read. Keys are read one \
      after another, so changes during the export can be missing.",
-    "It lists KMS keys, but not KMIP objects or the keys of HSM users. It does not show who can issue \
-     certificates, unlock disks, or use a replica in another Region.",
+    "It lists KMS keys, secrets and KMIP spaces, but not the keys of HSM users. It does not show who \
+     can issue certificates, unlock disks, or use a replica in another Region.",
     "Access means permission, whatever the state of the key. Conditional access depends on the \
      request, or on policies that the report cannot read.",
     "A user or role includes its sessions and federated users, whose session policies can allow \
@@ -28,6 +31,9 @@ pub(super) const NOTES: [&str; 7] = [
     "A principal that can change policies, grants, tags or credentials can give itself more \
      access. The root user and the operators of the server are not checked for separation of duties.",
     "A key without recent use can still be needed: backups and holders of a public key make no calls.",
+    "To read a secret or a KMIP object, a principal needs permission on it and on its KMS key. A \
+     key's entry lists the resources that depend on it.",
+    NOT_CHECKED,
 ];
 const UNUSED_DAYS_DEFAULT: u32 = 90;
 const ROTATION_DAYS_DEFAULT: u32 = 365;
@@ -37,8 +43,10 @@ const DAY_SECONDS: u64 = 24 * 60 * 60;
 pub(super) trait Format: Sync {
     fn begin(&self, scope: &Scope) -> String;
     fn key(&self, index: usize, key: &KeyEntry) -> String;
-    fn begin_credentials(&self) -> &'static str;
+    /// Ends the previous section and begins `section`.
+    fn section(&self, section: Section) -> &'static str;
     fn credential(&self, index: usize, credential: &CredentialEntry) -> String;
+    fn resource(&self, section: Section, index: usize, resource: &ResourceEntry) -> String;
     fn end(&self, scope: &Scope, summary: &Summary, gaps: &[Finding]) -> String;
 }
 
@@ -73,25 +81,56 @@ pub(super) struct KeyEntry {
     pub material_date: Option<String>,
     pub last_used: Option<String>,
     pub access: Option<Vec<Access>>,
+    pub dependents: Option<Vec<DependentGroup>>,
     pub findings: Vec<Finding>,
     /// The actions that apply to the key.
     #[serde(skip)]
     pub actions: Actions,
 }
 
-/// The permissions of one principal on one key.
+/// The resources of one kind that depend on a key.
 #[derive(Serialize)]
-pub(super) struct Access {
+pub(super) struct DependentGroup {
+    #[serde(rename = "type")]
+    pub kind: &'static str,
+    #[serde(skip)]
+    pub title: &'static str,
+    pub count: usize,
+    /// The first of them.
+    pub names: Vec<String>,
+}
+
+/// The sections of a report, in their order.
+#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum Section {
+    Keys,
+    Credentials,
+    Secrets,
+    KmipSpaces,
+    OpenRoles,
+}
+
+/// A secret, a KMIP space or a role.
+#[derive(Default, Serialize)]
+pub(super) struct ResourceEntry {
+    pub arn: String,
+    pub name: String,
+    /// The ARNs of the KMS keys that encrypt it.
+    pub keys: Option<BTreeSet<String>>,
+    pub access: Option<Vec<Reader>>,
+    pub findings: Vec<Finding>,
+}
+
+/// A principal that can read a secret or a KMIP space. The members are those of [`Access`].
+#[derive(Serialize)]
+pub(super) struct Reader {
     pub principal: String,
     #[serde(rename = "type")]
     pub kind: &'static str,
     #[serde(rename = "use")]
-    pub uses: Actions,
-    pub administer: Actions,
-    /// The actions of both kinds that some requests may be denied.
-    pub conditional: Actions,
+    pub uses: Vec<&'static str>,
+    pub conditional: Vec<&'static str>,
     pub depends_on: BTreeSet<String>,
-    /// The principals that can get the credentials of a role or a federated user.
     pub assumable_by: Vec<String>,
 }
 
@@ -108,11 +147,21 @@ pub(super) struct CredentialEntry {
 }
 
 #[derive(Default, Serialize, Deserialize)]
+#[serde(default)]
 pub(super) struct Summary {
     pub keys: usize,
     pub damaged_keys: usize,
     pub credentials: usize,
     pub credentials_denied: bool,
+    pub secrets: usize,
+    pub kmip_spaces: usize,
+    pub open_roles: usize,
+    /// Why secrets, KMIP spaces or roles can be missing.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub omissions: BTreeSet<String>,
+    /// Collected only for HTML.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub causes: Vec<Cause>,
     /// The number of findings, by the ID of their kind.
     pub findings: BTreeMap<String, usize>,
 }
@@ -235,9 +284,21 @@ impl Access {
         ]
         .map(|(actions, all)| actions.describe(self.conditional, key.actions & all))
     }
+}
 
-    pub(super) fn conditions(&self) -> String {
-        Vec::from_iter(self.depends_on.iter().map(String::as_str)).join(", ")
+impl Reader {
+    pub(super) fn permissions(&self) -> String {
+        let describe = |action: &&str| match self.conditional.contains(action) {
+            true => format!("conditionally {action}"),
+            false => (*action).to_owned(),
+        };
+        Vec::from_iter(self.uses.iter().map(describe)).join(", ")
+    }
+}
+
+impl DependentGroup {
+    pub(super) fn describe(&self) -> String {
+        some_names(&self.names, self.count)
     }
 }
 
@@ -254,7 +315,7 @@ impl CredentialEntry {
 impl Summary {
     /// Returns the findings about entries that the report lacks.
     pub(super) fn gaps(&self) -> Vec<Finding> {
-        let mut gaps = Vec::new();
+        let mut gaps = Vec::from_iter(self.omissions.iter().map(|text| UNDETERMINED.with(text)));
         if self.damaged_keys > 0 {
             let records = counted(self.damaged_keys, "damaged key record");
             gaps.push(UNDETERMINED.with(format!(
@@ -287,7 +348,11 @@ impl fmt::Display for Summary {
             (self.credentials, "credential"),
             (all - open, "finding"),
         ];
-        let counts = counts.map(|(count, noun)| counted(count, noun)).join(", ");
+        let further = [(self.secrets, "secret"), (self.kmip_spaces, "KMIP space")];
+        let mut counts = counts.to_vec();
+        counts.splice(1..1, further.into_iter().filter(|(count, _)| *count > 0));
+        let counts =
+            Vec::from_iter(counts.iter().map(|(count, noun)| counted(count, noun))).join(", ");
         write!(out, "{counts}, {open} not determined")
     }
 }
@@ -295,6 +360,18 @@ impl fmt::Display for Summary {
 /// Returns the resource part of a principal's ARN, such as `user/alice`.
 pub(super) fn short_name(arn: &str) -> &str {
     arn.splitn(6, ':').last().unwrap_or(arn)
+}
+
+pub(super) fn joined(texts: &BTreeSet<String>) -> String {
+    Vec::from_iter(texts.iter().map(String::as_str)).join(", ")
+}
+
+/// Lists the first `names` of `count` resources.
+pub(super) fn some_names(names: &[String], count: usize) -> String {
+    match count.saturating_sub(names.len()) {
+        0 => names.join(", "),
+        others => format!("{}, and {others} more", names.join(", ")),
+    }
 }
 
 pub(super) fn date_or_never(time: Option<UnixMillis>) -> String {

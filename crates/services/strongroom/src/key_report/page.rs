@@ -6,14 +6,19 @@ use strongroom_aws::strongroom::{
     GetKeyReportRequest, ReportFinding, ReportFindingList, ReportFormat, Text,
 };
 use strongroom_base::{Env, Instant};
+use strongroom_core::access::authorize::Thing;
+use strongroom_core::call::Call;
+use strongroom_core::failure::Failure;
 
 use super::csv::Csv;
 use super::findings::Finding;
 use super::html::Html;
 use super::json::Json;
-use super::model::{CredentialEntry, Format, KeyEntry, Scope, Summary};
+use super::model::{CredentialEntry, Format, KeyEntry, ResourceEntry, Scope, Section, Summary};
+use super::overview;
+use crate::permissions::may;
 
-/// A page ends with the key or user that reaches one of these limits.
+/// A page ends with the entry that reaches one of these limits.
 const ENTRIES_MAX: i32 = 1000;
 const BYTES_MAX: usize = 1 << 20;
 const TIME_MAX: Duration = Duration::from_secs(5);
@@ -22,6 +27,8 @@ pub(super) struct Page<'p> {
     pub scope: &'p Scope,
     /// The totals of this page and all earlier ones.
     pub summary: Summary,
+    /// Whether people read it, who need an order and an overview.
+    pub is_printable: bool,
     env: &'p Env,
     format: Option<&'static dyn Format>,
     content: String,
@@ -48,6 +55,7 @@ impl<'p> Page<'p> {
         Self {
             scope,
             summary,
+            is_printable: input.format == Some(ReportFormat::Html),
             env,
             format,
             content: String::new(),
@@ -82,9 +90,55 @@ impl<'p> Page<'p> {
         self.entries_left -= 1;
     }
 
-    pub(super) fn begin_credentials(&mut self) {
+    pub(super) fn begin_section(&mut self, section: Section) {
         self.content
-            .extend(self.format.map(Format::begin_credentials));
+            .extend(self.format.map(|format| format.section(section)));
+    }
+
+    /// Returns the most entries that can still be added.
+    pub(super) fn room(&self) -> usize {
+        self.entries_left.try_into().unwrap_or(0)
+    }
+
+    pub(super) fn add_resource(&mut self, section: Section, resource: &ResourceEntry) {
+        let (count, noun) = match section {
+            Section::Secrets => (&mut self.summary.secrets, "secret"),
+            Section::KmipSpaces => (&mut self.summary.kmip_spaces, "KMIP space"),
+            _ => (&mut self.summary.open_roles, "role"),
+        };
+        self.content.extend(
+            self.format
+                .map(|format| format.resource(section, *count, resource)),
+        );
+        *count = count.saturating_add(1);
+        self.add_findings(
+            &resource.arn,
+            &format!("{noun} {}", resource.name),
+            &resource.findings,
+        );
+        self.entries_left -= 1;
+    }
+
+    /// Returns whether the caller has `action` on `arn`. Otherwise it notes that `what` are omitted.
+    pub(super) fn may_list(
+        &mut self,
+        call: &Call<'_>,
+        what: &str,
+        action: &str,
+        arn: &str,
+    ) -> Result<bool, Failure> {
+        let is_allowed = may(call, action, &Thing::Own(arn, &[]))?;
+        self.summary
+            .omissions
+            .extend((!is_allowed).then(|| format!("{what} are not checked without {action}.")));
+        Ok(is_allowed)
+    }
+
+    /// Notes that `count` damaged records of `what` were skipped.
+    pub(super) fn note_damage(&mut self, what: &str, count: usize) {
+        self.summary.omissions.extend((count > 0).then(|| {
+            format!("The report omits damaged {what}. Ask an operator to run `strongroom status`.")
+        }));
     }
 
     /// Adds the credentials of one user.
@@ -123,7 +177,10 @@ impl<'p> Page<'p> {
     }
 
     fn add_findings(&mut self, resource: &str, name: &str, findings: &[Finding]) {
-        for Finding { kind, detail } in findings {
+        for finding @ Finding { kind, detail } in findings {
+            if self.is_printable {
+                overview::add(&mut self.summary.causes, name, finding);
+            }
             let count = self.summary.findings.entry(kind.id.to_owned()).or_default();
             *count = count.saturating_add(1);
             if self.format.is_none() {

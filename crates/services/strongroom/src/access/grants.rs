@@ -13,15 +13,15 @@ use strongroom_core::threads::aside::aside;
 use super::actions::Actions;
 
 /// The granted actions, by the ARN or service principal of the grantee.
-pub(super) type Grants = BTreeMap<String, Granted>;
+pub(crate) type Grants = BTreeMap<String, Granted>;
 
 #[derive(Default)]
-pub(super) struct Granted {
+pub(crate) struct Granted {
     pub all: Actions,
     pub unconstrained: Actions,
 }
 
-pub(super) async fn read(call: &Call<'_>, key: &Key) -> Result<Grants, Failure> {
+pub(crate) async fn read(call: &Call<'_>, key: &Key) -> Result<Grants, Failure> {
     let (mut grants, mut after) = (Grants::new(), None);
     loop {
         let listed = call

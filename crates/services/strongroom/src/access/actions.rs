@@ -46,17 +46,17 @@ const CHANGES: [&str; 18] = [
 
 /// One bit for each action of the lists above, in their order.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
-pub(super) struct Actions(u64);
+pub(crate) struct Actions(u64);
 
 impl Actions {
-    pub(super) const ALL: Self = Self((1 << (USE.len() + GRANTS.len() + CHANGES.len())) - 1);
-    pub(super) const USE: Self = Self((1 << USE.len()) - 1);
-    pub(super) const ADMINISTRATION: Self = Self(Self::ALL.0 - Self::USE.0);
+    pub(crate) const ALL: Self = Self((1 << (USE.len() + GRANTS.len() + CHANGES.len())) - 1);
+    pub(crate) const USE: Self = Self((1 << USE.len()) - 1);
+    pub(crate) const ADMINISTRATION: Self = Self(Self::ALL.0 - Self::USE.0);
     /// The only administration that other accounts can do.
-    pub(super) const GRANTS: Self = Self(((1 << GRANTS.len()) - 1) << USE.len());
+    pub(crate) const GRANTS: Self = Self(((1 << GRANTS.len()) - 1) << USE.len());
 
     /// Returns all administration, and the uses that `key` supports.
-    pub(super) fn of_key(key: &KeyRecord) -> Self {
+    pub(crate) fn of_key(key: &KeyRecord) -> Self {
         let uses = Self::USE.filter(|action| match action {
             // No policy allows signing with the key of a certificate authority.
             "kms:Sign" if key.certificate_authority.is_some() => false,
@@ -70,30 +70,35 @@ impl Actions {
         uses | Self::ADMINISTRATION
     }
 
-    pub(super) fn is_empty(self) -> bool {
+    /// Returns the set of one action, which is empty if that neither uses nor administers a key.
+    pub(crate) fn named(name: &str) -> Self {
+        Self::ALL.filter(|action| action.eq_ignore_ascii_case(name))
+    }
+
+    pub(crate) fn is_empty(self) -> bool {
         self.0 == 0
     }
 
-    pub(super) fn intersects(self, other: Self) -> bool {
+    pub(crate) fn intersects(self, other: Self) -> bool {
         !(self & other).is_empty()
     }
 
     /// Returns each action as a set of one, with its name.
-    pub(super) fn iter(self) -> impl Iterator<Item = (Self, &'static str)> {
+    pub(crate) fn iter(self) -> impl Iterator<Item = (Self, &'static str)> {
         let names = USE.iter().chain(&GRANTS).chain(&CHANGES).enumerate();
         names
             .map(|(bit, name)| (Self(1 << bit), *name))
             .filter(move |(action, _)| self.intersects(*action))
     }
 
-    pub(super) fn filter(self, keep: impl Fn(&str) -> bool) -> Self {
+    pub(crate) fn filter(self, keep: impl Fn(&str) -> bool) -> Self {
         self.iter()
             .filter(|(_, name)| keep(name))
             .fold(Self::default(), |kept, (action, _)| kept | action)
     }
 
     /// Returns a text such as "Encrypt, and conditionally Decrypt". The set `all` is abbreviated.
-    pub(super) fn describe(self, conditional: Self, all: Self) -> String {
+    pub(crate) fn describe(self, conditional: Self, all: Self) -> String {
         let list = |actions: Self| match actions == all {
             true => "all".to_owned(),
             false => actions.operations().collect::<Vec<_>>().join(", "),
@@ -107,7 +112,7 @@ impl Actions {
         }
     }
 
-    fn operations(self) -> impl Iterator<Item = &'static str> {
+    pub(crate) fn operations(self) -> impl Iterator<Item = &'static str> {
         self.iter()
             .map(|(_, name)| name.strip_prefix("kms:").unwrap_or(name))
     }

@@ -11,8 +11,14 @@ use strongroom_policy::{CompiledPolicy, Grammar, Listed, Policy, Principal, fold
 const ACCOUNT_KEYS: [&str; 2] = ["aws:principalaccount", "kms:calleraccount"];
 const ARN_KEYS: [&str; 1] = ["aws:principalarn"];
 
-pub(super) struct KeyPolicy {
+pub(crate) struct KeyPolicy {
     pub compiled: CompiledPolicy,
+    pub classes: Classes,
+}
+
+/// The classes of principals of one or more resource policies.
+#[derive(Clone)]
+pub(crate) struct Classes {
     /// The ARNs and service principals that it names. The ARN of a root stands for its account.
     pub names: BTreeSet<String>,
     pub names_anyone: bool,
@@ -24,8 +30,13 @@ pub(super) struct KeyPolicy {
 
 impl KeyPolicy {
     /// Analyses a document as GetKeyPolicy returns it.
-    pub(super) fn new(document: &str, partition: &str) -> Result<Self, Failure> {
+    pub(crate) fn new(document: &str, partition: &str) -> Result<Self, Failure> {
         let policy = Policy::parse_kept(document, Grammar::Key).map_err(|_| Unreadable)?;
+        Ok(Self::of(&policy, partition))
+    }
+
+    /// Analyses the policy of a key or secret, whose principals are shown by their ARNs.
+    pub(crate) fn of(policy: &Policy, partition: &str) -> Self {
         let mut names: BTreeSet<String> = policy
             .principals()
             .filter_map(|principal| match principal {
@@ -40,14 +51,14 @@ impl KeyPolicy {
             })
             .collect();
         let accounts: Option<Vec<AccountId>> =
-            compared_values(&policy, &ACCOUNT_KEYS).and_then(|values| {
+            compared_values(policy, &ACCOUNT_KEYS).and_then(|values| {
                 let others = values
                     .iter()
                     .filter(|value| !folds_to(value, "${aws:resourceaccount}"));
                 others.map(|value| value.parse().ok()).collect()
             });
         let arn_accounts: Option<Vec<AccountId>> =
-            compared_values(&policy, &ARN_KEYS).and_then(|patterns| {
+            compared_values(policy, &ARN_KEYS).and_then(|patterns| {
                 patterns
                     .iter()
                     .map(|pattern| literal_account(pattern))
@@ -59,17 +70,44 @@ impl KeyPolicy {
         let names_anyone = policy
             .principals()
             .any(|principal| *principal == Principal::Anyone);
-        Ok(Self {
-            compiled: CompiledPolicy::new(&policy),
-            names,
-            names_anyone,
-            has_literal_accounts: accounts.is_some(),
-            arn_accounts,
-        })
+        Self {
+            compiled: CompiledPolicy::new(policy),
+            classes: Classes {
+                names,
+                names_anyone,
+                has_literal_accounts: accounts.is_some(),
+                arn_accounts,
+            },
+        }
+    }
+}
+
+impl Default for Classes {
+    fn default() -> Self {
+        Self {
+            names: BTreeSet::new(),
+            names_anyone: false,
+            has_literal_accounts: true,
+            arn_accounts: Some(Vec::new()),
+        }
+    }
+}
+
+impl Classes {
+    /// Also tells apart the principals that `other` does.
+    pub(crate) fn refine(&mut self, other: &Self) {
+        self.names.extend(other.names.iter().cloned());
+        self.names_anyone |= other.names_anyone;
+        self.has_literal_accounts &= other.has_literal_accounts;
+        self.arn_accounts = self
+            .arn_accounts
+            .take()
+            .zip(other.arn_accounts.clone())
+            .map(|(own, others)| [own, others].concat());
     }
 
     /// Returns whether no condition on aws:PrincipalArn can match a principal of `account`.
-    pub(super) fn ignores_arns_of(&self, account: &AccountId) -> bool {
+    pub(crate) fn ignores_arns_of(&self, account: &AccountId) -> bool {
         self.arn_accounts
             .as_ref()
             .is_some_and(|accounts| !accounts.contains(account))
@@ -77,7 +115,7 @@ impl KeyPolicy {
 }
 
 /// Returns the account of an ARN pattern that has no wildcard or variable before its resource.
-pub(super) fn literal_account(pattern: &str) -> Option<AccountId> {
+pub(crate) fn literal_account(pattern: &str) -> Option<AccountId> {
     let literal = pattern.split(['*', '?', '$']).next()?;
     literal.split(':').nth(4)?.parse().ok()
 }

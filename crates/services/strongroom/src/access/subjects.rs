@@ -3,8 +3,6 @@
 //! Every possible caller belongs to one subject: a member of the account, a principal that the key
 //! policy or a grant names, the rest of a named account, any service, or everyone else.
 
-use std::collections::BTreeSet;
-
 use strongroom_base::id::AccountId;
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Cause, Failure};
@@ -14,31 +12,23 @@ use strongroom_policy::{IdentityKind, Principal};
 
 use super::actions::Actions;
 use super::directory::{Directory, Member, role_of_session};
-use super::evaluation::Evaluation;
-use super::key_policy::{KeyPolicy, literal_account};
-use super::model::Access;
+use super::evaluation::{Access, Evaluation};
+use super::key_policy::{Classes, literal_account};
 use super::subject::{Kind, Subject};
 
 /// The subjects that are evaluated before other work gets its turn.
-const SUBJECTS_AT_ONCE: usize = 8;
+pub(crate) const SUBJECTS_AT_ONCE: usize = 8;
 
 /// Returns the subjects that have access, each with its permissions.
-pub(super) async fn list(
+pub(crate) async fn list(
     call: &Call<'_>,
     directory: &Directory,
     evaluation: &Evaluation<'_>,
 ) -> Result<Vec<(Subject, Access)>, Failure> {
-    let policy = evaluation.policy;
-    let own_root = root_arn(call.region.partition(), &call.caller.account);
-    let mut names: BTreeSet<&String> = policy
-        .names
-        .iter()
-        .chain(evaluation.grants.keys())
-        .collect();
-    names.insert(&own_root);
+    let classes = &evaluation.rules.classes;
     let (mut found, mut evaluated) = (Vec::new(), 0_usize);
     for (arn, member) in &directory.members {
-        let actions = match policy.names_anyone || names.contains(arn) {
+        let actions = match classes.names_anyone || classes.names.contains(arn) {
             true => Actions::ALL,
             false if member.delegable.is_empty() => continue,
             false => member.delegable,
@@ -49,21 +39,7 @@ pub(super) async fn list(
             aside().await;
         }
     }
-    let mut others = Vec::new();
-    for name in &names {
-        let is_covered = match **name == own_root {
-            true => directory.denied.is_empty(),
-            false => directory.members.contains_key(*name),
-        };
-        if !is_covered {
-            aside().await;
-            others.push(named(call, directory, policy, name)?);
-        }
-    }
-    if policy.names_anyone {
-        others.extend(unnamed(call, policy, &names)?);
-    }
-    for subject in others {
+    for subject in others(call, directory, classes).await? {
         aside().await;
         found.extend(
             evaluation
@@ -72,6 +48,29 @@ pub(super) async fn list(
         );
     }
     Ok(found)
+}
+
+/// Returns the subjects that are no members of `directory`.
+pub(crate) async fn others(
+    call: &Call<'_>,
+    directory: &Directory,
+    classes: &Classes,
+) -> Result<Vec<Subject>, Failure> {
+    let own_root = root_arn(call.region.partition(), &call.caller.account);
+    let mut others = Vec::new();
+    if !directory.denied.is_empty() {
+        others.push(named(call, directory, classes, &own_root)?);
+    }
+    for name in &classes.names {
+        if *name != own_root && !directory.members.contains_key(name) {
+            aside().await;
+            others.push(named(call, directory, classes, name)?);
+        }
+    }
+    if classes.names_anyone {
+        others.extend(unnamed(call, classes)?);
+    }
+    Ok(others)
 }
 
 /// Adds a member, and its federated users if they can do more than the member itself.
@@ -98,14 +97,14 @@ fn add_member(
 fn named(
     call: &Call<'_>,
     directory: &Directory,
-    policy: &KeyPolicy,
+    classes: &Classes,
     name: &str,
 ) -> Result<Subject, Failure> {
     let partition = call.region.partition();
     let (kind, account) = match Principal::parse("AWS", name) {
         Some(Principal::Account { account, .. }) => {
             return Ok(Subject {
-                principal_arn: representative_arn(call, policy, &account),
+                principal_arn: representative_arn(call, classes, &account),
                 ..Subject::new(Kind::Account, iam_arn(partition, &account, "*"), account)
             });
         }
@@ -140,19 +139,20 @@ fn named(
     Ok(subject)
 }
 
-/// Returns the subjects for the services and the accounts that are not among `names`.
-fn unnamed(
-    call: &Call<'_>,
-    policy: &KeyPolicy,
-    names: &BTreeSet<&String>,
-) -> Result<[Subject; 2], Failure> {
-    let account = (0..=names.len())
+/// Returns the subjects for the services and the accounts that `classes` does not name.
+fn unnamed(call: &Call<'_>, classes: &Classes) -> Result<[Subject; 2], Failure> {
+    let account = (0..=classes.names.len() + 1)
         .filter_map(|number| format!("{number:012}").parse().ok())
-        .find(|account| !names.contains(&root_arn(call.region.partition(), account)))
+        .find(|account| {
+            *account != call.caller.account
+                && !classes
+                    .names
+                    .contains(&root_arn(call.region.partition(), account))
+        })
         .ok_or(Cause::Invariant(
             "more accounts are named than there are names",
         ))?;
-    let principal_arn = representative_arn(call, policy, &account);
+    let principal_arn = representative_arn(call, classes, &account);
     Ok([
         Subject {
             principal_arn: principal_arn.clone(),
@@ -160,15 +160,15 @@ fn unnamed(
         },
         Subject {
             principal_arn,
-            has_known_account: policy.has_literal_accounts,
+            has_known_account: classes.has_literal_accounts,
             ..Subject::new(Kind::Everyone, "*".to_owned(), account)
         },
     ])
 }
 
-/// Returns an ARN that the conditions of `policy` treat like every ARN of `account`.
-fn representative_arn(call: &Call<'_>, policy: &KeyPolicy, account: &AccountId) -> Option<String> {
-    policy
+/// Returns an ARN that the conditions of `classes` treat like every ARN of `account`.
+fn representative_arn(call: &Call<'_>, classes: &Classes, account: &AccountId) -> Option<String> {
+    classes
         .ignores_arns_of(account)
         .then(|| root_arn(call.region.partition(), account))
 }

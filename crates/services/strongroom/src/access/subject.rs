@@ -12,8 +12,10 @@ use strongroom_policy::{
     Undetermined, Values, folds_to,
 };
 
+use super::level::Level;
+
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Kind {
+pub(crate) enum Kind {
     Root,
     User,
     /// The sessions of a role that no policy or grant names.
@@ -28,7 +30,7 @@ pub(super) enum Kind {
 }
 
 #[derive(Clone)]
-pub(super) struct Subject {
+pub(crate) struct Subject {
     pub kind: Kind,
     /// The ARN or service principal. A class has a `*` in it.
     pub name: String,
@@ -46,7 +48,7 @@ pub(super) struct Subject {
 }
 
 impl Kind {
-    pub(super) fn label(self) -> &'static str {
+    pub(crate) fn label(self) -> &'static str {
         match self {
             Self::Root => "root",
             Self::User => "user",
@@ -62,7 +64,7 @@ impl Kind {
 
 impl Subject {
     /// Returns a subject of which only the name and the account are known.
-    pub(super) fn new(kind: Kind, name: String, account: AccountId) -> Self {
+    pub(crate) fn new(kind: Kind, name: String, account: AccountId) -> Self {
         Self {
             kind,
             principal_arn: (!name.ends_with('*')).then(|| name.clone()),
@@ -76,14 +78,59 @@ impl Subject {
     }
 
     /// Returns the ARN of the role, for a role or one of its sessions.
-    pub(super) fn role_arn(&self) -> Option<&str> {
+    pub(crate) fn role_arn(&self) -> Option<&str> {
         self.principal_arn
             .as_deref()
             .filter(|_| matches!(self.kind, Kind::Role | Kind::Session))
     }
 
+    /// Returns the level that policies allow which the caller cannot read.
+    pub(crate) fn unread_policies(&self) -> Level {
+        match self.policies.is_none() && self.kind != Kind::Service {
+            true => Level::depending_on("their own IAM policies"),
+            false => Level::Always,
+        }
+    }
+
+    /// Returns whether an identity-based policy passes `test`, or may do so.
+    pub(crate) fn has_policy(&self, test: impl Fn(&CompiledPolicy) -> bool) -> bool {
+        self.id.as_deref() == Some(self.account.as_str())
+            || self.policies.as_ref().is_none_or(|policies| {
+                policies
+                    .own
+                    .identity
+                    .iter()
+                    .any(|named| test(&named.policy))
+            })
+    }
+
+    /// Returns whether its own policies could allow `action` on some resource.
+    pub(crate) fn could_have(&self, action: &str) -> bool {
+        let mut boundary = self
+            .policies
+            .iter()
+            .flat_map(|policies| &policies.own.boundary);
+        self.has_policy(|policy| policy.could_allow(action))
+            && boundary.all(|named| named.policy.could_allow(action))
+    }
+
+    /// Returns whether its own policies deny `action` on every resource.
+    pub(crate) fn is_barred_from(&self, action: &str) -> bool {
+        let Some(policies) = &self.policies else {
+            return false;
+        };
+        let guardrail = policies
+            .guardrail
+            .as_ref()
+            .and_then(|guardrail| guardrail.0.as_ref());
+        let own = policies.own.identity.iter().chain(&policies.own.boundary);
+        own.map(|named| &*named.policy)
+            .chain(guardrail)
+            .any(|policy| policy.always_denies(action))
+    }
+
     /// Calls `evaluate` with a case that lacks only its action and grants.
-    pub(super) fn with_case<T>(
+    pub(crate) fn with_case<T>(
         &self,
         resource: Resource<'_>,
         resource_policy: ResourcePolicy<'_>,

@@ -16,7 +16,7 @@ use strongroom_core::storage::scan::{self, RECORDS_AT_ONCE};
 use strongroom_core::threads::aside::aside;
 use strongroom_policy::{
     Case, Effect, Grammar, IdentityKind, Listed, Policy, Principal, Resource, ResourcePolicy,
-    is_possibly_allowed,
+    Statement, is_possibly_allowed, public_trust,
 };
 
 use super::actions::Actions;
@@ -24,14 +24,14 @@ use super::subject::{Kind, Subject};
 use crate::permissions::{may, may_evaluate};
 
 #[derive(Default)]
-pub(super) struct Directory {
+pub(crate) struct Directory {
     /// The root, users and roles, by ARN.
     pub members: BTreeMap<String, Member>,
     /// The actions that the caller needs to evaluate the other principals.
     pub denied: BTreeSet<&'static str>,
 }
 
-pub(super) struct Member {
+pub(crate) struct Member {
     pub subject: Subject,
     /// The actions that its identity-based policies could allow on some key.
     pub delegable: Actions,
@@ -43,52 +43,41 @@ pub(super) struct Member {
 
 /// The principals that can assume a role, if the conditions hold.
 #[derive(Default)]
-pub(super) struct Trusted {
+pub(crate) struct Trusted {
     pub members: BTreeSet<String>,
     /// Principals of other accounts, and `*`.
     pub outsiders: BTreeSet<String>,
     /// Identity providers and services.
     pub providers: BTreeSet<String>,
+    /// Describes each role on the way that admits strangers.
+    pub open_roles: BTreeSet<String>,
 }
 
 impl Directory {
-    pub(super) async fn read(call: &Call<'_>) -> Result<Self, Failure> {
-        let (records, region) = (&call.kms.records, &call.region);
-        let root = Caller::root(call.caller.account, String::new(), region);
+    pub(crate) async fn read(call: &Call<'_>) -> Result<Self, Failure> {
         let mut directory = Self::default();
-        directory.add(call, &root)?;
-        for id in directory
-            .list::<UserRecord>(call, "iam:ListUsers", "user/")
-            .await?
-        {
+        let mut ids = vec![call.caller.account.to_string()];
+        ids.extend(
+            directory
+                .list::<UserRecord>(call, "iam:ListUsers", "user/")
+                .await?,
+        );
+        ids.extend(
+            directory
+                .list::<RoleRecord>(call, "iam:ListRoles", "role/")
+                .await?,
+        );
+        for id in ids {
             aside().await;
-            if let Some(user) = records.user_with_id(&id)? {
-                directory.add(call, &Caller::user(user, String::new(), region))?;
-            }
-        }
-        for id in directory
-            .list::<RoleRecord>(call, "iam:ListRoles", "role/")
-            .await?
-        {
-            aside().await;
-            if let Some(role) = records.role_with_id(&id)? {
-                let arn = role_arn(region.partition(), &role.record.entity);
-                let identity = Identity::Role(role, arn);
-                directory.add(
-                    call,
-                    &Caller {
-                        user_id: id,
-                        identity,
-                        ..root.clone()
-                    },
-                )?;
+            if let Some(caller) = caller_with_id(call, &id)? {
+                directory.add(call, &caller)?;
             }
         }
         Ok(directory)
     }
 
     /// Returns who can assume the role `arn`, directly or through other roles of the account.
-    pub(super) async fn trusted_by(&self, call: &Call<'_>, arn: &str) -> Result<Trusted, Failure> {
+    pub(crate) async fn trusted_by(&self, call: &Call<'_>, arn: &str) -> Result<Trusted, Failure> {
         let mut all = Trusted::default();
         let mut pending = vec![arn];
         while let Some(arn) = pending.pop() {
@@ -109,6 +98,7 @@ impl Directory {
                 }
             };
             all.outsiders.extend(direct.outsiders.iter().cloned());
+            all.open_roles.extend(direct.open_roles.iter().cloned());
             all.providers.extend(direct.providers.iter().cloned());
             for member in &direct.members {
                 if all.members.insert(member.clone()) {
@@ -126,7 +116,7 @@ impl Directory {
         arn: &str,
         role: &Role,
     ) -> Result<Trusted, Failure> {
-        let mut trusted = trusted_by_name(call, role)?;
+        let mut trusted = trusted_by_name(call, &role.record)?;
         let resource = Resource {
             arn: Some(arn),
             owner: call.caller.account,
@@ -186,7 +176,22 @@ impl Directory {
     }
 }
 
+impl Trusted {
+    pub(crate) fn names(self) -> impl Iterator<Item = String> {
+        [self.members, self.outsiders, self.providers]
+            .into_iter()
+            .flatten()
+    }
+}
+
 impl Member {
+    /// Reads the root, user or role with this ID, if it still exists. It checks no permission.
+    pub(crate) fn with_id(call: &Call<'_>, id: &str) -> Result<Option<Self>, Failure> {
+        caller_with_id(call, id)?
+            .map(|caller| Self::read(call, &caller))
+            .transpose()
+    }
+
     fn read(call: &Call<'_>, caller: &Caller) -> Result<Self, Failure> {
         let (kind, tags, role) = match &caller.identity {
             Identity::User(user) => (Kind::User, Some(user.record.tags.clone()), None),
@@ -226,8 +231,27 @@ impl Member {
     }
 }
 
+fn caller_with_id(call: &Call<'_>, id: &str) -> Result<Option<Caller>, Failure> {
+    let (records, region) = (&call.kms.records, &call.region);
+    let root = Caller::root(call.caller.account, String::new(), region);
+    if id == root.account.as_str() {
+        return Ok(Some(root));
+    }
+    if let Some(user) = records.user_with_id(id)? {
+        return Ok(Some(Caller::user(user, String::new(), region)));
+    }
+    Ok(records.role_with_id(id)?.map(|role| {
+        let arn = role_arn(region.partition(), &role.record.entity);
+        Caller {
+            user_id: id.to_owned(),
+            identity: Identity::Role(role, arn),
+            ..root
+        }
+    }))
+}
+
 /// Returns the ARN of the role of a session, if that role exists.
-pub(super) fn role_of_session(call: &Call<'_>, session: &str) -> Result<Option<String>, Failure> {
+pub(crate) fn role_of_session(call: &Call<'_>, session: &str) -> Result<Option<String>, Failure> {
     let partition = call.region.partition();
     if let Bound::ById(_, id) = bound(call.kms, "AWS", session, partition)?
         && let Some((role_id, _)) = id.split_once(':')
@@ -238,15 +262,40 @@ pub(super) fn role_of_session(call: &Call<'_>, session: &str) -> Result<Option<S
 }
 
 /// Returns the outsiders, providers and sessions that the trust policy of `role` names in an Allow.
-fn trusted_by_name(call: &Call<'_>, role: &Role) -> Result<Trusted, Failure> {
+pub(crate) fn trusted_by_name(call: &Call<'_>, role: &RoleRecord) -> Result<Trusted, Failure> {
     let (own, partition) = (&call.caller.account, call.region.partition());
-    let stored = Policy::parse_kept(&role.record.trust, Grammar::Trust).map_err(|_| Unreadable)?;
+    let stored = Policy::parse_kept(&role.trust, Grammar::Trust).map_err(|_| Unreadable)?;
     let policy = show(&call.kms.records, &stored, partition)?;
     let allows = policy
         .statements()
         .iter()
         .filter(|statement| statement.effect == Effect::Allow);
     let mut trusted = Trusted::default();
+    trusted.open_roles.extend(public_trust(&policy).map(|open| {
+        let provider = open
+            .principal
+            .rsplit(":oidc-provider/")
+            .next()
+            .unwrap_or_default();
+        format!(
+            "role/{} admits any user of {provider}, because no condition limits {}",
+            role.entity.name,
+            open.keys.join(" or ")
+        )
+    }));
+    let is_unconditional = |statement: &Statement| {
+        statement.conditions.is_empty()
+            && statement
+                .principals
+                .iter()
+                .flat_map(Listed::values)
+                .any(|principal| *principal == Principal::Anyone)
+    };
+    if allows.clone().any(is_unconditional) {
+        trusted
+            .open_roles
+            .insert(format!("role/{} trusts every principal", role.entity.name));
+    }
     for principal in allows
         .flat_map(|statement| &statement.principals)
         .flat_map(Listed::values)

@@ -1,0 +1,188 @@
+//! Reports live data under keys that are pending deletion. A client with a cached data key makes no
+//! call that would fail, so nothing else reveals the loss in time.
+
+use std::collections::{BTreeMap, HashSet};
+use std::future::poll_fn;
+use std::pin::pin;
+use std::sync::Arc;
+use std::task::Poll;
+use std::time::Duration;
+
+use strongroom_aws::time::iso8601;
+use strongroom_base::Instant;
+use strongroom_core::dependents::{self, Dependents};
+use strongroom_core::failure::{Failure, skip_damage};
+use strongroom_core::kms::Kms;
+use strongroom_core::runner::{Next, Routine};
+use strongroom_core::storage::key::{Key, KeyName};
+use strongroom_core::storage::records::{KeyRecord, KeyState};
+use strongroom_core::storage::repository::Repository;
+use strongroom_core::storage::repository::views::{Changed, View};
+use strongroom_core::storage::scan::Listed;
+use strongroom_core::threads::aside::aside;
+use strongroom_health::{Condition, Finding, OCCURRENCES_MAX};
+use strongroom_store::{Cursor, Table};
+
+pub(crate) const JOB: &str = "the check of keys that are pending deletion";
+
+const PAUSE: Duration = Duration::from_millis(500);
+/// A search reads every resource, so the pause after it is a multiple of its duration.
+const PAUSE_FACTOR: u32 = 100;
+/// The same after a deletion was scheduled or cancelled.
+const PAUSE_FACTOR_AFTER_CHANGE: u32 = 10;
+/// A longer search counts as this long, because the machine may have been suspended.
+const DURATION_MAX: Duration = Duration::from_secs(10);
+/// The most keys of one search.
+const KEYS_AT_ONCE: usize = 10_000;
+
+/// Maintains the condition `needed_key_pending_deletion`.
+#[derive(Default)]
+pub(crate) struct Watch {
+    /// The end and the duration of the last search.
+    last: Option<(Instant, Duration)>,
+}
+
+/// The keys of all accounts that are pending deletion. The index of timers lacks a primary key that
+/// waits for its replicas.
+#[derive(Default)]
+struct PendingKeys {
+    names: HashSet<KeyName>,
+    is_searched: bool,
+}
+
+impl Routine for Watch {
+    async fn round(&mut self, kms: Arc<Kms>) -> Next {
+        let mut check = pin!(self.check(&kms));
+        // The next unsealing waits for the last reference, so a long search must not keep it.
+        let result = poll_fn(|context| match Arc::strong_count(&kms) {
+            1 => Poll::Ready(Ok(())),
+            _ => check.as_mut().poll(context),
+        })
+        .await;
+        kms.health.record_job(JOB, result.err());
+        Next::After(PAUSE)
+    }
+}
+
+impl Watch {
+    async fn check(&mut self, kms: &Kms) -> Result<(), Failure> {
+        let mut pending = kms.records.view::<PendingKeys>(&()).await?;
+        let factor = if pending.is_searched {
+            PAUSE_FACTOR
+        } else {
+            PAUSE_FACTOR_AFTER_CHANGE
+        };
+        let start = kms.env.clock.monotonic();
+        if self
+            .last
+            .is_some_and(|(end, duration)| start.since(end) < duration * factor)
+        {
+            return Ok(());
+        }
+        pending.is_searched = true;
+        let names = Vec::from_iter(pending.names.iter().cloned());
+        drop(pending);
+        kms.health.post("needed keys", search(kms, &names).await?);
+        let end = kms.env.clock.monotonic();
+        self.last = Some((end, end.since(start).min(DURATION_MAX)));
+        Ok(())
+    }
+}
+
+impl View for PendingKeys {
+    type Scope = ();
+    type Id = KeyName;
+    type Record = KeyRecord;
+
+    fn locate(changed: Changed<'_>) -> Option<((), KeyName)> {
+        match changed {
+            Changed::Key(name) => Some(((), name.clone())),
+            _ => None,
+        }
+    }
+
+    fn list(
+        records: &Repository,
+        (): &(),
+        after: Option<&Cursor>,
+        limit: usize,
+    ) -> Result<Listed<KeyRecord>, Failure> {
+        Ok(records
+            .list_readable(Table::Keys, &[], after, limit)?
+            .without_versions())
+    }
+
+    fn read(records: &Repository, (): &(), name: &KeyName) -> Result<Option<KeyRecord>, Failure> {
+        Ok(skip_damage(records.key_record(name))?.flatten())
+    }
+
+    fn insert(&mut self, key: KeyRecord) {
+        if is_pending(&key) {
+            self.names.insert(KeyName::of(&key));
+            self.is_searched = false;
+        }
+    }
+
+    fn remove(&mut self, name: &KeyName) {
+        self.is_searched &= !self.names.remove(name);
+    }
+}
+
+pub(crate) fn is_pending(key: &KeyRecord) -> bool {
+    matches!(
+        key.state,
+        KeyState::PendingDeletion | KeyState::PendingReplicaDeletion
+    )
+}
+
+/// Completes the sentence "The key will be deleted".
+pub(crate) fn deletion_time(key: &KeyRecord) -> String {
+    match key.deletion {
+        Some(date) => format!("at {}", iso8601(date.into())),
+        None => "after its replicas".to_owned(),
+    }
+}
+
+async fn search(kms: &Kms, names: &[KeyName]) -> Result<Vec<Finding>, Failure> {
+    let mut findings = Vec::new();
+    for names in names.chunks(KEYS_AT_ONCE) {
+        let mut keys = Vec::new();
+        for name in names {
+            aside().await;
+            keys.extend(
+                skip_damage(kms.records.key(name))?
+                    .flatten()
+                    .filter(|key| is_pending(&key.record)),
+            );
+        }
+        // The only gaps of this search are damaged records, which have their own condition.
+        let mut found = dependents::find(kms, None, &keys).await?;
+        for key in &keys {
+            findings.extend(describe(key, &found.remove(&key.arn).unwrap_or_default()));
+        }
+        findings.truncate(OCCURRENCES_MAX);
+    }
+    Ok(findings)
+}
+
+/// Each account learns only the kinds of its own resources.
+fn describe(key: &Key, dependents: &Dependents) -> Vec<Finding> {
+    let mut kinds: BTreeMap<_, Vec<&str>> = BTreeMap::new();
+    for group in &dependents.groups {
+        for account in &group.live_accounts {
+            kinds.entry(account).or_default().push(group.kind.title);
+        }
+    }
+    let (arn, time) = (&key.arn, deletion_time(&key.record));
+    let next_step = "the key's owner must run `aws kms cancel-key-deletion` and `aws kms enable-key`; \
+        or delete these resources, if they are no longer needed";
+    let findings = kinds.into_iter().map(|(account, kinds)| {
+        let kinds = kinds.join(", ");
+        let cause =
+            format!("{arn} will be deleted {time}, but account {account} needs it: {kinds}");
+        Condition::NeededKeyPendingDeletion
+            .found(cause, next_step)
+            .in_account(account)
+    });
+    findings.collect()
+}
