@@ -14,6 +14,8 @@ from clients import refused
 from console_example import MARKUP
 from console_page import Console, opened
 from console_server import DEVELOPMENT_ACCOUNT, Account, Json, allow, deny, policy
+from cryptography import x509
+from cryptography.hazmat.primitives import hashes
 from playwright.sync_api import Browser, expect
 
 KEYS = "Customer managed keys"
@@ -126,7 +128,7 @@ def test_deletion_warns_of_disks_and_adopting_authorities(console: Console, acco
     expect(console.rows("Disks")).to_contain_text(["192.0.2.0/24"])
     warning = console.main.locator(".notice", has_text="Other resources depend on this key")
     console.open(f"keys/{key}/delete")
-    expect(warning).to_contain_text("The disks of web-1 no longer unlock")
+    expect(warning).to_contain_text("These disks no longer unlock")
     account.kms.delete_alias(AliasName="alias/disks/web-1")
     console.open(f"keys/{key}/delete")
     expect(console.value("Disks")).to_have_text("web-1")
@@ -146,7 +148,7 @@ def test_deletion_warns_of_disks_and_adopting_authorities(console: Console, acco
         Tags=[{"Key": "strongroom:key", "Value": account.describe(key)["Arn"]}],
     )
     console.open(f"keys/{key}/delete")
-    expect(console.value("Certificate authority")).to_contain_text("Adopted")
+    expect(console.value("Certificate authorities")).to_contain_text("Adopted")
     expect(warning).to_contain_text("can no longer issue")
 
 
@@ -163,6 +165,21 @@ def test_deletion_warns_of_kmip_objects(browser: Browser, tmp_path: pathlib.Path
         )
         console.sign_in(account.root, f"keys/{key}/delete")
         expect(console.value("KMIP objects")).to_have_text("db/master")
-        expect(console.main).to_contain_text("Clients can no longer get or use 1 KMIP object")
+        expect(console.main).to_contain_text("KMIP objects (1). Clients can no longer get")
         console.open(f"keys/{other}/delete")
-        expect(console.value("KMIP objects")).to_have_text("None found")
+        expect(console.value("Resources")).to_have_text("None found")
+        account.kms.schedule_key_deletion(KeyId=key)
+        console.open(f"keys/{key}")
+        expect(console.main).to_contain_text("KMIP objects (1)")
+
+        [uploaded] = account.iam.list_signing_certificates(UserName="db")["Certificates"]
+        certificate = x509.load_pem_x509_certificate(uploaded["CertificateBody"].encode())
+        console.open("users/db?tab=credentials")
+        row = console.rows("KMIP certificates")
+        expect(row).to_contain_text(certificate.fingerprint(hashes.SHA256()).hex())
+        expect(row).to_contain_text(f"{certificate.not_valid_after_utc:%b %-d, %Y}")
+        console.page.screenshot(path=tmp_path / "certificate.png", full_page=True)
+        console.click("Delete user")
+        expect(console.dialog).to_contain_text("This user is a KMIP client")
+        expect(console.dialog).to_contain_text("The space has 1 object")
+        console.page.screenshot(path=tmp_path / "deletion.png")

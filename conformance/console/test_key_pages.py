@@ -275,16 +275,16 @@ def test_use_that_cannot_be_read_is_unknown(console: Console, account: Account) 
     console.sign_in(account.user("alice", allow("kms:DescribeKey", "kms:ScheduleKeyDeletion")), f"keys/{key}/delete")
     expect(console.main).to_contain_text("Recent use is unknown")
     assert all(value.startswith("Unknown") for value in console.main.locator("dd").all_inner_texts())
-    assert console.main.locator("dd").count() == 9
+    assert console.main.locator("dd").count() == 5
     expect(console.main).to_contain_text("Some resources could not be checked")
 
 
 def test_deletion_names_the_resources_that_depend_on_the_key(console: Console, example: Example) -> None:
     console.sign_in(example.root, f"keys/{example.orders}/delete")
     expect(console.value("Secrets")).to_have_text("orders/database (would lose a version)")
-    expect(console.value("Buckets (default encryption)")).to_have_text("invoices")
+    expect(console.value("Buckets")).to_have_text("invoices")
     console.open(f"keys/{example.authority}/delete")
-    expect(console.value("Certificate authority")).to_contain_text("Root")
+    expect(console.value("Certificate authorities")).to_contain_text("Root")
 
 
 def test_deletion_tells_which_secrets_would_lose_a_version_and_which_were_not_checked(
@@ -303,27 +303,23 @@ def test_deletion_tells_which_secrets_would_lose_a_version_and_which_were_not_ch
     hide = deny("secretsmanager:ListSecretVersionIds", Resource="arn:aws:secretsmanager:*:*:secret:hidden-*")
     console.sign_in(account.user("alice", allow("kms:*", "secretsmanager:*"), hide), f"keys/{old}/delete")
     found = console.value("Secrets")
-    expect(found).to_contain_text("The versions of 1 secret were not checked")
-    expect(found).to_contain_text("deprecated (would lose a version)")
+    expect(console.main).to_contain_text("Secrets can be missing without secretsmanager:ListSecretVersionIds")
+    expect(found).to_contain_text("deprecated (would lose a version without labels)")
     expect(found).to_contain_text("replica (would lose a version)")
-    expect(found).to_contain_text("moved")
-    expect(found).not_to_contain_text("moved (")
+    expect(found).to_contain_text("moved (another key also decrypts it)")
     account.kms.schedule_key_deletion(KeyId=old)
     console.open(f"keys/{new}/delete")
     expect(console.value("Secrets")).to_contain_text("moved (would lose a version)")
 
 
-def test_deletion_checks_further_secrets_on_request(console: Console, account: Account) -> None:
+def test_deletion_checks_every_secret(console: Console, account: Account) -> None:
     old, secrets = account.key("old"), account.client("secretsmanager")
     for number in range(200):
         secrets.create_secret(Name=f"a{number}")
     secrets.create_secret(Name="last", SecretString="first", KmsKeyId=old)
     secrets.update_secret(SecretId="last", KmsKeyId="")
     console.sign_in(account.root, f"keys/{old}/delete")
-    expect(console.value("Secrets")).to_contain_text("The versions of 1 secret were not checked", timeout=60_000)
-    expect(console.main).to_contain_text("Some resources could not be checked")
-    console.button("Check more").click()
-    expect(console.value("Secrets")).to_have_text("last")
+    expect(console.value("Secrets")).to_have_text("last (another key also decrypts it)")
     expect(console.main).not_to_contain_text("Some resources could not be checked")
 
 

@@ -177,5 +177,6 @@ def test_principals_that_are_not_evaluated_are_still_listed(console: Console, ac
     key = account.key("orders", Policy=policy(*statements))
     protected = deny("iam:*", Resource=account.user("boss")["Arn"])
     console.sign_in(account.user("alice", allow("*"), protected), f"keys/{key}?tab=access")
-    assert sorted(console.rows("Other principals").locator("td:first-child").all_inner_texts()) == sessions
+    others = console.rows("Other principals").locator("td:first-child")
+    expect(others).to_have_text([f"arn:aws:iam::{account.id}:*", *sessions])
     expect(console.rows("Who can use this key").filter(has_text="boss")).to_contain_text("not allowed to evaluate")

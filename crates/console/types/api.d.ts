@@ -139,7 +139,18 @@ interface AuditRecord {
   };
 }
 
+interface DependentGroup {
+  Type: string;
+  Title: string;
+  Count: number;
+  Consequence: string;
+  Resources: { Name: string; Arn: string; Note?: string }[];
+}
+
 interface Decision {
+  /** The result for all requests, as in the key report. */
+  Access?: "always" | "conditional" | "never";
+  DependsOn?: string[];
   Action: string;
   Allowed: boolean;
   Decision: "allowed" | "explicit-deny" | "implicit-deny";
@@ -377,13 +388,11 @@ interface Responses {
   "acm-pca:DescribeCertificateAuthority": { CertificateAuthority: CertificateAuthority };
   "acm-pca:GetCertificateAuthorityCertificate": { Certificate: string; CertificateChain?: string };
   "acm-pca:ListCertificateAuthorities": { CertificateAuthorities: CertificateAuthority[] };
-  "acm-pca:ListTags": { Tags?: { Key: string; Value?: string }[] };
   "acm-pca:RevokeCertificate": object;
   "cloudhsm:DescribeBackups": {
     Backups: { BackupId: string; BackupState: string; CreateTimestamp: number; NeverExpires?: boolean }[];
   };
   "cloudhsm:DescribeClusters": { Clusters: Cluster[] };
-  "cloudtrail:DescribeTrails": { trailList?: { Name: string; KmsKeyId?: string }[] };
   "cloudwatch:DeleteAlarms": object;
   "cloudwatch:DeleteDashboards": object;
   "cloudwatch:DescribeAlarmHistory": {
@@ -460,7 +469,7 @@ interface Responses {
   "iam:ListRolePolicies": { PolicyNames: string[] };
   "iam:ListRoles": { Roles: Role[] };
   "iam:ListSSHPublicKeys": { SSHPublicKeys: { SSHPublicKeyId: string }[] };
-  "iam:ListSigningCertificates": { Certificates: { CertificateId: string }[] };
+  "iam:ListSigningCertificates": { Certificates: { CertificateId: string; CertificateBody: string; Status: string }[] };
   "iam:ListUserPolicies": { PolicyNames: string[] };
   "iam:ListUsers": { Users: User[] };
   "iam:PutGroupPolicy": object;
@@ -472,7 +481,7 @@ interface Responses {
   "iam:RemoveUserFromGroup": object;
   "iam:UpdateAccessKey": object;
   "iam:UpdateAssumeRolePolicy": object;
-  "kmip:ListObjects": { Objects: { UniqueIdentifier: string; Space: string; Names: string[] }[] };
+  "kmip:ListObjects": { Objects: { UniqueIdentifier: string; Space: string; Names: string[] }[]; NextMarker?: string };
   "kms:CancelKeyDeletion": object;
   "kms:CreateAlias": object;
   "kms:CreateGrant": { GrantId: string };
@@ -547,13 +556,18 @@ interface Responses {
     KeysTotal?: number;
     NextMarker?: string;
   };
-  "strongroom:ListAccess": { Principals: PrincipalAccess[] };
+  "strongroom:ListAccess": {
+    Principals: PrincipalAccess[];
+    Others?: { Principal: string; Type: string; Actions: string[]; DependsOn: string[] }[];
+  };
   "strongroom:ListIssuedCertificates": { Certificates: IssuedCertificate[]; NextMarker?: string };
+  "strongroom:ListKeyDependents": { Dependents: DependentGroup[]; IncompleteReasons: string[]; NotChecked: string };
   "strongroom:SearchEvents": {
     Events: AuditEvent[];
     NextMarker?: string;
     IncompleteReasons?: string[];
     Synonyms?: string[];
+    SessionCount?: number;
     HistoryStart?: number;
   };
   "strongroom:SearchKeys": { Keys: InventoryKey[]; Matched?: number; Undetermined?: number };

@@ -16,13 +16,13 @@ import { lazy, loaded } from "../ui/loading.js";
 
 const PUBLIC_ACCESS_SETTINGS = ["BlockPublicAcls", "IgnorePublicAcls", "BlockPublicPolicy", "RestrictPublicBuckets"];
 
-export const bucketPages = () => pages("s3:ListBuckets", {}, (response) => response.Buckets);
+const bucketPages = () => pages("s3:ListBuckets", {}, (response) => response.Buckets);
 
 /** @param {BucketName} bucket */
-export const bucketHref = ({ Name, BucketRegion }) => href(["buckets", Name], {}, BucketRegion);
+const bucketHref = ({ Name, BucketRegion }) => href(["buckets", Name], {}, BucketRegion);
 
 /** @param {BucketName} bucket */
-export async function defaultEncryption({ Name, BucketRegion }) {
+async function defaultEncryption({ Name, BucketRegion }) {
   return (await call("s3:GetBucketEncryption", { Bucket: Name }, BucketRegion)).Rule
     ?.ApplyServerSideEncryptionByDefault;
 }

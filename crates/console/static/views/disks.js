@@ -8,7 +8,7 @@ import { noMatches, refreshButton, searchFilter } from "../ui/filters.js";
 import { inventoryTable, lastUseCell, statusCell, unreadable } from "./keys/search.js";
 
 const DISK_ALIAS_PREFIX = "alias/disks/";
-export const DISK_NAME_TAG = "strongroom:disk";
+const DISK_NAME_TAG = "strongroom:disk";
 const NETWORKS_TAG = "strongroom:disk-networks";
 
 export function diskList() {
@@ -50,7 +50,7 @@ export function diskList() {
 }
 
 /** @param {{ Aliases?: string[] }} key */
-export function machineNames({ Aliases = [] }) {
+function machineNames({ Aliases = [] }) {
   return Aliases.filter((name) => name.startsWith(DISK_ALIAS_PREFIX)).map((name) =>
     name.slice(DISK_ALIAS_PREFIX.length),
   );

@@ -16,7 +16,7 @@ const FORMATS = { html: "Printable page (HTML)", csv: "CSV", json: "JSON" };
 const TONES = /** @type {const} */ ({ high: "danger", medium: "warning", low: "info", unknown: "neutral" });
 const SEVERITIES = Object.keys(TONES);
 /** The responses that are sorted together. Each covers up to 1,000 keys or users. */
-const BATCH_PAGES = 8;
+const BATCH_PAGES = 11;
 const PARTLY_SORTED = " This list is too long to sort as a whole. Choose a severity to see all of its findings.";
 
 export function reportPage() {
@@ -63,7 +63,7 @@ export function reportPage() {
     panel(
       {
         title: "Findings",
-        description: ["An export has all findings, every key, and who can use and administer it.", order],
+        description: ["An export has all findings, and who can use each key, secret and KMIP space.", order],
       },
       findings.element,
     ),

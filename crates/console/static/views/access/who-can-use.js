@@ -1,8 +1,8 @@
-// "Who can use this key": the authorizer's decision for every principal of the account.
+// "Who can use this key": the access list of the key report, with the authorizer's decision for one request.
 
-import { parseArn } from "../../api/arn.js";
-import { collect, mapPages, pages } from "../../api/pages.js";
-import { session } from "../../api/worker.js";
+import { call } from "../../api/client.js";
+import { isDenied } from "../../api/error.js";
+import { mapPages, pages } from "../../api/pages.js";
 import { resourceHref } from "../../app/links.js";
 import { href, parameter } from "../../app/router.js";
 import { button, link, linkButton, submitButton } from "../../ui/buttons.js";
@@ -14,10 +14,8 @@ import { form } from "../../ui/form.js";
 import { humanize } from "../../ui/format.js";
 import { loaded } from "../../ui/loading.js";
 import { table } from "../../ui/table.js";
-import { granteeOf } from "../keys/grants.js";
-import { cryptographicOperations, grantPages, readPolicy } from "../keys/key.js";
+import { cryptographicOperations } from "../keys/key.js";
 import { contextEditor, decisionBadge, explanation, toContext } from "./explanation.js";
-import { allowedPrincipals } from "./statements.js";
 
 const COLUMNS_MAX = 4;
 const ADMINISTRATION = ["PutKeyPolicy", "CreateGrant", "DisableKey", "ScheduleKeyDeletion"];
@@ -82,7 +80,7 @@ export function whoCanUse(key) {
       {
         title: "Other principals",
         description:
-          "Other accounts, services and single sessions that the key policy or a grant names. They are not evaluated: their own policies and the conditions also apply.",
+          "Other accounts, services and single sessions that have access in some request, as in the key report.",
       },
       loaded(() => outsiders(key)),
     ),
@@ -151,7 +149,7 @@ function accessTable(key, operations, Context, toolbar) {
 }
 
 /** @param {Decision} result */
-const mightBeAllowed = (result) => result.Allowed || Boolean(caveat(result));
+const mightBeAllowed = (result) => result.Allowed || result.Access !== "never";
 
 /**
  * Names the access of a principal whose visible results show none.
@@ -168,9 +166,9 @@ function otherAccess(results, visible) {
 }
 
 /** Returns why a real request could have another result, if it could. @param {Decision} result */
-function caveat({ Allowed, MissingContextKeys = [], RelatedGrantIds = [] }) {
-  if (!Allowed && RelatedGrantIds.length > 0) return "Conditional grant";
-  return MissingContextKeys.length > 0 && "Depends on context";
+function caveat({ Allowed, Access, DependsOn = [] }) {
+  if (Access !== "conditional") return false;
+  return !Allowed && DependsOn.includes("grant constraints") ? "Conditional grant" : "Depends on context";
 }
 
 /** @param {PrincipalAccess} principal */
@@ -186,8 +184,19 @@ function principalName({ Arn, Name, Type }) {
  */
 function decisionButton({ Name }, result, explain) {
   if (!result) return ["Unknown", h("small", {}, "You are not allowed to evaluate this principal")];
+  /** @param {unknown} error */
+  const reasonOnly = (error) => {
+    if (!isDenied(error)) throw error;
+    return [note(`Reason: ${result.Reason}.`), note("The statements need strongroom:ExplainAccess.")];
+  };
   const open = () =>
-    openDialog(`${result.Action} by ${Name}`, () => h("div", { class: "explanation" }, loaded(explain)));
+    openDialog(`${result.Action} by ${Name}`, () =>
+      h(
+        "div",
+        { class: "explanation" },
+        loaded(() => explain().catch(reasonOnly)),
+      ),
+    );
   const subject = h("span", { class: "visually-hidden" }, `${result.Action} by ${Name}: `);
   return [
     h("button", { type: "button", class: "decision", onclick: open }, subject, decisionBadge(result)),
@@ -218,34 +227,18 @@ function editContext(current, apply) {
   );
 }
 
-/** ListAccess evaluates this account's root, users and roles, but no role session or federated user. @param {string} principal */
-function isEvaluated(principal) {
-  const arn = parseArn(principal);
-  return (arn?.account ?? principal) === session().account && arn?.service !== "sts";
-}
-
 /** @param {Key} key */
 async function outsiders(key) {
-  const [policy, grants] = await Promise.all([readPolicy(key.Arn), collect(grantPages(key.Arn))]);
-  const named = allowedPrincipals(policy).map(({ principal, statement }) => ({
-    principal,
-    source: `Key policy${statement.Sid ? `: ${statement.Sid}` : ""}${statement.Condition ? " (with conditions)" : ""}`,
-    actions: statement.Action ? [statement.Action].flat() : [`All except ${[statement.NotAction].flat().join(", ")}`],
-  }));
-  const granted = grants.map((grant) => ({
-    principal: granteeOf(grant),
-    source: `Grant ${grant.Name || grant.GrantId}`,
-    actions: grant.Operations,
-  }));
-  const rows = [...named, ...granted].filter(({ principal }) => !isEvaluated(principal));
+  const input = { Resource: key.Arn, Actions: ["kms:DescribeKey"], IncludeOthers: true, Limit: 1 };
+  const { Others = [] } = await call("strongroom:ListAccess", input);
   return table(
     "Other principals",
     [
-      ["Principal", (row) => (row.principal === "*" ? "Everyone (*)" : row.principal)],
-      ["Allowed by", (row) => row.source],
-      ["Actions", (row) => chips(row.actions)],
+      ["Principal", (row) => (row.Principal === "*" ? "Everyone (*)" : row.Principal)],
+      ["Actions", (row) => chips(row.Actions)],
+      ["Depends on", (row) => row.DependsOn.join(", ")],
     ],
-    rows,
-    note("The key policy and grants name no other principal."),
+    Others,
+    note("No other principal has access."),
   );
 }

@@ -3,7 +3,7 @@
 import { resourceLink } from "../../app/links.js";
 import { lines, notice } from "../../ui/content.js";
 import { h } from "../../ui/dom.js";
-import { DAY_SECONDS, nowSeconds, timestamp } from "../../ui/format.js";
+import { count, DAY_SECONDS, nowSeconds, timestamp } from "../../ui/format.js";
 
 /** @typedef {import("./lookup.js").Coverage} Coverage */
 /** @typedef {import("./lookup.js").Search} Search */
@@ -29,7 +29,7 @@ export function gapsOf(search, { start, gaps }) {
  * @param {Coverage} coverage
  */
 export function coverageNotes(search, coverage) {
-  const [gaps, { start, synonyms }] = [gapsOf(search, coverage), coverage];
+  const [gaps, { start, synonyms, sessions }] = [gapsOf(search, coverage), coverage];
   const shown = synonyms.slice(0, SYNONYMS_SHOWN).map((name, index) => [index > 0 && ", ", resourceLink(name)]);
   const hidden = synonyms.length - shown.length;
   return [
@@ -38,6 +38,7 @@ export function coverageNotes(search, coverage) {
       "p",
       { class: "description" },
       shown.length > 0 && ["Also searched for ", shown, hidden > 0 && ` and ${hidden} more`, ". "],
+      sessions > 0 && `Includes ${count(sessions, "session")} that this principal started. `,
       start > 0 && ["The history is continuous since ", timestamp(start), "."],
     ),
   ];

@@ -20,6 +20,7 @@ import { flash } from "../../ui/flash.js";
 /**
  * @typedef {object} Coverage What the pages so far included, and what they may have missed.
  * @property {string[]} synonyms
+ * @property {number} sessions
  * @property {number} start The time before which nothing was searched.
  * @property {string[]} gaps
  */
@@ -53,7 +54,7 @@ export function eventPages(search, isWanted = () => true, onPage = flashGaps) {
     pages("strongroom:SearchEvents", input, (page) => {
       for (const reason of page.HistoryStart ? (page.IncompleteReasons ?? []) : [OUTDATED]) gaps.add(reason);
       start = Math.max(start, page.HistoryStart ?? 0);
-      onPage({ synonyms: page.Synonyms ?? [], start, gaps: [...gaps] });
+      onPage({ synonyms: page.Synonyms ?? [], sessions: page.SessionCount ?? 0, start, gaps: [...gaps] });
       return page.Events;
     }),
     (events) => events.map((event) => ({ ...event, record: JSON.parse(event.CloudTrailEvent) })).filter(isWanted),

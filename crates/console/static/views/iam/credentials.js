@@ -13,6 +13,7 @@ import { dateTime, relativeTime } from "../../ui/format.js";
 import { lazy, loaded } from "../../ui/loading.js";
 import { rowActions, table } from "../../ui/table.js";
 import { confirmRemoval, nameField } from "./entity.js";
+import { certificatesPanel } from "./kmip.js";
 
 /** @param {string} UserName */
 export const accessKeys = (UserName) =>
@@ -52,6 +53,7 @@ export function credentialsTab(user) {
   return [
     panel({ title: "Access keys", actions: button("Create access key", () => createKey(user)) }, loaded(keys)),
     panel({ title: "MFA devices", actions: button("Register MFA device", () => createDevice(user)) }, loaded(devices)),
+    certificatesPanel(user),
   ];
 }
 

@@ -16,15 +16,16 @@ import { InputError, unknown } from "../../ui/problem.js";
 import { table } from "../../ui/table.js";
 import { roleAttachments, userAttachments } from "./attachments.js";
 import { SECTIONS } from "./entity.js";
+import { clientWarning } from "./kmip.js";
 import { isOwnRole, roleLastUsed } from "./sessions.js";
 
 /** @typedef {import("./attachments.js").AttachmentList} AttachmentList */
 /** @typedef {{ type: string, name: Child, state: HTMLElement, changes: Change[] }} Row */
 
 /** @param {User} user */
-export function deleteUser({ UserName, Arn }) {
-  if (Arn === session().arn) refuseOwn("user");
-  else confirmDeletion("User", UserName, userAttachments);
+export function deleteUser(user) {
+  if (user.Arn === session().arn) refuseOwn("user");
+  else confirmDeletion("User", user.UserName, userAttachments, clientWarning(user));
 }
 
 /** @param {Role} role */
@@ -43,7 +44,7 @@ function refuseOwn(noun) {
  * @param {"User" | "Role"} kind
  * @param {string} name
  * @param {(name: string) => AttachmentList[]} attachments
- * @param {Child} [summary]
+ * @param {Child | Promise<Child>} summary
  */
 function confirmDeletion(kind, name, attachments, summary) {
   const label = `Delete ${kind.toLowerCase()}`;
@@ -81,7 +82,7 @@ function confirmDeletion(kind, name, attachments, summary) {
       if (removesPolicy) rows.unshift(denyAll(kind, name));
       return form({
         content: [
-          summary,
+          await summary,
           note(`This deletes ${name} and ends its sessions. You cannot undo a deletion.`),
           rows.length > 0 && attachmentTable(rows),
           note("Key policies and grants that name it do not apply to a new one with the same name."),

@@ -8,6 +8,7 @@ import { confirmChange } from "../../ui/dialog.js";
 import { field, input, optionalLabel } from "../../ui/fields.js";
 import { lazy } from "../../ui/loading.js";
 import { InputError } from "../../ui/problem.js";
+import { dependentsWarning } from "./dependents.js";
 import { isPendingDeletion, isPrimary, lastUsed } from "./key.js";
 
 /** @typedef {import("./key.js").NamedKey} NamedKey */
@@ -39,6 +40,7 @@ export function disable({ key, name }) {
       note(
         "All cryptographic operations with this key will fail until you enable it again. Data keys that applications already hold continue to work.",
       ),
+      dependentsWarning(key),
     ],
     confirm: "Disable key",
     variant: "danger",

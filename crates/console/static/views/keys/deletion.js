@@ -9,10 +9,9 @@ import { h } from "../../ui/dom.js";
 import { field, input, integerInput } from "../../ui/fields.js";
 import { flash } from "../../ui/flash.js";
 import { form } from "../../ui/form.js";
-import { shared } from "../../ui/loading.js";
 import { disable } from "./actions.js";
 import { dependents } from "./dependents.js";
-import { isEditable, keyParents, listAliases, loadKey } from "./key.js";
+import { isEditable, keyParents, loadKey } from "./key.js";
 import { recentUsePanels } from "./recent-use.js";
 
 const WAITING_DAYS = { min: 7, max: 30 };
@@ -24,8 +23,7 @@ export async function deletionPage(reference) {
   const header = { title: "Schedule key deletion", parents: keyParents(named) };
   if (key.KeyManager === "AWS") return page(header, notice("info", "An AWS managed key cannot be deleted"));
   if (!isEditable(key)) return page(header, notice("info", "This key is already pending deletion"));
-  const aliases = shared(() => listAliases(key.Arn));
-  const found = dependents(key, aliases);
+  const found = dependents(key);
   return page(
     {
       ...header,

@@ -13,6 +13,7 @@ import { whoCanUse } from "../access/who-can-use.js";
 import { keyActions } from "./actions.js";
 import { activityTab } from "./activity.js";
 import { aliasesTab } from "./aliases.js";
+import { dependentsWarning } from "./dependents.js";
 import { grantsTab } from "./grants.js";
 import { ORIGIN_LABELS, USAGE_LABELS, isAsymmetric, lastUsed, loadKey } from "./key.js";
 import { policyTab } from "./policy-tab.js";
@@ -43,6 +44,7 @@ function describedKeyPage(named) {
       actions: !isManaged && keyActions(named),
     },
     stateNotice(key),
+    key.KeyState.endsWith("Deletion") && dependentsWarning(key),
     generalConfiguration(key),
     tabs(
       ["policy", "Key policy", () => policyTab(key.Arn, key)],

@@ -12,7 +12,7 @@ import { InputError } from "../../ui/problem.js";
 import { cryptographicOperations, grantPages, isAsymmetric, isSymmetric } from "./key.js";
 
 /** @param {Grant} grant */
-export const granteeOf = (grant) => grant.GranteePrincipal ?? grant.GranteeServicePrincipal ?? "";
+const granteeOf = (grant) => grant.GranteePrincipal ?? grant.GranteeServicePrincipal ?? "";
 
 /**
  * @param {string} KeyId

@@ -9,7 +9,7 @@ import { h } from "../../ui/dom.js";
 import { searchableTable } from "../../ui/filters.js";
 import { date, nowSeconds, utcDate } from "../../ui/format.js";
 
-export function secretPages() {
+function secretPages() {
   return pages(
     "secretsmanager:ListSecrets",
     { MaxResults: 100, IncludePlannedDeletion: true, SortBy: "name", SortOrder: "asc" },
