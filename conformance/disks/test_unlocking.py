@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from audit_failures import expect_failure
 from importing import imported, pkcs8
 from pages import block, free_ports
 from secret_server import SecretServer
@@ -96,6 +97,7 @@ def test_clevis_opens_a_disk_only_while_its_key_and_network_are_allowed(server: 
     assert re.search(r"^web-1 .* \d{4}-\d\d-\d\dT", server.disk("list"), re.MULTILINE)
     codes = [None, "DisabledException", "AccessDenied", None]
     assert server.unlocks("web-1")[-4:] == [("127.0.0.1", code) for code in codes]
+    expect_failure(server.data, "DeriveSharedSecret", "DisabledException")
 
 
 def test_a_key_imported_from_tang_gives_the_answers_of_that_tang(server: Server, tmp_path: Path) -> None:

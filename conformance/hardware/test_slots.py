@@ -6,6 +6,7 @@ import shutil
 import subprocess
 
 import pytest
+from audit_failures import expect_failure
 from cluster import ZONES, Cluster, until
 from seal_file import box, sized
 from slot_kills import interrupt_each_step
@@ -176,6 +177,7 @@ def test_changes_and_refusals_are_audited_without_secrets(server: Server) -> Non
         ("AuthorizeSlotChange", "SecretWrong", None, None),
     ]
     assert events[1]["serviceEventDetails"]["kind"] == "shares"
+    expect_failure(server.node.data, "AuthorizeSlotChange", "SecretWrong")
     written = [server.node.folder / "server.log", *server.node.data.glob("audit/*.log")]
     for share in server.parts("initial") + server.parts("audited"):
         assert not any(form in path.read_bytes() for path in written for form in (share, share.hex().encode()))

@@ -4,6 +4,7 @@ import pathlib
 import shutil
 
 import pytest
+from audit_failures import expect_failure
 from botocore.exceptions import ClientError
 from deployment import eventually
 from sensors import INTRUSION, add_sensor, audited
@@ -66,6 +67,17 @@ def test_a_hold_outlasts_restarts_and_too_few_shares(own_server: Server) -> None
     server.node.command("seal")
     assert server.restart() == "initial"
     assert len(audited(server.node, "BeginSealHold")) == 1
+
+
+def test_an_alarm_that_a_slot_survives_is_a_failure(own_server: Server, tpm: Swtpm) -> None:
+    server, node = own_server, own_server.node
+    server.configure(tpm=tpm)
+    server.add("old", "--tpm")
+    sensor = add_sensor(node, destroy_slots=True)
+    assert server.restart() == "old"
+    sensor.write_text("1\n")
+    expect_failure(node.data, "TamperAlarm", "SlotsNotDestroyed")
+    assert audited(node, "TamperAlarm")[0]["slotKeys"] == "not all destroyed: slot old survives"
 
 
 def test_an_alarm_before_the_start_destroys_the_slot_in_every_copy_of_the_seal(own_server: Server, tpm: Swtpm) -> None:

@@ -276,7 +276,12 @@ def test_each_operation_needs_its_own_permission(own: Account) -> None:
     assert lister.list_access(**listing)["Principals"]
     for api in (administrator, lister):
         refused(api.explain, "AccessDeniedException", **explain)
-    for api in (administrator, explainer):
+    # The permissions of the report also list who can use a key, but only all of them together.
+    assert administrator.list_access(**listing, IncludeOthers=True)["Principals"]
+    refused(administrator.list_access, "AccessDeniedException", **{**listing, "Resource": "*"})
+    refused(lister.list_access, "AccessDeniedException", **listing, IncludeOthers=True)
+    denials = [{**allow(action), "Effect": "Deny"} for action in ("kms:ListGrants", "strongroom:ListAccess")]
+    for api in (explainer, *(own.api_with(allow("kms:*"), denial) for denial in denials)):
         refused(api.list_access, "AccessDeniedException", **listing)
     for resource in (own.kms.create_key()["KeyMetadata"]["Arn"], "alias/absent", "*"):
         refused(explainer.explain, "AccessDeniedException", **{**explain, "Resource": resource})

@@ -8,6 +8,7 @@ import io
 import json
 import os
 import pty
+import re
 import signal
 import subprocess
 import threading
@@ -113,6 +114,75 @@ def test_a_chain_of_roles_opens_a_key_to_another_account(aged: Account, entry: s
     assert f"{PARTNER}:*, if it can assume role/inner" in findings(key)["open-to-other-accounts"]
 
 
+def users_of(entry: Json) -> set[str]:
+    return {row["principal"].split(":")[-1] for row in entry["access"] if row["use"]}
+
+
+def test_a_key_behind_a_service_lists_only_the_users_of_that_service(aged: Account) -> None:
+    account = Account(aged.server)
+    secrets, reader = account.client("secretsmanager"), auditor(account)
+    secrets.create_secret(Name="database", SecretString="a")
+    for name, action in {"app": "secretsmanager:GetSecretValue", "files": "s3:GetObject", "hosts": "ec2:Run*"}.items():
+        account.user(name, allow(action))
+    account.user("barred", allow("secretsmanager:*"), deny("secretsmanager:*"))
+    named = allow("secretsmanager:GetSecretValue", Principal={"AWS": account.user("named")["Arn"]})
+    secrets.put_resource_policy(SecretId="database", ResourcePolicy=policy(named))
+    trust = policy({"Effect": "Allow", "Principal": {"AWS": PARTNER}, "Action": "sts:AssumeRole"})
+    account.iam.create_role(RoleName="partner", AssumeRolePolicyDocument=trust)
+    expected = {"secretsmanager": {"user/app", "user/named"}, "s3": {"user/files"}, "ebs": {"user/hosts"}}
+    for service, users in expected.items():
+        account.describe(f"alias/aws/{service}")
+        key = by_alias(report(account, reader))[f"aws/{service}"]
+        assert (users_of(key), findings(key)) == ({"root", *users}, {})
+        listed = AccessApi(aged.server.endpoint, reader).list_access(Resource=key["arn"], Actions=["kms:Decrypt"])
+        in_tab = {row["Arn"].split(":")[-1] for row in listed["Principals"] if row["Results"][0]["Access"] != "never"}
+        assert in_tab == users_of(key)
+    [secret] = report(account, reader)["secrets"]
+    assert users_of(secret) == {"root", *expected["secretsmanager"]}
+    assert not any(row["conditional"] for row in secret["access"])
+
+
+def test_a_role_that_admits_strangers_is_found(aged: Account) -> None:
+    account = Account(aged.server)
+    for name, claims in {
+        "audience": {},
+        "wildcard": {"sub": "*"},
+        "any-domain": {"email": "ann@*"},
+        "public-domain": {"email": "*@gmail.com"},
+        "person": {"sub": "1234"},
+        "address": {"email": "ann@gmail.com"},
+        "domain": {"email": "*@example.com"},
+    }.items():
+        condition = {f"accounts.google.com:{claim}": value for claim, value in {"aud": "app", **claims}.items()}
+        trust = allow("sts:AssumeRoleWithWebIdentity", Principal={"Federated": "accounts.google.com"})
+        del trust["Resource"]
+        document = policy(trust | {"Condition": {"StringLike": condition}})
+        role = account.iam.create_role(RoleName=name, AssumeRolePolicyDocument=document)["Role"]["Arn"]
+        account.kms.create_grant(KeyId=account.key(name), GranteePrincipal=role, Operations=["Decrypt"])
+    found, expected = report(account, account.root), {"audience", "wildcard", "any-domain", "public-domain"}
+    assert {role["name"] for role in found["open_roles"]} == expected
+    assert {name for name, key in by_alias(found).items() if "open-role" in findings(key)} == expected
+
+
+def test_a_wildcard_with_only_reading_actions_is_found(aged: Account) -> None:
+    account = Account(aged.server)
+    account.key("described", Policy=key_policy(account, allow("kms:DescribeKey", Principal="*")))
+    secrets = account.client("secretsmanager")
+    secrets.create_secret(Name="described")
+    public = policy(allow("secretsmanager:DescribeSecret", Principal="*"))
+    secrets.put_resource_policy(SecretId="described", ResourcePolicy=public)
+    found = report(account, account.root)
+    assert findings(by_alias(found)["described"])["open-to-everyone"].endswith("for DescribeKey.")
+    assert findings(found["secrets"][0])["open-to-everyone"].endswith("for DescribeSecret.")
+
+
+def test_the_printable_report_is_sorted_and_its_summary_names_the_keys(aged: Account) -> None:
+    whole, paged = (render(aged, aged.root, Format="html", Limit=size).partition("</header>")[2] for size in (1000, 2))
+    names = re.findall("<h3>(alias/.*?)</h3>", whole)
+    assert (paged, names, len(names)) == (whole, sorted(names), aged.key_count())
+    assert re.search("Rotation overdue.*<p>alias/forgotten, alias/old</p>", whole.partition('id="summary"')[2])
+
+
 def test_a_missing_permission_is_named_and_hides_its_data(aged: Account) -> None:
     account = Account(aged.server)
     named = key_policy(account, allow("kms:Decrypt", Principal={"AWS": PARTNER}))
@@ -121,6 +191,10 @@ def test_a_missing_permission_is_named_and_hides_its_data(aged: Account) -> None
     account.kms.create_grant(KeyId=key, GranteePrincipal="arn:aws:iam::444455556666:root", Operations=["Decrypt"])
     account.role("the-role", allow("kms:Decrypt"))
     account.user("the-user")
+    secrets = account.client("secretsmanager")
+    secrets.create_secret(Name="the-secret")
+    shared = allow("secretsmanager:GetSecretValue", Principal={"AWS": "777788889999"})
+    secrets.put_resource_policy(SecretId="the-secret", ResourcePolicy=policy(shared))
     whole = render(account, auditor(account), Format="json")
     for action, hidden in {
         "kms:DescribeKey": "the-description",
@@ -132,8 +206,10 @@ def test_a_missing_permission_is_named_and_hides_its_data(aged: Account) -> None
         "iam:ListRoles": "the-role",
         "iam:SimulatePrincipalPolicy": "the-role",
         "iam:GetCredentialReport": "the-user",
+        "secretsmanager:ListSecrets": "the-secret",
+        "secretsmanager:GetResourcePolicy": "777788889999",
     }.items():
-        partial = render(account, auditor(account, action[4:], deny(action)), Format="json")
+        partial = render(account, auditor(account, action.split(":")[1], deny(action)), Format="json")
         assert (hidden in whole, hidden in partial, f"without {action}." in partial) == (True, False, True), action
     with pytest.raises(ClientError, match="kms:ListKeys"):
         report(account, account.user("nobody"))

@@ -15,6 +15,7 @@ from dev_server import Client
 from key_report import auditor, report
 
 PATTERNS = ["kms:Encrypt", "kms:En*", "kms:*crypt", "kms:Generate*", "kms:EnableKey"]
+SECRET_PATTERNS = ["secretsmanager:GetSecretValue", "secretsmanager:GetS*", "kms:Decrypt", "kms:*crypt"]
 CALLS: list[tuple[str, str, Json]] = [
     ("Encrypt", "encrypt", {"Plaintext": b"a"}),
     ("Encrypt", "encrypt", {"Plaintext": b"a", "EncryptionContext": {"app": "x"}}),
@@ -26,6 +27,7 @@ CALLS: list[tuple[str, str, Json]] = [
 @dataclasses.dataclass
 class Caller:
     kms: Client
+    secrets: Client
     # The rows that can stand for it, the most specific first.
     names: list[str]
 
@@ -33,15 +35,23 @@ class Caller:
 class World:
     """An account with keys, and callers of every kind in it and in two others."""
 
+    patterns = PATTERNS
+    granted = ("Encrypt", "GenerateDataKey")
+
     def __init__(self, server: ConsoleServer, seed: int) -> None:
         self.rng = random.Random(seed)
         self.owner, self.partner, self.stranger = (Account(server) for _ in range(3))
         self.keys = [self._create_key(number) for number in range(6)]
+        self.resources = self._create_resources()
         self.callers: list[Caller] = []
         self.principals: list[str] = []
         self._populate(self.owner, "ab")
         self._populate(self.partner, "a")
-        self.callers.append(Caller(self.stranger.kms, [f"arn:aws:iam::{self.stranger.id}:*", "*"]))
+        self.callers.append(
+            Caller(
+                self.stranger.kms, self.stranger.client("secretsmanager"), [f"arn:aws:iam::{self.stranger.id}:*", "*"]
+            )
+        )
         for key in self.keys:
             self._restrict(key)
         if self.rng.random() < 0.3:
@@ -52,6 +62,9 @@ class World:
     def _create_key(self, number: int) -> str:
         key = self.owner.key(f"key{number}", Tags=[{"TagKey": "team", "TagValue": self.rng.choice("xy")}])
         return str(self.owner.describe(key)["Arn"])
+
+    def _create_resources(self) -> list[str]:
+        return self.keys
 
     def _populate(self, account: Account, names: str) -> None:
         root, iam = f"arn:aws:iam::{account.id}:root", account.iam
@@ -87,30 +100,40 @@ class World:
 
     def _add(self, account: Account, credentials: Json, arn: str, *wider: str) -> None:
         classes = [f"arn:aws:iam::{account.id}:*", *([] if account is self.owner else ["*"])]
-        self.callers.append(Caller(account.client("kms", credentials), [arn, *wider, *classes]))
+        self.callers.append(
+            Caller(
+                account.client("kms", credentials),
+                account.client("secretsmanager", credentials),
+                [arn, *wider, *classes],
+            )
+        )
         self.principals.append(arn)
 
     def _restrict(self, key: str) -> None:
         rng, kms = self.rng, self.owner.kms
         for grantee in rng.sample(self.principals, 2):
             constraints = rng.choice([{}, {"Constraints": {"EncryptionContextSubset": {"app": "x"}}}])
-            operation = rng.choice(["Encrypt", "GenerateDataKey"])
+            operation = rng.choice(self.granted)
             kms.create_grant(KeyId=key, GranteePrincipal=grantee, Operations=[operation], **constraints)
         delegated = rng.choice([["kms:*"], ["kms:Describe*", "kms:Get*", "kms:List*"]])
-        statements = [allow(*delegated, Principal={"AWS": self.owner.id})]
+        statements = [allow(*delegated, Principal={"AWS": self.owner.id}), *self._resource_statements()]
+        kms.put_key_policy(KeyId=key, Policy=policy(*statements), BypassPolicyLockoutSafetyCheck=True)
+
+    def _resource_statements(self) -> list[Json]:
+        rng, statements = self.rng, []
         for statement in [*self._statements(), *self._statements()]:
             if statement["Effect"] == "Deny" and rng.random() < 0.3:
                 statement["NotPrincipal"] = {"AWS": rng.sample(self.principals, len(self.principals) - 3)}
             else:
                 statement["Principal"] = {"AWS": "*" if rng.random() < 0.3 else rng.sample(self.principals, 2)}
             statements.append(statement)
-        kms.put_key_policy(KeyId=key, Policy=policy(*statements), BypassPolicyLockoutSafetyCheck=True)
+        return statements
 
     def _statements(self) -> list[Json]:
         rng, statements = self.rng, []
         for _ in range(rng.randint(1, 3)):
-            statement = rng.choice([allow, allow, allow, deny])(*rng.sample(PATTERNS, 2))
-            statement["Resource"] = rng.choice(["*", "*", rng.sample(self.keys, 3)])
+            statement = rng.choice([allow, allow, allow, deny])(*rng.sample(self.patterns, 2))
+            statement["Resource"] = rng.choice(["*", "*", rng.sample(self.resources, len(self.resources) // 2)])
             if rng.random() < 0.6:
                 statement["Condition"] = dict(self._condition() for _ in range(rng.randint(1, 2)))
             statements.append(statement)
@@ -146,9 +169,44 @@ class World:
         return [{"Key": "team", "Value": self.rng.choice("xy")}]
 
 
-def succeeds(caller: Caller, method: str, request: Json) -> bool:
+class SecretWorld(World):
+    """Also has a secret under each key, one under the AWS managed key, and one under two keys."""
+
+    patterns = SECRET_PATTERNS
+    granted = ("Encrypt", "Decrypt")
+
+    def __init__(self, server: ConsoleServer, seed: int) -> None:
+        super().__init__(server, seed)
+        for secret in self.rng.sample(self.secrets, 6):
+            own = {"Action": "secretsmanager:GetSecretValue", "Resource": "*"}
+            document = policy(*(statement | own for statement in self._resource_statements()))
+            self.callers[0].secrets.put_resource_policy(SecretId=secret, ResourcePolicy=document)
+
+    def _create_resources(self) -> list[str]:
+        client = self.owner.client("secretsmanager")
+        self.secrets = [
+            str(client.create_secret(Name=f"s{number}", SecretString="a", KmsKeyId=key, Tags=self._tags())["ARN"])
+            for number, key in enumerate([*self.keys, "alias/aws/secretsmanager", self.keys[0]])
+        ]
+        client.update_secret(SecretId=self.secrets[-1], KmsKeyId=self.keys[1])
+        return self.keys + self.secrets
+
+    def _condition(self) -> tuple[str, Json]:
+        if self.rng.random() < 0.5:
+            return super()._condition()
+        conditions = {
+            "kms:ViaService": "secretsmanager.*",
+            "kms:EncryptionContext:SecretARN": self.rng.choice(self.secrets),
+            "aws:CalledViaLast": "secretsmanager.amazonaws.com",
+            "secretsmanager:SecretId": self.rng.choice(self.secrets),
+            "secretsmanager:ResourceTag/team": "x",
+        }
+        return self.rng.choice(["StringLike", "StringNotLike"]), dict([self.rng.choice(list(conditions.items()))])
+
+
+def succeeds(client: Client, method: str, request: Json) -> bool:
     try:
-        getattr(caller.kms, method)(**request)
+        getattr(client, method)(**request)
     except ClientError as error:
         assert error.response["Error"]["Code"] == "AccessDeniedException"
         return False
@@ -164,7 +222,7 @@ def check_world(server: ConsoleServer, seed: int) -> collections.Counter[str]:
         for reader in (auditor(world.owner), auditor(world.owner, "restricted", restricted))
     )
     for key, caller, (action, method, request) in itertools.product(world.keys, world.callers, CALLS):
-        is_allowed = succeeds(caller, method, {"KeyId": key, **request})
+        is_allowed = succeeds(caller.kms, method, {"KeyId": key, **request})
         for access in (for_some[key], for_all[key]):
             rows = [it for it in access if it["principal"] in caller.names and action in it["use"] + it["administer"]]
             is_promised = any(row["principal"] == caller.names[0] and action not in row["conditional"] for row in rows)
@@ -192,3 +250,32 @@ def test_the_report_agrees_with_real_calls(tmp_path: Path) -> None:
 def test_the_report_agrees_with_real_calls_in_many_accounts(tmp_path: Path) -> None:
     seen = check_worlds(tmp_path, range(1, 41))
     assert {"root", "user", "role", "role session", "federated user", "account", "everyone"} <= set(seen)
+
+
+def check_secrets(server: ConsoleServer, seed: int) -> collections.Counter[str]:
+    world, seen = SecretWorld(server, seed), collections.Counter[str]()
+    restricted = deny("iam:ListRoles", "kms:ListGrants")
+    partial, whole = (
+        report(world.owner, reader) for reader in (auditor(world.owner, "restricted", restricted), auditor(world.owner))
+    )
+    users = {
+        key["arn"]: {row["principal"] for row in key["access"] if "Decrypt" in row["use"]} for key in whole["keys"]
+    }
+    for entries, caller in itertools.product(zip(partial["secrets"], whole["secrets"], strict=True), world.callers):
+        is_allowed = succeeds(caller.secrets, "get_secret_value", {"SecretId": entries[0]["arn"]})
+        for secret in entries:
+            rows = [row for row in secret["access"] if row["principal"] in caller.names]
+            is_promised = any(row["principal"] == caller.names[0] and not row["conditional"] for row in rows)
+            assert rows if is_allowed else not is_promised, (seed, caller.names, is_allowed, secret)
+        assert not is_allowed or any(users[key] & set(caller.names) for key in secret["keys"]), (seed, caller.names)
+        seen["promised" if is_promised else "open" if rows else "unlisted"] += 1
+    return seen
+
+
+@pytest.mark.timeout(1800)
+@pytest.mark.parametrize("seeds", [range(2), pytest.param(range(2, 30), marks=pytest.mark.long)], ids=["few", "many"])
+def test_the_readers_of_secrets_agree_with_real_calls(tmp_path: Path, seeds: range) -> None:
+    with running(tmp_path) as server:
+        seen = sum((check_secrets(server, seed) for seed in seeds), collections.Counter[str]())
+    print(dict(seen))
+    assert seen["promised"] > 0 and seen["unlisted"] > seen["open"]

@@ -5,6 +5,7 @@ import os
 import re
 
 import pytest
+from audit_failures import expect_failure
 from authorities import events
 from clients import refused
 from journal_site import Site, assert_decrypts, encrypt, keys, new_key, wait, wait_for_digest_key
@@ -115,3 +116,4 @@ def test_lost_material_and_versions_are_added_and_never_become_current(site: Sit
         assert "nothing to recover" in recover(node, name, status=1)
     outcomes = [event.get("errorCode") for event in events(node.connect("cloudtrail"), "RecoverFromBackup", 4)]
     assert outcomes.count("RecoveryRefused") == 2
+    expect_failure(node.data, "RecoverFromBackup", "RecoveryRefused")

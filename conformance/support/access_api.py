@@ -37,6 +37,9 @@ class AccessApi:
     def list_issued_certificates(self, **request: object) -> dict[str, Any]:
         return self._call("ListIssuedCertificates", request)
 
+    def list_key_dependents(self, key: str) -> dict[str, Any]:
+        return self._call("ListKeyDependents", {"KeyId": key})
+
     def search_events(self, **request: object) -> dict[str, Any]:
         return self._call("SearchEvents", request)
 

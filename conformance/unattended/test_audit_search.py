@@ -38,7 +38,7 @@ def test_the_api_and_the_command_line_apply_all_filters(tmp_path: pathlib.Path) 
         for name in (key["Arn"], key["KeyId"], "alias/a", f"arn:aws:kms:us-east-1:{ACCOUNT}:alias/a"):
             assert found(Outcome="denied", Principal=who, Resource=name, Operations=["Encrypt"]) == [denial], name
             assert listed("--outcome=denied", "--principal", who, "--key", name, "--operation=Encrypt") == [denial]
-        assert found(Outcome="denied", EndTime=1) == listed("--outcome=denied", "--to=2001-01-01") == []
+        assert found(Outcome="denied", EndTime=1) == listed("--outcome=denied", "--through=2001-01-01") == []
 
         first = api.search_events(Operations=["Encrypt"], Limit=2)
         rest = found(Operations=["Encrypt"], Marker=first["NextMarker"])

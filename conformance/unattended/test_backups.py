@@ -15,6 +15,7 @@ from typing import Any
 import dev_server
 import pytest
 from access_api import AccessApi
+from audit_failures import expect_failure
 from aws_cli import AWS
 from cluster import until
 from deployment import Deployment, eventually
@@ -250,6 +251,7 @@ def test_a_missing_folder_is_announced_and_retried(server: Node, clock: MovedClo
         lambda codes: codes.count(None) == 2,
     )
     assert codes.count("BackupFailed") == 1
+    expect_failure(server.data, "CreateServerBackup", "BackupFailed")
 
 
 def test_a_full_disk_keeps_the_previous_backup(server: Node, clock: MovedClock) -> None:

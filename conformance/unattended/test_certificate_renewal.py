@@ -6,6 +6,7 @@ import pathlib
 from collections.abc import Iterator
 
 import pytest
+from audit_failures import expect_failure
 from authorities import Authority, csr, days, events, new_key, pem
 from cryptography.hazmat.primitives.asymmetric import ec
 from managed import PASSPHRASE, Managed, permit_renewal, private_pem
@@ -40,6 +41,7 @@ def test_renewal_is_announced_until_it_succeeds(server: DevServer) -> None:
     assert first.public_key() != managed.certificate().public_key() == managed.key().public_key()
     recorded = events(server.connect("cloudtrail"), "RenewCertificate", 3)
     assert {it.get("errorCode") for it in recorded} == {"AccessDenied", "InvalidStateException", None}
+    expect_failure(server.data, "RenewCertificate", "InvalidStateException")
 
 
 def test_renewal_begins_60_days_ahead_and_needs_a_ca_that_lasts(

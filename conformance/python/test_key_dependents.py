@@ -1,0 +1,117 @@
+"""ListKeyDependents, the report and `status` agree on what depends on a key."""
+
+import json
+from collections.abc import Iterator
+
+import kmip_service
+import pytest
+from access_api import AccessApi
+from alarms import refused
+from cluster import until
+from console_server import DEVELOPMENT_ACCOUNT, Account, ConsoleServer, Json, allow, deny, policy, running
+from key_report import auditor, key_policy, report
+
+CONDITION = "needed_key_pending_deletion"
+
+
+@pytest.fixture(scope="module")
+def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ConsoleServer]:
+    socket = f"--service={DEVELOPMENT_ACCOUNT}.kmip.amazonaws.com={kmip_service.SOCKET}"
+    with running(tmp_path_factory.mktemp("dependents"), socket) as started:
+        yield started
+
+
+def dependents(account: Account, caller: Json, key: str) -> tuple[dict[str, list[str]], str]:
+    found = AccessApi(account.server.endpoint, caller).list_key_dependents(key)
+    names = {group["Type"]: [resource["Name"] for resource in group["Resources"]] for group in found["Dependents"]}
+    return names, " ".join(found["IncompleteReasons"])
+
+
+def wait_for_causes(account: Account, count: int) -> list[str]:
+    api = AccessApi(account.server.endpoint, account.id)
+    return until(
+        lambda: [found["Cause"] for found in api.describe_health() if found["Name"] == CONDITION],
+        lambda causes: len(causes) == count,
+    )
+
+
+def test_live_data_under_a_key_that_awaits_deletion_fails_the_check(server: ConsoleServer) -> None:
+    account = Account(server, DEVELOPMENT_ACCOUNT)
+    key, check = account.key("database"), [server.program, "status", "--check", f"--data={server.data}"]
+    client = kmip_service.Client.enroll(account.iam, server.data / kmip_service.SOCKET, "db", "alias/database")
+    master = client.create("master")
+    assert dependents(account, account.root, "alias/database") == ({"kmip-object": ["db/master"]}, "")
+    for scheduled in (account.key("unneeded"), key):
+        account.kms.schedule_key_deletion(KeyId=scheduled)
+    [cause] = wait_for_causes(account, 1)
+    assert key in cause and cause in server.run(*check, status=2)
+    [entry] = (entry for entry in report(account, auditor(account))["keys"] if entry["arn"].endswith(key))
+    assert entry["dependents"] == [{"type": "kmip-object", "count": 1, "names": ["db/master"]}]
+    assert "needed-pending-deletion" in [finding["type"] for finding in entry["findings"]]
+
+    account.kms.cancel_key_deletion(KeyId=key)
+    account.kms.enable_key(KeyId=key)
+    wait_for_causes(account, 0)
+    assert "__type" not in client.call("Get", UniqueIdentifier=master)
+
+
+def test_a_waiting_primary_counts_and_each_account_sees_only_its_own_data(server: ConsoleServer) -> None:
+    owner, user = Account(server), Account(server)
+    key = owner.key("shared", MultiRegion=True, Policy=key_policy(owner, allow("kms:*", Principal={"AWS": user.id})))
+    owner.kms.replicate_key(KeyId=key, ReplicaRegion="eu-west-1")
+    arn, secrets = owner.describe(key)["Arn"], user.client("secretsmanager")
+    secrets.create_secret(Name="theirs", SecretString="a", KmsKeyId=arn)
+    assert dependents(owner, owner.root, key)[0] == {"replica": ["eu-west-1"]}
+    refused(AccessApi(server.endpoint, user.id).list_key_dependents, "ValidationException", key=arn)
+    owner.kms.schedule_key_deletion(KeyId=key)
+    assert "after its replicas" in wait_for_causes(user, 1)[0]
+    wait_for_causes(owner, 0)
+    secrets.delete_secret(SecretId="theirs")
+    wait_for_causes(user, 0)
+
+
+def test_a_missing_permission_is_named_and_hides_its_dependents(server: ConsoleServer) -> None:
+    account = Account(server)
+    for_trails = allow("kms:*", Principal={"Service": "cloudtrail.amazonaws.com"})
+    key = account.key("orders", Policy=key_policy(account, for_trails))
+    secrets, s3 = account.client("secretsmanager"), account.client("s3")
+    secrets.create_secret(Name="moved", SecretString="a", KmsKeyId=key)
+    secrets.update_secret(SecretId="moved", KmsKeyId=account.key("other"))
+    s3.create_bucket(Bucket="invoices")
+    rule = {"ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": "aws:kms", "KMSMasterKeyID": "alias/orders"}}
+    s3.put_bucket_encryption(Bucket="invoices", ServerSideEncryptionConfiguration={"Rules": [rule]})
+    trails = account.client("cloudtrail", region="eu-west-1")
+    trails.create_trail(Name="main", S3BucketName="logs", KmsKeyId=account.describe(key)["Arn"])
+    account.kms.create_grant(KeyId=key, Name="job", GranteePrincipal=account.role("job"), Operations=["Decrypt"])
+    whole = {"secret": ["moved"], "bucket": ["invoices"], "trail": ["main"], "grant": ["job"]}
+    session = account.client("sts", auditor(account)).get_session_token()["Credentials"]
+    assert dependents(account, session, key) == (whole, "")
+    for action, hidden in {
+        "secretsmanager:ListSecrets": "secret",
+        "secretsmanager:ListSecretVersionIds": "secret",
+        "s3:ListAllMyBuckets": "bucket",
+        "s3:GetEncryptionConfiguration": "bucket",
+        "cloudtrail:DescribeTrails": "trail",
+        "kms:ListGrants": "grant",
+    }.items():
+        found, reasons = dependents(account, auditor(account, action.split(":")[1], deny(action)), key)
+        assert (whole.keys() - found.keys(), action in reasons) == ({hidden}, True), action
+    refused(AccessApi(server.endpoint, account.user("nobody")).list_key_dependents, "AccessDeniedException", key=key)
+
+
+def test_the_readers_of_a_kmip_space_agree_with_real_calls(server: ConsoleServer) -> None:
+    account = Account(server, DEVELOPMENT_ACCOUNT)
+    denials = {"primary": "s3:*", "standby": "s3:*", "no-get": "kmip:Get", "no-key": "kms:Decrypt", "outside": "s3:*"}
+    clients = {}
+    for name, action in denials.items():
+        clients[name] = kmip_service.Client.enroll(account.iam, server.data / kmip_service.SOCKET, name)
+        account.iam.put_user_policy(UserName=name, PolicyName="p", PolicyDocument=policy(deny(action)))
+        if name not in ("primary", "outside"):
+            account.iam.tag_user(UserName=name, Tags=[{"Key": "KMIP:space", "Value": "primary"}])
+    created = clients["primary"].create("master")
+    real = {name for name, client in clients.items() if "__type" not in client.call("Get", UniqueIdentifier=created)}
+    [space] = (space for space in report(account, account.root, Limit=1)["kmip_spaces"] if space["name"] == "primary")
+    listed = {row["principal"].split("/")[-1]: row["conditional"] for row in space["access"] if "Get" in row["use"]}
+    assert real == set(listed) and listed == {"primary": [], "standby": []}
+    partial = report(account, auditor(account, "restricted", deny("kmip:ListObjects")))
+    assert partial["kmip_spaces"] == [] and "without kmip:ListObjects" in json.dumps(partial["omissions"])
