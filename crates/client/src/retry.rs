@@ -34,7 +34,7 @@ impl Backoff {
         self.retries = self.retries.saturating_add(1);
         let mut random = [0];
         SystemRandom.fill(&mut random);
-        half + half * u8::from_be_bytes(random).into() / u8::MAX.into()
+        half + half * u32::from(u8::from_be_bytes(random)) / u32::from(u8::MAX)
     }
 
     /// Waits for the next attempt. Returns false at once if the retries are used up.
