@@ -108,6 +108,8 @@ def test_commands_that_print_data_print_json(me: Workstation) -> None:
     assert me.json("audit verify --checkpoint kept --public-key key.pem")["intact"]
     status, output, _ = me.attempt("audit verify --checkpoint key.pem --json")
     assert (status, json.loads(output)["intact"]) == (2, False)
+    me.run("backup copy")
+    assert me.json("backup verify copy")["intact"]
     for command in ["usage", "report", "vault-token", "domain rotate"]:
         assert me.json(command)
     me.write("server.toml", 'data = "data"\n')

@@ -23,11 +23,15 @@ impl Findings {
         }
     }
 
+    pub(crate) fn is_json(&self) -> bool {
+        self.collected.is_some()
+    }
+
     pub(crate) fn add(&mut self, label: &str, text: impl Display) -> io::Result<()> {
         let Some(collected) = &mut self.collected else {
             return writeln!(Standard, "{label:0$} {text}", self.label_columns);
         };
-        collected.push(json!({ "kind": label.to_lowercase(), "text": text.to_string() }));
+        collected.push(json!({ "kind": label.trim().to_lowercase(), "text": text.to_string() }));
         Ok(())
     }
 

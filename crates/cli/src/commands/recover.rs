@@ -20,6 +20,7 @@ use super::restore::JournalPoint;
 use super::resume::Keep;
 use crate::config::Config;
 use crate::confirmation::Confirmation;
+use crate::findings::Findings;
 use crate::operator::Server;
 use crate::output::Standard;
 use crate::owner::Owner;
@@ -69,7 +70,8 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
         return Err("a recovery cannot read its backup from standard input\n  name a file".into());
     }
     if arguments.drill {
-        drill(arguments.find_source()?, secret_file)?;
+        let out = &mut Findings::new(false, keys::LABEL_COLUMNS);
+        drill(out, arguments.find_source()?, secret_file)?;
         return Ok(writeln!(
             Standard,
             "The drill succeeded, and its temporary folder is removed."
@@ -119,23 +121,25 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
 
 /// Rehearses the recovery of the newest state in `folder`, or else in the configured target.
 pub(super) fn drill_end(
+    out: &mut Findings,
     server: &Server,
     folder: Option<&Path>,
     secret_file: Option<&Path>,
 ) -> Result<(), Failed> {
     drill(
+        out,
         Source::find(server, folder, &JournalPoint::default())?,
         secret_file,
     )
 }
 
 /// No server starts, so no job runs, and nothing but the target is contacted.
-fn drill(source: Source<'_>, secret_file: Option<&Path>) -> Result<(), Failed> {
+fn drill(out: &mut Findings, source: Source<'_>, secret_file: Option<&Path>) -> Result<(), Failed> {
     let scratch = Scratch::new()?;
     let draft = FolderDraft::begin(&scratch.data())?;
-    let found = source.fill(&draft)?;
+    let found = source.fill(out, &draft)?;
     draft.finish(found.summary.kind)?;
-    let report = keys::check(&scratch, &found.summary, secret_file)?;
+    let report = keys::check(out, &scratch, &found.summary, secret_file)?;
     let Some(((target, journal), lineage)) = found.default_journal.zip(report.lineage) else {
         return Ok(());
     };
@@ -166,7 +170,8 @@ impl Arguments {
         let (summary, draft) = owner.run(|| {
             let draft = FolderDraft::begin(data).map_err(explain)?;
             replace_file(draft.content(), PROGRESS_FILE, request.as_bytes())?;
-            Ok((source.fill(&draft)?.summary, draft))
+            let out = &mut Findings::new(false, keys::LABEL_COLUMNS);
+            Ok((source.fill(out, &draft)?.summary, draft))
         })?;
         let secrets = self.confirm(draft.content())?;
         owner.run(|| draft.finish(summary.kind).map_err(explain))?;

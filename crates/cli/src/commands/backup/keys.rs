@@ -1,7 +1,7 @@
 //! Opens a backup with its passphrase or shares, and decrypts its keys and secrets.
 
 use std::collections::VecDeque;
-use std::io::{self, IsTerminal, Write};
+use std::io::{self, IsTerminal};
 use std::path::Path;
 
 use strongroom_backup::Summary;
@@ -12,7 +12,7 @@ use strongroom_server::operators::key_check::{self, KeyReport};
 use strongroom_server::operators::trial::Trial;
 
 use super::scratch::Scratch;
-use crate::output::Standard;
+use crate::findings::Findings;
 use crate::proof::ask_for_share;
 use crate::table::printable;
 use crate::unseal_secret::Kind;
@@ -20,11 +20,14 @@ use crate::{Failed, output, terminal};
 
 pub(crate) const EARLIER_SECRET: &str =
     "use the passphrase or shares that were valid when it was made";
+/// The width of the labels in the description of a backup.
+pub(crate) const LABEL_COLUMNS: usize = 10;
 /// How often a terminal is asked for a secret.
 const ATTEMPTS_MAX: usize = 3;
 
 /// Decrypts the keys and secrets of the backup in `scratch`, and prints the result.
 pub(crate) fn check(
+    out: &mut Findings,
     scratch: &Scratch,
     summary: &Summary,
     secret_file: Option<&Path>,
@@ -37,10 +40,10 @@ pub(crate) fn check(
     let (program, data) = (Program::itself(), scratch.data());
     let report = scratch.runtime.block_on(async {
         let (trial, secrets) = open(&data, secret_file, EARLIER_SECRET).await?;
-        writeln!(Standard, "secret     opens the backup")?;
+        out.add("secret", "opens the backup")?;
         Ok::<_, Failed>(key_check::run(&program, &trial, &secrets, &data, summary).await?)
     })?;
-    show(&report).map(|()| report)
+    show(out, &report).map(|()| report)
 }
 
 /// Opens the seal in `data`, and returns the passphrase or shares that did. `remedy` is for a wrong one.
@@ -112,7 +115,7 @@ async fn unseal(
     .into())
 }
 
-fn show(report: &KeyReport) -> Result<(), Failed> {
+fn show(out: &mut Findings, report: &KeyReport) -> Result<(), Failed> {
     let KeyReport {
         keys,
         materials,
@@ -123,38 +126,46 @@ fn show(report: &KeyReport) -> Result<(), Failed> {
         faults,
         lineage: _,
     } = report;
-    writeln!(
-        Standard,
-        "KMS keys   {keys}, with {materials} key materials that decrypt"
+    out.add(
+        "KMS keys",
+        format_args!("{keys}, with {materials} key materials that decrypt"),
     )?;
-    writeln!(
-        Standard,
-        "HSM keys   {} decrypt, and those of {} HSM backups",
-        hsms.keys, hsms.backups
+    out.add(
+        "HSM keys",
+        format_args!(
+            "{} decrypt, and those of {} HSM backups",
+            hsms.keys, hsms.backups
+        ),
     )?;
-    writeln!(Standard, "other keys {internal_keys} decrypt")?;
-    writeln!(
-        Standard,
-        "secrets    {}, with {} values that decrypt",
-        secrets.count, secrets.values
+    out.add("other keys", format_args!("{internal_keys} decrypt"))?;
+    out.add(
+        "secrets",
+        format_args!(
+            "{}, with {} values that decrypt",
+            secrets.count, secrets.values
+        ),
     )?;
     if secrets.unchecked > 0 {
-        writeln!(
-            Standard,
-            "caution    {} values were not decrypted, because their KMS keys are disabled, deleted \
+        out.add(
+            "caution",
+            format_args!(
+                "{} values were not decrypted, because their KMS keys are disabled, deleted \
              or in a custom key store",
-            secrets.unchecked
+                secrets.unchecked
+            ),
         )?;
     }
     if *keys_elsewhere > 0 {
-        writeln!(
-            Standard,
-            "caution    {keys_elsewhere} KMS keys need a token or an external key store, which no \
+        out.add(
+            "caution",
+            format_args!(
+                "{keys_elsewhere} KMS keys need a token or an external key store, which no \
              backup contains"
+            ),
         )?;
     }
     for fault in faults.iter().chain(&hsms.faults) {
-        writeln!(Standard, "FAULT      {}", printable(fault))?;
+        out.add("FAULT", printable(fault))?;
     }
     if faults.is_empty() && hsms.faults.is_empty() {
         return Ok(());

@@ -1,7 +1,7 @@
 //! `strongroom backup verify`: whether a backup is whole, what it is of, and what its audit log says of itself.
 
 use std::cell::RefCell;
-use std::io::{self, BufReader, Write};
+use std::io::{self, BufReader};
 use std::path::{Path, PathBuf};
 
 use strongroom_audit::{Begins, CheckpointKeyId, Fault, Report, Stop, Verifier};
@@ -16,8 +16,8 @@ use super::scratch::{self, Scratch};
 use crate::commands::audit::keys::{self, Keys};
 use crate::commands::recover;
 use crate::commands::restore::{target, warn_if_old};
+use crate::findings::Findings;
 use crate::operator::Server;
-use crate::output::Standard;
 use crate::progress::Progress;
 use crate::table::size;
 use crate::{Failed, files, object_backup, terminal};
@@ -32,9 +32,19 @@ pub(super) struct Arguments {
     secret_file: Option<PathBuf>,
     #[command(flatten)]
     server: Server,
+    /// Print JSON
+    #[arg(long)]
+    json: bool,
 }
 
 pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
+    let mut out = Findings::new(arguments.json, super::keys::LABEL_COLUMNS);
+    let result = verify(&mut out, arguments);
+    out.finish()?;
+    result
+}
+
+fn verify(out: &mut Findings, arguments: &Arguments) -> Result<(), Failed> {
     let (source, secret_file) = (arguments.file.as_deref(), arguments.secret_file.as_deref());
     if source.is_some_and(files::is_standard)
         && secret_file.is_some_and(terminal::is_standard_input)
@@ -47,18 +57,19 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
     }
     terminal::check_secret_file(secret_file)?;
     match source {
-        Some(file) if !file.is_dir() => verify_server(file, secret_file)?,
+        Some(file) if !file.is_dir() => verify_server(out, file, secret_file)?,
         Some(folder) if object_backup::has_parts(folder) => {
             let bytes = object_backup::verify(folder)?;
-            verify_server(&folder.join(object_backup::SERVER), secret_file)?;
-            writeln!(Standard, "objects    {bytes} bytes, {}", size(bytes))?;
+            verify_server(out, &folder.join(object_backup::SERVER), secret_file)?;
+            out.add("objects", format_args!("{bytes} bytes, {}", size(bytes)))?;
         }
-        folder => verify_target(&arguments.server, folder, secret_file)?,
+        folder => verify_target(out, &arguments.server, folder, secret_file)?,
     }
-    Ok(writeln!(Standard, "intact")?)
+    Ok(out.pass("intact")?)
 }
 
 fn verify_target(
+    out: &mut Findings,
     server: &Server,
     folder: Option<&Path>,
     secret_file: Option<&Path>,
@@ -66,9 +77,12 @@ fn verify_target(
     let env = Env::system();
     let (start, target) = (env.clock.now(), target(server, folder, &env)?);
     let contents = Contents::of(&target, Scope::Everything)?;
-    list::show(&contents)?;
+    match out.is_json() {
+        true => out.set("contents", serde_json::to_value(&contents)?),
+        false => list::show(&contents)?,
+    }
     if secret_file.is_some() {
-        recover::drill_end(server, folder, secret_file)?;
+        recover::drill_end(out, server, folder, secret_file)?;
     }
     if !contents.faults.is_empty() {
         return Err(
@@ -95,10 +109,14 @@ fn verify_target(
     if newest.journal.is_some() {
         warn_if_old(start.since(reach));
     }
-    Ok(writeln!(Standard, "restorable   up to {}", iso8601(reach))?)
+    Ok(out.add("restorable  ", format_args!("up to {}", iso8601(reach)))?)
 }
 
-fn verify_server(file: &Path, secret_file: Option<&Path>) -> Result<(), Failed> {
+fn verify_server(
+    out: &mut Findings,
+    file: &Path,
+    secret_file: Option<&Path>,
+) -> Result<(), Failed> {
     let scratch = secret_file.map(|_| Scratch::new()).transpose()?;
     let mut input = BufReader::new(Progress::of(files::open(file)?, &Env::system()));
     // They come before the log that they are for.
@@ -125,43 +143,52 @@ fn verify_server(file: &Path, secret_file: Option<&Path>) -> Result<(), Failed> 
     };
     let summary = read.map_err(|error| scratch::explain(&file.display(), error))?;
     let bytes = input.into_inner().bytes();
-    show(&summary, bytes)?;
+    show(out, &summary, bytes)?;
     match fault {
-        None if summary.omitted_log.is_some() => writeln!(Standard, "audit log  omitted")?,
-        None => show_log(log.finish())?,
-        Some(Stop::Fault(fault)) => show_log(Err(fault))?,
+        None if summary.omitted_log.is_some() => out.add("audit log", "omitted")?,
+        None => show_log(out, log.finish())?,
+        Some(Stop::Fault(fault)) => show_log(out, Err(fault))?,
         Some(Stop::Read(error)) => return Err(error.into()),
     }
     scratch.map_or(Ok(()), |scratch| {
-        super::keys::check(&scratch, &summary, secret_file).map(drop)
+        super::keys::check(out, &scratch, &summary, secret_file).map(drop)
     })
 }
 
-fn show(summary: &Summary, bytes: u64) -> io::Result<()> {
+fn show(out: &mut Findings, summary: &Summary, bytes: u64) -> io::Result<()> {
     let (position, made) = (&summary.position, iso8601(summary.made));
-    writeln!(
-        Standard,
-        "made       {made}, by strongroom {}",
-        summary.program
+    out.set("made", made.as_str());
+    out.set("records", summary.records);
+    out.set("bytes", bytes);
+    out.add(
+        "made",
+        format_args!("{made}, by strongroom {}", summary.program),
     )?;
-    writeln!(Standard, "domain     {}", hex::encode(&summary.domain))?;
-    writeln!(
-        Standard,
-        "store      {} records, at epoch {}, sequence {}",
-        summary.records, position.epoch, position.sequence
+    out.add("domain", hex::encode(&summary.domain))?;
+    out.add(
+        "store",
+        format_args!(
+            "{} records, at epoch {}, sequence {}",
+            summary.records, position.epoch, position.sequence
+        ),
     )?;
-    writeln!(Standard, "size       {bytes} bytes, {}", size(bytes))
+    out.add("size", format_args!("{bytes} bytes, {}", size(bytes)))
 }
 
 /// A fault of the log is none of the backup, which has the log as it was.
-fn show_log(verified: Result<Report, Box<Fault>>) -> io::Result<()> {
+fn show_log(out: &mut Findings, verified: Result<Report, Box<Fault>>) -> io::Result<()> {
     match verified {
-        Ok(report) => writeln!(
-            Standard,
-            "audit log  {} records, of which {} are unsigned",
-            report.records.saturating_sub(report.earlier),
-            report.unsigned
+        Ok(report) => out.add(
+            "audit log",
+            format_args!(
+                "{} records, of which {} are unsigned",
+                report.records.saturating_sub(report.earlier),
+                report.unsigned
+            ),
         ),
-        Err(fault) => writeln!(Standard, "audit log  FAULT, before the backup: {fault}"),
+        Err(fault) => out.add(
+            "audit log",
+            format_args!("FAULT, before the backup: {fault}"),
+        ),
     }
 }

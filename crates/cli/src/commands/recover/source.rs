@@ -1,6 +1,6 @@
 //! Finds and restores what a recovery begins with, and describes it.
 
-use std::io::{BufReader, Read, Write};
+use std::io::{BufReader, Read};
 use std::path::Path;
 use std::sync::Arc;
 
@@ -13,8 +13,8 @@ use strongroom_core::key_process::anchor::stated_domain;
 use strongroom_store::{FolderDraft, Kind};
 
 use crate::commands::restore::{JournalPoint, ask_target, target, warn_if_newer};
+use crate::findings::Findings;
 use crate::operator::Server;
-use crate::output::Standard;
 use crate::table::printable;
 use crate::{Failed, config, files, object_backup};
 
@@ -62,11 +62,11 @@ impl<'s> Source<'s> {
         })
     }
 
-    pub(super) fn fill(self, draft: &FolderDraft) -> Result<Found, Failed> {
+    pub(super) fn fill(self, out: &mut Findings, draft: &FolderDraft) -> Result<Found, Failed> {
         let found = match self.place {
-            Place::Target(target, point) => from_target(target, point, draft)?,
+            Place::Target(target, point) => from_target(out, target, point, draft)?,
             Place::Backup(path, file, server) => {
-                from_backup(&path.to_string_lossy(), file.content, draft)
+                from_backup(out, &path.to_string_lossy(), file.content, draft)
                     .inspect(|found| warn_if_newer(server, &found.summary))?
             }
         };
@@ -81,9 +81,9 @@ impl<'s> Source<'s> {
                 "this backup is of a development server\n  use `strongroom restore`".into(),
             );
         }
-        writeln!(Standard, "domain     {}", hex::encode(&summary.domain))?;
-        writeln!(Standard, "store      {} records", summary.records)?;
-        writeln!(Standard, "state of   {}", iso8601(summary.made))?;
+        out.add("domain", hex::encode(&summary.domain))?;
+        out.add("store", format_args!("{} records", summary.records))?;
+        out.add("state of", iso8601(summary.made))?;
         Ok(found)
     }
 }
@@ -103,11 +103,12 @@ fn expected_domains(server: &Server, has_other_source: bool) -> Vec<[u8; 16]> {
 }
 
 fn from_target(
+    out: &mut Findings,
     target: Arc<dyn Target>,
     point: &JournalPoint,
     draft: &FolderDraft,
 ) -> Result<Found, Failed> {
-    writeln!(Standard, "target     {target}")?;
+    out.add("target", &target)?;
     let index = Index::of(&target)?;
     if index.has_journal || point.is_given() {
         let restored = point.fill(Arc::clone(&target), draft, false)?;
@@ -116,11 +117,13 @@ fn from_target(
         } else {
             "without any later changes"
         };
-        writeln!(Standard, "base       {}", restored.base)?;
-        writeln!(
-            Standard,
-            "journal    {} up to file {}, {extent}",
-            restored.journal, restored.file
+        out.add("base", restored.base)?;
+        out.add(
+            "journal",
+            format_args!(
+                "{} up to file {}, {extent}",
+                restored.journal, restored.file
+            ),
         )?;
         return Ok(Found {
             summary: restored.summary,
@@ -128,17 +131,22 @@ fn from_target(
         });
     }
     let newest = index.newest_backup(&target)?;
-    from_backup(newest.as_str(), target.open(newest)?, draft)
+    from_backup(out, newest.as_str(), target.open(newest)?, draft)
 }
 
-fn from_backup(name: &str, source: impl Read, draft: &FolderDraft) -> Result<Found, Failed> {
+fn from_backup(
+    out: &mut Findings,
+    name: &str,
+    source: impl Read,
+    draft: &FolderDraft,
+) -> Result<Found, Failed> {
     let name = printable(name);
     let summary = backup::fill(&Env::system(), BufReader::new(source), draft)
         .map_err(|error| format!("{name}: {error}"))?;
-    writeln!(Standard, "backup     {name}")?;
-    writeln!(
-        Standard,
-        "journal    none, so any later keys and revocations are omitted"
+    out.add("backup", name)?;
+    out.add(
+        "journal",
+        "none, so any later keys and revocations are omitted",
     )?;
     Ok(Found {
         summary,
