@@ -69,7 +69,8 @@ def test_commands_follow_the_region_of_each_key(me: Workstation) -> None:
 def test_a_refused_command_leaves_no_key(me: Workstation) -> None:
     for alias in ["my.key", "aws/mine", "alias/", "a:b", "x" * 251]:
         assert "no key was created" in me.refused(f"key create --alias {alias}")
-    assert "needs 32" in me.refused("key import -", b"short")
+    assert "needs 32" in me.refused("key import -", bytes(31))
+    assert "--encoding" in me.refused("key import - --spec HMAC_256", b"ab" * 32)
     assert "365 days" in me.refused("key import - --expires 2001-01-01", bytes(32))
     assert me.json("key list") == []
     assert "is scheduled for deletion" in me.refused("key create --alias a", **me.user("kms:*Key*"))
@@ -111,6 +112,7 @@ def test_deletion_shows_dependents_and_the_last_use_and_asks(me: Workstation) ->
     me.run("key create --alias k")
     me.run("secret put shop/password --key k", b"x")
     refusal = me.refused("key delete k", b"y\n")
+    assert "shop/password" in refusal
     assert re.search(r"last use +\w+ at 2", refusal)
     assert "none found" not in me.refused("key delete k", **me.user("kms:DescribeKey"))
     for answer, state in [("\n", "Enabled"), ("y\n", "PendingDeletion")]:
@@ -224,3 +226,14 @@ def test_a_killed_reencrypt_leaves_a_whole_file_and_no_plaintext(me: Workstation
         process.send_signal(signal.SIGKILL)
     assert me.run("decrypt file -o -") == CONTENT * 60
     assert not any(CONTENT[:32] in file.read_bytes() for file in me.folder.iterdir())
+
+
+def test_a_command_under_nohup_survives_a_hangup(me: Workstation) -> None:
+    me.run("key create --alias k")
+    command = ["nohup", me.program, "encrypt", "-", "-k", "k", "-o", "file"]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, cwd=me.folder, env=me.environment) as process:
+        assert process.stdin
+        process.stdin.write(CONTENT)
+        process.send_signal(signal.SIGHUP)
+        process.communicate(CONTENT)
+    assert me.run("decrypt file -o -") == CONTENT * 2

@@ -68,8 +68,9 @@ def actions(me: Workstation, options: str) -> dict[str, str]:
 
 
 def test_mariadb_reads_its_tables_after_moving_in_and_out(bao: Client, shell: Shell, vault_port: str) -> None:
-    keys = [os.urandom(32).hex() for _ in range(4)]
+    keys = [os.urandom(32).hex() for _ in range(13)]
     openbao.mount(bao, "mariadb")
+    bao.secrets.kv.v2.configure(max_versions=20, mount_point="mariadb")
     openbao.mount(bao, "returned")
     with MariaDb.running() as database:
 
@@ -82,7 +83,7 @@ def test_mariadb_reads_its_tables_after_moving_in_and_out(bao: Client, shell: Sh
 
         for number, key in enumerate(keys, 1):
             put(bao, "mariadb", "1", key)
-            if number % 2 == 0:
+            if number in {2, 4}:
                 restart(f"{bao.url}/v1/mariadb", bao.token)
                 database.administer(f"CREATE TABLE t{number} ENCRYPTED=YES AS SELECT {number} AS n")
         bao.secrets.kv.v2.destroy_secret_versions("1", [3], "mariadb")
@@ -112,6 +113,7 @@ def test_a_repeated_import_continues_a_history_and_never_renumbers_it(
     assert me.json("secret list") == []
     limited = me.user("secretsmanager:*Secret", "secretsmanager:TagResource")
     assert "repeat the command" in me.refused(f"secret import {source}", **limited)
+    assert "no value yet" in me.refused("run -s kv/a/b -- true")
     assert [actions(me, source)["kv/a/b"] for _ in range(2)] == ["changed", "unchanged"]
     put(bao, "kv", "a/b", 13)
     assert actions(me, source)["kv/a/b"] == "changed"
@@ -172,6 +174,7 @@ def test_another_secrets_manager_keeps_version_ids_and_labels(
     assert labels(ours, "db") == labels(theirs, "db")
     assert (me.run("secret get db"), value(ours, "db", VersionId=first)) == (b"\xff", "1")
     assert [(found["Tags"], found["Description"]) for found in me.json("secret list")] == [(tags, "about")]
+    assert "is the destination" in me.refused("secret import --from-profile strongroom")
     current = labels(theirs, "db")["AWSCURRENT"]
     theirs.update_secret_version_stage(
         SecretId="db", VersionStage="AWSCURRENT", RemoveFromVersionId=current, MoveToVersionId=first
@@ -191,6 +194,8 @@ def test_ciphertexts_move_in_and_out(me: Workstation, other: Workstation, shell:
     moved = (me.folder / "cipher.moved").read_bytes()
     assert me.client("kms").decrypt(CiphertextBlob=moved, EncryptionContext=context)["Plaintext"] == b"text"
     me.run("secret put a/b", b"value")
+    me.client("secretsmanager").create_secret(Name="a/later")
+    assert "a/later has no value" in me.refused("run --prefix a -- true")
     shell.run(block(PAGE, "--alias returned"), block(PAGE, "secrets.json"))
     assert (other.run("decrypt report.encrypted -o -"), other.run("secret get a/b")) == (b"report", b"value")
     assert json.loads((me.folder / "secrets.json").read_text()) == {"a/b": "value"}

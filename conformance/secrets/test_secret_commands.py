@@ -58,10 +58,13 @@ def test_env_files_import_exactly(me: Workstation, encoding: str, ending: str) -
     me.run("secret import .env --name apple")
     assert me.json("secret export --prefix app") == json.loads(me.run("secret get apple")) == VALUES
     assert b"4 unchanged" in me.run("secret import .env --prefix app")
+    assert b"lacks 3 of its fields" in me.run("secret import - --name apple --dry-run", b"A=1")
+    assert "has no key" in me.refused("secret import .env --key absent --dry-run")
 
 
 def test_a_bad_file_names_the_line_shows_no_value_and_changes_nothing(me: Workstation) -> None:
     lines = [b"hunter2", b"B='hunter2", b"A=hunter2", b"B=hunter2\xe9", b"hunter2=", b"B=" + b"hunter2" * 10_000]
+    lines += [b"B=" + b"A" * 64 + b"\nhunter2=", b"hunter2==", b"B=`hunter2`"]
     members = [b'"b": hunter2', b'"a": "hunter2"', b'"b c": "hunter2"', b'"b": null']
     for content in [b"A=1\n%s\n" % line for line in lines] + [b'{"a": "1",\n%s}' % member for member in members]:
         refusal = me.refused("secret import -", content)

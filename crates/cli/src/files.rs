@@ -350,7 +350,9 @@ pub(crate) fn remove_when_ended(runtime: &Handle, path: &Path) -> Result<(), Fai
     let _within = runtime.enter();
     let mut interrupt = signal(SignalKind::interrupt())?;
     let mut terminate = signal(SignalKind::terminate())?;
-    let mut hangup = signal(SignalKind::hangup())?;
+    let mut hangup = (!is_hangup_ignored())
+        .then(|| signal(SignalKind::hangup()))
+        .transpose()?;
     // Any one of several tasks may be the one that ends the program.
     static PATHS: Mutex<Vec<PathBuf>> = Mutex::new(Vec::new());
     let paths = || PATHS.lock().unwrap_or_else(PoisonError::into_inner);
@@ -359,7 +361,7 @@ pub(crate) fn remove_when_ended(runtime: &Handle, path: &Path) -> Result<(), Fai
         tokio::select! {
             _ = interrupt.recv() => {}
             _ = terminate.recv() => {}
-            _ = hangup.recv() => {}
+            Some(()) = async { hangup.as_mut()?.recv().await } => {}
         }
         // It may be complete, and have its name, by now.
         for path in paths().iter() {
@@ -368,4 +370,11 @@ pub(crate) fn remove_when_ended(runtime: &Handle, path: &Path) -> Result<(), Fai
         std::process::exit(INTERRUPTED);
     });
     Ok(())
+}
+
+/// Returns whether the program runs under `nohup`. SIGHUP is the lowest bit of the mask.
+fn is_hangup_ignored() -> bool {
+    let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
+    let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
+    mask.is_some_and(|mask| u64::from_str_radix(mask.trim(), 16).is_ok_and(|mask| mask & 1 == 1))
 }

@@ -19,6 +19,8 @@ use crate::{Failed, input};
 pub(crate) const VALUE_BYTES_MAX: usize = 65_536;
 pub(crate) const NAME_RULE: &str =
     "the name of a secret has up to 512 letters, digits and the characters /_+=.@-";
+/// Holds the number of a deleted version. It is not a JSON object, so the Vault port refuses it.
+pub(crate) const PLACEHOLDER: &str = "This version was deleted before the import.";
 const TOKENS: [&str; 2] = ["NextToken"; 2];
 
 /// The value of one version.
@@ -144,9 +146,11 @@ impl Secrets {
         })
     }
 
-    /// Returns the current value.
-    pub(crate) fn get(&mut self, name: &str) -> Result<Content, Failed> {
-        Content::of_response(&self.call("GetSecretValue", name, json!({}))?)
+    /// Returns the name and the current value of the secret `id`.
+    pub(crate) fn get(&mut self, id: &str) -> Result<(String, Content), Failed> {
+        let response = self.call("GetSecretValue", id, json!({}))?;
+        let content = refuse_placeholder(id, Content::of_response(&response)?)?;
+        Ok((text(&response, "Name").to_owned(), content))
     }
 
     /// Returns the value of a version, by default the current one, if it exists.
@@ -173,18 +177,23 @@ impl Secrets {
     }
 
     /// Returns the current values below `prefix`, under the rest of their names. There is at least one.
-    pub(crate) fn get_all(&mut self, prefix: &str) -> Result<Vec<(String, Content)>, Failed> {
+    pub(crate) fn get_all(
+        &mut self,
+        prefix: &str,
+        without_value: fn(&str) -> Result<(), Failed>,
+    ) -> Result<Vec<(String, Content)>, Failed> {
         let mut values = Vec::new();
         for secret in self.list(prefix)? {
             let name = text(&secret, "Name");
-            values.push((
-                name.strip_prefix(prefix).unwrap_or(name).to_owned(),
-                self.get(name)?,
-            ));
+            let rest = name.strip_prefix(prefix).unwrap_or(name).to_owned();
+            match self.find_version(name, None)? {
+                Some(content) => values.push((rest, refuse_placeholder(name, content)?)),
+                None => without_value(name)?,
+            }
         }
         if values.is_empty() {
             return Err(format!(
-                "no secret in {} has a name that starts with \"{prefix}\"",
+                "no secret in {} has a value and a name that starts with \"{prefix}\"",
                 self.0.current_region()
             )
             .into());
@@ -245,6 +254,15 @@ pub(crate) fn is_valid_name(name: &str) -> bool {
 pub(crate) fn prefix(text: &str) -> Result<String, &'static str> {
     let prefix = format!("{}/", input::identifier(text)?.trim_end_matches('/'));
     is_valid_name(&prefix).then_some(prefix).ok_or(NAME_RULE)
+}
+
+fn refuse_placeholder(name: &str, content: Content) -> Result<Content, Failed> {
+    match content.text() == Some(PLACEHOLDER) {
+        true => {
+            Err(format!("{name} has no value yet; repeat its `strongroom secret import`").into())
+        }
+        false => Ok(content),
+    }
 }
 
 #[cfg(test)]

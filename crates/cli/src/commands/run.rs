@@ -7,12 +7,10 @@ use std::os::unix::process::CommandExt;
 use std::process::{Command, ExitCode};
 
 use rustix::process::{DumpableBehavior, set_dumpable_behavior};
-use serde_json::json;
 
 use crate::customer::Api;
-use crate::json::text;
 use crate::secrets::environment::{Environment, is_variable};
-use crate::secrets::{self, Content, Secrets};
+use crate::secrets::{self, Secrets};
 use crate::{Failed, input, output};
 
 // The exit statuses of env(1).
@@ -71,15 +69,18 @@ fn prepare(arguments: &Arguments) -> Result<Command, Failed> {
     let mut secrets = Secrets(arguments.api.open_secrets(first)?);
     let mut environment = Environment::new(&arguments.allow);
     for prefix in &arguments.prefix {
-        environment.add_all(prefix, &secrets.get_all(prefix)?)?;
+        let values = secrets.get_all(prefix, |name| {
+            Err(format!("{name} has no value; store one, or delete the secret").into())
+        })?;
+        environment.add_all(prefix, &values)?;
     }
     // Two fields of a secret, such as a user and a password, must come from the same version.
     let mut references: Vec<_> = arguments.secret.iter().collect();
     references.sort_by_key(|reference| &reference.name);
     for group in references.chunk_by(|one, other| one.name == other.name) {
         let id = group.first().map_or("", |reference| &reference.name);
-        let response = secrets.call("GetSecretValue", id, json!({}))?;
-        let (name, content) = (text(&response, "Name"), Content::of_response(&response)?);
+        let (name, content) = secrets.get(id)?;
+        let name = name.as_str();
         for reference in group {
             match (&reference.variable, &reference.field) {
                 (None, None) => environment.add_secret(name, &content),

@@ -55,7 +55,7 @@ enum Action {
     /// Import a .env or JSON file, a KV mount of OpenBao or Vault, or another Secrets Manager
     ///
     /// The command checks all secrets before it writes any, and reads back each value that it writes.
-    /// You can repeat it: it writes only what is missing or has changed, and deletes nothing.
+    /// You can repeat it: it writes only what is missing or has changed, and deletes no version.
     #[command(after_help = help::examples(&[
         "strongroom secret import .env --name shop/env",
         "strongroom secret import secrets.json --prefix shop/",

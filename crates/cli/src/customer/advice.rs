@@ -52,6 +52,18 @@ pub(super) fn explained(
     let (text, next) = match error {
         NotDone::Unreachable(error) => unreachable(error, settings, region),
         NotDone::Credentials => (error.to_string(), None),
+        NotDone::Refused { .. }
+            if settings.is_region_asked_for
+                && asked
+                    .key
+                    .and_then(region_of)
+                    .is_some_and(|own| own != *region) =>
+        {
+            (
+                error.to_string(),
+                Some(format!("the key is not in {region}; remove --region")),
+            )
+        }
         // AWS has no such command, and explains nothing.
         NotDone::Refused { code, .. }
             if code.starts_with("AccessDenied") && !settings.is_aws(region) =>
@@ -167,9 +179,6 @@ fn after_refusal(
 ) -> Option<String> {
     let key = asked.key.map(quoted);
     match code {
-        "NotFoundException" if asked.key.and_then(region_of).is_some_and(|own| own != *region) => {
-            Some(format!("the key is not in {region}; remove --region"))
-        }
         "NotFoundException" => Some(format!(
             "list those in {region}: strongroom {} list",
             if asked.key.is_some_and(|key| key.contains("alias/")) {
@@ -204,7 +213,9 @@ fn after_refusal(
             ))
         }
         "UnsupportedOperationException" if asked.operation == "GetPublicKey" => Some(
-            "this needs an asymmetric key: strongroom key create --spec ECC_NIST_P256 --usage SIGN_VERIFY".to_owned(),
+            "this needs an asymmetric key: \
+             strongroom key create --spec ECC_NIST_P256 --usage SIGN_VERIFY"
+                .to_owned(),
         ),
         "InvalidRequestException" if message.contains("marked for deletion") => {
             Some("to use it again: strongroom secret restore NAME".to_owned())

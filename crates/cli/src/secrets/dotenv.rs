@@ -5,6 +5,8 @@ use strongroom_base::Secret;
 
 const BLANKS: [char; 2] = [' ', '\t'];
 const QUOTES: [char; 2] = ['\'', '"'];
+/// The widths at which common programs wrap base64.
+const BASE64_COLUMNS: [usize; 5] = [60, 64, 70, 72, 76];
 const UNCLOSED: &str = "the quote is not closed";
 
 pub(crate) struct Entry {
@@ -64,12 +66,7 @@ fn take_value(rest: &mut &str) -> Result<String, &'static str> {
     let start = rest.trim_start_matches(BLANKS);
     if !start.starts_with(QUOTES) {
         let value = without_comment(take_line(rest)?);
-        if value.starts_with("-----BEGIN") && !value.contains("-----END") {
-            return Err("put a value of several lines in quotes");
-        }
-        if value.starts_with(['“', '‘', '„']) {
-            return Err("the value starts with a typographic quote; put it in straight quotes");
-        }
+        check_unquoted(value, rest.lines().nth(1).unwrap_or_default().trim())?;
         return Ok(value.to_owned());
     }
     *rest = start;
@@ -85,6 +82,30 @@ fn take_value(rest: &mut &str) -> Result<String, &'static str> {
         true => Ok(value),
         false => take_quoted(&mut written.replace("\r\n", "\n").as_str()),
     }
+}
+
+/// Refuses a value that may continue on the next line, or that other programs read as quoted.
+fn check_unquoted(value: &str, next_line: &str) -> Result<(), &'static str> {
+    let is_base64 = |text: &str| {
+        text.bytes()
+            .all(|byte| byte.is_ascii_alphanumeric() || b"+/-_".contains(&byte))
+    };
+    // With its padding, the last line of base64 looks like an assignment.
+    let is_wrapped = BASE64_COLUMNS.contains(&value.len())
+        && is_base64(value)
+        && next_line.strip_suffix('=').is_some_and(is_base64)
+        && (value.len() + next_line.len()).is_multiple_of(4);
+    let is_open_pem = value.starts_with("-----BEGIN") && !value.contains("-----END");
+    if is_wrapped || is_open_pem || value == "=" || value.ends_with('\\') {
+        return Err("this may be part of a value of several lines; put the whole value in quotes");
+    }
+    if value.starts_with(['`', '“', '‘', '„'])
+        || value.starts_with("$'")
+        || value.starts_with("$\"")
+    {
+        return Err("this kind of quote is not supported; put the value in ' or \" quotes");
+    }
+    Ok(())
 }
 
 fn take_quoted(rest: &mut &str) -> Result<String, &'static str> {

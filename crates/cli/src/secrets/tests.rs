@@ -55,6 +55,11 @@ fn an_ambiguous_env_entry_is_refused_at_its_line() {
         "B=c\rD=e",
         "# note\rB=c",
         "B=“c”",
+        "B=`c`",
+        "B=$'c'",
+        "B=c\\",
+        "AA==",
+        &format!("B={}\r\nAAA=", "A".repeat(64)),
     ] {
         let text = format!("A='1\n2'\n{entry}\nZ=3\n");
         let (offset, _) = dotenv::parse(&text).err().unwrap();

@@ -31,6 +31,7 @@ pub(super) struct MaterialFile {
 
 #[derive(Clone, Copy, clap::ValueEnum)]
 enum Encoding {
+    Raw,
     Hex,
     Base64,
 }
@@ -45,14 +46,14 @@ pub(super) struct Material {
 impl MaterialFile {
     pub(super) fn read(&self) -> Result<Material, Failed> {
         let mut bytes = files::read_secret(&self.file, "the key material", FILE_BYTES_MAX)?;
-        if let Some(encoding) = self.encoding {
-            let text = saved::text(bytes);
-            let decoded = str::from_utf8(text.expose()).ok().and_then(match encoding {
-                Encoding::Hex => strongroom_base::input::hex,
-                Encoding::Base64 => input::base64,
-            });
-            bytes = Secret::new(decoded.ok_or("the key material does not have this --encoding")?);
-        }
+        bytes = match self.encoding {
+            Some(Encoding::Hex) => decode(bytes, strongroom_base::input::hex)?,
+            Some(Encoding::Base64) => decode(bytes, input::base64)?,
+            None if is_plain_text(bytes.expose()) => {
+                return Err("the key material is text; pass --encoding hex or base64, or raw to use its bytes".into());
+            }
+            Some(Encoding::Raw) | None => bytes,
+        };
         if let Some(file) = &self.unwrap_with {
             bytes = unwrap(file, bytes.expose())?;
         }
@@ -105,7 +106,7 @@ impl Material {
         };
         Err(format!(
             "the key material has {length} bytes, but {spec} needs {needed}\n  \
-             for text, pass --encoding hex or base64; for an HMAC key, pass --spec"
+             check the file and --encoding; for an HMAC key, pass --spec"
         )
         .into())
     }
@@ -138,6 +139,24 @@ impl Material {
             .as_ref()
             .is_some_and(|spec| spec.starts_with("RSA_"))
     }
+}
+
+fn decode(
+    bytes: Secret<Vec<u8>>,
+    decoder: fn(&str) -> Option<Vec<u8>>,
+) -> Result<Secret<Vec<u8>>, Failed> {
+    let text = saved::text(bytes);
+    let decoded = str::from_utf8(text.expose()).ok().and_then(decoder);
+    Ok(Secret::new(
+        decoded.ok_or("the key material does not have this --encoding")?,
+    ))
+}
+
+fn is_plain_text(bytes: &[u8]) -> bool {
+    saved::read_text(bytes, FILE_BYTES_MAX as u64).is_ok_and(|text| {
+        let is_printable = |byte: u8| byte.is_ascii_graphic() || byte.is_ascii_whitespace();
+        text.expose().bytes().all(is_printable) && !text.expose().contains("-----BEGIN")
+    })
 }
 
 fn unwrap(key_file: &Path, wrapped: &[u8]) -> Result<Secret<Vec<u8>>, Failed> {

@@ -7,10 +7,9 @@ use strongroom_audit::cloudtrail::without_controls;
 
 use crate::customer::Api;
 use crate::export::Destination;
-use crate::json::text;
 use crate::secrets::environment::Environment;
 use crate::secrets::{self, Content, Secrets, dotenv};
-use crate::{Failed, input};
+use crate::{Failed, input, output};
 
 #[derive(clap::Args)]
 #[command(group = clap::ArgGroup::new("secrets").required(true))]
@@ -52,8 +51,8 @@ fn render(arguments: &Arguments) -> Result<String, Failed> {
     );
     let mut environment = Environment::new(&arguments.allow);
     if let Some(id) = &arguments.name {
-        let response = secrets.call("GetSecretValue", id, json!({}))?;
-        let (name, content) = (text(&response, "Name"), Content::of_response(&response)?);
+        let (name, content) = secrets.get(id)?;
+        let name = name.as_str();
         match content.text() {
             Some(object) if is_json && content.fields().is_some() => return Ok(object.to_owned()),
             _ if is_json => return Ok(to_json(&[(name.to_owned(), content)])),
@@ -61,7 +60,10 @@ fn render(arguments: &Arguments) -> Result<String, Failed> {
         }
     } else {
         let prefix = arguments.prefix.as_deref();
-        let values = secrets.get_all(prefix.unwrap_or_default())?;
+        let values = secrets.get_all(prefix.unwrap_or_default(), |name| {
+            output::note(&format!("strongroom: {name} has no value, and is left out"));
+            Ok(())
+        })?;
         if is_json {
             return Ok(to_json(&values));
         }

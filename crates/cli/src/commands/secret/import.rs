@@ -11,8 +11,9 @@ use std::path::PathBuf;
 
 use serde_json::json;
 use strongroom_base::Env;
+use strongroom_client::{NotDone, Service};
 
-use crate::customer::Api;
+use crate::customer::{Api, Customer, SECRETS_MANAGER};
 use crate::progress::Meter;
 use crate::secrets::{self, Secrets};
 use crate::table::printable;
@@ -70,6 +71,9 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
     let unchanged = |error| format!("{error}\n  nothing was changed");
     let items = read(arguments).map_err(unchanged)?;
     let key = arguments.key.as_deref();
+    if let Some(key) = key {
+        require_key(&mut target.0, key).map_err(unchanged)?;
+    }
     let plans = compare(&mut target, &items, key).map_err(unchanged)?;
     if !arguments.dry_run {
         let mut meter =
@@ -77,7 +81,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
         for (done, plan) in plans.iter().enumerate() {
             plan.apply(&mut target, key).map_err(|error| {
                 format!(
-                    "{error}\n  {done} of {} secrets are complete; repeat the command to continue",
+                    "{error}\n  {done} of {} secrets are complete, and this one may serve an old value; repeat the command to continue",
                     plans.len()
                 )
             })?;
@@ -101,6 +105,17 @@ fn read(arguments: &Arguments) -> Result<Vec<Item>, Failed> {
         )?;
     }
     batch.finish()
+}
+
+/// The caller may be allowed to use a key without describing it, so only a missing one fails here.
+fn require_key(customer: &mut Customer, key: &str) -> Result<(), Failed> {
+    customer.use_service(Service::KMS)?;
+    match customer.try_call("DescribeKey", &json!({ "KeyId": key })) {
+        Err(NotDone::Refused { code, .. }) if code == "NotFoundException" => {
+            Err(format!("--key: {} has no key {key}", customer.current_region()).into())
+        }
+        _ => customer.use_service(SECRETS_MANAGER),
+    }
 }
 
 fn compare<'a>(

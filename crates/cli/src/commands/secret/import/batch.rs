@@ -31,6 +31,8 @@ pub(super) struct Item {
     pub(super) name: String,
     /// Its name in the source, or its file and line.
     pub(super) origin: String,
+    /// Its endpoint and ARN, if the source is a Secrets Manager.
+    pub(super) location: Option<(String, String)>,
     /// The oldest comes first.
     pub(super) versions: Vec<Version>,
     /// Whether clients ask for versions by their position, as those of Vault do.
@@ -126,7 +128,7 @@ impl<'a> Batch<'a> {
             return Err(format!("--exclude: the source has no secret {name}").into());
         }
         if self.items.is_empty() {
-            return Err("the source has no secrets; check its folder and Region".into());
+            return Err("the source has no secrets; check the Region, and that you named a folder, not a secret".into());
         }
         Ok(self.items)
     }

@@ -7,7 +7,8 @@ use super::batch::{CURRENT, Item, PREVIOUS, VERSIONS_MAX, Version};
 use crate::Failed;
 use crate::json::{items, text};
 use crate::secrets::{
-    Content, NAME_RULE, Secrets, VALUE_BYTES_MAX, check_key, is_valid_name, with_version,
+    Content, NAME_RULE, PLACEHOLDER, Secrets, VALUE_BYTES_MAX, check_key, is_valid_name,
+    with_version,
 };
 
 const KEEP_VERSIONS_TAG: &str = "strongroom:keep-versions";
@@ -15,8 +16,6 @@ const KEEP_VERSIONS_TAG: &str = "strongroom:keep-versions";
 const VERSIONS_KEPT: usize = 100;
 /// A version that is written without a label would become the current one.
 const TEMPORARY_LABEL: &str = "strongroom-import";
-/// Holds the number of a deleted version. It is not a JSON object, so the Vault port refuses it.
-const PLACEHOLDER: &str = "This version was deleted before the import.";
 const DIVERGED: &str =
     "the secret exists here with other versions; pass --exclude, or another --prefix";
 
@@ -33,6 +32,8 @@ pub(super) struct Plan<'a> {
     pub(super) action: Action,
     /// The versions to write.
     pub(super) missing: &'a [Version],
+    /// How many fields of the current value the new one lacks.
+    dropped_fields: usize,
 }
 
 /// A plan, or the reason why the secret cannot be imported.
@@ -63,6 +64,7 @@ impl<'a> Plan<'a> {
                 item,
                 action,
                 missing,
+                dropped_fields: 0,
             }))
         };
         let Some(first) = item.versions.first() else {
@@ -79,11 +81,21 @@ impl<'a> Plan<'a> {
                 "the secret is deleted here; run `strongroom secret restore`, or pass --exclude",
             ));
         }
+        if item.location == Some((target.0.url()?, text(&described, "ARN").to_owned())) {
+            return Ok(Err(
+                "the source is the destination; check `strongroom whoami`",
+            ));
+        }
         check_key(&described, key)?;
-        if first.id.is_none() {
-            return match is_stored(target, item, first)? {
-                true => plan(Action::Keep, &[]),
-                false => plan(Action::Update, &item.versions),
+        if let (None, Some(content)) = (&first.id, &first.content) {
+            return match target.find_version(&item.name, None)? {
+                Some(stored) if stored.matches(content) => plan(Action::Keep, &[]),
+                stored => Ok(Ok(Self {
+                    item,
+                    action: Action::Update,
+                    missing: &item.versions,
+                    dropped_fields: stored.map_or(0, |stored| count_dropped(&stored, content)),
+                })),
             };
         }
         let stored = target.versions(&item.name)?;
@@ -105,10 +117,13 @@ impl<'a> Plan<'a> {
         }
     }
 
-    pub(super) fn note(&self) -> Option<&str> {
-        match self.action == Action::Skip && !self.item.versions.is_empty() {
-            true => Some("it has all these versions here, and newer ones"),
-            false => self.item.note.as_deref(),
+    pub(super) fn note(&self) -> Option<String> {
+        if self.action == Action::Skip && !self.item.versions.is_empty() {
+            return Some("it has all these versions here, and newer ones".to_owned());
+        }
+        match self.dropped_fields {
+            0 => self.item.note.clone(),
+            count => Some(format!("the new version lacks {count} of its fields")),
         }
     }
 
@@ -189,6 +204,13 @@ fn check_limits(item: &Item) -> Result<(), &'static str> {
         1..=VALUE_BYTES_MAX => Ok(()),
         _ => Err("a secret holds at most 64 KiB; use `strongroom encrypt` for this value"),
     })
+}
+
+fn count_dropped(old: &Content, new: &Content) -> usize {
+    let [old, new] = [old, new].map(|content| content.fields().unwrap_or_default());
+    old.iter()
+        .filter(|(name, _)| new.iter().all(|(kept, _)| kept != name))
+        .count()
 }
 
 /// A version that the source has deleted matches any value.

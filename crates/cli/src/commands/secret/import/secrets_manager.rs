@@ -25,6 +25,7 @@ fn read_all(batch: &mut Batch<'_>, profile: &str, prefix: &str) -> Result<(), Fa
                     .map(Version::only)
                     .unwrap_or_default(),
             };
+            item.location = Some((source.0.url()?, text(&secret, "ARN").to_owned()));
             item.description = member(&secret, "Description").as_str().map(str::to_owned);
             // Only AWS can set tags with its prefix.
             item.tags = items(&secret, "Tags")
