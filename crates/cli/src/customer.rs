@@ -113,7 +113,9 @@ impl Api {
         let mut settings = Settings::find(self, &context, region_of(secret))?;
         // A forgotten variable must not send secrets to AWS.
         if settings.endpoint.is_none() && self.profile.is_none() {
-            return Err("no endpoint is set; pass --endpoint-url or set AWS_ENDPOINT_URL, or pass --profile for AWS".into());
+            return Err("no endpoint is set; pass --endpoint-url or set \
+                 AWS_ENDPOINT_URL, or pass --profile for AWS"
+                .into());
         }
         settings.service = SECRETS_MANAGER;
         Customer::new(settings, secret)
@@ -177,7 +179,11 @@ impl Api {
         if settings.credentials.session_token.is_some()
             && credentials_of_environment().is_none_or(|_| api.profile.is_some())
         {
-            return Err("the profile has temporary credentials, which this service does not renew; use an access key".into());
+            return Err(
+                "the profile has temporary credentials, which this service does \
+                 not renew; use an access key"
+                    .into(),
+            );
         }
         if settings.region != *region {
             return Err(format!("the key is in {region}; remove --region").into());

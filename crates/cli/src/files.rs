@@ -128,7 +128,11 @@ impl Files {
             None => Some(usual(&self.file)),
         };
         if target.is_none() && self.json {
-            return Err("JSON and the content cannot both go to standard output\n  name a file: --output FILE".into());
+            return Err(
+                "JSON and the content cannot both go to standard output\n  name \
+                 a file: --output FILE"
+                    .into(),
+            );
         }
         // Before anybody is asked for a key.
         target
@@ -270,7 +274,8 @@ impl Unfinished {
         })?;
         if is_format_name(&self.target) {
             output::note(&format!(
-                "strongroom: warning: ./{} is a file; unlike in the AWS CLI, --output selects no format, but --json does",
+                "strongroom: warning: ./{} is a file; unlike in the AWS CLI, --output \
+                 selects no format, but --json does",
                 self.target.display()
             ));
         }

@@ -236,9 +236,11 @@ pub(crate) fn check_key(described: &Value, key: Option<&str>) -> Result<(), Fail
         .unwrap_or("alias/aws/secretsmanager");
     match key.filter(|key| *key != own) {
         Some(_) => Err(printable(&format!(
-            "{} already exists under the key {own}; omit --key, or change the key with `aws secretsmanager update-secret`",
+            "{} already exists under the key {own}; omit --key, or change the key with \
+             `aws secretsmanager update-secret`",
             text(described, "Name")
-        )).into()),
+        ))
+        .into()),
         None => Ok(()),
     }
 }

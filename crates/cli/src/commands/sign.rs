@@ -118,9 +118,11 @@ pub(crate) fn verify(arguments: &Verify) -> Result<(), Failed> {
     match is_valid {
         true => Ok(()),
         false => Err(format!(
-            "this is not a valid {}\n  the file or the signature has changed, or it needs another --key or --algorithm",
+            "this is not a valid {}\n  the file or the signature has changed, or it \
+             needs another --key or --algorithm",
             prepared.text()
-        ).into()),
+        )
+        .into()),
     }
 }
 

@@ -182,7 +182,8 @@ fn authenticate(
                 && login.check_expiration().is_ok()
             {
                 output::note(&format!(
-                    "strongroom: your login is not used; unset {ACCESS_KEY_ID} and {SECRET_ACCESS_KEY} to use it"
+                    "strongroom: your login is not used; unset {ACCESS_KEY_ID} and \
+                     {SECRET_ACCESS_KEY} to use it"
                 ));
             }
             Ok((
@@ -194,7 +195,9 @@ fn authenticate(
             let own = profile.endpoint(context.service_id);
             let other = endpoint.filter(|url| own.as_deref() != Some(url));
             if own.is_some() && endpoint.is_none() {
-                return Err("the endpoint of the profile would be ignored; unset AWS_IGNORE_CONFIGURED_ENDPOINT_URLS".into());
+                return Err("the endpoint of the profile would be ignored; unset \
+                     AWS_IGNORE_CONFIGURED_ENDPOINT_URLS"
+                    .into());
             }
             Ok((
                 profile.credentials(other)?,

@@ -83,9 +83,12 @@ impl<'a> Environment<'a> {
         content: &Content,
     ) -> Result<(), Failed> {
         let value = content.text().filter(|text| !text.contains('\0'));
-        let value = value.ok_or_else(|| format!(
-            "{origin}: the variable {variable} cannot hold binary data; use `strongroom secret get`, or export JSON"
-        ))?;
+        let value = value.ok_or_else(|| {
+            format!(
+                "{origin}: the variable {variable} cannot hold binary data; use `strongroom \
+             secret get`, or export JSON"
+            )
+        })?;
         match self
             .variables
             .insert(variable.to_owned(), Secret::new(value.to_owned()))

@@ -12,7 +12,8 @@ use crate::{Failed, output};
 
 const NAMES_SHOWN_MAX: usize = 10;
 const CONFIRMATION: Confirmation = Confirmation {
-    warning: "The key stops working at once. After the waiting period, nothing that depends on it can be recovered.",
+    warning: "The key stops working at once. After the waiting period, nothing that \
+         depends on it can be recovered.",
     question: "Schedule its deletion?",
     declined: "the key was not changed",
     action: "schedule its deletion",

@@ -50,7 +50,11 @@ impl MaterialFile {
             Some(Encoding::Hex) => decode(bytes, strongroom_base::input::hex)?,
             Some(Encoding::Base64) => decode(bytes, input::base64)?,
             None if is_plain_text(bytes.expose()) => {
-                return Err("the key material is text; pass --encoding hex or base64, or raw to use its bytes".into());
+                return Err(
+                    "the key material is text; pass --encoding hex or base64, or \
+                     raw to use its bytes"
+                        .into(),
+                );
             }
             Some(Encoding::Raw) | None => bytes,
         };
@@ -60,8 +64,10 @@ impl MaterialFile {
         let pem = saved::pem(Secret::new(bytes.expose().clone()));
         let is_pem = pem.expose().windows(10).any(|text| text == b"-----BEGIN");
         if is_pem {
-            let key = PrivateKeyDer::from_pem_slice(pem.expose())
-                .map_err(|_| "the file has no plain PEM private key; if it is encrypted, pipe it through `openssl pkey`")?;
+            let key = PrivateKeyDer::from_pem_slice(pem.expose()).map_err(|_| {
+                "the file has no plain PEM private key; if it is \
+                     encrypted, pipe it through `openssl pkey`"
+            })?;
             bytes = Secret::new(key.secret_der().to_vec());
         }
         if let Ok(pair) = pkcs8::read(bytes.expose()) {

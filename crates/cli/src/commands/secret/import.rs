@@ -81,7 +81,8 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
         for (done, plan) in plans.iter().enumerate() {
             plan.apply(&mut target, key).map_err(|error| {
                 format!(
-                    "{error}\n  {done} of {} secrets are complete, and this one may serve an old value; repeat the command to continue",
+                    "{error}\n  {done} of {} secrets are complete, and this one may \
+                     serve an old value; repeat the command to continue",
                     plans.len()
                 )
             })?;

@@ -128,7 +128,11 @@ impl<'a> Batch<'a> {
             return Err(format!("--exclude: the source has no secret {name}").into());
         }
         if self.items.is_empty() {
-            return Err("the source has no secrets; check the Region, and that you named a folder, not a secret".into());
+            return Err(
+                "the source has no secrets; check the Region, and that you named \
+                 a folder, not a secret"
+                    .into(),
+            );
         }
         Ok(self.items)
     }

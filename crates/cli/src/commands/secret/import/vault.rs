@@ -101,9 +101,11 @@ impl Mount {
         let current = member(&metadata, "current_version").as_u64().unwrap_or(0);
         if current > VERSIONS_MAX as u64 {
             return Err(printable(&format!(
-                "{} is at version {current}, but a secret has at most {VERSIONS_MAX}; pass --exclude or --current-only",
+                "{} is at version {current}, but a secret has at most {VERSIONS_MAX}; \
+                 pass --exclude or --current-only",
                 item.origin
-            )).into());
+            ))
+            .into());
         }
         for number in 1..=current {
             let content = match member(&metadata, "versions").get(number.to_string()) {

@@ -127,7 +127,11 @@ impl Client {
         });
         response.map_err(|error| {
             let url = without_login(&self.endpoint.uri().to_string());
-            format!("cannot reach {url}: {error}\n  check BAO_ADDR and BAO_CACERT, or VAULT_ADDR and VAULT_CACERT").into()
+            format!(
+                "cannot reach {url}: {error}\n  check BAO_ADDR and BAO_CACERT, or \
+                 VAULT_ADDR and VAULT_CACERT"
+            )
+            .into()
         })
     }
 }
