@@ -1,7 +1,7 @@
 //! Reports live data under keys that are pending deletion. A client with a cached data key makes no
 //! call that would fail, so nothing else reveals the loss in time.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::future::poll_fn;
 use std::pin::pin;
 use std::sync::Arc;
@@ -40,6 +40,9 @@ const KEYS_AT_ONCE: usize = 10_000;
 pub(crate) struct Watch {
     /// The end and the duration of the last search.
     last: Option<(Instant, Duration)>,
+    /// The reported keys, without their material. A cancelled deletion leaves a key disabled, and a
+    /// completed one leaves nothing, so neither ends the condition.
+    reported: HashMap<KeyName, Arc<Key>>,
 }
 
 /// The keys of all accounts that are pending deletion. The index of timers lacks a primary key that
@@ -80,9 +83,16 @@ impl Watch {
             return Ok(());
         }
         pending.is_searched = true;
-        let names = Vec::from_iter(pending.names.iter().cloned());
+        let former = self
+            .reported
+            .keys()
+            .filter(|name| !pending.names.contains(*name));
+        let names = Vec::from_iter(pending.names.iter().chain(former).cloned());
         drop(pending);
-        kms.health.post("needed keys", search(kms, &names).await?);
+        kms.health.post(
+            "needed keys",
+            search(kms, &names, &mut self.reported).await?,
+        );
         let end = kms.env.clock.monotonic();
         self.last = Some((end, end.since(start).min(DURATION_MAX)));
         Ok(())
@@ -143,45 +153,76 @@ pub(crate) fn deletion_time(key: &KeyRecord) -> String {
     }
 }
 
-async fn search(kms: &Kms, names: &[KeyName]) -> Result<Vec<Finding>, Failure> {
-    let mut findings = Vec::new();
+async fn search(
+    kms: &Kms,
+    names: &[KeyName],
+    reported: &mut HashMap<KeyName, Arc<Key>>,
+) -> Result<Vec<Finding>, Failure> {
+    let (mut findings, mut needed) = (Vec::new(), HashMap::new());
     for names in names.chunks(KEYS_AT_ONCE) {
-        let mut keys = Vec::new();
+        let (mut keys, mut deleted) = (Vec::new(), HashSet::new());
         for name in names {
             aside().await;
-            keys.extend(
-                skip_damage(kms.records.key(name))?
-                    .flatten()
-                    .filter(|key| is_pending(&key.record)),
-            );
+            // A damaged record has its own condition. So do the gaps of the search below.
+            match skip_damage(kms.records.key(name))? {
+                Some(Some(key)) if key.state() != KeyState::Enabled => keys.push(key),
+                Some(None) => {
+                    deleted.insert(name);
+                    keys.extend(reported.get(name).cloned());
+                }
+                _ => {}
+            }
         }
-        // The only gaps of this search are damaged records, which have their own condition.
         let mut found = dependents::find(kms, None, &keys).await?;
         for key in &keys {
-            findings.extend(describe(key, &found.remove(&key.arn).unwrap_or_default()));
+            let stored = Some(&key.record).filter(|_| !deleted.contains(&key.name));
+            let own = describe(
+                &key.arn,
+                stored,
+                &found.remove(&key.arn).unwrap_or_default(),
+            );
+            if !own.is_empty() && findings.len() < OCCURRENCES_MAX {
+                let mut record = key.record.clone();
+                record.materials.clear();
+                needed.insert(key.name.clone(), Arc::new(Key::new(record, 0)));
+                findings.extend(own);
+            }
         }
-        findings.truncate(OCCURRENCES_MAX);
     }
+    *reported = needed;
     Ok(findings)
 }
 
 /// Each account learns only the kinds of its own resources.
-fn describe(key: &Key, dependents: &Dependents) -> Vec<Finding> {
+fn describe(arn: &str, stored: Option<&KeyRecord>, dependents: &Dependents) -> Vec<Finding> {
     let mut kinds: BTreeMap<_, Vec<&str>> = BTreeMap::new();
     for group in &dependents.groups {
         for account in &group.live_accounts {
             kinds.entry(account).or_default().push(group.kind.title);
         }
     }
-    let (arn, time) = (&key.arn, deletion_time(&key.record));
-    let next_step = "the key's owner must run `aws kms cancel-key-deletion` and `aws kms enable-key`; \
-        or delete these resources, if they are no longer needed";
+    let (state, remedy) = match stored {
+        Some(key) if is_pending(key) => (
+            format!("will be deleted {}", deletion_time(key)),
+            "run `aws kms cancel-key-deletion` and `aws kms enable-key`",
+        ),
+        Some(_) => (
+            "is still unusable after its deletion was cancelled".to_owned(),
+            "run `aws kms enable-key`, after importing any missing material",
+        ),
+        None => (
+            "was deleted".to_owned(),
+            "keep its clients running, and ask an operator to recover it from a backup",
+        ),
+    };
+    let next_step = format!(
+        "the key's owner must {remedy}; or delete these resources, if they are no longer needed"
+    );
     let findings = kinds.into_iter().map(|(account, kinds)| {
         let kinds = kinds.join(", ");
-        let cause =
-            format!("{arn} will be deleted {time}, but account {account} needs it: {kinds}");
+        let cause = format!("{arn} {state}, but account {account} needs it: {kinds}");
         Condition::NeededKeyPendingDeletion
-            .found(cause, next_step)
+            .found(cause, next_step.as_str())
             .in_account(account)
     });
     findings.collect()
