@@ -255,7 +255,7 @@ def test_a_session_without_mfa_survives_the_calls_that_reject_it(console: Consol
     console.page.get_by_text("More options").click()
     console.field("Session token").fill(session["SessionToken"])
     console.sign_in(session, f"keys/{key}?tab=access")
-    expect(console.alert).to_contain_text("Temporary credentials without MFA")
+    expect(console.alert.first).to_contain_text("Temporary credentials without MFA")
     expect(console.heading).to_have_text("orders")
 
 

@@ -72,7 +72,8 @@ function resources(key, { Type, Resources, Count }) {
   const own = Type === "grant" && href(["keys", key.KeyId], { tab: "grants" });
   const items = Resources.map(({ Name, Arn, Note }) => {
     const address = Arn === key.Arn ? own : resourceHref(Arn);
-    return [address ? link(Name, address) : Name, Note && ` (${Note})`];
+    const label = Note ? `${Name} (${Note})` : Name;
+    return address ? link(label, address) : label;
   });
   return some(items, Count);
 }
