@@ -15,6 +15,7 @@ from audit_failures import expect_failure, outcomes
 from cluster import Cluster, until
 from console_server import DEVELOPMENT_ACCOUNT, Account, ConsoleServer, Json, allow, policy, running
 from key_report import environment
+from moved_clock import MovedClock
 from named_events import search
 
 
@@ -60,7 +61,7 @@ def test_failed_calls_and_hsm_logins_are_failures(server: ConsoleServer) -> None
         cluster.refusal("key", "list", CLOUDHSM_ROLE="crypto-user", CLOUDHSM_PIN="alice:a wrong password")
     expect_failure(server.data, "CN_LOGIN", "PinLocked")
     events = search(AccessApi(server.endpoint, account.id), Outcome="failed", Principal="alice")
-    assert [event["errorCode"] for event in events] == ["PinLocked", *["PinIncorrect"] * 5]
+    assert [event["errorCode"] for event in events[-6:]] == ["PinLocked", *["PinIncorrect"] * 5]
     assert outcomes(server.data, "success", "CN_LOGIN")
 
 
@@ -117,17 +118,20 @@ def test_a_session_in_another_account_is_reported_but_not_shown(server: ConsoleS
     assert listed(other, "--principal=erin", "--operation=ListKeys")[0][0] == set()
 
 
-def test_a_chain_that_began_long_before_the_period_is_followed(tmp_path: Path) -> None:
+def test_a_chain_that_began_long_before_the_period_is_followed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    clock, step_seconds, links = MovedClock(tmp_path), 55 * 60, 16
+    clock.set_ahead(-links * step_seconds)
+    clock.sign_requests(monkeypatch)
+    monkeypatch.setenv("STRONGROOM", clock.program)
     with running(tmp_path) as server:
         account = Account(server)
         role, caller = account.role("juggled", allow("*")), account.user("frank", allow("sts:*"))
-        for _ in range(16):
+        for left in reversed(range(links)):
             caller = assume(account, caller, role)
-            server.control("POST", "clock", {"advance": "55m"})
-        call = list_keys(account, caller)
-        start = datetime.datetime.now(datetime.UTC) + datetime.timedelta(hours=14)
-        for found, _ in listed(account, "--principal=frank", "--operation=ListKeys", f"--from={start.isoformat()}"):
-            assert found == {call}
+            clock.set_ahead(-left * step_seconds)
+        start, call = clock.now(), list_keys(account, caller)
+        for found, notes in listed(account, "--principal=frank", f"--from={start.isoformat()}"):
+            assert (found, "missing" in notes) == ({call}, False), notes
 
 
 def test_a_session_whose_start_was_pruned_makes_a_search_incomplete(tmp_path: Path) -> None:

@@ -2,6 +2,7 @@
 
 import json
 from collections.abc import Iterator
+from pathlib import Path
 
 import kmip_service
 import pytest
@@ -44,15 +45,32 @@ def test_live_data_under_a_key_that_awaits_deletion_fails_the_check(server: Cons
     for scheduled in (account.key("unneeded"), key):
         account.kms.schedule_key_deletion(KeyId=scheduled)
     [cause] = wait_for_causes(account, 1)
-    assert key in cause and cause in server.run(*check, status=2)
+    assert key in cause and cause in server.run(*check, status=1)
     [entry] = (entry for entry in report(account, auditor(account))["keys"] if entry["arn"].endswith(key))
     assert entry["dependents"] == [{"type": "kmip-object", "count": 1, "names": ["db/master"]}]
     assert "needed-pending-deletion" in [finding["type"] for finding in entry["findings"]]
 
     account.kms.cancel_key_deletion(KeyId=key)
+    until(lambda: wait_for_causes(account, 1)[0], lambda text: "still unusable" in text)
+    assert report(account, account.root)["summary"]["findings"]["needed-unusable"] == 1
     account.kms.enable_key(KeyId=key)
     wait_for_causes(account, 0)
     assert "__type" not in client.call("Get", UniqueIdentifier=master)
+
+
+def test_the_loss_of_a_needed_key_does_not_end_its_condition(tmp_path: Path) -> None:
+    with running(tmp_path) as server:
+        account = Account(server)
+        key, secrets = account.key("lost"), account.client("secretsmanager")
+        secrets.create_secret(Name="database", SecretString="a", KmsKeyId=key)
+        account.kms.schedule_key_deletion(KeyId=key, PendingWindowInDays=7)
+        wait_for_causes(account, 1)
+        server.control("POST", "clock", {"advance": "8d"})
+        until(lambda: wait_for_causes(account, 1)[0], lambda text: "was deleted" in text)
+        [secret] = report(account, account.root)["secrets"]
+        assert (secret["access"], secret["findings"][0]["type"]) == ([], "needed-unusable")
+        secrets.delete_secret(SecretId="database")
+        wait_for_causes(account, 0)
 
 
 def test_a_waiting_primary_counts_and_each_account_sees_only_its_own_data(server: ConsoleServer) -> None:
@@ -62,7 +80,7 @@ def test_a_waiting_primary_counts_and_each_account_sees_only_its_own_data(server
     arn, secrets = owner.describe(key)["Arn"], user.client("secretsmanager")
     secrets.create_secret(Name="theirs", SecretString="a", KmsKeyId=arn)
     assert dependents(owner, owner.root, key)[0] == {"replica": ["eu-west-1"]}
-    refused(AccessApi(server.endpoint, user.id).list_key_dependents, "ValidationException", key=arn)
+    refused(AccessApi(server.endpoint, user.id).list_key_dependents, "AccessDeniedException", key=arn)
     owner.kms.schedule_key_deletion(KeyId=key)
     assert "after its replicas" in wait_for_causes(user, 1)[0]
     wait_for_causes(owner, 0)

@@ -98,9 +98,14 @@ def test_a_wildcard_is_public_only_if_no_condition_confines_it(aged: Account) ->
     ]
     for number, (condition, _) in enumerate(cases):
         account.key(str(number), Policy=key_policy(account, allow("kms:Decrypt", Principal="*", Condition=condition)))
-    keys = by_alias(report(account, account.root))
+        trust = policy({"Effect": "Allow", "Principal": {"AWS": "*"}, "Action": "sts:*", "Condition": condition})
+        document = trust.replace("kms:CallerAccount", "aws:PrincipalAccount")
+        account.iam.create_role(RoleName=str(number), AssumeRolePolicyDocument=document)
+    found = report(account, account.root)
+    keys, open_roles = by_alias(found), [role["name"] for role in found["open_roles"]]
     for number, (condition, expected) in enumerate(cases):
         assert list(findings(keys[str(number)])) == [*expected, "rotation-off"], condition
+        assert (str(number) in open_roles) == ("open-to-everyone" in expected), condition
 
 
 @pytest.mark.parametrize("entry", ["arn:aws:iam::{}:role/entry", "arn:aws:sts::{}:assumed-role/entry/job"])
@@ -167,12 +172,19 @@ def test_a_role_that_admits_strangers_is_found(aged: Account) -> None:
 def test_a_wildcard_with_only_reading_actions_is_found(aged: Account) -> None:
     account = Account(aged.server)
     account.key("described", Policy=key_policy(account, allow("kms:DescribeKey", Principal="*")))
+    partner = f"arn:aws:iam::{PARTNER}:root"
+    account.kms.create_grant(KeyId=account.key("granted"), GranteePrincipal=partner, Operations=["DescribeKey"])
+    api = AccessApi(aged.server.endpoint, account.id)
+    for alias, principal in {"described": "*", "granted": partner.replace("root", "*")}.items():
+        others = api.list_access(Resource=f"alias/{alias}", Actions=["kms:Decrypt"], IncludeOthers=True)["Others"]
+        assert {row["Principal"]: row["Actions"] for row in others}[principal] == ["DescribeKey"]
     secrets = account.client("secretsmanager")
     secrets.create_secret(Name="described")
     public = policy(allow("secretsmanager:DescribeSecret", Principal="*"))
     secrets.put_resource_policy(SecretId="described", ResourcePolicy=public)
     found = report(account, account.root)
     assert findings(by_alias(found)["described"])["open-to-everyone"].endswith("for DescribeKey.")
+    assert PARTNER in findings(by_alias(found)["granted"])["open-to-other-accounts"]
     assert findings(found["secrets"][0])["open-to-everyone"].endswith("for DescribeSecret.")
 
 

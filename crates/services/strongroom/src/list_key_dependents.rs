@@ -1,6 +1,5 @@
 //! ListKeyDependents: the resources of the caller's account that depend on a key.
 
-use strongroom_aws::error::KmsException;
 use strongroom_aws::strongroom::{
     DependentCount, DependentGroup, DependentGroupList, DependentResource, DependentResourceList,
     ListKeyDependentsRequest, ListKeyDependentsResponse,
@@ -8,7 +7,7 @@ use strongroom_aws::strongroom::{
 use strongroom_core::access::authorize::{Authorized, Operation, Requester, Target};
 use strongroom_core::access::resolve::Naming;
 use strongroom_core::dependents::{self, Group};
-use strongroom_core::failure::{Failure, refuse_with};
+use strongroom_core::failure::Failure;
 
 use crate::question::text_list;
 
@@ -32,10 +31,7 @@ impl Operation for ListKeyDependents {
 
     async fn run(request: Authorized<'_, Self>) -> Result<Self::Output, Failure> {
         let (call, key) = (request.call(), request.key()?);
-        if key.name.account != call.caller.account {
-            let text = "The key belongs to another account. Ask its owner for its dependents.";
-            return Err(refuse_with(KmsException::Validation, text));
-        }
+
         let requester = Requester::of_call(call)?;
         let found = dependents::find(call.kms, Some(&requester), std::slice::from_ref(key))
             .await?

@@ -16,11 +16,14 @@ use strongroom_core::storage::scan::{self, RECORDS_AT_ONCE};
 use strongroom_core::threads::aside::aside;
 use strongroom_policy::{
     Case, Effect, Grammar, IdentityKind, Listed, Policy, Principal, Resource, ResourcePolicy,
-    Statement, is_possibly_allowed, public_trust,
+    is_possibly_allowed, public_trust,
 };
 
 use super::actions::Actions;
+use super::key_policy::KeyPolicy;
+use super::level::{Level, one};
 use super::subject::{Kind, Subject};
+use super::subjects::unnamed;
 use crate::permissions::{may, may_evaluate};
 
 #[derive(Default)]
@@ -283,19 +286,9 @@ pub(crate) fn trusted_by_name(call: &Call<'_>, role: &RoleRecord) -> Result<Trus
             open.keys.join(" or ")
         )
     }));
-    let is_unconditional = |statement: &Statement| {
-        statement.conditions.is_empty()
-            && statement
-                .principals
-                .iter()
-                .flat_map(Listed::values)
-                .any(|principal| *principal == Principal::Anyone)
-    };
-    if allows.clone().any(is_unconditional) {
-        trusted
-            .open_roles
-            .insert(format!("role/{} trusts every principal", role.entity.name));
-    }
+    trusted
+        .open_roles
+        .extend(open_to_everyone(call, role, &policy)?);
     for principal in allows
         .flat_map(|statement| &statement.principals)
         .flat_map(Listed::values)
@@ -324,4 +317,41 @@ pub(crate) fn trusted_by_name(call: &Call<'_>, role: &RoleRecord) -> Result<Trus
         };
     }
     Ok(trusted)
+}
+
+/// Describes a role whose `trust` policy allows `*`, unless a condition confines it to named accounts.
+fn open_to_everyone(
+    call: &Call<'_>,
+    role: &RoleRecord,
+    trust: &Policy,
+) -> Result<Option<String>, Failure> {
+    let (owner, partition) = (call.caller.account, call.region.partition());
+    let (policy, arn) = (
+        KeyPolicy::of(trust, partition),
+        role_arn(partition, &role.entity),
+    );
+    let [_, everyone] = unnamed(call, &policy.classes)?;
+    let resource = Resource {
+        arn: Some(&arn),
+        owner,
+    };
+    let level = everyone.with_case(resource, ResourcePolicy::Sole(&policy.compiled), |case| {
+        Level::of(
+            &Case {
+                action: "sts:AssumeRole",
+                ..case
+            },
+            &[],
+            &|key| (key == "aws:resourceaccount").then(|| one(owner.as_str())),
+        )
+    })?;
+    let text = format!("role/{} trusts principals of any account", role.entity.name);
+    Ok(match level {
+        Level::Never => None,
+        Level::Conditional(open) => Some(format!(
+            "{text}, subject to {}",
+            Vec::from_iter(open).join(", ")
+        )),
+        Level::Always => Some(text),
+    })
 }

@@ -168,12 +168,18 @@ impl Evaluation<'_> {
         Ok(found)
     }
 
-    /// Returns whether the key policy could allow any `action`, even one that does not reach the key.
+    /// Returns whether the key policy or a grant could allow an `action` that is not in
+    /// [`Actions::ALL`], or does not reach the key.
     pub(crate) fn policy_allows(
         &self,
         subject: &Subject,
         action: &'static str,
     ) -> Result<bool, Failure> {
+        let operation = action.strip_prefix("kms:").unwrap_or(action);
+        let is_granted = self
+            .grants_to(subject)
+            .iter()
+            .any(|(_, granted)| granted.operations.contains(operation));
         let mut is_allowed = false;
         self.evaluate(
             subject,
@@ -181,7 +187,7 @@ impl Evaluation<'_> {
             &|_| None,
             |_, level| is_allowed = level != Level::Never,
         )?;
-        Ok(is_allowed)
+        Ok(is_allowed || (is_granted && Actions::named(action).is_empty()))
     }
 
     fn in_reach(&self, subject: &Subject, actions: Actions) -> Actions {

@@ -1,6 +1,6 @@
 //! The grants of a key, merged for each grantee.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use strongroom_core::call::Call;
 use strongroom_core::failure::Failure;
@@ -19,6 +19,8 @@ pub(crate) type Grants = BTreeMap<String, Granted>;
 pub(crate) struct Granted {
     pub all: Actions,
     pub unconstrained: Actions,
+    /// All its operations, including those that only read.
+    pub operations: BTreeSet<&'static str>,
 }
 
 pub(crate) async fn read(call: &Call<'_>, key: &Key) -> Result<Grants, Failure> {
@@ -50,6 +52,12 @@ impl Granted {
                 .any(|operation| action.strip_prefix("kms:") == Some(operation.wire().as_str()))
         });
         self.all |= actions;
+        self.operations.extend(
+            terms
+                .operations
+                .iter()
+                .map(|operation| operation.wire().as_str()),
+        );
         if terms.context_equals.is_none()
             && terms.context_subset.is_none()
             && terms.source_arn.is_none()

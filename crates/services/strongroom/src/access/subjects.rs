@@ -3,10 +3,13 @@
 //! Every possible caller belongs to one subject: a member of the account, a principal that the key
 //! policy or a grant names, the rest of a named account, any service, or everyone else.
 
+use std::collections::BTreeSet;
+
 use strongroom_base::id::AccountId;
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Cause, Failure};
 use strongroom_core::identity::{iam_arn, root_arn};
+use strongroom_core::operation::ResourceKind;
 use strongroom_core::threads::aside::aside;
 use strongroom_policy::{IdentityKind, Principal};
 
@@ -71,6 +74,50 @@ pub(crate) async fn others(
         others.extend(unnamed(call, classes)?);
     }
     Ok(others)
+}
+
+/// Returns the subjects that are neither members nor on the access `list` of a key, but have other
+/// operations on it, such as DescribeKey.
+pub(crate) async fn unlisted(
+    call: &Call<'_>,
+    directory: &Directory,
+    evaluation: &Evaluation<'_>,
+    list: &[(Subject, Access)],
+) -> Result<Vec<(Subject, BTreeSet<String>)>, Failure> {
+    let mut others = others(call, directory, &evaluation.rules.classes).await?;
+    let listed: BTreeSet<&String> = list.iter().map(|(subject, _)| &subject.name).collect();
+    others.retain(|other| !listed.contains(&other.name));
+    with_operations(call, "kms", others, |subject, action| {
+        evaluation.policy_allows(subject, action)
+    })
+    .await
+}
+
+/// Returns those of `subjects` whom a resource `allows` operations of `service`, with these.
+pub(crate) async fn with_operations(
+    call: &Call<'_>,
+    service: &str,
+    subjects: Vec<Subject>,
+    allows: impl Fn(&Subject, &'static str) -> Result<bool, Failure>,
+) -> Result<Vec<(Subject, BTreeSet<String>)>, Failure> {
+    let mut found = Vec::new();
+    for subject in subjects {
+        aside().await;
+        let mut allowed = BTreeSet::new();
+        for op in call.kms.catalog.rows().iter().map(|row| &row.op) {
+            if op.service.name == service
+                && op.resource != ResourceKind::Account
+                && let Some(action) = op.actions.first()
+                && allows(&subject, action)?
+            {
+                allowed.insert(op.name.to_owned());
+            }
+        }
+        if !allowed.is_empty() {
+            found.push((subject, allowed));
+        }
+    }
+    Ok(found)
 }
 
 /// Adds a member, and its federated users if they can do more than the member itself.
@@ -140,7 +187,7 @@ fn named(
 }
 
 /// Returns the subjects for the services and the accounts that `classes` does not name.
-fn unnamed(call: &Call<'_>, classes: &Classes) -> Result<[Subject; 2], Failure> {
+pub(crate) fn unnamed(call: &Call<'_>, classes: &Classes) -> Result<[Subject; 2], Failure> {
     let account = (0..=classes.names.len() + 1)
         .filter_map(|number| format!("{number:012}").parse().ok())
         .find(|account| {

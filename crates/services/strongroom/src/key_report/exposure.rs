@@ -4,8 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use strongroom_core::call::Call;
 use strongroom_core::failure::Failure;
-use strongroom_core::operation::ResourceKind;
-use strongroom_core::threads::aside::aside;
 
 use super::findings::{
     ADMINISTERS_AND_USES, Finding, OPEN_ROLE, OPEN_TO_ACCOUNTS, OPEN_TO_EVERYONE,
@@ -72,40 +70,23 @@ pub(super) async fn assess(
     Ok(findings)
 }
 
-/// Returns the findings about those of `subjects` outside the account who are not on the access
-/// list, although the resource policy `allows` them another action of `service`.
-pub(super) async fn other_actions(
+/// Returns the findings about outsiders who are not on the access list, but have other operations.
+pub(super) fn other_actions(
     call: &Call<'_>,
-    service: &str,
-    subjects: &[Subject],
-    allows: impl Fn(&Subject, &'static str) -> Result<bool, Failure>,
-) -> Result<Vec<Finding>, Failure> {
+    unlisted: Vec<(Subject, BTreeSet<String>)>,
+) -> Vec<Finding> {
     let (mut findings, mut named) = (Vec::new(), Vec::new());
-    for subject in subjects {
-        if subject.account == call.caller.account {
-            continue;
-        }
-        aside().await;
-        let mut allowed = BTreeSet::new();
-        for op in call.kms.catalog.rows().iter().map(|row| &row.op) {
-            if op.service.name == service
-                && op.resource != ResourceKind::Account
-                && let Some(action) = op.actions.first()
-                && allows(subject, action)?
-            {
-                allowed.insert(op.name.to_owned());
-            }
-        }
+    for (subject, allowed) in unlisted {
         match (subject.kind, joined(&allowed).as_str()) {
-            (_, "") => {}
+            _ if subject.account == call.caller.account => {}
             (Kind::Everyone, actions) => findings.push(OPEN_TO_EVERYONE.with(format!(
                 "Its policy names principals of any account for {actions}."
             ))),
             (_, actions) => named.push(format!("{} for {actions}", subject.name)),
         }
     }
-    findings.extend(OPEN_TO_ACCOUNTS.naming("Its policy names", named));
-    Ok(findings)
+    findings.extend(OPEN_TO_ACCOUNTS.naming("A policy or grant names", named));
+    findings
 }
 
 /// Returns the finding about roles that admit strangers, if there are any.

@@ -16,6 +16,7 @@ pub(super) const NEEDED_PENDING_DELETION: Kind = kind(
     "high",
     "Needed but pending deletion",
 );
+pub(super) const NEEDED_UNUSABLE: Kind = kind("needed-unusable", "high", "Needed key is unusable");
 pub(super) const OPEN_ROLE: Kind = kind("open-role", "high", "Open to strangers through a role");
 pub(super) const ROOT_CREDENTIAL: Kind = kind("root-credential", "high", "Active root credential");
 pub(super) const OPEN_TO_ACCOUNTS: Kind =
@@ -30,10 +31,11 @@ pub(super) const UNUSED_KEY: Kind = kind("unused-key", "low", "Unused key");
 pub(super) const UNDETERMINED: Kind = kind("undetermined", "unknown", "Not determined");
 
 /// All kinds, the most severe first.
-pub(super) const KINDS: [Kind; 13] = [
+pub(super) const KINDS: [Kind; 14] = [
     OPEN_TO_EVERYONE,
     OPEN_ROLE,
     NEEDED_PENDING_DELETION,
+    NEEDED_UNUSABLE,
     CALLED_PENDING_DELETION,
     ROOT_CREDENTIAL,
     OPEN_TO_ACCOUNTS,

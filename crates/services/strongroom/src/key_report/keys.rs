@@ -9,12 +9,12 @@ use strongroom_core::call::Call;
 use strongroom_core::dependents::{self, Dependents};
 use strongroom_core::failure::{Failure, Unreadable};
 use strongroom_core::storage::key::{Key, KeyName};
-use strongroom_core::storage::records::KeyRecord;
+use strongroom_core::storage::records::{KeyRecord, KeyState};
 use strongroom_core::threads::aside::aside;
 use strongroom_core::usage::quotas::ALIASES_PER_KEY_MAX;
 use strongroom_store::Table;
 
-use super::findings::{NEEDED_PENDING_DELETION, UNDETERMINED};
+use super::findings::{NEEDED_PENDING_DELETION, NEEDED_UNUSABLE, UNDETERMINED};
 use super::listing::{self, After};
 use super::model::{DependentGroup, KeyEntry, Scope, date_or_never};
 use super::page::Page;
@@ -161,14 +161,10 @@ impl KeyReader<'_> {
             None => Actions::ALL,
         };
         entry.findings = exposure::assess(self.call, &self.directory, &mut list, separable).await?;
-        let mut others = subjects::others(self.call, &self.directory, &rules.classes).await?;
-        others.retain(|other| list.iter().all(|(listed, _)| listed.name != other.name));
-        entry.findings.extend(
-            exposure::other_actions(self.call, "kms", &others, |subject, action| {
-                evaluation.policy_allows(subject, action)
-            })
-            .await?,
-        );
+        let unlisted = subjects::unlisted(self.call, &self.directory, &evaluation, &list).await?;
+        entry
+            .findings
+            .extend(exposure::other_actions(self.call, unlisted));
         entry.access = Some(list.into_iter().map(|(_, access)| access).collect());
         Ok(())
     }
@@ -212,6 +208,12 @@ fn add_dependents(page: &mut Page<'_>, key: &Key, dependents: Dependents, entry:
         entry
             .findings
             .extend(NEEDED_PENDING_DELETION.naming(&lead, needed));
+    } else if key.state() != KeyState::Enabled {
+        let lead = format!(
+            "The key is {}, but these depend on it",
+            entry.state.unwrap_or_default()
+        );
+        entry.findings.extend(NEEDED_UNUSABLE.naming(&lead, needed));
     }
     page.summary.omissions.extend(
         dependents

@@ -87,13 +87,21 @@ async fn read(
         access.extend(readers::row(subject, OPERATIONS.into_iter().zip(levels)));
     }
     let (account, region) = (call.caller.account, &call.region);
+    let lost = keys
+        .iter()
+        .filter(|key| readers.is_deleted(key))
+        .cloned()
+        .collect();
     Ok(ResourceEntry {
         arn: format!(
             "arn:{}:kmip:{region}:{account}:object/{name}/*",
             region.partition()
         ),
         name: name.to_owned(),
-        findings: Vec::from_iter(readers.gap(&keys, None)),
+        findings: readers::loss(lost)
+            .into_iter()
+            .chain(readers.gap(&keys, None))
+            .collect(),
         keys: Some(keys),
         access: (readers.directory.denied.is_empty() || !access.is_empty()).then_some(access),
     })

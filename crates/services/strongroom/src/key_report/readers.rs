@@ -8,7 +8,7 @@ use strongroom_core::call::Call;
 use strongroom_core::failure::Failure;
 use strongroom_policy::{Values, folds_to};
 
-use super::findings::{Finding, UNDETERMINED};
+use super::findings::{Finding, NEEDED_UNUSABLE, UNDETERMINED};
 use super::model::{Reader, joined};
 use crate::access::actions::Actions;
 use crate::access::directory::Directory;
@@ -110,6 +110,10 @@ impl<'r> Readers<'r> {
         evaluation.level(subject, Actions::named("kms:Decrypt"), &stated)
     }
 
+    pub(super) fn is_deleted(&self, key_arn: &str) -> bool {
+        matches!(self.keys.get(key_arn), Some(KeyRules::Deleted))
+    }
+
     /// Returns the finding about a resource under `keys` whose readers are not exact.
     pub(super) fn gap(&self, keys: &BTreeSet<String>, denied: Option<&str>) -> Option<Finding> {
         let of_keys = keys.iter().filter_map(|key| match self.keys.get(key)? {
@@ -161,6 +165,11 @@ impl<'r> Readers<'r> {
             .await
             .map(KeyRules::Known)
     }
+}
+
+/// Returns the finding about data that only these deleted keys could decrypt, if there are any.
+pub(super) fn loss(keys: BTreeSet<String>) -> Option<Finding> {
+    NEEDED_UNUSABLE.naming("It has data under a deleted key", Vec::from_iter(keys))
 }
 
 pub(super) fn unknown_key() -> Level {

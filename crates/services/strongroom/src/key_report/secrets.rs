@@ -94,7 +94,7 @@ async fn read(
         name: secret.record.name.clone(),
         ..ResourceEntry::default()
     };
-    let (mut versions, mut denied) = (BTreeSet::new(), Some(LIST_VERSIONS));
+    let (mut versions, mut denied) = (BTreeSet::<Vec<String>>::new(), Some(LIST_VERSIONS));
     if may_on_secret(call, LIST_VERSIONS, secret)? {
         versions.extend(
             version_keys(&call.kms.records, &secret.record)?
@@ -107,6 +107,13 @@ async fn read(
     for key in &keys {
         readers.load(key).await?;
     }
+    let lost = versions
+        .iter()
+        .filter(|keys| keys.iter().all(|key| readers.is_deleted(key)))
+        .flatten()
+        .cloned()
+        .collect();
+    entry.findings.extend(readers::loss(lost));
     if may_on_secret(call, GET_POLICY, secret)? {
         let policy = secret
             .record
@@ -184,20 +191,24 @@ impl SecretRules<'_> {
                 .await?;
             reader.assumable_by.extend(trusted.names());
         }
-        entry.findings = outsiders.findings();
+        entry.findings.extend(outsiders.findings());
         if self.policy.is_some() {
             let allows =
                 |subject: &Subject, action| Ok(self.permission(subject, action)? != Level::Never);
+            let unlisted = subjects::with_operations(call, SERVICE, unlisted, allows).await?;
             entry
                 .findings
-                .extend(exposure::other_actions(call, SERVICE, &unlisted, allows).await?);
+                .extend(exposure::other_actions(call, unlisted));
         }
         entry.access = Some(list.into_iter().map(|(_, reader)| reader).collect());
         Ok(())
     }
 
     fn reading(&self, subject: &Subject) -> Result<Level, Failure> {
-        let permission = self.permission(subject, GET_VALUE)?;
+        let mut permission = self.permission(subject, GET_VALUE)?;
+        if self.secret.record.deletion.is_some() {
+            permission = permission.and(Level::depending_on("the restoration of the secret"));
+        }
         if permission == Level::Never {
             return Ok(permission);
         }

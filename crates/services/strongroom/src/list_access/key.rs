@@ -82,6 +82,15 @@ impl<'k> KeyAccess<'k> {
         if self.routes.read_if_needed(self.call).await? {
             list = subjects::list(self.call, &directory, &self.evaluation()).await?;
         }
+        let unlisted = subjects::unlisted(self.call, &directory, &self.evaluation(), &list).await?;
+        let unlisted = unlisted
+            .into_iter()
+            .map(|(subject, operations)| OtherPrincipal {
+                principal: subject.name.into(),
+                kind: subject.kind.label().into(),
+                actions: text_list(Vec::from_iter(operations)),
+                depends_on: text_list(vec!["any conditions, and their own policies".to_owned()]),
+            });
         let others = list
             .into_iter()
             .filter(|(subject, _)| !directory.members.contains_key(&subject.name))
@@ -96,7 +105,7 @@ impl<'k> KeyAccess<'k> {
                 ),
                 depends_on: text_list(Vec::from_iter(access.depends_on)),
             });
-        Ok(OtherPrincipalList(others.collect()))
+        Ok(OtherPrincipalList(others.chain(unlisted).collect()))
     }
 
     fn evaluation(&self) -> Evaluation<'_> {
