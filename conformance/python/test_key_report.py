@@ -98,11 +98,12 @@ def test_a_wildcard_is_public_only_if_no_condition_confines_it(aged: Account) ->
     ]
     for number, (condition, _) in enumerate(cases):
         account.key(str(number), Policy=key_policy(account, allow("kms:Decrypt", Principal="*", Condition=condition)))
+    keys = by_alias(report(account, account.root))
+    for number, (condition, _) in enumerate(cases):
         trust = policy({"Effect": "Allow", "Principal": {"AWS": "*"}, "Action": "sts:*", "Condition": condition})
         document = trust.replace("kms:CallerAccount", "aws:PrincipalAccount")
         account.iam.create_role(RoleName=str(number), AssumeRolePolicyDocument=document)
-    found = report(account, account.root)
-    keys, open_roles = by_alias(found), [role["name"] for role in found["open_roles"]]
+    open_roles = [role["name"] for role in report(account, account.root)["open_roles"]]
     for number, (condition, expected) in enumerate(cases):
         assert list(findings(keys[str(number)])) == [*expected, "rotation-off"], condition
         assert (str(number) in open_roles) == ("open-to-everyone" in expected), condition
