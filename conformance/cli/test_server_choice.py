@@ -108,9 +108,9 @@ def test_commands_that_print_data_print_json(me: Workstation) -> None:
     assert me.json("audit verify --checkpoint kept --public-key key.pem")["intact"]
     status, output, _ = me.attempt("audit verify --checkpoint key.pem --json")
     assert (status, json.loads(output)["intact"]) == (2, False)
-    me.run("backup copy")
-    assert me.json("backup verify copy")["intact"]
     for command in ["usage", "report", "vault-token", "domain rotate"]:
         assert me.json(command)
     me.write("server.toml", 'data = "data"\n')
-    assert len(me.json("init --config server.toml --shares 3 --threshold 2")["Shares"]) == 3
+    me.write("shares", "\n".join(me.json("init --config server.toml --shares 3 --threshold 2")["Shares"]))
+    me.run("backup copy --config server.toml")
+    assert me.json("backup verify copy --secret-file shares")["intact"]
