@@ -45,8 +45,8 @@ def labels(owner: Owner, configuration: str) -> list[str]:
     return re.findall(r"token label *: (.*)", listed)
 
 
-def table(cluster: Cluster) -> str:
-    return f'[[cluster]]\nname = "{cluster.id}"\nsockets = ["{Path(cluster.configuration).parent}"]\n'
+def table(cluster: Cluster, name: str = "") -> str:
+    return f'[[cluster]]\nname = "{name or cluster.id}"\nsockets = ["{Path(cluster.configuration).parent}"]\n'
 
 
 def test_a_disk_opens_after_its_cluster_is_restored_twice(owner: Owner) -> None:
@@ -63,9 +63,12 @@ def test_a_disk_opens_after_its_cluster_is_restored_twice(owner: Owner) -> None:
 
     cluster = restore(original)
     assert labels(owner, table(cluster) + table(original)) == [cluster.id, original.id]
+    assert labels(owner, table(cluster, "drill") + table(original, "main")) == [cluster.id, original.id]
     assert labels(owner, table(cluster) + table(original) + 'label = "hsm1"') == [original.id, "hsm1"]
     owner.client.delete_hsm(ClusterId=original.id, HsmId=original.shown()["Hsms"][0]["HsmId"])
     until(original.shown, lambda shown: not shown["Hsms"])
     original.delete()
     run(cluster, OPEN)
-    run(restore(cluster), OPEN)
+    latest = restore(cluster)
+    assert labels(owner, table(cluster) + table(latest)) == [original.id, latest.id]
+    run(latest, OPEN)

@@ -78,6 +78,7 @@ pub(crate) fn is_for_repair(request: &RequestFrame<'_>) -> bool {
         | api::Logout::NUMBER
         | api::GetPolicies::NUMBER
         | api::GetMode::NUMBER
+        | api::GetInheritedLabel::NUMBER
         | api::NewToken::NUMBER
         | api::ApproveToken::NUMBER
         | api::ListUsers::NUMBER

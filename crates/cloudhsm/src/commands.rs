@@ -181,6 +181,7 @@ impl Hsm {
                 connection.reply(request.id, Ok(context.mode()));
                 Ok(())
             }
+            api::GetInheritedLabel::NUMBER => reply!(get_inherited_label),
             api::GetAccess::NUMBER => reply!(get_access),
             api::ListKeys::NUMBER => reply!(list_keys),
             api::ExposesWrappedKeys::NUMBER => reply!(exposes_wrapped_keys),
@@ -348,7 +349,7 @@ impl Hsm {
         state.revalidate(application);
         let records = state.records();
         let is_activated = records.has_admin();
-        let label = records.label().unwrap_or(&state.token_label).to_owned();
+        let label = records.label().unwrap_or(&state.label).to_owned();
         drop(records);
         Ok(api::Greeting {
             label,

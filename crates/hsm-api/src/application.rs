@@ -549,6 +549,8 @@ commands! {
 
     /// Returns the cluster's mode. Needs no login. An HSM without this command is unrestricted.
     120 GetMode {} -> Mode;
+    /// Returns the token label of a restored cluster's original, or nothing. Needs no login.
+    121 GetInheritedLabel {} -> String;
 }
 
 crate::message! {

@@ -241,14 +241,12 @@ impl RawCluster {
             }
             (None, None) => Trust::SameUser,
         };
-        let label = match self.label {
-            None => TokenLabel::Reported,
-            Some(text) if label::is_valid(&text) => TokenLabel::Configured(text),
-            Some(_) => return Err(ConfigurationError::Label(self.name)),
-        };
+        if !self.label.as_deref().is_none_or(label::is_valid) {
+            return Err(ConfigurationError::Label(self.name));
+        }
         Ok(Cluster {
             name: self.name,
-            label,
+            label: TokenLabel::new(self.label),
             id,
             endpoints,
             trust,
@@ -329,7 +327,7 @@ impl Configuration {
         let clusters = raw.cluster.into_iter();
         let clusters = clusters.map(|cluster| cluster.read(folder));
         let mut clusters = clusters.collect::<Result<Vec<_>, _>>()?;
-        label::separate_clones(&mut clusters);
+        label::link(&mut clusters);
         Ok(Self { clusters })
     }
 }

@@ -74,6 +74,8 @@ pub struct Hsm {
     /// applications.
     connecting: Mutex<()>,
     connect_error: Mutex<Option<String>>,
+    /// The label that the HSM last reported, and the one that applications see for it.
+    labels: Mutex<Option<(String, String)>>,
 }
 
 /// The reason that a call failed.
@@ -152,6 +154,7 @@ impl Hsm {
             last_available: Mutex::default(),
             connecting: Mutex::default(),
             connect_error: Mutex::default(),
+            labels: Mutex::default(),
         })
     }
 
@@ -262,8 +265,19 @@ impl Hsm {
     }
 
     /// Returns the token label that applications see, given the one that the HSM reports.
-    pub fn token_label<'l>(&'l self, reported: &'l str) -> &'l str {
-        self.cluster.label.resolve(reported)
+    ///
+    /// # Errors
+    /// Those of [`Self::call`].
+    pub fn token_label(&self, reported: &str) -> Result<String, ClientError> {
+        let mut labels = lock(&self.labels);
+        if let Some((known, label)) = &*labels
+            && known == reported
+        {
+            return Ok(label.clone());
+        }
+        let label = self.cluster.label.resolve(self, reported)?;
+        *labels = Some((reported.to_owned(), label.clone()));
+        Ok(label)
     }
 
     /// Returns the cluster's mode.

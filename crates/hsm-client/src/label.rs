@@ -1,33 +1,52 @@
 //! The label of a cluster's token, by which stored PKCS#11 URIs select it.
+//!
+//! A restored cluster inherits the label of its original. It yields that label to the original and
+//! to earlier clones in the same configuration, so that a test copy does not take over their URIs.
 
-use crate::Cluster;
+use strongroom_hsm_api::application::GetInheritedLabel;
+use strongroom_hsm_api::error::ErrorCode;
+
+use crate::{ClientError, Cluster, Hsm};
 
 /// The size of the field in `CK_TOKEN_INFO`.
 pub(crate) const LABEL_BYTES_MAX: usize = 32;
 
-/// The source of a token's label.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum TokenLabel {
-    /// The HSM. A restored cluster reports the label of its original.
-    Reported,
-    /// The HSM, unless its label would select another cluster of the configuration too.
-    Unique {
-        /// The labels of the other clusters.
-        taken: Vec<String>,
-        /// The cluster's id, which then takes its place.
-        id: String,
-    },
-    /// The setting `label`.
-    Configured(String),
+/// The parts of a configuration that decide a token's label.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct TokenLabel {
+    configured: Option<String>,
+    /// The clusters before and after this one.
+    earlier: Vec<Cluster>,
+    later: Vec<Cluster>,
 }
 
 impl TokenLabel {
-    pub(crate) fn resolve<'l>(&'l self, reported: &'l str) -> &'l str {
-        match self {
-            Self::Configured(label) => label,
-            Self::Unique { taken, id } if taken.iter().any(|label| label == reported) => id,
-            Self::Reported | Self::Unique { .. } => reported,
+    pub(crate) fn new(configured: Option<String>) -> Self {
+        Self {
+            configured,
+            ..Self::default()
         }
+    }
+
+    /// Returns the label of the cluster that `hsm` reaches, and whose `own` label is its id.
+    pub(crate) fn resolve(&self, hsm: &Hsm, own: &str) -> Result<String, ClientError> {
+        if let Some(label) = &self.configured {
+            return Ok(label.clone());
+        }
+        let is_free = |label: &String| {
+            !self
+                .earlier
+                .iter()
+                .chain(&self.later)
+                .any(|other| owns(other, label))
+                && !self
+                    .earlier
+                    .iter()
+                    .any(|other| is_other_heir(other, own, label))
+        };
+        Ok(inherited(hsm)?
+            .filter(is_free)
+            .unwrap_or_else(|| own.to_owned()))
     }
 }
 
@@ -38,26 +57,40 @@ pub(crate) fn is_valid(label: &str) -> bool {
         && !label.contains(char::is_control)
 }
 
-/// Keeps clones from answering for an original that is configured beside them.
-pub(crate) fn separate_clones(clusters: &mut [Cluster]) {
-    let taken: Vec<String> = clusters
-        .iter()
-        .filter_map(|cluster| match &cluster.label {
-            TokenLabel::Configured(label) => Some(label.clone()),
-            _ => id(cluster),
-        })
-        .collect();
-    for cluster in clusters {
-        if let (TokenLabel::Reported, Some(id)) = (&cluster.label, id(cluster)) {
-            cluster.label = TokenLabel::Unique {
-                taken: taken.clone(),
-                id,
-            };
-        }
+/// Tells each cluster of a configuration about the others.
+pub(crate) fn link(clusters: &mut [Cluster]) {
+    let all = clusters.to_vec();
+    for (position, cluster) in clusters.iter_mut().enumerate() {
+        cluster.label.earlier = all.iter().take(position).cloned().collect();
+        cluster.label.later = all.iter().skip(position + 1).cloned().collect();
     }
 }
 
-fn id(cluster: &Cluster) -> Option<String> {
+fn inherited(hsm: &Hsm) -> Result<Option<String>, ClientError> {
+    match hsm.call(&GetInheritedLabel {}) {
+        Err(ClientError::Refused(ErrorCode::FunctionNotSupported)) => Ok(None),
+        reply => Ok(Some(reply?).filter(|label| !label.is_empty())),
+    }
+}
+
+/// Whether `label` is the configured label of `cluster`, or else its id.
+fn owns(cluster: &Cluster, label: &str) -> bool {
     let id = cluster.id.as_ref().unwrap_or(&cluster.name);
-    Cluster::is_id(id).then(|| id.clone())
+    match &cluster.label.configured {
+        Some(configured) => configured == label,
+        None if Cluster::is_id(id) => id == label,
+        None => ask(cluster).is_ok_and(|(id, _)| id == label),
+    }
+}
+
+fn is_other_heir(cluster: &Cluster, own: &str, label: &str) -> bool {
+    cluster.label.configured.is_none()
+        && ask(cluster)
+            .is_ok_and(|(id, inherited)| id != own && inherited.as_deref() == Some(label))
+}
+
+/// Returns the own and the inherited label of another cluster.
+fn ask(cluster: &Cluster) -> Result<(String, Option<String>), ClientError> {
+    let hsm = Hsm::new(cluster)?;
+    Ok((hsm.greet()?.label, inherited(&hsm)?))
 }

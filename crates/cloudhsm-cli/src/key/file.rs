@@ -63,7 +63,10 @@ impl Arguments {
                 key.get(cka::PUBLIC_KEY_INFO).unwrap_or_default(),
             ),
             (Encoding::ReferencePem, Some(class::PRIVATE_KEY)) => {
-                let uri = uri(connection.hsm.token_label(&connection.greeting.label), key);
+                let uri = uri(
+                    &connection.hsm.token_label(&connection.greeting.label)?,
+                    key,
+                );
                 check_unique(&connection.hsm, key)?;
                 let uri = der::element(UTF8_STRING, &[uri.as_bytes()]);
                 let description = der::element(VISIBLE_STRING, &[URI_DESCRIPTION]);

@@ -220,10 +220,7 @@ impl Hsm {
             user.map_or(0, |user| user.attempts)
         };
         Ok(api::TokenState {
-            label: records
-                .label()
-                .unwrap_or(&context.state.token_label)
-                .to_owned(),
+            label: records.label().unwrap_or(&context.state.label).to_owned(),
             is_activated: records.has_admin(),
             role: List(match context.caller {
                 Caller::User { role, .. } => vec![role],
@@ -232,6 +229,19 @@ impl Hsm {
             name: context.user.clone(),
             user_attempts: attempts(Role::CryptoUser, command.user),
             admin_attempts: attempts(Role::Admin, command.admin),
+        })
+    }
+
+    /// The other replies have the cluster's own label, because older clients cannot tell clones apart.
+    pub(super) fn get_inherited_label(
+        &self,
+        context: &RequestContext<'_>,
+        _: &api::GetInheritedLabel,
+    ) -> Result<String, ErrorCode> {
+        let state = context.state;
+        Ok(match state.token_label == state.label {
+            true => String::new(),
+            false => state.token_label.clone(),
         })
     }
 

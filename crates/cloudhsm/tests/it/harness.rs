@@ -390,7 +390,7 @@ fn cluster(endpoints: Vec<Endpoint>, key: [u8; 32]) -> Cluster {
         endpoints,
         trust: Trust::PinnedKey(key),
         identity: None,
-        label: strongroom_hsm_client::TokenLabel::Reported,
+        label: strongroom_hsm_client::TokenLabel::default(),
         availability_check: false,
     }
 }

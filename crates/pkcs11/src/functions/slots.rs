@@ -81,7 +81,7 @@ pub(crate) fn token_info(library: &Library, slot: &Slot) -> Result<CK_TOKEN_INFO
     let (sessions, read_write) = library.session_counts(slot);
     let unknown = CK_UNAVAILABLE_INFORMATION;
     Ok(CK_TOKEN_INFO {
-        label: padded(slot.hsm().token_label(label)),
+        label: padded(&slot.hsm().token_label(label)?),
         manufacturerID: padded(MANUFACTURER),
         model: padded(MODEL),
         serialNumber: padded(&greeting.serial),
