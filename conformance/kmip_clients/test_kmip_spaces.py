@@ -1,14 +1,17 @@
 """The KMS key of a space, and `strongroom kmip move`."""
 
+import hashlib
 import json
 import os
 import signal
+import ssl
 import subprocess
 import time
 from collections.abc import Mapping
 from pathlib import Path
 
 import dev_server
+import kmip_service
 from journal_site import Site
 from kmip_gateway import Dev, Identity, command, self_signed
 from kmip_nodes import administrator, gateway_of, new_client
@@ -79,15 +82,30 @@ def test_a_space_that_mixes_keys_works_and_is_reported_until_it_is_moved(site: S
         connect(server, enroll_with_iam(iam, site.folder / "db", "db", arn)) as primary,
         connect(server, enroll_with_iam(iam, site.folder / "db-2", "db", None)) as replica,
     ):
-        keys = [create(replica, "first"), create(primary, "second"), create(replica, "third")]
-        fetched = [material(primary, key) for key in keys]
+        keys = [create(primary, "first")]
         node.reports("kmip_keys_mixed", "space db", "strongroom kmip move db --region us-east-1 --key")
         files = [f"--server-ca={server.ca}", f"--output={site.folder}"]
         assert "several KMS keys" in command(env, "enroll", "db-3", "--space=db", *files, status=1)
+        keys += [create(replica, "second"), create(replica, "third")]
+        fetched = [material(primary, key) for key in keys]
         assert "Objects moved: 2." in command(env, "move", "db", "--region", "us-east-1", "--key", arn)
         create(replica, "fourth")
         assert ([material(replica, key) for key in keys], keys_in_use(env, "db")) == (fetched, {arn})
         node.ends("kmip_keys_mixed")
+
+
+def test_a_move_leaves_a_client_working_in_another_region(dev: Dev) -> None:
+    path, iam = dev.folder / "data" / kmip_service.SOCKET, dev.client("iam")
+    identity = enroll_with_iam(iam, dev.folder / "roaming", "roaming", None)
+    fingerprint = hashlib.sha256(ssl.PEM_cert_to_DER_cert(identity.certificate.read_text())).hexdigest()
+    regions = ["us-east-1", "eu-west-1"]
+    clients = [kmip_service.Client(path, f"Strongroom-Kmip {fingerprint} {region} 127.0.0.1") for region in regions]
+    keys = [client.create("first") for client in clients]
+    for region in regions:
+        command(dev.env, "move", "roaming", "--key", new_key(dev_server.client(dev.endpoint, "kms", "test", region)))
+        for client, key in zip(clients, keys, strict=True):
+            assert "Object" in client.call("Get", UniqueIdentifier=key)
+            client.create(region)
 
 
 def test_a_kill_during_a_move_loses_no_object(site: Site) -> None:

@@ -285,6 +285,7 @@ structure! {
     ClientSummary {
         user_name: Text = "UserName", required;
         key_tag: Text = "KeyTag";
+        key_arn: Text = "KeyArn";
     }
 }
 

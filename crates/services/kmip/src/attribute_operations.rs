@@ -41,7 +41,7 @@ impl Operation for GetAttributes {
                 match digest::attribute(request.call(), &object).await {
                     Ok(digest) => attributes.push(digest),
                     // The other attributes, above all State, do not depend on the KMS key.
-                    Err(Failure::Refused(_)) if names.len() > 1 => {
+                    Err(Failure::Refused(_) | Failure::Internal(_)) if names.len() > 1 => {
                         drop(request.call().take_denial())
                     }
                     Err(failure) => return Err(failure),

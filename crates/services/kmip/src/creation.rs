@@ -54,7 +54,7 @@ impl Operation for Create {
             .aes_length()
             .ok_or_else(|| refuse_with(InvalidField, "An AES key has 128, 192 or 256 bits."))?;
         let _guard = call.kms.locks.read(SPACE_LOCK, &object.space).await;
-        let key = spaces::key_for_new_objects(call, &object.space).await?;
+        let key = spaces::key_for_new_objects(call, &object.space)?;
         material::generate(call, &mut object, &key, bytes).await?;
         request.commit(insertion(call, &object)?).await?;
         Ok(ObjectResponse {
@@ -79,7 +79,7 @@ impl Operation for Register {
         let mut object = draft(call, input.object.object_type.0, &input.attributes).await?;
         apply_key_block(&mut object, &input.object)?;
         let _guard = call.kms.locks.read(SPACE_LOCK, &object.space).await;
-        let key = spaces::key_for_new_objects(call, &object.space).await?;
+        let key = spaces::key_for_new_objects(call, &object.space)?;
         material::import(call, &mut object, &key, input.object.material.0.expose()).await?;
         request.commit(insertion(call, &object)?).await?;
         Ok(ObjectResponse {

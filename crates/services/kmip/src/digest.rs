@@ -16,15 +16,13 @@ pub(crate) async fn attribute(
     call: &Call<'_>,
     object: &ObjectRecord,
 ) -> Result<Attribute, Failure> {
-    // A password can be guessed from its digest.
-    if object.aes_length().is_none() {
-        let get = GetRequest {
-            id: object.id.as_str().into(),
-            key_format_type: None,
-        };
-        authorize::<Get>(call, &get, &Get::targets(&get))?;
-        require_extractable(object)?;
-    }
+    // A password can be guessed from its digest, and some clients register one as an AES key.
+    let get = GetRequest {
+        id: object.id.as_str().into(),
+        key_format_type: None,
+    };
+    authorize::<Get>(call, &get, &Get::targets(&get))?;
+    require_extractable(object)?;
     let digest = material::digest(call, object).await?;
     let format = enumeration(match i64::from(object.format) {
         FORMAT_OPAQUE => FORMAT_OPAQUE,

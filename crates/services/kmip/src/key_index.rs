@@ -1,5 +1,6 @@
 //! The KMS keys that the objects of each space are under, and the condition `kmip_keys_mixed`.
 
+use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,8 +16,8 @@ use strongroom_health::{Condition, Finding, OCCURRENCES_MAX};
 use strongroom_store::{Cursor, Table};
 
 use crate::index::{SpaceIndex, hash};
-use crate::queries;
 use crate::records::{ObjectRecord, Space};
+use crate::{members, queries};
 
 pub(crate) const JOB: &str = "the check of KMIP spaces";
 const INTERVAL: Duration = Duration::from_secs(2);
@@ -109,9 +110,23 @@ async fn report(kms: &Kms) -> Result<(), Failure> {
     let mut findings = Vec::new();
     if kms.records.has_any(Table::KmipObjects, &[])? {
         let index = kms.records.view::<KeyIndex>(&()).await?;
+        let mut accounts = HashMap::new();
         for space in index.0.keys() {
             let mut keys = index.keys(space);
-            keys.extend(skip_damage(queries::space_key(&kms.records, space))?.flatten());
+            if let Some(key) = skip_damage(queries::space_key(&kms.records, space))?.flatten() {
+                keys.insert(key);
+            } else {
+                let spaces = match accounts.entry(space.account) {
+                    Entry::Occupied(known) => known.into_mut(),
+                    Entry::Vacant(new) => {
+                        let spaces = members::of_account(&kms.records, space.account).await;
+                        new.insert(skip_damage(spaces)?.unwrap_or_default())
+                    }
+                };
+                for member in spaces.get(&space.name).into_iter().flatten() {
+                    keys.extend(skip_damage(member.key(&kms.records, space))?.flatten());
+                }
+            }
             if keys.len() > 1 && findings.len() < OCCURRENCES_MAX {
                 findings.push(finding(space));
             }

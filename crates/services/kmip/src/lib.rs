@@ -17,6 +17,7 @@ mod key_index;
 mod lifecycle;
 mod locate;
 mod material;
+mod members;
 pub mod names;
 mod queries;
 pub mod records;

@@ -1,42 +1,29 @@
 //! The KMS key of a space, and the operations with which administrators choose it.
 
-use std::collections::HashSet;
-use std::ops::ControlFlow;
-
 use strongroom_aws::error::KmipException::{IllegalOperation, InvalidField, ItemNotFound};
 use strongroom_aws::kmip::{
     CheckClientRequest, CheckClientResponse, ClientSummary, ClientSummaryList, DEFAULT_KEY,
-    DescribeSpaceRequest, DescribeSpaceResponse, KEY_TAG, KMS_OPERATIONS, SPACE_TAG, Text,
-    TextList, UpdateSpaceRequest, UpdateSpaceResponse,
+    DescribeSpaceRequest, DescribeSpaceResponse, KEY_TAG, KMS_OPERATIONS, Text, TextList,
+    UpdateSpaceRequest, UpdateSpaceResponse,
 };
 use strongroom_core::access::authorize::{Authorized, Entity, Operation, Target};
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, refuse_with, skip_damage};
 use strongroom_core::identity::Caller;
 use strongroom_core::request::lock_and_reauthorize;
-use strongroom_core::storage::records::UserRecord;
 use strongroom_core::storage::repository::{Changes, EntityName};
-use strongroom_core::storage::scan;
-use strongroom_service_iam::certificate_index::CertificateIndex;
-use strongroom_store::{Cursor, StoreVersion};
 
 use crate::authorization::resource;
 use crate::clients::{CREDENTIAL_PREFIX, is_space_name};
 use crate::key_index::KeyIndex;
 use crate::queries::{self, SPACE_LOCK};
 use crate::records::{Space, SpaceRecord};
-use crate::{material, regions};
+use crate::{material, members, regions};
 
-/// Returns the key of the space. Without one, the client's tag decides, and then the other objects.
-pub(crate) async fn key_for_new_objects(call: &Call<'_>, space: &Space) -> Result<String, Failure> {
-    let records = &call.kms.records;
-    let tag = call.caller.tag(KEY_TAG).map(str::to_owned);
-    if let Some(key) = queries::space_key(records, space)?.or(tag) {
-        return Ok(key);
-    }
-    let mut keys = records.view::<KeyIndex>(&()).await?.keys(space);
-    let only = keys.pop_first().filter(|_| keys.is_empty());
-    Ok(only.unwrap_or_else(|| DEFAULT_KEY.to_owned()))
+/// Returns the key of the space, or else that of the client.
+pub(crate) fn key_for_new_objects(call: &Call<'_>, space: &Space) -> Result<String, Failure> {
+    let own = || call.caller.tag(KEY_TAG).unwrap_or(DEFAULT_KEY).to_owned();
+    Ok(queries::space_key(&call.kms.records, space)?.unwrap_or_else(own))
 }
 
 /// Returns a space in the account and Region of an administrator's call.
@@ -130,7 +117,7 @@ impl Operation for CheckClient {
             .kms
             .records
             .user(&EntityName::new(space.account, input.user_name.as_str()))?
-            .filter(|user| is_member(&user.record, &space))
+            .filter(|user| members::space_of(&user.record) == space.name)
             .ok_or_else(|| refuse_with(ItemNotFound, "The space has no such client."))?;
         let client = Caller::user(user, CREDENTIAL_PREFIX.to_owned(), &space.region);
         for operation in KMS_OPERATIONS {
@@ -151,41 +138,16 @@ fn targets(space: &Text) -> Vec<Target<'_>> {
     ))]
 }
 
-/// Leaves out a user who only shares the space's name, or whose key is in another Region.
 async fn clients(call: &Call<'_>, space: &Space) -> Result<Vec<ClientSummary>, Failure> {
     let records = &call.kms.records;
-    let mut certified = HashSet::new();
-    if records.version()? >= StoreVersion::V2 {
-        let index = records.view::<CertificateIndex>(&()).await?;
-        certified.extend(index.expiries().map(|(owner, _)| owner.to_owned()));
-    }
+    let mut spaces = members::of_account(records, space.account).await?;
     let mut clients = Vec::new();
-    let read = |after: Option<&Cursor>, limit| records.list_entities(&space.account, after, limit);
-    scan::each(None, read, |user: UserRecord| {
-        let key = tag(&user, KEY_TAG);
-        let region = key.and_then(|key| key.strip_prefix("arn:")?.split(':').nth(2));
-        if is_member(&user, space)
-            && (tag(&user, SPACE_TAG).is_some() || certified.contains(&user.entity.id))
-            && region.is_none_or(|region| region == space.region.as_str())
-        {
-            clients.push(ClientSummary {
-                user_name: user.entity.name.as_str().into(),
-                key_tag: key.map(Into::into),
-            });
-        }
-        ControlFlow::Continue(())
-    })
-    .await?;
+    for member in spaces.remove(&space.name).unwrap_or_default() {
+        clients.push(ClientSummary {
+            key_arn: member.key(records, space)?.map(Into::into),
+            user_name: member.name.into(),
+            key_tag: member.key_tag.map(Into::into),
+        });
+    }
     Ok(clients)
-}
-
-fn is_member(user: &UserRecord, space: &Space) -> bool {
-    tag(user, SPACE_TAG).unwrap_or(&user.entity.name) == space.name
-}
-
-fn tag<'u>(user: &'u UserRecord, key: &str) -> Option<&'u str> {
-    user.tags
-        .iter()
-        .find(|tag| tag.key.eq_ignore_ascii_case(key))
-        .map(|tag| tag.value.as_str())
 }

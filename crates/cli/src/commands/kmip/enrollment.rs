@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
-use strongroom_aws::kmip::{DEFAULT_KEY, KEY_TAG, SPACE_TAG};
+use strongroom_aws::kmip::{DEFAULT_KEY, KEY_TAG, SPACE_TAG, Text};
 use strongroom_base::Env;
 use strongroom_kmip::Operation;
 
@@ -177,6 +177,10 @@ fn choose_key(
             true => key.to_owned(),
             false => key_arn(customer, key)?,
         });
+    }
+    if keys.is_empty() && wanted.is_none() {
+        // Destroyed objects may still be restored.
+        keys.extend(space.state.key_arn.clone().map(Text::into_string));
     }
     let name = space.name;
     let is_untagged = space

@@ -56,7 +56,12 @@ pub(super) fn run(
         }
         return Err(error);
     }
-    space.set_key(customer, &key)?;
+    space.set_key(customer, &key).inspect_err(|error| {
+        // Another move came first. After any other error, the key may have been set.
+        if is_new && is_exception(error, "IllegalOperation") {
+            withdraw(customer, &space, &key);
+        }
+    })?;
     retag(customer, &space, &key)?;
     let count = move_objects(customer, name, &key)?;
     let current = Space::describe(customer, name)?;
@@ -75,7 +80,9 @@ pub(super) fn run(
 
 /// Each key has a policy of its own, so that an administrator's changes to the others remain.
 fn policy_name(key: &str) -> String {
-    format!("kmip-{}", key.rsplit('/').next().unwrap_or(key))
+    // The replicas of a multi-Region key share their ID.
+    let region = key.split(':').nth(3).unwrap_or_default();
+    format!("kmip-{region}-{}", key.rsplit('/').next().unwrap_or(key))
 }
 
 fn grant(customer: &mut Customer, space: &Space<'_>, key: &str) -> Result<(), Failed> {
@@ -111,10 +118,18 @@ fn withdraw(customer: &mut Customer, space: &Space<'_>, key: &str) {
     }
 }
 
-/// A node of an earlier release knows only the tag.
+/// A node of an earlier release knows only the tag. One that is not an ARN in this Region stays,
+/// because it may also select the client's key in other Regions.
 fn retag(customer: &mut Customer, space: &Space<'_>, key: &str) -> Result<(), Failed> {
     customer.switch_to(IAM)?;
     for client in &space.state.clients.0 {
+        let is_arn = client
+            .key_tag
+            .as_ref()
+            .is_some_and(|tag| tag.as_str().starts_with("arn:"));
+        if !is_arn || client.key_arn.is_none() {
+            continue;
+        }
         let parameters = [
             ("UserName", client.user_name.as_str()),
             ("Tags.member.1.Key", KEY_TAG),

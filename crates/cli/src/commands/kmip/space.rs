@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
 use strongroom_aws::kmip::{
-    DEFAULT_KEY, DescribeSpaceResponse, KMS_OPERATIONS, SIGNING_NAME, TARGET_PREFIX, Text,
+    DescribeSpaceResponse, KMS_OPERATIONS, SIGNING_NAME, TARGET_PREFIX, Text,
 };
 use strongroom_aws::shape::{self, Shape};
 use strongroom_client::Service;
@@ -59,11 +59,10 @@ impl<'n> Space<'n> {
         let mut keys: BTreeSet<&str> = state.object_keys.0.iter().map(Text::as_str).collect();
         if !keys.is_empty() {
             keys.extend(state.key_arn.as_ref().map(Text::as_str));
-            return keys;
         }
         for client in &state.clients.0 {
-            let key = state.key_arn.as_ref().or(client.key_tag.as_ref());
-            keys.insert(key.map_or(DEFAULT_KEY, Text::as_str));
+            let key = state.key_arn.as_ref().or(client.key_arn.as_ref());
+            keys.extend(key.map(Text::as_str));
         }
         keys
     }
