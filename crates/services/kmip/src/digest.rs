@@ -1,15 +1,15 @@
 //! The attribute Digest (KMIP 1.4 §3.17). It is computed for each request, so nothing that derives
 //! from the material is stored outside the protection of its KMS key.
 
-use strongroom_aws::kmip::{Attribute, GetRequest, Scalar, Value};
-use strongroom_core::access::authorize::{Operation, authorize};
+use strongroom_aws::kmip::{Attribute, Scalar, Value};
+use strongroom_core::access::authorize::require_on_arn;
 use strongroom_core::call::Call;
 use strongroom_core::failure::Failure;
 
 use crate::attributes::enumeration;
 use crate::material;
 use crate::records::ObjectRecord;
-use crate::retrieval::{Get, require_extractable};
+use crate::retrieval::require_extractable;
 use crate::standard::{FORMAT_OPAQUE, FORMAT_RAW, HASH_SHA_256, name, tag};
 
 pub(crate) async fn attribute(
@@ -17,11 +17,7 @@ pub(crate) async fn attribute(
     object: &ObjectRecord,
 ) -> Result<Attribute, Failure> {
     // A password can be guessed from its digest, and some clients register one as an AES key.
-    let get = GetRequest {
-        id: object.id.as_str().into(),
-        key_format_type: None,
-    };
-    authorize::<Get>(call, &get, &Get::targets(&get))?;
+    require_on_arn(call, "kmip:Get", &object.arn())?;
     require_extractable(object)?;
     let digest = material::digest(call, object).await?;
     let format = enumeration(match i64::from(object.format) {
