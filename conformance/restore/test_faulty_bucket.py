@@ -8,7 +8,7 @@ import pytest
 from botocore.exceptions import ClientError
 from deployment import STORE_KEYS, client
 from faulty_proxy import FAILURES, STALLS, FaultyProxy
-from journal_site import BUCKET, Site, assert_decrypts, destroy, encrypt, keys, new_key, wait
+from journal_site import BUCKET, Site, assert_decrypts, destroy, encrypt, journal, keys, new_key, wait
 from nodes import Node, credentials_in
 from standbys import create_standby, promote
 
@@ -52,6 +52,25 @@ def test_a_key_is_copied_despite_each_fault_of_its_upload(site: Site, proxy: Fau
         assert proxy.counts[fault] == 1
     destroy(main)
     assert keys(site.restored("b")) == created
+
+
+@pytest.mark.parametrize("suffix", [".backup", ".journal"])
+@pytest.mark.parametrize("status", ["403", pytest.param("500", marks=pytest.mark.long)])
+def test_an_unreadable_object_is_bridged(site: Site, proxy: FaultyProxy, suffix: str, status: str) -> None:
+    main = site.begin(site.single("a"))
+    created = {new_key(main)}
+    name = f"{journal(main)['file']:012}{suffix}" if suffix == ".journal" else suffix
+    created.add(new_key(main))
+    main.stop()
+    proxy.choose = lambda line: status if line.startswith("GET") and f"{name} " in line and "?" not in line else None
+    if suffix == ".journal":
+        assert f"{name} cannot be read" in site.single("b").command("restore", "--until", "end", status=1)
+    logged = len(main.log())
+    main.start()
+    wait(main, lambda: "copied the whole store" in main.log()[logged:])
+    created.add(new_key(main))
+    destroy(main)
+    assert keys(site.restored("c")) == created
 
 
 def test_a_burst_of_large_secrets_throttles_only_its_account(site: Site, proxy: FaultyProxy) -> None:

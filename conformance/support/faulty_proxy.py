@@ -14,11 +14,11 @@ from relay import Relay
 # The store has executed a request whose answer is lost, cut or withheld.
 FAILURES = ["503", "500", "closed", "lost answer", "cut answer"]
 STALLS = ["withheld request", "withheld answer"]
-_CODES = {"503": "SlowDown", "500": "InternalError"}
+_CODES = {"503": "SlowDown", "500": "InternalError", "403": "InvalidObjectState"}
 
 
 class FaultyProxy(Relay):
-    """`choose` gets each request line, and returns one of the faults or None."""
+    """`choose` gets each request line, and returns one of the faults, "403" for an archived object, or None."""
 
     def __init__(self, target: int) -> None:
         self.choose: Callable[[str], str | None] = lambda _: None

@@ -24,7 +24,7 @@ use crate::journal::fault::Fault;
 use crate::journal::file::peek;
 use crate::journal::relocation;
 use crate::journal::restoring::unreadable;
-use crate::schedule::folder::Unreadable;
+use crate::schedule::unreadable::Unreadable;
 use crate::schedule::{Name, Series, Target};
 use survey::Survey;
 

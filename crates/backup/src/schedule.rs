@@ -12,6 +12,7 @@ mod series;
 mod source;
 pub(crate) mod status;
 pub(super) mod target;
+pub(crate) mod unreadable;
 
 use std::sync::Arc;
 use std::time::Duration;

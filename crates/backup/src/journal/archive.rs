@@ -14,9 +14,9 @@ use super::fault::{Fault, Flaw};
 use super::file::{JournalFile, peek};
 use super::pulse::Pulse;
 use crate::detached::detach;
-use crate::schedule::folder::Unreadable;
 use crate::schedule::name::{Name, Series};
 use crate::schedule::target::{JOURNAL_PREFIX, Target, journal_file};
+use crate::schedule::unreadable::Unreadable;
 
 /// The journal and the backups of one series.
 #[derive(Clone)]

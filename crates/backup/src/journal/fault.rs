@@ -2,14 +2,13 @@
 
 use std::{fmt, io};
 
-use rustix::io::Errno;
 use strongroom_core::failure::Failure;
 use strongroom_health::{Condition, Finding};
 use strongroom_store::{BackupFault, StoreError};
 
 use crate::making::NotMade;
-use crate::schedule::folder::Unreadable;
 use crate::schedule::target::Target;
+use crate::schedule::unreadable::{Obstacle, Unreadable};
 
 /// Why a journal cannot be written or read.
 #[derive(Debug)]
@@ -39,7 +38,7 @@ pub(crate) enum Fault {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Flaw {
     Missing,
-    Unreadable(Errno),
+    Unreadable(Obstacle),
     Cut,
     Damaged,
     Newer,
@@ -57,7 +56,7 @@ impl Fault {
 
     pub(crate) fn of_read(error: io::Error) -> Self {
         match Unreadable::of(&error) {
-            Some(file) => Self::File(file.name.clone(), Flaw::Unreadable(file.errno)),
+            Some(file) => Self::File(file.name.clone(), Flaw::Unreadable(file.obstacle)),
             None => Self::Target(error),
         }
     }
@@ -81,9 +80,7 @@ impl Fault {
         match self {
             Self::Target(error) => target.remedy(error),
             Self::File(_, Flaw::Newer) => "upgrade this server",
-            Self::File(_, Flaw::Unreadable(_)) => {
-                "let the server's user read that file, or replace it"
-            }
+            Self::File(_, Flaw::Unreadable(obstacle)) => obstacle.remedy(),
             Self::File(..) => {
                 "put the right file back, or remove it and restart the main server, which then \
                  copies its whole store; if the journal was begun again, create the standby again"
@@ -149,7 +146,7 @@ impl fmt::Display for Flaw {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         out.write_str(match self {
             Self::Missing => "is missing",
-            Self::Unreadable(errno) => return write!(out, "cannot be read: {errno}"),
+            Self::Unreadable(obstacle) => return write!(out, "cannot be read: {obstacle}"),
             Self::Cut => "is truncated",
             Self::Damaged => "is damaged",
             Self::Newer => "was written by a newer version of Strongroom",

@@ -1,6 +1,7 @@
 //! An S3 bucket as the target of backups. Each is one PutObject, which a store applies completely
 //! or not at all, so a kill leaves nothing behind.
 
+mod diagnosis;
 mod document;
 mod download;
 mod exchange;
@@ -20,6 +21,7 @@ use strongroom_client::S3Client;
 use super::name::{Name, Series};
 use super::source::Source;
 use super::target::{Journals, LISTED_MAX, Target, check_listed};
+use super::unreadable::Unreadable;
 use crate::making::NotMade;
 use document::{Refused, texts};
 use download::Download;
@@ -157,7 +159,7 @@ impl Target for BucketTarget {
     }
 
     fn open(&self, name: &Name) -> io::Result<Box<dyn Read>> {
-        Ok(Box::new(self.get_object(name.as_str())?))
+        self.content(name.as_str(), self.get_object(name.as_str()))
     }
 
     fn remove(&self, name: &Name) -> io::Result<()> {
@@ -176,6 +178,9 @@ impl Target for BucketTarget {
         }
         if error.kind() == ErrorKind::Unsupported {
             return "use a store with conditional writes or a folder, or remove [backup] journal";
+        }
+        if let Some(object) = Unreadable::of(error) {
+            return object.obstacle.remedy();
         }
         match Refused::code_of(error) {
             None => "check that the store runs, and `endpoint` and `ca` in [backup.s3]",

@@ -19,7 +19,6 @@ use super::source::Source;
 use super::target::{Journals, Target, check_listed};
 use crate::making::NotMade;
 use stored_file::StoredFile;
-pub(crate) use stored_file::Unreadable;
 
 /// Ends the name of a backup while it is written. Its writer holds a lock on the file.
 const PARTIAL: &str = ".partial";

@@ -20,7 +20,7 @@ const TRANSIENT_CODES: [&str; 4] = [
 /// An error response.
 #[derive(Debug)]
 pub(super) struct Refused {
-    status: StatusCode,
+    pub(super) status: StatusCode,
     /// S3's error code; empty unless it is a short word, so that a store cannot write to the log.
     pub(super) code: String,
 }

@@ -7,7 +7,6 @@ use http::header::IF_NONE_MATCH;
 use tempfile::SpooledTempFile;
 
 use super::document::Refused;
-use super::download::Download;
 use super::read_ahead::ReadAhead;
 use super::upload::Upload;
 use super::{BucketTarget, PAGES_MAX, escape};
@@ -91,14 +90,15 @@ impl Journals for BucketTarget {
     }
 
     fn read(&self, journal: &str, number: u64) -> io::Result<Option<Box<dyn Read>>> {
-        if_found(self.get_object(&key(journal, number)))
+        let name = key(journal, number);
+        if_found(self.content(&name, self.get_object(&name)))
     }
 
     fn reader<'j>(&'j self, journal: &'j str) -> JournalReader<'j> {
         let mut files = ReadAhead::new(&self.store, move |number| {
             self.object_path(&key(journal, number))
         });
-        Box::new(move |number| if_found(files.read(number)))
+        Box::new(move |number| if_found(self.content(&key(journal, number), files.read(number))))
     }
 
     fn delete(&self, journal: &str, number: u64) -> io::Result<()> {
@@ -106,10 +106,10 @@ impl Journals for BucketTarget {
     }
 }
 
-fn if_found(outcome: io::Result<Download>) -> io::Result<Option<Box<dyn Read>>> {
+fn if_found(outcome: io::Result<Box<dyn Read>>) -> io::Result<Option<Box<dyn Read>>> {
     match outcome {
         Err(error) if Refused::code_of(&error) == Some("NoSuchKey") => Ok(None),
-        outcome => Ok(Some(Box::new(outcome?))),
+        outcome => outcome.map(Some),
     }
 }
 

@@ -13,6 +13,7 @@ use strongroom_client::{S3Client, S3Options};
 
 use super::BucketTarget;
 use crate::schedule::target::Journals;
+use crate::schedule::unreadable::{Obstacle, Unreadable};
 
 const CONTENT: &str = "content";
 /// Ends an answer after which the connection is closed.
@@ -181,6 +182,30 @@ fn a_broken_download_continues_only_with_the_rest_of_the_same_object() {
             succeeds.then_some(true)
         );
     }
+}
+
+#[test]
+fn an_object_is_unreadable_only_if_it_exists_and_another_can_be_read() {
+    let listing = |key: &str| {
+        ok(&format!(
+            "<ListBucketResult><Key>{key}</Key></ListBucketResult>"
+        ))
+    };
+    let (own, other) = (listing("j/000000000001.journal"), listing("other"));
+    let (denied, archived) = (error(403, "AccessDenied"), error(403, "InvalidObjectState"));
+    let check = |answers: &[&str], expected: Option<Obstacle>| {
+        let found = scripted(answers).read("j", 1).ok();
+        let failure = found.map(|file| io::read_to_string(file.unwrap()).unwrap_err());
+        assert_eq!(
+            failure.map(|error| Unreadable::of(&error).unwrap().obstacle),
+            expected
+        );
+    };
+    check(&[&archived], Some(Obstacle::Archived));
+    check(&[&denied, &own, &other, &ok("")], Some(Obstacle::Denied));
+    check(&[&denied, &own, &other, &denied], None);
+    check(&[&denied, &other, &other, &ok("")], None);
+    check(&[&denied], None);
 }
 
 #[test]

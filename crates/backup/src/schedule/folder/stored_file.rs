@@ -1,12 +1,13 @@
 //! Tells an error of one file, such as a bad sector or a wrong owner, from an outage of its folder.
 
-use std::fmt;
 use std::fs::File;
 use std::io::{self, Read};
 use std::path::Path;
 
 use rustix::fs::{Advice, fadvise};
 use rustix::io::Errno;
+
+use crate::schedule::unreadable::{Obstacle, Unreadable};
 
 /// The last two are how ext4 and XFS report corruption.
 const FILE_ERRORS: [Errno; 5] = [
@@ -17,32 +18,11 @@ const FILE_ERRORS: [Errno; 5] = [
     Errno::UCLEAN,
 ];
 
-/// The payload of an error that concerns only the file `name`.
-#[derive(Debug)]
-pub(crate) struct Unreadable {
-    pub(crate) name: String,
-    pub(crate) errno: Errno,
-}
-
 /// A file that exists. If it cannot be opened, reading it fails.
 pub(super) struct StoredFile {
     name: String,
     file: Result<File, Errno>,
 }
-
-impl Unreadable {
-    pub(crate) fn of(error: &io::Error) -> Option<&Self> {
-        error.get_ref()?.downcast_ref()
-    }
-}
-
-impl fmt::Display for Unreadable {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(out, "{}: {}", self.name, self.errno)
-    }
-}
-
-impl std::error::Error for Unreadable {}
 
 impl StoredFile {
     pub(super) fn open(folder: &Path, name: String) -> io::Result<Self> {
@@ -74,7 +54,7 @@ impl Read for StoredFile {
             errno.kind(),
             Unreadable {
                 name: self.name.clone(),
-                errno,
+                obstacle: Obstacle::System(errno),
             },
         ))
     }

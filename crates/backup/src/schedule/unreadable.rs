@@ -1,0 +1,65 @@
+//! An error that concerns one file, while the rest of its target works.
+
+use std::{fmt, io};
+
+use rustix::io::Errno;
+
+/// The payload of an error that concerns only the file `name`. As a reader, it fails with that error.
+#[derive(Clone, Debug)]
+pub(crate) struct Unreadable {
+    pub(crate) name: String,
+    pub(crate) obstacle: Obstacle,
+}
+
+/// Why a file that exists cannot be read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Obstacle {
+    System(Errno),
+    Archived,
+    Denied,
+    Failing,
+}
+
+impl Unreadable {
+    pub(crate) fn of(error: &io::Error) -> Option<&Self> {
+        error.get_ref()?.downcast_ref()
+    }
+}
+
+impl io::Read for Unreadable {
+    fn read(&mut self, _: &mut [u8]) -> io::Result<usize> {
+        Err(io::Error::other(self.clone()))
+    }
+}
+
+impl fmt::Display for Unreadable {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(out, "{}: {}", self.name, self.obstacle)
+    }
+}
+
+impl std::error::Error for Unreadable {}
+
+impl Obstacle {
+    pub(crate) fn remedy(self) -> &'static str {
+        match self {
+            Self::System(_) => "let the server's user read that file, or replace it",
+            Self::Archived => {
+                "restore that object from its archive, and exempt the target from archiving"
+            }
+            Self::Denied => "allow the access key to read and decrypt that object, or replace it",
+            Self::Failing => "check the store's log, or replace that object",
+        }
+    }
+}
+
+impl fmt::Display for Obstacle {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::System(errno) => write!(out, "{errno}"),
+            Self::Archived => out.write_str("the store has archived it"),
+            Self::Denied => out.write_str("the store denies access to it"),
+            Self::Failing => out.write_str("the store keeps failing to send it"),
+        }
+    }
+}
