@@ -183,6 +183,8 @@ impl KmsClient {
             let outcome = self.send(operation, input).await;
             let may_pass = match &outcome {
                 Ok(response) => is_transient(response.status()),
+                // Another node behind the same address may have a valid certificate.
+                Err(NotDone::Unreachable(Unreachable::Tls(_))) => true,
                 Err(error) => matches!(error, NotDone::Unreachable(cause) if cause.is_transient()),
             };
             if !(is_repeatable && may_pass && backoff.wait().await) {
