@@ -32,3 +32,16 @@ def test_request_metrics_outlast_a_restart_without_entering_the_journal(site: Si
     for node, requests in (main, 2), (site.restored("b"), 1):
         assert total(node, "AWS/KMS", "SuccessfulRequest", KeyArn=key, Operation="Encrypt") == requests
         assert total(node, "App", "Jobs") == 10
+
+
+def test_a_damaged_metric_store_is_reported_and_stops_nothing(site: Site) -> None:
+    main = site.begin(site.single("a"))
+    main.stop()
+    (main.data / "local/store.db").write_bytes(b"x" * 5000)
+    main.start()
+    new_key(main)
+    main.reports("job_failing", "`local`", "move that folder aside")
+    main.stop()
+    (main.data / "local").rename(site.folder / "aside")
+    main.start()
+    main.ends("job_failing")

@@ -164,7 +164,15 @@ fn of_records(kms: &Kms) -> Vec<Finding> {
     }
     findings.extend(kms.records.check_damage());
     if kms.earlier_records().is_some() {
-        findings.extend(kms.local_records().check_damage());
+        let remedy = "check the disk; stop the server, and remove the folder `local` from its data folder, \
+                      which loses only CloudWatch samples and can repeat syslog events";
+        let damage = kms.local_records().check_damage().into_iter();
+        findings.extend(damage.map(|found| found.condition.found(found.cause, remedy)));
+    } else if kms.settings.journal.is_some() {
+        findings.push(Condition::JobFailing.found(
+            "the folder `local` in the data folder could not be opened, so metrics enlarge the journal",
+            "check the disk's free space, move that folder aside if it exists, and restart",
+        ));
     }
     findings.extend(of_hold(kms));
     let confirm =

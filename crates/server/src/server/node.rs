@@ -73,8 +73,11 @@ pub(super) fn open_local_engine(parts: &Parts) -> io::Result<Option<Arc<dyn Engi
         return Ok(None);
     }
     let failed = |error: &dyn std::fmt::Display| {
+        // The error's own remedy is meant for the main store.
+        let error = error.to_string();
+        let (cause, _) = error.split_once("; restore").unwrap_or((&error, ""));
         io::Error::other(format!(
-            "{}: {error}; it holds only this node's CloudWatch metrics and syslog position, so you can remove it",
+            "{}: {cause}; it holds only this node's CloudWatch metrics and syslog position, so you can remove it",
             path.display()
         ))
     };
@@ -85,8 +88,8 @@ pub(super) fn open_local_engine(parts: &Parts) -> io::Result<Option<Arc<dyn Engi
         });
     match opened {
         // A single server must also start on a full disk.
-        Err(error) if parts.node.is_none() && is_wanted => {
-            tracing::warn!(%error, "metrics enlarge the journal until the next start");
+        Err(error) if parts.node.is_none() => {
+            tracing::warn!(%error, "metrics go to the main store until the next start");
             Ok(None)
         }
         opened => Ok(Some(Arc::new(opened?))),
