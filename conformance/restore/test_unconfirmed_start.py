@@ -287,7 +287,10 @@ def test_retention_removes_the_former_history_only_after_the_confirmation(site: 
     assert keys(site.restored("b")) == {key}
 
 
-def test_a_confirmation_postpones_the_deletions_that_are_due(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize("mode", ["required", "off"])
+def test_a_confirmation_postpones_the_deletions_that_are_due(
+    site: Site, mode: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
     main, clock = site.single("a"), MovedClock(site.folder)
     main.program = clock.program
     clock.sign_requests(monkeypatch)
@@ -296,6 +299,11 @@ def test_a_confirmation_postpones_the_deletions_that_are_due(site: Site, monkeyp
     take_snapshot(main)
     revert_and_lose_target(site, main)
     start_unconfirmed(site, main)
+    main.stop()
+    main.settings["backup"]["journal"] = mode
+    main.configure()
+    start_unconfirmed(site, main)
+    main.reports("deletion_held", "lacked the end of the journal")
     clock.set_ahead(8 * 86400)
     main.command("domain", "confirm-clock")
 
@@ -303,6 +311,7 @@ def test_a_confirmation_postpones_the_deletions_that_are_due(site: Site, monkeyp
         assert key in main.command("resume", "--keep", "store", decision)
     wait(main, lambda: not main.status()["restrictions"])
     assert (main.connect("kms").describe_key(KeyId=key)["KeyMetadata"]["DeletionDate"] - date).days >= 30
+    wait(main, lambda: "ResumeServer" in main.command("audit", "list"))
 
 
 def test_a_backup_shows_that_a_journal_is_incomplete(site: Site) -> None:

@@ -8,7 +8,6 @@ use strongroom_base::UnixMillis;
 use strongroom_base::history::HistoryId;
 use strongroom_core::restriction::{Activity, Restriction};
 use strongroom_core::resumption::next_history;
-use strongroom_core::storage::records::lineage::BranchState;
 use strongroom_core::storage::repository::Changes;
 use strongroom_health::{Condition, Finding};
 
@@ -119,8 +118,10 @@ impl Backups {
         let kms = self
             .kms()
             .filter(|kms| !kms.records.is(Restriction::Superseded))?;
-        let (target, branch) = (self.journal_target()?, kms.records.branch().ok()??);
-        (branch.state == BranchState::Unconfirmed).then(|| Condition::DeletionHeld.found(
+        let target = self
+            .journal_target()
+            .map_or_else(|| "the backup target".to_owned(), ToString::to_string);
+        kms.records.is_unconfirmed().ok()?.then(|| Condition::DeletionHeld.found(
             format!("{target} lacked the end of the journal when the server started, so a reverted \
                      snapshot would go unnoticed"),
             "copy any earlier journal files back, and run `strongroom resume`, which compares them; \

@@ -2,6 +2,7 @@
 
 use strongroom_aws::time::iso8601;
 use strongroom_core::access::guardrails::Unchanged;
+use strongroom_core::restriction::Restriction;
 use strongroom_core::storage::journal::WAIT_MAX;
 use strongroom_core::storage::records::lineage::Settled;
 use strongroom_core::storage::records::restores::HoldCause;
@@ -45,8 +46,13 @@ pub(super) struct Plan {
 
 impl Backups {
     pub(super) async fn plan(&self, keep: Option<Side>) -> Result<Plan, Unchanged> {
-        let cause = self.unsealed()?.records.hold_cause();
-        let mut plan = Plan::default();
+        let (kms, mut plan) = (self.unsealed()?, Plan::default());
+        let cause = kms.records.hold_cause();
+        // The journal may have been turned off since.
+        plan.comparison.is_unconfirmed = kms.records.is_unconfirmed().unwrap_or(false);
+        plan.comparison.needs_settling =
+            plan.comparison.is_unconfirmed && !kms.records.is(Restriction::Restored);
+        drop(kms);
         let is_compared = match self.compare(&mut plan, keep).await {
             Ok(is_compared) => is_compared,
             Err(_) if self.journal.is_none() => false,
@@ -82,8 +88,6 @@ impl Backups {
             history: archive.id(),
             change: None,
         }));
-        comparison.is_unconfirmed = store.is_unconfirmed();
-        comparison.needs_settling = comparison.is_unconfirmed && !store.is_held;
         let evidence = archive
             .unless_stalled(2 * WAIT_MAX, self.read_evidence(archive))
             .await?;

@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use strongroom_audit::{Record, Value};
 use strongroom_core::access::guardrails::Unchanged;
-use strongroom_core::audit::server_events::{of_server, put_hold};
+use strongroom_core::audit::server_events::{encoded, of_server, put_hold};
 use strongroom_core::failure::Failure;
-use strongroom_core::held_work::{HeldWork, Intent};
+use strongroom_core::held_work::{HeldWork, Intent, Kind};
 use strongroom_core::kms::Kms;
 use strongroom_core::restriction::Restriction;
 use strongroom_core::storage::journal::WAIT_MAX;
@@ -114,8 +114,18 @@ impl Backups {
         let kms = self.unsealed()?;
         let work = resumption::review_deletions(&kms, intent).await?;
         if intent == Intent::Resume {
+            let postponed = work
+                .items
+                .get(&Kind::PostponedDeletion)
+                .map_or(0, |items| items.count)
+                .to_string();
+            let event = Record {
+                details: Some(Value::texts([("postponedDeletions", postponed.as_str())])),
+                ..of_server(&kms.env, "ResumeServer").map_err(Failure::from)?
+            };
+            let changes = Changes::default().put_outbox(&event.event_id, &encoded(&event)?);
             kms.records
-                .commit_with_journal_record(Changes::default().using_reserve(), |record| {
+                .commit_with_journal_record(changes.using_reserve(), |record| {
                     record.settle(settled);
                     if let Some(branch) = &mut record.branch {
                         branch.state = BranchState::Confirmed;

@@ -58,7 +58,7 @@ pub(in crate::commands) fn show_if_changed(
     listed: &Comparison,
     applied: &Comparison,
 ) -> io::Result<()> {
-    if is_same(listed, applied) {
+    if is_same(listed, applied) || *applied == Comparison::default() {
         return Ok(());
     }
     writeln!(Standard, "The final comparison was:")?;

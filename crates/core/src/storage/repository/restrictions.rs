@@ -92,6 +92,13 @@ impl Repository {
         Ok(stored.and_then(|stored| stored.record.branch))
     }
 
+    /// Returns whether the store has a branch for which no operator has vouched.
+    pub fn is_unconfirmed(&self) -> Result<bool, Failure> {
+        Ok(self
+            .branch()?
+            .is_some_and(|branch| branch.state == BranchState::Unconfirmed))
+    }
+
     /// Returns the kind of the hold. A server that has never been able to read its record is on hold.
     pub(crate) fn hold(&self) -> Option<Restriction> {
         let read = self.read_hold();
@@ -145,15 +152,15 @@ impl Repository {
     }
 
     fn is_uncompared(&self) -> bool {
-        let Some((journal, clock)) = self.journal.get().zip(self.gate.clock.get()) else {
-            return false;
+        let is_unconfirmed = self.is_unconfirmed();
+        let is_in_doubt = match self.journal.get().zip(self.gate.clock.get()) {
+            Some((journal, clock)) => {
+                let age = journal.confirmation().map(|found| found.time.age(&**clock));
+                age.is_none_or(|age| age > CONFIRMATION_AGE_MAX) || is_unconfirmed.unwrap_or(true)
+            }
+            // Only the journal's writer would replace a damaged record.
+            None => is_unconfirmed.unwrap_or(false),
         };
-        let age = journal.confirmation().map(|found| found.time.age(&**clock));
-        let is_confirmed = |branch: Option<Branch>| {
-            branch.is_none_or(|branch| branch.state == BranchState::Confirmed)
-        };
-        (age.is_none_or(|age| age > CONFIRMATION_AGE_MAX) || !self.branch().is_ok_and(is_confirmed))
-            && self.leading_term().is_some()
-            && self.is_finalized()
+        is_in_doubt && self.leading_term().is_some() && self.is_finalized()
     }
 }
