@@ -241,7 +241,8 @@ def test_damaged_records_are_reported(tmp_path: Path) -> None:
             server.start()
             summary = report(account, account.root)["summary"]
     assert (summary["keys"], summary["damaged_keys"]) == (2, 1)
-    assert summary["findings"] == {"rotation-off": 1, "undetermined": 2}
+    assert summary["findings"] == {"rotation-off": 1, "undetermined": 3}
+    assert "Grants can be missing, because a record is damaged" in summary["omissions"][0]
 
 
 def test_the_commands_of_the_guide_keep_hostile_text_as_text(aged: Account, reader: Json, tmp_path: Path) -> None:

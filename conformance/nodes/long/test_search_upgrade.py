@@ -42,6 +42,7 @@ def test_a_search_by_name_is_incomplete_until_all_nodes_are_upgraded(folder: pat
         kms.encrypt(KeyId=key, Plaintext=b"a")
         switch(a, NEW)
         new, old = (AccessApi(node.endpoint, cluster.root, nodes.REGION) for node in cluster)
+        assert "earlier version" in new.search_events(Principal="root")["IncompleteReasons"][0]
         assert "earlier version" in new.search_events(Resource="orders")["IncompleteReasons"][0]
         for api in (new, old):
             assert len(search(api, Operations=["Encrypt"])) == 1
