@@ -1,5 +1,6 @@
 """The commands for keys, encrypted files and signatures, checked with boto3 and OpenSSL."""
 
+import base64
 import contextlib
 import hashlib
 import hmac
@@ -12,7 +13,7 @@ import time
 from pathlib import Path
 
 import pytest
-from cryptography.hazmat.primitives.asymmetric.mldsa import MLDSA65PublicKey
+from cryptography.hazmat.primitives.asymmetric.mldsa import MLDSA87PublicKey
 from cryptography.hazmat.primitives.serialization import load_pem_public_key
 from workstation import Workstation
 
@@ -112,9 +113,14 @@ def test_deletion_shows_dependents_and_the_last_use_and_asks(me: Workstation) ->
     me.run("key create --alias k")
     me.run("secret put shop/password --key k", b"x")
     refusal = me.refused("key delete k", b"y\n")
+    assert "alias/k" in refusal
     assert "shop/password" in refusal
     assert re.search(r"last use +\w+ at 2", refusal)
-    assert "none found" not in me.refused("key delete k", **me.user("kms:DescribeKey"))
+    assert re.search(
+        "aliases +could not.*last use +could not.*ListSecrets",
+        me.refused("key delete k", **me.user("kms:DescribeKey")),
+        re.DOTALL,
+    )
     for answer, state in [("\n", "Enabled"), ("y\n", "PendingDeletion")]:
         me.converse("key delete k", ("[y/N]", answer))
         assert me.json("key describe k")["KeyState"] == state
@@ -175,9 +181,10 @@ def test_openssl_verifies_signatures(me: Workstation, spec: str, length: int, op
 
 
 def test_a_long_file_gets_a_standard_ml_dsa_signature(me: Workstation) -> None:
-    signature = sign(me, "ML_DSA_65", CONTENT)
+    signature = sign(me, "ML_DSA_87", CONTENT)
+    me.run("verify file -k k -s -", base64.encodebytes(signature))
     key = load_pem_public_key(me.run("key public k"))
-    assert isinstance(key, MLDSA65PublicKey)
+    assert isinstance(key, MLDSA87PublicKey)
     key.verify(signature, CONTENT)
 
 

@@ -64,7 +64,7 @@ def test_env_files_import_exactly(me: Workstation, encoding: str, ending: str) -
 
 def test_a_bad_file_names_the_line_shows_no_value_and_changes_nothing(me: Workstation) -> None:
     lines = [b"hunter2", b"B='hunter2", b"A=hunter2", b"B=hunter2\xe9", b"hunter2=", b"B=" + b"hunter2" * 10_000]
-    lines += [b"B=" + b"A" * 64 + b"\nhunter2=", b"hunter2==", b"B=`hunter2`"]
+    lines += [b'B={"a": "b #hunter2"}', b"B=Basic " + b"A" * 64 + b"\nhunter2=", b"hunter2==", b"B=`hunter2`"]
     members = [b'"b": hunter2', b'"a": "hunter2"', b'"b c": "hunter2"', b'"b": null']
     for content in [b"A=1\n%s\n" % line for line in lines] + [b'{"a": "1",\n%s}' % member for member in members]:
         refusal = me.refused("secret import -", content)

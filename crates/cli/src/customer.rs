@@ -268,7 +268,8 @@ impl Customer {
 
     /// Returns the URL of the following calls.
     pub(crate) fn url(&self) -> Result<String, Failed> {
-        Ok(without_login(&self.settings.url(self.client.region())?))
+        let url = self.settings.url(self.client.region())?;
+        Ok(without_login(url.trim_end_matches('/')))
     }
 
     /// Returns where the credentials come from.

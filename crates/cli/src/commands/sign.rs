@@ -20,8 +20,8 @@ use crate::{Failed, input, output};
 use message::Message;
 
 const ENDING: &str = ".sig";
-/// KMS API, Verify: the longest Signature.
-const SIGNATURE_BYTES_MAX: usize = 6144;
+/// KMS API, Verify: the longest Signature, with room for base64.
+const SIGNATURE_BYTES_MAX: usize = 2 * 6144;
 
 #[derive(clap::Args)]
 pub(crate) struct Sign {
@@ -117,6 +117,11 @@ pub(crate) fn verify(arguments: &Verify) -> Result<(), Failed> {
     }
     match is_valid {
         true => Ok(()),
+        false if signer.algorithm.is_none() && prepared.message.algorithm == message::ED25519_PH => Err(format!(
+            "this is not a valid {}\n  KMS verifies plain Ed25519 only for 1 to 4096 bytes; for such a \
+             signature, use OpenSSL with `strongroom key public`",
+            prepared.text()
+        ).into()),
         false => Err(format!(
             "this is not a valid {}\n  the file or the signature has changed, or it \
              needs another --key or --algorithm",

@@ -220,6 +220,11 @@ fn after_refusal(
         "InvalidRequestException" if message.contains("marked for deletion") => {
             Some("to use it again: strongroom secret restore NAME".to_owned())
         }
+        "DecryptionFailure" => Some(
+            "check the state of the secret's key; `strongroom key cancel-deletion` and \
+             `strongroom key enable` restore it"
+                .to_owned(),
+        ),
         "DisabledException" => Some(format!("enable it: strongroom key enable {}", key?)),
         "KMSInvalidStateException" => {
             Some(format!("check its state: strongroom key describe {}", key?))

@@ -104,7 +104,7 @@ impl Profile {
         let name = &self.name;
         if let Some(setting) = UNSUPPORTED.iter().find(|name| self.get(name).is_some()) {
             return Err(format!(
-                "the profile {name} has {setting}, which this command does not support\n  use another \
+                "the profile {name} has {setting}, which this command does not support\n  with AWS CLI 2, use another \
                  profile with: credential_process = aws configure export-credentials --profile {name}"
             ).into());
         }

@@ -65,7 +65,11 @@ fn take_name<'a>(rest: &mut &'a str) -> Result<&'a str, &'static str> {
 fn take_value(rest: &mut &str) -> Result<String, &'static str> {
     let start = rest.trim_start_matches(BLANKS);
     if !start.starts_with(QUOTES) {
-        let value = without_comment(take_line(rest)?);
+        let line = take_line(rest)?;
+        let value = without_comment(line);
+        if value != line.trim_matches(BLANKS) && !value.matches('"').count().is_multiple_of(2) {
+            return Err("a # follows an open quote; put the whole value in single quotes");
+        }
         check_unquoted(value, rest.lines().nth(1).unwrap_or_default().trim())?;
         return Ok(value.to_owned());
     }
@@ -86,15 +90,14 @@ fn take_value(rest: &mut &str) -> Result<String, &'static str> {
 
 /// Refuses a value that may continue on the next line, or that other programs read as quoted.
 fn check_unquoted(value: &str, next_line: &str) -> Result<(), &'static str> {
-    let is_base64 = |text: &str| {
-        text.bytes()
-            .all(|byte| byte.is_ascii_alphanumeric() || b"+/-_".contains(&byte))
-    };
+    let is_base64 = |letter: char| letter.is_ascii_alphanumeric() || "+/-_".contains(letter);
+    let columns = value.len() - value.trim_end_matches(is_base64).len();
+    let is_usual_name = next_line.contains('_') && !next_line.contains(char::is_lowercase);
     // With its padding, the last line of base64 looks like an assignment.
-    let is_wrapped = BASE64_COLUMNS.contains(&value.len())
-        && is_base64(value)
-        && next_line.strip_suffix('=').is_some_and(is_base64)
-        && (value.len() + next_line.len()).is_multiple_of(4);
+    let is_wrapped = BASE64_COLUMNS.contains(&columns)
+        && next_line.trim_start_matches(is_base64) == "="
+        && (columns + next_line.len()).is_multiple_of(4)
+        && !is_usual_name;
     let is_open_pem = value.starts_with("-----BEGIN") && !value.contains("-----END");
     if is_wrapped || is_open_pem || value == "=" || value.ends_with('\\') {
         return Err("this may be part of a value of several lines; put the whole value in quotes");

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use strongroom_client::Service;
 
-use super::{Target, describe, shown};
+use super::{Target, shown};
 use crate::confirmation::Confirmation;
 use crate::customer::{Asked, Customer};
 use crate::json::{self, items, member, text};
@@ -33,7 +33,7 @@ pub(super) struct Arguments {
 
 pub(super) fn run(Arguments { days, yes, target }: &Arguments) -> Result<(), Failed> {
     let mut customer = target.open()?;
-    let key = describe(&mut customer, &target.key)?;
+    let key = customer.describe_key(&target.key)?;
     let arn = text(&key, "Arn");
     if key.get("DeletionDate").is_some() {
         return Err(format!(
@@ -43,7 +43,7 @@ pub(super) fn run(Arguments { days, yes, target }: &Arguments) -> Result<(), Fai
         .into());
     }
     show("key", arn);
-    show("aliases", &shown(member(&key, "Aliases")));
+    show("aliases", &aliases(&mut customer, arn));
     show("description", text(&key, "Description"));
     show("last use", &last_use(&mut customer, arn));
     match dependents(&mut customer, arn) {
@@ -68,6 +68,20 @@ pub(super) fn run(Arguments { days, yes, target }: &Arguments) -> Result<(), Fai
         json::print(&scheduled)?;
     }
     Ok(())
+}
+
+fn aliases(customer: &mut Customer, arn: &str) -> String {
+    let input = json!({ "KeyId": arn });
+    match customer.list_first(&Asked::of("ListAliases"), "Aliases", input, usize::MAX) {
+        Ok(aliases) => {
+            let names: Vec<&str> = aliases
+                .iter()
+                .map(|alias| text(alias, "AliasName"))
+                .collect();
+            names.join(", ")
+        }
+        Err(error) => format!("could not be checked: {error}"),
+    }
 }
 
 fn last_use(customer: &mut Customer, arn: &str) -> String {
@@ -120,7 +134,7 @@ fn show_dependents(response: &Value) {
         }
     }
     for gap in gaps.iter().chain([member(response, "NotChecked")]) {
-        show("not checked", &shown(gap));
+        show("caution", &shown(gap));
     }
 }
 

@@ -16,7 +16,7 @@ use crate::json::{blob, items};
 const RAW_BYTES_MAX: usize = 4096;
 const PIECE_BYTES: u64 = 256 << 10;
 const ED25519: &str = "ED25519_SHA_512";
-const ED25519_PH: &str = "ED25519_PH_SHA_512";
+pub(super) const ED25519_PH: &str = "ED25519_PH_SHA_512";
 /// What OpenSSL verifies without options. The other key specs have one algorithm.
 const PREFERRED: [&str; 2] = ["RSASSA_PKCS1_V1_5_SHA_256", ED25519];
 const INVALID_KEY: &str = "the server returned an invalid public key";
