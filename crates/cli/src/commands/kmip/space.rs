@@ -82,7 +82,7 @@ impl<'n> Space<'n> {
         Err(format!(
             "the client {client} could not use the key: {}\n  choose another key, or enable this \
              one and let its policy allow {} for the account, or with a condition on \
-             aws:PrincipalArn",
+             aws:PrincipalArn; if the client is suspended, change its tag kmip:space",
             printable(obstacle),
             kms_actions().join(", ")
         )
