@@ -71,4 +71,5 @@ def test_a_disk_opens_after_its_cluster_is_restored_twice(owner: Owner) -> None:
     run(cluster, OPEN)
     latest = restore(cluster)
     assert labels(owner, table(cluster) + table(latest)) == [original.id, latest.id]
+    assert labels(owner, table(latest) + table(cluster)) == [latest.id, original.id]
     run(latest, OPEN)

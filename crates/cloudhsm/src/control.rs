@@ -275,6 +275,7 @@ impl Hsm {
             keys,
             label,
             token_label,
+            created: command.created,
             is_for_development: command.is_for_development,
             records: Records::new(self.budget.heap()),
         });
@@ -363,6 +364,7 @@ impl Hsm {
             keys: loading.keys,
             label: loading.label,
             token_label: loading.token_label,
+            created: loading.created,
             is_for_development: loading.is_for_development,
             certificate: command.certificate.to_vec(),
             records,

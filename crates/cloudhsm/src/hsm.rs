@@ -73,6 +73,7 @@ pub(crate) struct Loading {
     pub(crate) keys: ClusterKeys,
     pub(crate) label: String,
     pub(crate) token_label: String,
+    pub(crate) created: i64,
     pub(crate) is_for_development: bool,
     pub(crate) records: Records,
 }
@@ -82,6 +83,7 @@ pub(crate) struct ClusterState {
     pub(crate) keys: ClusterKeys,
     pub(crate) label: String,
     pub(crate) token_label: String,
+    pub(crate) created: i64,
     pub(crate) is_for_development: bool,
     /// The cluster certificate in DER, or empty.
     pub(crate) certificate: Vec<u8>,

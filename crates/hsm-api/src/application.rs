@@ -549,8 +549,8 @@ commands! {
 
     /// Returns the cluster's mode. Needs no login. An HSM without this command is unrestricted.
     120 GetMode {} -> Mode;
-    /// Returns the token label of a restored cluster's original, or nothing. Needs no login.
-    121 GetInheritedLabel {} -> String;
+    /// Returns the token label of a restored cluster's original. Needs no login.
+    121 GetInheritedLabel {} -> InheritedLabel;
 }
 
 crate::message! {
@@ -568,6 +568,13 @@ crate::message! {
         certificate: Vec<u8>,
         /// The application's login status.
         state: LoginStatus,
+    }
+    /// The reply to GetInheritedLabel.
+    InheritedLabel {
+        /// The label, or empty if the cluster has inherited none.
+        label: String,
+        /// When the cluster was created, in milliseconds since the Unix epoch.
+        created: i64,
     }
     /// The reply to GetTokenState.
     TokenState {

@@ -54,6 +54,8 @@ commands! {
         label: &'a [u8],
         /// The PKCS#11 token label, which a restored cluster shares with its original.
         token_label: &'a [u8],
+        /// When the cluster was created, in milliseconds since the Unix epoch.
+        created: i64,
         /// Whether this is a development cluster, which allows short passwords.
         is_for_development: bool,
         /// The mode of a new cluster. An existing cluster has the mode in its seal.

@@ -1,9 +1,9 @@
 //! The label of a cluster's token, by which stored PKCS#11 URIs select it.
 //!
 //! A restored cluster inherits the label of its original. It yields that label to the original and
-//! to earlier clones in the same configuration, so that a test copy does not take over their URIs.
+//! to older clones in the same configuration, so that a test copy does not take over their URIs.
 
-use strongroom_hsm_api::application::GetInheritedLabel;
+use strongroom_hsm_api::application::{GetInheritedLabel, InheritedLabel};
 use strongroom_hsm_api::error::ErrorCode;
 
 use crate::{ClientError, Cluster, Hsm};
@@ -15,9 +15,7 @@ pub(crate) const LABEL_BYTES_MAX: usize = 32;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TokenLabel {
     configured: Option<String>,
-    /// The clusters before and after this one.
-    earlier: Vec<Cluster>,
-    later: Vec<Cluster>,
+    others: Vec<Cluster>,
 }
 
 impl TokenLabel {
@@ -33,20 +31,11 @@ impl TokenLabel {
         if let Some(label) = &self.configured {
             return Ok(label.clone());
         }
-        let is_free = |label: &String| {
-            !self
-                .earlier
-                .iter()
-                .chain(&self.later)
-                .any(|other| owns(other, label))
-                && !self
-                    .earlier
-                    .iter()
-                    .any(|other| is_other_heir(other, own, label))
-        };
+        let is_free =
+            |claim: &InheritedLabel| !self.others.iter().any(|other| precedes(other, claim));
         Ok(inherited(hsm)?
             .filter(is_free)
-            .unwrap_or_else(|| own.to_owned()))
+            .map_or_else(|| own.to_owned(), |claim| claim.label))
     }
 }
 
@@ -61,36 +50,31 @@ pub(crate) fn is_valid(label: &str) -> bool {
 pub(crate) fn link(clusters: &mut [Cluster]) {
     let all = clusters.to_vec();
     for (position, cluster) in clusters.iter_mut().enumerate() {
-        cluster.label.earlier = all.iter().take(position).cloned().collect();
-        cluster.label.later = all.iter().skip(position + 1).cloned().collect();
+        cluster.label.others.clone_from(&all);
+        cluster.label.others.remove(position);
     }
 }
 
-fn inherited(hsm: &Hsm) -> Result<Option<String>, ClientError> {
+fn inherited(hsm: &Hsm) -> Result<Option<InheritedLabel>, ClientError> {
     match hsm.call(&GetInheritedLabel {}) {
         Err(ClientError::Refused(ErrorCode::FunctionNotSupported)) => Ok(None),
-        reply => Ok(Some(reply?).filter(|label| !label.is_empty())),
+        reply => Ok(Some(reply?).filter(|claim| !claim.label.is_empty())),
     }
 }
 
-/// Whether `label` is the configured label of `cluster`, or else its id.
-fn owns(cluster: &Cluster, label: &str) -> bool {
-    let id = cluster.id.as_ref().unwrap_or(&cluster.name);
-    match &cluster.label.configured {
-        Some(configured) => configured == label,
-        None if Cluster::is_id(id) => id == label,
-        None => ask(cluster).is_ok_and(|(id, _)| id == label),
+/// Whether `cluster` has the better right to the label of `claim`.
+fn precedes(cluster: &Cluster, claim: &InheritedLabel) -> bool {
+    if let Some(configured) = &cluster.label.configured {
+        return *configured == claim.label;
     }
-}
-
-fn is_other_heir(cluster: &Cluster, own: &str, label: &str) -> bool {
-    cluster.label.configured.is_none()
-        && ask(cluster)
-            .is_ok_and(|(id, inherited)| id != own && inherited.as_deref() == Some(label))
+    let is_older =
+        |rival: InheritedLabel| rival.label == claim.label && rival.created < claim.created;
+    *cluster.id.as_ref().unwrap_or(&cluster.name) == claim.label
+        || ask(cluster).is_ok_and(|(id, rival)| id == claim.label || rival.is_some_and(is_older))
 }
 
 /// Returns the own and the inherited label of another cluster.
-fn ask(cluster: &Cluster) -> Result<(String, Option<String>), ClientError> {
+fn ask(cluster: &Cluster) -> Result<(String, Option<InheritedLabel>), ClientError> {
     let hsm = Hsm::new(cluster)?;
     Ok((hsm.greet()?.label, inherited(&hsm)?))
 }

@@ -94,6 +94,7 @@ fn serve(folder: &Path, program: &Path) {
             seal: &fs::read(&path).unwrap_or_default(),
             label: b"development",
             token_label: b"development",
+            created: 0,
             is_for_development: true,
             mode: Mode::Unrestricted,
         },

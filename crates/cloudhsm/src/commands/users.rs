@@ -237,11 +237,15 @@ impl Hsm {
         &self,
         context: &RequestContext<'_>,
         _: &api::GetInheritedLabel,
-    ) -> Result<String, ErrorCode> {
+    ) -> Result<api::InheritedLabel, ErrorCode> {
         let state = context.state;
-        Ok(match state.token_label == state.label {
+        let label = match state.token_label == state.label {
             true => String::new(),
             false => state.token_label.clone(),
+        };
+        Ok(api::InheritedLabel {
+            label,
+            created: state.created,
         })
     }
 

@@ -88,6 +88,7 @@ impl Cluster {
                 false => b"simulated".as_slice(),
             },
             token_label: b"simulated",
+            created: 0,
             is_for_development: false,
             mode: Mode::Unrestricted,
         };

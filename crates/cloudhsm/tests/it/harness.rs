@@ -150,6 +150,7 @@ fn start_member(shared_disk: Arc<Mutex<Disk>>, members: Members) -> Result<Harne
             seal: &disk.cluster,
             label: b"test",
             token_label: b"test",
+            created: 0,
             is_for_development: false,
             mode: disk.mode.unwrap_or(Mode::Unrestricted),
         },

@@ -251,6 +251,7 @@ impl Supervisor {
                     seal: identity.map_or(&[][..], |identity| &identity.seal),
                     label: self.label.as_bytes(),
                     token_label: token_label.as_bytes(),
+                    created: stored.created.0,
                     is_for_development: self.development_pin.is_some(),
                     mode: match stored.enforces_fips {
                         Some(true) => Mode::Fips,

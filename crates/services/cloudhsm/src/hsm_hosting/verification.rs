@@ -137,6 +137,7 @@ impl Verifier<'_> {
             seal: &identity.seal,
             label: b"",
             token_label: b"",
+            created: 0,
             is_for_development: false,
             mode: Mode::Unrestricted,
         };
