@@ -28,6 +28,13 @@ def dependents(account: Account, caller: Json, key: str) -> tuple[dict[str, list
     return names, " ".join(found["IncompleteReasons"])
 
 
+def add_bucket(account: Account, key: str) -> None:
+    s3 = account.client("s3")
+    s3.create_bucket(Bucket="invoices")
+    rule = {"ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": "aws:kms", "KMSMasterKeyID": key}}
+    s3.put_bucket_encryption(Bucket="invoices", ServerSideEncryptionConfiguration={"Rules": [rule]})
+
+
 def wait_for_causes(account: Account, count: int) -> list[str]:
     api = AccessApi(account.server.endpoint, account.id)
     return until(
@@ -63,14 +70,14 @@ def test_the_loss_of_a_needed_key_does_not_end_its_condition(tmp_path: Path) -> 
         account = Account(server)
         key, secrets = account.key("lost"), account.client("secretsmanager")
         secrets.create_secret(Name="database", SecretString="a", KmsKeyId=key)
+        add_bucket(account, "alias/lost")
         account.kms.schedule_key_deletion(KeyId=key, PendingWindowInDays=7)
         wait_for_causes(account, 1)
         server.control("POST", "clock", {"advance": "8d"})
-        until(lambda: wait_for_causes(account, 1)[0], lambda text: "was deleted" in text)
+        cause = until(lambda: wait_for_causes(account, 1)[0], lambda text: "was deleted" in text)
+        assert cause.endswith("Buckets, Secrets")
         [secret] = report(account, account.root)["secrets"]
         assert (secret["access"], secret["findings"][0]["type"]) == ([], "needed-unusable")
-        secrets.delete_secret(SecretId="database")
-        wait_for_causes(account, 0)
 
 
 def test_a_waiting_primary_counts_and_each_account_sees_only_its_own_data(server: ConsoleServer) -> None:
@@ -92,12 +99,10 @@ def test_a_missing_permission_is_named_and_hides_its_dependents(server: ConsoleS
     account = Account(server)
     for_trails = allow("kms:*", Principal={"Service": "cloudtrail.amazonaws.com"})
     key = account.key("orders", Policy=key_policy(account, for_trails))
-    secrets, s3 = account.client("secretsmanager"), account.client("s3")
+    secrets = account.client("secretsmanager")
     secrets.create_secret(Name="moved", SecretString="a", KmsKeyId=key)
     secrets.update_secret(SecretId="moved", KmsKeyId=account.key("other"))
-    s3.create_bucket(Bucket="invoices")
-    rule = {"ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": "aws:kms", "KMSMasterKeyID": "alias/orders"}}
-    s3.put_bucket_encryption(Bucket="invoices", ServerSideEncryptionConfiguration={"Rules": [rule]})
+    add_bucket(account, "alias/orders")
     trails = account.client("cloudtrail", region="eu-west-1")
     trails.create_trail(Name="main", S3BucketName="logs", KmsKeyId=account.describe(key)["Arn"])
     account.kms.create_grant(KeyId=key, Name="job", GranteePrincipal=account.role("job"), Operations=["Decrypt"])

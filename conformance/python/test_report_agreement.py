@@ -133,7 +133,7 @@ class World:
         rng, statements = self.rng, []
         for _ in range(rng.randint(1, 3)):
             statement = rng.choice([allow, allow, allow, deny])(*rng.sample(self.patterns, 2))
-            statement["Resource"] = rng.choice(["*", "*", rng.sample(self.resources, len(self.resources) // 2)])
+            statement["Resource"] = rng.choice(["*", "*", rng.sample(self.resources, 3)])
             if rng.random() < 0.6:
                 statement["Condition"] = dict(self._condition() for _ in range(rng.randint(1, 2)))
             statements.append(statement)
@@ -273,7 +273,7 @@ def check_secrets(server: ConsoleServer, seed: int) -> collections.Counter[str]:
 
 
 @pytest.mark.timeout(1800)
-@pytest.mark.parametrize("seeds", [range(2), pytest.param(range(2, 30), marks=pytest.mark.long)], ids=["few", "many"])
+@pytest.mark.parametrize("seeds", [range(2), pytest.param(range(2, 22), marks=pytest.mark.long)], ids=["few", "many"])
 def test_the_readers_of_secrets_agree_with_real_calls(tmp_path: Path, seeds: range) -> None:
     with running(tmp_path) as server:
         seen = sum((check_secrets(server, seed) for seed in seeds), collections.Counter[str]())

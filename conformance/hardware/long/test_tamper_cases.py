@@ -79,7 +79,7 @@ def test_a_start_that_fails_still_responds_and_the_slot_can_be_replaced(own_serv
     server.restart_sealed(INTRUSION)
     server.unseal("initial")
     [alarm] = audited(node, "TamperAlarm")
-    assert alarm["slotKeys"] == "destroyed"
+    assert alarm["slotKeys"] == "not all destroyed: cannot check the slots in hsm.seal: it is damaged"
     assert f"{alarm['sensor']} {INTRUSION} at {alarm['alarmTime']}" in audited(node, "EndSealHold")[0]["cause"]
     node.reports("auto_unseal_failing", "slot guarded was destroyed")
 

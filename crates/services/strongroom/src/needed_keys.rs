@@ -10,11 +10,12 @@ use std::time::Duration;
 
 use strongroom_aws::time::iso8601;
 use strongroom_base::Instant;
+use strongroom_base::id::AccountId;
 use strongroom_core::dependents::{self, Dependents};
 use strongroom_core::failure::{Failure, skip_damage};
 use strongroom_core::kms::Kms;
 use strongroom_core::runner::{Next, Routine};
-use strongroom_core::storage::key::{Key, KeyName};
+use strongroom_core::storage::key::KeyName;
 use strongroom_core::storage::records::{KeyRecord, KeyState};
 use strongroom_core::storage::repository::Repository;
 use strongroom_core::storage::repository::views::{Changed, View};
@@ -32,6 +33,8 @@ const PAUSE_FACTOR: u32 = 100;
 const PAUSE_FACTOR_AFTER_CHANGE: u32 = 10;
 /// A longer search counts as this long, because the machine may have been suspended.
 const DURATION_MAX: Duration = Duration::from_secs(10);
+/// A deleted key takes its aliases along, so its last dependents are reported for this long.
+const LOSS_NOTICE: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 /// The most keys of one search.
 const KEYS_AT_ONCE: usize = 10_000;
 
@@ -40,9 +43,18 @@ const KEYS_AT_ONCE: usize = 10_000;
 pub(crate) struct Watch {
     /// The end and the duration of the last search.
     last: Option<(Instant, Duration)>,
-    /// The reported keys, without their material. A cancelled deletion leaves a key disabled, and a
-    /// completed one leaves nothing, so neither ends the condition.
-    reported: HashMap<KeyName, Arc<Key>>,
+    /// A cancelled deletion leaves a key disabled, and a completed one leaves nothing, so neither ends
+    /// the condition.
+    reported: HashMap<KeyName, Needed>,
+}
+
+/// The live dependents of a reported key.
+#[derive(Clone)]
+struct Needed {
+    /// The titles of their kinds, by owner.
+    kinds: BTreeMap<AccountId, Vec<&'static str>>,
+    /// When the key was first found to be deleted.
+    lost: Option<Instant>,
 }
 
 /// The keys of all accounts that are pending deletion. The index of timers lacks a primary key that
@@ -156,73 +168,76 @@ pub(crate) fn deletion_time(key: &KeyRecord) -> String {
 async fn search(
     kms: &Kms,
     names: &[KeyName],
-    reported: &mut HashMap<KeyName, Arc<Key>>,
+    reported: &mut HashMap<KeyName, Needed>,
 ) -> Result<Vec<Finding>, Failure> {
-    let (mut findings, mut needed) = (Vec::new(), HashMap::new());
+    let now = kms.env.clock.monotonic();
+    let (mut findings, mut current) = (Vec::new(), HashMap::new());
+    let mut report = |name: &KeyName, stored: Option<&KeyRecord>, needed: Needed| {
+        if !needed.kinds.is_empty() && findings.len() < OCCURRENCES_MAX {
+            findings.extend(describe(&name.arn(), stored, &needed));
+            current.insert(name.clone(), needed);
+        }
+    };
     for names in names.chunks(KEYS_AT_ONCE) {
-        let (mut keys, mut deleted) = (Vec::new(), HashSet::new());
+        let mut keys = Vec::new();
         for name in names {
             aside().await;
             // A damaged record has its own condition. So do the gaps of the search below.
-            match skip_damage(kms.records.key(name))? {
-                Some(Some(key)) if key.state() != KeyState::Enabled => keys.push(key),
-                Some(None) => {
-                    deleted.insert(name);
-                    keys.extend(reported.get(name).cloned());
+            match (skip_damage(kms.records.key(name))?, reported.get(name)) {
+                (Some(Some(key)), _) if key.state() != KeyState::Enabled => keys.push(key),
+                (Some(None), Some(last)) => {
+                    let mut needed = last.clone();
+                    if now.since(*needed.lost.get_or_insert(now)) < LOSS_NOTICE {
+                        report(name, None, needed);
+                    }
                 }
                 _ => {}
             }
         }
         let mut found = dependents::find(kms, None, &keys).await?;
         for key in &keys {
-            let stored = Some(&key.record).filter(|_| !deleted.contains(&key.name));
-            let own = describe(
-                &key.arn,
-                stored,
-                &found.remove(&key.arn).unwrap_or_default(),
-            );
-            if !own.is_empty() && findings.len() < OCCURRENCES_MAX {
-                let mut record = key.record.clone();
-                record.materials.clear();
-                needed.insert(key.name.clone(), Arc::new(Key::new(record, 0)));
-                findings.extend(own);
-            }
+            let needed = live(&found.remove(&key.arn).unwrap_or_default());
+            report(&key.name, Some(&key.record), needed);
         }
     }
-    *reported = needed;
+    *reported = current;
     Ok(findings)
 }
 
-/// Each account learns only the kinds of its own resources.
-fn describe(arn: &str, stored: Option<&KeyRecord>, dependents: &Dependents) -> Vec<Finding> {
-    let mut kinds: BTreeMap<_, Vec<&str>> = BTreeMap::new();
+fn live(dependents: &Dependents) -> Needed {
+    let mut kinds: BTreeMap<AccountId, Vec<&str>> = BTreeMap::new();
     for group in &dependents.groups {
         for account in &group.live_accounts {
-            kinds.entry(account).or_default().push(group.kind.title);
+            kinds.entry(*account).or_default().push(group.kind.title);
         }
     }
-    let (state, remedy) = match stored {
+    Needed { kinds, lost: None }
+}
+
+/// Each account learns only the kinds of its own resources.
+fn describe(arn: &str, stored: Option<&KeyRecord>, needed: &Needed) -> Vec<Finding> {
+    let (state, next_step) = match stored {
         Some(key) if is_pending(key) => (
             format!("will be deleted {}", deletion_time(key)),
-            "run `aws kms cancel-key-deletion` and `aws kms enable-key`",
+            "the key's owner must run `aws kms cancel-key-deletion` and `aws kms enable-key`; or \
+             delete these resources, if they are no longer needed",
         ),
         Some(_) => (
             "is still unusable after its deletion was cancelled".to_owned(),
-            "run `aws kms enable-key`, after importing any missing material",
+            "the key's owner must import any missing material and run `aws kms enable-key`; or \
+             delete these resources, if they are no longer needed",
         ),
         None => (
             "was deleted".to_owned(),
-            "keep its clients running, and ask an operator to recover it from a backup",
+            "keep its clients running, and ask an operator to recover the key from a backup; \
+             even without that, this condition ends after seven days or a restart",
         ),
     };
-    let next_step = format!(
-        "the key's owner must {remedy}; or delete these resources, if they are no longer needed"
-    );
-    let findings = kinds.into_iter().map(|(account, kinds)| {
+    let findings = needed.kinds.iter().map(|(account, kinds)| {
         let kinds = kinds.join(", ");
         let cause = format!("{arn} {state}, but account {account} needs it: {kinds}");
         Condition::NeededKeyPendingDeletion
-            .found(cause, next_step.as_str())
+            .found(cause, next_step)
             .in_account(account)
     });
     findings.collect()
