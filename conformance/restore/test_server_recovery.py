@@ -164,3 +164,15 @@ def test_a_drill_notices_the_keys_that_an_earlier_recovery_missed(site: Site) ->
     assert "add --keep" in recover(other, status=1)
     recover(other, "--keep", "journal")
     assert_in_service(other, ciphertext)
+
+
+def test_an_unreadable_history_hides_no_other(site: Site) -> None:
+    node = site.begin(site.single("a"))
+    destroy(node)
+    former = site.files()
+    recover(node)
+    for file in former:
+        file.unlink()
+        file.mkdir()
+    for choice in (["--journal", site.files()[-1].parent.name], [max(site.target.glob("*.backup")).name]):
+        assert "succeeded" in recover(node, "--drill", *choice)

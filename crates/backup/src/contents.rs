@@ -110,8 +110,8 @@ impl Index {
     pub fn newest_backup(&self, target: &Arc<dyn Target>) -> Result<&Name, String> {
         let Some(newest) = self.backups.last() else {
             return Err(format!(
-                "{target} has no usable backup and no journal\n  mount or name the folder that \
-                 holds them, or name one backup file"
+                "{target} has no usable backup and no journal\n  mount its disk, check the \
+                 folder or prefix in [backup], or name a copy or one backup file"
             ));
         };
         let start = newest.series().history.map(HistoryId::start);

@@ -17,6 +17,10 @@ use super::restoring::{Request, unreadable};
 use crate::link::{Content, Link};
 use crate::schedule::name::Series;
 use crate::schedule::target::{JOURNAL_PREFIX, Target};
+use crate::schedule::unreadable::Unreadable;
+
+/// After so many files that cannot be read, the whole journal counts as unreadable.
+const UNREADABLE_MAX: usize = 3;
 
 /// The last legible file of a journal.
 pub(crate) struct JournalEnd {
@@ -28,10 +32,21 @@ pub(crate) struct JournalEnd {
 impl JournalEnd {
     /// Identifies the journal `name` by its last file that belongs there.
     pub(crate) fn read(target: &Arc<dyn Target>, name: &str) -> io::Result<Option<Self>> {
+        let (mut unreadable_files, mut last_error) = (0, None);
         for number in target.journals().numbers(name, 1)?.into_iter().rev() {
             let (summary, link) = match target.journals().read(name, number)?.map(peek) {
                 Some(Ok((summary, Some(link)))) => (summary, link),
-                Some(Err(BackupFault::Read(error))) => return Err(error),
+                Some(Err(BackupFault::Read(error))) if Unreadable::of(&error).is_none() => {
+                    return Err(error);
+                }
+                Some(Err(BackupFault::Read(error))) => {
+                    unreadable_files += 1;
+                    if unreadable_files == UNREADABLE_MAX {
+                        return Err(error);
+                    }
+                    last_error = Some(error);
+                    continue;
+                }
                 _ => continue,
             };
             let series = Series {
@@ -47,7 +62,7 @@ impl JournalEnd {
                 }));
             }
         }
-        Ok(None)
+        last_error.map_or(Ok(None), Err)
     }
 
     /// Returns the journals that have files, by domain and then the oldest first.
@@ -56,14 +71,23 @@ impl JournalEnd {
         // An archive such as journal-1a2b3c4d.tar is no journal.
         names.retain(|name| !name.contains('.'));
         names.sort();
-        let mut journals = Vec::new();
+        let (mut journals, mut last_error) = (Vec::new(), None);
         for name in names {
-            let end = Self::read(target, &name)?;
+            let end = match Self::read(target, &name) {
+                // An archived history must not hide the others.
+                Err(error) if Unreadable::of(&error).is_some() => {
+                    last_error = Some(error);
+                    None
+                }
+                end => end?,
+            };
             if end.is_some() || !target.journals().numbers(&name, 1)?.is_empty() {
                 journals.push((name, end));
             }
         }
-        Ok(journals)
+        last_error
+            .filter(|_| journals.iter().all(|(_, end)| end.is_none()))
+            .map_or(Ok(journals), Err)
     }
 
     fn start(&self) -> UnixMillis {

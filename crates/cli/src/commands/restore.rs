@@ -16,7 +16,7 @@ use crate::progress::Progress;
 use crate::{Failed, data_folder, files, object_backup, output, ownership};
 
 pub(crate) use journal::{
-    JournalPoint, ask_target, open_scheduled, target, warn_if_newer, warn_if_old,
+    JournalPoint, Scheduled, ask_target, find_scheduled, target, warn_if_newer, warn_if_old,
 };
 
 #[derive(clap::Args)]

@@ -17,7 +17,7 @@ use strongroom_server::operators::recovery::{Action, Reply, Request, parse_reaso
 use super::deleted::Search;
 use super::keys;
 use super::scratch::Scratch;
-use crate::commands::restore::{JournalPoint, open_scheduled};
+use crate::commands::restore::{JournalPoint, find_scheduled};
 use crate::confirmation::Confirmation;
 use crate::operator::{Server, unexpected};
 use crate::progress::Progress;
@@ -157,10 +157,8 @@ impl Arguments {
             )
             .into());
         }
-        if !file.exists()
-            && let Some(source) = open_scheduled(&self.server, file)?
-        {
-            return scratch.unpack(&file.display(), source);
+        if let Some((target, name)) = find_scheduled(&self.server, file)? {
+            return scratch.unpack(&file.display(), target.open(&name)?);
         }
         scratch.unpack(
             &file.display(),

@@ -12,7 +12,9 @@ use strongroom_base::{Env, hex};
 use strongroom_core::key_process::anchor::stated_domain;
 use strongroom_store::{FolderDraft, Kind};
 
-use crate::commands::restore::{JournalPoint, ask_target, target, warn_if_newer};
+use crate::commands::restore::{
+    JournalPoint, Scheduled, ask_target, find_scheduled, target, warn_if_newer,
+};
 use crate::findings::Findings;
 use crate::operator::Server;
 use crate::table::printable;
@@ -28,6 +30,7 @@ pub(super) struct Source<'s> {
 enum Place<'s> {
     Target(Arc<dyn Target>, &'s JournalPoint),
     Backup(&'s Path, files::Input, &'s Server),
+    Scheduled(Scheduled),
 }
 
 /// What was restored.
@@ -45,10 +48,15 @@ impl<'s> Source<'s> {
     ) -> Result<Self, Failed> {
         let place = match path {
             Some(file) if !file.is_dir() && !point.is_given() => {
-                let input = files::open(file).map_err(|error| {
-                    format!("{error}\n  name a backup, or the folder of the backups")
-                })?;
-                Place::Backup(file, input, server)
+                match find_scheduled(server, file)? {
+                    Some(found) => Place::Scheduled(found),
+                    None => {
+                        let input = files::open(file).map_err(|error| {
+                            format!("{error}\n  name a backup, or the folder of the backups")
+                        })?;
+                        Place::Backup(file, input, server)
+                    }
+                }
             }
             Some(folder) if object_backup::has_parts(folder) => return Err(
                 "this backup also contains S3 objects\n  use `strongroom restore --objects DIR`"
@@ -65,6 +73,9 @@ impl<'s> Source<'s> {
     pub(super) fn fill(self, out: &mut Findings, draft: &FolderDraft) -> Result<Found, Failed> {
         let found = match self.place {
             Place::Target(target, point) => from_target(out, target, point, draft)?,
+            Place::Scheduled((target, name)) => {
+                from_backup(out, name.as_str(), target.open(&name)?, draft)?
+            }
             Place::Backup(path, file, server) => {
                 from_backup(out, &path.to_string_lossy(), file.content, draft)
                     .inspect(|found| warn_if_newer(server, &found.summary))?
@@ -131,7 +142,12 @@ fn from_target(
         });
     }
     let newest = index.newest_backup(&target)?;
-    from_backup(out, newest.as_str(), target.open(newest)?, draft)
+    from_backup(out, newest.as_str(), target.open(newest)?, draft).map_err(|error| {
+        format!(
+            "{error}\n  to recover an earlier backup, add its name from `strongroom backup list`"
+        )
+        .into()
+    })
 }
 
 fn from_backup(

@@ -1,6 +1,6 @@
 //! Restores a point of a backup journal.
 
-use std::io::{ErrorKind, Read};
+use std::io::ErrorKind;
 use std::path::Path;
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
@@ -9,7 +9,7 @@ use strongroom_aws::time::{iso8601, typed};
 use strongroom_backup::Summary;
 use strongroom_backup::contents::Index;
 use strongroom_backup::journal::{self, Request, Restored, Until};
-use strongroom_backup::schedule::{FolderTarget, Target};
+use strongroom_backup::schedule::{FolderTarget, Name, Target};
 use strongroom_base::{Env, access, input};
 use strongroom_store::{FolderDraft, Kind};
 
@@ -143,12 +143,14 @@ pub(crate) fn ask_target<T: Send + 'static>(
     receiver.recv_timeout(TARGET_WAIT_MAX).ok()?
 }
 
-/// Opens the scheduled backup that is called `name` in the configured target, if there is one.
-pub(crate) fn open_scheduled(
-    server: &Server,
-    name: &Path,
-) -> Result<Option<Box<dyn Read>>, Failed> {
-    let name = name.to_str().filter(|name| name.starts_with("strongroom-"));
+/// A backup in a target.
+pub(crate) type Scheduled = (Arc<dyn Target>, Name);
+
+/// Looks for a backup called `file` in the configured target, unless there is such a file here.
+pub(crate) fn find_scheduled(server: &Server, file: &Path) -> Result<Option<Scheduled>, Failed> {
+    let name = file
+        .to_str()
+        .filter(|name| name.starts_with("strongroom-") && !file.exists());
     let Some((name, Ok(target))) = name.map(|name| (name, target(server, None, &Env::system())))
     else {
         return Ok(None);
@@ -157,7 +159,7 @@ pub(crate) fn open_scheduled(
         .backups
         .into_iter()
         .find(|backup| backup.as_str() == name);
-    Ok(found.map(|backup| target.open(&backup)).transpose()?)
+    Ok(found.map(|backup| (target, backup)))
 }
 
 /// Returns `folder` as a target, or else the configured one.
