@@ -4,7 +4,7 @@ import pathlib
 import shutil
 
 import pytest
-from journal_site import Site, assert_decrypts, encrypt, keys, new_key, wait, wait_for_copy
+from journal_site import Site, accept, assert_decrypts, encrypt, keys, new_key, wait, wait_for_copy
 from moved_clock import MovedClock
 from nodes import Node
 from recovering import recover
@@ -357,3 +357,13 @@ def test_the_keys_of_three_branches_can_be_united(site: Site) -> None:
     for name, key in created.items():
         recover(main, key, "--until", "end", "--journal", name)
     assert keys(main) == {own, *created.values()}
+
+
+def test_a_move_to_a_server_without_a_journal_still_catches_up(site: Site) -> None:
+    main, new = site.begin(site.single("a")), site.single("b", journal="off")
+    key = new_key(main)
+    accept(new, site.restore(new, "--until", "end"))
+    changes = Changes(main, key)
+    main.stop()
+    new.command("resume", "--yes")
+    changes.assert_recovered(new)

@@ -13,7 +13,7 @@ use crate::failure::{Failure, skip_damage};
 use crate::held_work::{HeldWork, Intent, Kind};
 use crate::kms::Kms;
 use crate::storage::records::lineage::Settled;
-use crate::storage::records::restores::{JournalRecord, RestoreRecord};
+use crate::storage::records::restores::{HoldCause, JournalRecord, RestoreRecord};
 use crate::storage::repository::Changes;
 
 /// Keeps a second operator from changing records after the first has ended the hold.
@@ -135,10 +135,15 @@ async fn end_hold(
     settled: &[Settled],
 ) -> Result<(), Failure> {
     let branch = skip_damage(kms.records.branch())?.flatten();
+    let discarded = match record.cause {
+        Some(HoldCause::Chosen { newest, .. }) => Some(newest),
+        _ => None,
+    };
     let known = settled
         .iter()
         .map(|journal| journal.history)
         .chain(record.previous)
+        .chain(discarded)
         .chain(branch.map(|branch| branch.history));
     let history = next_history(&kms.env, known);
     record.history = Some(history.0);

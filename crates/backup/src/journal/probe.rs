@@ -97,7 +97,8 @@ impl Backups {
     /// Returns `None` unless this is a node that would write a journal if it led.
     async fn probe(&self) -> Option<Result<(), Fault>> {
         let kms = self.kms().filter(|kms| {
-            kms.nodes().is_some()
+            self.journal.is_some()
+                && kms.nodes().is_some()
                 && kms.is_current()
                 && kms.may(Activity::RunSchedules)
                 && kms.records.is_finalized()

@@ -10,7 +10,7 @@ use strongroom_core::storage::records::restores::HoldCause;
 use super::comparison::{Comparison, Difference, Side};
 use super::copy::JournalCopy;
 use super::evidence::{Evidence, History};
-use super::subject::{Subject, continues_all};
+use super::subject::{Subject, continues_all, own_history};
 use crate::Backups;
 use crate::journal::fault::Fault;
 use crate::link::Link;
@@ -48,14 +48,30 @@ impl Backups {
     pub(super) async fn plan(&self, keep: Option<Side>) -> Result<Plan, Unchanged> {
         let (kms, mut plan) = (self.unsealed()?, Plan::default());
         let cause = kms.records.hold_cause();
-        // The journal may have been turned off since.
-        plan.comparison.is_unconfirmed = kms.records.is_unconfirmed().unwrap_or(false);
-        plan.comparison.needs_settling =
-            plan.comparison.is_unconfirmed && !kms.records.is(Restriction::Restored);
+        let is_held = kms.records.is(Restriction::Restored);
+        let is_unconfirmed = kms.records.is_unconfirmed().unwrap_or(false);
+        plan.comparison.is_unconfirmed = is_unconfirmed;
+        plan.comparison.needs_settling = is_unconfirmed && !is_held;
+        if self.journal.is_none() && !is_held && !is_unconfirmed && keep != Some(Side::Journal) {
+            return Ok(plan);
+        }
+        let had_journal = kms
+            .records
+            .lineage()
+            .await?
+            .is_some_and(|lineage| lineage.target.is_some() || lineage.branch.is_some());
+        // If its journal cannot be read now, a writer compares it later.
+        if is_held && let Ok(history) = own_history(kms.records.journal_keys()) {
+            plan.settled.push(Settled {
+                history: history.map_or([0; 8], |id| id.0),
+                change: None,
+            });
+        }
         drop(kms);
+        // Turning the journal off stops its writing, but its files remain evidence.
         let is_compared = match self.compare(&mut plan, keep).await {
             Ok(is_compared) => is_compared,
-            Err(_) if self.journal.is_none() => false,
+            Err(_) if self.journal.is_none() && !had_journal => false,
             Err(fault) => {
                 plan.comparison.warnings.push(format!(
                     "the store cannot be compared with its journal ({fault}), so it may lack keys \
@@ -68,7 +84,7 @@ impl Backups {
             matches!(
                 cause,
                 Some(HoldCause::Behind | HoldCause::CaughtUp | HoldCause::Forked)
-            ) || plan.comparison.is_unconfirmed,
+            ) || plan.comparison.needs_settling,
             |side| side == Side::Journal,
         );
         if !is_compared && needs_journal {
@@ -83,11 +99,6 @@ impl Backups {
     async fn compare(&self, plan: &mut Plan, keep: Option<Side>) -> Result<bool, Fault> {
         let store = self.describe_open_store().await?;
         let (archive, comparison) = (&store.archive, &mut plan.comparison);
-        // If its journal cannot be read now, the writer compares it later.
-        plan.settled.extend(store.is_held.then(|| Settled {
-            history: archive.id(),
-            change: None,
-        }));
         let evidence = archive
             .unless_stalled(2 * WAIT_MAX, self.read_evidence(archive))
             .await?;

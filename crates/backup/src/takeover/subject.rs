@@ -48,8 +48,10 @@ impl Backups {
     /// Returns the journal that `store` writes, or wrote before its hold.
     pub(crate) fn own_archive(&self, store: &SealedStore) -> Result<Archive, Fault> {
         let target = self
-            .journal_target()
-            .ok_or_else(|| Fault::local("no journal is configured"))?;
+            .schedule
+            .as_ref()
+            .map(|schedule| &schedule.target)
+            .ok_or_else(|| Fault::local("no backup target is configured"))?;
         let history = own_history(store)?;
         Ok(Archive::new(
             target,
