@@ -44,7 +44,7 @@ fn a_command_that_began_before_a_logout_adds_nothing_after_it() {
 fn the_largest_application_releases_its_memory_first() {
     let applications = Applications::default();
     let all = [10, 1000, 100].map(|bytes| {
-        let application = applications.join(None, |_| None, &SystemRandom);
+        let (application, _) = applications.join(None, |_| None, &SystemRandom);
         let object = Object::new(1, 7, &AttributeSet::default(), vec![0; bytes]).unwrap();
         application.add_objects(&[Arc::new(object)]).unwrap();
         application
