@@ -128,7 +128,7 @@ fn a_draft_becomes_a_store_only_with_all_changes_since_a_full_file() {
     );
     for (base, files) in cases {
         let there = scratch();
-        drop(Folder::create(there.path(), Kind::Server).unwrap());
+        drop(Folder::create(there.path(), Kind::Dev).unwrap());
         let mut draft = StoreDraft::begin(there.path()).unwrap();
         draft.replay(base).unwrap();
         for (keys, applies) in files {
