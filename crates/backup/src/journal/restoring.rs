@@ -16,7 +16,7 @@ use strongroom_store::{FolderDraft, make_folder, replace_file};
 use super::archive::Archive;
 use super::choice::{self, JournalEnd};
 use super::clock;
-use super::fault::Fault;
+use super::fault::{Fault, Flaw};
 use super::file::JournalFile;
 use super::follower::{Follower, Stop, Until};
 use super::relocation;
@@ -212,13 +212,17 @@ pub(crate) fn unreadable(target: &dyn Target, error: &io::Error) -> String {
 
 fn explain(archive: &Archive, fault: &Fault, (number, time): (u64, UnixMillis)) -> String {
     let name = &archive.name;
+    let repair = match fault {
+        Fault::File(_, Flaw::Unreadable(obstacle)) => obstacle.remedy(),
+        _ => "put the right file back",
+    };
     let remedy = match (fault.is_of_one_file(), number) {
         (false, _) => fault.remedy(&*archive.target).to_owned(),
         (true, 0) => {
-            "put the right file back, or restore one backup file without --until".to_owned()
+            format!("{repair}, or restore one backup file without --until")
         }
         (true, _) => format!(
-            "the last good position is file {number}, of {}; put the right file back, or pass \
+            "the last good position is file {number}, of {}; {repair}, or pass \
              --until {number} --journal {name} and lose all later changes",
             iso8601(time)
         ),

@@ -47,7 +47,9 @@ impl Obstacle {
             Self::Archived => {
                 "restore that object from its archive, and exempt the target from archiving"
             }
-            Self::Denied => "allow the access key to read and decrypt that object, or replace it",
+            Self::Denied => {
+                "allow the access key s3:GetObject on that object, and the use of its KMS key"
+            }
             Self::Failing => "check the store's log, or replace that object",
         }
     }

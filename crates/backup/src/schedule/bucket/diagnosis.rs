@@ -37,11 +37,15 @@ impl BucketTarget {
             _ if refused.status == StatusCode::INTERNAL_SERVER_ERROR => Obstacle::Failing,
             _ => return None,
         };
-        // It must exist, and another object must be readable.
+        // A store can give the same answers for an object that does not exist.
         self.first_names(name)
             .ok()?
             .iter()
             .find(|found| *found == name)?;
+        if obstacle == Obstacle::Denied {
+            return Some(obstacle);
+        }
+        // In an outage, a reader must not spend its retries on each object in turn.
         let other = self
             .first_names("")
             .ok()?

@@ -185,7 +185,7 @@ fn a_broken_download_continues_only_with_the_rest_of_the_same_object() {
 }
 
 #[test]
-fn an_object_is_unreadable_only_if_it_exists_and_another_can_be_read() {
+fn an_object_is_unreadable_only_if_it_exists() {
     let listing = |key: &str| {
         ok(&format!(
             "<ListBucketResult><Key>{key}</Key></ListBucketResult>"
@@ -202,9 +202,8 @@ fn an_object_is_unreadable_only_if_it_exists_and_another_can_be_read() {
         );
     };
     check(&[&archived], Some(Obstacle::Archived));
-    check(&[&denied, &own, &other, &ok("")], Some(Obstacle::Denied));
-    check(&[&denied, &own, &other, &denied], None);
-    check(&[&denied, &other, &other, &ok("")], None);
+    check(&[&denied, &own, &denied], Some(Obstacle::Denied));
+    check(&[&denied, &other], None);
     check(&[&denied], None);
 }
 
