@@ -73,6 +73,20 @@ def test_an_unreadable_object_is_bridged(site: Site, proxy: FaultyProxy, suffix:
     assert keys(site.restored("c")) == created
 
 
+def test_an_archived_backup_keeps_its_journal_files(site: Site, proxy: FaultyProxy) -> None:
+    main = site.begin(site.single("a"))
+    oldest = main.status()["backup"]["last"]["name"]
+    main.stop()
+    proxy.choose = lambda line: "403" if f"/{oldest} " in line else None
+    main.settings["backup"] |= {"interval": "1s", "keep": 100}
+    main.configure()
+    main.start()
+    main.reports("backup_failed", f"{oldest}: the store has archived it")
+    main.stop()
+    proxy.choose = lambda _: None
+    main.command("backup", "verify")
+
+
 def test_a_burst_of_large_secrets_throttles_only_its_account(site: Site, proxy: FaultyProxy) -> None:
     main = site.begin(site.single("a"))
     other = main.connect("kms", credentials_in(main.command("account", "create", "--id", "444455556666")))

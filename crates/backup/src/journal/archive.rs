@@ -175,6 +175,14 @@ impl Archive {
 
     /// Returns the file that has the snapshot of `backup`, if the backup is legible and names one.
     pub(crate) fn file_of(&self, backup: &Name) -> io::Result<Option<u64>> {
+        match self.read_file_of(backup) {
+            Err(error) if Unreadable::of(&error).is_some() => Ok(None),
+            outcome => outcome,
+        }
+    }
+
+    /// As [`Self::file_of`], but fails for a backup that may become readable again.
+    fn read_file_of(&self, backup: &Name) -> io::Result<Option<u64>> {
         let source = match self.target.open(backup) {
             // Retention may have removed it since it was listed.
             Err(_) if !self.backups()?.contains(backup) => return Ok(None),
@@ -182,7 +190,7 @@ impl Archive {
         };
         match peek(source) {
             Ok((_, link)) => Ok(link.map(|link| link.number)),
-            Err(BackupFault::Read(error)) if Unreadable::of(&error).is_none() => Err(error),
+            Err(BackupFault::Read(error)) => Err(error),
             Err(_) => Ok(None),
         }
     }
@@ -281,8 +289,12 @@ impl Archive {
         if numbers.is_empty() {
             return Ok(());
         }
-        let first_kept = match self.oldest_base()? {
-            Some((_, number)) => number,
+        let backups = self.backups()?;
+        let oldest = backups
+            .iter()
+            .find_map(|backup| self.read_file_of(backup).transpose());
+        let first_kept = match oldest.transpose()? {
+            Some(number) => number,
             None if is_on => return Ok(()),
             None => u64::MAX,
         };
