@@ -169,10 +169,10 @@ def test_a_drill_notices_the_keys_that_an_earlier_recovery_missed(site: Site) ->
 def test_an_unreadable_history_hides_no_other(site: Site) -> None:
     node = site.begin(site.single("a"))
     destroy(node)
-    former = site.files()
+    last = site.files()[-1]
     recover(node)
-    for file in former:
-        file.unlink()
-        file.mkdir()
+    last.unlink()
+    last.mkdir()
+    assert "--journal NAME" in recover(node, "--drill", status=1)
     for choice in (["--journal", site.files()[-1].parent.name], [max(site.target.glob("*.backup")).name]):
         assert "succeeded" in recover(node, "--drill", *choice)

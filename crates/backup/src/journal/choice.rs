@@ -19,9 +19,6 @@ use crate::schedule::name::Series;
 use crate::schedule::target::{JOURNAL_PREFIX, Target};
 use crate::schedule::unreadable::Unreadable;
 
-/// After so many files that cannot be read, the whole journal counts as unreadable.
-const UNREADABLE_MAX: usize = 3;
-
 /// The last legible file of a journal.
 pub(crate) struct JournalEnd {
     pub(crate) archive: Archive,
@@ -32,21 +29,11 @@ pub(crate) struct JournalEnd {
 impl JournalEnd {
     /// Identifies the journal `name` by its last file that belongs there.
     pub(crate) fn read(target: &Arc<dyn Target>, name: &str) -> io::Result<Option<Self>> {
-        let (mut unreadable_files, mut last_error) = (0, None);
         for number in target.journals().numbers(name, 1)?.into_iter().rev() {
             let (summary, link) = match target.journals().read(name, number)?.map(peek) {
                 Some(Ok((summary, Some(link)))) => (summary, link),
-                Some(Err(BackupFault::Read(error))) if Unreadable::of(&error).is_none() => {
-                    return Err(error);
-                }
-                Some(Err(BackupFault::Read(error))) => {
-                    unreadable_files += 1;
-                    if unreadable_files == UNREADABLE_MAX {
-                        return Err(error);
-                    }
-                    last_error = Some(error);
-                    continue;
-                }
+                // A file that cannot be read may be intact, so no earlier one stands in for it.
+                Some(Err(BackupFault::Read(error))) => return Err(error),
                 _ => continue,
             };
             let series = Series {
@@ -62,7 +49,7 @@ impl JournalEnd {
                 }));
             }
         }
-        last_error.map_or(Ok(None), Err)
+        Ok(None)
     }
 
     /// Returns the journals that have files, by domain and then the oldest first.
@@ -204,6 +191,9 @@ fn describe(name: &str, end: Option<&JournalEnd>) -> String {
             format!("\n  {name}  ended by a promotion at {}", iso8601(end.time))
         }
         Some(end) => format!("\n  {name}  up to {}", iso8601(end.time)),
-        None => format!("\n  {}  has no legible file", name.escape_debug()),
+        None => format!(
+            "\n  {}  has no legible file at its end",
+            name.escape_debug()
+        ),
     }
 }

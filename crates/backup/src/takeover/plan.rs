@@ -71,6 +71,10 @@ impl Backups {
         // Turning the journal off stops its writing, but its files remain evidence.
         let is_compared = match self.compare(&mut plan, keep).await {
             Ok(is_compared) => is_compared,
+            Err(fault @ Fault::File(..)) if is_held && keep.is_none() => {
+                plan.comparison.refusal = Some(format!("{fault}\n  {UNREADABLE}"));
+                return Ok(plan);
+            }
             Err(_) if self.journal.is_none() && !had_journal => false,
             Err(fault) => {
                 plan.comparison.warnings.push(format!(
