@@ -332,14 +332,15 @@ impl Hsm {
                 .unwrap_or_default();
             let user = user.filter(|user| ticket.restores(user, &state.label, now));
             let error = user.is_none().then_some(ErrorCode::UserNotLoggedIn);
-            login = (ticket.user != 0).then_some((name, error));
+            login = (ticket.user != 0).then_some((ticket.application, (name, error)));
             user
         };
         let (joined, is_first) = state.applications.join(ticket, find, &*self.random);
-        if let Some(login) = login.filter(|_| is_first) {
-            state
-                .ticket_logins
-                .audit(&state.changes, login, self.clock.monotonic());
+        let (logins, instant) = (&state.ticket_logins, self.clock.monotonic());
+        if let Some((application, login)) = login.filter(|_| is_first)
+            && logins.is_new(application, &login, instant)
+        {
+            logins.audit(&state.changes, login, instant);
         }
         if let Err(joined) = connection.attach(joined) {
             // A repeated Greet leaves the connection with its first application.

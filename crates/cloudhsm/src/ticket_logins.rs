@@ -1,6 +1,7 @@
 //! Audits the logins that tickets restore. Applications must be able to fail over while nothing can
 //! be stored, so such a login does not wait for its event, which is retried instead.
 
+use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -17,18 +18,45 @@ const UNSTORED_MAX: usize = 1024;
 const BACKLOG_MAX: usize = 256;
 const RETRY_PAUSE: Duration = Duration::from_secs(5);
 
+/// A client checks the availability of other HSMs with short connections, each of which logs in.
+const REPEAT_PAUSE: Duration = Duration::from_secs(60 * 60);
+/// Beyond this many recent logins, repeats are audited again.
+const RECENT_MAX: usize = 1024;
+
+/// An application, the name of its user, and whether its ticket was refused.
+type Repeat = ([u8; 16], String, bool);
+
 /// The name of a ticket's user, and the reason if the ticket was refused.
 pub(crate) type TicketLogin = (String, Option<ErrorCode>);
 
-/// The events that could not be stored yet.
+/// The recent events, and those that could not be stored yet.
 #[derive(Default)]
 pub(crate) struct TicketLogins {
     /// Each with the time of its last attempt.
     unstored: Mutex<Vec<(TicketLogin, Instant)>>,
     has_unstored: AtomicBool,
+    recent: Mutex<HashMap<Repeat, Instant>>,
 }
 
 impl TicketLogins {
+    /// Returns whether `application` had no such login in the last hour, and then remembers it.
+    pub(crate) fn is_new(&self, application: [u8; 16], login: &TicketLogin, now: Instant) -> bool {
+        let (user, error) = login;
+        let key = (application, user.clone(), error.is_some());
+        let mut recent = self.recent.lock().unwrap_or_else(PoisonError::into_inner);
+        if recent
+            .get(&key)
+            .is_some_and(|time| now.since(*time) < REPEAT_PAUSE)
+        {
+            return false;
+        }
+        if recent.len() >= RECENT_MAX {
+            recent.clear();
+        }
+        recent.insert(key, now);
+        true
+    }
+
     pub(crate) fn audit(self: &Arc<Self>, changes: &CommitQueue, login: TicketLogin, now: Instant) {
         if changes.backlog() >= BACKLOG_MAX {
             return self.defer(login, now);
