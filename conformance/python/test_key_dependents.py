@@ -73,6 +73,14 @@ def test_the_loss_of_a_needed_key_does_not_end_its_condition(tmp_path: Path) -> 
         add_bucket(account, "alias/lost")
         account.kms.schedule_key_deletion(KeyId=key, PendingWindowInDays=7)
         wait_for_causes(account, 1)
+        account.kms.delete_alias(AliasName="alias/lost")
+        assert "Buckets can be missing without an alias" in dependents(account, account.root, key)[1]
+        # The report of a second key shows that a search has run since.
+        other = account.key("other")
+        secrets.create_secret(Name="other", KmsKeyId=other)
+        account.kms.schedule_key_deletion(KeyId=other)
+        assert "Buckets" in " ".join(wait_for_causes(account, 2))
+        secrets.delete_secret(SecretId="other", ForceDeleteWithoutRecovery=True)
         server.control("POST", "clock", {"advance": "8d"})
         cause = until(lambda: wait_for_causes(account, 1)[0], lambda text: "was deleted" in text)
         assert cause.endswith("Buckets, Secrets")

@@ -40,6 +40,12 @@ fn visit(search: &mut Search<'_>, owned: OwnedBucketRecord) -> Result<(), Failur
             note: None,
         };
         search.add(&key.arn, dependent);
+    } else if key_id.contains("alias/") && !key_id.contains("alias/aws/") {
+        // Its objects stay under the key that the alias last had.
+        let account = record.account;
+        search.note_denial(&format!(
+            "an alias that a bucket of account {account} names, and that does not exist"
+        ));
     }
     Ok(())
 }

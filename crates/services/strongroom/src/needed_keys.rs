@@ -16,7 +16,7 @@ use strongroom_core::failure::{Failure, skip_damage};
 use strongroom_core::kms::Kms;
 use strongroom_core::runner::{Next, Routine};
 use strongroom_core::storage::key::KeyName;
-use strongroom_core::storage::records::{KeyRecord, KeyState};
+use strongroom_core::storage::records::{KeyRecord, KeyState, Millis};
 use strongroom_core::storage::repository::Repository;
 use strongroom_core::storage::repository::views::{Changed, View};
 use strongroom_core::storage::scan::Listed;
@@ -182,7 +182,7 @@ async fn search(
         let mut keys = Vec::new();
         for name in names {
             aside().await;
-            // A damaged record has its own condition. So do the gaps of the search below.
+            // A damaged record has its own condition.
             match (skip_damage(kms.records.key(name))?, reported.get(name)) {
                 (Some(Some(key)), _) if key.state() != KeyState::Enabled => keys.push(key),
                 (Some(None), Some(last)) => {
@@ -196,12 +196,45 @@ async fn search(
         }
         let mut found = dependents::find(kms, None, &keys).await?;
         for key in &keys {
-            let needed = live(&found.remove(&key.arn).unwrap_or_default());
+            let dependents = found.remove(&key.arn).unwrap_or_default();
+            let mut needed = live(&dependents);
+            if let Some(last) = reported.get(&key.name) {
+                // A deletion removes the aliases first, perhaps during the search.
+                let is_going = skip_damage(kms.records.key(&key.name))?
+                    .flatten()
+                    .is_none_or(|key| key.record.deletion == Some(Millis::DELETION_BEGUN));
+                keep_unresolved(&mut needed, last, |account, title| {
+                    is_going
+                        || dependents
+                            .gaps
+                            .iter()
+                            .any(|gap| gap.starts_with(title) && gap.contains(account.as_str()))
+                });
+            }
             report(&key.name, Some(&key.record), needed);
         }
     }
     *reported = current;
     Ok(findings)
+}
+
+/// Keeps the kinds of the `last` search that this one could not have found.
+fn keep_unresolved(
+    needed: &mut Needed,
+    last: &Needed,
+    is_unresolved: impl Fn(&AccountId, &str) -> bool,
+) {
+    for (account, titles) in &last.kinds {
+        for &title in titles {
+            if is_unresolved(account, title) {
+                let kept = needed.kinds.entry(*account).or_default();
+                if !kept.contains(&title) {
+                    kept.push(title);
+                    kept.sort_unstable();
+                }
+            }
+        }
+    }
 }
 
 fn live(dependents: &Dependents) -> Needed {
@@ -223,13 +256,13 @@ fn describe(arn: &str, stored: Option<&KeyRecord>, needed: &Needed) -> Vec<Findi
              delete these resources, if they are no longer needed",
         ),
         Some(_) => (
-            "is still unusable after its deletion was cancelled".to_owned(),
+            "is still unusable after a cancelled deletion or a recovery".to_owned(),
             "the key's owner must import any missing material and run `aws kms enable-key`; or \
              delete these resources, if they are no longer needed",
         ),
         None => (
             "was deleted".to_owned(),
-            "keep its clients running, and ask an operator to recover the key from a backup; \
+            "keep its clients running, and ask an operator for `strongroom backup recover`; \
              even without that, this condition ends after seven days or a restart",
         ),
     };
