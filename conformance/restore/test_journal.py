@@ -81,10 +81,10 @@ def test_a_held_copy_writes_nothing_and_a_resumed_one_has_its_own_journal(site: 
     copy.command("resume", "--yes")
     second, new = new_key(copy), journal(copy)["name"]
     destroy(copy)
-    refusal = copy.command("restore", "--until", "end", status=1)
+    refusal = copy.command("restore", "--until", "1", status=1)
     assert "--journal" in refusal and {old, new} == set(re.findall(r"journal-[-\w]+", refusal))
     moved = site.target.rename(site.folder / "moved")
-    accept(copy, copy.command("restore", str(moved), "--until", "end", "--journal", new))
+    accept(copy, copy.command("restore", str(moved), "--until", "end"))
     assert keys(copy) == {first, second}
 
 
