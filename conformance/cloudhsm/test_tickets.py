@@ -5,6 +5,7 @@ import pathlib
 import signal
 
 import pytest
+from audit_failures import outcomes
 from cluster import PASSWORD, ZONES, Cluster, Owner, until
 from command_line import Shell
 from moved_clock import MovedClock
@@ -39,5 +40,7 @@ def test_only_use_renews_a_ticket(
             shell.type("user delete --username alice --role crypto-user\n")
             answer = shell.read()
             assert answer["error_code"] == error_code, answer
+        outcome, code = ("failed", "UserNotLoggedIn") if error_code else ("success", None)
+        assert until(lambda: outcomes(owner.data, outcome, "CN_TICKET_LOGIN"), bool) == [code]
     finally:
         owner.stop()
