@@ -122,6 +122,8 @@ fn many_concurrent_changes_of_users_all_succeed() {
     let mut cluster = Cluster::with_users(1);
     let ticket = cluster.log_in("admin").ticket.clone();
     let admins: Vec<_> = (0..40).map(|_| cluster.connect_to(0, &ticket)).collect();
+    // Stores the audit event of the login by ticket.
+    cluster.commit(0);
     for (index, admin) in admins.iter().enumerate() {
         admin.send(&create_user(&format!("user{index}")));
     }
