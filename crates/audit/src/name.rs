@@ -4,6 +4,8 @@
 
 use std::iter::once;
 
+use strongroom_aws::RESOURCE_TYPES;
+
 /// IAM names are unique without their paths.
 const KINDS_WITH_PATHS: [&str; 6] = ["group", "instance-profile", "mfa", "policy", "role", "user"];
 /// The hexadecimal digits of the serial numbers that Private CA issues.
@@ -75,6 +77,7 @@ impl<'n> Name<'n> {
             Some((kind, id)) if kind == self.kind => self.has_path(id),
             // The slashes of a secret's name are no path.
             _ if matches!(self.kind, "" | "secret") => false,
+            _ if self.is_path() => wanted.strip_prefix('/').is_some_and(|id| self.has_id(id)),
             _ => {
                 let start = self.id.len().saturating_sub(wanted.len());
                 let parts = self.id.split_at_checked(start);
@@ -83,6 +86,12 @@ impl<'n> Name<'n> {
                 })
             }
         }
+    }
+
+    fn is_path(&self) -> bool {
+        RESOURCE_TYPES
+            .iter()
+            .any(|declared| declared.kind == self.kind && declared.path_member.is_some())
     }
 
     fn has_id(&self, id: &str) -> bool {

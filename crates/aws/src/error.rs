@@ -5,7 +5,7 @@ use crate::json::Writer;
 use crate::{s3, text};
 
 /// Where the name of an exception comes from, which decides how its message member is written.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Origin {
     /// The model of the API: `message`.
     Modelled,
@@ -48,9 +48,9 @@ macro_rules! exceptions {
             }
 
             /// Where the name comes from.
-            pub fn origin(self) -> Origin {
+            pub fn origin(self) -> $crate::error::Origin {
                 match self {
-                    $($(Self::$variant => Origin::$origin,)+)+
+                    $($(Self::$variant => $crate::error::Origin::$origin,)+)+
                 }
             }
         }
@@ -333,23 +333,38 @@ exceptions! {
     }
 }
 
-exceptions! {
-    /// A Result Reason of KMIP.
-    KmipException;
-    Common 400 {
-        AuthenticationNotSuccessful = "AuthenticationNotSuccessful",
-        CryptographicFailure = "CryptographicFailure",
-        FeatureNotSupported = "FeatureNotSupported",
-        GeneralFailure = "GeneralFailure",
-        IllegalOperation = "IllegalOperation",
-        InvalidField = "InvalidField",
-        ItemNotFound = "ItemNotFound",
-        KeyFormatTypeNotSupported = "KeyFormatTypeNotSupported",
-        MissingData = "MissingData",
-        NotExtractable = "NotExtractable",
-        PermissionDenied = "PermissionDenied",
-        Sensitive = "Sensitive",
-    }
+/// Declares the exceptions of one service, beside its shapes.
+macro_rules! service_exceptions {
+    (
+        $(#[$documentation:meta])* $enum:ident;
+        $($origin:ident $status:literal { $($variant:ident = $name:literal),+ $(,)? })+
+    ) => {
+        $crate::error::exceptions! {
+            $(#[$documentation])* $enum;
+            $($origin $status { $($variant = $name),+ })+
+        }
+
+        impl From<$enum> for $crate::error::Exception {
+            fn from(exception: $enum) -> Self {
+                Self::Service(match exception {
+                    $($($enum::$variant => &$crate::error::ServiceException {
+                        name: $name,
+                        status: $status,
+                        origin: $crate::error::Origin::$origin,
+                    },)+)+
+                })
+            }
+        }
+    };
+}
+pub(crate) use {exceptions, service_exceptions};
+
+/// An exception that a service declares with its shapes.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct ServiceException {
+    pub(crate) name: &'static str,
+    pub(crate) status: u16,
+    pub(crate) origin: Origin,
 }
 
 /// An exception of any service.
@@ -367,8 +382,8 @@ pub enum Exception {
     Secrets(SecretsException),
     /// Of Private CA or Certificate Manager.
     Certificate(CertificateException),
-    /// Of KMIP.
-    Kmip(KmipException),
+    /// Of a service that declares its own.
+    Service(&'static ServiceException),
     /// Of S3.
     S3(s3::Code),
 }
@@ -383,7 +398,7 @@ impl Exception {
             Self::CloudHsm(exception) => exception.name(),
             Self::Secrets(exception) => exception.name(),
             Self::Certificate(exception) => exception.name(),
-            Self::Kmip(exception) => exception.name(),
+            Self::Service(exception) => exception.name,
             Self::S3(code) => code.name(),
         }
     }
@@ -397,7 +412,7 @@ impl Exception {
             Self::CloudHsm(exception) => exception.status(),
             Self::Secrets(exception) => exception.status(),
             Self::Certificate(exception) => exception.status(),
-            Self::Kmip(exception) => exception.status(),
+            Self::Service(exception) => exception.status,
             Self::S3(code) => code.status(),
         }
     }
@@ -411,7 +426,7 @@ impl Exception {
             Self::CloudHsm(exception) => exception.origin(),
             Self::Secrets(exception) => exception.origin(),
             Self::Certificate(exception) => exception.origin(),
-            Self::Kmip(exception) => exception.origin(),
+            Self::Service(exception) => exception.origin,
             Self::S3(_) => Origin::Modelled,
         }
     }
@@ -450,12 +465,6 @@ impl From<SecretsException> for Exception {
 impl From<CertificateException> for Exception {
     fn from(exception: CertificateException) -> Self {
         Self::Certificate(exception)
-    }
-}
-
-impl From<KmipException> for Exception {
-    fn from(exception: KmipException) -> Self {
-        Self::Kmip(exception)
     }
 }
 
@@ -512,7 +521,7 @@ impl Refusal {
             | Exception::CloudHsm(_)
             | Exception::Secrets(_)
             | Exception::Certificate(_)
-            | Exception::Kmip(_)
+            | Exception::Service(_)
             | Exception::S3(_) => (QueryException::InternalFailure, text::INTERNAL_FAILURE),
         }
     }

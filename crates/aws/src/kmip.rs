@@ -10,7 +10,8 @@ mod value;
 pub use client::{Client, PRINCIPAL, READY_PATH, socket_account, socket_principal};
 pub use value::{Scalar, Value};
 
-use crate::error::KmipException;
+use crate::error::service_exceptions;
+use crate::resource_type::ResourceType;
 use crate::shape::OperationModel;
 use crate::{blob, boolean, integer, list, long, structure, text, timestamp};
 
@@ -29,6 +30,32 @@ pub const KMS_OPERATIONS: [&str; 3] = ["Decrypt", "Encrypt", "GenerateDataKeyWit
 /// The Key Format Type of an opaque object, which has none. Its `SecretDataType` is its Opaque Data
 /// Type. A release without opaque objects refuses this format, and so cannot misread one.
 pub const NO_FORMAT: Enumeration = Enumeration(0);
+
+pub(crate) const OBJECT: ResourceType = ResourceType {
+    service: SIGNING_NAME,
+    kind: "object",
+    name: "AWS::KMIP::Object",
+    path_member: None,
+};
+
+service_exceptions! {
+    /// A Result Reason of KMIP.
+    KmipException;
+    Common 400 {
+        AuthenticationNotSuccessful = "AuthenticationNotSuccessful",
+        CryptographicFailure = "CryptographicFailure",
+        FeatureNotSupported = "FeatureNotSupported",
+        GeneralFailure = "GeneralFailure",
+        IllegalOperation = "IllegalOperation",
+        InvalidField = "InvalidField",
+        ItemNotFound = "ItemNotFound",
+        KeyFormatTypeNotSupported = "KeyFormatTypeNotSupported",
+        MissingData = "MissingData",
+        NotExtractable = "NotExtractable",
+        PermissionDenied = "PermissionDenied",
+        Sensitive = "Sensitive",
+    }
+}
 
 blob!(secret Data, 0..=65536);
 blob!(secret Material, 1..=4096);

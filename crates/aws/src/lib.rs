@@ -14,6 +14,7 @@ pub mod kmip;
 pub mod kms;
 pub mod pem;
 pub mod query;
+pub mod resource_type;
 pub mod s3;
 pub mod secretsmanager;
 pub mod shape;
@@ -41,3 +42,6 @@ pub const APIS: &[(&str, &[shape::OperationModel])] = &[
     ("secretsmanager", secretsmanager::OPERATIONS),
     ("sts", sts::OPERATIONS),
 ];
+
+/// The resource types that services declare.
+pub const RESOURCE_TYPES: &[resource_type::ResourceType] = &[kmip::OBJECT];

@@ -29,7 +29,7 @@ use strongroom_core::state::Clocks;
 use strongroom_core::storage::repository::Changes;
 use strongroom_core::threads::aside::aside;
 use strongroom_health::Finding;
-use strongroom_store::{Kind, StoreError, Table};
+use strongroom_store::{Kind, StoreError};
 use tokio::sync::{mpsc, oneshot};
 
 pub use bucket::BucketTarget;
@@ -373,7 +373,7 @@ impl Scheduler {
 
     /// Decrypts every record, because damage to one that nobody reads shows in no other way.
     async fn is_store_sound(&self) -> bool {
-        for table in Table::ALL {
+        for table in &self.backups.site.tables {
             let mut after = None;
             loop {
                 aside().await;

@@ -59,6 +59,8 @@ pub struct Site {
     pub audit: Arc<AuditLog>,
     /// Its key process.
     pub key_process: KeyProcess,
+    /// The tables of its store.
+    pub tables: Vec<strongroom_store::Table>,
 }
 
 /// The scheduled backups, journal and standby role of one server.

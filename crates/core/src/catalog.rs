@@ -6,6 +6,7 @@ use std::sync::{Arc, Weak};
 
 use strongroom_base::id::AccountId;
 use strongroom_health::Finding;
+use strongroom_store::Table;
 
 use crate::dependents;
 use crate::failure::Failure;
@@ -15,6 +16,8 @@ use crate::operation::{Op, Service};
 use crate::request::Run;
 use crate::restriction::Activity;
 use crate::runner::{self, Routine};
+use crate::storage::records::Reencode;
+use crate::storage_priority::StoragePriority;
 
 /// A boxed future. Boxing makes the service's crate compile it, instead of each crate that awaits it.
 pub type Task<'k, T> = Pin<Box<dyn Future<Output = T> + Send + 'k>>;
@@ -40,6 +43,27 @@ pub struct Definition {
     pub health: fn(&Kms, Option<AccountId>) -> Result<Vec<Finding>, Failure>,
     /// The kinds of its resources that stop working without their KMS key.
     pub dependents: &'static [dependents::Kind],
+    /// Its own tables in the store.
+    pub store_tables: &'static [Table],
+    /// The types of their records, as `records!` lists them.
+    pub records: &'static [(&'static str, Reencode)],
+    /// The storage priorities of the changes for which their verb does not decide it.
+    pub priorities: &'static [(&'static str, StoragePriority)],
+    /// The reads whose cost grows with an account's data, unless they begin with List or Search.
+    pub long_reads: &'static [&'static str],
+    /// Its condition keys, which denials show. One that ends with `/` prefixes a resource's tags.
+    pub condition_keys: &'static [&'static str],
+    /// Its calls of KMS with the permissions of its callers.
+    pub key_use: Option<KeyUse>,
+}
+
+/// Tells access reports who can use a key through a service.
+#[derive(Clone, Copy)]
+pub struct KeyUse {
+    /// The actions of the service that can lead to a call of KMS.
+    pub actions: &'static [&'static str],
+    /// The actions of those calls.
+    pub kms_actions: &'static [&'static str],
 }
 
 impl Definition {
@@ -54,7 +78,30 @@ impl Definition {
             held_work: |_, _| Box::pin(async { Ok(()) }),
             health: |_, _| Ok(Vec::new()),
             dependents: &[],
+            store_tables: &[],
+            records: &[],
+            priorities: &[],
+            long_reads: &[],
+            condition_keys: &[],
+            key_use: None,
         }
+    }
+
+    fn rows(&self) -> impl Iterator<Item = Row> {
+        self.tables
+            .iter()
+            .copied()
+            .flatten()
+            .copied()
+            .map(|mut row| {
+                let declared = self
+                    .priorities
+                    .iter()
+                    .find(|(name, _)| *name == row.op.name);
+                row.op.priority = declared.map(|(_, priority)| *priority);
+                row.op.is_long_read = self.long_reads.contains(&row.op.name);
+                row
+            })
     }
 }
 
@@ -150,8 +197,10 @@ pub struct Catalog {
 impl Catalog {
     /// Numbers the operations of `definitions` in their order.
     pub fn new(definitions: &'static [&'static Definition]) -> Self {
-        let tables = definitions.iter().flat_map(|definition| definition.tables);
-        let mut rows: Vec<Row> = tables.copied().flatten().copied().collect();
+        let mut rows: Vec<Row> = definitions
+            .iter()
+            .flat_map(|definition| definition.rows())
+            .collect();
         let mut numbers = HashMap::with_capacity(rows.len());
         for (number, row) in rows.iter_mut().enumerate() {
             row.op.number = number;
@@ -177,6 +226,28 @@ impl Catalog {
     /// Looks up the operation `name` of `service`.
     pub fn find(&self, service: &Service, name: &str) -> Option<&Row> {
         self.rows.get(*self.numbers.get(&(address(service), name))?)
+    }
+
+    /// Looks up a service by its signing name.
+    pub fn definition(&self, name: &str) -> Option<&'static Definition> {
+        self.definitions()
+            .find(|definition| definition.service.name == name)
+    }
+
+    /// Returns every table of the store.
+    pub fn store_tables(&self) -> Vec<Table> {
+        let declared = self
+            .definitions()
+            .flat_map(|definition| definition.store_tables);
+        Table::BUILT_IN.iter().chain(declared).copied().collect()
+    }
+
+    /// Returns the condition keys that the service of `action` declares.
+    pub(crate) fn condition_keys(&self, action: &str) -> &'static [&'static str] {
+        let prefix = action.split(':').next();
+        self.definitions()
+            .find(|definition| Some(definition.service.action_prefix) == prefix)
+            .map_or(&[], |definition| definition.condition_keys)
     }
 
     pub(crate) fn jobs(&self) -> impl Iterator<Item = &'static Job> + use<> {
@@ -209,6 +280,8 @@ macro_rules! table {
                 audit: $crate::operation::AuditClass::$audit,
                 answer: $crate::table!(@answer $($answer)?),
                 calls_per_second: $crate::table!(@calls $($calls)?),
+                priority: None,
+                is_long_read: false,
                 number: 0,
             },
             run: $run,

@@ -159,6 +159,7 @@ cache_names!(
     PolicyUses "policy_uses",
     Roles "roles",
     Secrets "secrets",
+    ServiceRecords "service_records",
     Sessions "sessions",
     SigningKeys "signing_keys",
     Users "users",

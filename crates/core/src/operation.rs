@@ -177,6 +177,21 @@ pub struct Op {
     pub calls_per_second: Option<u32>,
     /// Its place among all operations, by which its calls are counted.
     pub number: usize,
+    /// The storage priority that its service declares. [`StoragePriority::of`] returns the effective one.
+    pub priority: Option<StoragePriority>,
+    /// Whether its service declares it a long read.
+    pub is_long_read: bool,
+}
+
+/// How much free space a change needs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum StoragePriority {
+    /// It may not use any reserve.
+    Ordinary,
+    /// It ends access or frees space, and may use the reserves of etcd and of the disk.
+    Withdrawal,
+    /// It cancels a scheduled deletion, and is attempted as long as the store accepts writes.
+    Cancellation,
 }
 
 /// What the audit records of an answer (CloudTrail User Guide, responseElements).

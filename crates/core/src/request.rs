@@ -3,6 +3,7 @@
 
 mod attempts;
 mod measurements;
+pub mod nested;
 mod scheduling;
 
 use std::hash::Hash;

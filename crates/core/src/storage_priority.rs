@@ -1,6 +1,7 @@
 //! Decides which changes are admitted when the store or the audit log is nearly full.
 
 use crate::operation::Op;
+pub use crate::operation::StoragePriority;
 
 /// The timers complete a scheduled deletion even in a nearly full store, so refusing one of these
 /// would lose data.
@@ -8,7 +9,6 @@ pub const CANCELLATIONS: &[&str] = &[
     "CancelKeyDeletion",
     "RestoreBackup",
     "RestoreCertificateAuthority",
-    "RestoreObject",
     "RestoreSecret",
 ];
 
@@ -16,7 +16,6 @@ pub const CANCELLATIONS: &[&str] = &[
 const WITHDRAWING_VERBS: &[&str] = &[
     "Deactivate",
     "Delete",
-    "Destroy",
     "Detach",
     "Disable",
     "Disassociate",
@@ -52,21 +51,12 @@ const POLICY_REPLACEMENTS: &[&str] = &[
     "UpdateAssumeRolePolicy",
 ];
 
-/// How much free space a change needs.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum StoragePriority {
-    /// It may not use any reserve.
-    Ordinary,
-    /// It ends access or frees space, and may use the reserves of etcd and of the disk.
-    Withdrawal,
-    /// It cancels a scheduled deletion, and is attempted as long as the store accepts writes.
-    Cancellation,
-}
-
 impl StoragePriority {
     pub fn of(op: &Op) -> Self {
         let has_verb = |verb: &&str| op.name.starts_with(verb);
-        if CANCELLATIONS.contains(&op.name) {
+        if let Some(declared) = op.priority {
+            declared
+        } else if CANCELLATIONS.contains(&op.name) {
             Self::Cancellation
         } else if WITHDRAWALS.contains(&op.name)
             || POLICY_REPLACEMENTS.contains(&op.name)

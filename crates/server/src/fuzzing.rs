@@ -5,9 +5,8 @@ pub mod secrets;
 
 use std::os::fd::OwnedFd;
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
-use strongroom_base::join::{count, join};
 use strongroom_base::{Env, Secret};
 use strongroom_core::audit::audit_folder;
 use strongroom_core::audit::log::{AuditLog, AuditOptions};
@@ -109,7 +108,16 @@ pub fn takes_token(providers: &Providers, token: &str, now: i64) -> bool {
 }
 
 /// Every type of stored record: its name, and how it is read.
-pub const RECORDS: &[(&str, Reencode)] = &join::<_, { count(RECORD_LISTS) }>(RECORD_LISTS);
+pub static RECORDS: LazyLock<Vec<(&str, Reencode)>> = LazyLock::new(|| {
+    let declared = CATALOG.definitions().map(|definition| definition.records);
+    RECORD_LISTS
+        .iter()
+        .copied()
+        .chain(declared)
+        .flatten()
+        .copied()
+        .collect()
+});
 
 const RECORD_LISTS: &[&[(&str, Reencode)]] = &[
     records::ALL,
@@ -128,5 +136,4 @@ const RECORD_LISTS: &[&[(&str, Reencode)]] = &[
     strongroom_backup::schedule::RECORDS,
     records::restores::ALL,
     strongroom_core::usage::credentials::ALL,
-    strongroom_service_kmip::records::ALL,
 ];

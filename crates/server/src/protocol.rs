@@ -462,7 +462,8 @@ impl Unanswered {
             Self::Refused(refusal) => match refusal.exception {
                 Exception::Kms(KmsException::UnknownOperation) => Rejection::UnknownOperation,
                 Exception::Kms(KmsException::Serialization) => Rejection::Unreadable,
-                Exception::Kmip(_) => Rejection::Unauthenticated,
+                // Before a call, only a service's own authentication raises these.
+                Exception::Service(_) => Rejection::Unauthenticated,
                 _ => Rejection::ServerError,
             },
             Self::Failed(_) => Rejection::ServerError,

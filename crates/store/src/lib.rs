@@ -29,7 +29,7 @@ pub use memory::Memory;
 pub use replay::Replay;
 pub use sealed::{
     COMPONENTS_MAX, Cursor, EachPage, Name, RECORD_BYTES_MAX, Record, RecordPage, SealedStore,
-    StoreKeys, Table, Transaction,
+    ServiceTable, StoreKeys, Table, Transaction,
 };
 pub use shared::{
     Feed, MemoryShared, Revision, SHARED_BYTES_MAX, SHARED_WRITES_MAX, SharedCall, SharedCommit,

@@ -76,7 +76,7 @@ pub struct Applied<'a> {
 impl Applied<'_> {
     /// Returns whether `table` may have changed.
     pub fn touches(&self, table: Table) -> bool {
-        self.tables.is_none_or(|it| it.contains(&(table as u8)))
+        self.tables.is_none_or(|it| it.contains(&table.number()))
     }
 }
 

@@ -1,6 +1,7 @@
 //! Records under names, above any engine: names become keys of a pseudo-random function, values are
 //! sealed. The engine below must never see a name or a value in clear.
 
+use std::fmt;
 use std::sync::Arc;
 
 use strongroom_base::{Random, Secret};
@@ -30,17 +31,46 @@ const NONCE: [u8; 12] = [0; 12];
 macro_rules! tables {
     ($($(#[$doc:meta])* $name:ident = $number:literal,)*) => {
         /// The kind of a record; the numbers are stored.
-        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-        #[repr(u8)]
+        #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
         pub enum Table {
-            $($(#[$doc])* $name = $number,)*
+            $($(#[$doc])* $name,)*
+            /// A table that a service declares.
+            Service(&'static ServiceTable),
         }
 
         impl Table {
-            /// All tables.
-            pub const ALL: &[Self] = &[$(Self::$name),*];
+            /// The tables that no service declares. The server's catalog lists all.
+            pub const BUILT_IN: &[Self] = &[$(Self::$name),*];
+
+            /// Returns the first byte of its stored keys.
+            pub const fn number(self) -> u8 {
+                match self {
+                    $(Self::$name => $number,)*
+                    Self::Service(table) => table.number,
+                }
+            }
+        }
+
+        impl fmt::Debug for Table {
+            fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+                out.write_str(match self {
+                    $(Self::$name => stringify!($name),)*
+                    Self::Service(table) => table.name,
+                })
+            }
         }
     };
+}
+
+/// A table that only one service reads and writes.
+#[derive(PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct ServiceTable {
+    /// It is stored, so it never changes. A test of the server checks that it is unique.
+    pub number: u8,
+    /// Its name in reports of damage.
+    pub name: &'static str,
+    /// If it holds keys or secret values, what an operator loses with its rows, in the plural.
+    pub holds: Option<&'static str>,
 }
 
 tables! {
@@ -216,14 +246,6 @@ SpaceShares = 64,
     Uncopied = 143,
     /// Nothing -> the audit logs of present and former nodes.
     AuditLogs = 150,
-    /// Account, space, Region, id -> KMIP object.
-    KmipObjects = 190,
-    /// Account, space, Region, name -> the id of a KMIP object.
-    KmipNames = 191,
-    /// Account, space, Region, id -> when a destroyed KMIP object is deleted.
-    KmipDeletions = 192,
-    /// Account, space, Region -> the KMS key of a KMIP space.
-    KmipSpaces = 193,
     /// Cluster id -> the token label of a restored HSM cluster.
     HsmLabels = 200,
 }
@@ -347,7 +369,7 @@ impl Transaction {
 
     /// Returns the table number of each write.
     pub fn tables(&self) -> impl Iterator<Item = u8> {
-        let named = self.writes.iter().map(|(name, _, _)| name.table as u8);
+        let named = self.writes.iter().map(|(name, _, _)| name.table.number());
         let scanned = self.scanned_deletes.iter();
         named.chain(scanned.filter_map(|(place, _)| place.0.first().copied()))
     }
@@ -500,7 +522,7 @@ impl SealedStore {
         self.engine.commit(Commit::default()).await?;
         let is_kept = |key: &[u8]| {
             kept.iter()
-                .any(|table| key.first() == Some(&(*table as u8)))
+                .any(|table| key.first() == Some(&table.number()))
         };
         let mut after = None;
         loop {
@@ -571,7 +593,7 @@ impl SealedStore {
         if name.components.len() > COMPONENTS_MAX {
             return Err(StoreError::TooLarge);
         }
-        let table = name.table as u8;
+        let table = name.table.number();
         let mut key = vec![table];
         if name.table == Table::Version {
             key.extend(name.components.concat());

@@ -87,7 +87,7 @@ impl Marker {
             Self::Finalized(_) => 0,
             Self::Restored => 1,
         };
-        [Table::Version as u8, self.version().number(), reason]
+        [Table::Version.number(), self.version().number(), reason]
     }
 }
 

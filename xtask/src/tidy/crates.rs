@@ -14,7 +14,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("strongroom-aws", &["base", "crypto", "policy"]),
     ("strongroom-attestation", &["base", "crypto"]),
     ("strongroom-pki", &["base", "crypto", "aws"]),
-    ("strongroom-audit", &["base", "crypto"]),
+    ("strongroom-audit", &["base", "crypto", "aws"]),
     ("strongroom-client", &["base", "crypto", "aws"]),
     ("strongroom-cloudwatch", &[]),
     ("strongroom-envelope", &["base", "crypto"]),
@@ -97,15 +97,11 @@ const SERVER_LIBRARIES: &[&str] = &[
     "xks",
 ];
 
-/// The services that use other services.
+/// The services that use another than KMS.
 const SERVICE_USES: &[(&str, &[&str])] = &[
     ("kms", &["cloudhsm"]),
-    ("certificates", &["kms"]),
-    ("cloudtrail", &["kms"]),
-    ("disks", &["kms"]),
-    ("kmip", &["iam", "kms"]),
-    ("secretsmanager", &["kms"]),
-    ("s3", &["cloudtrail", "kms"]),
+    ("kmip", &["iam"]),
+    ("s3", &["cloudtrail"]),
 ];
 
 /// The crates that nothing shipped may depend on.
@@ -171,6 +167,7 @@ fn may_use(package: &str, used: &str) -> bool {
         ("strongroom", ..) => !FOR_DEVELOPMENT.contains(&ours),
         ("strongroom-server", _, Some(_)) | ("strongroom-backup", _, Some("cloudhsm")) => true,
         ("strongroom-server", ..) if ours == "backup" => true,
+        (_, Some(_), Some("kms")) => true,
         // Its answers span the other services.
         (_, Some("strongroom"), Some(_)) => true,
         (_, Some(service), Some(other)) => is_listed(SERVICE_USES, service, other),

@@ -5,6 +5,7 @@ use std::borrow::Cow;
 
 use jiff::Timestamp;
 use serde::Serialize;
+use strongroom_aws::RESOURCE_TYPES;
 use strongroom_base::{UnixMillis, hex};
 
 use super::data::bucket_owner;
@@ -266,9 +267,11 @@ pub(super) fn resource_type(arn: &str) -> Option<&'static str> {
         ("cloudwatch", "dashboard") => Some("AWS::CloudWatch::Dashboard"),
         ("cloudwatch", _) => Some("AWS::CloudWatch::Alarm"),
         ("s3", _) => Some("AWS::S3::Bucket"),
-        ("kmip", _) => Some("AWS::KMIP::Object"),
         ("secretsmanager", _) => Some("AWS::SecretsManager::Secret"),
-        _ => None,
+        _ => RESOURCE_TYPES
+            .iter()
+            .find(|declared| (declared.service, declared.kind) == (service, kind))
+            .map(|declared| declared.name),
     }
 }
 

@@ -1,5 +1,7 @@
 //! What LookupEvents lists as an event's resources: names as they were typed and, of what was changed, the ARNs.
 
+use strongroom_aws::RESOURCE_TYPES;
+
 use super::Event;
 use super::body::resource_type;
 use crate::record::Value;
@@ -76,7 +78,14 @@ impl Event<'_> {
     fn typed(&self) -> impl Iterator<Item = Named> {
         let service = self.record.service.as_str();
         let parameters = self.told_parameters();
-        let of_service = NAMING.iter().filter(move |(of, ..)| *of == service);
+        let declared = RESOURCE_TYPES
+            .iter()
+            .filter_map(|kind| Some((kind.service, kind.path_member?, kind.name)));
+        let of_service = NAMING
+            .iter()
+            .copied()
+            .chain(declared)
+            .filter(move |(of, ..)| *of == service);
         of_service.filter_map(move |(_, name, kind)| {
             let name = parameters.as_ref()?.get(name)?.as_text()?;
             Some(Named::new(kind, name))

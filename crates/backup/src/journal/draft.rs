@@ -56,7 +56,7 @@ impl Draft {
             link.setback = Some(link.number);
         }
         if link.cluster.is_some() {
-            snapshot.read_one(&[Table::Head as u8], |row| {
+            snapshot.read_one(&[Table::Head.number()], |row| {
                 link.index = Some(row.version);
                 Ok::<_, NotMade>(())
             })?;

@@ -77,10 +77,17 @@ impl Backups {
             Arc::clone(&store.engine),
             tip.intents.clone(),
         );
+        let tables = site.tables.clone();
         let describe = move |_: &Archive| {
             let mut rows = BTreeMap::from_iter(differing_rows(&*own, &*theirs)?);
             rows.extend(rows_of_intents(&*theirs, intents)?);
-            Ok(losses::describe(&keys, &*own, rows, has_other_seal))
+            Ok(losses::describe(
+                &tables,
+                &keys,
+                &*own,
+                rows,
+                has_other_seal,
+            ))
         };
         let (only_in_journal, only_in_store) = archive.run(describe).await?;
         Ok(JournalCopy {

@@ -53,6 +53,7 @@ impl Listing {
 /// Returns the losses if the store is kept, and if the journal is. `rows` would turn `own` into the
 /// store of `journal`.
 pub(super) fn describe(
+    tables: &[Table],
     journal: &SealedStore,
     own: &dyn Engine,
     rows: BTreeMap<Vec<u8>, Option<Entry>>,
@@ -61,11 +62,11 @@ pub(super) fn describe(
     let mut sides = [Losses::default(), Losses::default()];
     let policy_owners = policy_owners(journal, &rows).unwrap_or_default();
     for (key, theirs) in rows {
-        let table = Table::ALL
+        let table = tables
             .iter()
             .copied()
-            .find(|table| key.first() == Some(&(*table as u8)));
-        let Some(table) = table.filter(|table| holds_changes(*table as u8)) else {
+            .find(|table| key.first() == Some(&table.number()));
+        let Some(table) = table.filter(|table| holds_changes(table.number())) else {
             continue;
         };
         // A damaged record is as good as absent.
@@ -92,7 +93,7 @@ pub(super) fn describe(
         }
     }
     for losses in &mut sides {
-        losses.summarize();
+        losses.summarize(tables);
         if has_other_seal {
             losses
                 .revocations
@@ -110,7 +111,7 @@ fn policy_owners(
     let (mut owners, mut after) = (BTreeMap::new(), None);
     let mut has_more = rows
         .keys()
-        .any(|key| key.first() == Some(&(Table::Policies as u8)));
+        .any(|key| key.first() == Some(&Table::Policies.number()));
     while has_more {
         let page = journal.scan(Table::Keys, &[], after.as_ref(), SCAN_ENTRIES_MAX)?;
         for key in page
@@ -149,17 +150,17 @@ impl Row<'_> {
     }
 }
 
-/// Tables whose records other crates define, each with what a difference in it can lose.
-const COUNTED_KEYS: [(Table, &str); 5] = [
-    (Table::HsmRecords, "keys, users or settings in HSMs"),
-    (Table::KmipObjects, "KMIP objects"),
-    (Table::ManagedCertificates, "certificates with private keys"),
-    (Table::CertificateAuthorities, "certificate authorities"),
-    (
-        Table::ServiceKeys,
-        "keys of services, such as that of SSE-S3",
-    ),
-];
+/// Returns what a difference in `table` can lose, if another crate defines its records.
+fn counted_keys(table: Table) -> Option<&'static str> {
+    match table {
+        Table::HsmRecords => Some("keys, users or settings in HSMs"),
+        Table::ManagedCertificates => Some("certificates with private keys"),
+        Table::CertificateAuthorities => Some("certificate authorities"),
+        Table::ServiceKeys => Some("keys of services, such as that of SSE-S3"),
+        Table::Service(declared) => declared.holds,
+        _ => None,
+    }
+}
 
 impl Losses {
     pub(super) fn is_empty(&self) -> bool {
@@ -213,7 +214,7 @@ impl Losses {
             };
             self.revocations.add(format!("{name}: {state}"));
         }
-        if row.kept.is_none() && COUNTED_KEYS.iter().any(|(counted, _)| *counted == table) {
+        if row.kept.is_none() && counted_keys(table).is_some() {
             *self.other.entry(absent_from(table)).or_default() += 1;
         } else if self.keys.count + self.revocations.count == before {
             *self.other.entry(format!("{table:?}")).or_default() += 1;
@@ -292,10 +293,13 @@ impl Losses {
     }
 
     /// Moves the counts that stand for keys or revocations to those lists, and sorts them.
-    fn summarize(&mut self) {
+    fn summarize(&mut self, tables: &[Table]) {
         self.keys.items.sort();
         self.revocations.items.sort();
-        for (table, kind) in COUNTED_KEYS {
+        for &table in tables {
+            let Some(kind) = counted_keys(table) else {
+                continue;
+            };
             if let Some(count) = self.other.remove(&absent_from(table)) {
                 self.keys
                     .add(format!("{kind}: {count} that only the discarded side has"));

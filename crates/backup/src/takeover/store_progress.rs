@@ -86,7 +86,7 @@ async fn count(engine: &dyn Engine) -> Result<Progress, Failure> {
 
 /// Returns the version of the only row of `table`, which needs no key.
 fn version_of(engine: &dyn Engine, table: Table) -> Result<Option<u64>, Failure> {
-    let entry = skip_damage(engine.get(&[table as u8]).map_err(Failure::from))?;
+    let entry = skip_damage(engine.get(&[table.number()]).map_err(Failure::from))?;
     Ok(entry.flatten().map(|entry| entry.version))
 }
 

@@ -64,5 +64,5 @@ pub async fn run_change<F: Future>(
 }
 
 fn is_long(op: &Op) -> bool {
-    LONG_READS.iter().any(|words| op.name.starts_with(words))
+    op.is_long_read || LONG_READS.iter().any(|words| op.name.starts_with(words))
 }

@@ -47,7 +47,7 @@ const BOOKKEEPING: [Table; 18] = [
 
 /// Returns whether the table with this number holds only bookkeeping.
 pub(super) fn is_bookkeeping(table: u8) -> bool {
-    BOOKKEEPING.iter().any(|known| *known as u8 == table)
+    BOOKKEEPING.iter().any(|known| known.number() == table)
 }
 
 /// Further tables that a server fills by itself, and that hold no user's key or permission.
@@ -62,7 +62,7 @@ const DERIVED: [Table; 6] = [
 
 /// Returns whether only an operator may discard a write to the table with this number.
 pub fn holds_changes(table: u8) -> bool {
-    !is_bookkeeping(table) && !DERIVED.iter().any(|known| *known as u8 == table)
+    !is_bookkeeping(table) && !DERIVED.iter().any(|known| known.number() == table)
 }
 
 /// A reading of both clocks. After a suspension or a reverted snapshot, only one of them may jump.

@@ -10,6 +10,7 @@ pub mod grants;
 mod identities;
 mod journaling;
 mod key_stores;
+mod members;
 mod mfa_devices;
 mod oidc_providers;
 mod policy_uses;
@@ -77,7 +78,7 @@ pub use space_shares::{ROW_BYTES, Reservation};
 pub use trails::{TRAILS_PER_ACCOUNT_MAX, TrailName};
 use views::{AllViews, Changed};
 
-// With those of identities, the caches total 1 GiB, or at most a quarter of the memory limit.
+// With those of identities, the caches total about 1 GiB, or a quarter of the memory limit.
 const CACHED_KEYS_MIB: usize = 176;
 /// For aliases, material owners and access keys, each.
 const CACHED_NAMES_MIB: usize = 40;
@@ -87,6 +88,7 @@ const CACHED_GRANTEES_MIB: usize = 96;
 const CACHED_BUCKETS_MIB: usize = 24;
 const CACHED_KEY_STORES_MIB: usize = 16;
 const CACHED_SECRETS_MIB: usize = 200;
+const CACHED_MEMBERS_MIB: usize = 32;
 const CACHED_TRAILS_MIB: usize = 8;
 
 /// The most records of the outbox that are counted.
@@ -133,6 +135,7 @@ pub struct Repository {
     buckets: Cache<String, Bucket>,
     key_stores: Cache<KeyStoreName, KeyStore>,
     secrets: Cache<SecretName, Secret>,
+    members: members::MemberCache,
     views: AllViews,
     data_trails: Cache<AccountId, Vec<TrailRecord>>,
     revisions: Revisions,
@@ -225,6 +228,7 @@ impl Repository {
             buckets: Cache::new(CacheName::Buckets, CACHED_BUCKETS_MIB, metrics),
             key_stores: Cache::new(CacheName::KeyStores, CACHED_KEY_STORES_MIB, metrics),
             secrets: Cache::new(CacheName::Secrets, CACHED_SECRETS_MIB, metrics),
+            members: Cache::new(CacheName::ServiceRecords, CACHED_MEMBERS_MIB, metrics),
             views: AllViews::default(),
             data_trails: Cache::new(CacheName::DataTrails, CACHED_TRAILS_MIB, metrics),
             revisions: Revisions::default(),
@@ -701,7 +705,10 @@ impl Repository {
                 self.views.note_change(Changed::Secret(name));
             }
             Touched::Revision(group, member) => self.revisions.increment(group, member.as_deref()),
-            Touched::Member(group, id) => self.views.note_change(Changed::Member(group, id)),
+            Touched::Member(group, id) => {
+                self.members.invalidate(&members::cache_key(group, id));
+                self.views.note_change(Changed::Member(group, id));
+            }
             Touched::Trails(account) => self.data_trails.invalidate(account),
         }
     }

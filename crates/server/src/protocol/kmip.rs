@@ -2,7 +2,8 @@
 //! it can only pass on KMIP calls for the clients of the account that the socket's name contains.
 
 use http::header::AUTHORIZATION;
-use strongroom_aws::error::{KmipException, Refusal};
+use strongroom_aws::error::Refusal;
+use strongroom_aws::kmip::KmipException;
 use strongroom_aws::kmip::{Client, READY_PATH, socket_account};
 use strongroom_base::id::{AccountId, Region};
 use strongroom_core::failure::Failure;

@@ -1,12 +1,13 @@
 use strongroom_aws::text;
 use strongroom_core::failure::Failure;
+use strongroom_core::operation::ErrorForm;
 use strongroom_service_certificates::acm::acme;
 use strongroom_workbench::causes::CAUSES;
 
 use super::{Protocol, ReplyForm, Unanswered, unavailable};
 use crate::services;
 
-/// Each protocol of each service, with the name of its internal error. S3 has its own test.
+/// The names of internal errors at AWS, by service and protocol.
 const FORMS: &[(&str, Protocol, &str)] = &[
     ("kms", Protocol::Json, "\"KMSInternalException\""),
     ("iam", Protocol::Query, ">ServiceFailure<"),
@@ -21,13 +22,25 @@ const FORMS: &[(&str, Protocol, &str)] = &[
         "CloudHsmInternalFailureException",
     ),
     ("secretsmanager", Protocol::Json, "\"InternalServiceError\""),
-    ("kmip", Protocol::Json, "\"InternalFailure\""),
     ("acm-pca", Protocol::Json, "\"InternalFailure\""),
     ("acm", Protocol::Json, "InternalServerException"),
     ("tagging", Protocol::Json, "InternalServiceException"),
     ("tagging", Protocol::Cbor, "InternalServiceException"),
     ("strongroom", Protocol::Json, "InternalServiceException"),
 ];
+
+/// Returns those, and the JSON protocol of every other service. S3 has its own test.
+fn forms() -> Vec<(&'static str, Protocol, &'static str)> {
+    let mut forms = FORMS.to_vec();
+    for service in services::services().filter(|service| service.name != "s3") {
+        match service.errors {
+            _ if FORMS.iter().any(|(name, ..)| *name == service.name) => {}
+            ErrorForm::PlainWith(name) => forms.push((service.name, Protocol::Json, name)),
+            _ => panic!("{service:?} does not name its internal error"),
+        }
+    }
+    forms
+}
 
 fn check(service: &str, protocol: Protocol, error: Unanswered, status: u16, words: [&str; 2]) {
     let service = services::service(|known| known.name == service).unwrap();
@@ -42,13 +55,7 @@ fn check(service: &str, protocol: Protocol, error: Unanswered, status: u16, word
 
 #[test]
 fn every_service_names_the_cause_of_an_internal_error() {
-    for service in services::services().filter(|service| service.name != "s3") {
-        assert!(
-            FORMS.iter().any(|(name, ..)| *name == service.name),
-            "{service:?}"
-        );
-    }
-    for &(service, protocol, name) in FORMS {
+    for (service, protocol, name) in forms() {
         for &(cause, words) in CAUSES {
             let failure = Failure::from(cause);
             for error in [
@@ -63,7 +70,7 @@ fn every_service_names_the_cause_of_an_internal_error() {
 
 #[test]
 fn every_service_says_why_it_is_unavailable() {
-    for &(service, protocol, _) in FORMS {
+    for (service, protocol, _) in forms() {
         for reason in [text::SEALED, text::NO_LEASE, text::NO_LEADER] {
             check(
                 service,

@@ -217,3 +217,12 @@ async fn a_damaged_token_is_the_servers_fault_and_no_throttled_call() {
         Err("KMSInternalException")
     );
 }
+
+#[test]
+fn no_two_tables_share_a_number_or_a_name() {
+    let (mut numbers, mut names) = (BTreeSet::new(), BTreeSet::new());
+    for table in super::CATALOG.store_tables() {
+        assert!(numbers.insert(table.number()), "{table:?}");
+        assert!(names.insert(format!("{table:?}")), "{table:?}");
+    }
+}

@@ -160,7 +160,7 @@ impl Engine for Watched {
     }
 
     fn scan(&self, prefix: &[u8], after: Option<&[u8]>, limit: usize) -> Result<Page, StoreError> {
-        if prefix.first() == Some(&(Table::Users as u8)) {
+        if prefix.first() == Some(&Table::Users.number()) {
             self.scans.fetch_add(1, Ordering::Relaxed);
         }
         self.memory.scan(prefix, after, limit)

@@ -1,5 +1,6 @@
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
+use std::path::{Path, PathBuf};
 
 use strongroom_audit::Value;
 use strongroom_aws::json::{self, Json};
@@ -119,14 +120,21 @@ fn recorded_of(service: &Service) -> String {
     recorded
 }
 
+/// Returns the file with the decisions for `service`: in [`DECIDED`], or else in its crate.
+fn decisions(service: &Service) -> PathBuf {
+    let shared = Path::new(DECIDED).join(format!("{}.txt", service.name));
+    let own = format!("../services/{}/recorded.txt", service.name);
+    match shared.exists() {
+        true => shared,
+        false => Path::new(env!("CARGO_MANIFEST_DIR")).join(own),
+    }
+}
+
 /// Whoever adds a member decides here whether it is recorded.
 #[test]
 fn what_is_recorded_was_decided() {
     for service in services() {
-        let (recorded, path) = (
-            recorded_of(service),
-            format!("{DECIDED}/{}.txt", service.name),
-        );
+        let (recorded, path) = (recorded_of(service), decisions(service));
         if std::env::var_os("STRONGROOM_DECIDE_RECORDED").is_some() {
             std::fs::write(path, &recorded).unwrap();
             continue;

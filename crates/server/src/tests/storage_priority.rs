@@ -1,11 +1,13 @@
 use strongroom_core::operation::AuditClass;
 use strongroom_core::storage_priority::{CANCELLATIONS, StoragePriority};
 
-use crate::services::operations;
+use crate::services::{CATALOG, operations};
 
 #[test]
 fn every_cancellation_is_an_operation() {
-    let found = operations().filter(|op| StoragePriority::of(op) == StoragePriority::Cancellation);
+    let found = operations().filter(|op| {
+        op.priority.is_none() && StoragePriority::of(op) == StoragePriority::Cancellation
+    });
     let mut names: Vec<&str> = found.map(|op| op.name).collect();
     names.sort_unstable();
     assert_eq!(names, CANCELLATIONS);
@@ -15,10 +17,11 @@ fn every_cancellation_is_an_operation() {
 fn a_change_with_a_new_verb_needs_a_decision() {
     let ordinary = "Add Associate Attach CancelRotate Change Connect Copy Create Enable Export \
             Import Initialize Issue Modify Put Renew Replicate Request Resync Rotate Set Start \
-            Stop Tag Untag Update Upload Activate Register Move Rename";
+            Stop Tag Untag Update Upload";
     for op in operations().filter(|op| op.audit == AuditClass::Mutation) {
         let is_known = ordinary.split(' ').any(|verb| op.name.starts_with(verb));
-        let has_priority = StoragePriority::of(op) != StoragePriority::Ordinary;
+        let has_priority =
+            op.priority.is_some() || StoragePriority::of(op) != StoragePriority::Ordinary;
         assert!(is_known || has_priority, "{}", op.name);
     }
 }
@@ -34,5 +37,15 @@ fn calls_that_can_end_access_may_use_the_reserve() {
         let found = operations().find(|op| op.name == name);
         let priority = found.map(StoragePriority::of);
         assert_eq!(priority, Some(StoragePriority::Withdrawal), "{name}");
+    }
+}
+
+#[test]
+fn declared_priorities_take_effect() {
+    for definition in CATALOG.definitions() {
+        for (name, priority) in definition.priorities {
+            let row = CATALOG.find(definition.service, name).unwrap();
+            assert_eq!(StoragePriority::of(&row.op), *priority, "{name}");
+        }
     }
 }

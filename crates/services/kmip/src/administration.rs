@@ -1,6 +1,6 @@
 //! The operations of administrators, who name a space instead of having one.
 
-use strongroom_aws::error::KmipException::{IllegalOperation, InvalidField, ItemNotFound};
+use strongroom_aws::kmip::KmipException::{IllegalOperation, InvalidField, ItemNotFound};
 use strongroom_aws::kmip::{
     Enumeration, Flag, ListObjectsRequest, ListObjectsResponse, ObjectReference, ObjectSummary,
     ObjectSummaryList, ObjectSummaryResponse, RenameObjectRequest, RestoreObjectRequest,
@@ -14,7 +14,7 @@ use strongroom_core::page_tokens;
 use strongroom_core::request::lock_and_reauthorize;
 use strongroom_core::storage::records::Stored;
 use strongroom_core::storage::scan;
-use strongroom_store::{Cursor, Table};
+use strongroom_store::Cursor;
 
 use crate::authorization::{note_names, resource};
 use crate::queries::{self, OBJECT_LOCK};
@@ -23,6 +23,7 @@ use crate::standard::{
     NAME_TYPE_TEXT, REASON_KEY_COMPROMISE, REASON_UNSPECIFIED, TYPE_OPAQUE_OBJECT,
     TYPE_SECRET_DATA, name, tag,
 };
+use crate::tables;
 use crate::{attributes, lifecycle, material, spaces};
 
 /// The number of objects that one page examines. Filters can leave a page empty.
@@ -56,7 +57,7 @@ impl Operation for ListObjects {
         let page = scan::page(after, PAGE_OBJECTS, |after, limit| {
             call.kms
                 .records
-                .list::<ObjectRecord>(Table::KmipObjects, &leading, after, limit)
+                .list::<ObjectRecord>(tables::OBJECTS, &leading, after, limit)
         })
         .await?;
         let (key, now) = (input.key_arn.as_ref(), call.kms.env.clock.now());

@@ -1,6 +1,6 @@
 //! The rules for attributes that clients set (KMIP 1.4 §3).
 
-use strongroom_aws::error::KmipException::{
+use strongroom_aws::kmip::KmipException::{
     FeatureNotSupported, IllegalOperation, InvalidField, ItemNotFound, PermissionDenied,
 };
 use strongroom_aws::kmip::{Attribute, Count, Scalar, Value};

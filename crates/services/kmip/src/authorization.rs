@@ -1,7 +1,7 @@
 //! Connects a call with its object: for policies, for the operation and for the audit record.
 
 use strongroom_audit::Value;
-use strongroom_aws::error::KmipException::ItemNotFound;
+use strongroom_aws::kmip::KmipException::ItemNotFound;
 use strongroom_aws::kmip::UniqueIdentifier;
 use strongroom_base::id::uuid_bytes;
 use strongroom_core::access::authorize::{Entity, NamedResource, Target};

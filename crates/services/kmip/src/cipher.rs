@@ -1,6 +1,6 @@
 //! Encrypt and Decrypt with AES-CBC and AES-GCM, which run in the key process.
 
-use strongroom_aws::error::KmipException::{
+use strongroom_aws::kmip::KmipException::{
     CryptographicFailure, FeatureNotSupported, InvalidField, MissingData, PermissionDenied,
 };
 use strongroom_aws::kmip::{

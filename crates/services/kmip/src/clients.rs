@@ -1,6 +1,6 @@
 //! Clients: IAM users who are identified by a signing certificate.
 
-use strongroom_aws::error::KmipException::{
+use strongroom_aws::kmip::KmipException::{
     AuthenticationNotSuccessful, GeneralFailure, PermissionDenied,
 };
 use strongroom_aws::kmip::{Client, SPACE_TAG};
@@ -14,9 +14,10 @@ use strongroom_core::kms::Kms;
 use strongroom_core::threads::aside::aside;
 use strongroom_health::{Condition, EXPIRY_NOTICE, Finding, OCCURRENCES_MAX};
 use strongroom_service_iam::certificate_index::CertificateIndex;
-use strongroom_store::{StoreVersion, Table};
+use strongroom_store::StoreVersion;
 
 use crate::records::Space;
+use crate::tables;
 
 /// Precedes the certificate's id, which takes the place of an access key in a client's calls.
 pub(crate) const CREDENTIAL_PREFIX: &str = "X509-";
@@ -131,7 +132,7 @@ fn finding(
         .iter()
         .any(|tag| tag.key.to_ascii_lowercase().starts_with("kmip:"));
     let space = [account.as_str().as_bytes(), name.as_bytes()];
-    if !has_tag && !kms.records.has_any(Table::KmipObjects, &space)? {
+    if !has_tag && !kms.records.has_any(tables::OBJECTS, &space)? {
         return Ok(None);
     }
     let (condition, verb) = match expiry < now {

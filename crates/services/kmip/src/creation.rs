@@ -1,6 +1,6 @@
 //! Create and Register.
 
-use strongroom_aws::error::KmipException::{
+use strongroom_aws::kmip::KmipException::{
     FeatureNotSupported, GeneralFailure, InvalidField, MissingData,
 };
 use strongroom_aws::kmip::{

@@ -11,10 +11,11 @@ use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::{Millis, Stored};
 use strongroom_core::storage::scan;
 use strongroom_core::threads::aside::aside;
-use strongroom_store::{Cursor, Table};
+use strongroom_store::Cursor;
 
 use crate::queries::{self, OBJECT_LOCK};
 use crate::records::{ObjectDeletionRecord, ObjectRecord};
+use crate::tables;
 
 /// The most objects that one round deletes, so that it does not delay other jobs.
 const DELETIONS_MAX: usize = 256;
@@ -23,7 +24,7 @@ pub(crate) async fn delete_due(kms: &Kms) -> Result<(), Failure> {
     let Some(_lead) = kms.lead() else {
         return Ok(());
     };
-    let limit = DELETIONS_MAX + kms.records.damaged_count(Table::KmipObjects);
+    let limit = DELETIONS_MAX + kms.records.damaged_count(tables::OBJECTS);
     for timer in timers(kms, kms.deletion_time().into(), limit).await? {
         skip_damage(delete(kms, &timer).await)?;
     }
@@ -111,7 +112,7 @@ async fn timers(
     let read = |after: Option<&Cursor>, limit| {
         let page = kms
             .records
-            .list_readable(Table::KmipDeletions, &[], after, limit)?;
+            .list_readable(tables::DELETIONS, &[], after, limit)?;
         Ok(page.without_versions())
     };
     let mut due = Vec::new();

@@ -3,16 +3,16 @@
 use strongroom_core::dependents::{Dependent, Kind, Search};
 use strongroom_core::failure::Failure;
 use strongroom_core::storage::records::KeySpec;
-use strongroom_store::Table;
 
 use crate::records::ObjectRecord;
+use crate::tables;
 
 pub(crate) const OBJECTS: Kind = Kind {
     id: "kmip-object",
     title: "KMIP objects",
     consequence: "Clients can no longer get or use these objects, so their data stays locked.",
     can_use: |key| key.record.spec == KeySpec::SymmetricDefault,
-    find: |search| Box::pin(search.scan(Table::KmipObjects, "kmip:ListObjects", visit)),
+    find: |search| Box::pin(search.scan(tables::OBJECTS, "kmip:ListObjects", visit)),
 };
 
 fn visit(search: &mut Search<'_>, object: ObjectRecord) -> Result<(), Failure> {

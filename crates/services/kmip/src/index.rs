@@ -9,11 +9,12 @@ use strongroom_core::storage::records::Millis;
 use strongroom_core::storage::repository::Repository;
 use strongroom_core::storage::repository::views::{Changed, View};
 use strongroom_core::storage::scan::Listed;
-use strongroom_store::{Cursor, Table};
+use strongroom_store::Cursor;
 
 use crate::queries::{self, INDEX_GROUP};
 use crate::records::{ObjectRecord, Space, State};
 use crate::standard::name;
+use crate::tables;
 
 /// The searchable form of an object. Hashes keep its size independent of that of the values.
 pub(crate) struct Entry {
@@ -100,12 +101,7 @@ impl View for SpaceIndex {
         after: Option<&Cursor>,
         limit: usize,
     ) -> Result<Listed<ObjectRecord>, Failure> {
-        records.list(
-            Table::KmipObjects,
-            &queries::components(space),
-            after,
-            limit,
-        )
+        records.list(tables::OBJECTS, &queries::components(space), after, limit)
     }
 
     fn read(

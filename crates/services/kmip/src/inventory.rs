@@ -4,9 +4,10 @@ use strongroom_core::failure::Failure;
 use strongroom_core::storage::repository::Repository;
 use strongroom_core::storage::scan::{Listed, RECORDS_AT_ONCE};
 use strongroom_core::storage::secrets::Place;
-use strongroom_store::{Cursor, Table};
+use strongroom_store::Cursor;
 
 use crate::records::ObjectRecord;
+use crate::tables;
 
 /// An object, which may be destroyed but restorable.
 pub struct Object {
@@ -27,12 +28,8 @@ pub fn objects(
 ) -> Result<(Listed<Object>, usize), Failure> {
     let mut leading = vec![account.as_str().as_bytes()];
     leading.extend(space.map(str::as_bytes));
-    let page = records.list_readable::<ObjectRecord>(
-        Table::KmipObjects,
-        &leading,
-        after,
-        RECORDS_AT_ONCE,
-    )?;
+    let page =
+        records.list_readable::<ObjectRecord>(tables::OBJECTS, &leading, after, RECORDS_AT_ONCE)?;
     let objects = page
         .records
         .into_iter()

@@ -13,10 +13,11 @@ use strongroom_core::storage::repository::views::{Changed, View};
 use strongroom_core::storage::scan::Listed;
 use strongroom_core::threads::aside::aside;
 use strongroom_health::{Condition, Finding, OCCURRENCES_MAX};
-use strongroom_store::{Cursor, Table};
+use strongroom_store::Cursor;
 
 use crate::index::{SpaceIndex, hash};
 use crate::records::{ObjectRecord, Space};
+use crate::tables;
 use crate::{members, queries};
 
 pub(crate) const JOB: &str = "the check of KMIP spaces";
@@ -55,7 +56,7 @@ impl View for KeyIndex {
         after: Option<&Cursor>,
         limit: usize,
     ) -> Result<Listed<ObjectRecord>, Failure> {
-        let page = records.list_readable(Table::KmipObjects, &[], after, limit)?;
+        let page = records.list_readable(tables::OBJECTS, &[], after, limit)?;
         Ok(page.without_versions())
     }
 
@@ -108,7 +109,7 @@ impl Routine for MixedKeys {
 
 async fn report(kms: &Kms) -> Result<(), Failure> {
     let mut findings = Vec::new();
-    if kms.records.has_any(Table::KmipObjects, &[])? {
+    if kms.records.has_any(tables::OBJECTS, &[])? {
         let index = kms.records.view::<KeyIndex>(&()).await?;
         let mut accounts = HashMap::new();
         for space in index.0.keys() {

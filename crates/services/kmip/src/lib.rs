@@ -25,13 +25,16 @@ pub mod regions;
 mod retrieval;
 mod spaces;
 mod standard;
+mod tables;
 
-use strongroom_aws::error::{KmipException, Refusal};
+use strongroom_aws::error::Refusal;
 use strongroom_aws::kmip as wire;
+use strongroom_aws::kmip::KmipException;
 use strongroom_aws::kms::CONTENT_TYPE;
-use strongroom_core::catalog::{Definition, Job, Schedule};
+use strongroom_core::catalog::{Definition, Job, KeyUse, Schedule};
 use strongroom_core::operation::{ErrorForm, JsonForm, Limit, Most, Op, Place, Service};
 use strongroom_core::request::json;
+use strongroom_core::storage_priority::StoragePriority::{Cancellation, Ordinary, Withdrawal};
 use strongroom_core::table;
 use strongroom_hsm_api::command::PLAINTEXT_LENGTH_MAX;
 
@@ -52,6 +55,35 @@ pub static DEFINITION: Definition = Definition {
     ],
     held_work: |kms, work| Box::pin(deletion::review(kms, work)),
     dependents: &[dependents::OBJECTS],
+    store_tables: tables::ALL,
+    records: records::ALL,
+    priorities: &[
+        ("Activate", Ordinary),
+        ("Destroy", Withdrawal),
+        ("DestroyObject", Withdrawal),
+        ("MoveObject", Ordinary),
+        ("Register", Ordinary),
+        ("RenameObject", Ordinary),
+        ("RestoreObject", Cancellation),
+    ],
+    key_use: Some(KeyUse {
+        actions: &[
+            "kmip:Create",
+            "kmip:Decrypt",
+            "kmip:Encrypt",
+            "kmip:Get",
+            "kmip:GetAttributes",
+            "kmip:MoveObject",
+            "kmip:Register",
+        ],
+        kms_actions: &[
+            "kms:Decrypt",
+            "kms:Encrypt",
+            "kms:GenerateDataKeyWithoutPlaintext",
+            "kms:ReEncryptFrom",
+            "kms:ReEncryptTo",
+        ],
+    }),
     ..Definition::new(&SERVICE, &[OPERATIONS])
 };
 

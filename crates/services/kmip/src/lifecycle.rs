@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use strongroom_aws::error::KmipException::{InvalidField, PermissionDenied};
+use strongroom_aws::kmip::KmipException::{InvalidField, PermissionDenied};
 use strongroom_aws::kmip::{
     ObjectRequest, ObjectResponse, RevokeRequest, Scalar, UniqueIdentifier, Value,
 };

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use strongroom_aws::error::KmipException::{FeatureNotSupported, InvalidField};
+use strongroom_aws::kmip::KmipException::{FeatureNotSupported, InvalidField};
 use strongroom_aws::kmip::{
     Attribute, Count, LocateRequest, LocateResponse, Scalar, UniqueIdentifierList, Value,
 };

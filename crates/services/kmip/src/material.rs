@@ -1,24 +1,23 @@
 //! The KMS calls that protect the material of objects. Each is authorized and audited with the
 //! caller's permissions, kms:ViaService, and the object's ARN as its encryption context.
 
-use std::net::Ipv4Addr;
-
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use strongroom_aws::error::{KmipException, KmsException};
+use strongroom_aws::error::KmsException;
 use strongroom_aws::json::Json;
+use strongroom_aws::kmip::KmipException;
 use strongroom_aws::kmip::PRINCIPAL;
 use strongroom_aws::kms::{
     DecryptResponse, DescribeKeyResponse, EncryptResponse, GenerateDataKeyWithoutPlaintextResponse,
     KeySpec, KeyState, ReEncryptResponse,
 };
-use strongroom_aws::shape::{self, Shape};
+use strongroom_aws::shape::Shape;
 use strongroom_base::Secret;
 use strongroom_base::id::uuid;
-use strongroom_core::call::{Call, Source, Via};
+use strongroom_core::call::Call;
 use strongroom_core::failure::{Cause, Failure, refuse_with};
 use strongroom_core::identity::Caller;
-use strongroom_core::operation::Input;
+use strongroom_core::request::nested::{self, Nested};
 use strongroom_core::request::{self, Run};
 use strongroom_hsm_api::command::AesMessage;
 use strongroom_hsm_api::wire::Field;
@@ -174,7 +173,8 @@ pub(crate) async fn obstacle(
             _ => ("KeySpec", text("AES_256")),
         },
     ];
-    let (inner, run) = prepare(call, client, &id, operation, members)?;
+    let (mut inner, run) = kms_request(operation, members).prepare(call, &id)?;
+    inner.caller = client.clone();
     match run(&inner).await {
         Err(Failure::Refused(refusal))
             if refusal.exception == KmsException::DryRunOperation.into() =>
@@ -226,34 +226,17 @@ async fn send<Response: Shape>(
     members: Vec<(&'static str, Json<'_>)>,
 ) -> Result<Response, Failure> {
     let request_id = uuid(&*call.kms.env.random);
-    let (inner, run) = prepare(call, &call.caller, &request_id, operation, members)?;
-    let result = request::answer(&inner, handler.unwrap_or(run)).await;
-    call.adopt_denial(&inner);
-    let body = Zeroizing::new(result.map_err(relay)?);
-    shape::decode(&body).map_err(|_| Cause::Encoding("a KMS response").into())
+    let (inner, run) = kms_request(operation, members).prepare(call, &request_id)?;
+    nested::answer(call, &inner, handler.unwrap_or(run))
+        .await
+        .map_err(relay)
 }
 
-/// Returns a KMS call of `caller`, and the handler of its operation.
-fn prepare<'c>(
-    call: &Call<'c>,
-    caller: &Caller,
-    request_id: &'c str,
-    operation: &str,
-    members: Vec<(&'static str, Json<'c>)>,
-) -> Result<(Call<'c>, Run), Failure> {
-    let kms = call.kms;
-    let row = kms
-        .catalog
-        .find(&strongroom_service_kms::SERVICE, operation)
-        .ok_or(Cause::Invariant("a KMS operation is missing"))?;
+fn kms_request<'n>(operation: &'n str, members: Vec<(&'static str, Json<'n>)>) -> Nested<'n> {
     let members = members
         .into_iter()
-        .map(|(name, value)| (name.into(), value))
-        .collect();
-    let input = Input::Json(Json::Object(members));
-    let (caller, region) = (caller.clone(), call.region.clone());
-    let inner = Call::new(kms, &row.op, caller, region, request_id, source(), input);
-    Ok((inner, row.run))
+        .map(|(name, value)| (name.into(), value));
+    Nested::kms(PRINCIPAL, operation, Json::Object(members.collect()))
 }
 
 /// A missing KMS key must not become Item Not Found, on which clients create a new key.
@@ -271,19 +254,4 @@ fn relay(failure: Failure) -> Failure {
         KmipException::PermissionDenied,
         format!("The KMS key cannot be used: {cause}"),
     )
-}
-
-fn source() -> Source {
-    Source {
-        address: Ipv4Addr::LOCALHOST.into(),
-        user_agent: PRINCIPAL.to_owned(),
-        is_secure: true,
-        tls: None,
-        via: Some(Via {
-            principal: PRINCIPAL.to_owned(),
-            source_arn: None,
-            source_account: None,
-        }),
-        condition_keys: Vec::new(),
-    }
 }

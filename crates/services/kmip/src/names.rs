@@ -6,9 +6,10 @@ use strongroom_audit::cloudtrail::is_form_of;
 use strongroom_core::call::Call;
 use strongroom_core::failure::Failure;
 use strongroom_core::storage::scan;
-use strongroom_store::{Cursor, Table};
+use strongroom_store::Cursor;
 
 use crate::records::ObjectRecord;
+use crate::tables;
 
 /// Returns the ARNs of the objects that are named `wanted`, in all spaces of the caller's account.
 pub async fn identifiers(call: &Call<'_>, wanted: &str) -> Result<Vec<String>, Failure> {
@@ -16,7 +17,7 @@ pub async fn identifiers(call: &Call<'_>, wanted: &str) -> Result<Vec<String>, F
     let read = |after: Option<&Cursor>, limit| {
         call.kms
             .records
-            .list::<ObjectRecord>(Table::KmipObjects, &leading, after, limit)
+            .list::<ObjectRecord>(tables::OBJECTS, &leading, after, limit)
     };
     let mut found = Vec::new();
     let take = |object: ObjectRecord| {

@@ -1,6 +1,6 @@
 //! Reads and writes objects, with the rows for their names and deletions.
 
-use strongroom_aws::error::KmipException::InvalidField;
+use strongroom_aws::kmip::KmipException::InvalidField;
 use strongroom_core::failure::{Cause, Failure, refuse_with};
 use strongroom_core::storage::records::Stored;
 use strongroom_core::storage::repository::{Changes, Repository};
@@ -8,6 +8,7 @@ use strongroom_core::threads::locks::LockClass;
 use strongroom_store::{Expect, Name, Table};
 
 use crate::records::{ObjectDeletionRecord, ObjectNameRecord, ObjectRecord, Space, SpaceRecord};
+use crate::tables;
 
 /// Serializes the changes of an object, by id.
 pub(crate) const OBJECT_LOCK: LockClass = LockClass("kmip:object");
@@ -27,7 +28,7 @@ fn row(table: Table, space: &Space, last: &str) -> Name {
 }
 
 pub(crate) fn space_row(space: &Space) -> Name {
-    Name::new(Table::KmipSpaces, &components(space))
+    Name::new(tables::SPACES, &components(space))
 }
 
 /// Returns the key of a space, if an administrator has set one.
@@ -42,7 +43,7 @@ pub(crate) fn object(
     space: &Space,
     id: &str,
 ) -> Result<Option<Stored<ObjectRecord>>, Failure> {
-    records.read(&row(Table::KmipObjects, space, id))
+    records.read(&row(tables::OBJECTS, space, id))
 }
 
 /// Returns the id of the object that has `name`.
@@ -51,7 +52,7 @@ pub(crate) fn named(
     space: &Space,
     name: &str,
 ) -> Result<Option<String>, Failure> {
-    let stored = records.read::<ObjectNameRecord>(&row(Table::KmipNames, space, name))?;
+    let stored = records.read::<ObjectNameRecord>(&row(tables::NAMES, space, name))?;
     Ok(stored.map(|stored| stored.record.id))
 }
 
@@ -63,14 +64,14 @@ pub(crate) fn put(
 ) -> Result<Changes, Failure> {
     let (space, id) = (&new.space, &new.id);
     let expect = old.map_or(Expect::Absent, |old| Expect::At(old.version));
-    let mut changes = touching(new)?.put(row(Table::KmipObjects, space, id), expect, new);
+    let mut changes = touching(new)?.put(row(tables::OBJECTS, space, id), expect, new);
     let old_names = old
         .map(|old| reserved_names(&old.record))
         .unwrap_or_default();
     let new_names = reserved_names(new);
     for name in old_names.iter().filter(|name| !new_names.contains(name)) {
         // The row of a name is never rewritten.
-        changes = changes.delete(row(Table::KmipNames, space, name), 1);
+        changes = changes.delete(row(tables::NAMES, space, name), 1);
     }
     for name in new_names.iter().filter(|name| !old_names.contains(name)) {
         if named(records, space, name)?.is_some() {
@@ -78,7 +79,7 @@ pub(crate) fn put(
             return Err(refuse_with(InvalidField, message));
         }
         let record = ObjectNameRecord { id: id.clone() };
-        changes = changes.put(row(Table::KmipNames, space, name), Expect::Absent, &record);
+        changes = changes.put(row(tables::NAMES, space, name), Expect::Absent, &record);
     }
     if old.and_then(|old| old.record.deletion) == new.deletion {
         return Ok(changes);
@@ -96,7 +97,7 @@ pub(crate) fn delete(
     records: &Repository,
     object: &Stored<ObjectRecord>,
 ) -> Result<Changes, Failure> {
-    let name = row(Table::KmipObjects, &object.record.space, &object.record.id);
+    let name = row(tables::OBJECTS, &object.record.space, &object.record.id);
     let changes = touching(&object.record)?.delete(name, object.version);
     set_timer(records, changes, &object.record, None)
 }
@@ -107,7 +108,7 @@ fn set_timer(
     object: &ObjectRecord,
     timer: Option<ObjectDeletionRecord>,
 ) -> Result<Changes, Failure> {
-    let name = row(Table::KmipDeletions, &object.space, &object.id);
+    let name = row(tables::DELETIONS, &object.space, &object.id);
     let (expect, _) = records.read_replaceable::<ObjectDeletionRecord>(&name)?;
     Ok(match (timer, expect) {
         (Some(timer), _) => changes.put(name, expect, &timer),

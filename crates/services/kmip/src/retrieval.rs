@@ -1,6 +1,6 @@
 //! Get, the only operation that reveals material.
 
-use strongroom_aws::error::KmipException::{KeyFormatTypeNotSupported, NotExtractable, Sensitive};
+use strongroom_aws::kmip::KmipException::{KeyFormatTypeNotSupported, NotExtractable, Sensitive};
 use strongroom_aws::kmip::{
     Count, Enumeration, GetRequest, GetResponse, ManagedObject, Material, NO_FORMAT,
 };

@@ -1,6 +1,6 @@
 //! The KMS key of a space, and the operations with which administrators choose it.
 
-use strongroom_aws::error::KmipException::{IllegalOperation, InvalidField, ItemNotFound};
+use strongroom_aws::kmip::KmipException::{IllegalOperation, InvalidField, ItemNotFound};
 use strongroom_aws::kmip::{
     CheckClientRequest, CheckClientResponse, ClientSummary, ClientSummaryList, DEFAULT_KEY,
     DescribeSpaceRequest, DescribeSpaceResponse, KEY_TAG, KMS_OPERATIONS, Text, TextList,

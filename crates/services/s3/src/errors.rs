@@ -23,7 +23,7 @@ pub(super) fn call_error(failure: &Failure, request_id: &str, operation: &str) -
         | Exception::CloudTrail(_)
         | Exception::CloudHsm(_)
         | Exception::Certificate(_)
-        | Exception::Kmip(_)
+        | Exception::Service(_)
         | Exception::Secrets(_) => {
             return Code::InternalError.into();
         }

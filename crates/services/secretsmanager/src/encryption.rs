@@ -1,7 +1,6 @@
 //! Envelope encryption of values. Every use of a KMS key is an authorized and audited KMS call with
 //! the caller's permissions, kms:ViaService, and the encryption context of the version.
 
-use std::net::Ipv4Addr;
 use std::sync::Arc;
 
 use base64::Engine as _;
@@ -12,15 +11,14 @@ use strongroom_aws::kms::{
     DecryptResponse, EncryptResponse, GenerateDataKeyResponse, PlaintextType,
 };
 use strongroom_aws::secretsmanager::{SecretBinaryType, SecretStringType};
-use strongroom_aws::shape::{self, Shape};
+use strongroom_aws::shape::Shape;
 use strongroom_aws::text::secretsmanager as text;
 use strongroom_base::Secret;
 use strongroom_base::id::uuid;
 use strongroom_core::access::resolve::{self, Naming, Reference};
-use strongroom_core::call::{Call, Source, Via};
+use strongroom_core::call::Call;
 use strongroom_core::failure::{Cause, Failure, Unreadable, refuse_with};
-use strongroom_core::operation::Input;
-use strongroom_core::request::{self, Run};
+use strongroom_core::request::nested::Nested;
 use strongroom_core::storage::key::Key;
 use strongroom_core::storage::records::KeyState;
 use strongroom_core::storage::records::secrets::{DataKeyRecord, SecretValueRecord};
@@ -321,7 +319,9 @@ impl Keyring<'_> {
     ) -> Result<String, KeyError> {
         let input = self.input(key_id, version_id, ("CiphertextBlob", PLACEHOLDER))?;
         let request_id = uuid(&*self.call.kms.env.random);
-        let (call, _) = self.kms_call("Decrypt", &request_id, Json::Null)?;
+        let (call, _) = self
+            .request("Decrypt", Json::Null)?
+            .prepare(self.call, &request_id)?;
         let result = uses::require_decryption(&call, &input).await;
         self.call.adopt_denial(&call);
         result.map_err(|failure| self.key_error(key_id, failure, decryption_failure))?;
@@ -336,7 +336,9 @@ impl Keyring<'_> {
     pub(super) async fn require_encryption(self, key_id: &str) -> Result<(), KeyError> {
         let input = self.input(Some(key_id), TEST_VERSION, ("Plaintext", PLACEHOLDER))?;
         let request_id = uuid(&*self.call.kms.env.random);
-        let (call, _) = self.kms_call("Encrypt", &request_id, Json::Null)?;
+        let (call, _) = self
+            .request("Encrypt", Json::Null)?
+            .prepare(self.call, &request_id)?;
         let result = uses::require_encryption(&call, &input).await;
         self.call.adopt_denial(&call);
         result.map_err(|failure| self.key_error(Some(key_id), failure, encryption_failure))
@@ -351,12 +353,7 @@ impl Keyring<'_> {
         member: (&str, &str),
     ) -> Result<Response, Failure> {
         let input = self.input(key_id, version_id, member)?;
-        let request_id = uuid(&*self.call.kms.env.random);
-        let (call, run) = self.kms_call(operation, &request_id, input)?;
-        let answered = request::answer(&call, run).await;
-        self.call.adopt_denial(&call);
-        let body = Zeroizing::new(answered?);
-        shape::decode(&body).map_err(|_| Cause::Encoding("a KMS response").into())
+        self.request(operation, input)?.send(self.call).await
     }
 
     /// Returns the input of a KMS call, with one member besides the key and the context.
@@ -385,23 +382,12 @@ impl Keyring<'_> {
         ]))
     }
 
-    /// Returns a call of KMS in the Region of the secret.
-    fn kms_call<'c>(
-        &'c self,
-        operation: &str,
-        request_id: &'c str,
-        input: Json<'c>,
-    ) -> Result<(Call<'c>, Run), Failure> {
-        let row = self
-            .call
-            .kms
-            .catalog
-            .find(&strongroom_service_kms::SERVICE, operation);
-        let row = row.ok_or(Cause::Invariant("a KMS operation is missing"))?;
-        let region = SecretName::of_arn(self.arn).ok_or(INVALID_ARN)?.region;
-        let (kms, caller, input) = (self.call.kms, self.call.caller.clone(), Input::Json(input));
-        let call = Call::new(kms, &row.op, caller, region, request_id, source(), input);
-        Ok((call, row.run))
+    /// Returns a request to KMS in the Region of the secret.
+    fn request<'n>(self, operation: &'n str, input: Json<'n>) -> Result<Nested<'n>, Failure> {
+        Ok(Nested {
+            region: Some(SecretName::of_arn(self.arn).ok_or(INVALID_ARN)?.region),
+            ..Nested::kms(PRINCIPAL, operation, input)
+        })
     }
 }
 
@@ -474,20 +460,5 @@ fn relay(failure: Failure, exception: SecretsException, message: fn(&str) -> Str
             let cause = refusal.message.as_deref().unwrap_or(other.name());
             refuse_with(exception, message(cause))
         }
-    }
-}
-
-fn source() -> Source {
-    Source {
-        address: Ipv4Addr::LOCALHOST.into(),
-        user_agent: PRINCIPAL.to_owned(),
-        is_secure: true,
-        tls: None,
-        via: Some(Via {
-            principal: PRINCIPAL.to_owned(),
-            source_arn: None,
-            source_account: None,
-        }),
-        condition_keys: Vec::new(),
     }
 }

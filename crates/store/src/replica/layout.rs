@@ -25,9 +25,9 @@ pub(super) const ROWS_END: &[u8] = b"r0";
 pub(super) const MOVED: &[u8] = b"moved";
 
 /// The key of the head in a copy.
-pub(super) const COPY_HEAD: &[u8] = &[Table::Head as u8];
+pub(super) const COPY_HEAD: &[u8] = &[Table::Head.number()];
 /// The key of the row that lists the terms.
-pub(super) const TERMS: &[u8] = &[Table::Terms as u8];
+pub(super) const TERMS: &[u8] = &[Table::Terms.number()];
 
 /// The bytes that the shared store needs for a row beyond its key and value.
 pub(super) const ROW_OVERHEAD_BYTES: usize = ROWS.len() + size_of::<u64>();

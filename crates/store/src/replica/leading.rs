@@ -435,7 +435,7 @@ impl Replica {
 /// Returns whether a full disk refuses `commit`. The list of nodes can always change: a revocation
 /// needs a leader that was admitted, and waits for nodes that are not marked absent.
 fn is_ordinary(commit: &Commit, room: Room) -> bool {
-    let is_of_nodes = |write: &Write| write.key.first() == Some(&(Table::Nodes as u8));
+    let is_of_nodes = |write: &Write| write.key.first() == Some(&Table::Nodes.number());
     room == Room::Ordinary && !commit.writes.is_empty() && !commit.writes.iter().any(is_of_nodes)
 }
 

@@ -29,7 +29,7 @@ async fn tamper(shared: &MemoryShared, writes: Vec<SharedWrite>) {
 }
 
 fn is_record(row: &SharedRow) -> bool {
-    row.key.starts_with(&[b'r', b'/', Table::Keys as u8])
+    row.key.starts_with(&[b'r', b'/', Table::Keys.number()])
 }
 
 #[tokio::test(start_paused = true)]

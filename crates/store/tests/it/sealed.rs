@@ -282,7 +282,7 @@ fn tables_keep_their_numbers() {
     ]) {
         let key = sealed.store_key(&Name::new(table, &[])).unwrap();
         assert_eq!(key, [number]);
-        assert_eq!(table as u8, number);
+        assert_eq!(table.number(), number);
     }
 }
 

@@ -404,7 +404,10 @@ impl Context for RequestContext<'_, '_> {
                     None => Values::Absent,
                 }
             }
-            _ => self.session_claim(key),
+            _ => match self.declared_tag(key) {
+                Some(tag) => self.resource_tag(tag)?,
+                None => self.session_claim(key),
+            },
         };
         match found {
             Values::Absent => self.request_key(key),
@@ -586,6 +589,16 @@ impl<'r, 'i> RequestContext<'r, 'i> {
             pairs.map(|tag| (tag.key.as_str(), tag.value.as_str())),
             name,
         )
+    }
+
+    /// Returns the tag that `key` names, if it has the prefix that the action's service declares.
+    fn declared_tag<'k>(&self, key: &'k str) -> Option<&'k str> {
+        let (prefix, tag) = key.split_at_checked(key.find('/')? + 1)?;
+        let declared = self.kms.catalog.condition_keys(self.action);
+        declared
+            .iter()
+            .any(|own| own.eq_ignore_ascii_case(prefix))
+            .then_some(tag)
     }
 
     fn of_key(&self, name: &str) -> Result<Values<'_>, Undetermined> {

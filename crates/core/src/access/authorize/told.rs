@@ -169,6 +169,7 @@ impl Requester<'_> {
 fn conditions(context: &RequestContext<'_, '_>) -> Vec<ConditionRecord> {
     let mut told: Vec<ConditionRecord> = TOLD
         .iter()
+        .chain(context.kms.catalog.condition_keys(context.action))
         .filter_map(|key| condition(context, key))
         .collect();
     let one = |prefix: &str, key: &str, value: &str| ConditionRecord {

@@ -238,6 +238,7 @@ impl Repository {
             buckets,
             key_stores,
             secrets,
+            members,
             views,
             data_trails,
             revisions,
@@ -254,6 +255,7 @@ impl Repository {
         buckets.clear();
         key_stores.clear();
         secrets.clear();
+        members.clear();
         views.clear();
         data_trails.clear();
         revisions.increment_all();

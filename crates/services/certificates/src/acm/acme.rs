@@ -303,6 +303,8 @@ const fn event(name: &'static str) -> Op {
         audit: AuditClass::Mutation,
         answer: Answer::Noted,
         calls_per_second: None,
+        priority: None,
+        is_long_read: false,
         // These calls are not in the table of operations, and are not counted by operation.
         number: usize::MAX,
     }

@@ -23,7 +23,7 @@ pub(crate) async fn page<R: Keyed>(
     token: Option<&str>,
     limit: i32,
 ) -> Result<Option<Page<R>>, Failure> {
-    let list = format!("{} {}", R::TABLE as u8, hex::encode(&leading.concat()));
+    let list = format!("{} {}", R::TABLE.number(), hex::encode(&leading.concat()));
     let position = token.map(|token| hex::decode(&page_tokens::position(&list, token)?));
     let after = match position {
         None => None,

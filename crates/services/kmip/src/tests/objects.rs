@@ -1,6 +1,5 @@
 use strongroom_base::hex;
 use strongroom_core::storage::records::{Millis, Record};
-use strongroom_store::Table;
 use strongroom_workbench::all_at_once;
 
 use super::*;
@@ -8,6 +7,7 @@ use crate::deletion::delete_due;
 use crate::records::{
     ObjectDeletionRecord, ObjectNameRecord, ObjectRecord, Space, SpaceRecord, State,
 };
+use crate::tables;
 
 #[tokio::test]
 async fn states_follow_operations_even_if_the_clock_goes_back() {
@@ -190,13 +190,7 @@ async fn a_destroyed_object_can_be_restored_for_30_days() {
     assert!(client.has_state(&kept, 2).await);
     let listed = administrator.call("ListObjects", json!({})).await.unwrap();
     assert_eq!(listed["Objects"].as_array().unwrap().len(), 2);
-    assert!(
-        !bench
-            .kms
-            .records
-            .has_any(Table::KmipDeletions, &[])
-            .unwrap()
-    );
+    assert!(!bench.kms.records.has_any(tables::DELETIONS, &[]).unwrap());
 }
 
 #[test]

@@ -261,13 +261,14 @@ impl Evaluation<'_> {
             return level;
         }
         let region = &self.rules.key.name.region;
+        let catalog = self.requester.kms.catalog;
         let is_open = |service: Option<&str>| {
-            level_by(&|name| route_values(service, region, name)) != Level::Never
+            level_by(&|name| route_values(catalog, service, region, name)) != Level::Never
         };
         match is_open(None)
             || self
                 .routes
-                .services(subject, action)
+                .services(catalog, subject, action)
                 .any(|service| is_open(Some(service)))
         {
             true => level,

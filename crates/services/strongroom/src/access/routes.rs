@@ -9,6 +9,7 @@ use strongroom_aws::kmip;
 use strongroom_base::id::Region;
 use strongroom_core::access::authorize::Thing;
 use strongroom_core::call::{Call, Via};
+use strongroom_core::catalog::Catalog;
 use strongroom_core::failure::{Failure, Unreadable, skip_damage};
 use strongroom_core::storage::records::Stored;
 use strongroom_core::storage::secrets::Secret;
@@ -57,8 +58,8 @@ const S3: Service = Service {
     ],
     calls: None,
 };
-/// The services of this server that call KMS for their callers.
-const SERVICES: [Service; 5] = [
+/// The services of this server that call KMS for their callers, besides those that declare it.
+const SERVICES: [Service; 4] = [
     SECRETS,
     S3,
     Service {
@@ -70,25 +71,6 @@ const SERVICES: [Service; 5] = [
             "acm:RequestCertificate",
         ],
         calls: Some(DATA),
-    },
-    Service {
-        name: "kmip",
-        actions: &[
-            "kmip:Create",
-            "kmip:Decrypt",
-            "kmip:Encrypt",
-            "kmip:Get",
-            "kmip:GetAttributes",
-            "kmip:MoveObject",
-            "kmip:Register",
-        ],
-        calls: Some(&[
-            "kms:Decrypt",
-            "kms:Encrypt",
-            "kms:GenerateDataKeyWithoutPlaintext",
-            "kms:ReEncryptFrom",
-            "kms:ReEncryptTo",
-        ]),
     },
     Service {
         name: "tagging",
@@ -137,7 +119,7 @@ impl Routes {
             .filter_map(|principal| principal.split('.').next());
         let mut routes = Self {
             sockets: sockets
-                .filter(|name| is_external(name))
+                .filter(|name| is_external(call.kms.catalog, name))
                 .map(str::to_owned)
                 .collect(),
             is_read: true,
@@ -157,11 +139,12 @@ impl Routes {
     /// Returns the services that could call the KMS `action` for `subject`.
     pub(crate) fn services<'r>(
         &'r self,
+        catalog: &'r Catalog,
         subject: &'r Subject,
         action: &'r str,
     ) -> impl Iterator<Item = &'r str> {
         self.is_needed.store(true, Ordering::Relaxed);
-        let own = SERVICES.iter().filter(move |service| {
+        let own = own_services(catalog).filter(move |service| {
             service.calls.is_none_or(|calls| calls.contains(&action))
                 && self.can_use(subject, service)
         });
@@ -169,7 +152,8 @@ impl Routes {
             .iter()
             .map(|(_, name)| *name)
             .filter(|name| {
-                is_external(name) && subject.has_policy(|policy| policy.could_allow_in(name))
+                is_external(catalog, name)
+                    && subject.has_policy(|policy| policy.could_allow_in(name))
             });
         own.map(|service| -> &str { service.name })
             .chain(external)
@@ -276,6 +260,7 @@ impl Routes {
 
 /// Returns a condition key of the calls through `service`, or of direct calls.
 pub(crate) fn route_values<'v>(
+    catalog: &Catalog,
     service: Option<&str>,
     region: &Region,
     key: &str,
@@ -289,7 +274,7 @@ pub(crate) fn route_values<'v>(
         ("aws:viaawsservice", via) => one(via.is_some().to_string()),
         ("kms:viaservice", Some(via)) => one(via.endpoint(region)),
         // The principal of a socket can have another domain.
-        (_, Some(_)) if service.is_some_and(is_external) => return None,
+        (_, Some(_)) if service.is_some_and(|name| is_external(catalog, name)) => return None,
         ("aws:calledvia", Some(via)) => Values::Many(vec![via.principal.into()]),
         ("aws:calledviafirst" | "aws:calledvialast", Some(via)) => one(via.principal),
         ("aws:sourceip", Some(_)) => Values::Absent,
@@ -298,6 +283,17 @@ pub(crate) fn route_values<'v>(
     })
 }
 
-fn is_external(name: &str) -> bool {
-    SERVICES.iter().all(|service| service.name != name)
+fn own_services(catalog: &Catalog) -> impl Iterator<Item = Service> {
+    let declared = catalog.definitions().filter_map(|definition| {
+        definition.key_use.map(|key_use| Service {
+            name: definition.service.name,
+            actions: key_use.actions,
+            calls: Some(key_use.kms_actions),
+        })
+    });
+    SERVICES.into_iter().chain(declared)
+}
+
+fn is_external(catalog: &Catalog, name: &str) -> bool {
+    own_services(catalog).all(|service| service.name != name)
 }

@@ -99,7 +99,12 @@ impl<'r> Readers<'r> {
                 "aws:securetransport" => Some(one("true")),
                 // A service that reads for itself has no route.
                 _ if subject.kind == Kind::Service => None,
-                _ => route_values(Some(self.service), &self.call.region, key),
+                _ => route_values(
+                    self.call.kms.catalog,
+                    Some(self.service),
+                    &self.call.region,
+                    key,
+                ),
             }
         };
         let evaluation = Evaluation {

@@ -13,7 +13,7 @@ use tokio::runtime::Runtime;
 use crate::replica::cluster::{Node, cluster};
 
 /// The rows that replicas keep for themselves.
-const OWN_ROWS: [&[u8]; 2] = [&[Table::Head as u8], &[Table::Terms as u8]];
+const OWN_ROWS: [&[u8]; 2] = [&[Table::Head.number()], &[Table::Terms.number()]];
 /// A takeover has a sequence number of its own, so a property that counts them needs one term.
 const COMMITS_PER_TERM: usize = 5;
 

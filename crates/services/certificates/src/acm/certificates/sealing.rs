@@ -1,19 +1,15 @@
 //! Envelope encryption of private keys under `aws/acm`. Each use of that key is an audited KMS call
 //! through Certificate Manager, with the certificate's ARN as its encryption context.
 
-use std::net::Ipv4Addr;
-
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use strongroom_aws::json::Json;
 use strongroom_aws::kms::{DecryptResponse, GenerateDataKeyResponse, PlaintextType};
-use strongroom_aws::shape::{self, Shape};
+use strongroom_aws::shape::Shape;
 use strongroom_base::Secret;
-use strongroom_base::id::uuid;
-use strongroom_core::call::{Call, Source, Via};
+use strongroom_core::call::{Call, Source};
 use strongroom_core::failure::{Cause, Failure, Unreadable};
-use strongroom_core::operation::Input;
-use strongroom_core::request;
+use strongroom_core::request::nested::{self, Nested};
 use strongroom_crypto::aead;
 
 use super::records::SealedKeyRecord;
@@ -65,18 +61,7 @@ pub(super) async fn open(
 
 /// Returns the source of a call that Certificate Manager makes.
 pub(super) fn source() -> Source {
-    Source {
-        address: Ipv4Addr::LOCALHOST.into(),
-        user_agent: PRINCIPAL.to_owned(),
-        is_secure: true,
-        tls: None,
-        via: Some(Via {
-            principal: PRINCIPAL.to_owned(),
-            source_arn: None,
-            source_account: None,
-        }),
-        condition_keys: Vec::new(),
-    }
+    nested::source(PRINCIPAL)
 }
 
 /// Calls KMS for the caller of `call`, with one member besides the key and the context.
@@ -86,24 +71,13 @@ async fn call_kms<Response: Shape>(
     arn: &str,
     (name, value): (&str, &str),
 ) -> Result<Response, Failure> {
-    let kms = call.kms;
-    let row = kms
-        .catalog
-        .find(&strongroom_service_kms::SERVICE, operation);
-    let row = row.ok_or(Cause::Invariant("a KMS operation is missing"))?;
-    let request_id = uuid(&*kms.env.random);
     let context = Json::Object(vec![(CONTEXT_KEY.into(), Json::String(arn.into()))]);
-    let input = Input::Json(Json::Object(vec![
+    let input = Json::Object(vec![
         ("KeyId".into(), Json::String(KEY.into())),
         ("EncryptionContext".into(), context),
         (name.into(), Json::String(value.into())),
-    ]));
-    let (caller, region) = (call.caller.clone(), call.region.clone());
-    let inner = Call::new(kms, &row.op, caller, region, &request_id, source(), input);
-    let answered = request::answer(&inner, row.run).await;
-    call.adopt_denial(&inner);
-    let body = Secret::new(answered?);
-    shape::decode(body.expose()).map_err(|_| Cause::Encoding("a KMS response").into())
+    ]);
+    Nested::kms(PRINCIPAL, operation, input).send(call).await
 }
 
 fn data_key(plaintext: Option<PlaintextType>) -> Result<Secret<[u8; aead::KEY_BYTES]>, Cause> {
