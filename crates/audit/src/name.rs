@@ -221,6 +221,11 @@ mod tests {
                 &["db/main", "secret:db/main-AbCdEf"],
                 &["main", "secret:db/main-Second"],
             ),
+            (
+                "arn:aws:ssm:r:1:parameter/db/main",
+                &["/db/main", "db/main", "parameter/db/main"],
+                &["main", "/main", "/db"],
+            ),
             ("arn:aws:iam::1:root", &["root"], &["user/root"]),
             ("CN=Web 1,O=Example", &["web 1"], &["Example", "é"]),
             ("DNS:*.example.com", &["*.example.com"], &["example.com"]),

@@ -19,6 +19,7 @@ pub mod s3;
 pub mod secretsmanager;
 pub mod shape;
 pub mod sigv4;
+pub mod ssm;
 pub mod strongroom;
 pub mod sts;
 pub mod tagging;
@@ -40,8 +41,9 @@ pub const APIS: &[(&str, &[shape::OperationModel])] = &[
     ("kms", kms::OPERATIONS),
     ("resourcegroupstaggingapi", tagging::OPERATIONS),
     ("secretsmanager", secretsmanager::OPERATIONS),
+    ("ssm", ssm::OPERATIONS),
     ("sts", sts::OPERATIONS),
 ];
 
 /// The resource types that services declare.
-pub const RESOURCE_TYPES: &[resource_type::ResourceType] = &[kmip::OBJECT];
+pub const RESOURCE_TYPES: &[resource_type::ResourceType] = &[kmip::OBJECT, ssm::PARAMETER];

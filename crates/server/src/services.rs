@@ -23,6 +23,7 @@ static SERVICES: &[&Definition] = &[
     &strongroom_service_cloudhsm::DEFINITION,
     &strongroom_service_s3::DEFINITION,
     &strongroom_service_secretsmanager::DEFINITION,
+    &strongroom_service_ssm::DEFINITION,
     &tagging::DEFINITION,
     &strongroom_service_certificates::acm_pca::DEFINITION,
     &strongroom_service_certificates::acm::DEFINITION,

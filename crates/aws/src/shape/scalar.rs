@@ -386,17 +386,19 @@ macro_rules! integer {
     };
 }
 
-/// A 64-bit integer shape with a least value: `long!(PositiveLong, 1..)`.
+/// A 64-bit integer shape with an optional least value: `long!(PositiveLong, 1..)`.
 #[macro_export]
 macro_rules! long {
-    ($name:ident, $min:literal ..) => {
+    ($name:ident $(, $min:literal ..)?) => {
         #[doc = concat!("The long shape `", stringify!($name), "`.")]
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
         pub struct $name(pub i64);
 
         $crate::shape! {
             $name,
-            Integer(Some($crate::shape::Bounds { min: $min, max: $crate::shape::Bounds::NO_MAX })),
+            Integer($crate::optional!(
+                $($crate::shape::Bounds { min: $min, max: $crate::shape::Bounds::NO_MAX })?
+            )),
             |json, path, violations| Ok($crate::shape::parts::decode_integer(
                 Self::MODEL, json, path, violations
             )?.map(Self)),

@@ -1,0 +1,114 @@
+//! Connects a call with its parameters: for policies, for the operation and for the audit record.
+
+use strongroom_audit::Value;
+use strongroom_aws::ssm::SsmException::ParameterNotFound;
+use strongroom_aws::text::Where;
+use strongroom_core::access::authorize::{
+    Authorized, Denied, Entity, Keys, NamedResource, Operation, Requester, Target, Thing, Verdict,
+};
+use strongroom_core::call::Call;
+use strongroom_core::failure::{Failure, refuse_with};
+use strongroom_core::request;
+use strongroom_core::threads::locks::WriteGuard;
+use strongroom_policy::Denial;
+
+use crate::name::{ParameterName, Selection};
+use crate::queries::{self, Found, LOCK};
+use crate::records::ParameterRecord;
+
+/// An explicit Deny of any of these actions removes a parameter from the results for a path.
+pub const HIDING_ACTIONS: [&str; 3] = [
+    "ssm:GetParameter",
+    "ssm:GetParameters",
+    "ssm:GetParametersByPath",
+];
+
+/// Returns the target for a name.
+pub(crate) fn named(name: &str) -> Target<'_> {
+    Target::Entity(Entity::Named(name, |call, name| {
+        resource(call, &ParameterName::parse(call, name)?)
+    }))
+}
+
+/// Returns the target for a [`Selection`].
+pub(crate) fn selected(text: &str) -> Target<'_> {
+    Target::Entity(Entity::Named(text, |call, text| {
+        resource(call, &Selection::parse(call, text)?.name)
+    }))
+}
+
+/// Returns the target for a path. It has no tags, even if a parameter has the same name.
+pub(crate) fn path(path: &str) -> Target<'_> {
+    Target::Entity(Entity::Named(path, |call, path| {
+        Ok(untagged(call, &ParameterName::parse_path(call, path)?))
+    }))
+}
+
+/// Reads a parameter without a lock. The tags may have changed since the call was authorized, so
+/// this decides again on the very record that it returns.
+pub(crate) fn read(call: &Call<'_>, name: &ParameterName) -> Result<Option<Found>, Failure> {
+    let found = queries::parameter(&call.kms.records, name)?;
+    if let Some(found) = &found {
+        let (arn, requester) = (name.arn(), Requester::of_call(call)?);
+        let thing = Thing::Own(&arn, &found.record.tags);
+        for action in call.op.actions {
+            requester.require(call, action, (&thing, Where::Resource(&arn)), &|_| {})?;
+        }
+    }
+    Ok(found)
+}
+
+/// Locks the parameter `name`, authorizes the request again, and reads the parameter.
+pub(crate) async fn lock<'r, O: Operation>(
+    request: Authorized<'r, O>,
+    name: &str,
+) -> Result<(WriteGuard, Authorized<'r, O>, Option<Found>), Failure> {
+    let name = ParameterName::parse(request.call(), name)?;
+    let (guard, request) = request::lock_and_reauthorize(request, LOCK, &name).await?;
+    let found = queries::parameter(&request.kms().records, &name)?;
+    Ok((guard, request, found))
+}
+
+/// Returns whether a Deny of one of the [`HIDING_ACTIONS`] applies, or cannot be ruled out.
+pub(crate) fn is_hidden(
+    requester: &Requester<'_>,
+    parameter: &ParameterRecord,
+    fill: &dyn Fn(&mut Keys<'static>),
+) -> Result<bool, Failure> {
+    let arn = parameter.name.arn();
+    for action in HIDING_ACTIONS {
+        match requester.decide(action, &Thing::Own(&arn, &parameter.tags), fill)? {
+            Verdict::Allowed | Verdict::Denied(Denied(Denial::Missing(_))) => {}
+            Verdict::Denied(Denied(Denial::Explicit(_) | Denial::Undetermined)) => return Ok(true),
+        }
+    }
+    Ok(false)
+}
+
+/// Adds the parameters of a batch or a page to the audit record, so that a search finds each.
+pub(crate) fn note_all<'n>(call: &Call<'_>, names: impl Iterator<Item = &'n ParameterName>) {
+    let arns = names.map(|name| name.arn().into()).collect();
+    call.note_additional("parameterArns", Value::List(arns));
+}
+
+pub(crate) fn not_found(name: &str) -> Failure {
+    refuse_with(ParameterNotFound, format!("Parameter {name} not found."))
+}
+
+fn resource(call: &Call<'_>, name: &ParameterName) -> Result<NamedResource, Failure> {
+    let mut resource = untagged(call, name);
+    if let Some(found) = queries::parameter(&call.kms.records, name)? {
+        resource.tags.clone_from(&found.record.tags);
+    }
+    Ok(resource)
+}
+
+fn untagged(call: &Call<'_>, name: &ParameterName) -> NamedResource {
+    let arn = name.arn();
+    call.note_resource(arn.clone());
+    NamedResource {
+        arn,
+        tags: Vec::new(),
+        shared: None,
+    }
+}

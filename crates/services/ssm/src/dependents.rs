@@ -1,0 +1,44 @@
+//! The parameters that depend on a KMS key. Each version stays under the key that encrypted it.
+//!
+//! ssm:DescribeParameters also reveals the keys of earlier versions here. The action that lists
+//! those returns their values too, which an auditor must not need.
+
+use strongroom_core::dependents::{Dependent, Kind, Search};
+use strongroom_core::failure::Failure;
+use strongroom_core::storage::records::KeySpec;
+
+use crate::queries;
+use crate::records::ParameterRecord;
+
+pub(crate) const PARAMETERS: Kind = Kind {
+    id: "parameter",
+    title: "Parameters",
+    consequence: "Values that are encrypted under this key can no longer be read.",
+    can_use: |key| key.record.spec == KeySpec::SymmetricDefault,
+    find: |search| Box::pin(search.scan(queries::PARAMETERS, "ssm:DescribeParameters", visit)),
+};
+
+fn visit(search: &mut Search<'_>, parameter: ParameterRecord) -> Result<(), Failure> {
+    for (key_arn, numbers) in &parameter.keys {
+        let (is_live, note) = if numbers.contains(&parameter.latest.number) {
+            (true, None)
+        } else if parameter
+            .labels
+            .values()
+            .any(|number| numbers.contains(number))
+        {
+            (true, Some("would lose a version"))
+        } else {
+            (false, Some("would lose a version without labels"))
+        };
+        let dependent = Dependent {
+            account: parameter.name.account,
+            name: parameter.shown_name(),
+            arn: parameter.name.arn(),
+            is_live,
+            note,
+        };
+        search.add(key_arn, dependent);
+    }
+    Ok(())
+}

@@ -1,0 +1,184 @@
+//! Parameter Store (docs/design/parameters.md): named, versioned values, of which the secure ones
+//! are encrypted under a KMS key with the permissions of the caller.
+
+pub mod authorization;
+mod deletion;
+mod dependents;
+pub mod encryption;
+mod filters;
+pub mod from_backup;
+pub mod index;
+mod labels;
+mod listing;
+pub mod name;
+mod paging;
+pub mod queries;
+mod reading;
+pub mod records;
+mod references;
+mod tags;
+mod validation;
+mod writing;
+
+use strongroom_aws::kms::CONTENT_TYPE;
+use strongroom_aws::shape::NotShape;
+use strongroom_aws::ssm as wire;
+use strongroom_core::catalog::{Definition, KeyUse};
+use strongroom_core::operation::{ErrorForm, JsonForm, Limit, Most, Place, Service};
+use strongroom_core::request::json;
+use strongroom_core::storage_priority::StoragePriority::Ordinary;
+use strongroom_core::table;
+
+use crate::records::Tier;
+
+/// The operations and records of Parameter Store.
+pub static DEFINITION: Definition = Definition {
+    dependents: &[dependents::PARAMETERS],
+    store_tables: &[queries::PARAMETERS, queries::HISTORY],
+    records: records::ALL,
+    priorities: &[
+        ("LabelParameterVersion", Ordinary),
+        ("UnlabelParameterVersion", Ordinary),
+    ],
+    long_reads: &["DescribeParameters"],
+    condition_keys: &[
+        "ssm:Overwrite",
+        "ssm:Policies",
+        "ssm:Recursive",
+        "ssm:resourceTag/",
+    ],
+    key_use: Some(KeyUse {
+        actions: &[
+            "ssm:GetParameter",
+            "ssm:GetParameterHistory",
+            "ssm:GetParameters",
+            "ssm:GetParametersByPath",
+            "ssm:PutParameter",
+        ],
+        kms_actions: &["kms:Decrypt", "kms:Encrypt", "kms:GenerateDataKey"],
+    }),
+    ..Definition::new(&SERVICE, &[OPERATIONS])
+};
+
+/// The description of the service.
+pub static SERVICE: Service = Service {
+    name: wire::SIGNING_NAME,
+    title: "Parameter Store",
+    action_prefix: wire::SIGNING_NAME,
+    json: Some(JsonForm {
+        target_prefix: wire::TARGET_PREFIX,
+        content_type: CONTENT_TYPE,
+    }),
+    query: None,
+    cbor: None,
+    refuse_input: NotShape::json,
+    errors: ErrorForm::PlainWith("InternalServerError"),
+    place: Place::Regions,
+    changes_rights: false,
+    serves_user_sessions: true,
+    shapes: wire::OPERATIONS,
+    differences: DIFFERENCES,
+    limits: LIMITS,
+};
+
+const ONE: &str = "the parameter";
+const EACH: &str = "each parameter";
+
+table! {
+    "AddTagsToResource" json::<tags::AddTagsToResource>, Named(ONE) ["ssm:AddTagsToResource"], Mutation;
+    "DeleteParameter" json::<deletion::DeleteParameter>, Named(ONE) ["ssm:DeleteParameter"], Mutation;
+    "DeleteParameters" json::<deletion::DeleteParameters>, Named(EACH) ["ssm:DeleteParameters"], Mutation, Noted;
+    "DescribeParameters" json::<listing::DescribeParameters>, Account ["ssm:DescribeParameters"], Read;
+    "GetParameter" json::<reading::GetParameter>, Named(ONE) ["ssm:GetParameter"], Read;
+    "GetParameterHistory" json::<reading::GetParameterHistory>, Named(ONE) ["ssm:GetParameterHistory"], Read;
+    "GetParameters" json::<reading::GetParameters>, Named(EACH) ["ssm:GetParameters"], Read;
+    "GetParametersByPath" json::<listing::GetParametersByPath>, Named("the path") ["ssm:GetParametersByPath"], Read;
+    "LabelParameterVersion" json::<labels::LabelParameterVersion>, Named(ONE) ["ssm:LabelParameterVersion"], Mutation, Noted;
+    "ListTagsForResource" json::<tags::ListTagsForResource>, Named(ONE) ["ssm:ListTagsForResource"], Read;
+    "PutParameter" json::<writing::PutParameter>, Named(ONE) ["ssm:PutParameter", "ssm:AddTagsToResource"], Mutation, Noted;
+    "RemoveTagsFromResource" json::<tags::RemoveTagsFromResource>, Named(ONE) ["ssm:RemoveTagsFromResource"], Mutation;
+    "UnlabelParameterVersion" json::<labels::UnlabelParameterVersion>, Named(ONE) ["ssm:UnlabelParameterVersion"], Mutation, Noted;
+}
+
+const DIFFERENCES: &[(&str, &str)] = &[
+    (
+        "AddTagsToResource",
+        "Supports only the resource type Parameter.",
+    ),
+    ("DescribeParameters", "Refuses Shared."),
+    (
+        "GetParameter",
+        "There are no public or shared parameters. A reference to a binary secret is refused.",
+    ),
+    (
+        "GetParametersByPath",
+        "Omits a parameter on which a policy explicitly denies ssm:GetParameter, ssm:GetParameters \
+         or ssm:GetParametersByPath. AWS returns it.",
+    ),
+    (
+        "PutParameter",
+        "Refuses Policies, and data types other than `text`. AllowedPattern must match the whole \
+         value, and has no lookaround, backreferences or Unicode classes.",
+    ),
+];
+
+const LIMITS: &[Limit] = &[
+    Limit(
+        "standard parameters in a Region",
+        Most::Count(&Tier::Standard.count_max()),
+        "ParameterLimitExceeded",
+    ),
+    Limit(
+        "advanced parameters in a Region",
+        Most::Count(&Tier::Advanced.count_max()),
+        "ParameterLimitExceeded",
+    ),
+    Limit(
+        "size of a standard value",
+        Most::Bytes(Tier::Standard.bytes_max()),
+        "ValidationException",
+    ),
+    Limit(
+        "size of an advanced value",
+        Most::Bytes(Tier::Advanced.bytes_max()),
+        "ValidationException",
+    ),
+    Limit(
+        "levels of a name",
+        Most::Count(&name::LEVELS_MAX),
+        "HierarchyLevelLimitExceededException",
+    ),
+    Limit(
+        "characters of a parameter's ARN",
+        Most::Count(&name::ARN_LENGTH_MAX),
+        "ValidationException",
+    ),
+    Limit(
+        "versions of a parameter",
+        Most::Count(&records::VERSIONS_MAX),
+        "the oldest is deleted, or ParameterMaxVersionLimitExceeded if it has a label",
+    ),
+    Limit(
+        "labels of a version",
+        Most::Count(&labels::LABELS_MAX),
+        "ParameterVersionLabelLimitExceeded",
+    ),
+    Limit(
+        "tags of a parameter",
+        Most::Count(&tags::TAGS_MAX),
+        "TooManyTagsError",
+    ),
+    Limit(
+        "filters of a request",
+        Most::Count(&filters::FILTERS_MAX),
+        "ValidationException",
+    ),
+    Limit(
+        "size of a compiled AllowedPattern",
+        Most::Bytes(validation::PATTERN_BYTES_MAX),
+        "InvalidAllowedPatternException",
+    ),
+];
+
+#[cfg(test)]
+mod tests;

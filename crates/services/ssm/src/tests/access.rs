@@ -1,0 +1,103 @@
+use serde_json::{Value, json};
+
+use super::{Bench, DENIED};
+
+fn statement(effect: &str, action: &str, path: &str) -> Value {
+    json!({"Effect": effect, "Action": action, "Resource": format!("arn:aws:ssm:*:*:parameter{path}")})
+}
+
+#[tokio::test]
+async fn no_spelling_of_a_name_escapes_a_deny() {
+    let bench = Bench::new().await;
+    let tags = json!([{"Key": "Tier", "Value": "top"}]);
+    bench
+        .put("a", json!({"Tags": tags, "Overwrite": false}))
+        .await
+        .unwrap();
+    bench.put("b", json!({})).await.unwrap();
+    let by_tag = |key: &str| {
+        let mut deny = statement("Deny", "ssm:*", "/*");
+        deny["Condition"] = json!({"StringEquals": {key: "top"}});
+        deny
+    };
+    let arn = format!("arn:aws:ssm:us-east-1:{}:parameter/a", bench.root().account);
+    for deny in [
+        statement("Deny", "ssm:*", "/a"),
+        by_tag("ssm:resourceTag/Tier"),
+        by_tag("aws:ResourceTag/tier"),
+    ] {
+        let user = bench
+            .user_with("app", json!([statement("Allow", "ssm:*", "/*"), deny]))
+            .await;
+        let call = async |operation, input| bench.ssm_as(&user, operation, input).await;
+        for name in ["a", "/a", " /a ", "a:1", &arn, &format!("{arn}:1")] {
+            assert_eq!(call("GetParameter", json!({"Name": name})).await, DENIED);
+            assert_eq!(
+                call("GetParameters", json!({"Names": ["b", name]})).await,
+                DENIED
+            );
+        }
+        assert_eq!(
+            call("DeleteParameters", json!({"Names": ["b", " a"]})).await,
+            DENIED
+        );
+        let listed = bench
+            .walk(&user, "GetParametersByPath", json!({"Path": "/"}), "Name")
+            .await;
+        assert_eq!(listed, json!(["b"]));
+    }
+}
+
+#[tokio::test]
+async fn a_path_omits_exactly_the_children_that_may_not_be_read() {
+    let bench = Bench::new().await;
+    for name in ["/a/open", "/a/shut"] {
+        bench.put(name, json!({})).await.unwrap();
+    }
+    for (action, expected) in [
+        ("ssm:GetParameter", json!(["/a/open"])),
+        ("ssm:GetParameters", json!(["/a/open"])),
+        ("ssm:GetParametersByPath", json!(["/a/open"])),
+        ("ssm:PutParameter", json!(["/a/open", "/a/shut"])),
+    ] {
+        let policy = [
+            statement("Allow", "ssm:GetParametersByPath", "/a"),
+            statement("Deny", action, "/a/shut"),
+        ];
+        let user = bench.user_with("app", json!(policy)).await;
+        let input = json!({"Path": "/a", "MaxResults": 1, "WithDecryption": true});
+        assert_eq!(
+            bench
+                .walk(&user, "GetParametersByPath", input, "Name")
+                .await,
+            expected
+        );
+    }
+}
+
+#[tokio::test]
+async fn each_decryption_needs_permission_and_an_enabled_key() {
+    let bench = Bench::new().await;
+    let user = bench
+        .user_with("app", json!([statement("Allow", "ssm:*", "/*")]))
+        .await;
+    for tier in ["Standard", "Advanced"] {
+        let key = bench.call("CreateKey", &json!({})).await.unwrap()["KeyMetadata"]["KeyId"].take();
+        bench
+            .put(tier, json!({"Tier": tier, "KeyId": key, "Value": "CANARY"}))
+            .await
+            .unwrap();
+        assert_eq!(bench.get(tier).await, Ok(json!("CANARY")));
+        let input = json!({"Name": tier, "WithDecryption": true});
+        assert_eq!(bench.ssm_as(&user, "GetParameter", input).await, DENIED);
+        bench
+            .call("DisableKey", &json!({"KeyId": key}))
+            .await
+            .unwrap();
+        assert_eq!(bench.get(tier).await, Err("InvalidKeyId"));
+        let encrypted = bench
+            .ssm_as(&user, "GetParameter", json!({"Name": tier}))
+            .await;
+        assert!(!encrypted.unwrap().to_string().contains("CANARY"));
+    }
+}

@@ -1,0 +1,210 @@
+use serde_json::json;
+use strongroom_base::hex;
+use strongroom_core::storage::records::{Record, TagRecord};
+use strongroom_core::storage::repository::Changes;
+
+use super::Bench;
+use crate::from_backup::SavedParameter;
+use crate::name::ParameterName;
+use crate::queries::{self, HISTORY};
+use crate::records::{HistoryRecord, Kind, ParameterRecord, Tier, Version};
+
+impl Bench {
+    fn saved(&self, path: &str) -> SavedParameter {
+        let name = ParameterName::at(&(self.root().account, "us-east-1".parse().unwrap()), path);
+        let found = queries::parameter(&self.kms.records, &name)
+            .unwrap()
+            .unwrap();
+        SavedParameter::read(&self.kms.records, found.record.clone()).unwrap()
+    }
+}
+
+#[tokio::test]
+async fn a_history_keeps_its_last_hundred_versions_and_every_labelled_one() {
+    let mut bench = Bench::new().await;
+    for number in 1..=111 {
+        assert_eq!(
+            bench.put("a", json!({"Value": number.to_string()})).await,
+            Ok(json!(number))
+        );
+    }
+    bench.restart().await;
+    let input = json!({"Name": "/a", "WithDecryption": true, "MaxResults": 33});
+    let values = bench
+        .walk(&bench.root(), "GetParameterHistory", input, "Value")
+        .await;
+    assert_eq!(
+        values,
+        json!(Vec::from_iter((12..=111).map(|it| it.to_string())))
+    );
+    assert_eq!(bench.get("a:11").await, Err("ParameterVersionNotFound"));
+    let pages = bench
+        .kms
+        .records
+        .all_readable::<HistoryRecord>(HISTORY)
+        .unwrap();
+    assert_eq!(
+        pages
+            .records
+            .iter()
+            .flat_map(|page| &page.record.versions)
+            .count(),
+        99
+    );
+    assert!(
+        bench
+            .saved("a")
+            .record
+            .keys
+            .into_values()
+            .flatten()
+            .eq(12..=111)
+    );
+
+    let label = json!({"Name": "a", "ParameterVersion": 12, "Labels": ["kept"]});
+    bench
+        .ssm("LabelParameterVersion", label.clone())
+        .await
+        .unwrap();
+    assert_eq!(
+        bench.put("a", json!({})).await,
+        Err("ParameterMaxVersionLimitExceeded")
+    );
+    assert_eq!(bench.get("a:kept").await, Ok(json!("12")));
+    bench.ssm("UnlabelParameterVersion", label).await.unwrap();
+    assert_eq!(bench.put("a", json!({})).await, Ok(json!(112)));
+}
+
+#[tokio::test]
+async fn one_call_deletes_ten_full_histories() {
+    let bench = Bench::new().await;
+    for _ in 0..105 {
+        bench.put("0", json!({"Type": "String"})).await.unwrap();
+    }
+    let (mut saved, names) = (
+        bench.saved("0"),
+        Vec::from_iter((0..10).map(|it| it.to_string())),
+    );
+    assert!(saved.recover(&bench.kms, Changes::default()).await.is_err());
+    for name in &names[1..] {
+        saved.record.name.path.clone_from(name);
+        assert!(saved.recover(&bench.kms, Changes::default()).await.is_ok());
+        assert_eq!(bench.get(&format!("{name}:6")).await, Ok(json!("value")));
+    }
+    let output = bench.ssm("DeleteParameters", json!({"Names": names})).await;
+    assert_eq!(output.unwrap()["DeletedParameters"], json!(names));
+    assert!(!bench.kms.records.has_any(HISTORY, &[]).unwrap());
+    assert_eq!(bench.get("9").await, Err("ParameterNotFound"));
+    assert_eq!(bench.put("9", json!({})).await, Ok(json!(1)));
+    let output = bench
+        .ssm("DeleteParameters", json!({"Names": ["9", "/9", "9"]}))
+        .await;
+    assert_eq!(output.unwrap()["DeletedParameters"], json!(["/9", "9"]));
+}
+
+#[tokio::test]
+async fn the_largest_versions_fit_their_page() {
+    let bench = Bench::new().await;
+    let input = json!({
+        "Value": "😀".repeat(2048),
+        "Tier": "Advanced",
+        "Description": "€".repeat(1024),
+        "AllowedPattern": format!(".*|{}", "€".repeat(1021)),
+    });
+    for _ in 0..20 {
+        bench.put("a", input.clone()).await.unwrap();
+    }
+    assert_eq!(bench.get("a:19").await.unwrap(), input["Value"]);
+}
+
+#[tokio::test]
+async fn a_refused_write_uses_no_version() {
+    let bench = Bench::new().await;
+    bench
+        .put("a", json!({"AllowedPattern": "[a-z]+"}))
+        .await
+        .unwrap();
+    let (invalid, mismatch) = ("ValidationException", "ParameterPatternMismatchException");
+    let bad_pattern = "InvalidAllowedPatternException";
+    for (changes, error) in [
+        (json!({"Overwrite": false}), "ParameterAlreadyExists"),
+        (json!({"Value": ""}), invalid),
+        (json!({"Value": "a".repeat(4097)}), invalid),
+        (json!({"Value": "{{ssm:b}}"}), invalid),
+        (json!({"Type": "String", "KeyId": "alias/k"}), invalid),
+        (json!({"KeyId": "alias/absent"}), "InvalidKeyId"),
+        (json!({"Value": "a\n"}), mismatch),
+        (
+            json!({"Value": "a".repeat(4096), "AllowedPattern": "(a+)+b"}),
+            mismatch,
+        ),
+        (json!({"AllowedPattern": "v)|(b"}), bad_pattern),
+        (json!({"AllowedPattern": "(a{999}){999}"}), bad_pattern),
+        (
+            json!({"AllowedPattern": "(((){99999}){99999}){99999}"}),
+            bad_pattern,
+        ),
+    ] {
+        assert_eq!(
+            bench.put("a", changes.clone()).await,
+            Err(error),
+            "{changes}"
+        );
+    }
+    assert_eq!(bench.put("a", json!({})).await, Ok(json!(2)));
+}
+
+#[tokio::test]
+async fn concurrent_writes_each_get_a_version() {
+    let bench = Bench::new().await;
+    let put = async |value| {
+        (
+            value,
+            bench.put("a", json!({"Value": value})).await.unwrap(),
+        )
+    };
+    for (value, version) in <[_; 3]>::from(tokio::join!(put("x"), put("y"), put("z"))) {
+        assert_eq!(bench.get(&format!("a:{version}")).await, Ok(json!(value)));
+    }
+}
+
+#[test]
+fn the_stored_form_is_stable() {
+    let version = |kind, tier| Version {
+        number: 3,
+        kind,
+        tier,
+        value: "v".to_owned(),
+        description: "d".to_owned(),
+        allowed_pattern: "p".to_owned(),
+        written: strongroom_base::UnixMillis(7).into(),
+        writer: "w".to_owned(),
+    };
+    let secure = Kind::Secure {
+        key_id: "i".to_owned(),
+        key_arn: "k".to_owned(),
+    };
+    let parameter = ParameterRecord {
+        name: ParameterName::of_arn("arn:aws:ssm:us-east-1:111111111111:parameter/a").unwrap(),
+        is_rooted: true,
+        id: [0xee; 16],
+        latest: version(secure, Tier::Advanced),
+        labels: [("l".to_owned(), 2)].into(),
+        tags: vec![TagRecord::from(("t", "u"))],
+        keys: [("k".to_owned(), vec![3])].into(),
+    };
+    let history = HistoryRecord {
+        versions: [Kind::String, Kind::StringList]
+            .map(|kind| version(kind, Tier::Standard))
+            .into(),
+    };
+    assert_eq!(
+        hex::encode(&parameter.to_bytes()),
+        "0187836c3131313131313131313131316975732d656173742d316161f550eeeeeeeeeeeeeeeeeeeeeeeeeeeeeeee\
+         88038202826169616b01617661646170076177a1616c02818261746175a1616b8103"
+    );
+    assert_eq!(
+        hex::encode(&history.to_bytes()),
+        "018182880382008000617661646170076177880382018000617661646170076177"
+    );
+}
