@@ -70,6 +70,12 @@ pub const SECRETS_MANAGER: Api = Api {
     content_type: kms::CONTENT_TYPE,
     target_prefix: Some("secretsmanager"),
 };
+/// Parameter Store.
+pub const PARAMETER_STORE: Api = Api {
+    service: "ssm",
+    content_type: kms::CONTENT_TYPE,
+    target_prefix: Some("AmazonSSM"),
+};
 /// Private CA.
 pub const PRIVATE_CA: Api = Api {
     service: "acm-pca",

@@ -16,6 +16,7 @@ from key_report import auditor, report
 
 PATTERNS = ["kms:Encrypt", "kms:En*", "kms:*crypt", "kms:Generate*", "kms:EnableKey"]
 SECRET_PATTERNS = ["secretsmanager:GetSecretValue", "secretsmanager:GetS*", "kms:Decrypt", "kms:*crypt"]
+PARAMETER_PATTERNS = ["ssm:GetParameter", "ssm:GetParametersByPath", "ssm:Get*", "kms:Decrypt"]
 CALLS: list[tuple[str, str, Json]] = [
     ("Encrypt", "encrypt", {"Plaintext": b"a"}),
     ("Encrypt", "encrypt", {"Plaintext": b"a", "EncryptionContext": {"app": "x"}}),
@@ -204,6 +205,38 @@ class SecretWorld(World):
         return self.rng.choice(["StringLike", "StringNotLike"]), dict([self.rng.choice(list(conditions.items()))])
 
 
+class ParameterWorld(World):
+    """Has a parameter under each key, and three under the AWS managed key."""
+
+    patterns = PARAMETER_PATTERNS
+    granted = ("Encrypt", "Decrypt")
+
+    def __init__(self, server: ConsoleServer, seed: int) -> None:
+        self.readers: list[tuple[Client, list[str]]] = []
+        super().__init__(server, seed)
+
+    def _add(self, account: Account, credentials: Json, arn: str, *wider: str) -> None:
+        super()._add(account, credentials, arn, *wider)
+        if account is self.owner:
+            self.readers.append((account.client("ssm", credentials), self.callers[-1].names))
+
+    def _create_resources(self) -> list[str]:
+        client = self.owner.client("ssm")
+        for number, key in enumerate([*self.keys, *["alias/aws/ssm"] * 3]):
+            client.put_parameter(Name=f"/a/{number}", Value="a", Type="SecureString", KeyId=key, Tags=self._tags())
+        paths = ["/", "/a", "/a/", "/a/*", "/a/0", "/a/7"]
+        return self.keys[:2] + [f"arn:aws:ssm:*:*:parameter{path}" for path in paths]
+
+    def _condition(self) -> tuple[str, Json]:
+        conditions = {
+            "kms:ViaService": "ssm.*",
+            "kms:EncryptionContext:PARAMETER_ARN": "*/a/0",
+            "ssm:Recursive": "true",
+            "ssm:resourceTag/team": "x",
+        }
+        return self.rng.choice(["StringLike", "StringNotLike"]), dict([self.rng.choice(list(conditions.items()))])
+
+
 def succeeds(client: Client, method: str, request: Json) -> bool:
     try:
         getattr(client, method)(**request)
@@ -277,5 +310,40 @@ def check_secrets(server: ConsoleServer, seed: int) -> collections.Counter[str]:
 def test_the_readers_of_secrets_agree_with_real_calls(tmp_path: Path, seeds: range) -> None:
     with running(tmp_path) as server:
         seen = sum((check_secrets(server, seed) for seed in seeds), collections.Counter[str]())
+    print(dict(seen))
+    assert seen["promised"] > 0 and seen["unlisted"] > seen["open"]
+
+
+def names_by_path(client: Client, key: str) -> set[str]:
+    """Returns the parameters under `key` that any path yields decrypted."""
+    names: set[str] = set()
+    for path, is_recursive in [("/", True), *itertools.product(["/a", "/a/"], [False, True])]:
+        filters = [{"Key": "KeyId", "Values": [key]}]
+        request = {"Path": path, "Recursive": is_recursive, "ParameterFilters": filters, "WithDecryption": True}
+        if succeeds(client, "get_parameters_by_path", request):
+            names.update(found["Name"] for found in client.get_parameters_by_path(**request)["Parameters"])
+    return names
+
+
+def check_parameters(server: ConsoleServer, seed: int) -> collections.Counter[str]:
+    world, seen = ParameterWorld(server, seed), collections.Counter[str]()
+    entries = report(world.owner, auditor(world.owner))["parameters"]
+    for client, names in world.readers:
+        by_path = {name for key in [*world.keys, "alias/aws/ssm"] for name in names_by_path(client, key)}
+        for entry in entries:
+            by_name = succeeds(client, "get_parameter", {"Name": entry["name"], "WithDecryption": True})
+            for action, is_allowed in [("GetParameter", by_name), ("GetParametersByPath", entry["name"] in by_path)]:
+                rows = [row for row in entry["access"] if row["principal"] in names and action in row["use"]]
+                is_promised = any(row["principal"] == names[0] and action not in row["conditional"] for row in rows)
+                assert rows if is_allowed else not is_promised, (seed, names, action, is_allowed, entry)
+                seen["promised" if is_promised else "allowed" if is_allowed else "open" if rows else "unlisted"] += 1
+    return seen
+
+
+@pytest.mark.timeout(1800)
+@pytest.mark.parametrize("seeds", [range(2), pytest.param(range(2, 22), marks=pytest.mark.long)], ids=["few", "many"])
+def test_the_readers_of_parameters_agree_with_real_calls(tmp_path: Path, seeds: range) -> None:
+    with running(tmp_path) as server:
+        seen = sum((check_parameters(server, seed) for seed in seeds), collections.Counter[str]())
     print(dict(seen))
     assert seen["promised"] > 0 and seen["unlisted"] > seen["open"]

@@ -25,6 +25,7 @@ mod micro;
 mod nodes;
 mod openbao;
 mod overload;
+mod parameters;
 mod peers;
 mod pkcs11;
 mod profiled;
@@ -98,6 +99,7 @@ const ROWS: &[Row] = &[
     Row::always("openbao", openbao::measure),
     Row::always("s3", s3::measure),
     Row::always("secrets", secrets::measure),
+    Row::always("parameters", parameters::measure),
     Row::always("certificates", certificates::measure),
     Row::always("disks", disks::measure),
     Row::always("pkcs11", pkcs11::measure),

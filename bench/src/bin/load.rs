@@ -20,7 +20,9 @@ use strongroom_bench::lists;
 use strongroom_bench::operation::{Operation, Places, fill, operation};
 use strongroom_bench::process::{Used, used, used_by_itself};
 use strongroom_bench::report::{Costs, Figures, Report};
-use strongroom_bench::request::{Call, PRIVATE_CA, Prepared, SECRETS_MANAGER, STRONGROOM, Signer};
+use strongroom_bench::request::{
+    Call, PARAMETER_STORE, PRIVATE_CA, Prepared, SECRETS_MANAGER, STRONGROOM, Signer,
+};
 use strongroom_bench::set_up::{await_answer, call_each, calls, make_keys};
 use strongroom_bench::stream::Endpoint;
 use strongroom_bench::tally::Tally;
@@ -50,7 +52,7 @@ struct Arguments {
     #[arg(long)]
     expect: Option<String>,
     /// Instead of KMS: the service of the operation
-    #[arg(long, requires = "body", value_parser = ["secretsmanager", "acm-pca", "strongroom"], conflicts_with_all = ["create", "path", "object"])]
+    #[arg(long, requires = "body", value_parser = ["secretsmanager", "ssm", "acm-pca", "strongroom"], conflicts_with_all = ["create", "path", "object"])]
     service: Option<String>,
     /// Instead of a load: a list of secrets that is read to its end, again and again
     #[arg(long, conflicts_with = "body")]
@@ -245,13 +247,10 @@ fn main_load(arguments: &Arguments, endpoint: &Endpoint, signer: &Signer) -> Out
         return Ok(load(vec![Call::Xks(path.clone(), body.clone())], expect));
     }
     if let (Some(service), Some(body)) = (&arguments.service, &body) {
-        let api = if service == PRIVATE_CA.service {
-            PRIVATE_CA
-        } else if service == STRONGROOM.service {
-            STRONGROOM
-        } else {
-            SECRETS_MANAGER
-        };
+        let api = [PARAMETER_STORE, PRIVATE_CA, SECRETS_MANAGER, STRONGROOM]
+            .into_iter()
+            .find(|api| api.service == service)
+            .ok_or("no such service")?;
         let calls = (0..arguments.calls.unwrap_or(arguments.prepared)).map(|number| {
             let (key, first) = ("", "");
             let body = fill(body, Places { key, number, first });

@@ -40,6 +40,10 @@ pub(crate) const SECRETS_MANAGER: Service = Service {
     signing_name: "secretsmanager",
     target_prefix: Some(strongroom_aws::secretsmanager::TARGET_PREFIX),
 };
+const PARAMETER_STORE: Service = Service {
+    signing_name: strongroom_aws::ssm::SIGNING_NAME,
+    target_prefix: Some(strongroom_aws::ssm::TARGET_PREFIX),
+};
 const SECRETS_MANAGER_ID: &str = "secrets_manager";
 /// After a longer pause, as at a prompt, the server may have closed the connection.
 const IDLE_TIME_MAX: Duration = Duration::from_secs(2);
@@ -106,8 +110,22 @@ impl Api {
 
     /// As [`Api::open_for`], for Secrets Manager.
     pub(crate) fn open_secrets(&self, secret: &str) -> Result<Customer, Failed> {
+        self.open_store(SECRETS_MANAGER, SECRETS_MANAGER_ID, secret)
+    }
+
+    /// Opens Parameter Store.
+    pub(crate) fn open_parameters(&self) -> Result<Customer, Failed> {
+        self.open_store(PARAMETER_STORE, "ssm", "")
+    }
+
+    fn open_store(
+        &self,
+        service: Service,
+        service_id: &str,
+        secret: &str,
+    ) -> Result<Customer, Failed> {
         let context = Context {
-            service_id: SECRETS_MANAGER_ID,
+            service_id,
             ..PROCESS
         };
         let mut settings = Settings::find(self, &context, region_of(secret))?;
@@ -117,7 +135,7 @@ impl Api {
                  AWS_ENDPOINT_URL, or pass --profile for AWS"
                 .into());
         }
-        settings.service = SECRETS_MANAGER;
+        settings.service = service;
         Customer::new(settings, secret)
     }
 

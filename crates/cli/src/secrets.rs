@@ -4,6 +4,7 @@
 pub(crate) mod dotenv;
 pub(crate) mod environment;
 pub(crate) mod fields;
+pub(crate) mod parameters;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;

@@ -24,8 +24,8 @@ const YAML_STARTS: [&str; 5] = ["---", "{", "Version:", "Keys:", "Aliases:"];
 
 #[derive(clap::Args)]
 pub(crate) struct SeedArguments {
-    /// Create the accounts, users, keys, aliases, grants and secrets in this TOML file or local-kms
-    /// seed.yaml
+    /// Create the accounts, users, keys, aliases, grants, secrets and parameters in this TOML file or
+    /// local-kms seed.yaml
     #[arg(long, value_name = "FILE")]
     seed: Option<PathBuf>,
     /// The account of the keys in a seed.yaml
@@ -80,6 +80,10 @@ fn refuse_doubles(seed: &Seed) -> Result<(), Failed> {
         if !secrets.insert((secret.account, &secret.region, &secret.name)) {
             return Err(format!("{}: the secret is defined twice", secret.place).into());
         }
+    }
+    let mut names = HashSet::new();
+    if let Some(twice) = seed.parameters.iter().find(|it| !names.insert(&it.name)) {
+        return Err(format!("{}: the parameter is defined twice", twice.place).into());
     }
     let mut known: HashSet<&KeyName> = HashSet::new();
     match seed.keys.iter().find(|key| !known.insert(&key.name)) {

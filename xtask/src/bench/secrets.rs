@@ -9,8 +9,9 @@ use super::openbao;
 use super::symmetric::of_base;
 use crate::Outcome;
 
-const CONNECTIONS: u64 = 16;
-const VALUE: &str = r#"{"password":"mJ4vT8qLx2Rw9ZkB6nYc3HsD7fGp5AeU","username":"app"}"#;
+pub(super) const CONNECTIONS: u64 = 16;
+pub(super) const VALUE: &str =
+    r#"{"password":"mJ4vT8qLx2Rw9ZkB6nYc3HsD7fGp5AeU","username":"app"}"#;
 /// The secrets that the filtered lists find, on both servers.
 const RARE: u64 = 50;
 /// Fewer access dates than a server keeps in memory before it stores them.
@@ -31,7 +32,8 @@ pub(crate) fn measure(lab: &mut Lab) -> Outcome<Vec<Finding>> {
     let many = lab.plan().keys;
     let few = many.div_ceil(10);
     let small = start(lab, "secrets-small", few)?;
-    let mut findings = compare_with_openbao(lab, &small)?;
+    let ours = reading(lab, "ours", &small, 1)?;
+    let mut findings = compare_with_openbao(lab, "GetSecretValue", ours, Goal::AtLeast(2.0))?;
     let large = start(lab, "secrets-large", many)?;
     for (spread, of_small, of_large) in [("one", 1, 1), ("all", few, many)] {
         let variants = [
@@ -54,8 +56,13 @@ pub(crate) fn measure(lab: &mut Lab) -> Outcome<Vec<Finding>> {
 }
 
 /// Strongroom always writes its audit log, so OpenBao is measured with and without its own.
-fn compare_with_openbao(lab: &mut Lab, ours: &Rc<Subject>) -> Outcome<Vec<Finding>> {
-    let mut variants = vec![reading(lab, "ours", ours, 1)?];
+pub(super) fn compare_with_openbao(
+    lab: &mut Lab,
+    operation: &str,
+    ours: Variant,
+    goal: Goal,
+) -> Outcome<Vec<Finding>> {
+    let mut variants = vec![ours];
     for (name, has_audit) in [("without audit", false), ("with audit", true)] {
         let load = Load::new("KV read", CONNECTIONS);
         let (peer, load) = openbao::start_kv(lab, has_audit, VALUE, load)?;
@@ -65,13 +72,13 @@ fn compare_with_openbao(lab: &mut Lab, ours: &Rc<Subject>) -> Outcome<Vec<Findin
     let (ours, theirs) = series.split_first().ok_or("nothing was run")?;
     let peers = variants.iter().skip(1).zip(theirs);
     let findings = peers.map(|(peer, runs)| {
-        let what = format!("GetSecretValue: rate / OpenBao's KV read {}", peer.name);
-        of_base(what, ours, runs, RATE, Goal::AtLeast(2.0))
+        let what = format!("{operation}: rate / OpenBao's KV read {}", peer.name);
+        of_base(what, ours, runs, RATE, goal)
     });
     findings.collect()
 }
 
-fn growth(
+pub(super) fn growth(
     lab: &mut Lab,
     what: String,
     variants: &[Variant; 2],

@@ -12,13 +12,12 @@ pub const PAGE_SIZE: &str =
 /// OWN.
 pub const FILTER_WITHOUT_KEY: &str = "Each tag filter must have a Key.";
 /// OWN.
-pub const UNSUPPORTED_TYPE: &str =
-    "This server finds only the resource types kms:key and secretsmanager:secret by their tags.";
+pub const UNSUPPORTED_TYPE: &str = "This server finds only the resource types kms:key, secretsmanager:secret and ssm:parameter by their tags.";
 /// OWN.
 pub const INVALID_TOKEN: &str =
     "PaginationToken is not valid. Repeat the other parameters of the previous call.";
 /// MEM, with a remedy of our own.
-pub const TYPE_WITHOUT_TAGS: &str = "Unrecognized service or resource type for tagging. This API tags only KMS keys and secrets. For other resources, call their own service.";
+pub const TYPE_WITHOUT_TAGS: &str = "Unrecognized service or resource type for tagging. This API tags only KMS keys, secrets and parameters. For other resources, call their own service.";
 
 /// OBS.
 pub fn invalid_arn(arn: &str) -> String {

@@ -1,4 +1,4 @@
-//! `strongroom backup`: creates, lists and verifies backups, and recovers one key or secret from them.
+//! `strongroom backup`: creates, lists and verifies backups, and recovers one key, secret or parameter from them.
 
 mod create;
 mod deleted;
@@ -28,7 +28,7 @@ enum Action {
     List(list::Arguments),
     /// Verify one backup, a whole backup target, or a copy of it
     Verify(verify::Arguments),
-    /// Bring one KMS key or secret back from a backup into the running server
+    /// Bring one KMS key, secret or parameter back from a backup into the running server
     ///
     /// A key arrives disabled, and a secret needs RestoreSecret. If it still exists, it gets only
     /// the key material or versions that it lacks.

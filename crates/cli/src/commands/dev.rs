@@ -357,7 +357,7 @@ fn variables(endpoint: &str, ca: Option<&Path>) -> String {
         .unwrap_or_default();
     format!(
         "unset AWS_SESSION_TOKEN AWS_PROFILE AWS_IGNORE_CONFIGURED_ENDPOINT_URLS \
-         AWS_ENDPOINT_URL_KMS AWS_ENDPOINT_URL_SECRETS_MANAGER\n\
+         AWS_ENDPOINT_URL_KMS AWS_ENDPOINT_URL_SECRETS_MANAGER AWS_ENDPOINT_URL_SSM\n\
          export AWS_ENDPOINT_URL={endpoint}\n\
          export AWS_ACCESS_KEY_ID=test\n\
          export AWS_SECRET_ACCESS_KEY=test\n\

@@ -10,7 +10,7 @@ use rustix::process::{DumpableBehavior, set_dumpable_behavior};
 
 use crate::customer::Api;
 use crate::secrets::environment::{Environment, is_variable};
-use crate::secrets::{self, Secrets};
+use crate::secrets::{self, Secrets, parameters};
 use crate::{Failed, input, output};
 
 // The exit statuses of env(1).
@@ -24,12 +24,15 @@ pub(crate) struct Arguments {
     ///
     /// Each field of a JSON object becomes a variable. Another value is named after the secret:
     /// shop/api-key sets API_KEY. VARIABLE= chooses the name, and #FIELD selects one field.
-    #[arg(short, long, value_name = "[VARIABLE=]NAME[#FIELD]", value_parser = reference, required_unless_present = "prefix")]
+    #[arg(short, long, value_name = "[VARIABLE=]NAME[#FIELD]", value_parser = reference, required_unless_present_any = ["prefix", "parameter_path"])]
     secret: Vec<Reference>,
     /// Pass each secret below this prefix, named by the rest of its name; may be repeated
     #[arg(long, value_parser = secrets::prefix)]
     prefix: Vec<String>,
-    /// Let a secret set this variable, although it can control the program; may be repeated
+    /// Pass each parameter below this path, named by the rest of its name; may be repeated
+    #[arg(long, value_name = "PATH", value_parser = input::identifier)]
+    parameter_path: Vec<String>,
+    /// Let a secret or parameter set this variable, although it can control the program; may be repeated
     #[arg(long, value_name = "VARIABLE")]
     allow: Vec<String>,
     #[command(flatten)]
@@ -65,9 +68,31 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
 fn prepare(arguments: &Arguments) -> Result<Command, Failed> {
     // Unlike a limit on core files, this does not pass on to the program.
     set_dumpable_behavior(DumpableBehavior::NotDumpable)?;
+    let mut environment = Environment::new(&arguments.allow);
+    if !arguments.secret.is_empty() || !arguments.prefix.is_empty() {
+        add_secrets(arguments, &mut environment)?;
+    }
+    for path in &arguments.parameter_path {
+        let values = parameters::get_all(&mut arguments.api.open_parameters()?, path)?;
+        environment.add_all(path, &values)?;
+    }
+    let (program, words) = arguments.program.split_first().ok_or("name a program")?;
+    let mut command = Command::new(program);
+    command.args(words);
+    for (name, value) in &environment.variables {
+        if std::env::var_os(name).is_some() {
+            output::note(&format!(
+                "strongroom: a secret replaces the variable {name}"
+            ));
+        }
+        command.env(name, value.expose());
+    }
+    Ok(command)
+}
+
+fn add_secrets(arguments: &Arguments, environment: &mut Environment<'_>) -> Result<(), Failed> {
     let first = arguments.secret.first().map_or("", |secret| &secret.name);
     let mut secrets = Secrets(arguments.api.open_secrets(first)?);
-    let mut environment = Environment::new(&arguments.allow);
     for prefix in &arguments.prefix {
         let values = secrets.get_all(prefix, |name| {
             Err(format!("{name} has no value; store one, or delete the secret").into())
@@ -94,18 +119,7 @@ fn prepare(arguments: &Arguments) -> Result<Command, Failed> {
             }?;
         }
     }
-    let (program, words) = arguments.program.split_first().ok_or("name a program")?;
-    let mut command = Command::new(program);
-    command.args(words);
-    for (name, value) in &environment.variables {
-        if std::env::var_os(name).is_some() {
-            output::note(&format!(
-                "strongroom: a secret replaces the variable {name}"
-            ));
-        }
-        command.env(name, value.expose());
-    }
-    Ok(command)
+    Ok(())
 }
 
 fn reference(text: &str) -> Result<Reference, &'static str> {

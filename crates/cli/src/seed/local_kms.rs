@@ -191,6 +191,7 @@ pub(super) fn read(source: &Source<'_>, home: (AccountId, &Region)) -> Result<Se
     Ok(Seed {
         people: Vec::new(),
         secrets: Vec::new(),
+        parameters: Vec::new(),
         keys: keys.into_iter().map(Arc::new).collect(),
     })
 }

@@ -12,7 +12,8 @@ use strongroom_base::id::AccountId;
 use strongroom_base::input::{account_id, region, trim};
 use strongroom_core::keys::chosen::{ChosenAccessKey, ChosenKey, Material, Rotation};
 use strongroom_server::development::seeds::{
-    KeyName, People, Seed, SeededAccessKey, SeededKey, SeededSecret, SeededUser,
+    KeyName, ParameterName, People, Seed, SeededAccessKey, SeededKey, SeededParameter,
+    SeededSecret, SeededUser,
 };
 use toml::Spanned;
 
@@ -44,6 +45,8 @@ struct Account {
     key: Vec<Key>,
     #[serde(default)]
     secret: Vec<StoredSecret>,
+    #[serde(default)]
+    parameter: Vec<Parameter>,
 }
 
 #[derive(Deserialize)]
@@ -109,6 +112,24 @@ struct StoredSecret {
     tags: BTreeMap<String, String>,
 }
 
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Parameter {
+    name: Spanned<String>,
+    #[serde(default, deserialize_with = "fields::optional")]
+    region: Option<String>,
+    value: String,
+    #[serde(default, deserialize_with = "fields::optional")]
+    r#type: Option<String>,
+    #[serde(default, deserialize_with = "fields::optional")]
+    tier: Option<String>,
+    description: Option<String>,
+    #[serde(default, deserialize_with = "fields::optional")]
+    kms_key: Option<String>,
+    #[serde(default)]
+    tags: BTreeMap<String, String>,
+}
+
 /// Material, in one of the ways to write it.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "lowercase")]
@@ -145,6 +166,8 @@ pub(super) fn read(source: &Source<'_>) -> Result<Seed, Failed> {
         }
         seed.secrets
             .extend(all(one.secret, |secret| secret.read(source, id))?);
+        seed.parameters
+            .extend(all(one.parameter, |parameter| parameter.read(source, id))?);
         seed.people.push(People {
             account: id,
             users: all(one.user, |user| user.read(source))?,
@@ -273,6 +296,32 @@ impl StoredSecret {
             name: name.to_owned(),
             creation,
             policy: self.policy,
+        })
+    }
+}
+
+impl Parameter {
+    fn read(self, source: &Source<'_>, account: AccountId) -> Result<SeededParameter, Failed> {
+        let (place, name) = (source.place(self.name.span()), trim(self.name.get_ref()));
+        let region = region(self.region.as_deref().unwrap_or(DEFAULT_REGION))
+            .map_err(|reason| format!("{place}: {reason}"))?;
+        let tag = |(key, value): (&String, &String)| json!({"Key": key, "Value": value});
+        let creation = members([
+            ("Name", Some(name.into())),
+            ("Value", Some(self.value.into())),
+            (
+                "Type",
+                Some(self.r#type.as_deref().unwrap_or("SecureString").into()),
+            ),
+            ("Tier", self.tier.map(Value::from)),
+            ("Description", self.description.map(Value::from)),
+            ("KeyId", self.kms_key.map(Value::from)),
+            ("Tags", Some(self.tags.iter().map(tag).collect())),
+        ]);
+        Ok(SeededParameter {
+            place,
+            name: ParameterName::at(&(account, region), name.strip_prefix('/').unwrap_or(name)),
+            creation,
         })
     }
 }

@@ -24,11 +24,13 @@ use strongroom_core::storage::secrets::SecretName;
 use strongroom_service_iam as iam;
 use strongroom_service_kms as kms;
 use strongroom_service_secretsmanager as secretsmanager;
+use strongroom_service_ssm as ssm;
 use tokio::task::JoinSet;
 
 use crate::services;
 
 pub use strongroom_core::storage::key::KeyName;
+pub use strongroom_service_ssm::name::ParameterName;
 
 /// How many keys are made at a time: their commits share a sync of the disk, and the store's queue has room for them.
 const KEYS_AT_ONCE_MAX: usize = 64;
@@ -47,6 +49,8 @@ pub struct Seed {
     pub keys: Vec<Arc<SeededKey>>,
     /// Secrets of Secrets Manager.
     pub secrets: Vec<SeededSecret>,
+    /// Parameters of Parameter Store.
+    pub parameters: Vec<SeededParameter>,
 }
 
 /// Who is in an account.
@@ -113,6 +117,16 @@ pub struct SeededSecret {
     pub policy: Option<String>,
 }
 
+/// A parameter.
+pub struct SeededParameter {
+    /// Its position in the file.
+    pub place: String,
+    /// Its identity.
+    pub name: ParameterName,
+    /// The input of PutParameter.
+    pub creation: Value,
+}
+
 /// Why a seed could not be applied.
 #[derive(Debug)]
 pub struct SeedError {
@@ -151,6 +165,9 @@ pub(crate) async fn apply(kms: &Arc<Kms>, seed: &Seed) -> Result<(), SeedError> 
     }
     for secret in &seed.secrets {
         secret.make(kms).await.map_err(at(&secret.place))?;
+    }
+    for parameter in &seed.parameters {
+        parameter.make(kms).await.map_err(at(&parameter.place))?;
     }
     Ok(())
 }
@@ -259,6 +276,18 @@ impl SeededKey {
             name: alias.to_owned(),
         };
         Ok(kms.records.alias(&name)?.is_some())
+    }
+}
+
+impl SeededParameter {
+    /// Creates the parameter, unless it exists.
+    async fn make(&self, kms: &Kms) -> Result<(), Failure> {
+        if ssm::queries::parameter(&kms.records, &self.name)?.is_some() {
+            return Ok(());
+        }
+        let root = Root::of(kms, self.name.account, self.name.region.clone());
+        root.json(&ssm::SERVICE, "PutParameter", &self.creation, None)
+            .await
     }
 }
 

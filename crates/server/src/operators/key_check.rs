@@ -47,6 +47,8 @@ pub struct KeyReport {
     pub lineage: Option<JournalRecord>,
     /// The secrets.
     pub secrets: SecretReport,
+    /// The parameters.
+    pub parameters: SecretReport,
     /// The keys of HSMs.
     pub hsms: verification::Report,
     /// The first keys that do not decrypt.
@@ -167,7 +169,8 @@ impl Check<'_> {
             + self.table(Table::MfaDevices, seed).await?
             + self.table(Table::AuditKeys, audit_key).await?
             + self.table(Table::ServiceKeys, service_key).await?;
-        self.secrets().await
+        self.secrets().await?;
+        self.parameters().await
     }
 
     fn add_fault(&mut self, fault: String) {

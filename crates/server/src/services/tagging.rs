@@ -1,4 +1,4 @@
-//! The Resource Groups Tagging API: tags the caller's keys and secrets, and finds them by their tags.
+//! The Resource Groups Tagging API: tags the caller's keys, secrets and parameters, and finds them by their tags.
 
 use strongroom_aws::error::SecretsException;
 use strongroom_aws::kms::CONTENT_TYPE;
@@ -53,17 +53,23 @@ table! {
 const DIFFERENCES: &[(&str, &str)] = &[
     (
         "GetResources",
-        "Finds only KMS keys and secrets, and only while they have a tag. Other resource types are refused. There are no tag policies, so every resource is compliant.",
+        "Finds only KMS keys, secrets and parameters, and only while they have a tag. Other resource types are refused. There are no tag policies, so every resource is compliant.",
     ),
-    ("GetTagKeys", "Covers only KMS keys and secrets."),
-    ("GetTagValues", "Covers only KMS keys and secrets."),
+    (
+        "GetTagKeys",
+        "Covers only KMS keys, secrets and parameters.",
+    ),
+    (
+        "GetTagValues",
+        "Covers only KMS keys, secrets and parameters.",
+    ),
     (
         "TagResources",
-        "Covers only KMS keys and secrets; other resources are listed as failed.",
+        "Covers only KMS keys, secrets and parameters; other resources are listed as failed.",
     ),
     (
         "UntagResources",
-        "Covers only KMS keys and secrets; other resources are listed as failed.",
+        "Covers only KMS keys, secrets and parameters; other resources are listed as failed.",
     ),
 ];
 

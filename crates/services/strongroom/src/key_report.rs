@@ -1,5 +1,5 @@
-//! GetKeyReport: the keys, secrets and KMIP spaces of a Region, who can use them, the account's
-//! credentials, and findings.
+//! GetKeyReport: the keys, secrets, parameters and KMIP spaces of a Region, who can use them, the
+//! account's credentials, and findings.
 //!
 //! The server renders the report, and a client only concatenates its pages. The marker holds all
 //! state, so any node can serve the next page. The report reveals nothing that the caller could not
@@ -18,6 +18,7 @@ mod listing;
 mod model;
 mod overview;
 mod page;
+mod parameters;
 mod readers;
 mod roles;
 mod secrets;
@@ -89,6 +90,10 @@ impl Operation for GetKeyReport {
             ),
             Section::Secrets => (
                 secrets::add(call, &mut page, after).await?,
+                Some(Section::Parameters),
+            ),
+            Section::Parameters => (
+                parameters::add(call, &mut page, after).await?,
                 Some(Section::KmipSpaces),
             ),
             Section::KmipSpaces => (

@@ -5,5 +5,6 @@ strongroom_workbench::bench!(
     strongroom_service_iam::DEFINITION,
     strongroom_service_iam::sts::DEFINITION,
     strongroom_service_kms::DEFINITION,
-    strongroom_service_secretsmanager::DEFINITION
+    strongroom_service_secretsmanager::DEFINITION,
+    strongroom_service_ssm::DEFINITION
 );

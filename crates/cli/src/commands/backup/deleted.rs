@@ -1,4 +1,4 @@
-//! `strongroom backup recover --list`: finds the keys and secrets that only backups still have.
+//! `strongroom backup recover --list`: finds the keys, secrets and parameters that only backups still have.
 
 use std::collections::BTreeMap;
 use std::io::Write;
@@ -24,7 +24,7 @@ use crate::operator::{Server, unexpected};
 use crate::output::{self, Standard};
 use crate::table::{printable, table};
 
-/// A key or secret, with the newest backup that has it.
+/// A key, secret or parameter, with the newest backup that has it.
 #[derive(Serialize)]
 struct Deleted {
     arn: String,

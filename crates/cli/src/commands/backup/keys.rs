@@ -122,6 +122,7 @@ fn show(out: &mut Findings, report: &KeyReport) -> Result<(), Failed> {
         keys_elsewhere,
         internal_keys,
         secrets,
+        parameters,
         hsms,
         faults,
         lineage: _,
@@ -145,13 +146,22 @@ fn show(out: &mut Findings, report: &KeyReport) -> Result<(), Failed> {
             secrets.count, secrets.values
         ),
     )?;
-    if secrets.unchecked > 0 {
+    if parameters.count > 0 {
+        out.add(
+            "parameters",
+            format_args!(
+                "{}, with {} values that decrypt",
+                parameters.count, parameters.values
+            ),
+        )?;
+    }
+    let unchecked = secrets.unchecked + parameters.unchecked;
+    if unchecked > 0 {
         out.add(
             "caution",
             format_args!(
-                "{} values were not decrypted, because their KMS keys are disabled, deleted \
-             or in a custom key store",
-                secrets.unchecked
+                "{unchecked} values were not decrypted, because their KMS keys are disabled, deleted \
+             or in a custom key store"
             ),
         )?;
     }

@@ -1,4 +1,4 @@
-//! `strongroom backup recover`: brings one key or secret back into the running server.
+//! `strongroom backup recover`: brings one key, secret or parameter back into the running server.
 
 use std::io::{self, IsTerminal};
 use std::path::{Path, PathBuf};
@@ -37,10 +37,10 @@ const CONFIRMATION: Confirmation = Confirmation {
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {
-    /// The ARN, ID or alias/NAME of a key, or the ARN or name of a secret, as in the backup
+    /// The ARN, ID or alias/NAME of a key, or the ARN or name of a secret or parameter, as in the backup
     #[arg(required_unless_present = "list")]
     name: Option<String>,
-    /// Instead, list the keys and secrets that the backup has and the server lacks; without --from or
+    /// Instead, list the keys, secrets and parameters that the backup has and the server lacks; without --from or
     /// --until, search all scheduled backups
     #[arg(long, conflicts_with_all = ["name", "reason"])]
     list: bool,

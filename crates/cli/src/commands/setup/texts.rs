@@ -88,7 +88,7 @@ pub(super) fn admin_env(
         text,
         "# administrator {ADMINISTRATOR} of account {}\n\
          unset AWS_SESSION_TOKEN AWS_PROFILE AWS_IGNORE_CONFIGURED_ENDPOINT_URLS \
-         AWS_ENDPOINT_URL_KMS AWS_ENDPOINT_URL_SECRETS_MANAGER\n\
+         AWS_ENDPOINT_URL_KMS AWS_ENDPOINT_URL_SECRETS_MANAGER AWS_ENDPOINT_URL_SSM\n\
          export AWS_ENDPOINT_URL={}",
         account.id,
         url(plan, plan.listen)

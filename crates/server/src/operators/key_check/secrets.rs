@@ -1,22 +1,27 @@
-//! Decrypts the values of the secrets in a backup, and wipes them at once.
+//! Decrypts the values of the secrets and parameters in a backup, and wipes them at once.
 
+use strongroom_base::id::Region;
 use strongroom_core::failure::{Failure, skip_damage};
 use strongroom_core::key_process::CallError;
-use strongroom_core::storage::records::secrets::{DataKeyRecord, SecretRecord, SecretValueRecord};
+use strongroom_core::storage::records::secrets::SecretRecord;
 use strongroom_core::storage::records::{KeyState, Stored};
 use strongroom_hsm_api::ciphertext::material_id;
 use strongroom_hsm_api::command::Decrypt;
 use strongroom_hsm_api::context::canonical;
 use strongroom_hsm_api::scheme::EncryptionScheme;
 use strongroom_service_secretsmanager::from_backup::{SavedSecret, context, open};
+use strongroom_service_ssm::encryption::{self, CONTEXT_KEY, kms_ciphertext};
+use strongroom_service_ssm::from_backup::SavedParameter;
+use strongroom_service_ssm::queries::PARAMETERS;
+use strongroom_service_ssm::records::ParameterRecord;
 use strongroom_store::Table;
 
 use super::Check;
 
-/// The secrets of a backup.
+/// The secrets or parameters of a backup.
 #[derive(Default)]
 pub struct SecretReport {
-    /// The secrets.
+    /// Their number.
     pub count: u64,
     /// Their values that decrypt.
     pub values: u64,
@@ -42,9 +47,12 @@ impl Check<'_> {
                 continue;
             };
             for (version, value) in &saved.values {
+                let (region, context) = (&saved.record.region, context(&name, &value.version_id));
+                let opens = |key: &[u8]| key.try_into().is_ok_and(|key| open(value, key).is_ok());
                 let mut decrypts = None;
                 for key in &value.keys {
-                    decrypts = decrypts.max(self.decrypts(&saved.record, value, key).await?);
+                    let result = self.decrypts(region, &key.ciphertext, &context, opens);
+                    decrypts = decrypts.max(result.await?);
                 }
                 match decrypts {
                     Some(true) => self.report.secrets.values += 1,
@@ -58,43 +66,65 @@ impl Check<'_> {
         Ok(())
     }
 
-    /// Returns `None` if the KMS key of `data_key` cannot be used here.
+    pub(super) async fn parameters(&mut self) -> Result<(), Failure> {
+        let (records, mut after) = (self.records, None);
+        while let Some(record) =
+            records.read_next::<ParameterRecord>(PARAMETERS, &[], &mut after)?
+        {
+            self.report.parameters.count += 1;
+            let arn = record
+                .as_ref()
+                .map_or_else(|_| "a parameter".to_owned(), |record| record.name.arn());
+            let Ok(saved) = record.and_then(|record| SavedParameter::read(records, record)) else {
+                self.add_fault(format!("{arn} cannot be read"));
+                continue;
+            };
+            let (region, context) = (&saved.record.name.region, [(CONTEXT_KEY, arn.as_str())]);
+            for (version, _) in saved.encrypted_versions() {
+                let (blob, number) = (kms_ciphertext(version)?, version.number);
+                let opens = |plaintext: &[u8]| encryption::open(version, plaintext).is_ok();
+                match self.decrypts(region, &blob, &context, opens).await? {
+                    Some(true) => self.report.parameters.values += 1,
+                    Some(false) => {
+                        self.add_fault(format!("version {number} of {arn} does not decrypt"))
+                    }
+                    None => self.report.parameters.unchecked += 1,
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Tests the plaintext with `opens`. Returns `None` if the KMS key cannot be used here.
     async fn decrypts(
         &self,
-        secret: &SecretRecord,
-        value: &SecretValueRecord,
-        data_key: &DataKeyRecord,
+        region: &Region,
+        ciphertext: &[u8],
+        context: &[(&str, &str)],
+        opens: impl Fn(&[u8]) -> bool,
     ) -> Result<Option<bool>, Failure> {
-        let ciphertext = &data_key.ciphertext;
-        let Some(token) = skip_damage(self.token_for(secret, ciphertext))?.flatten() else {
+        let Some(token) = skip_damage(self.token_for(region, ciphertext))?.flatten() else {
             return Ok(None);
         };
         let command = Decrypt {
             token: &token,
             scheme: EncryptionScheme::Symmetric,
-            context: &canonical(context(&secret.arn(), &value.version_id).into_iter()),
+            context: &canonical(context.iter().copied()),
             ciphertext,
             recipient: &[],
         };
         match self.client.call(&command).await {
-            Ok(opened) => {
-                let key = opened.plaintext.expose().as_slice().try_into();
-                Ok(Some(key.is_ok_and(|key| open(value, key).is_ok())))
-            }
+            Ok(opened) => Ok(Some(opens(opened.plaintext.expose()))),
             Err(CallError::Refused(_)) => Ok(Some(false)),
             Err(error) => Err(error.into()),
         }
     }
 
-    fn token_for(
-        &self,
-        secret: &SecretRecord,
-        ciphertext: &[u8],
-    ) -> Result<Option<Vec<u8>>, Failure> {
+    fn token_for(&self, region: &Region, ciphertext: &[u8]) -> Result<Option<Vec<u8>>, Failure> {
         let Some(material) = material_id(ciphertext) else {
             return Ok(None);
         };
-        let Some(owner) = self.records.material_owner(&secret.region, material)? else {
+        let Some(owner) = self.records.material_owner(region, material)? else {
             return Ok(None);
         };
         let key = self

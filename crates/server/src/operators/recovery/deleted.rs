@@ -1,4 +1,4 @@
-//! Finds the keys and secrets that a backup has, and the running server lacks.
+//! Finds the keys, secrets and parameters that a backup has, and the running server lacks.
 
 use strongroom_core::failure::{Failure, skip_damage};
 use strongroom_core::storage::key::KeyName;
@@ -7,12 +7,15 @@ use strongroom_core::storage::records::secrets::SecretRecord;
 use strongroom_core::storage::repository::Repository;
 use strongroom_core::storage::secrets::SecretName;
 use strongroom_policy::ArnParts;
+use strongroom_service_ssm::name::ParameterName;
+use strongroom_service_ssm::queries::{PARAMETERS, parameter};
+use strongroom_service_ssm::records::ParameterRecord;
 use strongroom_store::Table;
 
 /// The most ARNs that one question may name.
 pub const BATCH_MAX: usize = 1000;
 
-/// Returns the ARN of each readable key and secret, with its first alias or its name.
+/// Returns the ARN of each readable key, secret and parameter, with its first alias or its name.
 pub fn resources(backup: &Repository) -> Result<Vec<(String, Option<String>)>, Failure> {
     let (mut found, mut last_key, mut last_secret) = (Vec::new(), None, None);
     while let Some(key) = backup.read_next::<KeyRecord>(Table::Keys, &[], &mut last_key)? {
@@ -30,6 +33,10 @@ pub fn resources(backup: &Repository) -> Result<Vec<(String, Option<String>)>, F
     {
         found.extend(secret.map(|secret| (secret.arn(), Some(secret.name))));
     }
+    let mut last = None;
+    while let Some(record) = backup.read_next::<ParameterRecord>(PARAMETERS, &[], &mut last)? {
+        found.extend(record.map(|record| (record.name.arn(), Some(record.shown_name()))));
+    }
     Ok(found)
 }
 
@@ -45,7 +52,11 @@ pub(crate) fn missing(records: &Repository, arns: Vec<String>) -> Result<Vec<Str
                 .secret(&name)
                 .map(|found| found.is_some_and(|secret| secret.record.arn() == arn)),
             (_, Some(name)) => records.key(&name).map(|found| found.is_some()),
-            (None, None) => return Err("expected the ARNs of keys and secrets".to_owned()),
+            (None, None) => {
+                let name = ParameterName::of_arn(&arn)
+                    .ok_or("expected the ARNs of keys, secrets and parameters")?;
+                parameter(records, &name).map(|found| found.is_some())
+            }
         };
         if skip_damage(exists).map_err(|failure| failure.to_string())? != Some(true) {
             missing.push(arn);

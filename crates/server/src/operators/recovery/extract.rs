@@ -1,4 +1,4 @@
-//! Finds one key or secret in a backup. This runs in the operator's command, so the server needs
+//! Finds one key, secret or parameter in a backup. This runs in the operator's command, so the server needs
 //! no access to the backup. Key material and secret values stay encrypted.
 
 use std::ops::ControlFlow;
@@ -17,6 +17,10 @@ use strongroom_crypto::digest::sha256;
 use strongroom_hsm_api::command::BackupKeys;
 use strongroom_hsm_api::wire::List;
 use strongroom_service_secretsmanager::from_backup::SavedSecret;
+use strongroom_service_ssm::from_backup::SavedParameter;
+use strongroom_service_ssm::name::relative;
+use strongroom_service_ssm::queries::PARAMETERS;
+use strongroom_service_ssm::records::ParameterRecord;
 use strongroom_store::{Cursor, Table};
 
 use super::key::SavedKey;
@@ -29,10 +33,10 @@ const EXTRACT_BYTES_MAX: usize = 7 * 1024 * 1024;
 const MATERIALS_MAX: usize = 150;
 /// Leaves room for the proof in a command of the key process.
 const KEYS_BYTES_MAX: usize = 56 * 1024;
-/// The most keys, and the most secrets, that an ambiguous name lists.
+/// The most resources of one type that an ambiguous name lists.
 const MATCHES_MAX: usize = 20;
 
-/// A key or secret, and the backup that it comes from.
+/// A key, secret or parameter, and the backup that it comes from.
 #[derive(Clone, Encode, Decode)]
 pub struct Extract {
     #[n(0)]
@@ -51,12 +55,14 @@ pub(super) enum Item {
     Key(#[n(0)] Box<SavedKey>),
     #[n(1)]
     Secret(#[n(0)] Box<SavedSecret>),
+    #[n(2)]
+    Parameter(#[n(0)] Box<SavedParameter>),
 }
 
 impl Record for Extract {}
 
 impl Extract {
-    /// Returns the keys and secrets called `name` among the `records` of the backup in `data`.
+    /// Returns the keys, secrets and parameters called `name` among the `records` of the backup in `data`.
     pub async fn find(
         trial: &Trial,
         data: &Path,
@@ -77,11 +83,12 @@ impl Extract {
         Ok(items.into_iter().map(extract).collect())
     }
 
-    /// Returns the ARN of the key or secret.
+    /// Returns the ARN of the key, secret or parameter.
     pub fn arn(&self) -> String {
         match &self.item {
             Item::Key(key) => KeyName::of(&key.record).arn(),
             Item::Secret(secret) => secret.record.arn(),
+            Item::Parameter(parameter) => parameter.record.name.arn(),
         }
     }
 
@@ -140,6 +147,14 @@ async fn find_items(records: &Repository, name: &str) -> Result<Vec<Item>, Failu
     }
     for secret in matching(records, Table::Secrets, is_secret).await? {
         items.push(Item::Secret(Box::new(SavedSecret::read(records, secret)?)));
+    }
+    let is_parameter =
+        |found: &ParameterRecord| found.name.path == relative(name) || found.name.arn() == name;
+    for found in matching(records, PARAMETERS, is_parameter).await? {
+        items.push(Item::Parameter(Box::new(SavedParameter::read(
+            records,
+            found.record,
+        )?)));
     }
     Ok(items)
 }

@@ -1,9 +1,10 @@
-//! The server's steps to bring back a key or secret from a backup.
+//! The server's steps to bring back a key, secret or parameter from a backup.
 
 use std::collections::BTreeSet;
 
 use strongroom_audit::{Record, Resource, Value};
 use strongroom_aws::time::iso8601;
+use strongroom_base::id::Region;
 use strongroom_core::access::guardrails::Unchanged;
 use strongroom_core::audit::server_events;
 use strongroom_core::failure::Failure;
@@ -11,12 +12,11 @@ use strongroom_core::key_process::CallError;
 use strongroom_core::kms::Kms;
 use strongroom_core::storage::key::KeyName;
 use strongroom_core::storage::records::KeyRecord;
-use strongroom_core::storage::records::secrets::DataKeyRecord;
 use strongroom_core::storage::repository::Changes;
 use strongroom_hsm_api::command::{GetStatus, RecoverKeys};
 use strongroom_hsm_api::key::TokenHeader;
 use strongroom_hsm_api::{Code, ciphertext};
-use strongroom_service_secretsmanager::from_backup::SavedSecret;
+use strongroom_service_ssm::encryption::kms_ciphertext;
 
 use super::extract::{Extract, Item};
 use crate::operators::proof::from_hex;
@@ -30,6 +30,7 @@ pub(super) async fn audit_record(kms: &Kms, extract: &Extract) -> Result<Record,
     let (account, region) = match &extract.item {
         Item::Key(key) => (&key.record.account, &key.record.region),
         Item::Secret(secret) => (&secret.record.account, &secret.record.region),
+        Item::Parameter(saved) => (&saved.record.name.account, &saved.record.name.region),
     };
     if !kms.account_exists(account)? {
         return Err(Unchanged::Refused(format!(
@@ -102,37 +103,48 @@ pub(super) async fn store(
     extract: &Extract,
     audit: Changes,
 ) -> Result<Vec<String>, Unchanged> {
-    match &extract.item {
-        Item::Key(key) => key.recover(kms, audit).await,
-        Item::Secret(secret) => {
-            let mut notes = secret.recover(kms, audit).await?;
-            notes.extend(missing_keys(kms, secret).iter().map(|arn| {
-                format!(
-                    "It needs key material of {arn} that the server lacks. Recover that key too."
-                )
-            }));
-            Ok(notes)
-        }
-    }
+    let mut notes = match &extract.item {
+        Item::Key(key) => key.recover(kms, audit).await?,
+        Item::Secret(secret) => secret.recover(kms, audit).await?,
+        Item::Parameter(parameter) => vec![parameter.recover(kms, audit).await?],
+    };
+    notes.extend(missing_keys(kms, &extract.item).iter().map(|arn| {
+        format!("It needs key material of {arn} that the server lacks. Recover that key too.")
+    }));
+    Ok(notes)
 }
 
 /// Returns the KMS keys of the values that the server cannot decrypt.
-fn missing_keys<'s>(kms: &Kms, secret: &'s SavedSecret) -> BTreeSet<&'s str> {
-    let has_material = |data_key: &DataKeyRecord| {
-        let (_, id, _) = ciphertext::beginning(&data_key.ciphertext)?;
-        let owner = kms
-            .records
-            .material_owner(&secret.record.region, id)
-            .ok()??;
-        let key = kms.records.key(&owner).ok()??;
-        Some(key.record.key_store.is_some() || key.material(id)?.token.is_some())
-    };
-    secret
-        .values
-        .values()
-        .filter(|value| !value.keys.iter().any(|key| has_material(key) == Some(true)))
-        .filter_map(|value| Some(value.keys.first()?.key_arn.as_str()))
-        .collect()
+fn missing_keys<'i>(kms: &Kms, item: &'i Item) -> BTreeSet<&'i str> {
+    let lacks = |region, blob: &[u8]| has_material(kms, region, blob) != Some(true);
+    match item {
+        Item::Key(_) => BTreeSet::new(),
+        Item::Secret(secret) => secret
+            .values
+            .values()
+            .filter(|value| {
+                value
+                    .keys
+                    .iter()
+                    .all(|key| lacks(&secret.record.region, &key.ciphertext))
+            })
+            .filter_map(|value| Some(value.keys.first()?.key_arn.as_str()))
+            .collect(),
+        Item::Parameter(saved) => saved
+            .encrypted_versions()
+            .filter(|(version, _)| {
+                kms_ciphertext(version).is_ok_and(|blob| lacks(&saved.record.name.region, &blob))
+            })
+            .map(|(_, key_arn)| key_arn)
+            .collect(),
+    }
+}
+
+fn has_material(kms: &Kms, region: &Region, blob: &[u8]) -> Option<bool> {
+    let (_, id, _) = ciphertext::beginning(blob)?;
+    let owner = kms.records.material_owner(region, id).ok()??;
+    let key = kms.records.key(&owner).ok()??;
+    Some(key.record.key_store.is_some() || key.material(id)?.token.is_some())
 }
 
 #[cfg(test)]

@@ -24,17 +24,29 @@ const PRINCIPAL: &str = "tagging.amazonaws.com";
 /// The maximum number of tags in a request.
 const TAGS_MAX: u8 = 50;
 
-static RESOURCE_TYPES: [ResourceType; 2] = [
+static RESOURCE_TYPES: [ResourceType; 3] = [
     ResourceType {
         service: &strongroom_service_kms::SERVICE,
         prefix: "key/",
-        arn_member: "KeyId",
+        operations: ["TagResource", "UntagResource"],
+        naming: |arn| vec![("KeyId", arn)],
         tag_members: ["TagKey", "TagValue"],
     },
     ResourceType {
         service: &strongroom_service_secretsmanager::SERVICE,
         prefix: "secret:",
-        arn_member: "SecretId",
+        operations: ["TagResource", "UntagResource"],
+        naming: |arn| vec![("SecretId", arn)],
+        tag_members: ["Key", "Value"],
+    },
+    ResourceType {
+        service: &strongroom_service_ssm::SERVICE,
+        prefix: "parameter/",
+        operations: ["AddTagsToResource", "RemoveTagsFromResource"],
+        naming: |arn| {
+            let name = arn.split_once(":parameter").map_or(arn, |(_, name)| name);
+            vec![("ResourceType", "Parameter"), ("ResourceId", name)]
+        },
         tag_members: ["Key", "Value"],
     },
 ];
@@ -101,12 +113,15 @@ enum Change<'i> {
     Remove(&'i TagKeyListForUntag),
 }
 
-/// A type of resource, and the member names in its service's TagResource and UntagResource.
+/// A type of resource, and the member names in its service's tagging operations.
 struct ResourceType {
     service: &'static Service,
     /// The start of the resource field in its ARNs.
     prefix: &'static str,
-    arn_member: &'static str,
+    /// Those that add and remove tags.
+    operations: [&'static str; 2],
+    /// Returns the members that name the resource with this ARN.
+    naming: fn(&str) -> Vec<(&'static str, &str)>,
     /// The key and the value of a tag.
     tag_members: [&'static str; 2],
 }
@@ -116,6 +131,7 @@ impl ResourceType {
     fn request<'i>(&self, arn: &'i str, change: Change<'i>) -> (&'static str, Json<'i>) {
         let string = |value: &'i str| Json::String(value.into());
         let [key_member, value_member] = self.tag_members;
+        let [add, remove] = self.operations;
         let (operation, member, items) = match change {
             Change::Add(tags) => {
                 let tags = tags.0.iter().map(|(key, value)| {
@@ -124,17 +140,16 @@ impl ResourceType {
                         (value_member.into(), string(value.as_str())),
                     ])
                 });
-                ("TagResource", "Tags", tags.collect())
+                (add, "Tags", tags.collect())
             }
             Change::Remove(keys) => {
                 let keys = keys.0.iter().map(|key| string(key.as_str()));
-                ("UntagResource", "TagKeys", keys.collect())
+                (remove, "TagKeys", keys.collect())
             }
         };
-        let members = vec![
-            (self.arn_member.into(), string(arn)),
-            (member.into(), Json::Array(items)),
-        ];
+        let names = (self.naming)(arn).into_iter();
+        let mut members = Vec::from_iter(names.map(|(name, text)| (name.into(), string(text))));
+        members.push((member.into(), Json::Array(items)));
         (operation, Json::Object(members))
     }
 }

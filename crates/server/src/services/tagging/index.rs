@@ -1,20 +1,26 @@
-//! The tagged keys and secrets of an account in a Region, indexed by tag.
+//! The tagged keys, secrets and parameters of an account in a Region, indexed by tag.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound::{Excluded, Unbounded};
+use std::ops::Deref;
 use std::sync::Arc;
 
 use strongroom_base::id::KeyId;
+use strongroom_core::call::Call;
 use strongroom_core::failure::Failure;
 use strongroom_core::storage::key::KeyName;
 use strongroom_core::storage::records::secrets::SecretRecord;
 use strongroom_core::storage::records::{KeyRecord, TagRecord};
 use strongroom_core::storage::repository::Repository;
-use strongroom_core::storage::repository::views::{Changed, View};
+use strongroom_core::storage::repository::views::{Changed, Current, View};
 use strongroom_core::storage::scan::Listed;
 use strongroom_core::storage::secrets::{Place, SecretName};
 use strongroom_core::threads::aside::aside;
+use strongroom_service_ssm::index::NameIndex;
+use strongroom_service_ssm::name::ParameterName;
+use strongroom_service_ssm::records::ParameterRecord;
 use strongroom_store::Cursor;
+use tokio::sync::OwnedMappedMutexGuard;
 
 /// The number of resources that are examined before other work gets its turn.
 const RESOURCES_AT_ONCE: usize = 64;
@@ -33,6 +39,54 @@ pub(super) struct TagFilter<'f> {
     pub values: BTreeSet<&'f str>,
 }
 
+/// A type of resource, in the order of GetResources.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Kind {
+    Key,
+    Secret,
+    Parameter,
+}
+
+type IndexGuard = Box<dyn Deref<Target = TagIndex> + Send>;
+
+impl Kind {
+    pub(super) const ALL: [Self; 3] = [Self::Key, Self::Secret, Self::Parameter];
+
+    /// Returns the type that a filter names.
+    pub(super) fn named(name: &str) -> Option<Self> {
+        match name {
+            "kms" | "kms:key" => Some(Self::Key),
+            "secretsmanager" | "secretsmanager:secret" => Some(Self::Secret),
+            "ssm" | "ssm:parameter" => Some(Self::Parameter),
+            _ => None,
+        }
+    }
+
+    /// Returns the type and the id of a resource.
+    pub(super) fn of_arn(arn: &str) -> Option<(Self, String)> {
+        let secret = SecretName::of_arn(arn).map(|secret| (Self::Secret, secret.name));
+        secret
+            .or_else(|| Some((Self::Parameter, ParameterName::of_arn(arn)?.path)))
+            .or_else(|| Some((Self::Key, arn.rsplit_once(":key/")?.1.to_owned())))
+    }
+
+    /// Locks the index of the caller's resources in the Region called.
+    pub(super) async fn index(self, call: &Call<'_>) -> Result<IndexGuard, Failure> {
+        fn erase<V: View>(view: Current<V>, part: fn(&mut V) -> &mut TagIndex) -> IndexGuard {
+            Box::new(OwnedMappedMutexGuard::map(view, part))
+        }
+        let (records, place) = (
+            &call.kms.records,
+            (call.caller.account, call.region.clone()),
+        );
+        Ok(match self {
+            Self::Key => erase(records.view(&place).await?, |KeyTags(index)| index),
+            Self::Secret => erase(records.view(&place).await?, |SecretTags(index)| index),
+            Self::Parameter => erase(records.view(&place).await?, |ParameterTags(index)| index),
+        })
+    }
+}
+
 type Ids = BTreeSet<Arc<str>>;
 
 /// The resources that have one tag key.
@@ -42,7 +96,7 @@ struct Holders {
     by_value: BTreeMap<String, Ids>,
 }
 
-/// Resources by id and by tag. An id is a key id, or the name of a secret.
+/// Resources by id and by tag. An id is a key id, or the name of a secret or parameter.
 #[derive(Default)]
 pub(super) struct TagIndex {
     resources: BTreeMap<Arc<str>, Tagged>,
@@ -169,7 +223,7 @@ fn names<V>(map: &BTreeMap<String, V>, after: Option<&str>, limit: usize) -> Vec
 
 /// The tags of KMS keys.
 #[derive(Default)]
-pub(super) struct KeyTags(pub TagIndex);
+struct KeyTags(TagIndex);
 
 impl View for KeyTags {
     type Scope = Place;
@@ -217,7 +271,7 @@ impl View for KeyTags {
 
 /// The tags of secrets.
 #[derive(Default)]
-pub(super) struct SecretTags(pub TagIndex);
+struct SecretTags(TagIndex);
 
 impl View for SecretTags {
     type Scope = Place;
@@ -254,5 +308,44 @@ impl View for SecretTags {
 
     fn remove(&mut self, name: &String) {
         self.0.remove(name);
+    }
+}
+
+/// The tags of parameters.
+#[derive(Default)]
+struct ParameterTags(TagIndex);
+
+impl View for ParameterTags {
+    type Scope = Place;
+    type Id = String;
+    type Record = ParameterRecord;
+
+    fn locate(changed: Changed<'_>) -> Option<(Place, String)> {
+        NameIndex::locate(changed)
+    }
+
+    fn list(
+        records: &Repository,
+        place: &Place,
+        after: Option<&Cursor>,
+        limit: usize,
+    ) -> Result<Listed<ParameterRecord>, Failure> {
+        NameIndex::list(records, place, after, limit)
+    }
+
+    fn read(
+        records: &Repository,
+        place: &Place,
+        path: &String,
+    ) -> Result<Option<ParameterRecord>, Failure> {
+        NameIndex::read(records, place, path)
+    }
+
+    fn insert(&mut self, ParameterRecord { name, tags, .. }: ParameterRecord) {
+        self.0.insert(&name.path, name.arn(), tags);
+    }
+
+    fn remove(&mut self, path: &String) {
+        self.0.remove(path);
     }
 }

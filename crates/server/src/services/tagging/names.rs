@@ -11,7 +11,7 @@ use strongroom_core::call::Call;
 use strongroom_core::failure::Failure;
 
 use super::List;
-use super::index::{KeyTags, SecretTags, TagIndex};
+use super::index::{Kind, TagIndex};
 
 const PAGE_SIZE: usize = 1_000;
 
@@ -72,12 +72,10 @@ async fn page(
         Some(key) => index.values(key, after.as_deref(), PAGE_SIZE + 1),
         None => index.keys(after.as_deref(), PAGE_SIZE + 1),
     };
-    let (records, place) = (
-        &call.kms.records,
-        (call.caller.account, call.region.clone()),
-    );
-    let mut all = BTreeSet::from_iter(read(&records.view::<KeyTags>(&place).await?.0));
-    all.extend(read(&records.view::<SecretTags>(&place).await?.0));
+    let mut all = BTreeSet::new();
+    for kind in Kind::ALL {
+        all.extend(read(&**kind.index(call).await?));
+    }
     let has_more = all.len() > PAGE_SIZE;
     let names: Vec<String> = all.into_iter().take(PAGE_SIZE).collect();
     let token = list.token(names.last().filter(|_| has_more).map(String::as_str));

@@ -1,4 +1,4 @@
-//! GetResources. Keys come first, by id, and then secrets, by name.
+//! GetResources. Keys come first, by id, and then secrets and parameters, by name.
 
 use strongroom_aws::tagging::{
     self as wire, ComplianceDetails, ComplianceStatus, GetResourcesInput, GetResourcesOutput,
@@ -8,14 +8,11 @@ use strongroom_aws::text::tagging as text;
 use strongroom_core::access::authorize::{Authorized, Operation, Target};
 use strongroom_core::call::Call;
 use strongroom_core::failure::Failure;
-use strongroom_core::storage::secrets::SecretName;
 use strongroom_core::threads::aside::aside;
 
-use super::index::{KeyTags, SecretTags, TagFilter, Tagged};
+use super::index::{Kind, TagFilter, Tagged};
 use super::{List, invalid};
 
-const KEYS: [&str; 2] = ["kms", "kms:key"];
-const SECRETS: [&str; 2] = ["secretsmanager", "secretsmanager:secret"];
 const PAGE_SIZE_MAX: usize = 100;
 
 /// Resource Groups Tagging API, GetResources.
@@ -77,22 +74,12 @@ async fn by_arn(
     {
         return Err(invalid(text::ARNS_WITH_OTHERS));
     }
-    let (records, place) = (
-        &call.kms.records,
-        (call.caller.account, call.region.clone()),
-    );
     let mut found: Vec<Tagged> = Vec::new();
     for arn in arns.0.iter().map(|arn| arn.as_str()) {
-        let resource = match (SecretName::of_arn(arn), arn.rsplit_once(":key/")) {
-            (Some(secret), _) => records
-                .view::<SecretTags>(&place)
-                .await?
-                .0
-                .get(&secret.name)
-                .cloned(),
-            (None, Some((_, id))) => records.view::<KeyTags>(&place).await?.0.get(id).cloned(),
-            (None, None) => None,
+        let Some((kind, id)) = Kind::of_arn(arn) else {
+            continue;
         };
+        let resource = kind.index(call).await?.get(&id).cloned();
         let is_new = found.iter().all(|known| known.arn != arn);
         found.extend(resource.filter(|resource| is_new && resource.arn == arn));
     }
@@ -111,41 +98,22 @@ async fn by_filters(
         .resource_type_filters
         .iter()
         .flat_map(|types| &types.0);
-    let types: Vec<&str> = types.map(|name| name.as_str()).collect();
-    if !types
-        .iter()
-        .all(|name| KEYS.contains(name) || SECRETS.contains(name))
-    {
-        return Err(invalid(text::UNSUPPORTED_TYPE));
-    }
-    let includes =
-        |names: [&str; 2]| types.is_empty() || types.iter().any(|name| names.contains(name));
+    let types: Option<Vec<_>> = types.map(|name| Kind::named(name.as_str())).collect();
+    let types = types.ok_or_else(|| invalid(text::UNSUPPORTED_TYPE))?;
     let (resources_max, tags_max) = page_size(input)?;
     let after = list
         .position(input.pagination_token.as_ref())?
         .unwrap_or_default();
-    let (after_key, after_secret) = match SecretName::of_arn(&after) {
-        Some(secret) => (None, secret.name),
-        None => (after.rsplit('/').next(), String::new()),
-    };
+    let (first, after) = Kind::of_arn(&after).unwrap_or((Kind::Key, String::new()));
     aside().await;
-    let (records, place) = (
-        &call.kms.records,
-        (call.caller.account, call.region.clone()),
-    );
     let mut found = Vec::new();
-    if let Some(after) = after_key.filter(|_| includes(KEYS)) {
-        let index = records.view::<KeyTags>(&place).await?;
-        found = index.0.find(&filters, after, resources_max + 1).await;
-    }
-    if includes(SECRETS) && found.len() <= resources_max {
-        let index = records.view::<SecretTags>(&place).await?;
-        found.extend(
-            index
-                .0
-                .find(&filters, &after_secret, resources_max + 1)
-                .await,
-        );
+    for kind in Kind::ALL {
+        let is_included = kind >= first && (types.is_empty() || types.contains(&kind));
+        if is_included && found.len() <= resources_max {
+            let after = if kind == first { after.as_str() } else { "" };
+            let index = kind.index(call).await?;
+            found.extend(index.find(&filters, after, resources_max + 1).await);
+        }
     }
     let mut tags = 0;
     let fitting = found.iter().take(resources_max).take_while(|resource| {

@@ -27,6 +27,8 @@ use strongroom_core::storage::records::{
 use strongroom_core::storage::repository::{EntityName, Repository};
 use strongroom_core::storage::secrets::Secret;
 use strongroom_policy::{Arn, Context, Decision, MapContext, Outcome, Principal, Values, folded};
+use strongroom_service_ssm::name::ParameterName;
+use strongroom_service_ssm::queries::parameter;
 
 use super::question::CONTEXT_VALUES_MAX;
 use super::{ExplainQuestion, Unexplained};
@@ -325,6 +327,11 @@ impl Posed {
                     "the call also needs permission to use the secret's KMS key {key}"
                 ))
             }
+            (_, action) if action.starts_with("ssm:GetParameter") => Some(
+                "a SecureString also needs kms:Decrypt, and ssm:GetParametersByPath on a path \
+                 above a parameter reads it too"
+                    .to_owned(),
+            ),
             (Resource::InBucket(..), "s3:GetObject" | "s3:GetObjectVersion" | "s3:PutObject") => {
                 Some("with SSE-KMS, the call also needs permission to use the KMS key".to_owned())
             }
@@ -433,10 +440,10 @@ fn known_action(kms: &Kms, text: &str) -> Option<&'static str> {
     actions.find(|action| action.eq_ignore_ascii_case(text))
 }
 
-/// The Region of a key or secret that is named by ARN, otherwise the one that is said.
+/// The Region of a key, secret or parameter that is named by ARN, otherwise the one that is said.
 pub(super) fn region(resource: &str, said: &str) -> Result<Region, Unexplained> {
     let arn: Option<Arn> = resource.parse().ok();
-    let of_key = arn.filter(|arn| matches!(arn.service(), "kms" | "secretsmanager"));
+    let of_key = arn.filter(|arn| matches!(arn.service(), "kms" | "secretsmanager" | "ssm"));
     let text = of_key.as_ref().map_or(said, Arn::region);
     let region = text.parse();
     region.map_err(|_| Unexplained::Question(format!("'{text}' is not a Region")))
@@ -537,10 +544,23 @@ impl Finding<'_> {
         match text.parse::<Arn>() {
             Ok(arn) if arn.service() == "iam" => self.entity(text, &arn),
             Ok(arn) if arn.service() == "secretsmanager" => self.secret(text),
+            Ok(arn) if arn.service() == "ssm" => self.parameter(text),
             Ok(arn) if arn.service() == "s3" => self.in_bucket(text, &arn),
             Ok(arn) if arn.service() != "kms" => Ok(Resource::Own(text.to_owned(), Vec::new())),
             _ => self.key(text),
         }
+    }
+
+    fn parameter(&self, arn: &str) -> Result<Resource, Unexplained> {
+        let is_path = self.action == "ssm:GetParametersByPath";
+        let found = match ParameterName::of_arn(arn) {
+            Some(name) if name.account == self.caller.account && !is_path => {
+                parameter(&self.kms.records, &name)?
+            }
+            _ => None,
+        };
+        let tags = found.map(|found| found.record.tags.clone());
+        Ok(Resource::Own(arn.to_owned(), tags.unwrap_or_default()))
     }
 
     fn in_bucket(&self, text: &str, arn: &Arn) -> Result<Resource, Unexplained> {

@@ -87,6 +87,7 @@ pub(crate) fn current_resource(
                 found => found,
             }
         }
+        (Some(ResourceType::Other), Some("ssm")) => look_up(call, decision, arn)?,
         (Some(ResourceType::Other), _) => return Ok(Some(untagged())),
         (Some(_), _) => look_up(call, decision, arn)?,
     };

@@ -90,6 +90,7 @@ impl Format for Csv {
         let keys = resource.keys.as_ref().map_or(UNKNOWN.to_owned(), joined);
         let mut rows = match section {
             Section::Secrets => about.row("secret", &[("detail", &keys)]),
+            Section::Parameters => about.row("parameter", &[("detail", &keys)]),
             Section::KmipSpaces => about.row("kmip-space", &[("detail", &keys)]),
             _ => String::new(),
         };

@@ -103,6 +103,7 @@ impl Format for Html {
                  <th>Created</th><th>Last used</th><th>Findings</th></tr></thead><tbody>\n"
             }
             Section::Secrets => "</tbody></table></section><section><h2>Secrets</h2>\n",
+            Section::Parameters => "</section><section><h2>Parameters</h2>\n",
             Section::KmipSpaces => "</section><section><h2>KMIP spaces</h2>\n",
             Section::OpenRoles => "</section><section><h2>Roles that admit strangers</h2>\n",
         }

@@ -27,6 +27,7 @@ impl Format for Json {
             Section::Keys => "\"keys\":[",
             Section::Credentials => "\n],\n\"credentials\":[",
             Section::Secrets => "\n],\n\"secrets\":[",
+            Section::Parameters => "\n],\n\"parameters\":[",
             Section::KmipSpaces => "\n],\n\"kmip_spaces\":[",
             Section::OpenRoles => "\n],\n\"open_roles\":[",
         }

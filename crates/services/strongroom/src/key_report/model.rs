@@ -21,8 +21,9 @@ pub(super) const NOTES: [&str; 9] = [
     "This report is evidence for an audit. It does not establish compliance with any standard.",
     "It covers one account and one Region, and only what its author may read. Keys are read one \
      after another, so changes during the export can be missing.",
-    "It lists KMS keys, secrets and KMIP spaces, but not the keys of HSM users. It does not show who \
-     can issue certificates, unlock disks, or use a replica in another Region.",
+    "It lists KMS keys, secrets, SecureString parameters and KMIP spaces, but not the keys of HSM \
+     users. It does not show who can issue certificates, unlock disks, or use a replica in \
+     another Region.",
     "Access means permission, whatever the state of the key. Conditional access depends on the \
      request, or on policies that the report cannot read.",
     "A user or role includes its sessions and federated users, whose session policies can allow \
@@ -31,8 +32,8 @@ pub(super) const NOTES: [&str; 9] = [
     "A principal that can change policies, grants, tags or credentials can give itself more \
      access. The root user and the operators of the server are not checked for separation of duties.",
     "A key without recent use can still be needed: backups and holders of a public key make no calls.",
-    "To read a secret or a KMIP object, a principal needs permission on it and on its KMS key. A \
-     key's entry lists the resources that depend on it.",
+    "To read a secret, a parameter or a KMIP object, a principal needs permission on it and on its \
+     KMS key. A key's entry lists the resources that depend on it.",
     NOT_CHECKED,
 ];
 const UNUSED_DAYS_DEFAULT: u32 = 90;
@@ -106,11 +107,12 @@ pub(super) enum Section {
     Keys,
     Credentials,
     Secrets,
+    Parameters,
     KmipSpaces,
     OpenRoles,
 }
 
-/// A secret, a KMIP space or a role.
+/// A secret, a parameter, a KMIP space or a role.
 #[derive(Default, Serialize)]
 pub(super) struct ResourceEntry {
     pub arn: String,
@@ -121,7 +123,7 @@ pub(super) struct ResourceEntry {
     pub findings: Vec<Finding>,
 }
 
-/// A principal that can read a secret or a KMIP space. The members are those of [`Access`].
+/// A principal that can read such a resource. The members are those of [`Access`].
 #[derive(Serialize)]
 pub(super) struct Reader {
     pub principal: String,
@@ -154,9 +156,10 @@ pub(super) struct Summary {
     pub credentials: usize,
     pub credentials_denied: bool,
     pub secrets: usize,
+    pub parameters: usize,
     pub kmip_spaces: usize,
     pub open_roles: usize,
-    /// Why secrets, KMIP spaces or roles can be missing.
+    /// Why secrets, parameters, KMIP spaces or roles can be missing.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub omissions: BTreeSet<String>,
     /// Collected only for HTML.
@@ -348,7 +351,11 @@ impl fmt::Display for Summary {
             (self.credentials, "credential"),
             (all - open, "finding"),
         ];
-        let further = [(self.secrets, "secret"), (self.kmip_spaces, "KMIP space")];
+        let further = [
+            (self.secrets, "secret"),
+            (self.parameters, "parameter"),
+            (self.kmip_spaces, "KMIP space"),
+        ];
         let mut counts = counts.to_vec();
         counts.splice(1..1, further.into_iter().filter(|(count, _)| *count > 0));
         let counts =

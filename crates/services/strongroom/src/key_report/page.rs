@@ -103,6 +103,7 @@ impl<'p> Page<'p> {
     pub(super) fn add_resource(&mut self, section: Section, resource: &ResourceEntry) {
         let (count, noun) = match section {
             Section::Secrets => (&mut self.summary.secrets, "secret"),
+            Section::Parameters => (&mut self.summary.parameters, "parameter"),
             Section::KmipSpaces => (&mut self.summary.kmip_spaces, "KMIP space"),
             _ => (&mut self.summary.open_roles, "role"),
         };

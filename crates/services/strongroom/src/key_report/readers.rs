@@ -1,4 +1,5 @@
-//! What secrets and KMIP spaces share: their service decrypts with the reader's own permissions.
+//! What secrets, parameters and KMIP spaces share: their service decrypts with the reader's own
+//! permissions.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,8 +7,10 @@ use strongroom_core::access::authorize::{Requester, Thing};
 use strongroom_core::access::resolve::{self, Naming, Reference};
 use strongroom_core::call::Call;
 use strongroom_core::failure::Failure;
+use strongroom_core::threads::aside::aside;
 use strongroom_policy::{Values, folds_to};
 
+use super::exposure::Outsiders;
 use super::findings::{Finding, NEEDED_UNUSABLE, UNDETERMINED};
 use super::model::{Reader, joined};
 use crate::access::actions::Actions;
@@ -17,6 +20,7 @@ use crate::access::key_policy::Classes;
 use crate::access::level::{Level, one};
 use crate::access::routes::{Routes, route_values};
 use crate::access::subject::{Kind, Subject};
+use crate::access::subjects::SUBJECTS_AT_ONCE;
 use crate::permissions::may;
 
 /// The principals and keys of one page.
@@ -74,10 +78,59 @@ impl<'r> Readers<'r> {
         classes
     }
 
+    /// Returns the `row` of each user and role of the account, or else that of its federated users.
+    pub(super) async fn members(
+        &self,
+        row: impl Fn(&Subject) -> Result<Option<Reader>, Failure>,
+    ) -> Result<Vec<(&Subject, Reader)>, Failure> {
+        let mut list = Vec::new();
+        for (index, member) in self.directory.members.values().enumerate() {
+            if index.is_multiple_of(SUBJECTS_AT_ONCE) {
+                aside().await;
+            }
+            if let Some(reader) = row(&member.subject)? {
+                list.push((&member.subject, reader));
+            } else if let Some(federated) = &member.federated
+                && let Some(mut reader) = row(federated)?
+            {
+                reader.assumable_by.push(member.subject.name.clone());
+                list.push((federated, reader));
+            }
+        }
+        Ok(list)
+    }
+
+    /// Returns the rows of `list`, with who can assume each role, and the findings about outsiders.
+    pub(super) async fn finish(
+        &self,
+        mut list: Vec<(&Subject, Reader)>,
+    ) -> Result<(Vec<Reader>, Vec<Finding>), Failure> {
+        let mut outsiders = Outsiders::default();
+        for (subject, reader) in &mut list {
+            let trusted = outsiders
+                .add(self.call, &self.directory, subject, &reader.depends_on)
+                .await?;
+            reader.assumable_by.extend(trusted.names());
+        }
+        let rows = list.into_iter().map(|(_, reader)| reader).collect();
+        Ok((rows, Vec::from_iter(outsiders.findings())))
+    }
+
     /// Returns whether the service can decrypt for `subject` with this encryption `context`, in which
     /// `None` stands for a value that varies.
     pub(super) fn decryption(
         &self,
+        subject: &Subject,
+        key_arn: &str,
+        context: &[(&'static str, Option<&str>)],
+    ) -> Result<Level, Failure> {
+        self.decryption_through(Some(self.service), subject, key_arn, context)
+    }
+
+    /// As [`Self::decryption`], for a call through `service` or a direct one.
+    pub(super) fn decryption_through(
+        &self,
+        service: Option<&str>,
         subject: &Subject,
         key_arn: &str,
         context: &[(&'static str, Option<&str>)],
@@ -99,12 +152,7 @@ impl<'r> Readers<'r> {
                 "aws:securetransport" => Some(one("true")),
                 // A service that reads for itself has no route.
                 _ if subject.kind == Kind::Service => None,
-                _ => route_values(
-                    self.call.kms.catalog,
-                    Some(self.service),
-                    &self.call.region,
-                    key,
-                ),
+                _ => route_values(self.call.kms.catalog, service, &self.call.region, key),
             }
         };
         let evaluation = Evaluation {

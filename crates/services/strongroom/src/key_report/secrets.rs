@@ -14,7 +14,7 @@ use strongroom_policy::{Case, Context, Effect, Grammar, Policy, Resource, Resour
 use strongroom_service_secretsmanager::dependents::{LIST_VERSIONS, version_keys};
 use strongroom_store::Table;
 
-use super::exposure::{self, Outsiders};
+use super::exposure;
 use super::listing::{self, After};
 use super::model::{ResourceEntry, Section};
 use super::page::Page;
@@ -22,7 +22,7 @@ use super::readers::{self, Readers};
 use crate::access::key_policy::KeyPolicy;
 use crate::access::level::{FixedKeys, Level, one};
 use crate::access::subject::Subject;
-use crate::access::subjects::{self, SUBJECTS_AT_ONCE};
+use crate::access::subjects;
 use crate::permissions::may_on_secret;
 
 const SERVICE: &str = "secretsmanager";
@@ -156,27 +156,14 @@ impl SecretRules<'_> {
         if let Some(policy) = &self.policy {
             classes.refine(&policy.classes);
         }
-        let row = |subject| {
+        let row = |subject: &Subject| {
             Ok::<_, Failure>(readers::row(
                 subject,
                 [("GetSecretValue", self.reading(subject)?)],
             ))
         };
         let others = subjects::others(call, directory, &classes).await?;
-        let (mut list, mut unlisted) = (Vec::new(), Vec::new());
-        for (index, member) in directory.members.values().enumerate() {
-            if index.is_multiple_of(SUBJECTS_AT_ONCE) {
-                aside().await;
-            }
-            if let Some(reader) = row(&member.subject)? {
-                list.push((&member.subject, reader));
-            } else if let Some(federated) = &member.federated
-                && let Some(mut reader) = row(federated)?
-            {
-                reader.assumable_by.push(member.subject.name.clone());
-                list.push((federated, reader));
-            }
-        }
+        let (mut list, mut unlisted) = (self.readers.members(row).await?, Vec::new());
         for subject in &others {
             aside().await;
             match row(subject)? {
@@ -184,14 +171,8 @@ impl SecretRules<'_> {
                 None => unlisted.push(subject.clone()),
             }
         }
-        let mut outsiders = Outsiders::default();
-        for (subject, reader) in &mut list {
-            let trusted = outsiders
-                .add(call, directory, subject, &reader.depends_on)
-                .await?;
-            reader.assumable_by.extend(trusted.names());
-        }
-        entry.findings.extend(outsiders.findings());
+        let (rows, findings) = self.readers.finish(list).await?;
+        entry.findings.extend(findings);
         if self.policy.is_some() {
             let allows =
                 |subject: &Subject, action| Ok(self.permission(subject, action)? != Level::Never);
@@ -200,7 +181,7 @@ impl SecretRules<'_> {
                 .findings
                 .extend(exposure::other_actions(call, unlisted));
         }
-        entry.access = Some(list.into_iter().map(|(_, reader)| reader).collect());
+        entry.access = Some(rows);
         Ok(())
     }
 
