@@ -21,7 +21,8 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     // It says what the pages say, and has none.
     let program = crate::Arguments::command().disable_help_subcommand(true);
     match &arguments.folder {
-        Some(folder) => clap_mangen::generate_to(program, folder)
+        Some(folder) => std::fs::create_dir_all(folder)
+            .and_then(|()| clap_mangen::generate_to(program, folder))
             .map_err(|error| format!("{}: {error}", folder.display()).into()),
         None => {
             let mut page = Vec::new();

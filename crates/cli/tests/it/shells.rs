@@ -65,9 +65,9 @@ fn every_shell_has_a_script() {
 fn the_manual_has_a_page_for_each_command() {
     let (folder, _) = scratch();
     let first = program().run(["man"]).succeeded();
-    let pages = folder.path().display().to_string();
-    program().run(["man", &pages]).succeeded();
-    let page = |name: &str| fs::read_to_string(folder.path().join(name)).unwrap();
+    let pages = folder.path().join("man/man1");
+    program().run(["man", pages.to_str().unwrap()]).succeeded();
+    let page = |name: &str| fs::read_to_string(pages.join(name)).unwrap();
     assert_eq!(page("strongroom.1"), first);
     assert!(page("strongroom-dev.1").contains("\\-\\-ephemeral"));
     assert!(page("strongroom-account-guardrail-set.1").contains("guardrail"));
