@@ -243,7 +243,7 @@ def test_an_alarm_affects_only_its_node(folder: pathlib.Path, soft_token: SoftTo
         third.check_data()
 
         third.stop()
-        assert f"have no hold: {third.node.name} (" in second.node.command("seal", "--all", "--hold", status=1)
+        assert f"unseal themselves: {third.node.name} (" in second.node.command("seal", "--all", "--hold", status=1)
 
 
 def test_a_standby_has_its_own_alarms(folder: pathlib.Path) -> None:

@@ -51,8 +51,8 @@ fn seal_all(arguments: &Arguments) -> Result<(), Failed> {
         let unreached = unreached.join(", ");
         if arguments.hold {
             return Err(format!(
-                "all reachable nodes are sealed, but these may still be serving or have no hold: \
-                 {unreached}; run `strongroom seal --hold` on each"
+                "all reachable nodes are sealed, but these may still be serving or unseal \
+                 themselves: {unreached}; run `strongroom seal --hold` on each"
             )
             .into());
         }
@@ -79,7 +79,7 @@ fn ask(arguments: &Arguments, question: &Question) -> Result<Answer, Failed> {
         let seal = server.command(if arguments.all { "seal --all" } else { "seal" });
         format!(
             "not sealed: the running server is too old for --hold; run `{seal}` to seal without \
-             a hold, or restart the server with this version first"
+             blocking auto-unseal, or restart the server with this version first"
         )
         .into()
     })

@@ -74,7 +74,7 @@ pub(super) fn open(server: &Server) -> Result<(Arc<Kms>, Arc<Nodes>), String> {
         .kms()
         .and_then(|kms| Some((kms.nodes().cloned()?, kms)));
     let (nodes, kms) = open.ok_or(match server.tamper_status().seal_hold {
-        true => "this node's seal is held; run this command on another node, or run `strongroom unseal` first",
+        true => "this node is sealed, and auto-unseal is blocked; run this command on another node, or run `strongroom unseal` first",
         false => "this node is sealed; run `strongroom unseal` first",
     })?;
     Ok((kms, nodes))

@@ -190,7 +190,7 @@ impl SealHold {
                         .and_then(|()| file.sync_all())
                 };
                 if let Err(error) = explained {
-                    tracing::warn!(%error, "cannot write the cause of the hold to {FILE}");
+                    tracing::warn!(%error, "cannot write the cause of the block to {FILE}");
                 }
             }
             None => {

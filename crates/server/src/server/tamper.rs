@@ -88,7 +88,7 @@ impl TamperOptions {
                     .respond(&sensor.path, &**clock, data, None, &hold, || ())
                     .0;
                 if let Err(error) = hold.store() {
-                    tracing::error!(%error, "cannot store the seal hold");
+                    tracing::error!(%error, "cannot store the auto-unseal block");
                 }
                 tracing::error!(
                     sensor,
@@ -293,7 +293,7 @@ impl Server {
         let outcome = self.hold.store();
         let finding = outcome.as_ref().err().map(|error| {
             Condition::JobFailing.found(
-                format!("the state of the seal hold cannot be stored: {error}"),
+                format!("the state of the auto-unseal block cannot be stored: {error}"),
                 "repair the data folder's disk before you restart the server",
             )
         });

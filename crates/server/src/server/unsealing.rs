@@ -140,7 +140,7 @@ impl Server {
         self.audit_hold("BeginSealHold", details).await;
         stored.map_err(|error| {
             self.store_seal_hold();
-            format!("the hold cannot be stored, so a restart would end it: {error}")
+            format!("the auto-unseal block cannot be stored, so a restart would end it: {error}")
         })
     }
 
