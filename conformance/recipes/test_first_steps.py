@@ -14,16 +14,30 @@ READ_BACK = """aws kms decrypt --ciphertext-blob fileb://cipher --encryption-con
     --query Plaintext --output text | base64 -d > recovered"""
 
 
-def test_first_steps(tmp_path: pathlib.Path) -> None:
-    start, *steps = blocks(PAGE)
+def follow(folder: pathlib.Path, page: str, *checks: str) -> str:
+    """Runs all blocks of a page. Only the commands whose comment names an exception may fail."""
+    start, *steps = blocks(page)
     tell = "set +e; trap 'echo \"it failed: $BASH_COMMAND\"' ERR"
-    printed = Shell(tmp_path).run(development(start), tell, *steps, STATE, READ_BACK)
-    refused = re.findall(r"^An error occurred \((\w+)\)", printed, re.MULTILINE)
-    assert refused == re.findall(r"# .*\b(\w+Exception)$", (ROOT / PAGE).read_text(), re.MULTILINE), printed
+    printed = Shell(folder).run(development(start), tell, *steps, *checks)
+    refused = re.findall(r"An error occurred \((\w+)\)", printed)
+    assert refused == re.findall(r"# .*\b(\w+Exception)$", (ROOT / page).read_text(), re.MULTILINE), printed
     assert printed.count("it failed: ") == len(refused), printed
+    return printed
+
+
+def test_first_steps(tmp_path: pathlib.Path) -> None:
+    printed = follow(tmp_path, PAGE, STATE, READ_BACK)
     assert "Verified OK" in printed
     assert printed.splitlines()[-1] == "PendingDeletion"
     assert (tmp_path / "recovered").read_text() == "a secret"
+
+
+def test_everyday_kms_work(tmp_path: pathlib.Path) -> None:
+    rotations = """for key in $KEY $IMPORTED; do
+        aws kms list-key-rotations --key-id $key --query 'Rotations[].RotationType' --output text; done"""
+    printed = follow(tmp_path, "docs/operations/keys.md", "echo", rotations)
+    assert printed.count("an order") == 3
+    assert printed.splitlines()[-2:] == ["ON_DEMAND"] * 2
 
 
 def test_a_failed_re_encryption_loses_nothing(tmp_path: pathlib.Path) -> None:

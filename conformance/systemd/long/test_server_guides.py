@@ -1,13 +1,11 @@
 """Runs the guides that change the server's files or units, as printed."""
 
 import re
-import shutil
 
 import pytest
 from installed import (
     AS_ADMINISTRATOR,
     DATA,
-    ENCRYPT,
     GATEWAY_CERTIFICATE,
     IN_FOLDER,
     READ_BACK,
@@ -15,11 +13,10 @@ from installed import (
     add_disk,
     check_isolation,
     configure,
-    follow_setup,
     set_up,
 )
 from machines import Machine
-from pages import ROOT, block
+from pages import block
 
 pytestmark = pytest.mark.timeout(600)
 
@@ -80,27 +77,21 @@ def test_a_port_below_1024(machine: Machine) -> None:
 
 
 def test_rotation_backup_and_restore(machine: Machine) -> None:
-    """Installs the programs and units without the package."""
-    machine.run("""install -D -t target/container /usr/bin/strongroom{,-token} /usr/lib/strongroom/*.so
-        dpkg --purge strongroom""")
-    shutil.copytree(ROOT / "packaging", machine.path("packaging"))
-    _build, install = step("installing", "xtask release").split("\n", 1)
-    units = step("installing", "systemd-sysusers")
-    machine.run(install + units[: units.index("strongroom setup")])
-    follow_setup(machine, units, {"Host name": ["kms.example.com"]})
+    set_up(machine)
+    machine.run("systemctl enable --now strongroom-s3")
     move_the_anchor(machine)
-    machine.run(f"{ENCRYPT}\naws s3 mb s3://orders\ninstall -d -o strongroom /backup")
+    machine.run(f"{AS_ADMINISTRATOR}aws s3 mb s3://orders\ninstall -d -o strongroom /backup")
     machine.run(f"echo {machine.address} backup.example.com >> /etc/hosts")
     machine.allow_ssh()
     as_server = IN_FOLDER + "runuser -u strongroom -- sh -e"
 
     machine.run(IN_FOLDER + step("production", "domain rotate"))
-    machine.run(as_server, step("backup", "strongroom backup /backup/strongroom"))
+    machine.run(as_server, step("backup", "backup create /backup/strongroom"))
     machine.run(IN_FOLDER + step("backup", "ssh "))
     machine.run(f"{AS_ADMINISTRATOR}strongroom key create --alias later\nsystemctl stop strongroom\nmv {DATA} old-data")
-    [made] = re.findall(r"--backup (\S+)", machine.run(as_server, step("backup", "restore /backup")))
+    [made] = re.findall(r"--backup (\S+)", machine.run(as_server, step("restore", "restore /backup")))
     assert "anchor" in machine.attempt("systemctl start strongroom\nstrongroom unseal", TYPED).stderr
-    machine.run(IN_FOLDER + step("backup", "anchor accept").replace("2026-12-01T02:00:00Z", made) + READ_BACK)
+    machine.run(IN_FOLDER + step("restore", "anchor accept").replace("2026-12-01T02:00:00Z", made) + READ_BACK)
     aliases = machine.run(f"{READ_BACK}\naws kms list-aliases --query 'Aliases[].AliasName' --output text").split()
     assert {"alias/first", "alias/later"} & set(aliases) == {"alias/first"}
     # The gateway has kept running while the data folder was replaced.

@@ -153,15 +153,13 @@ def test_recovery(machine: Machine) -> None:
     restart_sealed(machine)
     [reader.replacements["--store 1234 "]] = re.findall(r"--store \d+ ", reader.follow("anchor show", enough))
     reader.follow("--store")
-    machine.run(READ_BACK)
+    machine.run(f"{READ_BACK}\nstrongroom resume --yes\nstrongroom key create")
 
-    machine.run("strongroom backup - > strongroom.backup\n" + block("docs/operations/production.md", "settings.tar"))
+    machine.run(block("docs/operations/production.md", "settings.tar"))
     machine.run(f"systemctl disable --now strongroom\nrm -r {DATA} /etc/strongroom/*")
-    made, *_ = re.findall(r"--backup (\S+)", reader.follow("strongroom restore", enough))
-    reader.replacements["2026-12-01T02:00:00Z"] = made
-    reader.follow("--backup")
+    reader.replacements["strongroom recover"] = "strongroom recover --yes"
+    reader.follow("settings.tar", enough)
     machine.run(READ_BACK)
-    reader.follow("resume")
     at_terminal(machine, "strongroom slot add another --shares 3 --threshold 2", enough)
     assert not reader.unfollowed
 
