@@ -1,10 +1,11 @@
-"""The values of the previous release still mean the same."""
+"""The values of earlier releases still mean the same."""
 
 import shutil
 from pathlib import Path
 
 import pytest
-from chart import CHART, PREVIOUS_VARIANTS, Object, immutable_fields, of_kind, previous_chart, render
+from chart import CHART, PREVIOUS_VARIANTS, VARIANTS, Object, immutable_fields, of_kind, previous_chart, render
+from previous_release import PREVIOUS_FORMAT, PREVIOUS_RELEASE, Release
 
 
 def essentials(objects: list[Object]) -> list[object]:
@@ -14,9 +15,13 @@ def essentials(objects: list[Object]) -> list[object]:
     return [names, immutable_fields(objects), pod, [found["spec"] for found in objects if found["kind"] in kinds]]
 
 
-@pytest.mark.parametrize("variant", PREVIOUS_VARIANTS)
-def test_an_upgrade_keeps_names_claims_services_and_pods(tmp_path: Path, variant: str) -> None:
-    values, previous = PREVIOUS_VARIANTS[variant], previous_chart(tmp_path)
+@pytest.mark.parametrize(
+    ("release", "variant"),
+    [(PREVIOUS_RELEASE, name) for name in VARIANTS] + [(PREVIOUS_FORMAT, name) for name in PREVIOUS_VARIANTS],
+    ids=str,
+)
+def test_an_upgrade_keeps_names_claims_services_and_pods(tmp_path: Path, release: Release, variant: str) -> None:
+    values, previous = VARIANTS[variant], previous_chart(tmp_path, release)
     # The version is the default tag of the image.
     shutil.copy(CHART / "Chart.yaml", previous)
     # `helm upgrade --reuse-values` gives the new templates the old defaults.

@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 from chart import CHART, IMAGE, Object, helm, immutable_fields, of_kind, previous_chart, render
+from previous_release import RELEASES, Release
 
 VALUES: Object = {"image": {"repository": IMAGE}}
 
@@ -34,9 +35,10 @@ def test_global_pull_secrets_apply_if_they_are_a_list(tmp_path: Path, given: obj
     assert of_kind(objects, "StatefulSet")[0]["spec"]["template"]["spec"].get("imagePullSecrets") == used
 
 
-def test_an_alias_and_global_values_do_not_prevent_an_upgrade(tmp_path: Path) -> None:
+@pytest.mark.parametrize("release", RELEASES, ids=str)
+def test_an_alias_and_global_values_do_not_prevent_an_upgrade(tmp_path: Path, release: Release) -> None:
     values = {"kms": VALUES, "global": {"storageClass": "fast"}}
-    old = render(values, "shop", chart=parent(tmp_path / "old", "kms", chart=previous_chart(tmp_path)))
+    old = render(values, "shop", chart=parent(tmp_path / "old", "kms", chart=previous_chart(tmp_path, release)))
     assert immutable_fields(render(values, "shop", chart=parent(tmp_path / "new", "kms"))) == immutable_fields(old)
 
 

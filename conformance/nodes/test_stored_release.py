@@ -1,4 +1,4 @@
-"""A folder, a backup and an etcd snapshot of the previous release work before and after the upgrade is finalized.
+"""Folders, backups, journals and etcd snapshots of earlier releases work before and after the upgrade is finalized.
 
 The servers' clock starts where the writer's stopped, so nothing expires with the age of the data.
 """
@@ -9,30 +9,42 @@ from collections.abc import Iterator
 
 import pytest
 from botocore.exceptions import ClientError
+from cluster import until
 from nodes import Node, Nodes
 from release_checks import (
     check_changes,
     check_content,
+    check_journal,
     check_pruned_log,
     check_slots,
     check_trail,
     finalize,
     start_restored,
+    upgrade_state,
 )
 from release_site import Equipment
 from slots import Server
 from stored_checks import Stored, check_audit_log, check_reads
 from stored_services import Api, site
 
+# The stored version that each commit wrote.
+VERSIONS = {"56d01280": 1, "e282cf23": 2}
+
 
 class StoredRelease(Stored):
     def __init__(self, nodes: Nodes, name: str, monkeypatch: pytest.MonkeyPatch) -> None:
         super().__init__(nodes, name)
         self.clock.sign_requests(monkeypatch)
-        self.equipment = Equipment(nodes)
+        version = VERSIONS[name.partition("-")[0]]
+        self.equipment, self.is_finalized = Equipment(nodes, version), version > 1
 
     def add(self, name: str) -> Node:
         return self.equipment.attach(super().add(name))
+
+    def finalize(self, node: Node) -> None:
+        if not self.is_finalized:
+            finalize(node)
+        assert upgrade_state(node) == (2, "finalized")
 
     def check(self, api: Api, checkpoint: str = "audit_checkpoint") -> None:
         check_content(api, self.known)
@@ -65,35 +77,42 @@ def put_policies_with_a_repeated_sid(api: Api) -> list[str]:
     return errors
 
 
-def test_a_folder_works_before_and_after_finalizing(nodes: Nodes, monkeypatch: pytest.MonkeyPatch) -> None:
-    stored = StoredRelease(nodes, "56d01280-server", monkeypatch)
+@pytest.mark.parametrize("commit", VERSIONS)
+def test_a_folder_works_before_and_after_finalizing(nodes: Nodes, monkeypatch: pytest.MonkeyPatch, commit: str) -> None:
+    stored = StoredRelease(nodes, f"{commit}-server", monkeypatch)
     api = stored.open()
     stored.check(api)
-    assert ["upgrade finalize" in error for error in put_policies_with_a_repeated_sid(api)] == [True, True]
-    finalize(api.node)
+    if not stored.is_finalized:
+        assert ["upgrade finalize" in error for error in put_policies_with_a_repeated_sid(api)] == [True, True]
+    stored.finalize(api.node)
     server = Server(api.node)
     server.configure(tpm=stored.equipment.tpm, token=stored.equipment.token)
     assert server.restart() in {"tpm", "token"}
     stored.check(api)
     check_changes(api, stored.known)
     assert put_policies_with_a_repeated_sid(api) == []
+    check_journal(api.node)
     check_audit_log(api.node, stored.known)
 
 
-def test_a_backup_works_before_and_after_finalizing(nodes: Nodes, monkeypatch: pytest.MonkeyPatch) -> None:
-    stored = StoredRelease(nodes, "56d01280-server", monkeypatch)
+@pytest.mark.parametrize("commit", VERSIONS)
+def test_a_backup_works_before_and_after_finalizing(nodes: Nodes, monkeypatch: pytest.MonkeyPatch, commit: str) -> None:
+    stored = StoredRelease(nodes, f"{commit}-server", monkeypatch)
     node = stored.add("a")
     node.run(node.program, "backup", "verify", "../backup", "--secret-file", "../secret-officers")
     start_restored(node, node.command("restore", "../backup"))
-    node.command("resume", "--yes")
+    node.command("resume", "--yes", "--keep", "store")
     api = stored.connect(node)
     stored.check(api, "backup_checkpoint")
-    finalize(node)
+    stored.finalize(node)
     stored.check(api, "backup_checkpoint")
 
 
-def test_an_etcd_snapshot_works_before_and_after_finalizing(nodes: Nodes, monkeypatch: pytest.MonkeyPatch) -> None:
-    stored = StoredRelease(nodes, "56d01280-etcd", monkeypatch)
+@pytest.mark.parametrize("commit", VERSIONS)
+def test_an_etcd_snapshot_works_before_and_after_finalizing(
+    nodes: Nodes, monkeypatch: pytest.MonkeyPatch, commit: str
+) -> None:
+    stored = StoredRelease(nodes, f"{commit}-etcd", monkeypatch)
     assert stored.known["revoked_credentials"]
     nodes.etcd.start()
     nodes.etcd.replace(nodes.etcd.folder / "snapshot.db")
@@ -103,8 +122,21 @@ def test_an_etcd_snapshot_works_before_and_after_finalizing(nodes: Nodes, monkey
     nodes.admit(joined := stored.add("b"))
     second = stored.connect(joined)
     check_reads(second, stored.known)
-    finalize(joined)
+    stored.finalize(joined)
     stored.check(first)
     check_changes(second, stored.known)
+    check_journal(nodes.leader())
+    if request := stored.known.get("copied_request"):
+        until(lambda: joined.command("audit", "list", "--json", "--all-nodes"), lambda events: request in events)
     joined.stop()
     check_audit_log(first.node, stored.known)
+
+
+@pytest.mark.parametrize("name", ["e282cf23-server", "e282cf23-etcd"])
+def test_a_journal_recovers_every_resource(nodes: Nodes, monkeypatch: pytest.MonkeyPatch, name: str) -> None:
+    stored = StoredRelease(nodes, name, monkeypatch)
+    node = stored.add("a")
+    node.command("recover", "--yes", "--secret-file", "../secret-officers")
+    node.start()
+    check_content(stored.connect(node), stored.known | {"revoked_credentials": []})
+    check_slots(node, stored.known)

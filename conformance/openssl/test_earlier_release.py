@@ -1,18 +1,20 @@
-"""Keys and users that the previous release stored."""
+"""Keys and users that earlier releases stored."""
 
-import os
 import pathlib
 import shutil
 
+import pytest
 from cluster import until
 from cryptography import x509
+from previous_release import RELEASES, Release
 from provider_guide import Guide
 
 ALICE = "--username alice --role crypto-user"
 
 
-def test_stored_keys_work_and_former_passwords_wait_for_finalization(guide: Guide) -> None:
-    hsm, new, old = guide.hsm, guide.hsm.program, pathlib.Path(os.environ["STRONGROOM_OLD"])
+@pytest.mark.parametrize("release", RELEASES, ids=str)
+def test_stored_keys_work_and_former_passwords_wait_for_finalization(guide: Guide, release: Release) -> None:
+    hsm, new, old = guide.hsm, guide.hsm.program, pathlib.Path(release.program())
 
     def switch_to(program: pathlib.Path) -> None:
         hsm.stop()
@@ -43,6 +45,7 @@ def test_stored_keys_work_and_former_passwords_wait_for_finalization(guide: Guid
     hsm.tool("-O", pin="alice:second")
 
     switch_to(new)
-    assert not survives_retries()
-    hsm.run(str(new), "upgrade", "finalize", "--data", str(hsm.data), "--yes")
+    if release.needs_finalizing:
+        assert not survives_retries()
+        hsm.run(str(new), "upgrade", "finalize", "--data", str(hsm.data), "--yes")
     until(survives_retries, bool)

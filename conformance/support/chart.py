@@ -9,11 +9,11 @@ from typing import Any
 import pytest
 import yaml
 from pages import ROOT
+from previous_release import Release
 
 Object = dict[str, Any]
 
 CHART = ROOT / "packaging/helm/strongroom"
-PREVIOUS_RELEASE = (ROOT / "conformance/previous-release").read_text().strip()
 IMAGE = "registry.example.com/strongroom"
 CA = (ROOT / "conformance/support/attestation-root.pem").read_text()
 KEYS = (ROOT / "conformance/support/oidc-keys.json").read_text()
@@ -107,7 +107,7 @@ SIGN_IN: Object = {
     "loginPort": 8400,
     "refreshSeconds": 60,
 }
-# The variants that the chart of PREVIOUS_RELEASE also accepts.
+# The variants that the chart of version 0.3.0 also accepts.
 PREVIOUS_VARIANTS: dict[str, Object] = {
     "one": {},
     "one-bare": {"initialize": False, "console": {"enabled": False}, "audit": {"maxAge": ""}},
@@ -128,12 +128,12 @@ VARIANTS = PREVIOUS_VARIANTS | {
 }
 
 
-def previous_chart(folder: Path) -> Path:
-    """Unpacks the chart of PREVIOUS_RELEASE."""
+def previous_chart(folder: Path, release: Release) -> Path:
+    """Unpacks the chart of an earlier release."""
     path = CHART.relative_to(ROOT)
-    archive = subprocess.run(["git", "archive", PREVIOUS_RELEASE, path], cwd=ROOT, capture_output=True, check=False)
+    archive = subprocess.run(["git", "archive", release.commit, path], cwd=ROOT, capture_output=True, check=False)
     if archive.returncode != 0:
-        pytest.skip(f"this clone lacks the commit {PREVIOUS_RELEASE}")
+        pytest.skip(f"this clone lacks the commit {release.commit}")
     subprocess.run(["tar", "--extract"], cwd=folder, input=archive.stdout, check=True)
     return folder / path
 

@@ -11,9 +11,7 @@ import yaml
 from chart import CHART, IMAGE, Object
 from kube_node import PAUSE_IMAGE
 from pages import ROOT
-
-# The same image with the program of the previous release.
-PREVIOUS_TAG = "previous"
+from previous_release import RELEASES
 
 
 class Image:
@@ -36,10 +34,12 @@ class Image:
         root = Path(self._buildah("mount", server))
         self._add_libraries(root, os.environ["STRONGROOM"])
         self.archives = [self._export(server, self.name), self._export(pause, PAUSE_IMAGE)]
-        if old := os.environ.get("STRONGROOM_OLD"):
-            subprocess.run(["strip", "-o", root / "strongroom", old], check=True)
-            self._add_libraries(root, old)
-            self.archives.append(self._export(server, f"{IMAGE}:{PREVIOUS_TAG}"))
+        # The same image with each earlier program, under the name of its release.
+        for release in RELEASES:
+            if old := os.environ.get(release.variable):
+                subprocess.run(["strip", "-o", root / "strongroom", old], check=True)
+                self._add_libraries(root, old)
+                self.archives.append(self._export(server, f"{IMAGE}:{release}"))
 
     def _buildah(self, *arguments: str) -> str:
         storage = [f"--root={self.folder / 'images'}", f"--runroot={self.folder / 'run'}", "--storage-driver=vfs"]

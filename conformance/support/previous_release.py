@@ -1,5 +1,6 @@
-"""The previous release, which `cargo xtask` builds from the repository's history for the long suites."""
+"""Earlier releases, which `cargo xtask` builds from the repository's history for the long suites."""
 
+import dataclasses
 import os
 import pathlib
 import subprocess
@@ -8,19 +9,40 @@ import pytest
 from machines import build_package
 from pages import ROOT
 
-COMMIT = (ROOT / "conformance/previous-release").read_text().strip()
+
+@dataclasses.dataclass(frozen=True)
+class Release:
+    # The file in `conformance` that has its commit.
+    name: str
+    variable: str
+    store_version: int
+
+    def __str__(self) -> str:
+        return self.name
+
+    @property
+    def commit(self) -> str:
+        return (ROOT / "conformance" / self.name).read_text().strip()
+
+    @property
+    def needs_finalizing(self) -> bool:
+        return self.store_version <= PREVIOUS_FORMAT.store_version
+
+    def program(self) -> str:
+        """Its `strongroom`. The token program and the PKCS#11 library are in the same folder."""
+        if self.variable not in os.environ:
+            pytest.skip(f"{self.variable} must name the program of commit {self.commit}")
+        return os.environ[self.variable]
+
+    def build_package(self, folder: pathlib.Path) -> pathlib.Path:
+        """Exports its sources to `folder`, and packages its programs there with its own scripts and units."""
+        program = self.program()
+        archive = subprocess.check_output(["git", "archive", self.commit], cwd=ROOT)
+        subprocess.run(["tar", "-x"], cwd=folder, input=archive, check=True)
+        return build_package(folder, program, folder)
 
 
-def old_program() -> str:
-    """Its `strongroom`. The token program and the PKCS#11 library are in the same folder."""
-    if "STRONGROOM_OLD" not in os.environ:
-        pytest.skip(f"STRONGROOM_OLD must name the program of commit {COMMIT}")
-    return os.environ["STRONGROOM_OLD"]
-
-
-def build_old_package(folder: pathlib.Path) -> pathlib.Path:
-    """Exports its sources to `folder`, and packages its programs there with its own scripts and units."""
-    program = old_program()
-    archive = subprocess.check_output(["git", "archive", COMMIT], cwd=ROOT)
-    subprocess.run(["tar", "-x"], cwd=folder, input=archive, check=True)
-    return build_package(folder, program, folder)
+PREVIOUS_RELEASE = Release("previous-release", "STRONGROOM_OLD", 2)
+# The last release with an earlier stored version. Only its program shows what finalizing protects against.
+PREVIOUS_FORMAT = Release("previous-format", "STRONGROOM_OLD_FORMAT", 1)
+RELEASES = [PREVIOUS_RELEASE, PREVIOUS_FORMAT]

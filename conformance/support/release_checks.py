@@ -1,11 +1,19 @@
 """Checks that what `stored_release` wrote still works."""
 
+import contextlib
 import gzip
 import json
 import re
+from collections.abc import Iterator
 
 from authorities import Authority
 from cluster import Cluster, until
+from journal_site import wait, wait_for_copy
+from kmip_gateway import Identity, gateway
+from kmip_nodes import administrator
+from kmip_objects import create, locate, material
+from kmip_service import SOCKET
+from kmip_wire import Connection, connect
 from managed import Managed
 from nodes import Node
 from release_site import check_revoked, disk_command
@@ -30,6 +38,28 @@ def check_content(api: Api, known: Json) -> None:
     assert shown["Clevis"]["thp"] == known["disks"]["enabled"]["thumbprint"]
     for credential in known["revoked_credentials"]:
         check_revoked(node, credential)
+    if objects := known.get("kmip"):
+        with kmip_client(node) as client:
+            assert locate(client) == locate(client, "active") == [objects["active"]["id"]]
+            assert material(client, objects["active"]["id"]) == objects["active"]["material"]
+
+
+@contextlib.contextmanager
+def kmip_client(node: Node) -> Iterator[Connection]:
+    with (
+        gateway(node.folder, node.data / SOCKET) as server,
+        connect(server, Identity(node.nodes.folder / "db")) as client,
+    ):
+        yield client
+
+
+def check_journal(leader: Node) -> None:
+    """If the server has a journal, it continues it without restrictions, and every key in it decrypts."""
+    if "backup" in leader.settings:
+        wait(leader, lambda: not leader.status()["restrictions"])
+        wait_for_copy(leader)
+        assert len(list(leader.nodes.folder.glob("target/journal-*"))) == 1
+        leader.command("recover", "--drill", "--secret-file", "../secret")
 
 
 def check_slots(node: Node, known: Json) -> None:
@@ -76,6 +106,12 @@ def check_changes(api: Api, known: Json) -> None:
 
     disk_command(node, "enable", "disabled")
     assert unlocks(node, known["disks"]["disabled"])
+
+    if objects := known.get("kmip"):
+        node.run(node.program, "kmip", "restore", "db", objects["destroyed"]["id"], status=0, **administrator(node))
+        with kmip_client(node) as client:
+            assert material(client, objects["destroyed"]["id"]) == objects["destroyed"]["material"]
+            assert len(material(client, create(client, "new"))) == 32
 
     server = Server(node)
     server.add("successors", *SHARES, by="officers")

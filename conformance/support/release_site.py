@@ -1,4 +1,7 @@
-"""Servers with a token, a TPM, a disk listener, a trail destination and, in a cluster, a join port."""
+"""Servers with a token, a TPM, a disk listener, a trail destination and, in a cluster, a join port.
+
+From stored version 2 on, they also have a journal and a KMIP socket.
+"""
 
 import pathlib
 import shutil
@@ -6,6 +9,7 @@ import uuid
 
 from cluster import until
 from joining import new_credential
+from kmip_service import SOCKET
 from nodes import ACCOUNT, Node, Nodes
 from pages import free_ports
 from slot_tokens import PIN, SoftToken
@@ -18,7 +22,8 @@ TPM_STATE = "tpm2-00.permall"
 class Equipment:
     """The devices that the nodes share. They start with the state in the folder `devices`, if it exists."""
 
-    def __init__(self, nodes: Nodes) -> None:
+    def __init__(self, nodes: Nodes, store_version: int) -> None:
+        self.store_version = store_version
         self.saved, self.trails = nodes.folder / "devices", nodes.folder / "trails"
         self.token = nodes.enter_context(SoftToken(nodes.folder / "token"))
         self.tpm = nodes.enter_context(Swtpm(nodes.folder / "tpm"))
@@ -41,6 +46,9 @@ class Equipment:
             "disks": {"listen": disks, "url": f"http://{disks}"},
             "delivery": {"folder": str(self.trails), "interval_seconds": 1},
         }
+        if self.store_version > 1:
+            node.settings["backup"] = {"folder": "../target", "journal": "required"}
+            node.settings["[service]"] = {"principal": f"{ACCOUNT}.kmip.amazonaws.com", "socket": SOCKET}
         if node.settings["cluster"]:
             node.settings["cluster.join"] = {"listen": join, "nodes": [join], "credential_file": "../credential"}
         node.configure()

@@ -1,10 +1,12 @@
 """The data of `stored_services`, with slots, token keys, HSM keys, ACM certificates, disks, a trail and a pruned log.
 
+From stored version 2 on, it also has KMIP objects and a backup target with a journal.
+
 To add one, with the variables of a development server in the environment:
 STRONGROOM=BINARY python stored_release.py NAME
 
-A name that ends in `-etcd` selects a cluster of one node with a snapshot of its etcd and a revoked join credential, and
-any other a single server with its backup.
+A name that ends in `-etcd` selects a cluster of one node with a snapshot of its etcd, a revoked join credential and the
+audit log of a removed node, and any other a single server with its backup.
 """
 
 import datetime
@@ -14,12 +16,19 @@ import sys
 import tempfile
 import urllib.parse
 
+from audit_history import wait_for_copy
 from authorities import Authority, csr, days, new_key, pem
 from cluster import Cluster, until
 from importing import imported
 from key_stores import Store
+from kmip_gateway import enroll, gateway
+from kmip_nodes import administrator
+from kmip_objects import create, material
+from kmip_service import SOCKET
+from kmip_wire import connect
 from managed import Managed, permit_renewal, private_pem
-from nodes import ACCOUNT, Nodes
+from nodes import ACCOUNT, Node, Nodes
+from previous_release import PREVIOUS_RELEASE
 from release_site import TOKEN_CLUSTER, Equipment, disk_command, revoke_credential
 from slot_tokens import LABEL
 from slots import SHARES, Server
@@ -43,6 +52,8 @@ class ReleaseWriter(Writer):
         known["hsm"] = self.write_hsm_keys(known["key_store"]["cluster"])
         known["token_store"] = self.write_token_keys()
         known["disks"] = self.write_disks()
+        if "[service]" in self.node.settings:
+            known["kmip"] = self.write_kmip_objects(key)
         known["slots"] = self.write_slots()
         known["revoked_credentials"] = [revoke_credential(self.node)] if self.node.settings["cluster"] else []
         self.write_alarm()
@@ -115,6 +126,19 @@ class ReleaseWriter(Writer):
         disk_command(self.node, "disable", "disabled")
         return disks
 
+    def write_kmip_objects(self, key: str) -> Json:
+        """The client's files are in the folder `db`."""
+        node, objects = self.node, {}
+        with gateway(node.folder, node.data / SOCKET) as server:
+            identity = enroll(server, "db", node.nodes.folder, administrator(node), "--key", key)
+            with connect(server, identity) as client:
+                for name in ("active", "destroyed"):
+                    created = create(client, name)
+                    objects[name] = {"id": created, "material": material(client, created)}
+                client.call("activate", unique_identifier=objects["active"]["id"])
+                client.call("destroy", unique_identifier=objects["destroyed"]["id"])
+        return objects
+
     def write_slots(self) -> Json:
         server = Server(self.node)
         server.add("officers", *SHARES)
@@ -157,15 +181,27 @@ def use_hsm_keys(cluster: Cluster) -> Json:
     return {name: (folder / name).read_bytes() for name in ("ciphertext", "signature")}
 
 
+def write_audit_copy(holder: Node, former: Node) -> str:
+    """Lets a node join and leave, and returns a request that only the copy of its log has."""
+    holder.nodes.admit(former)
+    request = former.connect("kms").generate_random(NumberOfBytes=1)["ResponseMetadata"]["RequestId"]
+    wait_for_copy(former, holder)
+    former.stop()
+    holder.command("node", "remove", former.name)
+    return str(request)
+
+
 def write(name: str, nodes: Nodes) -> None:
     if name.endswith("-etcd"):
         nodes.etcd.start()
-    equipment = Equipment(nodes)
+    equipment = Equipment(nodes, PREVIOUS_RELEASE.store_version)
     nodes.admit(node := equipment.attach(add_node(nodes, "a")))
     writer = ReleaseWriter(node)
-    known, files = writer.write_all(), ["secret-officers", "secret-passphrase", "devices"]
+    known, files = writer.write_all(), ["secret-officers", "secret-passphrase", "devices", "target", "db"]
     equipment.save()
-    if not nodes.etcd.processes:
+    if nodes.etcd.processes:
+        known["copied_request"] = write_audit_copy(node, equipment.attach(add_node(nodes, "former")))
+    else:
         known["backup_checkpoint"] = node.command("audit", "checkpoint")
         node.command("backup", "../backup")
         files.append("backup")

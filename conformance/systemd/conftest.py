@@ -1,11 +1,12 @@
 """Fixtures of the tests that boot systemd."""
 
+import functools
 import pathlib
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 
 import pytest
 from machines import Machine, Network, package_under_test
-from previous_release import build_old_package
+from previous_release import Release
 
 
 @pytest.fixture(scope="session")
@@ -14,9 +15,9 @@ def package(tmp_path_factory: pytest.TempPathFactory) -> pathlib.Path:
 
 
 @pytest.fixture(scope="session")
-def old_package(tmp_path_factory: pytest.TempPathFactory, package: pathlib.Path) -> pathlib.Path:
-    """The package of the previous release, in a folder with its sources."""
-    return build_old_package(tmp_path_factory.mktemp("old"))
+def old_package(tmp_path_factory: pytest.TempPathFactory) -> Callable[[Release], pathlib.Path]:
+    """Builds the package of an earlier release once, in a folder with its sources."""
+    return functools.cache(lambda release: release.build_package(tmp_path_factory.mktemp("old")))
 
 
 @pytest.fixture

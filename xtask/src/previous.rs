@@ -1,4 +1,4 @@
-//! Builds the previous release from the repository's history, for the tests of upgrades.
+//! Builds earlier releases from the repository's history, for the tests of upgrades.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -9,19 +9,46 @@ use crate::Outcome;
 use crate::run::{cargo, output, root, run_buffered, target};
 use crate::server::{LIBRARY, SERVER, TOKEN, empty};
 
-/// Names the previous release's program, for this module and for the tests.
-pub(crate) const VARIABLE: &str = "STRONGROOM_OLD";
-const COMMIT: &str = include_str!("../../conformance/previous-release").trim_ascii();
+/// The latest release.
+pub(crate) static RELEASE: Release = Release {
+    variable: "STRONGROOM_OLD",
+    commit: include_str!("../../conformance/previous-release").trim_ascii(),
+    program: OnceLock::new(),
+};
 
-/// Returns the program that [`VARIABLE`] names, or else builds it once.
-pub(crate) fn program() -> Outcome<PathBuf> {
-    static PROGRAM: OnceLock<Outcome<PathBuf>> = OnceLock::new();
-    let find = || match std::env::var_os(VARIABLE) {
-        Some(given) => fs::canonicalize(&given)
-            .map_err(|error| format!("{VARIABLE}={}: {error}", given.display())),
-        None => build(root(), COMMIT, &target()?.join("previous-release")),
-    };
-    PROGRAM.get_or_init(find).clone()
+/// The last release with an earlier stored version, for the tests of finalizing.
+static FORMAT: Release = Release {
+    variable: "STRONGROOM_OLD_FORMAT",
+    commit: include_str!("../../conformance/previous-format").trim_ascii(),
+    program: OnceLock::new(),
+};
+
+/// A release that tests upgrade from.
+pub(crate) struct Release {
+    /// Names its program, for this module and for the tests.
+    variable: &'static str,
+    commit: &'static str,
+    program: OnceLock<Outcome<PathBuf>>,
+}
+
+impl Release {
+    /// Returns the program that its variable names, or else builds it once.
+    pub(crate) fn program(&self) -> Outcome<PathBuf> {
+        let find = || match std::env::var_os(self.variable) {
+            Some(given) => fs::canonicalize(&given)
+                .map_err(|error| format!("{}={}: {error}", self.variable, given.display())),
+            None => build(root(), self.commit, &target()?.join("previous-release")),
+        };
+        self.program.get_or_init(find).clone()
+    }
+}
+
+/// Gives `tests` the programs of both releases.
+pub(crate) fn provide(tests: &mut Command) -> Outcome<()> {
+    for release in [&RELEASE, &FORMAT] {
+        tests.env(release.variable, release.program()?);
+    }
+    Ok(())
 }
 
 /// Builds `commit` unless `cache` has its programs, and keeps only those.

@@ -11,10 +11,10 @@ use std::path::{Path, PathBuf};
 pub(crate) use self::needs::Need;
 use self::needs::Need::{Programs, Value};
 use self::needs::{
-    BOOT_IMAGE, CONSOLE_PACKAGES, CRATE_SOURCES, HELM, JAVASCRIPT_SDK, KUBE_APISERVER, MOTO_SERVER,
-    MOTO_SOURCES, NEWEST_JAVA, NODE, OPENTOFU, PKCS11_PROVIDER, PKCS11_SUITES, PODS,
-    PREVIOUS_RELEASE, PROWLER, RUST_RECIPE, SEAWEEDFS, SECOND_ETCD, SLOW_CLIENTS, SYSTEMD_ARCHIVE,
-    SYSTEMD_IMAGE,
+    BOOT_IMAGE, CONSOLE_PACKAGES, CRATE_SOURCES, EARLIER_RELEASES, HELM, JAVASCRIPT_SDK,
+    KUBE_APISERVER, MOTO_SERVER, MOTO_SOURCES, NEWEST_JAVA, NODE, OPENTOFU, PKCS11_PROVIDER,
+    PKCS11_SUITES, PODS, PROWLER, RUST_RECIPE, SEAWEEDFS, SECOND_ETCD, SLOW_CLIENTS,
+    SYSTEMD_ARCHIVE, SYSTEMD_IMAGE,
 };
 use crate::Outcome;
 use crate::run::root;
@@ -59,6 +59,7 @@ pub(crate) const SUITES: &[Suite] = &[
         .needs(&[Programs(PKCS11_CLIENTS), CRATE_SOURCES, PKCS11_SUITES]),
     ci("java", "java", "the Java provider")
         .needs(&[Programs(&[JDK])]),
+    ci("parameters", "parameters", "Parameter Store and its clients"),
     ci("cli", "cli", "the AWS CLI"),
     ci("cloudhsm", "cloudhsm", "the CloudHSM API"),
     ci("cloudhsm-cli", "cloudhsm_cli", "the CloudHSM command line"),
@@ -79,12 +80,12 @@ pub(crate) const SUITES: &[Suite] = &[
         .needs(&[JAVASCRIPT_SDK]).kind(Kind::Node),
 
     prove("nodes-long", "nodes/long", "faults, upgrades and runbooks of several nodes")
-        .needs(&[Programs(FOR_NODES), Programs(FOR_HARDWARE), JAVASCRIPT_SDK, SYSTEMD_ARCHIVE, PREVIOUS_RELEASE])
+        .needs(&[Programs(FOR_NODES), Programs(FOR_HARDWARE), JAVASCRIPT_SDK, SYSTEMD_ARCHIVE, EARLIER_RELEASES])
         .kind(Kind::ByFile),
     prove("systemd-long", "systemd/long", "as root: the other guides, and a package upgrade")
-        .needs(&[SYSTEMD_ARCHIVE, PREVIOUS_RELEASE]).kind(Kind::ByFile),
+        .needs(&[SYSTEMD_ARCHIVE, EARLIER_RELEASES]).kind(Kind::ByFile),
     prove("hardware-long", "hardware/long", "slot changes with kills, and tpm2-pkcs11")
-        .needs(&[Programs(FOR_HARDWARE), Programs(FOR_TPM2_PKCS11)]).kind(Kind::ByFile),
+        .needs(&[Programs(FOR_HARDWARE), Programs(FOR_TPM2_PKCS11), EARLIER_RELEASES]).kind(Kind::ByFile),
     prove("terraform-long", "terraform/long", "every supported type of the AWS provider")
         .needs(&[Programs(FOR_OPENTOFU), OPENTOFU]),
     prove("unattended-long", "unattended/long", "a simulated year, kills during setup, and Prometheus")
@@ -94,13 +95,13 @@ pub(crate) const SUITES: &[Suite] = &[
         .needs(&[Programs(FOR_NODES), Programs(FOR_HARDWARE), Programs(&[MICROMAMBA]), SEAWEEDFS])
         .kind(Kind::ByFile),
     prove("helm-long", "helm/long", "as root: the chart's pods under real kubelets")
-        .needs(&[PODS, HELM, KUBE_APISERVER, PREVIOUS_RELEASE]),
+        .needs(&[PODS, HELM, KUBE_APISERVER, EARLIER_RELEASES]),
     prove("java-long", "java/long", "leaks, Tomcat and the newest JDK")
         .needs(&[Programs(FOR_JAVA_APPLICATIONS), NEWEST_JAVA]).kind(Kind::ByFile),
     prove("console-long", "console/long", "sign-in through a proxy, and the tokens of Kubernetes")
-        .needs(&[Programs(&[CHROMIUM]), Programs(FOR_UNATTENDED), CONSOLE_PACKAGES, HELM, KUBE_APISERVER, PREVIOUS_RELEASE]),
+        .needs(&[Programs(&[CHROMIUM]), Programs(FOR_UNATTENDED), CONSOLE_PACKAGES, HELM, KUBE_APISERVER, EARLIER_RELEASES]),
     prove("openssl", "openssl", "OpenSSL and nginx with pkcs11-provider")
-        .needs(&[Programs(FOR_OPENSSL), PKCS11_PROVIDER, PREVIOUS_RELEASE]),
+        .needs(&[Programs(FOR_OPENSSL), PKCS11_PROVIDER, EARLIER_RELEASES]),
     prove("disks-long", "disks/long", "as root: booting from an encrypted disk in qemu")
         .needs(&[Programs(FOR_BOOTING), Programs(FOR_DISKS), BOOT_IMAGE]),
     prove("kmip-long", "kmip_clients/long", "Ceph's gateway through outages")

@@ -23,6 +23,7 @@ from mock_issuer import METADATA, assume, create_role
 from nodes import ACCOUNT, Node, Nodes, credentials_in
 from pages import free_ports
 from playwright.sync_api import Browser
+from previous_release import PREVIOUS_FORMAT, RELEASES, Release
 from sso_clients import Terminal, expect_role, log_in, start
 
 NAMES = ["sso.corp.test", "token.corp.test"]
@@ -224,12 +225,17 @@ def test_a_withdrawn_key_returns_neither_with_a_restore_nor_with_unsealing(nodes
     assert [assume(server.endpoint, role, issuer.token(key)) == "OK" for key in ("second", "third")] == [False, True]
 
 
+@pytest.mark.parametrize("release", RELEASES, ids=str)
 @pytest.mark.parametrize("old", ["login", "server"])
 def test_login_works_across_releases(
-    old: str, monkeypatch: pytest.MonkeyPatch, browser: Browser, tmp_path_factory: pytest.TempPathFactory
+    release: Release,
+    old: str,
+    monkeypatch: pytest.MonkeyPatch,
+    browser: Browser,
+    tmp_path_factory: pytest.TempPathFactory,
 ) -> None:
     folder = tmp_path_factory.mktemp("p")
-    programs = dict.fromkeys(["login", "server"], os.environ["STRONGROOM"]) | {old: os.environ["STRONGROOM_OLD"]}
+    programs = dict.fromkeys(["login", "server"], os.environ["STRONGROOM"]) | {old: release.program()}
     monkeypatch.setenv("STRONGROOM", programs["server"])
     with (
         sso_provider.running(folder) as provider,
@@ -243,7 +249,7 @@ def test_login_works_across_releases(
 
 def test_a_node_of_the_previous_release_runs_beside_one_that_stores_keys(nodes: Nodes) -> None:
     issuer, old = nodes.enter_context(mock_issuer.running()), nodes.add("a")
-    old.program = os.environ["STRONGROOM_OLD"]
+    old.program = PREVIOUS_FORMAT.program()
     nodes.admit(old)
     role = create_role(old.connect("iam"), ACCOUNT, issuer.host)
     nodes.more_configuration = issuer.table()

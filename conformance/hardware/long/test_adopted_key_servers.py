@@ -6,7 +6,7 @@ from clients import refused
 from journal_site import Site
 from key_stores import kms_reads
 from nodes import ACCOUNT
-from previous_release import old_program
+from previous_release import PREVIOUS_FORMAT
 from recovering import lost, recover
 from slot_tokens import PIN
 from slots import blank_server
@@ -17,7 +17,7 @@ def test_adoption_waits_for_the_upgrade_to_be_finalized(folder: pathlib.Path, fa
     faulty.start(PIN, *offers("known"))
     with blank_server(folder) as server:
         node = server.node
-        new, node.program = node.program, old_program()
+        new, node.program = node.program, PREVIOUS_FORMAT.program()
         node.settings["[token]"] = {"cluster_id": CLUSTER, "account": ACCOUNT, "socket": str(faulty.socket)}
         node.configure()
         node.nodes.admit(node)

@@ -9,6 +9,7 @@ import pytest
 from chart import CHART, VARIANTS, Object, helm, of_kind, previous_chart, render
 from deployment import eventually
 from kube_apiserver import ApiServer
+from previous_release import PREVIOUS_FORMAT, PREVIOUS_RELEASE
 
 NAMESPACE = "dry"
 MONITORS = f"/apis/monitoring.coreos.com/v1/namespaces/{NAMESPACE}/servicemonitors"
@@ -76,10 +77,12 @@ def test_an_upgrade_turns_the_journal_neither_on_nor_off(api: ApiServer, tmp_pat
 
     assert has_journal("new", CHART, {})
     assert has_journal("new", CHART, {"backup": {"keep": 8}})
-    assert not has_journal("old", previous_chart(tmp_path), {})
+    assert not has_journal("old", previous_chart(tmp_path, PREVIOUS_FORMAT), {})
     assert not has_journal("old", CHART, {})
     assert has_journal("old", CHART, {"backup": {"journal": "preferred"}})
-    subprocess.run([os.environ["HELM"], "uninstall", "new", "old", *options], check=True)
+    assert has_journal("recent", previous_chart(tmp_path, PREVIOUS_RELEASE), {})
+    assert has_journal("recent", CHART, {})
+    subprocess.run([os.environ["HELM"], "uninstall", "new", "old", "recent", *options], check=True)
     api.call("DELETE", f"/api/v1/namespaces/{NAMESPACE}/persistentvolumeclaims")
 
 

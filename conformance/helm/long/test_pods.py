@@ -6,6 +6,7 @@ import re
 import shutil
 import socket
 import ssl
+import subprocess
 import threading
 from collections.abc import Iterator
 from pathlib import Path
@@ -15,10 +16,9 @@ from botocore.exceptions import BotoCoreError, ClientError
 from chart import IMAGE, Object, previous_chart
 from deployment import eventually
 from helm_site import GUIDE, Site
-from image import PREVIOUS_TAG
 from kube_cluster import Cluster
 from pages import ROOT, block
-from previous_release import old_program
+from previous_release import RELEASES, Release
 
 ROLE = "arn:aws:iam::111122223333:role/orders"
 CLIENT = ". ./admin.env"
@@ -128,19 +128,19 @@ def test_three_pods_need_no_operator(site: Site) -> None:
     assert [evict(site, "strongroom-1"), evict(site, "strongroom-2")] == [201, 429]
 
 
-def test_three_pods_upgrade_roll_back_and_finalize(site: Site, tmp_path: Path) -> None:
-    old_program()
+@pytest.mark.parametrize("release", RELEASES, ids=str)
+def test_three_pods_upgrade_roll_back_and_finalize(site: Site, tmp_path: Path, release: Release) -> None:
+    version = subprocess.check_output([release.program(), "--version"], text=True).strip()
     site.start_etcd()
-    install = (
-        f"helm install strongroom {previous_chart(tmp_path)} --set image.repository={IMAGE},image.tag={PREVIOUS_TAG}"
-    )
+    chart = previous_chart(tmp_path, release)
+    install = f"helm install strongroom {chart} --set image.repository={IMAGE},image.tag={release}"
     site.run(block(GUIDE, "strongroom-join").replace("configure", install))
     site.create_administrator()
     site.shell.environment["TAG"] = site.image.tag
     with writing(site, []):
-        assert "run `strongroom upgrade finalize" in site.follow("upgrade status")
+        assert ("run `strongroom upgrade finalize" in site.follow("upgrade status")) == release.needs_finalizing
         site.follow("helm rollback")
-        assert "upgrade" not in json.loads(site.strongroom("status --json"))
+        assert version in site.run("kubectl exec strongroom-0 -- strongroom --version")
         assert "finalized: stored version" in site.follow("upgrade status", "upgrade finalize")
     site.check_clean()
 

@@ -12,6 +12,7 @@ from helm_site import GUIDE, Site
 from kube_apiserver import daemon
 from kube_node import GATEWAY
 from pages import block, free_ports
+from previous_release import PREVIOUS_FORMAT
 
 NODE_PORT = 30599
 # The file's equivalent of the ServersTransport that the guide asks for.
@@ -26,7 +27,7 @@ pytestmark = pytest.mark.timeout(900)
 
 def test_an_installation_of_the_previous_chart_takes_the_new_values(site: Site, tmp_path: Path) -> None:
     site.run(
-        f"helm install strongroom {previous_chart(tmp_path)} --wait "
+        f"helm install strongroom {previous_chart(tmp_path, PREVIOUS_FORMAT)} --wait "
         f"--set image.repository={IMAGE},image.tag={site.image.tag},s3.enabled=true"
     )
     site.create_administrator()

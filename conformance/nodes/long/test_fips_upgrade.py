@@ -1,11 +1,11 @@
-"""`enforce_fips_mode` on a server of the previous release, which the new clients also use."""
+"""`enforce_fips_mode` on a server of version 0.3.0, which the new clients also use."""
 
 import pathlib
 
 import pytest
 from botocore.exceptions import ClientError
 from fips_mode import check, restart
-from previous_release import old_program
+from previous_release import PREVIOUS_FORMAT
 from slots import blank_server
 from zones import Zones
 
@@ -13,7 +13,7 @@ from zones import Zones
 def test_enforcement_waits_for_the_upgrade_to_be_finalized(folder: pathlib.Path) -> None:
     with blank_server(folder) as server:
         node = server.node
-        current, node.program = node.program, old_program()
+        current, node.program = node.program, PREVIOUS_FORMAT.program()
         node.nodes.admit(node)
         node.program = current
         existing = Zones(node.nodes, Mode="FIPS")

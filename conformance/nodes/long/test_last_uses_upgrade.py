@@ -1,4 +1,4 @@
-"""An upgrade recovers the last uses that the previous release did not store."""
+"""An upgrade recovers the last uses that version 0.3.0 did not store."""
 
 import pathlib
 from collections.abc import Iterator
@@ -6,7 +6,7 @@ from collections.abc import Iterator
 import pytest
 from journal_site import Site
 from last_uses import CREDENTIAL_USAGE, Application, wait_for_first_uses, wait_for_rows
-from previous_release import old_program
+from previous_release import PREVIOUS_FORMAT
 from release_checks import finalize, switch
 
 
@@ -18,7 +18,7 @@ def site(folder: pathlib.Path) -> Iterator[Site]:
 
 @pytest.mark.parametrize("names", ["a", "abc"])
 def test_an_upgrade_recovers_the_uses_under_the_release_also_after_a_rollback(site: Site, names: str) -> None:
-    old = old_program()
+    old = PREVIOUS_FORMAT.program()
     site.etcd.start()
     for name in names:
         node = site.add(name)

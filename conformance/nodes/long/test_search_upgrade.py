@@ -1,4 +1,4 @@
-"""Names find the events that the previous release logged, and a search says if that release took part in it."""
+"""Names find the events that earlier releases logged, and a search says if version 0.3.0 took part in it."""
 
 import os
 import pathlib
@@ -9,18 +9,17 @@ import pytest
 from access_api import AccessApi
 from named_events import LOCAL, NamedEvents, search
 from pages import ROOT
-from previous_release import old_program
+from previous_release import PREVIOUS_FORMAT, RELEASES, Release
 from release_checks import switch
 
 NEW = os.environ["STRONGROOM"]
 
 
-@pytest.fixture(autouse=True)
-def start_with_the_old_program(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv("STRONGROOM", old_program())
-
-
-def test_every_name_finds_the_events_of_the_previous_release(folder: pathlib.Path) -> None:
+@pytest.mark.parametrize("release", RELEASES, ids=str)
+def test_every_name_finds_the_events_of_the_previous_release(
+    folder: pathlib.Path, monkeypatch: pytest.MonkeyPatch, release: Release
+) -> None:
+    monkeypatch.setenv("STRONGROOM", release.program())
     with console_server.running(folder, "--oidc", str(ROOT / "conformance/support/oidc.toml")) as server:
         events = NamedEvents(console_server.Account(server))
         events.use_everything()
@@ -28,12 +27,16 @@ def test_every_name_finds_the_events_of_the_previous_release(folder: pathlib.Pat
         server.program = NEW
         server.start()
         assert not events.names_with_gaps()
-        # That release did not log the names of an imported certificate, which only the server knows.
-        events.expected["Resource", "mail.example.com"] -= events.unnamed
+        if release is PREVIOUS_FORMAT:
+            # That release did not log the names of an imported certificate, which only the server knows.
+            events.expected["Resource", "mail.example.com"] -= events.unnamed
         assert not events.names_with_gaps(LOCAL)
 
 
-def test_a_search_by_name_is_incomplete_until_all_nodes_are_upgraded(folder: pathlib.Path) -> None:
+def test_a_search_by_name_is_incomplete_until_all_nodes_are_upgraded(
+    folder: pathlib.Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("STRONGROOM", PREVIOUS_FORMAT.program())
     with nodes.running(folder, "ab") as cluster:
         a, b = cluster
         kms = b.connect("kms")

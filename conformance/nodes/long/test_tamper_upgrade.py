@@ -1,9 +1,9 @@
-"""`destroy_slots` and `seal --hold` on a server that can still be rolled back to the previous release."""
+"""`destroy_slots` and `seal --hold` on a server that can still be rolled back to version 0.3.0."""
 
 import pathlib
 
 from deployment import eventually
-from previous_release import old_program
+from previous_release import PREVIOUS_FORMAT
 from sensors import add_sensor
 from slots import blank_server
 
@@ -11,7 +11,7 @@ from slots import blank_server
 def test_a_destroyable_slot_waits_for_the_upgrade_to_be_finalized(folder: pathlib.Path) -> None:
     with blank_server(folder) as server:
         node = server.node
-        current, node.program = node.program, old_program()
+        current, node.program = node.program, PREVIOUS_FORMAT.program()
         node.nodes.admit(node)
         node.program = current
         node.settings |= {"seal": {}, "seal.tpm": {"device": str(folder / "absent-device")}}
@@ -28,7 +28,7 @@ def test_a_destroyable_slot_waits_for_the_upgrade_to_be_finalized(folder: pathli
 def test_a_hold_that_the_running_server_does_not_know_is_explained(folder: pathlib.Path) -> None:
     with blank_server(folder) as server:
         node = server.node
-        current, node.program = node.program, old_program()
+        current, node.program = node.program, PREVIOUS_FORMAT.program()
         node.nodes.admit(node)
         node.program = current
         for flags in ([], ["--all"]):

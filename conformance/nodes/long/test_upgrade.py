@@ -1,4 +1,4 @@
-"""Upgrades from the previous release's real program, rolls back, upgrades again and finalizes."""
+"""Upgrades from the real programs of earlier releases, rolls back, upgrades again and finalizes."""
 
 import collections
 import json
@@ -10,14 +10,23 @@ import inventory
 import pytest
 from cluster import until
 from nodes import Node, Nodes
-from previous_release import old_program
-from release_checks import check_changes, check_content, check_slots, check_trail, finalize, switch, upgrade_state
+from previous_release import RELEASES, Release
+from release_checks import (
+    check_changes,
+    check_content,
+    check_journal,
+    check_slots,
+    check_trail,
+    finalize,
+    switch,
+    upgrade_state,
+)
 from release_site import Equipment, revoke_credential
 from stored_release import ReleaseWriter
 from stored_services import Api, add_node, site, wait_for_key_store
 from upgrade_load import Load
 
-pytestmark = pytest.mark.timeout(1800)
+pytestmark = [pytest.mark.timeout(1800), pytest.mark.parametrize("release", RELEASES, ids=str)]
 
 NEW = os.environ["STRONGROOM"]
 
@@ -55,15 +64,15 @@ class Content:
 
 
 @pytest.fixture
-def nodes(folder: pathlib.Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Nodes]:
+def nodes(folder: pathlib.Path, monkeypatch: pytest.MonkeyPatch, release: Release) -> Iterator[Nodes]:
     """Its servers start with the old program. The token program and the PKCS#11 library stay old."""
-    monkeypatch.setenv("STRONGROOM", old_program())
+    monkeypatch.setenv("STRONGROOM", release.program())
     with site(folder) as nodes:
         yield nodes
 
 
-def test_three_nodes_under_load_lose_no_call_and_no_field(nodes: Nodes) -> None:
-    old, equipment = old_program(), Equipment(nodes)
+def test_three_nodes_under_load_lose_no_call_and_no_field(nodes: Nodes, release: Release) -> None:
+    old, equipment = release.program(), Equipment(nodes, release.store_version)
     nodes.etcd.start()
     for name in "abc":
         node = add_node(nodes, name)
@@ -83,12 +92,13 @@ def test_three_nodes_under_load_lose_no_call_and_no_field(nodes: Nodes) -> None:
                 content.check(node)
                 load.check()
                 mixtures.add((nodes.leader().program, sum(one.program == NEW for one in nodes)))
-                assert all(upgrade_state(one)[0] == 1 for one in nodes if one.program == NEW)
+                assert all(upgrade_state(one)[0] == release.store_version for one in nodes if one.program == NEW)
             check_slots(content.api.node, content.known)
             check_logs(nodes, set(load.created))
         assert mixtures == {(old, 0), (old, 1), (old, 2), (NEW, 1), (NEW, 2), (NEW, 3)}
 
-        finalize(nodes.followers()[0])
+        if release.needs_finalizing:
+            finalize(nodes.followers()[0])
         for node in nodes:
             switch(node, NEW)
             wait_for_key_store(content.apis[node])
@@ -97,26 +107,29 @@ def test_three_nodes_under_load_lose_no_call_and_no_field(nodes: Nodes) -> None:
         load.check()
     load.check_created()
     check_logs(nodes, set(load.created))
+    check_journal(nodes.leader())
     print(f"Decrypts by retries: {dict(collections.Counter(load.retries))}")
     print(f"{len(load.created)} keys created, {len(content.fields)} fields compared")
 
 
 @pytest.mark.parametrize("writer", ["old", "new"])
-def test_a_single_server_loses_no_field(nodes: Nodes, writer: str) -> None:
-    nodes.admit(node := Equipment(nodes).attach(add_node(nodes, "a")))
+def test_a_single_server_loses_no_field(nodes: Nodes, release: Release, writer: str) -> None:
+    nodes.admit(node := Equipment(nodes, release.store_version).attach(add_node(nodes, "a")))
     if writer == "new":
         switch(node, NEW)
     content = Content(node)
-    for program in (NEW, old_program(), NEW):
+    for program in (NEW, release.program(), NEW):
         switch(node, program)
         content.check(node)
         check_slots(node, content.known)
         node.command("audit", "verify")
-    finalize(node)
+    if release.needs_finalizing:
+        finalize(node)
     switch(node, NEW)
     content.check(node)
     check_changes(content.api, content.known)
     node.command("audit", "verify")
+    check_journal(node)
 
 
 def check_logs(nodes: Nodes, requests: set[str]) -> None:

@@ -1,4 +1,4 @@
-"""Finalizing too early, and the previous release's real program on data that it must not use."""
+"""Finalizing too early, and version 0.3.0's real program on data that it must not use."""
 
 import json
 import os
@@ -12,7 +12,7 @@ from cluster import until
 from copies import contents
 from joining import Joiners, decrypts, encrypt, prepared
 from nodes import Node, Nodes
-from previous_release import old_program
+from previous_release import PREVIOUS_FORMAT
 from release_checks import finalize, start_restored, switch, upgrade_state
 from stored_services import add_node, site
 
@@ -22,7 +22,7 @@ NEWER = "newer version of Strongroom"
 
 @pytest.fixture(autouse=True)
 def start_with_the_old_program(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv("STRONGROOM", old_program())
+    monkeypatch.setenv("STRONGROOM", PREVIOUS_FORMAT.program())
 
 
 @pytest.fixture
@@ -61,7 +61,7 @@ def test_finalizing_names_an_old_stopped_or_sealed_node(nodes: Joiners) -> None:
     assert nodes.leader() is a
     check_refusal({a: older, b: older})
     switch(b, NEW)
-    switch(a, old_program())
+    switch(a, PREVIOUS_FORMAT.program())
     assert nodes.leader() is not a
     check_refusal({a: older})
 
@@ -75,7 +75,7 @@ def test_finalizing_names_an_old_stopped_or_sealed_node(nodes: Joiners) -> None:
     assert "sealed" in a.command("upgrade", "finalize", "--yes", status=1)
 
     # Every node can still roll back.
-    for program in (old_program(), NEW):
+    for program in (PREVIOUS_FORMAT.program(), NEW):
         for node in (a, b, c):
             switch(node, program)
             assert decrypts(node, ciphertext) and decrypts(node, encrypt(node))
@@ -195,7 +195,7 @@ def check_folder_is_refused(node: Node, *more_commands: str) -> None:
             path: data for path, data in contents(node.data).items() if any(data) and not path.name.endswith("-shm")
         }
 
-    node.program, before = old_program(), files()
+    node.program, before = PREVIOUS_FORMAT.program(), files()
     for command in ("serve", "backup refused --allow-stale", *more_commands):
         assert NEWER in node.command(*command.split(), status=1), command
         assert not {path for path, _ in files().items() ^ before.items()}, command
@@ -212,7 +212,7 @@ def check_backup_is_refused(node: Node) -> None:
 
 
 def check_etcd_is_refused(node: Node, ciphertext: bytes) -> None:
-    node.program, start = old_program(), len(node.log())
+    node.program, start = PREVIOUS_FORMAT.program(), len(node.log())
     node.spawn()
     until(lambda: node.log()[start:], lambda log: f"{NEWER} wrote the store in etcd; upgrade this node" in log)
     assert not node.is_ready()

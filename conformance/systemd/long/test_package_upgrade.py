@@ -1,7 +1,8 @@
-"""Installations and drop-ins that were made for the units without readiness or a confined gateway."""
+"""Upgrades of the package, and drop-ins for the units of version 0.3.0, which had no readiness or confined gateway."""
 
 import os
 import pathlib
+from collections.abc import Callable
 
 import pytest
 from installed import (
@@ -15,6 +16,7 @@ from installed import (
     set_up,
 )
 from machines import Machine, Network
+from previous_release import PREVIOUS_FORMAT, RELEASES, Release
 
 pytestmark = pytest.mark.timeout(600)
 
@@ -23,8 +25,13 @@ OBJECTS = "--folder /var/lib/strongroom-s3/objects"
 
 
 @pytest.fixture
-def old(network: Network, old_package: pathlib.Path) -> Machine:
-    os.link(old_package, network.shared / "old.deb")
+def release() -> Release:
+    return PREVIOUS_FORMAT
+
+
+@pytest.fixture
+def old(network: Network, release: Release, old_package: Callable[[Release], pathlib.Path]) -> Machine:
+    os.link(old_package(release), network.shared / "old.deb")
     machine = network.add("old", 1, "/shared/old.deb")
     set_up(machine, "--auto-unseal")
     return machine
@@ -47,6 +54,7 @@ def upgrade(machine: Machine, options: str = "", restart: str = "strongroom stro
     machine.run(f"{aws} s3 cp note s3://orders/later\nsystemctl reload strongroom strongroom-s3")
 
 
+@pytest.mark.parametrize("release", RELEASES, ids=str)
 def test_the_packaged_units_and_their_removal(old: Machine) -> None:
     # The gateway can restart while the old server still runs.
     upgrade(old, restart="strongroom-s3")

@@ -1,15 +1,16 @@
-"""Runs docs/operations/upgrading.md as printed, from the previous release's programs and units."""
+"""Runs docs/operations/upgrading.md as printed, from the programs and units of earlier releases."""
 
 import filecmp
 import os
 import pathlib
 import shutil
+from collections.abc import Callable
 
 import pytest
 from installed import ACCOUNT, AS_ADMINISTRATOR, CONFIG, READ_BACK, TYPED, at_terminal, configure, set_up, status
 from machines import Machine, Network
 from pages import ROOT, block, blocks
-from previous_release import old_program
+from previous_release import RELEASES, Release
 from slot_tokens import SOFTHSM
 
 pytestmark = pytest.mark.timeout(1200)
@@ -82,7 +83,7 @@ class Installation:
                 mkdir -p {name}/{FILES}
                 mv files/usr/bin/strongroom{{,-token}} files/usr/lib/strongroom/*.so {name}/{FILES}""")
         machine.run(f"dpkg --purge strongroom\ninstall -D -m 644 old/packaging/strongroom.toml {CONFIG}")
-        self.install(old_program())
+        machine.run(f"cd old\n{self.step(FILES)}")
 
 
 def add_token(machine: Machine) -> None:
@@ -102,13 +103,16 @@ def add_token(machine: Machine) -> None:
 
 
 @pytest.mark.parametrize("way", ["package", "files"])
-def test_upgrade_roll_back_upgrade_and_finalize(network: Network, old_package: pathlib.Path, way: str) -> None:
-    site, old = Installation(network, old_package, way), old_program()
+@pytest.mark.parametrize("release", RELEASES, ids=str)
+def test_upgrade_roll_back_upgrade_and_finalize(
+    network: Network, old_package: Callable[[Release], pathlib.Path], release: Release, way: str
+) -> None:
+    site, old = Installation(network, old_package(release), way), release.program()
     machine = site.machine
     site.check(old)
     site.follow("backup verify")
     site.switch(NEW)
-    assert "NOT FINALIZED" in site.follow("upgrade status")
+    assert ("NOT FINALIZED" in site.follow("upgrade status")) == release.needs_finalizing
     site.follow("tls.timer")
     machine.run("strongroom audit verify | grep -E 'unsigned +0 '")
     site.switch(old)
@@ -116,6 +120,16 @@ def test_upgrade_roll_back_upgrade_and_finalize(network: Network, old_package: p
     site.follow("backup verify")
     site.switch(NEW)
     machine.run("systemctl is-active strongroom-tls.timer")
+    if release.needs_finalizing:
+        finalize_and_try_to_roll_back(site, old)
+    else:
+        assert "finalized" in site.follow("upgrade finalize")
+    others = [FILES] if way == "package" else [PACKAGE, PREVIOUS_PACKAGE]
+    assert set(blocks(PAGE)) - site.followed == {block(PAGE, text) for text in others}
+
+
+def finalize_and_try_to_roll_back(site: Installation, old: str) -> None:
+    machine = site.machine
     assert status(machine)["upgrade"]["state"] == "ready"
     at_terminal(machine, site.step("upgrade finalize"), "yes")
     assert status(machine)["upgrade"]["state"] == "finalized"
@@ -127,5 +141,3 @@ def test_upgrade_roll_back_upgrade_and_finalize(network: Network, old_package: p
     machine.wait("systemctl is-failed strongroom")
     assert "written by a newer version" in machine.log()
     site.switch(NEW)
-    others = [FILES] if way == "package" else [PACKAGE, PREVIOUS_PACKAGE]
-    assert set(blocks(PAGE)) - site.followed == {block(PAGE, text) for text in others}
