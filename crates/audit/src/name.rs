@@ -91,7 +91,7 @@ impl<'n> Name<'n> {
     fn is_path(&self) -> bool {
         RESOURCE_TYPES
             .iter()
-            .any(|declared| declared.kind == self.kind && declared.path_member.is_some())
+            .any(|declared| declared.kind == self.kind && !declared.path_members.is_empty())
     }
 
     fn has_id(&self, id: &str) -> bool {

@@ -268,7 +268,7 @@ fn resources(record: &Record, kind: &str) -> Vec<String> {
 }
 
 /// Returns the texts in these members of `object`, each of which may be a list.
-fn texts(object: Option<&Value>, members: &[&str]) -> Vec<String> {
+pub(crate) fn texts(object: Option<&Value>, members: &[&str]) -> Vec<String> {
     let values = members.iter().filter_map(|name| object?.get(name));
     let values = values.flat_map(|value| match value {
         Value::List(items) => items.as_slice(),

@@ -35,7 +35,8 @@ pub(crate) const OBJECT: ResourceType = ResourceType {
     service: SIGNING_NAME,
     kind: "object",
     name: "AWS::KMIP::Object",
-    path_member: None,
+    path_members: &[],
+    batch_member: None,
 };
 
 service_exceptions! {

@@ -9,6 +9,8 @@ pub struct ResourceType {
     pub kind: &'static str,
     /// Its name in events, such as `AWS::KMIP::Object`.
     pub name: &'static str,
-    /// If its name is a path with an optional leading slash, the request parameter that has it.
-    pub path_member: Option<&'static str>,
+    /// If its name is a path with an optional leading slash, the request parameters that can have it.
+    pub path_members: &'static [&'static str],
+    /// The member of additionalEventData that lists ARNs, if one call can concern many.
+    pub batch_member: Option<&'static str>,
 }

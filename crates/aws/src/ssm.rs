@@ -15,12 +15,15 @@ use crate::shape::OperationModel;
 pub const TARGET_PREFIX: &str = "AmazonSSM";
 /// The service's name in credential scopes, ARNs and actions.
 pub const SIGNING_NAME: &str = "ssm";
+/// The member of additionalEventData with the parameters of a batch or a page.
+pub const BATCH_MEMBER: &str = "parameterArns";
 
 pub(crate) const PARAMETER: ResourceType = ResourceType {
     service: SIGNING_NAME,
     kind: "parameter",
     name: "AWS::SSM::Parameter",
-    path_member: Some("name"),
+    path_members: &["name", "names", "path", "resourceId"],
+    batch_member: Some(BATCH_MEMBER),
 };
 
 /// The operations of Parameter Store.

@@ -24,7 +24,16 @@ const PAGE_READS: [&str; 10] = [
     "Validate",
 ];
 /// The endings of those among them that return secrets.
-const SECRET_READS: [&str; 4] = ["Credentials", "ParametersForImport", "SecretValue", "Token"];
+const SECRET_READS: [&str; 8] = [
+    "Credentials",
+    "GetParameter",
+    "GetParameterHistory",
+    "GetParameters",
+    "GetParametersByPath",
+    "ParametersForImport",
+    "SecretValue",
+    "Token",
+];
 
 /// Selects the events that satisfy all its members. The default selects every event.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]

@@ -1,10 +1,13 @@
 //! What LookupEvents lists as an event's resources: names as they were typed and, of what was changed, the ARNs.
 
+use std::collections::BTreeSet;
+
 use strongroom_aws::RESOURCE_TYPES;
 
 use super::Event;
 use super::body::resource_type;
 use crate::record::Value;
+use crate::synonyms::texts;
 
 const KEY: &str = "AWS::KMS::Key";
 const ROLE: &str = "AWS::IAM::Role";
@@ -56,6 +59,7 @@ impl Event<'_> {
     /// nobody named the ids; of what nobody named the ARNs.
     pub fn named_resources(&self) -> Vec<Named> {
         let mut named: Vec<Named> = self.typed().chain(self.answered()).collect();
+        named.extend(self.paths());
         let is_change = !self.record.read_only && self.is_success();
         if named.is_empty() && is_change {
             named.extend(self.resources().filter_map(|(_, resource)| {
@@ -78,18 +82,40 @@ impl Event<'_> {
     fn typed(&self) -> impl Iterator<Item = Named> {
         let service = self.record.service.as_str();
         let parameters = self.told_parameters();
-        let declared = RESOURCE_TYPES
-            .iter()
-            .filter_map(|kind| Some((kind.service, kind.path_member?, kind.name)));
-        let of_service = NAMING
-            .iter()
-            .copied()
-            .chain(declared)
-            .filter(move |(of, ..)| *of == service);
+        let of_service = NAMING.iter().filter(move |(of, ..)| *of == service);
         of_service.filter_map(move |(_, name, kind)| {
             let name = parameters.as_ref()?.get(name)?.as_text()?;
             Some(Named::new(kind, name))
         })
+    }
+
+    /// Returns each resource whose name is a path: as typed, by its ARN and with a leading slash.
+    fn paths(&self) -> Vec<Named> {
+        let Some(declared) = RESOURCE_TYPES.iter().find(|declared| {
+            declared.service == self.record.service && !declared.path_members.is_empty()
+        }) else {
+            return Vec::new();
+        };
+        let mut names = BTreeSet::from_iter(texts(
+            self.record.parameters.as_ref(),
+            declared.path_members,
+        ));
+        let batch = texts(
+            self.record.additional.as_ref(),
+            declared.batch_member.as_slice(),
+        );
+        for arn in self
+            .resources()
+            .map(|(_, resource)| resource.arn.clone())
+            .chain(batch)
+        {
+            names.extend(arn.split_once('/').map(|(_, path)| format!("/{path}")));
+            names.insert(arn);
+        }
+        names
+            .iter()
+            .map(|name| Named::new(declared.name, name))
+            .collect()
     }
 
     fn answered(&self) -> impl Iterator<Item = Named> {

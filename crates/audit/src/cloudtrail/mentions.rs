@@ -1,5 +1,7 @@
 //! The names under which a search finds an event.
 
+use strongroom_aws::RESOURCE_TYPES;
+
 use super::Event;
 use crate::name::{Name, denied_resource, is_unsearched, role_id};
 use crate::record::{IdentityKind, Outcome, Value};
@@ -145,7 +147,14 @@ impl Event<'_> {
 
     /// A name that is no ARN refers to the caller's account and the Region of the call.
     fn name_in<'n>(&'n self, member: &str, text: &'n str) -> Option<Name<'n>> {
-        let kind = kind_in(&self.record.service, member)?;
+        let service = self.record.service.as_str();
+        let of_path = RESOURCE_TYPES.iter().find(|declared| {
+            declared.service == service && declared.path_members.contains(&member)
+        });
+        let (kind, text) = match of_path {
+            Some(declared) => (declared.kind, text.trim_start_matches('/')),
+            None => (kind_in(service, member)?, text),
+        };
         Name::of_arn(text).or_else(|| {
             let (kind, id) = match (kind, text.split_once(['/', '-'])) {
                 ("key", Some(("alias", name))) => ("alias", name),

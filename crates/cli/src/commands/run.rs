@@ -30,6 +30,9 @@ pub(crate) struct Arguments {
     #[arg(long, value_parser = secrets::prefix)]
     prefix: Vec<String>,
     /// Pass each parameter below this path, named by the rest of its name; may be repeated
+    ///
+    /// Below /app, /app/port sets port. A name that is no valid variable is converted:
+    /// /app/db/api-key sets DB_API_KEY.
     #[arg(long, value_name = "PATH", value_parser = input::identifier)]
     parameter_path: Vec<String>,
     /// Let a secret or parameter set this variable, although it can control the program; may be repeated

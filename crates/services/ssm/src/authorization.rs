@@ -1,6 +1,7 @@
 //! Connects a call with its parameters: for policies, for the operation and for the audit record.
 
 use strongroom_audit::Value;
+use strongroom_aws::ssm::BATCH_MEMBER;
 use strongroom_aws::ssm::SsmException::ParameterNotFound;
 use strongroom_aws::text::Where;
 use strongroom_core::access::authorize::{
@@ -16,12 +17,10 @@ use crate::name::{ParameterName, Selection};
 use crate::queries::{self, Found, LOCK};
 use crate::records::ParameterRecord;
 
+/// The action that reads the parameters below a path.
+pub const BY_PATH: &str = "ssm:GetParametersByPath";
 /// An explicit Deny of any of these actions removes a parameter from the results for a path.
-pub const HIDING_ACTIONS: [&str; 3] = [
-    "ssm:GetParameter",
-    "ssm:GetParameters",
-    "ssm:GetParametersByPath",
-];
+pub const HIDING_ACTIONS: [&str; 3] = ["ssm:GetParameter", "ssm:GetParameters", BY_PATH];
 
 /// Returns the target for a name.
 pub(crate) fn named(name: &str) -> Target<'_> {
@@ -69,15 +68,28 @@ pub(crate) async fn lock<'r, O: Operation>(
     Ok((guard, request, found))
 }
 
-/// Returns whether a Deny of one of the [`HIDING_ACTIONS`] applies, or cannot be ruled out.
+/// Returns the ARN of each path above a parameter, from the nearest: without and with its trailing
+/// slash, which the root always has.
+pub fn paths_above(arn: &str) -> impl Iterator<Item = [&str; 2]> {
+    arn.rmatch_indices('/').map(|(at, _)| {
+        let (bare, slashed) = (arn.split_at(at).0, arn.split_at(at + 1).0);
+        [if bare.contains('/') { bare } else { slashed }, slashed]
+    })
+}
+
+/// Returns whether a Deny applies, or cannot be ruled out: of one of the [`HIDING_ACTIONS`] on the
+/// parameter, or of [`BY_PATH`] on a path from `path_arn` down to it. All see the parameter's tags.
 pub(crate) fn is_hidden(
     requester: &Requester<'_>,
+    path_arn: &str,
     parameter: &ParameterRecord,
     fill: &dyn Fn(&mut Keys<'static>),
 ) -> Result<bool, Failure> {
     let arn = parameter.name.arn();
-    for action in HIDING_ACTIONS {
-        match requester.decide(action, &Thing::Own(&arn, &parameter.tags), fill)? {
+    let own = HIDING_ACTIONS.map(|action| (action, arn.as_str()));
+    let between = paths_above(&arn).take_while(|[_, slashed]| slashed.starts_with(path_arn));
+    for (action, arn) in between.flatten().map(|path| (BY_PATH, path)).chain(own) {
+        match requester.decide(action, &Thing::Own(arn, &parameter.tags), fill)? {
             Verdict::Allowed | Verdict::Denied(Denied(Denial::Missing(_))) => {}
             Verdict::Denied(Denied(Denial::Explicit(_) | Denial::Undetermined)) => return Ok(true),
         }
@@ -88,7 +100,7 @@ pub(crate) fn is_hidden(
 /// Adds the parameters of a batch or a page to the audit record, so that a search finds each.
 pub(crate) fn note_all<'n>(call: &Call<'_>, names: impl Iterator<Item = &'n ParameterName>) {
     let arns = names.map(|name| name.arn().into()).collect();
-    call.note_additional("parameterArns", Value::List(arns));
+    call.note_additional(BATCH_MEMBER, Value::List(arns));
 }
 
 pub(crate) fn not_found(name: &str) -> Failure {

@@ -121,7 +121,7 @@ impl Keyring<'_> {
         Nested::kms(PRINCIPAL, operation, input)
             .send(self.call)
             .await
-            .map_err(relay)
+            .map_err(|failure| relay(self.arn, failure))
     }
 }
 
@@ -160,7 +160,7 @@ fn text(bytes: &[u8]) -> Result<Secret<String>, Unreadable> {
 }
 
 /// Converts the errors of KMS about the key itself.
-fn relay(failure: Failure) -> Failure {
+fn relay(arn: &str, failure: Failure) -> Failure {
     let Failure::Refused(refusal) = &failure else {
         return failure;
     };
@@ -175,6 +175,6 @@ fn relay(failure: Failure) -> Failure {
     let cause = refusal.message.as_deref().unwrap_or(exception.name());
     refuse_with(
         InvalidKeyId,
-        format!("A SecureString needs an enabled, symmetric KMS key: {cause}"),
+        format!("A version of {arn} needs an enabled, symmetric KMS key: {cause}"),
     )
 }

@@ -113,12 +113,15 @@ const DIFFERENCES: &[(&str, &str)] = &[
     (
         "GetParametersByPath",
         "Omits a parameter on which a policy explicitly denies ssm:GetParameter, ssm:GetParameters \
-         or ssm:GetParametersByPath. AWS returns it.",
+         or ssm:GetParametersByPath, even by NotAction or NotResource. A Deny of \
+         the last on a path between the requested one and the parameter counts too. AWS returns \
+         them all.",
     ),
     (
         "PutParameter",
         "Refuses Policies, and data types other than `text`. AllowedPattern must match the whole \
-         value, and has no lookaround, backreferences or Unicode classes.",
+         value, and has no lookaround, backreferences or Unicode classes. Repetition counts above \
+         about 2,000 are refused.",
     ),
 ];
 

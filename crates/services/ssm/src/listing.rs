@@ -1,6 +1,9 @@
 //! Lists parameters in the order of their names. A page costs as much as the names that it passes
 //! over in its path.
 
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use strongroom_audit::Value;
 use strongroom_aws::ssm::SsmException::Validation;
 use strongroom_aws::ssm::{
     DateTime, DescribeParametersRequest, DescribeParametersResult, GetParametersByPathRequest,
@@ -78,6 +81,8 @@ impl Operation for GetParametersByPath {
     async fn run(request: Authorized<'_, Self>) -> Result<Self::Output, Failure> {
         let (call, input) = (request.call(), request.input());
         let requester = Requester::of_call(call)?;
+        let has_omitted = AtomicBool::new(false);
+        let path_arn = ParameterName::parse_path(call, input.path.as_str())?.arn();
         let query = Query {
             list: List::of(
                 call,
@@ -86,10 +91,16 @@ impl Operation for GetParametersByPath {
             filters: Filters::for_path(call, input)?,
             size: input.max_results.map_or(VALUES_PER_PAGE, |size| size.0),
             is_hidden: &|parameter| {
-                authorization::is_hidden(&requester, parameter, &|keys| path_keys(input, keys))
+                let fill = |keys: &mut Keys<'_>| path_keys(input, keys);
+                let is_hidden = authorization::is_hidden(&requester, &path_arn, parameter, &fill)?;
+                has_omitted.fetch_or(is_hidden, Ordering::Relaxed);
+                Ok(is_hidden)
             },
         };
         let (page, next_token) = query.page(call, input.next_token.as_ref()).await?;
+        if has_omitted.load(Ordering::Relaxed) {
+            call.note_additional("omittedByDeny", Value::Bool(true));
+        }
         authorization::note_all(call, page.iter().map(|(found, _)| &found.record.name));
         let (reader, mut entries) = (Reader::new(call, input.with_decryption), Vec::new());
         for (found, version) in &page {

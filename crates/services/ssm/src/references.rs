@@ -33,7 +33,10 @@ pub(crate) async fn read(
         source: call.source.clone(),
         input: Json::Object(members),
     };
-    let secret: GetSecretValueResponse = request.send(call).await.map_err(relay)?;
+    let secret: GetSecretValueResponse = request
+        .send(call)
+        .await
+        .map_err(|failure| relay(id, failure))?;
     let value = secret.secret_string.ok_or_else(|| {
         refuse_with(
             Validation,
@@ -71,7 +74,7 @@ fn member_for(selector: &str) -> &'static str {
     }
 }
 
-fn relay(failure: Failure) -> Failure {
+fn relay(id: &str, failure: Failure) -> Failure {
     let Failure::Refused(Refusal {
         exception: Exception::Secrets(cause),
         message,
@@ -84,9 +87,9 @@ fn relay(failure: Failure) -> Failure {
         SecretsException::DecryptionFailure => InvalidKeyId,
         _ => Validation,
     };
-    Refusal {
-        exception: exception.into(),
-        message,
-    }
-    .into()
+    let cause = message.as_deref().unwrap_or(cause.name());
+    refuse_with(
+        exception,
+        format!("The secret {id} cannot be read: {cause}"),
+    )
 }

@@ -77,7 +77,8 @@ fn compile(pattern: &str) -> Result<Regex, Failure> {
         .map_err(|error| {
             refuse_with(
                 InvalidAllowedPattern,
-                format!("Correct or simplify the AllowedPattern: {error}."),
+                format!("Correct or simplify the AllowedPattern: {error}. Large repetition counts, lookaround \
+                     and backreferences are not supported."),
             )
         })
 }

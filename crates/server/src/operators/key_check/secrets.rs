@@ -81,7 +81,11 @@ impl Check<'_> {
             };
             let (region, context) = (&saved.record.name.region, [(CONTEXT_KEY, arn.as_str())]);
             for (version, _) in saved.encrypted_versions() {
-                let (blob, number) = (kms_ciphertext(version)?, version.number);
+                let (blob, number) = (kms_ciphertext(version), version.number);
+                let Ok(blob) = blob else {
+                    self.add_fault(format!("version {number} of {arn} cannot be read"));
+                    continue;
+                };
                 let opens = |plaintext: &[u8]| encryption::open(version, plaintext).is_ok();
                 match self.decrypts(region, &blob, &context, opens).await? {
                     Some(true) => self.report.parameters.values += 1,

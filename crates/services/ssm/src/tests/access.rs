@@ -101,3 +101,31 @@ async fn each_decryption_needs_permission_and_an_enabled_key() {
         assert!(!encrypted.unwrap().to_string().contains("CANARY"));
     }
 }
+
+#[tokio::test]
+async fn a_deny_on_a_path_holds_for_its_other_spelling_and_its_parents() {
+    let bench = Bench::new().await;
+    for name in ["/a/b/c/d", "/a/bc"] {
+        bench.put(name, json!({})).await.unwrap();
+    }
+    for (denied, other) in [("/a/b", "/a/b/"), ("/a/b/", "/a/b")] {
+        let policy = [
+            statement("Allow", "ssm:*", "/*"),
+            statement("Deny", "ssm:GetParametersByPath", denied),
+        ];
+        let user = bench.user_with("app", json!(policy)).await;
+        for (path, expected) in [
+            (other, json!([])),
+            ("/a", json!(["/a/bc"])),
+            ("/", json!(["/a/bc"])),
+        ] {
+            let input = json!({"Path": path, "Recursive": true});
+            assert_eq!(
+                bench
+                    .walk(&user, "GetParametersByPath", input, "Name")
+                    .await,
+                expected
+            );
+        }
+    }
+}

@@ -27,7 +27,7 @@ use strongroom_core::storage::records::{
 use strongroom_core::storage::repository::{EntityName, Repository};
 use strongroom_core::storage::secrets::Secret;
 use strongroom_policy::{Arn, Context, Decision, MapContext, Outcome, Principal, Values, folded};
-use strongroom_service_ssm::name::ParameterName;
+use strongroom_service_ssm::name::{ParameterName, relative};
 use strongroom_service_ssm::queries::parameter;
 
 use super::question::CONTEXT_VALUES_MAX;
@@ -329,7 +329,7 @@ impl Posed {
             }
             (_, action) if action.starts_with("ssm:GetParameter") => Some(
                 "a SecureString also needs kms:Decrypt, and ssm:GetParametersByPath on a path \
-                 above a parameter reads it too"
+                 above a parameter reads it too, unless a policy explicitly denies a read of it"
                     .to_owned(),
             ),
             (Resource::InBucket(..), "s3:GetObject" | "s3:GetObjectVersion" | "s3:PutObject") => {
@@ -547,6 +547,10 @@ impl Finding<'_> {
             Ok(arn) if arn.service() == "ssm" => self.parameter(text),
             Ok(arn) if arn.service() == "s3" => self.in_bucket(text, &arn),
             Ok(arn) if arn.service() != "kms" => Ok(Resource::Own(text.to_owned(), Vec::new())),
+            _ if self.action.starts_with("ssm:") => {
+                let place = (self.caller.account, self.region.clone());
+                self.parameter(&ParameterName::at(&place, relative(text)).arn())
+            }
             _ => self.key(text),
         }
     }

@@ -23,6 +23,11 @@ pub(super) const OPEN_TO_ACCOUNTS: Kind =
     kind("open-to-other-accounts", "medium", "Open to other accounts");
 pub(super) const ADMINISTERS_AND_USES: Kind =
     kind("administers-and-uses", "medium", "Duties not separated");
+pub(super) const READ_ONLY_READS_VALUES: Kind = kind(
+    "read-only-reads-values",
+    "medium",
+    "Read-only access includes the value",
+);
 pub(super) const ROTATION_OFF: Kind = kind("rotation-off", "medium", "Rotation off");
 pub(super) const ROTATION_OVERDUE: Kind = kind("rotation-overdue", "medium", "Rotation overdue");
 pub(super) const UNUSED_CREDENTIAL: Kind = kind("unused-credential", "medium", "Unused credential");
@@ -31,7 +36,7 @@ pub(super) const UNUSED_KEY: Kind = kind("unused-key", "low", "Unused key");
 pub(super) const UNDETERMINED: Kind = kind("undetermined", "unknown", "Not determined");
 
 /// All kinds, the most severe first.
-pub(super) const KINDS: [Kind; 14] = [
+pub(super) const KINDS: [Kind; 15] = [
     OPEN_TO_EVERYONE,
     OPEN_ROLE,
     NEEDED_PENDING_DELETION,
@@ -40,6 +45,7 @@ pub(super) const KINDS: [Kind; 14] = [
     ROOT_CREDENTIAL,
     OPEN_TO_ACCOUNTS,
     ADMINISTERS_AND_USES,
+    READ_ONLY_READS_VALUES,
     ROTATION_OFF,
     ROTATION_OVERDUE,
     UNUSED_CREDENTIAL,
@@ -72,6 +78,7 @@ impl Finding {
             OPEN_ROLE,
             OPEN_TO_ACCOUNTS,
             ADMINISTERS_AND_USES,
+            READ_ONLY_READS_VALUES,
             UNDETERMINED,
         ];
         if shared.iter().any(|kind| kind.id == self.kind.id) {

@@ -5,14 +5,16 @@ use std::collections::BTreeSet;
 use strongroom_core::access::authorize::Thing;
 use strongroom_core::call::Call;
 use strongroom_core::failure::Failure;
+use strongroom_core::identity::PolicyName;
 use strongroom_core::storage::records::TagRecord;
 use strongroom_core::threads::aside::aside;
 use strongroom_policy::{Case, Effect, Resource, ResourcePolicy, Values, folds_to};
-use strongroom_service_ssm::authorization::HIDING_ACTIONS;
+use strongroom_service_ssm::authorization::{BY_PATH, HIDING_ACTIONS, paths_above};
 use strongroom_service_ssm::encryption::CONTEXT_KEY;
 use strongroom_service_ssm::queries::PARAMETERS;
 use strongroom_service_ssm::records::ParameterRecord;
 
+use super::findings::READ_ONLY_READS_VALUES;
 use super::listing::{self, After};
 use super::model::{Reader, ResourceEntry, Section};
 use super::page::Page;
@@ -27,7 +29,11 @@ const BY_NAME: [&str; 3] = [
     "ssm:GetParameters",
     "ssm:GetParameterHistory",
 ];
-const BY_PATH: &str = "ssm:GetParametersByPath";
+/// AWS managed policies whose names do not suggest that they read secrets.
+const READ_ONLY_POLICIES: [&str; 2] = [
+    ":aws:policy/ReadOnlyAccess",
+    ":aws:policy/AmazonSSMReadOnlyAccess",
+];
 const TAG_PREFIXES: [&str; 2] = ["aws:resourcetag/", "ssm:resourcetag/"];
 
 /// A request, as far as a parameter or a path decides it.
@@ -96,7 +102,16 @@ async fn read(
     for subject in &others {
         list.extend(row(subject)?.map(|reader| (subject, reader)));
     }
+    let read_only = list
+        .iter()
+        .filter(|(subject, _)| has_read_only_policy(subject))
+        .map(|(subject, _)| subject.name.clone())
+        .collect();
     let (rows, mut findings) = readers.finish(list).await?;
+    findings.extend(READ_ONLY_READS_VALUES.naming(
+        "Principals with a read-only policy can read its value",
+        read_only,
+    ));
     let lost = keys.iter().filter(|key| readers.is_deleted(key)).cloned();
     findings.extend(readers::loss(lost.collect()));
     findings.extend(readers.gap(&keys, None));
@@ -106,6 +121,17 @@ async fn read(
         keys: Some(keys),
         access: Some(rows),
         findings,
+    })
+}
+
+fn has_read_only_policy(subject: &Subject) -> bool {
+    let mut policies = subject
+        .policies
+        .iter()
+        .flat_map(|policies| &policies.own.identity);
+    policies.any(|named| match &named.name {
+        PolicyName::Managed(arn) => READ_ONLY_POLICIES.iter().any(|end| arn.ends_with(end)),
+        PolicyName::Inline(_) | PolicyName::Session => false,
     })
 }
 
@@ -166,21 +192,23 @@ impl Request<'_> {
                 is_recursive: Some(is_recursive),
                 ..self
             };
-            let slashes = self.arn.rmatch_indices('/').take(height);
-            let paths = slashes.flat_map(|(at, _)| [self.arn.get(..at), self.arn.get(..=at)]);
-            let mut allowed = Level::Never;
-            for arn in paths.flatten().filter(|arn| arn.contains('/')) {
-                let path = Self {
-                    arn,
-                    tags: Some(&[]),
-                    ..request
-                };
-                allowed = allowed.or(path.permission(subject, BY_PATH)?);
-            }
+            let mut visible = Level::Always;
             for action in HIDING_ACTIONS {
-                allowed = allowed.and(request.absence_of_deny(subject, action)?);
+                visible = visible.and(request.absence_of_deny(subject, action)?);
             }
-            level = level.or(allowed);
+            for spellings in paths_above(self.arn).take(height) {
+                let mut allowed = Level::Never;
+                for arn in spellings {
+                    let path = Self { arn, ..request };
+                    visible = visible.and(path.absence_of_deny(subject, BY_PATH)?);
+                    let untagged = Self {
+                        tags: Some(&[]),
+                        ..path
+                    };
+                    allowed = allowed.or(untagged.permission(subject, BY_PATH)?);
+                }
+                level = level.or(allowed.and(visible.clone()));
+            }
         }
         Ok(level)
     }
