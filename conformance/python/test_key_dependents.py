@@ -1,6 +1,7 @@
 """ListKeyDependents, the report and `status` agree on what depends on a key."""
 
 import json
+import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -10,7 +11,8 @@ from access_api import AccessApi
 from alarms import refused
 from cluster import until
 from console_server import DEVELOPMENT_ACCOUNT, Account, ConsoleServer, Json, allow, deny, policy, running
-from key_report import auditor, key_policy, report
+from key_report import auditor, environment, key_policy, report
+from previous_release import PREVIOUS_RELEASE
 
 CONDITION = "needed_key_pending_deletion"
 
@@ -28,11 +30,29 @@ def dependents(account: Account, caller: Json, key: str) -> tuple[dict[str, list
     return names, " ".join(found["IncompleteReasons"])
 
 
-def add_bucket(account: Account, key: str) -> None:
+def add_bucket(account: Account, key: str, name: str = "invoices") -> None:
+    """Creates a bucket with this default key, or changes the key of an existing one."""
     s3 = account.client("s3")
-    s3.create_bucket(Bucket="invoices")
+    s3.create_bucket(Bucket=name)
     rule = {"ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": "aws:kms", "KMSMasterKeyID": key}}
-    s3.put_bucket_encryption(Bucket="invoices", ServerSideEncryptionConfiguration={"Rules": [rule]})
+    s3.put_bucket_encryption(Bucket=name, ServerSideEncryptionConfiguration={"Rules": [rule]})
+
+
+def put_under(account: Account, bucket: str, key: str, **more: object) -> None:
+    account.client("s3").put_object(Bucket=bucket, Key="a:b/c", ServerSideEncryption="aws:kms", SSEKMSKeyId=key, **more)
+
+
+def restart(account: Account) -> Account:
+    account.server.stop()
+    account.server.start()
+    return Account(account.server, account.id)
+
+
+def key_command(account: Account, *words: str, caller: Json | None = None, status: int = 0) -> str:
+    command, variables = [account.server.program, "key", *words], environment(account, caller or account.root)
+    done = subprocess.run(command, env=variables, capture_output=True, text=True)
+    assert done.returncode == status, done.stderr
+    return done.stdout + done.stderr
 
 
 def wait_for_causes(account: Account, count: int) -> list[str]:
@@ -73,19 +93,100 @@ def test_the_loss_of_a_needed_key_does_not_end_its_condition(tmp_path: Path) -> 
         add_bucket(account, "alias/lost")
         account.kms.schedule_key_deletion(KeyId=key, PendingWindowInDays=7)
         wait_for_causes(account, 1)
-        account.kms.delete_alias(AliasName="alias/lost")
-        assert "Buckets can be missing without an alias" in dependents(account, account.root, key)[1]
-        # The report of a second key shows that a search has run since.
-        other = account.key("other")
-        secrets.create_secret(Name="other", KmsKeyId=other)
-        account.kms.schedule_key_deletion(KeyId=other)
-        assert "Buckets" in " ".join(wait_for_causes(account, 2))
-        secrets.delete_secret(SecretId="other", ForceDeleteWithoutRecovery=True)
+        assert "not reported" in key_command(account, "dismiss", key, status=1)
         server.control("POST", "clock", {"advance": "8d"})
         cause = until(lambda: wait_for_causes(account, 1)[0], lambda text: "was deleted" in text)
         assert cause.endswith("Buckets, Secrets")
         [secret] = report(account, account.root)["secrets"]
         assert (secret["access"], secret["findings"][0]["type"]) == ([], "needed-unusable")
+
+        account = restart(account)
+        assert wait_for_causes(account, 1) == [cause]
+        key_command(account, "dismiss", key)
+        wait_for_causes(account, 0)
+
+
+@pytest.mark.parametrize("change", ["moved-alias", "deleted-alias", "new-default", "no-default", "per-request"])
+def test_objects_keep_their_key_needed_until_the_owner_dismisses_them(server: ConsoleServer, change: str) -> None:
+    account, arn = Account(server), f"arn:aws:s3:::{change}"
+    old, new, s3 = account.key("objects"), account.key("new"), account.client("s3")
+    add_bucket(account, new if change == "per-request" else "alias/objects", change)
+    s3.put_object(Bucket=change, Key="object")
+    match change:
+        case "moved-alias":
+            account.kms.update_alias(AliasName="alias/objects", TargetKeyId=new)
+        case "deleted-alias":
+            account.kms.delete_alias(AliasName="alias/objects")
+        case "new-default":
+            add_bucket(account, new, change)
+        case "no-default":
+            s3.delete_bucket_encryption(Bucket=change)
+        case _:
+            put_under(account, change, old)
+    account.kms.schedule_key_deletion(KeyId=old)
+    assert old in wait_for_causes(account, 1)[0]
+    assert arn in key_command(account, "dependents", old)
+    key_command(account, "dismiss", old, arn)
+    wait_for_causes(account, 0)
+
+
+def test_only_the_owner_or_the_deletion_of_the_bucket_ends_its_use_of_a_key(server: ConsoleServer) -> None:
+    account, arn = Account(server), "arn:aws:s3:::cached"
+    key, s3 = account.describe(account.key("cached"))["Arn"], account.client("s3")
+    s3.create_bucket(Bucket="cached")
+    put_under(account, "cached", key, BucketKeyEnabled=True)
+    key_command(account, "dismiss", "cached", arn)
+    # The gateway has cached the bucket key, and does not call KMS again.
+    put_under(account, "cached", key, BucketKeyEnabled=True)
+
+    reader = auditor(account, "reader", deny("s3:GetEncryptionConfiguration"))
+    assert dependents(account, reader, key)[0] == {}
+    assert "RemoveKeyDependent" in key_command(account, "dismiss", key, arn, caller=reader, status=1)
+    assert "No bucket or trail" in key_command(Account(server), "dismiss", key, arn, status=1)
+    refused(s3.delete_bucket, "BucketNotEmpty", Bucket="cached")
+    assert dependents(account, account.root, key) == ({"bucket": ["cached"]}, "")
+
+    s3.delete_object(Bucket="cached", Key="a:b/c")
+    s3.delete_bucket(Bucket="cached")
+    s3.create_bucket(Bucket="cached")
+    assert dependents(account, account.root, key) == ({}, "")
+
+
+def test_delivered_log_files_keep_their_key_needed(tmp_path: Path) -> None:
+    (logs := tmp_path / "logs").mkdir()
+    with running(tmp_path, f"--delivery={logs}") as server:
+        account = Account(server)
+        for_trails = allow("kms:*", Principal={"Service": "cloudtrail.amazonaws.com"})
+        key, trails = account.key("logs", Policy=key_policy(account, for_trails)), account.client("cloudtrail")
+        arn = trails.create_trail(Name="main", S3BucketName="logs", KmsKeyId=key)["TrailARN"]
+        trails.start_logging(Name="main")
+        until(lambda: account.key_count() and list(logs.rglob("*.json.gz*")), bool)
+        assert dependents(account, account.root, key)[0] == {"trail": ["main"]}
+        trails.update_trail(Name="main", KmsKeyId="")
+        account.kms.schedule_key_deletion(KeyId=key)
+        wait_for_causes(account, 1)
+        trails.delete_trail(Name="main")
+        assert "log files can remain" in key_command(account, "dependents", key)
+        key_command(account, "dismiss", key, arn)
+        wait_for_causes(account, 0)
+
+
+@pytest.mark.long
+def test_the_objects_of_the_previous_release_count_under_their_default_or_once_read(tmp_path: Path) -> None:
+    with running(tmp_path) as server:
+        current, server.program = server.program, PREVIOUS_RELEASE.program()
+        account = restart(Account(server))
+        default, named = account.key("default"), account.key("named")
+        add_bucket(account, "alias/default")
+        account.client("s3").put_object(Bucket="invoices", Key="object")
+        put_under(account, "invoices", named)
+        server.program = current
+        account = restart(account)
+        account.kms.delete_alias(AliasName="alias/default")
+        account.client("s3").get_object(Bucket="invoices", Key="a:b/c")
+        for key in (default, named):
+            account.kms.schedule_key_deletion(KeyId=key)
+        wait_for_causes(account, 2)
 
 
 def test_a_waiting_primary_counts_and_each_account_sees_only_its_own_data(server: ConsoleServer) -> None:

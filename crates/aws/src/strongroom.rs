@@ -333,6 +333,9 @@ pub const OPERATIONS: &[OperationModel] = &[
         "ListIssuedCertificates",
     ),
     OperationModel::new::<ListKeyDependentsRequest, ListKeyDependentsResponse>("ListKeyDependents"),
+    OperationModel::new::<RemoveKeyDependentRequest, RemoveKeyDependentResponse>(
+        "RemoveKeyDependent",
+    ),
     OperationModel::new::<SearchEventsRequest, SearchEventsResponse>("SearchEvents"),
     OperationModel::new::<SearchKeysRequest, SearchKeysResponse>("SearchKeys"),
 ];

@@ -4,6 +4,8 @@
 //! INVARIANT: a search for a caller depends only on what that caller may read, and names each check
 //! that it omits. So test a permission before you compare a key.
 
+pub mod used_keys;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -129,6 +131,23 @@ pub async fn find(
     Ok(found)
 }
 
+/// Returns the key that an ID, alias or ARN means in `account` and `region`, if there is one.
+pub fn resolve_key(
+    kms: &Kms,
+    account: AccountId,
+    region: &Region,
+    key_id: &str,
+) -> Result<Option<Arc<Key>>, Failure> {
+    let owner = Caller::root(account, String::new(), region);
+    let key = Reference::parse(key_id, Naming::KeyOrAlias, &owner, region)
+        .map_err(Failure::from)
+        .and_then(|reference| resolve::key(&kms.records, &reference));
+    match key {
+        Err(Failure::Refused(_)) => Ok(None),
+        key => Ok(Some(kms.as_of_now(key?))),
+    }
+}
+
 impl Search<'_> {
     /// Returns whether the caller has `action` on `thing`, and notes a gap if not.
     pub fn may(&mut self, action: &str, thing: &Thing<'_>) -> Result<bool, Failure> {
@@ -200,21 +219,19 @@ impl Search<'_> {
         self.keys.iter().any(|key| key.name.region == *region)
     }
 
-    /// Returns the key that an ID, alias or ARN means in `account` and `region`, if there is one.
+    /// Returns whether `key_arn` is one of the keys.
+    pub fn wants(&self, key_arn: &str) -> bool {
+        self.found.contains_key(key_arn)
+    }
+
+    /// See [`resolve_key`].
     pub fn resolve(
         &self,
         account: AccountId,
         region: &Region,
         key_id: &str,
     ) -> Result<Option<Arc<Key>>, Failure> {
-        let owner = Caller::root(account, String::new(), region);
-        let key = Reference::parse(key_id, Naming::KeyOrAlias, &owner, region)
-            .map_err(Failure::from)
-            .and_then(|reference| resolve::key(&self.kms.records, &reference));
-        match key {
-            Err(Failure::Refused(_)) => Ok(None),
-            key => Ok(Some(self.kms.as_of_now(key?))),
-        }
+        resolve_key(self.kms, account, region, key_id)
     }
 
     /// Adds a resource, if `key_arn` is one of the keys.

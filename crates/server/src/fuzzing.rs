@@ -136,4 +136,6 @@ const RECORD_LISTS: &[&[(&str, Reencode)]] = &[
     strongroom_backup::schedule::RECORDS,
     records::restores::ALL,
     strongroom_core::usage::credentials::ALL,
+    strongroom_core::dependents::used_keys::ALL,
+    strongroom_service_strongroom::records::ALL,
 ];

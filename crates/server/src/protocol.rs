@@ -553,6 +553,9 @@ async fn answer_open(
     if let Some(nodes) = kms.nodes().filter(|_| !op.audit.is_read_only()) {
         Box::pin(forwarding::settle(nodes, op)).await;
     }
+    if answered.is_ok() && call.source.via.is_some() {
+        strongroom_service_s3::dependents::remember_key_of(&call).await;
+    }
     if call.is_answer_lost() {
         return Err(Unanswered::Lost);
     }

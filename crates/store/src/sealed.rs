@@ -248,6 +248,12 @@ SpaceShares = 64,
     AuditLogs = 150,
     /// Cluster id -> the token label of a restored HSM cluster.
     HsmLabels = 200,
+    /// Account, ARN of a resource, ARN of a key -> that the resource has data under that key.
+    UsedKeys = 230,
+    /// ARN of a key -> the accounts whose live data needed it when it was pending deletion.
+    NeededKeys = 231,
+    /// Table, shard, page -> last uses that the main store lacks. Only a local store has them.
+    DeferredUses = 232,
 }
 
 /// What a record is stored under, in clear.

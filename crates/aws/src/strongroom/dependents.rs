@@ -1,4 +1,4 @@
-//! The shapes of ListKeyDependents.
+//! The shapes of ListKeyDependents and RemoveKeyDependent.
 
 use super::{ResourceName, Text, TextList};
 use crate::{integer, list, structure};
@@ -42,4 +42,17 @@ structure! {
         arn: Text = "Arn", required;
         note: Text = "Note";
     }
+}
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    RemoveKeyDependentRequest {
+        key_id: ResourceName = "KeyId", required;
+        resource_arn: ResourceName = "ResourceArn";
+    }
+}
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    RemoveKeyDependentResponse {}
 }

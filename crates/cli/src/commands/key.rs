@@ -4,6 +4,7 @@ mod changes;
 mod columns;
 mod create;
 mod delete;
+mod dependents;
 mod import;
 mod list;
 mod material;
@@ -59,6 +60,13 @@ enum Action {
     Delete(delete::Arguments),
     /// Cancel the deletion of a key, which stays disabled
     CancelDeletion(Target),
+    /// Show what depends on a key
+    Dependents(Target),
+    /// State that the earlier data of a bucket or trail no longer needs a key
+    #[command(after_help = crate::help::examples(&[
+        "strongroom key dismiss invoices-2025 arn:aws:s3:::invoices",
+    ]))]
+    Dismiss(dependents::Dismiss),
     /// Import key material into a new or an existing key
     #[command(after_help = crate::help::examples(&[
         "strongroom key import material.bin --alias orders",
@@ -113,6 +121,8 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
             let outcome = "will not be deleted; to use it again, run `strongroom key enable`";
             changes::apply(target, "CancelKeyDeletion", None, outcome)
         }
+        Action::Dependents(target) => dependents::list(target),
+        Action::Dismiss(arguments) => dependents::dismiss(arguments),
         Action::Import(arguments) => import::run(arguments),
         Action::Public(arguments) => print_public_key(arguments),
         Action::Policy(arguments) => changes::policy(arguments),

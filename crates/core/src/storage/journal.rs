@@ -24,12 +24,13 @@ const SHARED_BYTES: usize = 256 << 10;
 const ADMISSION_LOCK: LockClass = LockClass("journal admission");
 
 /// The tables that a server updates by itself, and whose last minute can be lost without harm.
-const BOOKKEEPING: [Table; 18] = [
+const BOOKKEEPING: [Table; 19] = [
     Table::AlarmProgress,
     Table::AuditLogs,
     Table::Backups,
     Table::Clock,
     Table::CredentialUsage,
+    Table::DeferredUses,
     Table::Head,
     Table::Journal,
     Table::KeyUsage,
@@ -51,12 +52,14 @@ pub(super) fn is_bookkeeping(table: u8) -> bool {
 }
 
 /// Further tables that a server fills by itself, and that hold no user's key or permission.
-const DERIVED: [Table; 6] = [
+const DERIVED: [Table; 8] = [
     Table::AlarmHistory,
     Table::AlarmNotifications,
     Table::AuditKeys,
+    Table::NeededKeys,
     Table::ObjectStore,
     Table::Restores,
+    Table::UsedKeys,
     Table::Version,
 ];
 

@@ -1,23 +1,55 @@
-//! The trails that depend on a KMS key, which can be in another Region.
+//! The trails that depend on a KMS key, which can be in another Region. Delivered files keep their
+//! key when the trail gets another, or is deleted.
 
 use strongroom_core::access::authorize::Thing;
+use strongroom_core::dependents::used_keys::UsedKeyRecord;
 use strongroom_core::dependents::{Dependent, Kind, Search};
 use strongroom_core::failure::Failure;
+use strongroom_core::kms::Kms;
 use strongroom_core::storage::records::{KeySpec, TrailRecord};
 use strongroom_core::storage::repository::TrailName;
 use strongroom_store::Table;
+
+const LIST: &str = "cloudtrail:DescribeTrails";
 
 pub(crate) const TRAILS: Kind = Kind {
     id: "trail",
     title: "Trails",
     consequence: "The log files of these trails can no longer be written or read.",
     can_use: |key| key.record.spec == KeySpec::SymmetricDefault,
-    find: |search| Box::pin(search.scan(Table::Trails, "cloudtrail:DescribeTrails", visit)),
+    find: |search| {
+        Box::pin(async {
+            search.scan(Table::Trails, LIST, visit_trail).await?;
+            search.scan(Table::UsedKeys, LIST, visit_used_key).await
+        })
+    },
 };
 
-fn visit(search: &mut Search<'_>, trail: TrailRecord) -> Result<(), Failure> {
+/// Remembers the present keys, under which an earlier version may have delivered files.
+pub(crate) fn remember_present_keys(kms: &Kms) -> Result<(), Failure> {
+    for stored in kms
+        .records
+        .all_readable::<TrailRecord>(Table::Trails)?
+        .records
+    {
+        if let Some(key_arn) = &stored.record.kms_key {
+            used_key(&stored.record, key_arn).enqueue(kms);
+        }
+    }
+    Ok(())
+}
+
+pub(crate) fn used_key(trail: &TrailRecord, key_arn: &str) -> UsedKeyRecord {
+    UsedKeyRecord {
+        account: trail.account,
+        resource_arn: TrailName::of(trail).arn(),
+        key_arn: key_arn.to_owned(),
+    }
+}
+
+fn visit_trail(search: &mut Search<'_>, trail: TrailRecord) -> Result<(), Failure> {
     if let Some(key_arn) = &trail.kms_key
-        && search.may("cloudtrail:DescribeTrails", &Thing::OwnIn(&trail.home))?
+        && search.may(LIST, &Thing::OwnIn(&trail.home))?
     {
         let dependent = Dependent {
             account: trail.account,
@@ -29,4 +61,36 @@ fn visit(search: &mut Search<'_>, trail: TrailRecord) -> Result<(), Failure> {
         search.add(key_arn, dependent);
     }
     Ok(())
+}
+
+fn visit_used_key(search: &mut Search<'_>, used: UsedKeyRecord) -> Result<(), Failure> {
+    let Some(name) = trail_name(&used) else {
+        return Ok(());
+    };
+    if !search.may(LIST, &Thing::OwnIn(&name.home))? || !search.wants(&used.key_arn) {
+        return Ok(());
+    }
+    let note = match search.kms.records.trail(&name)? {
+        Some(trail) if trail.record.kms_key.as_ref() == Some(&used.key_arn) => return Ok(()),
+        Some(_) => "has used this key for log files",
+        None => "deleted, but its log files can remain",
+    };
+    let dependent = Dependent {
+        account: used.account,
+        name: name.name,
+        arn: used.resource_arn,
+        is_live: true,
+        note: Some(note),
+    };
+    search.add(&used.key_arn, dependent);
+    Ok(())
+}
+
+fn trail_name(used: &UsedKeyRecord) -> Option<TrailName> {
+    let (scope, name) = used.resource_arn.split_once(":trail/")?;
+    Some(TrailName {
+        account: used.account,
+        home: scope.split(':').nth(3)?.parse().ok()?,
+        name: name.to_owned(),
+    })
 }

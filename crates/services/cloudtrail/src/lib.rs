@@ -58,6 +58,10 @@ pub static DEFINITION: Definition = Definition {
             Box::pin(async { Ok(()) })
         })
         .even_on_hold(),
+        Job::new("the present keys of trails", Schedule::Start, |kms| {
+            Box::pin(async { dependents::remember_present_keys(kms) })
+        })
+        .even_on_hold(),
         Job::routine::<history::Indexer>("the index of events").even_on_hold(),
         Job::long_running("the copies of audit logs", |kms| {
             let check =

@@ -23,7 +23,7 @@ use super::authentication::Authentication;
 use super::buckets::DEFAULT_REGION;
 use super::errors::s3_error;
 use super::object_request::ObjectRequest;
-use super::{decision, events, keys, object_encryption};
+use super::{decision, dependents, events, keys, object_encryption};
 
 /// Maximum number of keys in one DeleteObjects request (S3 API).
 pub(super) const DELETIONS_MAX: usize = 1000;
@@ -251,6 +251,11 @@ async fn choose_encryption(
             .is_some_and(|arn| *arn != request.resolve_key(&key.id))
         {
             return Err(Error::alias_changed());
+        }
+        // With a cached bucket key, the gateway makes no KMS call that would reveal this use.
+        if let Some(arn) = key_arn {
+            let used = dependents::used_key(&request.bucket.record, arn.clone());
+            used.remember(request.kms).await;
         }
     }
     Ok((Some(encryption), caching))

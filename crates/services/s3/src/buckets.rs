@@ -20,6 +20,7 @@ use strongroom_base::hex;
 use strongroom_base::id::{AccountId, Region};
 use strongroom_core::access::authorize::{Authorized, Keys, Operation, Target};
 use strongroom_core::call::Call;
+use strongroom_core::dependents::used_keys;
 use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::kms::Kms;
 use strongroom_core::request;
@@ -264,8 +265,19 @@ impl Operation for DeleteBucket {
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<NoOutput, Failure> {
-        let changes = Changes::default().delete_bucket(request.bucket()?);
-        request.commit(changes).await?;
+        let (call, owner) = (request.call(), request.bucket()?.record.account);
+        // A new bucket of this name must not lose its keys with those of this one.
+        let (_turn, request) =
+            request::lock_and_reauthorize(request, super::BUCKETS_LOCK, &owner).await?;
+        let bucket = request.bucket()?;
+        request
+            .commit(Changes::default().delete_bucket(bucket))
+            .await?;
+        if !call.is_dry_run
+            && let Err(failure) = used_keys::remove_all(call.kms, owner, &bucket.arn()).await
+        {
+            tracing::warn!(%failure, "cannot forget the keys of a deleted bucket");
+        }
         Ok(NoOutput)
     }
 }

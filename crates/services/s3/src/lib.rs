@@ -19,7 +19,7 @@ mod buckets;
 mod condition_keys;
 mod cors;
 mod decision;
-mod dependents;
+pub mod dependents;
 mod encryption;
 mod errors;
 pub(crate) mod events;
@@ -46,6 +46,10 @@ pub static DEFINITION: Definition = Definition {
     },
     serve_nodes: messages::serve_nodes,
     jobs: &[
+        Job::new("the default keys of buckets", Schedule::Start, |kms| {
+            Box::pin(dependents::remember_default_keys(kms))
+        })
+        .even_on_hold(),
         Job::new("overdue data events", Schedule::Minute, |kms| {
             Box::pin(events::write_overdue(kms))
         })
@@ -122,7 +126,7 @@ table! {
 }
 use strongroom_aws::s3::shapes;
 
-/// Serializes the creation of buckets, by account id.
+/// Serializes the creation and deletion of buckets, by account id.
 const BUCKETS_LOCK: LockClass = LockClass("s3:buckets");
 
 /// Differences from AWS, by operation. The goal is an empty list.

@@ -29,7 +29,7 @@ const CUSTOMER: &[&str] = &[
 /// The AWS managed key, used if no other key is named.
 pub(super) const AWS_KEY: &str = "alias/aws/s3";
 /// The encryption context key that S3 adds.
-const ARN: &str = "aws:s3:arn";
+pub(super) const ARN: &str = "aws:s3:arn";
 
 /// Chooses the encryption of the request's new object. Fails with InvalidArgument,
 /// InvalidEncryptionAlgorithmError or NotImplemented, and with AccessDenied if the bucket blocks

@@ -4,7 +4,8 @@
 use strongroom_aws::kms::CONTENT_TYPE;
 use strongroom_aws::shape::NotShape;
 use strongroom_aws::strongroom as wire;
-use strongroom_core::catalog::{Definition, Job};
+use strongroom_core::catalog::{Definition, Job, Schedule};
+use strongroom_core::dependents::used_keys;
 use strongroom_core::operation::{ErrorForm, JsonForm, Limit, Most, Place, Service};
 use strongroom_core::request::json;
 use strongroom_core::table;
@@ -24,14 +25,28 @@ mod list_key_dependents;
 mod needed_keys;
 mod permissions;
 mod question;
+pub mod records;
+mod remove_key_dependent;
 mod search_events;
 mod search_keys;
 
 pub use describe_health::HealthSource;
 
+const USED_KEYS_JOB: &str = "the keys that buckets and trails have used";
+
 /// The operations of Strongroom's own API.
 pub static DEFINITION: Definition = Definition {
-    jobs: &[Job::routine::<needed_keys::Watch>(needed_keys::JOB).even_on_hold()],
+    jobs: &[
+        Job::routine::<needed_keys::Watch>(needed_keys::JOB).even_on_hold(),
+        Job::new(USED_KEYS_JOB, Schedule::Tick, |kms| {
+            Box::pin(used_keys::flush(kms))
+        })
+        .even_on_hold(),
+        Job::new(USED_KEYS_JOB, Schedule::StoreFlush, |kms| {
+            Box::pin(used_keys::flush(kms))
+        })
+        .even_on_hold(),
+    ],
     // Disks have no operations, and so no definition of their own.
     dependents: &[disks::DISKS, disks::BINDINGS],
     ..Definition::new(&SERVICE, &[OPERATIONS])
@@ -68,6 +83,7 @@ table! {
     "ListAccess" json::<list_access::ListAccess>, Named("all users and roles; the resource") ["iam:ListUsers", "iam:ListRoles", "strongroom:ListAccess", "iam:SimulatePrincipalPolicy"], Read;
     "ListIssuedCertificates" json::<inventory::ListIssuedCertificates>, Named("the certificate authority") ["strongroom:ListIssuedCertificates"], Read;
     "ListKeyDependents" json::<list_key_dependents::ListKeyDependents>, Named("the key") ["kms:DescribeKey"], Read;
+    "RemoveKeyDependent" json::<remove_key_dependent::RemoveKeyDependent>, Account ["strongroom:RemoveKeyDependent"], Mutation;
     "SearchEvents" json::<search_events::SearchEvents>, Account ["cloudtrail:LookupEvents"], Read;
     "SearchKeys" json::<search_keys::SearchKeys>, Account ["kms:ListKeys"], Read;
 }
@@ -97,6 +113,10 @@ const DIFFERENCES: &[(&str, &str)] = &[
     (
         "ListKeyDependents",
         "AWS has no such operation. See [Dependents](../../operations/key-inventory.md#find-what-depends-on-a-key).",
+    ),
+    (
+        "RemoveKeyDependent",
+        "AWS has no such operation. See [Dismiss a dependent](../../operations/key-inventory.md#dismiss-a-dependent).",
     ),
     (
         "SearchEvents",

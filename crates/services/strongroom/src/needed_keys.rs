@@ -1,7 +1,7 @@
 //! Reports live data under keys that are pending deletion. A client with a cached data key makes no
 //! call that would fail, so nothing else reveals the loss in time.
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, HashSet};
 use std::future::poll_fn;
 use std::pin::pin;
 use std::sync::Arc;
@@ -10,19 +10,21 @@ use std::time::Duration;
 
 use strongroom_aws::time::iso8601;
 use strongroom_base::Instant;
-use strongroom_base::id::AccountId;
 use strongroom_core::dependents::{self, Dependents};
 use strongroom_core::failure::{Failure, skip_damage};
 use strongroom_core::kms::Kms;
+use strongroom_core::restriction::Activity;
 use strongroom_core::runner::{Next, Routine};
 use strongroom_core::storage::key::KeyName;
-use strongroom_core::storage::records::{KeyRecord, KeyState, Millis};
-use strongroom_core::storage::repository::Repository;
+use strongroom_core::storage::records::{KeyRecord, KeyState, Millis, Stored};
 use strongroom_core::storage::repository::views::{Changed, View};
+use strongroom_core::storage::repository::{Changes, Repository};
 use strongroom_core::storage::scan::Listed;
 use strongroom_core::threads::aside::aside;
 use strongroom_health::{Condition, Finding, OCCURRENCES_MAX};
-use strongroom_store::{Cursor, Table};
+use strongroom_store::{Cursor, Expect, Table};
+
+use crate::records::NeededKeyRecord;
 
 pub(crate) const JOB: &str = "the check of keys that are pending deletion";
 
@@ -33,7 +35,7 @@ const PAUSE_FACTOR: u32 = 100;
 const PAUSE_FACTOR_AFTER_CHANGE: u32 = 10;
 /// A longer search counts as this long, because the machine may have been suspended.
 const DURATION_MAX: Duration = Duration::from_secs(10);
-/// A deleted key takes its aliases along, so its last dependents are reported for this long.
+/// How long the last dependents of a deleted key are reported.
 const LOSS_NOTICE: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 /// The most keys of one search.
 const KEYS_AT_ONCE: usize = 10_000;
@@ -43,19 +45,9 @@ const KEYS_AT_ONCE: usize = 10_000;
 pub(crate) struct Watch {
     /// The end and the duration of the last search.
     last: Option<(Instant, Duration)>,
-    /// A cancelled deletion leaves a key disabled, and a completed one leaves nothing, so neither ends
-    /// the condition.
-    reported: HashMap<KeyName, Needed>,
 }
 
-/// The live dependents of a reported key.
-#[derive(Clone)]
-struct Needed {
-    /// The titles of their kinds, by owner.
-    kinds: BTreeMap<AccountId, Vec<&'static str>>,
-    /// When the key was first found to be deleted.
-    lost: Option<Instant>,
-}
+type Reported = BTreeMap<KeyName, Stored<NeededKeyRecord>>;
 
 /// The keys of all accounts that are pending deletion. The index of timers lacks a primary key that
 /// waits for its replicas.
@@ -74,7 +66,7 @@ impl Routine for Watch {
             _ => check.as_mut().poll(context),
         })
         .await;
-        kms.health.record_job(JOB, result.err());
+        kms.record_job(JOB, result.as_ref().err());
         Next::After(PAUSE)
     }
 }
@@ -95,18 +87,29 @@ impl Watch {
             return Ok(());
         }
         pending.is_searched = true;
-        let former = self
-            .reported
-            .keys()
-            .filter(|name| !pending.names.contains(*name));
-        let names = Vec::from_iter(pending.names.iter().chain(former).cloned());
+        let stored = kms
+            .records
+            .all_readable::<NeededKeyRecord>(Table::NeededKeys)?;
+        let reported: Reported = stored
+            .records
+            .into_iter()
+            .map(|stored| (stored.record.key.clone(), stored))
+            .collect();
+        // The reported keys come first, so that all nodes keep the same ones at the limit.
+        let new = pending
+            .names
+            .iter()
+            .filter(|name| !reported.contains_key(name));
+        let names = Vec::from_iter(reported.keys().chain(new).cloned());
         drop(pending);
-        kms.health.post(
-            "needed keys",
-            search(kms, &names, &mut self.reported).await?,
-        );
+        let (findings, current) = search(kms, &names, &reported).await?;
         let end = kms.env.clock.monotonic();
         self.last = Some((end, end.since(start).min(DURATION_MAX)));
+        kms.health.post("needed keys", findings);
+        // Any node may store them, because the leader can have an earlier version.
+        if kms.is_current() && kms.may(Activity::Change) {
+            store(kms, reported, current).await?;
+        }
         Ok(())
     }
 }
@@ -168,102 +171,117 @@ pub(crate) fn deletion_time(key: &KeyRecord) -> String {
 async fn search(
     kms: &Kms,
     names: &[KeyName],
-    reported: &mut HashMap<KeyName, Needed>,
-) -> Result<Vec<Finding>, Failure> {
-    let now = kms.env.clock.monotonic();
-    let (mut findings, mut current) = (Vec::new(), HashMap::new());
-    let mut report = |name: &KeyName, stored: Option<&KeyRecord>, needed: Needed| {
-        if !needed.kinds.is_empty() && findings.len() < OCCURRENCES_MAX {
-            findings.extend(describe(&name.arn(), stored, &needed));
-            current.insert(name.clone(), needed);
-        }
-    };
+    reported: &Reported,
+) -> Result<(Vec<Finding>, Vec<NeededKeyRecord>), Failure> {
+    let (mut findings, mut current) = (Vec::new(), Vec::new());
     for names in names.chunks(KEYS_AT_ONCE) {
         let mut keys = Vec::new();
         for name in names {
             aside().await;
-            // A damaged record has its own condition.
-            match (skip_damage(kms.records.key(name))?, reported.get(name)) {
-                (Some(Some(key)), _) if key.state() != KeyState::Enabled => keys.push(key),
-                (Some(None), Some(last)) => {
-                    let mut needed = last.clone();
-                    if now.since(*needed.lost.get_or_insert(now)) < LOSS_NOTICE {
-                        report(name, None, needed);
-                    }
-                }
-                _ => {}
-            }
+            keys.extend(skip_damage(kms.records.key(name))?.flatten());
         }
         let mut found = dependents::find(kms, None, &keys).await?;
-        for key in &keys {
-            let dependents = found.remove(&key.arn).unwrap_or_default();
-            let mut needed = live(&dependents);
-            if let Some(last) = reported.get(&key.name) {
-                // A deletion removes the aliases first, perhaps during the search.
-                let is_going = skip_damage(kms.records.key(&key.name))?
-                    .flatten()
-                    .is_none_or(|key| key.record.deletion == Some(Millis::DELETION_BEGUN));
-                keep_unresolved(&mut needed, last, |account, title| {
-                    is_going
-                        || dependents
-                            .gaps
-                            .iter()
-                            .any(|gap| gap.starts_with(title) && gap.contains(account.as_str()))
-                });
-            }
-            report(&key.name, Some(&key.record), needed);
-        }
-    }
-    *reported = current;
-    Ok(findings)
-}
-
-/// Keeps the kinds of the `last` search that this one could not have found.
-fn keep_unresolved(
-    needed: &mut Needed,
-    last: &Needed,
-    is_unresolved: impl Fn(&AccountId, &str) -> bool,
-) {
-    for (account, titles) in &last.kinds {
-        for &title in titles {
-            if is_unresolved(account, title) {
-                let kept = needed.kinds.entry(*account).or_default();
-                if !kept.contains(&title) {
-                    kept.push(title);
-                    kept.sort_unstable();
+        for name in names {
+            aside().await;
+            // Read again, because its deletion may have begun during the search. A damaged record
+            // has its own condition.
+            let Some(key) = skip_damage(kms.records.key(name))? else {
+                continue;
+            };
+            let last = reported.get(name).map(|stored| stored.record.clone());
+            let needed = match &key {
+                None => last.and_then(|last| lost(kms, last)),
+                Some(key) if key.state() == KeyState::Enabled => None,
+                Some(key)
+                    if key.record.deletion == Some(Millis::DELETION_BEGUN) && last.is_some() =>
+                {
+                    last
                 }
+                Some(key) => found
+                    .remove(&key.arn)
+                    .map(|found| live(name, &found))
+                    .or(last),
+            };
+            if let Some(needed) = needed.filter(|needed| !needed.kinds.is_empty())
+                && findings.len() < OCCURRENCES_MAX
+            {
+                findings.extend(describe(key.as_ref().map(|key| &key.record), &needed));
+                current.push(needed);
             }
         }
     }
+    Ok((findings, current))
 }
 
-fn live(dependents: &Dependents) -> Needed {
-    let mut kinds: BTreeMap<AccountId, Vec<&str>> = BTreeMap::new();
+/// Replaces the `reported` keys by the `current` ones.
+async fn store(
+    kms: &Kms,
+    mut reported: Reported,
+    current: Vec<NeededKeyRecord>,
+) -> Result<(), Failure> {
+    let records = &kms.records;
+    for needed in current {
+        let name = NeededKeyRecord::name(&needed.key);
+        let expect = match reported.remove(&needed.key) {
+            Some(stored) if stored.record == needed => continue,
+            Some(stored) => Expect::At(stored.version),
+            None => records.read_replaceable::<NeededKeyRecord>(&name)?.0,
+        };
+        records
+            .commit_from_any_node(Changes::default().put(name, expect, &needed))
+            .await?;
+    }
+    for (key, stored) in reported {
+        let removal = Changes::default().delete(NeededKeyRecord::name(&key), stored.version);
+        records.commit_from_any_node(removal).await?;
+    }
+    Ok(())
+}
+
+/// Returns the record of a deleted key, until its notice ends.
+fn lost(kms: &Kms, mut last: NeededKeyRecord) -> Option<NeededKeyRecord> {
+    let now = kms.domain_time();
+    let time = *last.lost.get_or_insert(now.into());
+    (now.since(time.into()) < LOSS_NOTICE).then_some(last)
+}
+
+fn live(key: &KeyName, dependents: &Dependents) -> NeededKeyRecord {
+    let mut kinds: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for group in &dependents.groups {
         for account in &group.live_accounts {
-            kinds.entry(*account).or_default().push(group.kind.title);
+            kinds
+                .entry(account.to_string())
+                .or_default()
+                .push(group.kind.title.to_owned());
         }
     }
-    Needed { kinds, lost: None }
+    NeededKeyRecord {
+        key: key.clone(),
+        kinds,
+        lost: None,
+    }
 }
 
 /// Each account learns only the kinds of its own resources.
-fn describe(arn: &str, stored: Option<&KeyRecord>, needed: &Needed) -> Vec<Finding> {
+fn describe(stored: Option<&KeyRecord>, needed: &NeededKeyRecord) -> Vec<Finding> {
+    let arn = needed.key.arn();
     let (state, next_step) = match stored {
         Some(key) if is_pending(key) => (
             format!("will be deleted {}", deletion_time(key)),
             "the key's owner must run `aws kms cancel-key-deletion` and `aws kms enable-key`; or \
-             delete these resources, if they are no longer needed",
+             delete these resources; for a bucket or trail that has no data under the key any \
+             more, run `strongroom key dismiss KEY ARN`",
         ),
         Some(_) => (
             "is still unusable after a cancelled deletion or a recovery".to_owned(),
             "the key's owner must import any missing material and run `aws kms enable-key`; or \
-             delete these resources, if they are no longer needed",
+             delete these resources; for a bucket or trail that has no data under the key any \
+             more, run `strongroom key dismiss KEY ARN`",
         ),
         None => (
             "was deleted".to_owned(),
             "keep its clients running, and ask an operator for `strongroom backup recover`; \
-             even without that, this condition ends after seven days or a restart",
+             or accept the loss with `strongroom key dismiss KEY`, or by waiting seven days",
         ),
     };
     let findings = needed.kinds.iter().map(|(account, kinds)| {

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use strongroom_client::Service;
 
-use super::{Target, shown};
+use super::{Target, dependents, shown};
 use crate::confirmation::Confirmation;
 use crate::customer::{Asked, Customer};
 use crate::json::{self, items, member, text};
@@ -46,7 +46,7 @@ pub(super) fn run(Arguments { days, yes, target }: &Arguments) -> Result<(), Fai
     show("aliases", &aliases(&mut customer, arn));
     show("description", text(&key, "Description"));
     show("last use", &last_use(&mut customer, arn));
-    match dependents(&mut customer, arn) {
+    match dependents::find(&mut customer, arn) {
         Ok(dependents) => show_dependents(&dependents),
         Err(error) => show("dependents", &format!("could not be checked: {error}")),
     }
@@ -97,11 +97,6 @@ fn last_use(customer: &mut Customer, arn: &str) -> String {
             shown(member(&usage, "TrackingStartDate"))
         ),
     }
-}
-
-fn dependents(customer: &mut Customer, arn: &str) -> Result<Value, Failed> {
-    customer.switch_to(Service::STRONGROOM)?;
-    Ok(customer.try_call("ListKeyDependents", &json!({ "KeyId": arn }))?)
 }
 
 fn show_dependents(response: &Value) {

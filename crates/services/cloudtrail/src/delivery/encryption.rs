@@ -9,6 +9,7 @@ use strongroom_envelope::{Draft, EncryptedDataKey, Suite};
 
 use super::progress::blocking;
 use super::sink::{Object, Sink, SinkError, SseKms};
+use crate::dependents::used_key;
 use crate::encryption::{context, generate_data_key};
 
 /// The provider ID of KMS keyrings in the AWS Encryption SDK.
@@ -30,6 +31,7 @@ pub(super) async fn apply(
     // must also allow this particular trail.
     let generated = generate_data_key(kms, trail, key_arn, &context).await;
     let key = generated.map_err(|failure| kms_error(&failure))?;
+    used_key(trail, &key.key_arn).remember(kms).await;
     if sink.supports_sse_kms() {
         object.sse_kms = Some(SseKms {
             key_arn: key.key_arn,

@@ -1,0 +1,74 @@
+//! `strongroom key dependents` and `strongroom key dismiss`.
+
+use serde_json::{Map, Value, json};
+use strongroom_client::Service;
+
+use super::{Target, shown};
+use crate::customer::{Asked, Customer};
+use crate::json::{self, items, member, text};
+use crate::table::{printable, table};
+use crate::{Failed, output};
+
+#[derive(clap::Args)]
+pub(super) struct Dismiss {
+    #[command(flatten)]
+    target: Target,
+    /// The ARN of the bucket or trail; omit it to accept the loss of a deleted key
+    resource: Option<String>,
+}
+
+pub(super) fn list(target: &Target) -> Result<(), Failed> {
+    let response = find(&mut target.open()?, &target.key)?;
+    if target.json {
+        json::print(&response)?;
+        return Ok(());
+    }
+    let (mut rows, mut cautions) = (Vec::new(), Vec::new());
+    for group in items(&response, "Dependents") {
+        let (resources, count) = (items(group, "Resources"), member(group, "Count"));
+        rows.extend(resources.iter().map(|resource| {
+            let [name, arn, note] = ["Name", "Arn", "Note"].map(|field| text(resource, field));
+            [text(group, "Type"), name, arn, note].map(printable)
+        }));
+        if *count != resources.len() {
+            cautions.push(format!(
+                "{}: {} of {count} are shown.",
+                text(group, "Title"),
+                resources.len()
+            ));
+        }
+    }
+    output::print(&table(["TYPE", "NAME", "ARN", "NOTE"], &rows))?;
+    cautions.extend(items(&response, "IncompleteReasons").iter().map(shown));
+    cautions.push(shown(member(&response, "NotChecked")));
+    for caution in cautions {
+        output::note(&printable(&caution));
+    }
+    Ok(())
+}
+
+pub(super) fn dismiss(Dismiss { target, resource }: &Dismiss) -> Result<(), Failed> {
+    let mut customer = target.open()?;
+    let key = customer.resolve(&target.key)?;
+    let mut input = Map::from_iter([("KeyId".to_owned(), key.as_str().into())]);
+    let outcome = match resource.as_deref().map(str::trim) {
+        Some(arn) => {
+            input.insert("ResourceArn".to_owned(), arn.into());
+            format!("The earlier data of {arn} no longer counts as a dependent of {key}.")
+        }
+        None => format!("The loss of {key} is no longer reported for this account."),
+    };
+    let input = Value::from(input);
+    customer.switch_to(Service::STRONGROOM)?;
+    customer.call(&Asked::of("RemoveKeyDependent"), &input)?;
+    match target.json {
+        true => json::print(&input)?,
+        false => output::note(&printable(&outcome)),
+    }
+    Ok(())
+}
+
+pub(super) fn find(customer: &mut Customer, key: &str) -> Result<Value, Failed> {
+    customer.switch_to(Service::STRONGROOM)?;
+    Ok(customer.try_call("ListKeyDependents", &json!({ "KeyId": key }))?)
+}

@@ -1,0 +1,172 @@
+//! Remembers the keys of resources whose data is outside the store, such as buckets. Their settings
+//! name only the key for new data.
+//!
+//! The table grants and revokes nothing, so it needs no stored version.
+
+use std::collections::BTreeSet;
+use std::sync::Mutex;
+use std::time::Duration;
+
+use minicbor::{Decode, Encode};
+use quick_cache::sync::Cache;
+use strongroom_base::id::AccountId;
+use strongroom_base::memory;
+use strongroom_store::{Expect, Name, StoreError, Table};
+use tokio::time::timeout;
+
+use crate::failure::Failure;
+use crate::kms::Kms;
+use crate::storage::records::{records, text};
+use crate::storage::repository::Changes;
+use crate::threads::sharded::locked;
+
+/// The revision group of removals, which invalidate the cache of every node.
+const REMOVALS: &str = "used keys";
+const CACHED_MAX: usize = 16_384;
+/// The most records that wait for a store that accepts no commit.
+const WAITING_MAX: usize = 65_536;
+const RECORDS_PER_COMMIT: usize = 64;
+/// How long a node waits for its leader.
+const COMMIT_TIME_MAX: Duration = Duration::from_secs(1);
+
+/// States that a resource has data under a key.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+pub struct UsedKeyRecord {
+    /// The owner of the resource.
+    #[cbor(n(0), with = "text")]
+    pub account: AccountId,
+    /// The resource.
+    #[n(1)]
+    pub resource_arn: String,
+    /// The key.
+    #[n(2)]
+    pub key_arn: String,
+}
+
+records!(UsedKeyRecord);
+
+struct UsedKeys {
+    /// The revision of [`REMOVALS`] at which the store had each record.
+    stored: Cache<UsedKeyRecord, u64>,
+    waiting: Mutex<BTreeSet<UsedKeyRecord>>,
+}
+
+impl Default for UsedKeys {
+    fn default() -> Self {
+        Self {
+            stored: Cache::new(memory::scale(CACHED_MAX)),
+            waiting: Mutex::default(),
+        }
+    }
+}
+
+impl UsedKeyRecord {
+    /// Stores it, unless it is known. The use of a key must not depend on a leader or on free space,
+    /// so a failure leaves it to [`flush`].
+    pub async fn remember(self, kms: &Kms) {
+        if self.enqueue(kms) {
+            // Boxed, so that it does not enlarge the future of every request.
+            let _retried = Box::pin(store(kms, &[self])).await;
+        }
+    }
+
+    /// Leaves it to [`flush`], and returns whether it is new.
+    pub fn enqueue(&self, kms: &Kms) -> bool {
+        let state = kms.extensions.get::<UsedKeys>();
+        let revision = kms.records.revision(REMOVALS);
+        if state.stored.get(self) == Some(revision) {
+            return false;
+        }
+        if matches!(kms.records.read::<Self>(&self.name()), Ok(Some(_))) {
+            state.stored.insert(self.clone(), revision);
+            return false;
+        }
+        let mut waiting = locked(&state.waiting);
+        waiting.len() >= WAITING_MAX || waiting.insert(self.clone())
+    }
+
+    /// Returns the changes that remove it, if it is stored.
+    pub fn removal(&self, kms: &Kms) -> Result<Option<Changes>, Failure> {
+        Ok(match kms.records.read_replaceable::<Self>(&self.name())? {
+            (Expect::At(version), _) => Some(removals().delete(self.name(), version)),
+            (Expect::Absent, _) => None,
+        })
+    }
+
+    fn name(&self) -> Name {
+        let components = [self.account.as_str(), &self.resource_arn, &self.key_arn];
+        Name::new(Table::UsedKeys, &components.map(str::as_bytes))
+    }
+}
+
+/// Stores the records that are waiting.
+pub async fn flush(kms: &Kms) -> Result<(), Failure> {
+    let state = kms.extensions.get::<UsedKeys>();
+    loop {
+        let page = Vec::from_iter(
+            locked(&state.waiting)
+                .iter()
+                .take(RECORDS_PER_COMMIT)
+                .cloned(),
+        );
+        if page.is_empty() {
+            return Ok(());
+        }
+        match store(kms, &page).await {
+            // A request or another node has just stored one of them.
+            Ok(()) | Err(Failure::Conflict) => {}
+            Err(failure) => return Err(failure),
+        }
+    }
+}
+
+/// Forgets the keys of a resource whose data is gone.
+pub async fn remove_all(kms: &Kms, account: AccountId, resource_arn: &str) -> Result<(), Failure> {
+    let leading = [account.as_str(), resource_arn].map(str::as_bytes);
+    loop {
+        let page = kms.records.list_readable::<UsedKeyRecord>(
+            Table::UsedKeys,
+            &leading,
+            None,
+            RECORDS_PER_COMMIT,
+        )?;
+        if page.records.is_empty() {
+            return Ok(());
+        }
+        let changes = page.records.iter().fold(removals(), |changes, stored| {
+            changes.delete(stored.record.name(), stored.version)
+        });
+        kms.records.commit(changes.using_reserve()).await?;
+    }
+}
+
+fn removals() -> Changes {
+    Changes::default().revising(REMOVALS, &[])
+}
+
+async fn store(kms: &Kms, page: &[UsedKeyRecord]) -> Result<(), Failure> {
+    let mut changes: Option<Changes> = None;
+    for used in page {
+        if let (expect, None) = kms
+            .records
+            .read_replaceable::<UsedKeyRecord>(&used.name())?
+        {
+            changes = Some(changes.unwrap_or_default().put(used.name(), expect, used));
+        }
+    }
+    if let Some(changes) = changes {
+        kms.check_room()?;
+        let commit = kms.records.commit_from_any_node(changes);
+        match kms.nodes() {
+            None => commit.await?,
+            Some(_) => timeout(COMMIT_TIME_MAX, commit)
+                .await
+                .map_err(|_| StoreError::NotLeader)??,
+        }
+    }
+    let state = kms.extensions.get::<UsedKeys>();
+    for used in page {
+        locked(&state.waiting).remove(used);
+    }
+    Ok(())
+}
