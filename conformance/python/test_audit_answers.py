@@ -65,6 +65,11 @@ def test_failed_calls_and_hsm_logins_are_failures(server: ConsoleServer) -> None
     assert outcomes(server.data, "success", "CN_LOGIN")
 
 
+def test_a_refused_development_control_is_a_failure(server: ConsoleServer) -> None:
+    server.control("PUT", "faults", {"fault": "all"}, status=400)
+    expect_failure(server.data, "PutFaults", "ValidationException")
+
+
 def test_failed_rotations_and_object_calls_are_failures(tmp_path: Path) -> None:
     function, [port] = f"arn:aws:lambda:us-east-1:{DEVELOPMENT_ACCOUNT}:function:rotate", pages.free_ports(1)
     with running(tmp_path, f"--rotation={function}=http://127.0.0.1:{port}/") as server:

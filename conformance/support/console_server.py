@@ -37,11 +37,11 @@ class ConsoleServer(Owner):
         self.endpoint, self.console = ready["endpoint"], ready["console"]
         self.client = dev_server.client(self.endpoint, "cloudhsmv2", DEVELOPMENT_ACCOUNT)
 
-    def control(self, method: str, path: str, body: Json) -> None:
+    def control(self, method: str, path: str, body: Json, status: int = 200) -> None:
         request = AWSRequest(method, f"{self.endpoint}/_strongroom/{path}", data=json.dumps(body))
         SigV4Auth(Credentials("test", "test"), "kms", "us-east-1").add_auth(request)
         response = URLLib3Session().send(request.prepare())
-        assert response.status_code == 200, response.text
+        assert response.status_code == status, response.text
 
     @contextlib.contextmanager
     def fault(self, **rule: object) -> Iterator[None]:
