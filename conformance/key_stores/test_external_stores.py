@@ -284,6 +284,16 @@ def test_the_proxy_cannot_substitute_a_plaintext(server: KeyStoreServer, store: 
             refused(decrypt, UNUSABLE, saying("submitted for decryption"))
 
 
+@pytest.mark.parametrize("failure", [None, error(500, "Internal"), Response(502, b"Bad Gateway")])
+def test_a_transient_failure_is_retried_once(server: KeyStoreServer, store: Store, failure: Response | None) -> None:
+    key, failures = store.create_key(), [failure]
+    start = len(server.proxy.requests)
+    with server.proxy.failing(lambda good: failures.pop() if failures and "ciphertext" in str(good.body) else good):
+        store.kms.encrypt(KeyId=key, Plaintext=b"data")
+    calls = [request["requestMetadata"]["kmsRequestId"] for _, request in server.proxy.requests[start:]]
+    assert calls.count(calls[0]) == 2
+
+
 def test_a_slow_handshake_serves_later_requests(server: KeyStoreServer, store: Store) -> None:
     key = store.create_key()
     server.proxy.stop()

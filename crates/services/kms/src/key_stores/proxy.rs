@@ -32,6 +32,8 @@ pub(super) use errors::ProxyError;
 
 /// The time that a proxy has for one request, including any wait for a connection.
 const REQUEST_TIMEOUT: Duration = Duration::from_millis(250);
+/// KMS Developer Guide, "Monitor external key stores": a request is retried once.
+const ATTEMPTS_MAX: u32 = 2;
 /// A store logs at most one failure in this time.
 const LOG_INTERVAL_SECONDS: u64 = 5;
 
@@ -115,24 +117,32 @@ impl ExternalKey<'_> {
         let metadata = self.metadata(key_arn);
         let request = Request { metadata, action };
         let state = self.state();
-        let exchange = async {
-            let _probe = state.stalls.admit(self.id).await;
-            exchange(kms, endpoint, self.settings, region, self.id, &request).await
-        };
-        let result = match timeout(REQUEST_TIMEOUT, exchange).await {
-            Ok(result) => {
-                state.stalls.note_response(self.id);
-                result
-            }
-            Err(_) => {
-                if state.stalls.note_timeout(self.id) {
+        let mut attempts = 0;
+        loop {
+            attempts += 1;
+            let exchange = async {
+                let _probe = state.stalls.admit(self.id).await;
+                exchange(kms, endpoint, self.settings, region, self.id, &request).await
+            };
+            let (error, is_transient) = match timeout(REQUEST_TIMEOUT, exchange).await {
+                Ok(result) => {
+                    state.stalls.note_response(self.id);
+                    let Err(error) = result else { return result };
+                    let is_transient = error.is_transient();
+                    (error, is_transient)
+                }
+                Err(_) if state.stalls.note_timeout(self.id) => {
                     // The network may have dropped them all without notice.
                     endpoint.close_idle();
+                    (ProxyError::Timeout, true)
                 }
-                Err(ProxyError::Timeout)
+                // A key that already hangs gets no further request.
+                Err(_) => (ProxyError::Timeout, false),
+            };
+            if !is_transient || attempts == ATTEMPTS_MAX {
+                return Err(self.log(error));
             }
-        };
-        result.map_err(|error| self.log(error))
+        }
     }
 
     fn metadata(&self, key_arn: Option<&str>) -> RequestMetadata {
@@ -269,6 +279,9 @@ async fn exchange(
     }
     Err(match ErrorResponse::decode(response.body()) {
         Ok(error) => ProxyError::Refused(error),
+        Err(_) if status.is_server_error() => {
+            ProxyError::Interrupted(format!("HTTP status {status}"))
+        }
         Err(_) => ProxyError::InvalidResponse(format!("HTTP status {status} without an XKS error")),
     })
 }

@@ -22,6 +22,8 @@ pub(in crate::key_stores) enum ProxyError {
     Tls(String),
     Timeout,
     InvalidResponse(String),
+    /// The connection broke, or a load balancer answered for the proxy.
+    Interrupted(String),
     Refused(ErrorResponse),
     KeyManagersUnavailable,
     /// The external key is not AES-256.
@@ -40,6 +42,18 @@ impl ProxyError {
 
     pub(super) fn invalid_path() -> Self {
         Self::refused(ErrorName::InvalidUriPath)
+    }
+
+    /// Returns whether the same request may succeed at once. A throttled one would only add load.
+    pub(super) fn is_transient(&self) -> bool {
+        match self {
+            Self::Connect(_) | Self::Interrupted(_) => true,
+            Self::Refused(error) => matches!(
+                error.name,
+                ErrorName::Internal | ErrorName::DependencyTimeout
+            ),
+            _ => false,
+        }
     }
 
     /// Converts it for CreateCustomKeyStore and UpdateCustomKeyStore.
@@ -99,7 +113,7 @@ impl ProxyError {
                 text::XKS_KEY_MANAGERS_UNAVAILABLE,
                 Code::XksProxyNotReachable,
             ),
-            Self::InvalidResponse(_) => invalid(text::XKS_INVALID_RESPONSE),
+            Self::InvalidResponse(_) | Self::Interrupted(_) => invalid(text::XKS_INVALID_RESPONSE),
             Self::KeySpec => invalid(text::XKS_KEY_NOT_AES_256),
             Self::Altered => invalid(text::XKS_CIPHERTEXT_ALTERED),
             Self::Refused(error) => row_of(error.name),
@@ -155,7 +169,9 @@ impl fmt::Display for ProxyError {
         match self {
             Self::Connect(cause) => write!(out, "cannot connect: {cause}"),
             Self::Tls(cause) => write!(out, "TLS failed: {cause}"),
-            Self::InvalidResponse(cause) => write!(out, "invalid response: {cause}"),
+            Self::InvalidResponse(cause) | Self::Interrupted(cause) => {
+                write!(out, "invalid response: {cause}")
+            }
             Self::Refused(error) => write!(out, "{} {:?}", error.name.as_str(), error.message),
             _ => out.write_str(self.row().0),
         }
@@ -170,7 +186,7 @@ impl From<Unreachable> for ProxyError {
             }
             Unreachable::Tls(error) => Self::Tls(error.to_string()),
             Unreachable::Timeout => Self::Timeout,
-            Unreachable::Ended(cause) => Self::InvalidResponse(cause),
+            Unreachable::Ended(cause) => Self::Interrupted(cause),
         }
     }
 }
