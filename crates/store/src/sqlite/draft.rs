@@ -9,7 +9,7 @@ use strongroom_base::durable::Draft;
 use strongroom_base::memory;
 
 use super::keys::{KeyDigest, KeyHash};
-use super::open::{self, CACHE_KIBIBYTES, Totals, unwritten};
+use super::open::{self, Totals, unwritten};
 use crate::backup::{BackupFault, BackupReader};
 use crate::replay::Replay;
 use crate::version::StoreVersion;
@@ -17,6 +17,7 @@ use crate::version::StoreVersion;
 /// Rows arrive in random order, so the cache grows with the index. It stays below the memory that a
 /// server needs for the same rows.
 const CACHE_BYTES_PER_ROW: usize = 32;
+const CACHE_MEBIBYTES_MIN: usize = 1;
 
 /// A store that is being built. It appears in its folder only when it is finished.
 pub struct StoreDraft {
@@ -84,14 +85,14 @@ impl StoreDraft {
 
     fn size_cache(&mut self, rows: u64) -> rusqlite::Result<()> {
         let rows = usize::try_from(rows).unwrap_or(usize::MAX);
-        let mebibytes = rows
+        let bytes = rows
             .saturating_mul(CACHE_BYTES_PER_ROW)
-            .min(memory::limit() / 4)
-            >> 20;
+            .min(memory::limit() / 4);
+        let mebibytes = CACHE_MEBIBYTES_MIN + (bytes >> 20);
         if std::mem::replace(&mut self.cache_mebibytes, mebibytes) == mebibytes {
             return Ok(());
         }
-        let kibibytes = memory::scale(CACHE_KIBIBYTES) + (mebibytes << 10);
+        let kibibytes = mebibytes << 10;
         self.connection
             .pragma_update(None, "cache_size", -kibibytes.cast_signed())
     }
