@@ -15,6 +15,7 @@ TABLES = {
     "Clock": 9,
     "AuditKeys": 22,
     "Trails": 23,
+    "Series": 26,
     "HsmClusters": 53,
     "Secrets": 80,
     "SecretValues": 81,
@@ -29,6 +30,7 @@ TABLES = {
     "ManagedCertificates": 136,
     "Backups": 140,
     "Restores": 141,
+    "DeferredUses": 232,
 }
 # Offsets in a value. The anchor covers the salt, while damage to the tag shows only on decryption.
 SALT, TAG = 1, -1

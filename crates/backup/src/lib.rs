@@ -8,6 +8,7 @@ mod detached;
 mod disk;
 pub mod journal;
 mod link;
+mod local_store;
 mod making;
 mod omitted_log;
 mod origin;
@@ -16,6 +17,7 @@ pub mod schedule;
 mod service;
 pub mod takeover;
 
+pub use local_store::LOCAL_FOLDER;
 pub use making::{Backup, Beside, LogChoice, NotMade, read_domain};
 pub use omitted_log::OmittedLog;
 pub use origin::Origin;
@@ -80,7 +82,7 @@ impl Summary {
 pub enum Part {
     /// The sealed root key and ring.
     Seal,
-    /// The list of HSMs that are unsealed with the server.
+    /// The list of HSMs that are unsealed with the server, or a piece of the local store.
     HsmRoster,
     /// The note that a full store postpones deletions.
     DeletionGrace,

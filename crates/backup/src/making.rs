@@ -24,7 +24,7 @@ use strongroom_store::{
 use super::disk::Disk;
 use super::link::{Link, SnapshotRequest};
 use super::omitted_log::{self, OmittedLog};
-use super::{DEV_KEY_FILE, Part, Summary, domain_of, segment_name};
+use super::{DEV_KEY_FILE, Part, Summary, domain_of, local_store, segment_name};
 
 /// How often the domain key may be replaced just when a backup begins.
 const ATTEMPTS_MAX: usize = 10;
@@ -42,6 +42,7 @@ pub enum LogChoice {
 /// A backup that begins: all that was answered before is in it.
 pub struct Backup {
     snapshot: Snapshot,
+    local: Option<Snapshot>,
     head: Head,
     link: Option<Link>,
     summary: Summary,
@@ -174,6 +175,7 @@ impl Backup {
                 }
                 None => (Snapshot::take(data).map_err(NotMade::Store)?, None),
             };
+            let local = local_store::snapshot(data);
             // After the store: what has left its outbox by then is in the log.
             let files = Files::find(data, kind, seal)?;
             // INVARIANT: the seal has the domain key of every record. A new key is in the file before a record needs it, and an
@@ -181,6 +183,7 @@ impl Backup {
             if read_seal(data)? == files.seal {
                 return Ok(Self {
                     link,
+                    local,
                     ..Self::of(snapshot, files, kind, made)?
                 });
             }
@@ -202,6 +205,7 @@ impl Backup {
             snapshot,
             head,
             link: None,
+            local: None,
             summary: Summary { kind, ..summary },
             files,
         })
@@ -221,18 +225,18 @@ impl Backup {
 
     /// Returns an upper estimate of the bytes that [`Self::write_store`] writes.
     pub(super) fn store_length(&self) -> u64 {
-        self.snapshot.length()
+        self.snapshot.length() + self.local.as_ref().map_or(0, Snapshot::length)
     }
 
     /// How many bytes are to be read, about.
     pub fn length(&self) -> u64 {
         let segments = self.files.segments.iter().map(|segment| segment.length);
-        segments.fold(self.snapshot.length(), u64::saturating_add)
+        segments.fold(self.store_length(), u64::saturating_add)
     }
 
     /// Writes the store to `out`, and tells `read` of the bytes that are read for it. The rest may go elsewhere.
     pub fn write_store(
-        self,
+        mut self,
         out: &mut dyn Write,
         read: &mut dyn FnMut(u64),
     ) -> Result<Beside, NotMade> {
@@ -248,6 +252,13 @@ impl Backup {
             writer.row(out, row).map_err(NotMade::Write)
         })?;
         writer.end_rows(out).map_err(NotMade::Write)?;
+        drop(self.snapshot);
+        if let Some(local) = &self.local {
+            local_store::write(&mut writer, out, self.head, local).map_err(NotMade::Write)?;
+            read(local.length());
+            // A roster must follow the pieces, and an empty one lists no HSM.
+            self.files.hsm_roster.get_or_insert_default();
+        }
         Ok(Beside {
             writer,
             summary: self.summary,

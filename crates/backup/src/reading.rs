@@ -15,6 +15,7 @@ use strongroom_store::{
 };
 
 use super::link::{Content, Link};
+use super::local_store::{Pieces, piece_in};
 use super::{OmittedLog, Origin, Part, Summary, domain_of};
 
 /// Why a backup was not read, or no data folder made of it.
@@ -89,7 +90,11 @@ pub fn fill(env: &Env, source: impl Read, draft: &FolderDraft) -> Result<Summary
     let log = audit_folder(content);
     make_folder(&log)?;
     make_folder(&log.join(PUBLIC_KEYS_FOLDER))?;
+    let mut pieces = Pieces::new(content);
     let mut put = |part: Part, file: BackupFile| {
+        if let Some(piece) = piece_in(&file) {
+            return pieces.add(piece);
+        }
         if part == Part::OmittedLog {
             return Ok(());
         }
@@ -99,6 +104,7 @@ pub fn fill(env: &Env, source: impl Read, draft: &FolderDraft) -> Result<Summary
         replace_file(folder_of(&path), name.unwrap_or_default(), &file.content)
     };
     let summary = go_through(source, Some(content), &mut put)?;
+    pieces.finish()?;
     if let Some(omitted) = &summary.omitted_log {
         omitted.begin_successor(env, &log, summary.made)?;
     }

@@ -8,6 +8,7 @@ pub mod gateway_health;
 pub mod health;
 mod hsms;
 pub mod kmip_gateways;
+mod local_store;
 pub(crate) mod node;
 pub mod notices;
 pub(crate) mod readiness;
@@ -78,7 +79,7 @@ use crate::server::tamper::{Tamper, TamperOptions};
 use crate::server::unsealing::ByItself;
 use crate::services::CATALOG;
 
-pub use node::LOCAL_FOLDER;
+pub use local_store::plan_move_of_samples;
 pub use unsealing::{Fetching, Secrets, Unsealing};
 
 /// The pause before a key process that ended is started again: at first, and at most.
@@ -229,7 +230,7 @@ impl std::fmt::Display for StartError {
                 sensor.display()
             ),
             Self::HardwareDuringHold => out.write_str(
-                "the seal is held, and only a passphrase or shares end a hold; run \
+                "auto-unseal is blocked, and only a passphrase or shares end the block; run \
                  `strongroom unseal` without --slot",
             ),
             Self::SealReplaced => out.write_str("the journal has brought another hsm.seal; run `strongroom unseal` with one of its passphrases or shares"),
@@ -353,7 +354,7 @@ impl Server {
     /// this returns.
     pub async fn assemble(parts: Parts) -> Result<Arc<Self>, StartError> {
         node::refuse_copy(&parts).map_err(StartError::Node)?;
-        let local_engine = node::open_local_engine(&parts).map_err(StartError::Node)?;
+        let local_engine = local_store::open_engine(&parts).map_err(StartError::Node)?;
         if let Some(journal) = &parts.settings.journal {
             parts.engine.log_changes(Arc::clone(&journal.changes));
         }

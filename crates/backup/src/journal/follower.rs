@@ -18,6 +18,7 @@ use super::fault::{Fault, Flaw};
 use super::file::{JournalFile, MEMORY_BYTES_MAX, peek};
 use crate::journal::replayed::Replayed;
 use crate::link::Content;
+use crate::local_store;
 use crate::schedule::name::Name;
 
 /// The file that a standby is applying. Rows and seal change in separate steps, and the target may be
@@ -87,6 +88,8 @@ pub(crate) struct Pass<'p> {
     pub(crate) applied: Option<JournalFile>,
     /// The last backup or full file that it has applied.
     pub(crate) base: Option<String>,
+    /// Whether it also restores the local store of a backup.
+    pub(crate) wants_local_store: bool,
 }
 
 impl Follower {
@@ -140,6 +143,7 @@ impl Follower {
             keys,
             applied: None,
             base: None,
+            wants_local_store: false,
         }
     }
 
@@ -362,27 +366,41 @@ impl Pass<'_> {
         if !self.until.admits(number, file.summary.made) || file.link.content == Content::End {
             return Ok(false);
         }
-        let backup = match backup.filter(|_| file.link.content != Content::Full) {
-            Some(name) => {
-                let source = self
-                    .follower
-                    .archive
-                    .target
-                    .open(name)
-                    .map_err(Fault::Target)?;
-                let mut rows = self
-                    .follower
-                    .download(self.follower.archive.pulse.watch(source))?;
+        let follower = self.follower;
+        let open = |name| {
+            let source = follower.archive.target.open(name).map_err(Fault::Target)?;
+            Ok::<_, Fault>(follower.archive.pulse.watch(source))
+        };
+        let backup = match backup {
+            Some(name) if file.link.content != Content::Full => {
+                let mut rows = follower.download(open(name)?)?;
                 let (summary, _) =
                     peek(&mut rows).map_err(|it| Fault::of_file(name.as_str(), it))?;
                 if summary.position != file.summary.position {
                     return Err(Fault::File(name.as_str().to_owned(), Flaw::Foreign));
                 }
+                self.restore_local_store(|| {
+                    rows.rewind().map(|()| &mut rows).map_err(Fault::local)
+                });
                 Some((name, rows))
+            }
+            Some(name) => {
+                self.restore_local_store(|| open(name));
+                None
             }
             None => None,
         };
         self.apply(file, content, backup).map(|()| true)
+    }
+
+    fn restore_local_store<R: Read>(&self, open: impl FnOnce() -> Result<R, Fault>) {
+        let restore =
+            |source| local_store::restore(source, &self.follower.data).map_err(Fault::local);
+        if self.wants_local_store
+            && let Err(fault) = open().and_then(restore)
+        {
+            tracing::warn!(%fault, "cannot restore the CloudWatch samples of a backup");
+        }
     }
 
     fn fetch(

@@ -9,6 +9,7 @@ use strongroom_backup::takeover::note_move;
 use strongroom_base::Env;
 use strongroom_core::nodes::files::{NodeFile, Standing, read_other_lease};
 use strongroom_core::state::hold::MARKER_FILE;
+use strongroom_server::server::plan_move_of_samples;
 use strongroom_store::replica::transfer::{self, Closing, TransferError};
 use strongroom_store::{Engine, Sqlite, SqliteOptions};
 use strongroom_store_etcd::{Location, forget_members};
@@ -125,6 +126,9 @@ async fn move_store(
     }
     Destination::check(config.cluster.as_ref(), location).await?;
     let destination = Destination::connect(config.cluster.as_ref(), location)?;
+    if old.is_none() {
+        plan_move_of_samples(&config.data)?;
+    }
     let (file, rows) = destination.upload(&Env::system(), copy).await?;
     let switched = (close_old().await).and_then(|()| Ok(file.write(&config.data)?));
     if switched.is_err() {

@@ -5,11 +5,11 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
 use strongroom_aws::time::iso8601;
+use strongroom_backup::LOCAL_FOLDER;
 use strongroom_backup::journal::STAGED_FILE;
 use strongroom_backup::takeover::{CATCH_UP_FILE, COPIES_FOLDER};
 use strongroom_base::Env;
 use strongroom_core::domain::SEAL_FILE;
-use strongroom_server::server::LOCAL_FOLDER;
 use strongroom_server::server::erasure::{self, SLOT_KEY_PREFIX, files_starting_with, is_link};
 use strongroom_store::{Folder, FolderError, Kind};
 

@@ -66,6 +66,8 @@ impl CredentialUses {
 impl Usage for CredentialUsageRecord {
     type Key = String;
 
+    const TABLE: Table = Table::CredentialUsage;
+
     fn time(&self) -> Millis {
         self.time
     }

@@ -1,24 +1,29 @@
 //! When keys and credentials were last used: noted in memory by every use, and stored in batches. A
 //! use must never wait for this, so a crash loses what was noted since.
 
+mod deferred;
+
 use std::hash::Hash;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
+use minicbor::{Decode, Encode};
 use strongroom_audit::cloudtrail::owner_event_id;
 use strongroom_aws::kms::KeyLastUsageTrackingOperation as Operation;
 use strongroom_base::id::{AccountId, KeyId, Region};
 use strongroom_base::{Instant, UnixMillis};
-use strongroom_store::{Expect, StoreError};
+use strongroom_store::{Expect, StoreError, Table};
 
 use crate::failure::{Failure, Unreadable};
 use crate::state::State;
 use crate::storage::key::KeyName;
-use crate::storage::records::{KeyUsageRecord, Millis};
+use crate::storage::records::{KeyUsageRecord, Millis, Record};
 use crate::storage::repository::Changes;
 use crate::threads::sharded::{Sharded, locked};
 use crate::usage::turns::{Deadline, SHARD_ENTRIES_DEFERRED_MAX, Turns};
+
+pub use deferred::load as load_deferred;
 
 /// The time between two flushes.
 pub const FLUSH_SECONDS_MAX: Duration = Duration::from_secs(30);
@@ -34,9 +39,12 @@ const NODE_COMMIT_TIME_MAX: Duration = Duration::from_secs(3);
 pub const KEYS_PER_COMMIT: usize = 64;
 
 /// The record of a last use.
-pub trait Usage: Clone + PartialEq + Send + Sync {
+pub trait Usage: Record + Clone + PartialEq + Send + Sync {
     /// Identifies what was used.
-    type Key: Clone + Hash + Ord + Send + Sync;
+    type Key: Clone + Hash + Ord + Send + Sync + Encode<()> + for<'b> Decode<'b, ()>;
+
+    /// The table of these records.
+    const TABLE: Table;
 
     /// Returns the time of the use.
     fn time(&self) -> Millis;
@@ -66,6 +74,8 @@ pub struct LastUses<U: Usage = KeyUsageRecord> {
     added: Mutex<Vec<U::Key>>,
     /// Whether the last attempt to store first uses failed.
     has_failed: AtomicBool,
+    /// Held while the local store takes a copy.
+    saving: tokio::sync::Mutex<()>,
 }
 
 impl<U: Usage> Default for LastUses<U> {
@@ -77,6 +87,7 @@ impl<U: Usage> Default for LastUses<U> {
             dropped: AtomicU64::default(),
             added: Mutex::default(),
             has_failed: AtomicBool::default(),
+            saving: tokio::sync::Mutex::default(),
         }
     }
 }
@@ -231,13 +242,14 @@ pub async fn flush_if_due<U: Usage>(state: &State, uses: &LastUses<U>) -> Result
         return first;
     }
     warn_of_dropped(uses);
-    let shards = match state.records.has_journal() {
+    let saved = deferred::save(state, uses).await;
+    let shards = match matches!(saved, Ok(true)) {
         true => locked(&uses.turns).advance_slowly(uses.shard_sizes()),
         false => locked(&uses.turns).advance(uses.shard_sizes()),
     };
     let due = uses.keys.selected(shards);
     let stored = store_all(state, uses, &due, Deadline::default()).await;
-    first.and(stored).map(|()| true)
+    first.and(stored).and(saved).map(|_| true)
 }
 
 /// Brings all last uses to the store. Those of keys that are gone are dropped.
@@ -247,7 +259,11 @@ pub async fn flush<U: Usage>(
     deadline: Deadline,
 ) -> Result<(), Failure> {
     warn_of_dropped(uses);
-    store_all(state, uses, &uses.keys.all(), deadline).await
+    let stored = store_all(state, uses, &uses.keys.all(), deadline).await;
+    if let Err(failure) = deferred::save(state, uses).await {
+        tracing::warn!(%failure, "cannot update the local copy of the last uses");
+    }
+    stored
 }
 
 fn warn_of_dropped<U: Usage>(uses: &LastUses<U>) {
@@ -355,6 +371,8 @@ pub(crate) fn remove(state: &State, key: &KeyName, changes: Changes) -> Result<C
 
 impl Usage for KeyUsageRecord {
     type Key = KeyName;
+
+    const TABLE: Table = Table::KeyUsage;
 
     fn time(&self) -> Millis {
         self.time

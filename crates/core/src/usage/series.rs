@@ -28,6 +28,7 @@ pub mod flushing;
 pub mod noted;
 pub mod retention;
 mod sample;
+pub mod sharing;
 mod stored;
 pub mod time;
 

@@ -14,7 +14,7 @@ pub const FLUSH_ENTRIES_MIN: usize = 2_048;
 pub const SHARD_ENTRIES_DEFERRED_MAX: usize = 8_192;
 
 /// With a journal, only a buffer of up to this size is stored whole.
-const JOURNALED_ENTRIES_MAX: usize = 16;
+pub(super) const JOURNALED_ENTRIES_MAX: usize = 16;
 /// Of a larger one, one shard is stored in this many flushes.
 const JOURNALED_FLUSHES_PER_TURN: usize = 7;
 
@@ -68,9 +68,6 @@ impl Turns {
     /// As [`Self::advance`], for entries that a journal copies each time they are stored.
     pub(super) fn advance_slowly(&mut self, sizes: impl Iterator<Item = usize>) -> [bool; SHARDS] {
         let sizes = Vec::from_iter(sizes);
-        if sizes.iter().sum::<usize>() <= JOURNALED_ENTRIES_MAX {
-            return [true; SHARDS];
-        }
         self.flushes = (self.flushes + 1) % JOURNALED_FLUSHES_PER_TURN;
         let turn = (self.flushes == 0).then(|| {
             self.next = (self.next + 1) % SHARDS;
@@ -120,7 +117,6 @@ mod tests {
     fn with_a_journal_each_shard_of_a_busy_buffer_is_stored_once_an_hour() {
         let flushes = 3600 / crate::usage::last_use::FLUSH_SECONDS_MAX.as_secs();
         for (size, times) in [
-            (1, flushes..=flushes),
             (64, 1..=2),
             (SHARD_ENTRIES_DEFERRED_MAX + 1, flushes..=flushes),
         ] {

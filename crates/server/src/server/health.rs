@@ -167,7 +167,7 @@ fn of_records(kms: &Kms) -> Vec<Finding> {
         let remedy = "check the disk; stop the server, and remove the folder `local` from its data folder, \
                       which loses only CloudWatch samples and can repeat syslog events";
         let damage = kms.local_records().check_damage().into_iter();
-        findings.extend(damage.map(|found| found.condition.found(found.cause, remedy)));
+        findings.extend(damage.map(|found| Condition::JobFailing.found(found.cause, remedy)));
     } else if kms.settings.journal.is_some() {
         findings.push(Condition::JobFailing.found(
             "the folder `local` in the data folder could not be opened, so metrics enlarge the journal",

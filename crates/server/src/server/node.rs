@@ -20,9 +20,7 @@ use strongroom_core::state::hold::MARKER_FILE;
 use strongroom_hsm_api::command::{Fit, GetStoreKeys};
 use strongroom_service_cloudtrail::copies;
 use strongroom_service_cloudtrail::delivery;
-use strongroom_store::{
-    Engine, Folder, Kind, SealedStore, Sqlite, SqliteOptions, StoreKeys, Table,
-};
+use strongroom_store::{Engine, SealedStore, StoreKeys, Table};
 use tokio::sync::watch;
 
 use super::{Parts, Server, StartError, URGENT_FLUSH_TIME_MAX, key_process_failed, settle_within};
@@ -48,9 +46,6 @@ pub(super) const NO_ROLLBACK: &str = "a node's copy cannot be accepted, because 
     from the other nodes'; remove this node and join it again, or if it is the last one, run \
     `strongroom move --abandon-etcd --to sqlite` first";
 
-/// The folder of the records that only one server has, in its data folder.
-pub const LOCAL_FOLDER: &str = "local";
-
 /// Keeps a restored or copied data folder out of a cluster that may be its original. A hold thus
 /// begins only on a single server, before any job has started.
 pub(super) fn refuse_copy(parts: &Parts) -> io::Result<()> {
@@ -61,39 +56,6 @@ pub(super) fn refuse_copy(parts: &Parts) -> io::Result<()> {
         "the file {MARKER_FILE} marks this data folder as a copy, which must first run as a single \
          server; run `strongroom move --abandon-etcd --to sqlite`, and remove the [cluster] tables"
     )))
-}
-
-/// Opens the store of the records that change too often for etcd or a journal: metrics, and a node's
-/// position in the syslog stream. It is sealed, but not anchored, since no decision depends on it.
-pub(super) fn open_local_engine(parts: &Parts) -> io::Result<Option<Arc<dyn Engine>>> {
-    let path = parts.folder.path().join(LOCAL_FOLDER);
-    let is_wanted = parts.node.is_some() || parts.settings.journal.is_some();
-    // Any other folder of that name in a single server's data folder is not ours.
-    if !is_wanted && Folder::check(&path, Kind::Server).is_err() {
-        return Ok(None);
-    }
-    let failed = |error: &dyn std::fmt::Display| {
-        // The error's own remedy is meant for the main store.
-        let error = error.to_string();
-        let (cause, _) = error.split_once("; restore").unwrap_or((&error, ""));
-        io::Error::other(format!(
-            "{}: {cause}; it holds only this node's CloudWatch metrics and syslog position, so you can remove it",
-            path.display()
-        ))
-    };
-    let opened = Folder::open_or_create(&path, Kind::Server)
-        .map_err(|error| failed(&error))
-        .and_then(|folder| {
-            Sqlite::open(&folder, SqliteOptions::default()).map_err(|error| failed(&error))
-        });
-    match opened {
-        // A single server must also start on a full disk.
-        Err(error) if parts.node.is_none() => {
-            tracing::warn!(%error, "metrics go to the main store until the next start");
-            Ok(None)
-        }
-        opened => Ok(Some(Arc::new(opened?))),
-    }
 }
 
 impl Server {
@@ -175,16 +137,6 @@ impl Server {
             nodes,
             domain::sealed_store(keys().await?, replica, &self.env),
         ))
-    }
-
-    /// Opens the records that only this server has, if there are any.
-    pub(super) async fn open_local_records(&self, kms: &Kms) -> Result<(), StartError> {
-        if let Some(engine) = &self.local_engine {
-            let keys = self.key_process.call(&GetStoreKeys {}).await;
-            let keys = keys.map_err(key_process_failed)?;
-            kms.keep_locally(domain::sealed_store(keys, Arc::clone(engine), &self.env));
-        }
-        Ok(())
     }
 
     /// Has `kms` take part in the cluster.

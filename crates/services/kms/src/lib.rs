@@ -179,7 +179,7 @@ const DIFFERENCES: &[(&str, &str)] = &[
     ),
     (
         "GetKeyLastUsage",
-        "After a crash, uses from the last 30 seconds may be missing, from eight minutes with more than 2,048 busy keys, or from an hour with a backup journal and more than 16. Uses are also dropped while about 196,000 keys await recording.",
+        "After a crash, uses from the last 30 seconds may be missing, or from eight minutes with more than 2,048 busy keys. Uses are also dropped while about 196,000 keys await recording.",
     ),
     (
         "ListKeys",

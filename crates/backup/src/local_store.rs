@@ -1,0 +1,139 @@
+//! Carries a single server's local store, with its CloudWatch samples, inside a backup. No fault of
+//! that store may keep the keys from being backed up or restored.
+//!
+//! Its rows form a nested backup, which is cut into pieces. Version 0.4.0 refuses a backup with an
+//! unknown file, so each piece has the name of the HSM roster. The real roster follows, and replaces
+//! them in a restore by that version.
+
+use std::fs::{self, File};
+use std::io::{self, BufReader, BufWriter, Read, Seek, Write};
+use std::path::Path;
+
+use strongroom_core::nodes::files::NODE_FILE;
+use strongroom_service_cloudhsm::hsm_hosting::roster;
+use strongroom_store::{
+    BackupFault, BackupFile, BackupReader, BackupWriter, Folder, FolderDraft, Head, Kind, Snapshot,
+    make_store,
+};
+
+use crate::making::NotMade;
+use crate::reading::NotRead;
+
+/// The folder of the records that only one server has, in its data folder.
+pub const LOCAL_FOLDER: &str = "local";
+
+/// Begins each piece.
+const TITLE: &[u8] = b"strongroom-local 1\n";
+
+/// Collects the pieces of a backup for the data folder `data`.
+pub(crate) struct Pieces<'p> {
+    data: &'p Path,
+    spool: Option<File>,
+}
+
+/// Turns each write into a piece of the outer backup.
+struct PieceWriter<'w> {
+    writer: &'w mut BackupWriter,
+    out: &'w mut dyn Write,
+}
+
+/// Returns the rows of the local store in `data`, unless it has none or belongs to a node.
+pub(crate) fn snapshot(data: &Path) -> Option<Snapshot> {
+    let folder = data.join(LOCAL_FOLDER);
+    if data.join(NODE_FILE).exists() || Folder::check(&folder, Kind::Server).is_err() {
+        return None;
+    }
+    Snapshot::take(&folder)
+        .inspect_err(|error| tracing::warn!(%error, "the backup omits the folder `local`"))
+        .ok()
+        .filter(|snapshot| snapshot.inventory().rows > 0)
+}
+
+/// Adds `snapshot` to the backup with `head`, after its rows.
+pub(crate) fn write(
+    writer: &mut BackupWriter,
+    out: &mut dyn Write,
+    head: Head,
+    snapshot: &Snapshot,
+) -> io::Result<()> {
+    let store = snapshot.inventory().clone();
+    let pieces = &mut BufWriter::new(PieceWriter { writer, out });
+    let mut nested = BackupWriter::begin(pieces, &Head { store, ..head })?;
+    match snapshot.read(|row| nested.row(pieces, row).map_err(NotMade::Write)) {
+        Ok(()) => {
+            nested.end_rows(pieces)?;
+            nested.finish(pieces)?;
+        }
+        Err(NotMade::Write(error)) => return Err(error),
+        // A restore skips the unfinished copy.
+        Err(error) => tracing::warn!(%error, "the backup omits the folder `local`"),
+    }
+    pieces.flush()
+}
+
+/// Restores only the local store of the backup in `source` into the data folder `data`.
+pub(crate) fn restore(source: impl Read, data: &Path) -> Result<(), NotRead> {
+    let (mut reader, mut pieces) = (
+        BackupReader::open(BufReader::new(source))?,
+        Pieces::new(data),
+    );
+    reader.changes(|_| Ok::<_, BackupFault>(()))?;
+    while let Some(piece) = reader.file()?.as_ref().and_then(piece_in) {
+        pieces.add(piece)?;
+    }
+    pieces.finish()
+}
+
+/// Returns the content of `file`, if that is a piece.
+pub(crate) fn piece_in(file: &BackupFile) -> Option<&[u8]> {
+    file.content
+        .strip_prefix(TITLE)
+        .filter(|_| file.name == roster::FILE)
+}
+
+impl<'p> Pieces<'p> {
+    pub(crate) fn new(data: &'p Path) -> Self {
+        Self { data, spool: None }
+    }
+
+    pub(crate) fn add(&mut self, piece: &[u8]) -> io::Result<()> {
+        let spool = match &mut self.spool {
+            Some(spool) => spool,
+            empty => empty.insert(tempfile::tempfile_in(self.data)?),
+        };
+        spool.write_all(piece)
+    }
+
+    /// Creates the local store, in place of that of an earlier backup.
+    pub(crate) fn finish(self) -> Result<(), NotRead> {
+        let Some(mut spool) = self.spool else {
+            return Ok(());
+        };
+        let folder = self.data.join(LOCAL_FOLDER);
+        if folder.try_exists()? {
+            fs::remove_dir_all(&folder)?;
+        }
+        spool.rewind()?;
+        let mut reader = BackupReader::open(BufReader::new(spool))?;
+        let (draft, inventory) = (FolderDraft::begin(&folder)?, reader.head().store.clone());
+        match make_store(draft.content(), &inventory, |put| {
+            reader.rows(|row| Ok::<_, NotRead>(put(row)?))
+        }) {
+            Ok(()) => Ok(draft.finish(Kind::Server)?),
+            Err(NotRead::Backup(BackupFault::Cut { .. })) => Ok(()),
+            Err(error) => Err(error),
+        }
+    }
+}
+
+impl Write for PieceWriter<'_> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.writer
+            .file(self.out, roster::FILE, &[TITLE, bytes].concat())?;
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}

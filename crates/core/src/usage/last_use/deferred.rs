@@ -1,0 +1,88 @@
+//! With a journal, the uses of many busy keys reach the main store only once an hour. A copy of the
+//! buffer in the local store keeps a crash or a backup from missing them.
+
+use minicbor::{Decode, Encode};
+use strongroom_store::{Expect, Name, Table};
+
+use super::{LastUses, Usage};
+use crate::failure::Failure;
+use crate::state::State;
+use crate::storage::records::Record;
+use crate::storage::repository::{Changes, Repository};
+use crate::threads::aside::aside;
+use crate::threads::sharded::SHARDS;
+use crate::usage::turns::JOURNALED_ENTRIES_MAX;
+
+/// So many uses fit in one record.
+const USES_PER_PAGE: usize = 512;
+
+#[derive(Encode, Decode)]
+struct Page<K, U>(#[n(0)] Vec<(K, U)>);
+
+impl<U: Usage> Record for Page<U::Key, U> {}
+
+/// Returns the copied uses to the buffer. A damaged page has its own condition.
+pub fn load<U: Usage>(state: &State, uses: &LastUses<U>) -> Result<(), Failure> {
+    let (local, mut after) = (state.local_records(), None);
+    while let Some(page) = local.read_next::<Page<U::Key, U>>(
+        Table::DeferredUses,
+        &[&[U::TABLE.number()]],
+        &mut after,
+    )? {
+        for (key, used) in page.into_iter().flat_map(|Page(entries)| entries) {
+            uses.note_with(
+                &key,
+                used.time(),
+                || used.clone(),
+                |known| known.clone_from(&used),
+            );
+        }
+    }
+    Ok(())
+}
+
+/// Copies the buffer if storing it would enlarge the journal, and otherwise removes any copy.
+/// Returns whether there is one.
+pub(super) async fn save<U: Usage>(state: &State, uses: &LastUses<U>) -> Result<bool, Failure> {
+    if state.earlier_records().is_none() {
+        return Ok(false);
+    }
+    let (local, _saving) = (state.local_records(), uses.saving.lock().await);
+    let is_wanted = state.records.has_journal() && uses.count() > JOURNALED_ENTRIES_MAX;
+    if !is_wanted && !local.has_any(Table::DeferredUses, &[&[U::TABLE.number()]])? {
+        return Ok(false);
+    }
+    for shard in (0_u8..).take(SHARDS) {
+        aside().await;
+        let selection = std::array::from_fn(|index| is_wanted && index == usize::from(shard));
+        if let Some(changes) = replace_pages(local, shard, &uses.keys.selected(selection))? {
+            local.commit(changes).await?;
+        }
+    }
+    Ok(is_wanted)
+}
+
+/// Returns the changes, if any, that make the pages of `shard` equal to `entries`.
+fn replace_pages<U: Usage>(
+    local: &Repository,
+    shard: u8,
+    entries: &[(U::Key, U)],
+) -> Result<Option<Changes>, Failure> {
+    let (mut pages, mut changes) = (entries.chunks(USES_PER_PAGE), None::<Changes>);
+    for number in 0..=u8::MAX {
+        let name = Name::new(
+            Table::DeferredUses,
+            &[&[U::TABLE.number()], &[shard, number]],
+        );
+        let (expect, stored) = local.read_replaceable::<Page<U::Key, U>>(&name)?;
+        changes = Some(match (pages.next(), expect) {
+            (Some(page), _) if stored.is_some_and(|Page(stored)| stored == page) => continue,
+            (Some(page), _) => changes
+                .unwrap_or_default()
+                .put(name, expect, &Page(page.to_vec())),
+            (None, Expect::At(version)) => changes.unwrap_or_default().delete(name, version),
+            (None, Expect::Absent) => break,
+        });
+    }
+    Ok(changes)
+}
