@@ -1,16 +1,14 @@
 """`strongroom recover` brings a lost server back in one command, and `--drill` rehearses that."""
 
 import json
-import os
 import pathlib
-import pty
 import shutil
 import socket
-import subprocess
 
 import pytest
 from journal_site import Site, assert_decrypts, destroy, encrypt, journal, keys, new_key, wait, wait_for_copy
 from nodes import Node
+from recovering import agree_on_terminal
 
 SECRET = ("--secret-file", "../secret")
 
@@ -47,18 +45,8 @@ def test_a_terminal_is_asked_for_the_shares_and_once_to_agree(site: Site) -> Non
     destroy(node)
     auto_unseal, node.settings["seal"] = node.settings["seal"], {}
     node.configure()
-    terminal, device = pty.openpty()
-    words = [node.program, "recover", "--config", "server.toml"]
-    with subprocess.Popen(words, cwd=node.folder, stdin=device, stderr=device, stdout=subprocess.PIPE) as command:
-        os.close(device)
-        shares = [(b"Share: ", share) for share in (site.folder / "secret").read_bytes().split()]
-        for prompt, answer in [*shares, (b"Recover? [y/N]", b"y")]:
-            shown = b""
-            while prompt not in shown:
-                shown += os.read(terminal, 4096)
-            os.write(terminal, answer + b"\r")
-        assert b"The server is recovered" in command.communicate()[0]
-    os.close(terminal)
+    words = ["recover", "--config", "server.toml"]
+    assert "The server is recovered" in agree_on_terminal(node, words, b"Recover? [y/N]")
     node.settings["seal"] = auto_unseal
     node.configure()
     assert_in_service(node, ciphertext)
@@ -114,9 +102,7 @@ def test_a_recovery_of_the_past_lists_what_it_discards(site: Site) -> None:
 def test_histories_that_ran_side_by_side_need_a_choice(site: Site) -> None:
     main = site.begin(site.single("a"))
     recover(site.single("b"))
-    resumed = site.files()[-1].stat().st_mtime
-    folder = site.target / journal(main)["name"]
-    wait(main, lambda: new_key(main) and folder.stat().st_mtime > resumed + 2)
+    new_key(main)
     assert "--journal NAME" in recover(site.single("c"), status=1)
 
 
@@ -158,11 +144,11 @@ def test_a_drill_notices_the_keys_that_an_earlier_recovery_missed(site: Site) ->
     recover(node)
     for file, aside in tail.items():
         aside.rename(file)
-    assert "may have keys and revocations" in recover(node, "--drill", status=1)
+    assert "no journal is known to continue all others" in recover(node, "--drill", status=1)
 
-    other = site.single("b")
-    assert "add --keep" in recover(other, status=1)
-    recover(other, "--keep", "journal")
+    other, newest = site.single("b"), ("--journal", site.files()[-1].parent.name)
+    assert "add --keep" in recover(other, *newest, status=1)
+    recover(other, *newest, "--keep", "journal")
     assert_in_service(other, ciphertext)
 
 
@@ -176,3 +162,61 @@ def test_an_unreadable_history_hides_no_other(site: Site) -> None:
     assert "--journal NAME" in recover(node, "--drill", status=1)
     for choice in (["--journal", site.files()[-1].parent.name], [max(site.target.glob("*.backup")).name]):
         assert "succeeded" in recover(node, "--drill", *choice)
+
+
+def spoil(file: pathlib.Path, flaw: str) -> None:
+    """Not even root can read a folder as a file, or follow a link to itself."""
+    match flaw:
+        case "empty":
+            file.write_bytes(b"")
+        case "unreadable":
+            file.unlink()
+            file.mkdir()
+        case _:
+            shutil.rmtree(file.parent)
+            file.parent.symlink_to(file.parent.name)
+
+
+@pytest.mark.parametrize("flaw", ["empty", "unreadable"])
+def test_the_files_before_a_bad_last_one_are_recovered(site: Site, flaw: str) -> None:
+    node = site.begin(site.single("a"))
+    ciphertext = encrypt(node, new_key(node))
+    new_key(node)
+    destroy(node)
+    spoil(last := site.files()[-1], flaw)
+    (site.target / "journal-notes").write_text("no journal")
+    assert last.name in node.command("backup", "list")
+    point = f"--until {int(last.stem) - 1} --journal {last.parent.name}"
+    assert point in recover(node, status=1)
+    recover(node, *point.split())
+    assert_in_service(node, ciphertext)
+
+
+@pytest.mark.parametrize("flaw", ["empty", "unreadable", "unlisted"])
+@pytest.mark.parametrize("history", ["own", "later"])
+def test_only_an_operator_does_without_the_end_of_a_journal(site: Site, history: str, flaw: str) -> None:
+    node = site.begin(site.single("a"))
+    node.stop()
+    node.command("backup", "create", "saved")
+    if history == "later":
+        shutil.rmtree(node.data)
+        recover(node)
+    node.start()
+    ciphertext = encrypt(node, new_key(node))
+    new_key(node)
+    destroy(node)
+    spoil(last := site.files()[-1], flaw)
+
+    assert last.parent.name in recover(node, "saved", status=1)
+    if flaw == "unlisted":
+        assert "--keep store" in recover(node, "saved", "--keep", "journal", status=1)
+        recover(node, "saved", "--keep", "store")
+    else:
+        recover(node, "saved", "--keep", "journal")
+        assert_in_service(node, ciphertext)
+
+
+def test_a_newest_history_without_a_journal_is_the_default(site: Site) -> None:
+    site.begin(site.single("a")).stop()
+    recover(node := site.single("b", journal="off"))
+    assert max(site.target.glob("*.backup"), key=lambda file: file.stat().st_mtime).name in recover(node, "--drill")

@@ -5,7 +5,7 @@ import re
 import shutil
 
 import pytest
-from journal_site import Site, destroy, keys, new_key, wait
+from journal_site import Site, destroy, keys, new_key, wait, wait_for_copy
 from recovering import lost, recover
 
 
@@ -23,7 +23,8 @@ def test_a_bad_file_is_reported_and_bridged(site: Site, is_readable: bool) -> No
     assert damaged.name in main.command("backup", "verify", status=1)
 
     main.start()
-    main.reports("backup_damaged", damaged.name, "delete it")
+    main.reports("backup_damaged", damaged.name, "delete it" if is_readable else "read that file")
+    assert "journal_failing" not in main.command("status")
     assert re.search(r"\nstrongroom_backup_restorable_timestamp_seconds [1-9]", main.monitor("/metrics"))
     [history] = json.loads(main.command("backup", "list", "--json"))["histories"]
     before, after = history["restorable"]
@@ -83,3 +84,23 @@ def test_deleted_keys_and_secrets_are_listed_with_a_backup_that_has_them(site: S
     recover(node, key, "--from", found[0]["backup"])
     printed = node.command(*listing, "--from", "saved")
     assert secret in printed and key not in printed
+
+
+def test_a_secret_that_no_backup_has_is_listed_with_its_journal_file(site: Site) -> None:
+    node = site.begin(site.single("a"))
+    secrets = node.connect("secretsmanager")
+    arn = secrets.create_secret(Name="brief", SecretString="first")["ARN"]
+    secrets.put_secret_value(SecretId=arn, SecretString="last")
+    secrets.delete_secret(SecretId=arn, ForceDeleteWithoutRecovery=True)
+    wait_for_copy(node)
+    [_, line] = node.command("backup", "recover", "--list", "--secret-file", "../secret").splitlines()
+    recover(node, line.split()[0], *line.split()[-4:])
+    secrets.restore_secret(SecretId=arn)
+    assert secrets.get_secret_value(SecretId=arn)["SecretString"] == "last"
+
+
+@pytest.mark.parametrize("site", ["folder", "bucket"], indirect=True)
+def test_a_scheduled_backup_is_verified_by_its_name(site: Site) -> None:
+    node = site.begin(site.single("a"))
+    printed = node.command("backup", "verify", node.status()["backup"]["last"]["name"], "--secret-file", "../secret")
+    assert "opens the backup" in printed and "intact" in printed

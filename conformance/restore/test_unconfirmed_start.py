@@ -45,6 +45,12 @@ def revert_and_lose_target(site: Site, node: Node) -> pathlib.Path:
     return site.target.rename(site.folder / "lost")
 
 
+def lose_changes(site: Site, node: Node, key: str) -> tuple[Changes, pathlib.Path]:
+    """Makes changes that only the returned folder then has."""
+    take_snapshot(node)
+    return Changes(node, key), revert_and_lose_target(site, node)
+
+
 def change_target(site: Site, node: Node, name: str) -> None:
     site.target = site.target.with_name(name)
     node.settings["backup"]["folder"] = str(site.target)
@@ -59,9 +65,7 @@ def start_unconfirmed(site: Site, node: Node) -> None:
 
 def assert_does_not_confirm(site: Site, main: Node, key: str, outdated: pathlib.Path) -> None:
     """Reverts the server, and copies back first the files of `outdated`, and then the lost ones."""
-    take_snapshot(main)
-    changes = Changes(main, key)
-    lost = revert_and_lose_target(site, main)
+    changes, lost = lose_changes(site, main, key)
 
     start_unconfirmed(site, main)
     shutil.copytree(outdated, site.target, dirs_exist_ok=True)
@@ -72,10 +76,7 @@ def assert_does_not_confirm(site: Site, main: Node, key: str, outdated: pathlib.
 
 def test_another_path_does_not_confirm_a_reverted_store(site: Site) -> None:
     main = site.begin(site.single("a"))
-    key = new_key(main)
-    take_snapshot(main)
-    changes = Changes(main, key)
-    lost = revert_and_lose_target(site, main)
+    changes, lost = lose_changes(site, main, new_key(main))
 
     change_target(site, main, "other")
     start_unconfirmed(site, main)
@@ -159,10 +160,7 @@ def test_a_stale_copy_of_the_target_does_not_confirm_a_reverted_store(site: Site
 
 def test_resume_is_refused_until_the_files_are_in_place(site: Site) -> None:
     main = site.begin(site.single("a"))
-    key = new_key(main)
-    take_snapshot(main)
-    changes = Changes(main, key)
-    lost = revert_and_lose_target(site, main)
+    changes, lost = lose_changes(site, main, new_key(main))
 
     start_unconfirmed(site, main)
     shutil.copytree(lost, site.target / "misplaced")
@@ -216,10 +214,7 @@ def test_a_node_that_never_led_does_not_confirm_a_reverted_cluster(site: Site) -
 
 def test_a_second_revert_does_not_forget_an_unconfirmed_start(site: Site) -> None:
     main = site.begin(site.single("a"))
-    key = new_key(main)
-    take_snapshot(main)
-    changes = Changes(main, key)
-    lost = revert_and_lose_target(site, main)
+    changes, lost = lose_changes(site, main, new_key(main))
     start_unconfirmed(site, main)
 
     revert(main)
@@ -230,17 +225,14 @@ def test_a_second_revert_does_not_forget_an_unconfirmed_start(site: Site) -> Non
     revert(main)
     shutil.copytree(lost, site.target, dirs_exist_ok=True)
     main.start()
-    assert key_state(main, key) == "Disabled"
+    assert key_state(main, changes.revoked) == "Disabled"
     main.command(*remedy(main, "restore_hold"), "--yes")
     changes.assert_recovered(main)
 
 
 def test_files_that_return_after_a_mistaken_confirmation_hold_the_server(site: Site) -> None:
     main = site.begin(site.single("a"))
-    key = new_key(main)
-    take_snapshot(main)
-    changes = Changes(main, key)
-    lost = revert_and_lose_target(site, main)
+    changes, lost = lose_changes(site, main, new_key(main))
     start_unconfirmed(site, main)
     main.command("resume", "--keep", "store", "--yes")
 
@@ -332,9 +324,7 @@ def test_a_snapshot_from_before_the_journal_notices_an_emptied_target(site: Site
     key = new_key(main)
     main.settings["backup"]["journal"] = "required"
     main.configure()
-    take_snapshot(main)
-    changes = Changes(main, key)
-    lost = revert_and_lose_target(site, main)
+    changes, lost = lose_changes(site, main, key)
     start_unconfirmed(site, main)
     shutil.copytree(lost, site.target, dirs_exist_ok=True)
     changes.recover(main)

@@ -1,7 +1,10 @@
 """Loses keys and secrets of a production server, and brings them back with `backup recover`."""
 
 import contextlib
+import os
+import pty
 import shutil
+import subprocess
 from collections.abc import Iterator
 
 import dev_server
@@ -20,6 +23,24 @@ def recover(node: Node, name: str, *options: str, status: int = 0) -> str:
     source = options or ("--from", "saved")
     authority = ("--reason", REASON, "--secret-file", "../secret")
     return node.command("backup", "recover", name, *source, *authority, status=status)
+
+
+def agree_on_terminal(node: Node, words: list[str], question: bytes) -> str:
+    """Runs a command, types each share and then yes, and returns its standard output."""
+    terminal, device = pty.openpty()
+    with subprocess.Popen(
+        [node.program, *words], cwd=node.folder, stdin=device, stderr=device, stdout=subprocess.PIPE
+    ) as command:
+        os.close(device)
+        shares = [(b"Share: ", share) for share in (node.nodes.folder / "secret").read_bytes().split()]
+        for prompt, answer in [*shares, (question, b"y")]:
+            shown = b""
+            while prompt not in shown:
+                shown += os.read(terminal, 4096)
+            os.write(terminal, answer + b"\r")
+        printed = command.communicate()[0]
+    os.close(terminal)
+    return printed.decode()
 
 
 @contextlib.contextmanager

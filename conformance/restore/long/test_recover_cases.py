@@ -2,9 +2,7 @@
 
 import datetime
 import os
-import pty
 import shlex
-import subprocess
 
 import pytest
 from authorities import Authority
@@ -17,7 +15,7 @@ from key_stores import HOST, Store, patient, proxy_settings
 from moved_clock import MovedClock
 from nodes import Node, credentials_in
 from pages import block, free_ports
-from recovering import back_up, create_key, in_europe, lost, recover, state
+from recovering import agree_on_terminal, back_up, create_key, in_europe, lost, recover, state
 
 OAEP = "RSAES_OAEP_SHA_256"
 
@@ -27,7 +25,7 @@ def node(site: Site) -> Node:
     return site.begin(site.single("a", journal="off"))
 
 
-def test_the_command_of_the_guide_asks_for_each_share(site: Site, node: Node) -> None:
+def test_the_command_of_the_guide_asks_for_each_share(node: Node) -> None:
     kms = node.connect("kms")
     with lost(node):
         key = new_key(node)
@@ -35,19 +33,7 @@ def test_the_command_of_the_guide_asks_for_each_share(site: Site, node: Node) ->
     (node.folder / "saved").rename(node.folder / "nightly.backup")
     (node.folder / "strongroom.toml").symlink_to("server.toml")
     _, *words = shlex.split(block("docs/operations/recover-key.md", "strongroom backup recover"))
-    terminal, device = pty.openpty()
-    with subprocess.Popen(
-        [node.program, *words], cwd=node.folder, stdin=device, stderr=device, stdout=subprocess.PIPE
-    ) as command:
-        os.close(device)
-        shares = [(b"Share: ", share) for share in (site.folder / "secret").read_bytes().split()]
-        for prompt, answer in [*shares, (b"[y/N]", b"y")]:
-            shown = b""
-            while prompt not in shown:
-                shown += os.read(terminal, 4096)
-            os.write(terminal, answer + b"\r")
-        assert command.communicate()[0].decode() == f"{key}\n"
-    os.close(terminal)
+    assert agree_on_terminal(node, words, b"[y/N]") == f"{key}\n"
     assert state(kms, key) == "Disabled"
 
 

@@ -88,9 +88,7 @@ pub struct Period {
 pub struct Index {
     /// The scheduled backups, by domain and history, and then the oldest first.
     pub backups: Vec<Name>,
-    /// Whether any journal has a file.
-    pub has_journal: bool,
-    /// The backups and journals of which not even the domain can be read.
+    /// Describes the backups and journals of which not even the domain can be read.
     illegible: Vec<String>,
     series: BTreeSet<Series>,
 }
@@ -143,10 +141,9 @@ impl Index {
     fn read(target: &Arc<dyn Target>) -> io::Result<Self> {
         let mut index = Self::default();
         for (name, end) in JournalEnd::read_all(target)? {
-            index.has_journal = true;
             match end {
-                Some(end) => index.series.extend([end.archive.series]),
-                None => index.illegible.push(name),
+                Ok(end) => index.series.extend([end.archive.series]),
+                Err(cause) => index.illegible.push(format!("{name} {cause}")),
             }
         }
         let mut names = target.journals().names("strongroom-")?;
@@ -174,7 +171,11 @@ impl Index {
             }
         }
         illegible.retain(|text| index.parse(text).is_none());
-        index.illegible.extend(illegible);
+        index.illegible.extend(
+            illegible
+                .iter()
+                .map(|name| format!("{name} is not legible")),
+        );
         index.backups = names.iter().filter_map(|text| index.parse(text)).collect();
         index
             .backups
@@ -196,27 +197,23 @@ impl Contents {
         let mut contents = Self {
             target: target.to_string(),
             histories: Vec::new(),
-            faults: index
-                .illegible
-                .iter()
-                .map(|name| format!("{name} is not legible"))
-                .collect(),
+            faults: index.illegible,
         };
         for series in index.series {
-            contents
-                .add(&Archive::new(target, series), scope)
-                .map_err(|fault| {
-                    format!(
-                        "{target} cannot be read: {fault}\n  {}",
-                        fault.remedy(&**target)
-                    )
-                })?;
+            // One history must not hide the others.
+            let archive = Archive::new(target, series);
+            if let Err(fault) = contents.add(&archive, scope) {
+                let (name, remedy) = (&archive.name, fault.remedy(&**target));
+                contents.faults.push(format!(
+                    "the history of {name} cannot be read: {fault}; {remedy}"
+                ));
+            }
         }
         Ok(contents)
     }
 
     fn add(&mut self, archive: &Archive, scope: Scope) -> Result<(), Fault> {
-        let survey = Survey::of(archive, scope)?;
+        let survey = Survey::of(archive, scope, None)?;
         let backups = survey.backups.iter().rev().map(|name| StoredBackup {
             name: name.as_str().to_owned(),
             time: iso8601(name.time()),

@@ -15,14 +15,15 @@ mod pulse;
 pub(crate) mod relocation;
 pub(crate) mod replayed;
 pub(crate) mod restoring;
+mod rows;
 pub(crate) mod standby;
 pub(crate) mod status;
 mod writer;
 
-pub use choice::competing_journals;
 pub use follower::{STAGED_FILE, Until};
 pub use replayed::{Replayed, apply_intents};
 pub use restoring::{Request, Restored, fill, newer_than};
+pub use rows::{Written, read_rows};
 pub use standby::{Lag, StandbyWorker};
 pub use status::JournalStatus;
 pub use writer::Writer;

@@ -14,6 +14,9 @@ use strongroom_store::{BackupFault, BackupReader, BackupWriter, Snapshot};
 /// How long a backup waits for the journal's snapshot, and then for its file.
 const WAIT_MAX: Duration = Duration::from_secs(30);
 
+/// The most other histories that a file names. Their own files name earlier ones.
+const SETTLED_MAX: usize = 4;
+
 /// The rows of a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 #[cbor(index_only)]
@@ -70,9 +73,16 @@ pub(super) struct Link {
     /// Present if the history began at a start without the end of the former one.
     #[n(13)]
     pub(super) branch: Option<BranchState>,
+    /// The last changes of the newest other histories that the store has adopted or discarded.
+    #[n(14)]
+    pub(super) settled: Option<[Option<Point>; SETTLED_MAX]>,
 }
 
 impl Link {
+    pub(super) fn settled_changes(&self) -> impl Iterator<Item = Point> + use<> {
+        self.settled.into_iter().flatten().flatten()
+    }
+
     /// Returns the position of a snapshot with `sequence` in the writer's span.
     pub(super) fn progress(&self, sequence: u64) -> Progress {
         match self.cluster {
@@ -169,6 +179,7 @@ mod tests {
             index: None,
             retaken_from: None,
             branch: None,
+            settled: None,
             cluster: Some(([5; 16], Position { index: 6, term: 7 })),
         };
         let expected = format!(

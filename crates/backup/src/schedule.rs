@@ -8,7 +8,7 @@ mod bucket;
 mod fault;
 pub(super) mod folder;
 pub(super) mod name;
-mod series;
+pub(crate) mod series;
 mod source;
 pub(crate) mod status;
 pub(super) mod target;

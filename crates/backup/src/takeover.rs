@@ -29,7 +29,7 @@ pub(crate) use copy::remove_copies;
 pub use losses::{Listing, Losses};
 pub use resume::Review;
 pub use store_progress::note_move;
-pub(crate) use subject::{Subject, own_history};
+pub(crate) use subject::{Subject, own_history, settled_changes};
 
 use crate::Backups;
 use crate::journal::fault::Fault;

@@ -16,6 +16,7 @@ use crate::journal::archive::Archive;
 use crate::journal::fault::{Fault, Flaw};
 use crate::making::read_domain;
 use crate::schedule::Series;
+use crate::schedule::unreadable::Obstacle;
 use crate::takeover::own_history;
 use crate::{Backups, disk};
 
@@ -60,6 +61,7 @@ pub(crate) struct Advice {
 struct Stored {
     archive: Archive,
     file: Option<u64>,
+    full_file: u64,
     backup: Option<String>,
 }
 
@@ -70,6 +72,16 @@ struct Pass {
     pause: Duration,
     /// The file from which the journal was complete, and when it was last listed.
     chain: Option<(u64, Moment)>,
+}
+
+/// The reason for a read-back.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Occasion {
+    Schedule,
+    /// The scheduler has just stored and verified a backup.
+    NewBackup,
+    /// A full file may have bridged the damage that the last one found.
+    Bridge,
 }
 
 /// Checks on a schedule that the target restores.
@@ -123,9 +135,11 @@ impl Backups {
             .clone()
             .filter(|(name, ..)| *name == archive.name);
         let file = last_file.map(|(_, number, _)| number);
+        let full_file = self.report().full_file;
         (file.is_some() || (backup.is_some() && self.journal.is_none())).then_some(Stored {
             archive,
             file,
+            full_file,
             backup,
         })
     }
@@ -143,8 +157,8 @@ impl Worker for Checker {
                 (self.last, self.backups.report().read_back.finding) = (None, None);
             }
             Some(stored) => {
-                if self.is_due(&stored).await {
-                    self.last = Some(self.check(stored).await);
+                if let Some(occasion) = self.occasion(&stored).await {
+                    self.last = Some(self.check(stored, occasion).await);
                 }
             }
         }
@@ -153,16 +167,18 @@ impl Worker for Checker {
 }
 
 impl Checker {
-    async fn is_due(&mut self, stored: &Stored) -> bool {
+    async fn occasion(&mut self, stored: &Stored) -> Option<Occasion> {
         let clock = &*self.backups.site.env.clock;
         let is_current = |last: &&mut Pass| {
             last.stored.archive.series == stored.archive.series
-                && last.stored.backup == stored.backup
                 && last.ended.age(clock) < last.pause
         };
         let Some(last) = self.last.as_mut().filter(is_current) else {
-            return true;
+            return Some(Occasion::Schedule);
         };
+        if last.stored.backup != stored.backup {
+            return Some(Occasion::NewBackup);
+        }
         match (&mut last.chain, stored.file) {
             (Some((first, listed)), Some(file)) if listed.age(clock) >= LISTING_INTERVAL => {
                 let first = *first;
@@ -171,21 +187,26 @@ impl Checker {
                     .archive
                     .run(move |archive| archive.extent(first))
                     .await;
-                !extent.is_ok_and(|extent| {
+                let is_complete = extent.is_ok_and(|extent| {
                     extent.reaches(extent.numbers.last().map_or(file, |last| file.max(*last)))
-                })
+                });
+                (!is_complete).then_some(Occasion::Schedule)
             }
-            _ => false,
+            (None, _) if last.stored.full_file != stored.full_file => Some(Occasion::Bridge),
+            _ => None,
         }
     }
 
-    async fn check(&mut self, stored: Stored) -> Pass {
+    async fn check(&mut self, stored: Stored, occasion: Occasion) -> Pass {
         let (archive, clock) = (&stored.archive, &*self.backups.site.env.clock);
         self.backups.locate_target().await;
-        let sound = match self.survey(&stored).await {
+        let sound = match self.survey(&stored, occasion).await {
             Ok(survey) => {
                 let is_sound = stored.is_reached_by(&survey);
-                self.backups.report().read_back = stored.judge(&survey, clock.now());
+                let mut read_back = stored.judge(&survey, clock.now());
+                // A target that damages every file gets the next full one only after the back-off.
+                read_back.advice.take_if(|_| occasion == Occasion::Bridge);
+                self.backups.report().read_back = read_back;
                 is_sound.then_some(survey)
             }
             Err(fault) => {
@@ -198,7 +219,12 @@ impl Checker {
         let pause = match &sound {
             Some(survey) => {
                 self.backoff.reset();
+                let least = match &self.last {
+                    Some(last) if occasion == Occasion::NewBackup => last.pause,
+                    _ => Duration::ZERO,
+                };
                 Duration::from_secs(survey.files_read + survey.bytes_read / BYTES_PER_SECOND)
+                    .max(least)
                     .clamp(PAUSE_MIN, PAUSE_MAX)
             }
             None => self.backoff.after_failure(2 * TICK, LISTING_INTERVAL),
@@ -215,14 +241,18 @@ impl Checker {
         }
     }
 
-    async fn survey(&self, stored: &Stored) -> Result<Survey, Fault> {
+    async fn survey(&self, stored: &Stored, occasion: Occasion) -> Result<Survey, Fault> {
         let scope = stored
             .file
             .map_or(Scope::LatestBackup, |_| Scope::LatestChain);
+        let verified = stored
+            .backup
+            .clone()
+            .filter(|_| occasion == Occasion::NewBackup);
         let read = move |archive: &Archive| {
             // On Linux this concerns only the calling thread, which ends with the survey.
             let _lowered = setpriority_process(None, NICENESS);
-            Survey::of(archive, scope)
+            Survey::of(archive, scope, verified.as_deref())
         };
         let mut survey = stored.archive.run(read).await?;
         // The proof of the last file covers the digests of all before it.
@@ -246,6 +276,14 @@ impl Stored {
             // The names of one series sort by their number.
             None => survey.backups.first().map(|name| name.as_str()) >= self.backup.as_deref(),
         }
+    }
+
+    /// Returns whether the target also withholds new files, so that another full one would not help.
+    fn is_denied(&self, survey: &Survey, newest: u64) -> bool {
+        [self.full_file, newest].iter().all(|number| {
+            let path = self.archive.path(*number);
+            survey.faults.iter().any(|fault| matches!(fault, Fault::File(name, Flaw::Unreadable(Obstacle::Denied)) if name.ends_with(&path)))
+        })
     }
 
     fn judge(&self, survey: &Survey, now: UnixMillis) -> ReadBack {
@@ -273,6 +311,14 @@ impl Stored {
                      create FILE` to cover the time until the next scheduled backup"),
             })
         };
+        let obstacle = survey.faults.iter().find_map(|fault| match fault {
+            Fault::File(_, Flaw::Unreadable(obstacle)) => Some(obstacle),
+            _ => None,
+        });
+        let finding = finding.map(|found| match obstacle {
+            Some(obstacle) => found.condition.found(found.cause, obstacle.remedy()),
+            None => found,
+        });
         ReadBack {
             restorable: Some(Restorable {
                 until: survey.reach(),
@@ -282,7 +328,7 @@ impl Stored {
             advice: self.file.map(|file| Advice {
                 history: self.archive.id(),
                 listed: survey.listed,
-                unreachable: (!is_reached).then_some(file),
+                unreachable: (!is_reached && !self.is_denied(survey, file)).then_some(file),
             }),
         }
     }

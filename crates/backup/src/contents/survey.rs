@@ -1,7 +1,7 @@
 //! Reads the files of one history, and finds the points that a restore can reach. Everything here blocks.
 
 use std::collections::BTreeMap;
-use std::io::{BufReader, Read};
+use std::io::Read;
 
 use strongroom_base::UnixMillis;
 use strongroom_hsm_api::anchor::Position;
@@ -10,8 +10,8 @@ use crate::journal::archive::Archive;
 use crate::journal::fault::{Fault, Flaw};
 use crate::journal::file::{JournalFile, peek};
 use crate::link::Content;
-use crate::reading::{self, NotRead};
-use crate::schedule::Name;
+use crate::reading::NotRead;
+use crate::schedule::{Name, series};
 
 /// How often a survey begins, because retention can remove the files that it has listed.
 const ATTEMPTS_MAX: usize = 3;
@@ -54,11 +54,15 @@ pub(crate) struct Survey {
 type Bases = BTreeMap<u64, Position>;
 
 impl Survey {
-    /// Fails only if the target cannot be read.
-    pub(crate) fn of(archive: &Archive, scope: Scope) -> Result<Self, Fault> {
+    /// Reads only the beginning of the `verified` backup. Fails only if the target cannot be read.
+    pub(crate) fn of(
+        archive: &Archive,
+        scope: Scope,
+        verified: Option<&str>,
+    ) -> Result<Self, Fault> {
         let (mut backups, mut attempts) = (archive.backups().map_err(Fault::Target)?, 1);
         loop {
-            let survey = Self::read(archive, &backups, scope);
+            let survey = Self::read(archive, &backups, scope, verified);
             if attempts == ATTEMPTS_MAX
                 || survey.as_ref().is_ok_and(|found| found.faults.is_empty())
             {
@@ -78,10 +82,20 @@ impl Survey {
         journal.max(self.backups.first().map(Name::time))
     }
 
-    fn read(archive: &Archive, backups: &[Name], scope: Scope) -> Result<Self, Fault> {
+    fn read(
+        archive: &Archive,
+        backups: &[Name],
+        scope: Scope,
+        verified: Option<&str>,
+    ) -> Result<Self, Fault> {
         let (mut survey, mut bases) = (Self::default(), Bases::new());
         for name in backups.iter().rev() {
-            let read = survey.read_backup(archive, name, scope);
+            let read = Self::base_of(archive, name).and_then(|base| {
+                if scope != Scope::Journal && verified != Some(name.as_str()) {
+                    survey.verify(archive, name)?;
+                }
+                Ok(base)
+            });
             let Some(base) = survey.unless_flawed(read)? else {
                 continue;
             };
@@ -100,29 +114,23 @@ impl Survey {
         Ok(survey)
     }
 
-    fn read_backup(
-        &mut self,
-        archive: &Archive,
-        name: &Name,
-        scope: Scope,
-    ) -> Result<Option<(u64, Position)>, Fault> {
-        let open = || archive.target.open(name).map_err(Fault::Target);
-        let flawed = |flaw| Fault::File(name.as_str().to_owned(), flaw);
-        let (summary, link) =
-            peek(open()?).map_err(|fault| Fault::of_file(name.as_str(), fault))?;
+    /// Returns the journal file that a backup names, with their snapshot.
+    fn base_of(archive: &Archive, name: &Name) -> Result<Option<(u64, Position)>, Fault> {
+        let source = archive.target.open(name).map_err(Fault::Target)?;
+        let (summary, link) = peek(source).map_err(|fault| Fault::of_file(name.as_str(), fault))?;
         if !name.describes(&summary) {
-            return Err(flawed(Flaw::Foreign));
-        }
-        if scope != Scope::Journal {
-            let read = self.counting(open()?, |source| {
-                reading::read(BufReader::new(source), &mut |_, _| {})
-            });
-            read.map_err(|error| match error {
-                NotRead::Backup(fault) => Fault::of_file(name.as_str(), fault),
-                _ => flawed(Flaw::Damaged),
-            })?;
+            return Err(Fault::File(name.as_str().to_owned(), Flaw::Foreign));
         }
         Ok(link.map(|link| (link.number, summary.position)))
+    }
+
+    fn verify(&mut self, archive: &Archive, name: &Name) -> Result<(), Fault> {
+        let source = archive.target.open(name).map_err(Fault::Target)?;
+        self.counting(source, |source| series::verify(name, source))
+            .map_err(|error| match error {
+                NotRead::Backup(fault) => Fault::of_file(name.as_str(), fault),
+                _ => Fault::File(name.as_str().to_owned(), Flaw::Damaged),
+            })
     }
 
     fn read_journal(

@@ -9,6 +9,7 @@ use super::archive::Archive;
 use super::fault::Fault;
 use super::file::peek;
 use crate::link::Content;
+use crate::schedule::unreadable::Unreadable;
 
 /// What the beginning of a file says about time.
 #[derive(Clone, Copy)]
@@ -65,7 +66,11 @@ fn read(number: u64, opened: Result<impl Read, Fault>) -> Result<Option<Dated>, 
                 setback: link.setback,
             }))
         }
-        Ok(Err(BackupFault::Read(error))) | Err(Fault::Target(error)) => Err(Fault::Target(error)),
+        Ok(Err(BackupFault::Read(error))) | Err(Fault::Target(error))
+            if Unreadable::of(&error).is_none() =>
+        {
+            Err(Fault::Target(error))
+        }
         _ => Ok(None),
     }
 }

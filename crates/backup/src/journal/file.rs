@@ -8,7 +8,7 @@ use minicbor::{Decode, Encode};
 use strongroom_core::domain::{SEAL_BYTES_MAX, SEAL_FILE};
 use strongroom_core::kms::deletion_grace;
 use strongroom_service_cloudhsm::hsm_hosting::roster;
-use strongroom_store::{BackupFault, BackupReader, SealedStore, read_file, replace_file};
+use strongroom_store::{BackupFault, BackupReader, Row, SealedStore, read_file, replace_file};
 
 use crate::journal::replayed::Replayed;
 use crate::link::Link;
@@ -78,11 +78,22 @@ pub(crate) struct JournalFile {
 impl JournalFile {
     /// Reads `source` to its end, and checks all that needs no key.
     pub(crate) fn read(source: impl Read) -> Result<Self, BackupFault> {
+        Self::read_with_rows(source, &mut |_| {})
+    }
+
+    /// As [`Self::read`], and gives each row to `take`.
+    pub(crate) fn read_with_rows(
+        source: impl Read,
+        take: &mut dyn FnMut(Row<'_>),
+    ) -> Result<Self, BackupFault> {
         let malformed = || BackupFault::NotABackup;
         let mut reader = BackupReader::open(BufReader::new(source))?;
         let summary = Summary::of(reader.head()).ok_or_else(malformed)?;
         let link = Link::read(&mut reader)?.ok_or_else(malformed)?;
-        reader.changes(|_| Ok::<_, BackupFault>(()))?;
+        reader.changes(|row| {
+            take(row);
+            Ok::<_, BackupFault>(())
+        })?;
         let (mut side_files, mut digest) = (SideFiles::default(), [0; 32]);
         let proof = loop {
             let part = reader.file()?.ok_or_else(malformed)?;

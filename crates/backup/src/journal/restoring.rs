@@ -55,9 +55,16 @@ pub struct Restored {
     pub successor: Option<String>,
 }
 
-/// Fills `draft`, which the caller finishes. An error is a text with its remedy.
-pub fn fill(env: &Env, request: &Request<'_>, draft: &FolderDraft) -> Result<Restored, String> {
-    let archive = choice::choose(request)?;
+/// Fills `draft`, which the caller finishes. Returns `None` if the newest history has no journal. An
+/// error is a text with its remedy.
+pub fn fill(
+    env: &Env,
+    request: &Request<'_>,
+    draft: &FolderDraft,
+) -> Result<Option<Restored>, String> {
+    let Some(archive) = choice::choose(request)? else {
+        return Ok(None);
+    };
     if let Until::Time(time) = request.until {
         check_unambiguous(&archive, time)?;
     }
@@ -65,6 +72,7 @@ pub fn fill(env: &Env, request: &Request<'_>, draft: &FolderDraft) -> Result<Res
     let follower =
         Follower::begin(archive.clone(), draft.content().to_owned()).map_err(unwritten)?;
     let mut pass = follower.pass(request.until, None);
+    pass.wants_local_store = true;
     let stop = pass
         .run()
         .map_err(|fault| explain(&archive, &fault, follower.position()))?;
@@ -86,7 +94,7 @@ pub fn fill(env: &Env, request: &Request<'_>, draft: &FolderDraft) -> Result<Res
     write_files(env, draft.content(), &file, request.is_standby)
         .and_then(|()| hold::mark_as(draft.content(), cause))
         .map_err(unwritten)?;
-    Ok(Restored {
+    Ok(Some(Restored {
         summary: file.summary,
         base,
         journal: archive.name,
@@ -94,7 +102,7 @@ pub fn fill(env: &Env, request: &Request<'_>, draft: &FolderDraft) -> Result<Res
         is_at_end: stop != Stop::Limit,
         is_unconfirmed: file.link.branch == Some(BranchState::Unconfirmed),
         successor: later.last().map(|archive| archive.name.clone()),
-    })
+    }))
 }
 
 /// Returns a journal of `target` that goes on after `backup`, with the time of its last file. Nothing is
@@ -111,8 +119,8 @@ pub fn newer_than(
         },
     );
     for archive in first.others()?.iter().rev().chain([&first]) {
-        if let Some(found) =
-            JournalEnd::read(target, &archive.name)?.filter(|found| found.time > backup.made)
+        if let Ok(Some(found)) = JournalEnd::read(target, &archive.name)
+            && found.time > backup.made
         {
             return Ok(Some((found.archive.name, found.time)));
         }

@@ -412,6 +412,7 @@ impl Standby {
             change: None,
             index: None,
             retaken_from: None,
+            settled: None,
             branch: None,
         };
         let (env, data, keys) = (

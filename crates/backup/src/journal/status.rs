@@ -41,6 +41,8 @@ pub struct JournalStatus {
 pub(crate) struct Report {
     /// The journal's name, with the number and time of the last file.
     pub(crate) last: Option<(String, u64, UnixMillis)>,
+    /// The number of the last full file that this process has written, or 0.
+    pub(crate) full_file: u64,
     /// When the first round began that has not succeeded yet.
     pub(crate) behind_since: Option<Instant>,
     pub(crate) failure: Option<Finding>,

@@ -11,7 +11,7 @@ use strongroom_core::restriction::{Activity, Restriction};
 use strongroom_core::runner::{Next, Worker};
 use strongroom_core::storage::journal::{Confirmation, Journal, Moment, holds_changes};
 use strongroom_core::storage::records::lineage::Progress;
-use strongroom_core::storage::records::restores::HoldCause;
+use strongroom_core::storage::records::restores::{HoldCause, JournalRecord};
 use strongroom_health::Condition;
 use strongroom_store::Snapshot;
 
@@ -26,8 +26,8 @@ use crate::Backups;
 use crate::contents::Advice;
 use crate::link::{Content, Link, SharedSnapshot};
 use crate::schedule::target::Target;
-use crate::takeover::Step;
 use crate::takeover::evidence::History;
+use crate::takeover::{Step, settled_changes};
 
 const TICK: Duration = Duration::from_millis(200);
 /// The least time between two files that no call waits for.
@@ -364,7 +364,7 @@ impl Writer {
             .uncopied()
             .unwrap_or_default();
         let (stored, on_stored) = mpsc::channel();
-        let (draft, snapshot) = self.draft(&mut session.claim, has_intents).await?;
+        let (draft, snapshot) = self.draft(session, has_intents).await?;
         match backup {
             // The backup may have stopped waiting.
             Some(backup) => drop(backup.send((snapshot, on_stored))),
@@ -390,6 +390,7 @@ impl Writer {
         let _unwanted = stored.send(file.link);
         if file.link.content == Content::Full {
             (claim.full, claim.has_gap) = (number, false);
+            backups.report().full_file = number;
             tracing::info!(
                 file = claim.archive.path(number),
                 "copied the whole store to the journal"
@@ -408,11 +409,16 @@ impl Writer {
 
     async fn draft(
         &self,
-        claim: &mut Claim,
+        Session { claim, others, .. }: &mut Session,
         has_intents: bool,
     ) -> Result<(Draft, Snapshot), Fault> {
         let kms = self.backups.records_in(claim.term)?;
         let replica = kms.nodes().map(|nodes| nodes.replica());
+        let lineage = skip_damage(kms.records.read::<JournalRecord>(&JournalRecord::name()))?;
+        let lineage = lineage
+            .flatten()
+            .map(|stored| stored.record)
+            .unwrap_or_default();
         let link = Link {
             content: Content::Changes,
             history: claim.archive.history(),
@@ -426,9 +432,11 @@ impl Writer {
             change: None,
             index: None,
             retaken_from: claim.retaken_from,
-            branch: skip_damage(kms.records.branch())?
-                .flatten()
-                .map(|branch| branch.state),
+            branch: lineage.branch.as_ref().map(|branch| branch.state),
+            settled: (!others.is_empty()).then(|| {
+                let mut changes = settled_changes(&lineage, others);
+                std::array::from_fn(|_| changes.next())
+            }),
         };
         drop(kms);
         let (env, data) = (

@@ -17,6 +17,7 @@ use strongroom_store::make_folder;
 use super::name::{Name, Series};
 use super::source::Source;
 use super::target::{Journals, Target, check_listed};
+use super::unreadable::Unreadable;
 use crate::making::NotMade;
 use stored_file::StoredFile;
 
@@ -133,6 +134,9 @@ impl Target for FolderTarget {
     }
 
     fn remedy(&self, error: &io::Error) -> &'static str {
+        if let Some(file) = Unreadable::of(error) {
+            return file.obstacle.remedy();
+        }
         match error.kind() {
             ErrorKind::StorageFull | ErrorKind::QuotaExceeded => {
                 "free space there: the disk needs room for one backup more than `keep`"

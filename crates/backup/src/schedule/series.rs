@@ -1,6 +1,6 @@
 //! The backups of one series in a target: how the next is added, and which ones are surplus.
 
-use std::io::{self, BufReader};
+use std::io::{self, BufReader, Read};
 use std::time::Duration;
 
 use strongroom_store::BackupFault;
@@ -43,7 +43,7 @@ pub(super) fn produce(
             name
         }
     };
-    match verify(target, &name) {
+    match verify(&name, target.open(&name).map_err(Fault::Unread)?) {
         Ok(()) => Ok(name),
         Err(NotRead::Backup(BackupFault::Read(error))) => Err(Fault::Unread(error)),
         // It is intact for the version that made it.
@@ -68,8 +68,8 @@ pub(super) fn surplus(target: &dyn Target, verified: &Name, keep: usize) -> io::
     Ok(names)
 }
 
-fn verify(target: &dyn Target, name: &Name) -> Result<(), NotRead> {
-    let stored = target.open(name).map_err(BackupFault::Read)?;
+/// Checks that `stored` is a whole backup, and the one called `name`.
+pub(crate) fn verify(name: &Name, stored: impl Read) -> Result<(), NotRead> {
     let summary = reading::read(BufReader::new(stored), &mut |_, _| {})?;
     name.describes(&summary)
         .then_some(())

@@ -1,8 +1,14 @@
 //! An error that concerns one file, while the rest of its target works.
+//!
+//! INVARIANT: readers treat such a file like a damaged one. Because it may be intact, only an operator
+//! decides to go on without it at the end of a journal, and retention keeps the files that it needs.
 
 use std::{fmt, io};
 
 use rustix::io::Errno;
+
+/// The most unreadable files that a search for the end of a journal passes over.
+pub(crate) const SKIPPED_MAX: usize = 16;
 
 /// The payload of an error that concerns only the file `name`. As a reader, it fails with that error.
 #[derive(Clone, Debug)]

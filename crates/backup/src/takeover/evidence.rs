@@ -14,6 +14,7 @@ use crate::journal::replayed::has_writes;
 use crate::journal::{numbering, relocation};
 use crate::link::Content;
 use crate::schedule::Name;
+use crate::schedule::unreadable::SKIPPED_MAX;
 
 /// How long another journal counts as unchanged if its last file has no direct successor.
 const LISTING_AGE_MAX: Duration = Duration::from_secs(5 * 60);
@@ -38,7 +39,7 @@ pub(crate) struct History {
     pub(crate) tip: Option<Tip>,
     /// The file with which a promotion has ended it.
     pub(crate) end: Option<JournalFile>,
-    /// Why it could not be read.
+    /// Why it, or a file after its tip, could not be read.
     pub(crate) failure: Option<String>,
     /// The target in which its mark says that it continues.
     pub(super) moved_to: Option<String>,
@@ -69,8 +70,14 @@ impl History {
             && self.later_backup.is_none()
     }
 
-    /// Describes its last file, if that is missing, damaged or forged.
+    /// Describes its last file, if that is missing, unreadable, damaged or forged.
     pub(super) fn unusable_end(&self) -> Option<String> {
+        if let Some(failure) = &self.failure {
+            return Some(format!(
+                "the end of {} is unknown ({failure}), so the store may lack keys and revocations",
+                self.archive.name
+            ));
+        }
         if let Some(backup) = &self.later_backup {
             return Some(format!(
                 "{} is newer than the end of {}, so the store may lack keys and revocations",
@@ -129,19 +136,24 @@ impl Tip {
 }
 
 impl Backups {
+    /// Fails only if the target cannot be listed.
     pub(crate) async fn read_evidence(&self, own: &Archive) -> Result<Evidence, Fault> {
         Ok(Evidence {
             others: self.read_others(own, &[]).await?,
-            own: self.read_own(own).await?,
+            own: self.read_history(own, self.last_stored_in(own)).await.0,
         })
     }
 
+    /// Fails unless its end can be read, because a server must not continue from an earlier file.
     pub(crate) async fn read_own(&self, archive: &Archive) -> Result<History, Fault> {
-        self.read_history(
-            archive,
-            numbering::last_stored(&self.site.data, archive.id()),
-        )
-        .await
+        let (history, fault) = self
+            .read_history(archive, self.last_stored_in(archive))
+            .await;
+        fault.map_or(Ok(history), Err)
+    }
+
+    fn last_stored_in(&self, archive: &Archive) -> u64 {
+        numbering::last_stored(&self.site.data, archive.id())
     }
 
     /// Reads the histories other than `own`, and reuses those of `known` that have not grown.
@@ -158,21 +170,15 @@ impl Backups {
             let listed = known.map_or(0, |known| known.listed);
             let is_end =
                 move |archive: &Archive| Ok(archive.has(listed)? && !archive.has(listed + 1)?);
-            if let Some(known) = known.filter(|known| known.time.age(clock) < LISTING_AGE_MAX)
+            if let Some(known) = known
+                .filter(|known| known.failure.is_none() && known.time.age(clock) < LISTING_AGE_MAX)
                 && matches!(archive.run(is_end).await, Ok(true))
             {
                 others.push(known.clone());
                 continue;
             }
             // An unreadable one must not stop this server.
-            others.push(
-                self.read_history(&archive, listed)
-                    .await
-                    .unwrap_or_else(|fault| History {
-                        failure: Some(fault.to_string()),
-                        ..History::empty(&archive, Moment::now(clock))
-                    }),
-            );
+            others.push(self.read_history(&archive, listed).await.0);
         }
         Ok(others)
     }
@@ -206,9 +212,24 @@ impl Backups {
         Ok(tip)
     }
 
-    /// Lists the whole journal only if nothing from the number `hint` on is usable.
-    async fn read_history(&self, archive: &Archive, hint: u64) -> Result<History, Fault> {
+    /// Returns as much of a history as can be read, and the first fault that hides the rest.
+    async fn read_history(&self, archive: &Archive, hint: u64) -> (History, Option<Fault>) {
         let mut history = History::empty(archive, Moment::now(&*self.site.env.clock));
+        let mut skipped = Vec::new();
+        let result = self.find_tip(&mut history, hint, &mut skipped).await;
+        let fault = skipped.into_iter().next().or(result.err());
+        history.failure = fault.as_ref().map(Fault::to_string);
+        (history, fault)
+    }
+
+    /// Lists the whole journal only if nothing from the number `hint` on is usable.
+    async fn find_tip(
+        &self,
+        history: &mut History,
+        hint: u64,
+        skipped: &mut Vec<Fault>,
+    ) -> Result<(), Fault> {
+        let archive = &history.archive;
         // First, because a backup is stored after the file that it names.
         let base = archive
             .run(|archive| archive.newest_base().map_err(Fault::Target))
@@ -221,26 +242,27 @@ impl Backups {
                 .filter(|(_, number)| *number > history.listed)
                 .map(|(name, _)| name);
             for number in numbers.into_iter().rev() {
-                match self.read_file(archive, number).await? {
-                    Some(end) if end.file.link.content == Content::End => {
+                match self.read_file(archive, number).await {
+                    Ok(Some(end)) if end.file.link.content == Content::End => {
                         history.end.get_or_insert(end.file);
                     }
-                    tip @ Some(_) => {
+                    Ok(tip @ Some(_)) => {
                         let listed = history.listed;
                         let mark = archive.run(move |archive| {
                             relocation::new_target(archive, listed).map_err(Fault::Target)
                         });
-                        let moved_to = mark.await?;
-                        return Ok(History {
-                            tip,
-                            moved_to,
-                            ..history
-                        });
+                        history.tip = tip;
+                        history.moved_to = mark.await?;
+                        return Ok(());
                     }
-                    None => {}
+                    Ok(None) => {}
+                    Err(fault) if fault.is_of_one_file() && skipped.len() < SKIPPED_MAX => {
+                        skipped.push(fault)
+                    }
+                    Err(fault) => return Err(fault),
                 }
             }
         }
-        Ok(history)
+        Ok(())
     }
 }

@@ -23,9 +23,9 @@ const SEVERAL: &str = "run `strongroom resume --keep store`, and get the keys of
                        one of them instead, first restore it into a new data folder";
 const UNREADABLE: &str = "fix that and run `strongroom resume` again, or run `strongroom resume \
                           --keep store` and lose the journal's later changes";
-const DAMAGED_END: &str = "put a good copy back and run `strongroom resume` again, or do without it: \
-                           `strongroom resume --keep journal` takes the files before it, and \
-                           `strongroom resume --keep store` none";
+const DAMAGED_END: &str = "put a good, readable copy back and run `strongroom resume` again, or do \
+                           without it: `strongroom resume --keep journal` takes the files before \
+                           it, and `strongroom resume --keep store` none";
 const UNCONFIRMED: &str = "if it wrote later files, copy them back, or promote a standby that has \
                            applied them; if it was not reverted, or no further files exist, run \
                            `strongroom resume --keep store`";
@@ -40,6 +40,8 @@ pub(super) struct Plan {
     /// The journal to take the records of, and the hold after that.
     pub(super) source: Option<(JournalCopy, HoldCause)>,
     pub(super) settled: Vec<Settled>,
+    /// The refusal for an operator who has not chosen to do without the end of a journal.
+    pub(super) bad_end: Option<String>,
     /// The last file of the store's own journal.
     pub(super) last_file: Option<Link>,
 }
@@ -71,10 +73,6 @@ impl Backups {
         // Turning the journal off stops its writing, but its files remain evidence.
         let is_compared = match self.compare(&mut plan, keep).await {
             Ok(is_compared) => is_compared,
-            Err(fault @ Fault::File(..)) if is_held && keep.is_none() => {
-                plan.comparison.refusal = Some(format!("{fault}\n  {UNREADABLE}"));
-                return Ok(plan);
-            }
             Err(_) if self.journal.is_none() && !had_journal => false,
             Err(fault) => {
                 plan.comparison.warnings.push(format!(
@@ -107,6 +105,7 @@ impl Backups {
             .unless_stalled(2 * WAIT_MAX, self.read_evidence(archive))
             .await?;
         if evidence.own.tip.is_none()
+            && evidence.own.failure.is_none()
             && store.is_held
             && store
                 .lineage
@@ -129,6 +128,12 @@ impl Backups {
         let mut undecided = Vec::new();
         for history in evidence.all().skip(usize::from(!store.is_held)) {
             plan.settled.push(history.settled());
+            if let Some(cause) = history.unusable_end() {
+                if store.needs_end_of(history) {
+                    plan.bad_end = Some(format!("{cause}\n  {DAMAGED_END}"));
+                }
+                comparison.warnings.push(cause);
+            }
             undecided.extend(self.weigh(&store, history, keep, comparison).await);
         }
         if store.is_unconfirmed() {
@@ -165,17 +170,13 @@ impl Backups {
             &history.archive.name,
             history.archive.id() == store.archive.id(),
         );
-        match history.unusable_end() {
-            Some(cause) if is_own && !is_discarded && keep.is_none() => {
-                comparison.refusal = Some(format!("{cause}\n  {DAMAGED_END}"));
-            }
-            cause => comparison.warnings.extend(cause),
-        }
         let copied = match (
             &history.failure,
             store.unknown_move(history).filter(|_| is_own),
         ) {
-            (Some(failure), _) => Err(failure.clone()),
+            (Some(failure), _) if history.tip.is_none() && store.needs_end_of(history) => {
+                Err(failure.clone())
+            }
             (_, Some(target)) => Err(format!(
                 "it continues in {target}, which [backup] must name"
             )),
@@ -193,7 +194,7 @@ impl Backups {
                     .push(difference(store, &copy, Some(Side::Store)))
             }
             Ok(copy) => return Some(copy),
-            Err(cause) if is_discarded || history.failure.is_some() => {
+            Err(cause) if is_discarded => {
                 comparison.warnings.push(format!(
                     "the later changes of {name} cannot be listed: {cause}"
                 ));

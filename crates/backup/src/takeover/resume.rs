@@ -57,7 +57,9 @@ impl Backups {
             source,
             mut settled,
             last_file,
+            bad_end,
         } = self.plan(keep).await?;
+        comparison.refusal = bad_end.filter(|_| keep.is_none()).or(comparison.refusal);
         if intent == Intent::Resume {
             comparison
                 .refusal

@@ -240,6 +240,13 @@ impl Subject {
         self.lacks_changes_of(history) && !self.discards(history)
     }
 
+    /// Returns whether the end of `history` may have changes about which nobody has decided.
+    pub(super) fn needs_end_of(&self, history: &History) -> bool {
+        let (id, own) = (history.archive.id(), self.archive.id());
+        let is_open = !self.is_settled(id) && (id > own || history.failure.is_some());
+        self.is_held && (id == own || is_open) && !self.discards(history)
+    }
+
     /// Returns a file of a promoted standby that has replaced this server. It counts even if the end of
     /// the journal was never written, or was removed.
     pub(crate) fn promotion<'h>(&self, others: &'h [History]) -> Option<&'h JournalFile> {
@@ -376,6 +383,17 @@ pub(super) fn continues_all(copy: &JournalCopy, copies: &[JournalCopy]) -> bool 
     copies
         .iter()
         .all(|other| accounts_for(&copy.lineage, other.archive.id(), &other.tip))
+}
+
+/// Returns the last change of each of `others` that `lineage` has adopted or discarded, the newest first.
+pub(crate) fn settled_changes(
+    lineage: &JournalRecord,
+    others: &[History],
+) -> impl Iterator<Item = Point> {
+    others.iter().rev().filter_map(|other| {
+        let tip = other.tip.as_ref().filter(|_| other.end.is_none())?;
+        accounts_for(lineage, other.archive.id(), tip).then(|| tip.change())
+    })
 }
 
 fn accounts_for(lineage: &JournalRecord, history: [u8; 8], tip: &Tip) -> bool {

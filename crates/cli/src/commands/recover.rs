@@ -10,7 +10,6 @@ mod takeover;
 use std::io::{self, IsTerminal, Write};
 use std::path::{Path, PathBuf};
 
-use strongroom_backup::journal::competing_journals;
 use strongroom_base::Secret;
 use strongroom_store::{FolderDraft, read_file, remove_file, replace_file};
 
@@ -137,18 +136,9 @@ pub(super) fn drill_end(
 fn drill(out: &mut Findings, source: Source<'_>, secret_file: Option<&Path>) -> Result<(), Failed> {
     let scratch = Scratch::new()?;
     let draft = FolderDraft::begin(&scratch.data())?;
-    let found = source.fill(out, &draft)?;
-    draft.finish(found.summary.kind)?;
-    let report = keys::check(out, &scratch, &found.summary, secret_file)?;
-    let Some(((target, journal), lineage)) = found.default_journal.zip(report.lineage) else {
-        return Ok(());
-    };
-    match competing_journals(&target, found.summary.domain, &journal, &lineage)?.first() {
-        Some(other) => Err(format!("{other} may have keys and revocations that {journal} lacks, so a recovery would \
-             need a choice\n  on the server, run `strongroom resume --dry-run`; to rehearse one of them, \
-             run `strongroom recover --drill --journal NAME`").into()),
-        None => Ok(()),
-    }
+    let summary = source.fill(out, &draft)?;
+    draft.finish(summary.kind)?;
+    keys::check(out, &scratch, &summary, secret_file)
 }
 
 impl Arguments {
@@ -171,7 +161,7 @@ impl Arguments {
             let draft = FolderDraft::begin(data).map_err(explain)?;
             replace_file(draft.content(), PROGRESS_FILE, request.as_bytes())?;
             let out = &mut Findings::new(false, keys::LABEL_COLUMNS);
-            Ok((source.fill(out, &draft)?.summary, draft))
+            Ok((source.fill(out, &draft)?, draft))
         })?;
         let secrets = self.confirm(draft.content())?;
         owner.run(|| draft.finish(summary.kind).map_err(explain))?;

@@ -15,7 +15,6 @@ use strongroom_core::key_process::anchor::{ANCHOR_FILE, AnchorError, StoreAnchor
 use strongroom_core::key_process::{CallError, Client, KeyProcess, Program};
 use strongroom_core::storage::key::KeyName;
 use strongroom_core::storage::records::key_stores::BackingKey;
-use strongroom_core::storage::records::restores::JournalRecord;
 use strongroom_core::storage::records::{
     AccessKeyRecord, AuditKeyRecord, KeyRecord, MfaDeviceRecord, Record, ServiceKeyRecord,
 };
@@ -43,8 +42,6 @@ pub struct KeyReport {
     pub keys_elsewhere: u64,
     /// The access keys, MFA seeds, audit keys and keys of services that decrypt.
     pub internal_keys: u64,
-    /// The lineage of the store, unless its record is damaged.
-    pub lineage: Option<JournalRecord>,
     /// The secrets.
     pub secrets: SecretReport,
     /// The parameters.
@@ -139,7 +136,6 @@ struct Check<'c> {
 
 impl Check<'_> {
     async fn all(&mut self) -> Result<(), Failure> {
-        self.report.lineage = self.records.lineage().await?;
         let (mut keys, mut elsewhere) = (0, 0);
         let materials = |key: KeyRecord| {
             let backing_key = key.key_store.as_ref().map(|link| &link.backing_key);

@@ -54,7 +54,7 @@ impl Journals for FolderTarget {
 
     fn numbers(&self, journal: &str, first: u64) -> io::Result<Vec<u64>> {
         let (folder, mut numbers) = (self.path.join(journal), Vec::new());
-        if folder.try_exists()? {
+        if folder.try_exists()? && !folder.is_file() {
             for_each_entry(&folder, |name, _| add_number(&mut numbers, name, first))?;
         }
         numbers.sort_unstable();

@@ -1,20 +1,24 @@
-//! `strongroom backup recover --list`: finds the keys, secrets and parameters that only backups still have.
+//! `strongroom backup recover --list`: finds the keys, secrets and parameters that only the target still has.
 
 use std::collections::BTreeMap;
 use std::io::Write;
 use std::path::Path;
+use std::sync::Arc;
 
 use serde::Serialize;
 use strongroom_aws::time::iso8601;
 use strongroom_backup::contents::Index;
+use strongroom_backup::journal::read_rows;
+use strongroom_backup::schedule::Target;
 use strongroom_backup::{Summary, read_domain};
-use strongroom_base::{Env, Secret};
+use strongroom_base::{Env, Secret, UnixMillis};
 use strongroom_core::key_process::Program;
 use strongroom_hsm_api::command::UnsealOutcome;
 use strongroom_server::operators::admin::{Answer, Question};
 use strongroom_server::operators::key_check;
-use strongroom_server::operators::recovery::deleted::{BATCH_MAX, resources};
+use strongroom_server::operators::recovery::deleted::{BATCH_MAX, resource_in, resources};
 use strongroom_server::operators::trial::Trial;
+use strongroom_store::SealedStore;
 
 use super::keys::{self, EARLIER_SECRET};
 use super::scratch::Scratch;
@@ -24,13 +28,33 @@ use crate::operator::{Server, unexpected};
 use crate::output::{self, Standard};
 use crate::table::{printable, table};
 
-/// A key, secret or parameter, with the newest backup that has it.
+/// A key, secret or parameter, with the place of its newest state.
 #[derive(Serialize)]
 struct Deleted {
     arn: String,
     name: Option<String>,
     last_seen: String,
+    #[serde(flatten)]
+    place: Place,
+}
+
+/// A backup or a journal file. Both are absent if the operator has named the place.
+#[derive(Clone, Serialize)]
+struct Place {
     backup: Option<String>,
+    journal: Option<String>,
+    file: Option<u64>,
+    #[serde(skip)]
+    time: UnixMillis,
+}
+
+impl Place {
+    fn options(&self) -> Option<String> {
+        match self.journal.as_ref().zip(self.file) {
+            Some((journal, file)) => Some(format!("--journal {journal} --until {file}")),
+            None => Some(format!("--from {}", self.backup.as_ref()?)),
+        }
+    }
 }
 
 /// Compares backups with the running server, the newest first.
@@ -40,8 +64,10 @@ pub(super) struct Search<'s> {
     secret_file: Option<&'s Path>,
     /// Empty until they have opened a backup.
     secrets: Vec<Secret<Vec<u8>>>,
+    /// The target whose journals wait for the store keys of an open backup.
+    unread: Option<Arc<dyn Target>>,
     found: BTreeMap<String, Deleted>,
-    /// Why backups were not searched.
+    /// Why files were not searched.
     skipped: Vec<String>,
 }
 
@@ -52,12 +78,13 @@ impl<'s> Search<'s> {
             domain: read_domain(&server.data()?)?,
             secret_file,
             secrets: Vec::new(),
+            unread: None,
             found: BTreeMap::new(),
             skipped: Vec::new(),
         })
     }
 
-    pub(super) fn add_scheduled_backups(&mut self) -> Result<(), Failed> {
+    pub(super) fn add_target(&mut self) -> Result<(), Failed> {
         let target = target(self.server, None, &Env::system())?;
         let mut backups = Index::of(&target)?.backups;
         backups.retain(|name| name.domain() == self.domain);
@@ -67,6 +94,7 @@ impl<'s> Search<'s> {
             )
             .into());
         }
+        self.unread = Some(Arc::clone(&target));
         for backup in backups.iter().rev() {
             let (name, mut is_unpacked) = (backup.as_str(), false);
             let unpack = |scratch: &Scratch| {
@@ -81,7 +109,6 @@ impl<'s> Search<'s> {
                 Err(error) => self.skipped.push(format!("{name}: {error}")),
             }
         }
-        output::note("What existed only between two backups needs --until TIME.");
         Ok(())
     }
 
@@ -96,29 +123,75 @@ impl<'s> Search<'s> {
         if summary.domain != self.domain {
             return Err("this backup is of another server\n  name one of this server".into());
         }
-        let resources = scratch.runtime.block_on(async {
+        let (_trial, records) = scratch.runtime.block_on(async {
             let trial = self.open(&data).await?;
             let records = key_check::open_records(&trial, &data, &summary).await?;
-            Ok::<_, Failed>(resources(&records).map_err(|failure| failure.to_string())?)
+            Ok::<_, Failed>((trial, records))
         })?;
+        let place = Place {
+            backup: backup.map(str::to_owned),
+            journal: None,
+            file: None,
+            time: summary.made,
+        };
+        self.compare(
+            &resources(&records).map_err(|failure| failure.to_string())?,
+            &place,
+        )?;
+        self.add_journals(records.journal_keys())
+    }
+
+    fn add_journals(&mut self, keys: &SealedStore) -> Result<(), Failed> {
+        let Some(target) = self.unread.take() else {
+            return Ok(());
+        };
+        let skipped = read_rows(&target, self.domain, keys, resource_in, |written| {
+            let place = Place {
+                backup: None,
+                journal: Some(written.journal),
+                file: Some(written.file),
+                time: written.time,
+            };
+            self.compare(&written.values, &place)
+        })?;
+        self.skipped.extend(skipped);
+        Ok(())
+    }
+
+    /// Notes those of the `resources` in `place` that the server lacks.
+    fn compare(
+        &mut self,
+        resources: &[(String, Option<String>)],
+        place: &Place,
+    ) -> Result<(), Failed> {
         for batch in resources.chunks(BATCH_MAX) {
             let arns = batch.iter().map(|(arn, _)| arn.clone()).collect();
             let Answer::Missing { arns } = self.server.ask(&Question::FindMissing { arns })? else {
                 return Err(unexpected());
             };
             for (arn, name) in batch.iter().filter(|(arn, _)| arns.contains(arn)).cloned() {
-                self.found.entry(arn.clone()).or_insert(Deleted {
-                    arn,
-                    name,
-                    last_seen: iso8601(summary.made),
-                    backup: backup.map(str::to_owned),
-                });
+                let (name, place) = match self.found.remove(&arn) {
+                    Some(known) if known.place.time > place.time => {
+                        (known.name.or(name), known.place)
+                    }
+                    known => (name.or(known.and_then(|known| known.name)), place.clone()),
+                };
+                let last_seen = iso8601(place.time);
+                self.found.insert(
+                    arn.clone(),
+                    Deleted {
+                        arn,
+                        name,
+                        last_seen,
+                        place,
+                    },
+                );
             }
         }
         Ok(())
     }
 
-    /// Prints what was found, and fails if a backup was skipped.
+    /// Prints what was found, and fails if a file was skipped.
     pub(super) fn finish(self, is_json: bool) -> Result<(), Failed> {
         let found = Vec::from_iter(self.found.into_values());
         if is_json {
@@ -127,11 +200,16 @@ impl<'s> Search<'s> {
             output::note("No deleted key or secret was found.");
         } else {
             let cells = |it: Deleted| {
-                [Some(it.arn), it.name, Some(it.last_seen), it.backup]
-                    .map(|cell| printable(cell.as_deref().unwrap_or("-")))
+                [
+                    Some(it.arn),
+                    it.name,
+                    Some(it.last_seen),
+                    it.place.options(),
+                ]
+                .map(|cell| printable(cell.as_deref().unwrap_or("-")))
             };
             output::print(&table(
-                ["ARN", "NAME", "LAST SEEN", "BACKUP"],
+                ["ARN", "NAME", "LAST SEEN", "RECOVER WITH"],
                 &Vec::from_iter(found.into_iter().map(cells)),
             ))?;
         }

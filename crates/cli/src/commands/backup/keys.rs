@@ -31,7 +31,7 @@ pub(crate) fn check(
     scratch: &Scratch,
     summary: &Summary,
     secret_file: Option<&Path>,
-) -> Result<KeyReport, Failed> {
+) -> Result<(), Failed> {
     if summary.kind == strongroom_store::Kind::Dev {
         return Err(
             "a development server has no passphrase or shares\n  omit --secret-file".into(),
@@ -43,7 +43,7 @@ pub(crate) fn check(
         out.add("secret", "opens the backup")?;
         Ok::<_, Failed>(key_check::run(&program, &trial, &secrets, &data, summary).await?)
     })?;
-    show(out, &report).map(|()| report)
+    show(out, &report)
 }
 
 /// Opens the seal in `data`, and returns the passphrase or shares that did. `remedy` is for a wrong one.
@@ -125,7 +125,6 @@ fn show(out: &mut Findings, report: &KeyReport) -> Result<(), Failed> {
         parameters,
         hsms,
         faults,
-        lineage: _,
     } = report;
     out.add(
         "KMS keys",

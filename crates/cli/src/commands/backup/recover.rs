@@ -41,7 +41,7 @@ pub(super) struct Arguments {
     #[arg(required_unless_present = "list")]
     name: Option<String>,
     /// Instead, list the keys, secrets and parameters that the backup has and the server lacks; without --from or
-    /// --until, search all scheduled backups
+    /// --until, search all scheduled backups and journals
     #[arg(long, conflicts_with_all = ["name", "reason"])]
     list: bool,
     /// Print that list as JSON
@@ -138,7 +138,7 @@ impl Arguments {
         if self.from.is_some() || self.point.is_given() {
             search.add(None, |scratch| self.unpack(scratch))?;
         } else {
-            search.add_scheduled_backups()?;
+            search.add_target()?;
         }
         search.finish(self.json)
     }

@@ -1,7 +1,7 @@
 //! `strongroom backup verify`: whether a backup is whole, what it is of, and what its audit log says of itself.
 
 use std::cell::RefCell;
-use std::io::{self, BufReader};
+use std::io::{self, BufReader, Read};
 use std::path::{Path, PathBuf};
 
 use strongroom_audit::{Begins, CheckpointKeyId, Fault, Report, Stop, Verifier};
@@ -15,7 +15,7 @@ use super::list;
 use super::scratch::{self, Scratch};
 use crate::commands::audit::keys::{self, Keys};
 use crate::commands::recover;
-use crate::commands::restore::{target, warn_if_old};
+use crate::commands::restore::{find_scheduled, target, warn_if_old};
 use crate::findings::Findings;
 use crate::operator::Server;
 use crate::progress::Progress;
@@ -24,7 +24,7 @@ use crate::{Failed, files, object_backup, terminal};
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {
-    /// A backup, a backup folder, or - for standard input [default: the configuration's backup target]
+    /// A backup, the name of one in the target, a backup folder, or - for standard input [default: the configuration's backup target]
     file: Option<PathBuf>,
     /// Also prove that the passphrase or shares in this file (- for standard input) open the
     /// backup, and that its keys and secrets decrypt
@@ -57,10 +57,13 @@ fn verify(out: &mut Findings, arguments: &Arguments) -> Result<(), Failed> {
     }
     terminal::check_secret_file(secret_file)?;
     match source {
-        Some(file) if !file.is_dir() => verify_server(out, file, secret_file)?,
+        Some(file) if !file.is_dir() => match find_scheduled(&arguments.server, file)? {
+            Some((target, name)) => verify_server(out, file, target.open(&name)?, secret_file)?,
+            None => verify_file(out, file, secret_file)?,
+        },
         Some(folder) if object_backup::has_parts(folder) => {
             let bytes = object_backup::verify(folder)?;
-            verify_server(out, &folder.join(object_backup::SERVER), secret_file)?;
+            verify_file(out, &folder.join(object_backup::SERVER), secret_file)?;
             out.add("objects", format_args!("{bytes} bytes, {}", size(bytes)))?;
         }
         folder => verify_target(out, &arguments.server, folder, secret_file)?,
@@ -112,13 +115,19 @@ fn verify_target(
     Ok(out.add("restorable  ", format_args!("up to {}", iso8601(reach)))?)
 }
 
+fn verify_file(out: &mut Findings, file: &Path, secret_file: Option<&Path>) -> Result<(), Failed> {
+    let source = Progress::of(files::open(file)?, &Env::system());
+    verify_server(out, file, source, secret_file)
+}
+
 fn verify_server(
     out: &mut Findings,
     file: &Path,
+    source: impl Read,
     secret_file: Option<&Path>,
 ) -> Result<(), Failed> {
     let scratch = secret_file.map(|_| Scratch::new()).transpose()?;
-    let mut input = BufReader::new(Progress::of(files::open(file)?, &Env::system()));
+    let mut input = BufReader::new(source.take(u64::MAX));
     // They come before the log that they are for.
     let public_keys = RefCell::new(Keys::new());
     let public_key = |id: &CheckpointKeyId| public_keys.borrow().get(id).cloned();
@@ -142,7 +151,7 @@ fn verify_server(
         None => backup::read(&mut input, &mut each),
     };
     let summary = read.map_err(|error| scratch::explain(&file.display(), error))?;
-    let bytes = input.into_inner().bytes();
+    let bytes = u64::MAX - input.into_inner().limit();
     show(out, &summary, bytes)?;
     match fault {
         None if summary.omitted_log.is_some() => out.add("audit log", "omitted")?,
@@ -151,7 +160,7 @@ fn verify_server(
         Some(Stop::Read(error)) => return Err(error.into()),
     }
     scratch.map_or(Ok(()), |scratch| {
-        super::keys::check(out, &scratch, &summary, secret_file).map(drop)
+        super::keys::check(out, &scratch, &summary, secret_file)
     })
 }
 

@@ -30,14 +30,7 @@ pub(super) struct Source<'s> {
 enum Place<'s> {
     Target(Arc<dyn Target>, &'s JournalPoint),
     Backup(&'s Path, files::Input, &'s Server),
-    Scheduled(Scheduled),
-}
-
-/// What was restored.
-pub(super) struct Found {
-    pub(super) summary: Summary,
-    /// The target and its journal, unless the operator has named a point or a backup.
-    pub(super) default_journal: Option<(Arc<dyn Target>, String)>,
+    Scheduled(Scheduled, &'s Server),
 }
 
 impl<'s> Source<'s> {
@@ -49,7 +42,7 @@ impl<'s> Source<'s> {
         let place = match path {
             Some(file) if !file.is_dir() && !point.is_given() => {
                 match find_scheduled(server, file)? {
-                    Some(found) => Place::Scheduled(found),
+                    Some(found) => Place::Scheduled(found, server),
                     None => {
                         let input = files::open(file).map_err(|error| {
                             format!("{error}\n  name a backup, or the folder of the backups")
@@ -70,18 +63,18 @@ impl<'s> Source<'s> {
         })
     }
 
-    pub(super) fn fill(self, out: &mut Findings, draft: &FolderDraft) -> Result<Found, Failed> {
-        let found = match self.place {
-            Place::Target(target, point) => from_target(out, target, point, draft)?,
-            Place::Scheduled((target, name)) => {
-                from_backup(out, name.as_str(), target.open(&name)?, draft)?
+    pub(super) fn fill(self, out: &mut Findings, draft: &FolderDraft) -> Result<Summary, Failed> {
+        let summary = match self.place {
+            Place::Target(target, point) => from_target(out, &target, point, draft)?,
+            Place::Scheduled((target, name), server) => {
+                from_backup(out, name.as_str(), target.open(&name)?, draft)
+                    .inspect(|summary| warn_if_newer(server, summary))?
             }
             Place::Backup(path, file, server) => {
                 from_backup(out, &path.to_string_lossy(), file.content, draft)
-                    .inspect(|found| warn_if_newer(server, &found.summary))?
+                    .inspect(|summary| warn_if_newer(server, summary))?
             }
         };
-        let summary = &found.summary;
         if !self.expected.is_empty() && !self.expected.contains(&summary.domain) {
             return Err("these backups are of another server than the data folder, anchor or backup \
                         target in the settings\n  name this server's backups, or pass --config with \
@@ -95,7 +88,7 @@ impl<'s> Source<'s> {
         out.add("domain", hex::encode(&summary.domain))?;
         out.add("store", format_args!("{} records", summary.records))?;
         out.add("state of", iso8601(summary.made))?;
-        Ok(found)
+        Ok(summary)
     }
 }
 
@@ -115,14 +108,16 @@ fn expected_domains(server: &Server, has_other_source: bool) -> Vec<[u8; 16]> {
 
 fn from_target(
     out: &mut Findings,
-    target: Arc<dyn Target>,
+    target: &Arc<dyn Target>,
     point: &JournalPoint,
     draft: &FolderDraft,
-) -> Result<Found, Failed> {
-    out.add("target", &target)?;
-    let index = Index::of(&target)?;
-    if index.has_journal || point.is_given() {
-        let restored = point.fill(Arc::clone(&target), draft, false)?;
+) -> Result<Summary, Failed> {
+    out.add("target", target)?;
+    let restored = match point.is_given() {
+        true => Some(point.fill(target, draft, false)?),
+        false => point.fill_if_any(target, draft, false)?,
+    };
+    if let Some(restored) = restored {
         let extent = if restored.is_at_end {
             "its last"
         } else {
@@ -136,12 +131,10 @@ fn from_target(
                 restored.journal, restored.file
             ),
         )?;
-        return Ok(Found {
-            summary: restored.summary,
-            default_journal: (!point.is_given()).then_some((target, restored.journal)),
-        });
+        return Ok(restored.summary);
     }
-    let newest = index.newest_backup(&target)?;
+    let index = Index::of(target)?;
+    let newest = index.newest_backup(target)?;
     from_backup(out, newest.as_str(), target.open(newest)?, draft).map_err(|error| {
         format!(
             "{error}\n  to recover an earlier backup, add its name from `strongroom backup list`"
@@ -155,7 +148,7 @@ fn from_backup(
     name: &str,
     source: impl Read,
     draft: &FolderDraft,
-) -> Result<Found, Failed> {
+) -> Result<Summary, Failed> {
     let name = printable(name);
     let summary = backup::fill(&Env::system(), BufReader::new(source), draft)
         .map_err(|error| format!("{name}: {error}"))?;
@@ -164,8 +157,5 @@ fn from_backup(
         "journal",
         "none, so any later keys and revocations are omitted",
     )?;
-    Ok(Found {
-        summary,
-        default_journal: None,
-    })
+    Ok(summary)
 }

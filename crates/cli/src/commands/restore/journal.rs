@@ -29,7 +29,7 @@ pub(crate) struct JournalPoint {
     /// number of a journal file
     #[arg(long, value_name = "POINT", value_parser = parse_until)]
     until: Option<Until>,
-    /// The journal to read [default: the newest, if all others had ended when it began]
+    /// The journal to read [default: the newest, if it descends from all others]
     #[arg(long, value_name = "NAME")]
     journal: Option<String>,
 }
@@ -60,7 +60,7 @@ impl JournalPoint {
         Owner::of_new(data).run(|| {
             let explain = |error| data_folder::explain(data, &error);
             let draft = FolderDraft::begin(data).map_err(explain)?;
-            let restored = self.fill(target, &draft, is_standby)?;
+            let restored = self.fill(&target, &draft, is_standby)?;
             draft.finish(Kind::Server).map_err(explain)?;
             Ok(restored)
         })
@@ -69,19 +69,36 @@ impl JournalPoint {
     /// Restores this point of `target` into `draft`, and warns of what it may lack.
     pub(crate) fn fill(
         &self,
-        target: Arc<dyn Target>,
+        target: &Arc<dyn Target>,
         draft: &FolderDraft,
         is_standby: bool,
     ) -> Result<Restored, Failed> {
+        Ok(self.fill_if_any(target, draft, is_standby)?.ok_or_else(|| {
+            format!(
+                "{target} has no journal, or none of its newest history\n  name the folder that \
+                 holds the backups, or restore one backup file without --until"
+            )
+        })?)
+    }
+
+    /// As [`Self::fill`], but returns `None` for a target without a journal.
+    pub(crate) fn fill_if_any(
+        &self,
+        target: &Arc<dyn Target>,
+        draft: &FolderDraft,
+        is_standby: bool,
+    ) -> Result<Option<Restored>, Failed> {
         let env = Env::system();
         let request = Request {
-            target,
+            target: Arc::clone(target),
             journal: self.journal.as_deref(),
             until: self.until.unwrap_or(Until::End),
             is_standby,
         };
         let start = env.clock.now();
-        let restored = journal::fill(&env, &request, draft)?;
+        let Some(restored) = journal::fill(&env, &request, draft)? else {
+            return Ok(None);
+        };
         if let Some(newer) = &restored.successor {
             output::note(&format!(
                 "strongroom: warning: the target also has the later history {newer}, whose keys are omitted"
@@ -97,7 +114,7 @@ impl JournalPoint {
         if restored.is_at_end {
             warn_if_old(start.since(restored.summary.made));
         }
-        Ok(restored)
+        Ok(Some(restored))
     }
 }
 

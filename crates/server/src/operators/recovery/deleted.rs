@@ -2,15 +2,15 @@
 
 use strongroom_core::failure::{Failure, skip_damage};
 use strongroom_core::storage::key::KeyName;
-use strongroom_core::storage::records::KeyRecord;
 use strongroom_core::storage::records::secrets::SecretRecord;
+use strongroom_core::storage::records::{KeyRecord, Millis, Record};
 use strongroom_core::storage::repository::Repository;
 use strongroom_core::storage::secrets::SecretName;
 use strongroom_policy::ArnParts;
 use strongroom_service_ssm::name::ParameterName;
 use strongroom_service_ssm::queries::{PARAMETERS, parameter};
 use strongroom_service_ssm::records::ParameterRecord;
-use strongroom_store::Table;
+use strongroom_store::{Row, SealedStore, Table};
 
 /// The most ARNs that one question may name.
 pub const BATCH_MAX: usize = 1000;
@@ -38,6 +38,26 @@ pub fn resources(backup: &Repository) -> Result<Vec<(String, Option<String>)>, F
         found.extend(record.map(|record| (record.name.arn(), Some(record.shown_name()))));
     }
     Ok(found)
+}
+
+/// As [`resources`], for one row of a journal.
+pub fn resource_in(keys: &SealedStore, row: Row<'_>) -> Option<(String, Option<String>)> {
+    let bytes_in = |table: Table| {
+        row.key.first().filter(|first| **first == table.number())?;
+        Some(keys.open(row.key, row.version, row.value).ok()?.bytes)
+    };
+    if let Some(bytes) = bytes_in(Table::Keys) {
+        let key = KeyRecord::from_bytes(&bytes).ok()?;
+        // An earlier file still has its aliases.
+        return (key.deletion != Some(Millis::DELETION_BEGUN))
+            .then(|| (KeyName::of(&key).arn(), None));
+    }
+    if let Some(bytes) = bytes_in(PARAMETERS) {
+        let record = ParameterRecord::from_bytes(&bytes).ok()?;
+        return Some((record.name.arn(), Some(record.shown_name())));
+    }
+    let secret = SecretRecord::from_bytes(&bytes_in(Table::Secrets)?).ok()?;
+    Some((secret.arn(), Some(secret.name)))
 }
 
 /// Returns those of `arns` that are absent or damaged in `records`.

@@ -121,8 +121,9 @@ impl World {
                 is_standby,
             };
             let draft = FolderDraft::begin(&data).unwrap();
-            journal::fill(&self.setup.env, &request, &draft)
+            journal::fill(&self.setup.env, &request, &draft)?
                 .map(|_| draft.finish(Kind::Server).unwrap())
+                .ok_or_else(|| "the target has no journal".to_owned())
         };
         attempt(None).or_else(|refusal| {
             let mut listed = refusal
