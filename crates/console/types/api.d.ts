@@ -269,6 +269,23 @@ interface SecretValue {
   SecretBinary?: string;
 }
 
+interface ParameterVersion {
+  Name: string;
+  Type: string;
+  Tier: string;
+  Version: number;
+  KeyId?: string;
+  Description?: string;
+  AllowedPattern?: string;
+  Labels?: string[];
+  LastModifiedDate: number;
+  LastModifiedUser: string;
+}
+
+interface Parameter extends ParameterVersion {
+  ARN: string;
+}
+
 interface Bucket {
   Name: string;
   CreationDate: string;
@@ -544,8 +561,20 @@ interface Responses {
   "secretsmanager:PutSecretValue": object;
   "secretsmanager:RestoreSecret": object;
   "secretsmanager:RotateSecret": object;
+  "secretsmanager:TagResource": object;
+  "secretsmanager:UntagResource": object;
   "secretsmanager:UpdateSecret": object;
   "secretsmanager:UpdateSecretVersionStage": object;
+  "ssm:AddTagsToResource": object;
+  "ssm:DeleteParameter": object;
+  "ssm:DescribeParameters": { Parameters: Parameter[] };
+  "ssm:GetParameter": { Parameter: { Version: number; Value: string } };
+  "ssm:GetParameterHistory": { Parameters: ParameterVersion[] };
+  "ssm:LabelParameterVersion": object;
+  "ssm:ListTagsForResource": { TagList: Tag[] };
+  "ssm:PutParameter": object;
+  "ssm:RemoveTagsFromResource": object;
+  "ssm:UnlabelParameterVersion": object;
   "strongroom:DescribeHealth": { Conditions: HealthCondition[] };
   "strongroom:ExplainAccess": Explanation;
   "strongroom:ExplainDenial": { EventName: string; Message?: string; Denial?: RecordedDenial };

@@ -27,3 +27,12 @@ interface Window {
     ): { createScriptURL(url: string): string };
   };
 }
+
+type ValueKind = "Secret" | "Parameter";
+
+/** One version of a secret or a parameter. It has either `text` or `base64`. */
+interface StoredValue {
+  version: string;
+  text?: string;
+  base64?: string;
+}

@@ -4,11 +4,11 @@ import { parseArn } from "../api/arn.js";
 import { fill, h } from "../ui/dom.js";
 import { input } from "../ui/fields.js";
 import { icon } from "../ui/icons.js";
-import { KEY_ID, resourceHref } from "./links.js";
+import { KEY_ID, pathHref, resourceHref } from "./links.js";
 import { href, follow } from "./router.js";
 
 export function goTo() {
-  const control = input({ "aria-label": "Go to", placeholder: "Go to a key ID, alias or ARN" });
+  const control = input({ "aria-label": "Go to", placeholder: "Go to a key ID, alias, ARN or /path" });
   const error = h("p", { class: "go-to-error", role: "alert" });
   control.addEventListener("input", () => fill(error));
   control.addEventListener("blur", () => fill(error));
@@ -29,5 +29,6 @@ export function goTo() {
 /** @param {string} text */
 function addressOf(text) {
   if (parseArn(text)) return resourceHref(text);
+  if (text.startsWith("/")) return pathHref(text);
   return href(["keys", KEY_ID.test(text) || text.startsWith("alias/") ? text : `alias/${text}`]);
 }

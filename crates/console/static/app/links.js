@@ -34,11 +34,24 @@ export function resourceHref(text, query = {}) {
   const isForeign = arn.account !== "" && arn.account !== session().account;
   if (arn.service === "secretsmanager") return href(["secrets", text], query, region);
   if (isForeign) return arn.service === "kms" ? href(["keys", text], query, region) : undefined;
+  if (arn.service === "ssm" && arn.resource.startsWith("parameter/")) {
+    return pathHref(arn.resource.slice("parameter".length), query, region);
+  }
   for (const [section, pattern] of PAGES) {
     const id = pattern.exec(`${arn.service}:${arn.resource}`)?.[1];
     if (id) return href([section, id], query, region);
   }
   return undefined;
+}
+
+/**
+ * Returns the address of the parameter `/a/b`, or of the folder `/a/`.
+ * @param {string} path
+ * @param {import("./router.js").Query} [query]
+ */
+export function pathHref(path, query = {}, region = route().region) {
+  if (path.endsWith("/")) return href(["secrets"], { folder: path.slice(1) }, region);
+  return href(["parameters", path], query, region);
 }
 
 /**

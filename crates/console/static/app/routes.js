@@ -3,6 +3,7 @@
 /**
  * @typedef {object} Section
  * @property {string} name The first path segment.
+ * @property {string} [also] Another first segment of its pages.
  * @property {string} label
  * @property {import("../ui/icons.js").IconName} icon
  */
@@ -22,7 +23,7 @@ export const NAVIGATION = [
   [
     "Resources",
     [
-      { name: "secrets", label: "Secrets", icon: "lock" },
+      { name: "secrets", also: "parameters", label: "Secrets and parameters", icon: "lock" },
       { name: "buckets", label: "Buckets", icon: "bucket" },
       { name: "disks", label: "Disks", icon: "server" },
       { name: "certificates", label: "Certificates", icon: "policy" },
@@ -74,6 +75,10 @@ const VIEWS = {
   "secrets?create": async () => (await import("../views/secrets/edit.js")).createSecretPage(),
   "secrets/*/edit": async (id) => (await import("../views/secrets/edit.js")).editSecretPage(id),
   "secrets/*": async (id) => (await import("../views/secrets/detail.js")).secretPage(id),
+  parameters: async () => (await import("../views/secrets/list.js")).secretList(),
+  "parameters?create": async () => (await import("../views/parameters/edit.js")).createParameterPage(),
+  "parameters/*/edit": async (id) => (await import("../views/parameters/edit.js")).editParameterPage(id),
+  "parameters/*": async (id) => (await import("../views/parameters/detail.js")).parameterPage(id),
   buckets: async () => (await import("../views/buckets.js")).bucketList(),
   "buckets/*": async (id) => (await import("../views/buckets.js")).bucketPage(id),
   disks: async () => (await import("../views/disks.js")).diskList(),
@@ -118,6 +123,6 @@ export function resolve({ path, query }) {
   // Bookmarks of key searches can have a query but no path.
   const [name = query.size > 0 ? "keys" : "home", id, ...rest] = path;
   const pattern = id ? [name, "*", ...rest].join("/") : name + (query.has("create") ? "?create" : "");
-  const section = NAVIGATION.flatMap(([, sections]) => sections).find((candidate) => candidate.name === name);
+  const section = NAVIGATION.flatMap(([, sections]) => sections).find((each) => [each.name, each.also].includes(name));
   return { section, id, view: Object.hasOwn(VIEWS, pattern) ? () => VIEWS[pattern](id) : undefined };
 }

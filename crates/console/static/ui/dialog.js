@@ -72,12 +72,14 @@ export function commandPreview(changes) {
  * @property {"primary" | "danger"} [variant]
  * @property {() => Change[]} changes Sent in order. Of several, all but the last must be safe to repeat.
  * @property {() => Promise<unknown>} [check] Runs first, and throws to prevent the changes.
+ * @property {(region: string) => Promise<string | void>} [send] Sends the changes itself. It can return a warning to
+ *   show instead of `success`.
  * @property {string} success
  * @property {(response: any) => void} [then] Receives the last response. The default reloads the view.
  */
 
 /** @param {ChangeDialog} options */
-export function confirmChange({ title, content, confirm, variant, changes, check, success, then = reload }) {
+export function confirmChange({ title, content, confirm, variant, changes, check, send, success, then = reload }) {
   const { region } = route();
   const dialog = openDialog(title, (close) =>
     form({
@@ -86,11 +88,13 @@ export function confirmChange({ title, content, confirm, variant, changes, check
       async submit() {
         const requests = changes();
         await check?.();
-        let response;
-        for (const { operation, input } of requests) response = await call(operation, input, region);
+        let response, warning;
+        if (send) warning = await send(region);
+        else for (const { operation, input } of requests) response = await call(operation, input, region);
         dialog.close();
         then(response);
-        flash(success);
+        if (warning) flash(warning, "warning");
+        else flash(success);
       },
     }),
   );

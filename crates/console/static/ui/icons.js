@@ -17,6 +17,7 @@ const PATHS = {
   dashboard: "M4 4h7v9H4zM15 4h5v5h-5zM15 13h5v7h-5zM4 17h7v3H4z",
   down: "M7 10l5 5 5-5",
   empty: "M3 13l3-8h12l3 8v6H3zM3 13h5l1.5 2.5h5L16 13h5",
+  folder: "M3 5h6l2 3h10v11H3z",
   globe: `${RING}M3 12h18M12 3c-5 5-5 13 0 18c5-5 5-13 0-18`,
   group:
     "M5.5 9a3.5 3.5 0 1 0 7 0a3.5 3.5 0 1 0-7 0M2.5 20c.5-6.5 12.5-6.5 13 0M16 5.7a3.5 3.5 0 0 1 0 6.6M18 15.5c2 .7 3.3 2.2 3.5 4.5",

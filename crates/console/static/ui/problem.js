@@ -41,16 +41,17 @@ const CAUSES = [
   [/^Throttling/, "Too many requests", "Wait a moment and try again."],
   [/^MalformedPolicy/, "The policy is not valid"],
   [/^MfaDeviceRequired/, "An MFA device is required"],
-  [/^((Entity)?AlreadyExists|ResourceExists)/, "The name is already in use"],
+  [/^((Entity|Parameter)?AlreadyExists|ResourceExists)/, "The name is already in use"],
   [/^DeleteConflict/, "It is still in use"],
   [
     /^InvalidAuthenticationCode/,
     "The codes were not accepted",
     "Enter two consecutive codes, and check the device's clock.",
   ],
-  [/^(Validation|Invalid)|InvalidInput/, "The input is not valid"],
+  [/^InvalidKeyId$/, "The KMS key cannot be used", "It must exist, be enabled and be a symmetric encryption key."],
+  [/^(Validation|Invalid)|InvalidInput|PatternMismatch/, "The input is not valid"],
   [/InvalidState|^Disabled/, "The resource's state does not allow this"],
-  [/^LimitExceeded/, "A quota is exceeded"],
+  [/^(Parameter\w*)?LimitExceeded/, "A quota is exceeded"],
 ];
 
 /** Input that the console rejects before it sends a request. */

@@ -63,7 +63,7 @@ export function reportPage() {
     panel(
       {
         title: "Findings",
-        description: ["An export has all findings, and who can use each key, secret and KMIP space.", order],
+        description: ["An export has all findings, and who can use each key, secret, parameter and KMIP space.", order],
       },
       findings.element,
     ),

@@ -47,6 +47,7 @@ export const SERVICES = {
   kms: json("TrentService"),
   s3: S3,
   secretsmanager: json("secretsmanager"),
+  ssm: json("AmazonSSM"),
   strongroom: json("Strongroom"),
   sts: query("2011-06-15"),
 };

@@ -1,10 +1,12 @@
 // Changes to a secret's description, and its deletion and restoration.
 
-import { button, linkButton, menu, menuItem } from "../../ui/buttons.js";
+import { href } from "../../app/router.js";
+import { button, link, linkButton, menu, menuItem } from "../../ui/buttons.js";
 import { muted, note, properties } from "../../ui/content.js";
 import { confirmChange } from "../../ui/dialog.js";
 import { confirmationField, field, input, integerInput, optionalLabel } from "../../ui/fields.js";
 import { utcDate } from "../../ui/format.js";
+import { changeKey } from "./change-key.js";
 import { checkUnchanged, secretHref } from "./secret.js";
 
 const RECOVERY_DAYS = { min: 7, max: 30 };
@@ -17,6 +19,8 @@ export function secretActions(secret) {
     menu(
       "Secret actions",
       menuItem("Edit description", () => editDescription(secret)),
+      menuItem("Change encryption key", () => changeKey(secret)),
+      link("View events", href(["audit"], { resource: secret.ARN })),
       menuItem("Delete secret", () => scheduleDeletion(secret)),
     ),
   ];

@@ -2,29 +2,27 @@
 
 import { call } from "../../api/client.js";
 import { isDenied } from "../../api/error.js";
-import { href } from "../../app/router.js";
 import { codeBlock, copyable, emptyState, notice, page, panel, properties, stateBadge } from "../../ui/content.js";
 import { dateTime, indentJson, utcDate } from "../../ui/format.js";
 import { problem } from "../../ui/problem.js";
 import { tabs } from "../../ui/tabs.js";
-import { tagsPanel } from "../tags.js";
+import { editTagsButton, tagsPanel } from "../tags.js";
 import { secretActions } from "./actions.js";
+import { folderCrumbs, pathOf } from "./folders.js";
 import { secretKey } from "./list.js";
 import { rotationTab } from "./rotation.js";
-import { describeSecret } from "./secret.js";
+import { describeSecret, readSecret } from "./secret.js";
 import { valuePanel } from "./value.js";
 import { versionsTab } from "./versions.js";
 
 /** @param {string} SecretId A name or an ARN. */
 export async function secretPage(SecretId) {
-  /** @type {[string, string][]} */
-  const parents = [["Secrets", href(["secrets"])]];
   try {
     const secret = await describeSecret(SecretId);
     return page(
       {
         title: secret.Name,
-        parents,
+        parents: folderCrumbs(pathOf(secret.Name)),
         description: secret.Description,
         badge: secret.DeletedDate && stateBadge("PendingDeletion"),
         actions: secretActions(secret),
@@ -34,7 +32,11 @@ export async function secretPage(SecretId) {
   } catch (error) {
     // Permission to read a value does not imply permission to describe the secret.
     if (!isDenied(error)) throw error;
-    return page({ title: SecretId, parents }, problem(error), valuePanel(SecretId));
+    return page(
+      { title: SecretId, parents: folderCrumbs("") },
+      problem(error),
+      valuePanel("Secret", () => readSecret(SecretId)),
+    );
   }
 }
 
@@ -57,12 +59,12 @@ function details(secret) {
         ["Last changed", dateTime(secret.LastChangedDate)],
       ),
     ),
-    !secret.DeletedDate && valuePanel(secret.ARN),
+    !secret.DeletedDate && valuePanel("Secret", () => readSecret(secret.ARN)),
     tabs(
       ["versions", "Versions", () => versionsTab(secret)],
       ["rotation", "Rotation", () => rotationTab(secret)],
       ["policy", "Resource permissions", () => resourcePolicy(secret.ARN)],
-      ["tags", "Tags", () => tagsPanel(secret.Tags)],
+      ["tags", "Tags", () => tagsTab(secret)],
     ),
   ];
 }
@@ -76,4 +78,13 @@ async function resourcePolicy(SecretId) {
       ? codeBlock("resource policy", indentJson(ResourcePolicy))
       : emptyState("No resource policy", "Only IAM policies allow access to this secret."),
   );
+}
+
+/** @param {Secret} secret */
+function tagsTab({ ARN: SecretId, Tags: tags = [], DeletedDate }) {
+  const edit = editTagsButton("secret", tags, {
+    add: (Tags) => ({ operation: "secretsmanager:TagResource", input: { SecretId, Tags } }),
+    remove: (TagKeys) => ({ operation: "secretsmanager:UntagResource", input: { SecretId, TagKeys } }),
+  });
+  return tagsPanel(tags, !DeletedDate && edit);
 }

@@ -1,4 +1,4 @@
-// Edits a secret's value as fields or as text. Whatever the user does not edit keeps its exact characters.
+// Edits a value as fields or as text. Whatever the user does not edit keeps its exact characters.
 
 import { button, iconButton } from "../../ui/buttons.js";
 import { notice, panel } from "../../ui/content.js";
@@ -11,8 +11,11 @@ import { formatFields, isJson, isText, parseFields, plainValue } from "./fields.
 
 const NOT_FIELDS = "Only a JSON object without repeated names can be edited as fields.";
 
-/** @param {string} initial */
-export function valueEditor(initial) {
+/**
+ * @param {ValueKind} kind
+ * @param {string} initial
+ */
+export function valueEditor(kind, initial) {
   const content = h("div", { class: "stack" });
   const toggle = h("button", { type: "button", class: "button" });
   const wasObject = isJson(initial) && initial.trimStart().startsWith("{");
@@ -48,8 +51,9 @@ export function valueEditor(initial) {
     return true;
   }
 
-  if (!showFields(initial)) showText(initial);
-  return { element: panel({ title: "Secret value", actions: toggle }, content), value: () => value() };
+  // Most parameters hold a single value.
+  if ((kind === "Parameter" && !initial) || !showFields(initial)) showText(initial);
+  return { element: panel({ title: `${kind} value`, actions: toggle }, content), value: () => value() };
 }
 
 /** Browsers replace carriage returns in a text area. @param {string[]} values */

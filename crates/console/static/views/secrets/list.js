@@ -1,24 +1,33 @@
-// The list of secrets. It never reads a value.
+// The list of secrets and parameters, by folder. It never reads a value.
 
-import { pages } from "../../api/pages.js";
+import { mapPages } from "../../api/pages.js";
 import { keyLink } from "../../app/links.js";
-import { href } from "../../app/router.js";
+import { href, parameter as query } from "../../app/router.js";
 import { link, linkButton } from "../../ui/buttons.js";
-import { card, emptyState, page, stateBadge, status } from "../../ui/content.js";
-import { h } from "../../ui/dom.js";
-import { searchableTable } from "../../ui/filters.js";
+import { card, emptyState, muted, note, page, stateBadge, status } from "../../ui/content.js";
+import { fill, h } from "../../ui/dom.js";
+import { noMatches, refreshButton, searchFilter, selectFilter } from "../../ui/filters.js";
 import { date, nowSeconds, utcDate } from "../../ui/format.js";
+import { icon } from "../../ui/icons.js";
+import { problem } from "../../ui/problem.js";
+import { pagedTable } from "../../ui/table.js";
+import { parameterHref, parameterKey } from "../parameters/parameter.js";
+import { childrenOf, folderCrumbs, merge, parametersIn, secretsIn, TITLE } from "./folders.js";
+import { DEFAULT_KEY, secretHref } from "./secret.js";
 
-function secretPages() {
-  return pages(
-    "secretsmanager:ListSecrets",
-    { MaxResults: 100, IncludePlannedDeletion: true, SortBy: "name", SortOrder: "asc" },
-    (response) => response.SecretList,
-  );
-}
+/** @typedef {import("./folders.js").Entry} Entry */
+
+const BATCHES_MAX = 20;
+const PARTLY_SORTED = "This list is too long to sort as a whole. To open a folder directly, enter /PATH/ in Go to.";
+/** @type {[string, string][]} */
+const KINDS = [
+  ["", TITLE],
+  ["secrets", "Only secrets"],
+  ["parameters", "Only parameters"],
+];
 
 /** @param {Secret} secret */
-export const secretKey = (secret) => keyLink(secret.KmsKeyId || "alias/aws/secretsmanager");
+export const secretKey = (secret) => keyLink(secret.KmsKeyId || DEFAULT_KEY);
 
 /** The next rotation date stays in the past after a rotation fails. @param {Secret} secret */
 export function rotationBadge({ RotationEnabled, NextRotationDate = Infinity }) {
@@ -27,41 +36,93 @@ export function rotationBadge({ RotationEnabled, NextRotationDate = Infinity }) 
 }
 
 export function secretList() {
-  const create = `${href(["secrets"])}?create`;
-  const list = searchableTable({
-    label: "Secrets",
-    searchLabel: "Search secrets",
+  const folder = query("folder").replace(/[^/]$/, "$&/");
+  const refresh = () => list.refresh();
+  const kind = selectFilter("Show", "kind", KINDS, refresh);
+  const notes = h("div", { class: "table-warning" });
+
+  function source() {
+    // A late response to an earlier search must not describe this one.
+    const [search, own] = [query("search"), h("div", { class: "stack" })];
+    fill(notes, own);
+    const sources = [];
+    if (kind.value !== "parameters") sources.push(secretsIn(folder, search));
+    if (kind.value !== "secrets") sources.push(parametersIn(folder, search));
+    const children = childrenOf(folder);
+    let batches = 0;
+    return mapPages(
+      merge(sources, (error) => own.append(problem(error))),
+      (entries) => {
+        if (++batches === 2) own.append(note(PARTLY_SORTED));
+        return search ? entries : children(entries);
+      },
+    );
+  }
+
+  function empty() {
+    if (notes.querySelector("[role=alert]")) return undefined;
+    if (query("search")) return noMatches(query("search"));
+    const scope = folder ? "This folder" : "This account";
+    return emptyState(`No ${kind.value || "secrets or parameters"}`, `${scope} has none in this Region.`);
+  }
+
+  /** @type {ReturnType<typeof pagedTable>} */
+  const list = pagedTable({
+    label: TITLE,
     columns: [
+      ["Name", (entry) => nameCell(folder, entry)],
+      ["Type", typeCell, "nowrap"],
       [
-        "Secret name",
-        (secret) => [
-          link(secret.Name, href(["secrets", secret.Name])),
-          " ",
-          secret.DeletedDate && stateBadge("PendingDeletion"),
-          h("small", {}, secret.Description),
-        ],
+        "Encryption key",
+        ({ secret, parameter }) => (secret ? secretKey(secret) : parameter && parameterKey(parameter)),
       ],
-      ["Encryption key", secretKey],
-      ["Rotation", rotationBadge],
-      ["Last changed", (secret) => date(secret.LastChangedDate)],
-      ["Last retrieved (UTC)", (secret) => utcDate(secret.LastAccessedDate)],
+      ["Rotation", ({ secret }) => secret && rotationBadge(secret)],
+      ["Last changed", ({ secret, parameter }) => date(secret?.LastChangedDate ?? parameter?.LastModifiedDate)],
+      [
+        "Last retrieved (UTC)",
+        ({ secret, parameter }) => (parameter ? muted("Not recorded") : utcDate(secret?.LastAccessedDate)),
+      ],
     ],
-    source: secretPages,
-    text: (secret) =>
-      [secret.Name, secret.Description, ...(secret.Tags ?? []).map((tag) => `${tag.Key}=${tag.Value}`)].join("\n"),
-    empty: () =>
-      emptyState(
-        "No secrets",
-        "This account has no secrets in this Region.",
-        linkButton("Create your first secret", create),
-      ),
+    source,
+    empty,
+    toolbar: [searchFilter("Search by name, description or tag=value", refresh), kind, refreshButton(refresh), notes],
+    requestsMax: BATCHES_MAX,
   });
   return page(
     {
-      title: "Secrets",
-      description: "Passwords, tokens and other values that Secrets Manager encrypts under your keys.",
-      actions: linkButton("Create secret", create, "primary"),
+      title: /[^/]*\/$/.exec(folder)?.[0] ?? TITLE,
+      parents: folder ? folderCrumbs(folder, { kind: kind.value }) : undefined,
+      description: !folder && "Passwords, tokens and settings in Secrets Manager and Parameter Store.",
+      actions: [
+        linkButton("Create parameter", href(["parameters"], { create: "1", folder })),
+        linkButton("Create secret", href(["secrets"], { create: "1", folder }), "primary"),
+      ],
     },
     card(list.element),
   );
+}
+
+/**
+ * @param {string} folder
+ * @param {Entry} entry
+ */
+function nameCell(folder, { path, secret, parameter }) {
+  const item = secret ?? parameter;
+  if (!item) {
+    const address = href(["secrets"], { folder: path, kind: query("kind") });
+    return h("a", { class: "folder", href: address }, icon("folder"), path.slice(folder.length));
+  }
+  // Only the whole name tells the secrets `a/b` and `/a/b` apart.
+  return [
+    link(item.Name, secret ? secretHref(secret) : parameterHref(item)),
+    " ",
+    secret?.DeletedDate && stateBadge("PendingDeletion"),
+    h("small", {}, item.Description),
+  ];
+}
+
+/** @param {Entry} entry */
+function typeCell({ secret, parameter }) {
+  if (parameter) return ["Parameter", h("small", {}, parameter.Type)];
+  return secret ? "Secret" : muted("Folder");
 }

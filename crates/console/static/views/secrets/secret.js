@@ -6,8 +6,20 @@ import { session } from "../../api/worker.js";
 import { href } from "../../app/router.js";
 import { InputError } from "../../ui/problem.js";
 
+export const DEFAULT_KEY = "alias/aws/secretsmanager";
+
 /** @param {string} SecretId A name or an ARN. */
 export const describeSecret = (SecretId) => call("secretsmanager:DescribeSecret", { SecretId });
+
+/**
+ * @param {string} SecretId
+ * @param {string} [VersionId] The default is the current version.
+ * @returns {Promise<StoredValue>}
+ */
+export async function readSecret(SecretId, VersionId) {
+  const value = await call("secretsmanager:GetSecretValue", { SecretId, VersionId });
+  return { version: value.VersionId, text: value.SecretString, base64: value.SecretBinary };
+}
 
 /**
  * Only an ARN can name the secret of another account.

@@ -1,6 +1,5 @@
-// A secret's value. It is requested only when the user asks, and leaves the page after 30 seconds.
+// The value of a secret or a parameter. It is requested only when the user asks, and leaves the page after 30 seconds.
 
-import { call } from "../../api/client.js";
 import { button } from "../../ui/buttons.js";
 import { codeBlock, copyable, disclosure, note, panel } from "../../ui/content.js";
 import { fill, h } from "../../ui/dom.js";
@@ -12,10 +11,11 @@ import { parseFields, plainValue } from "./fields.js";
 const REVEAL_SECONDS = 30;
 
 /**
- * @param {string} SecretId
- * @param {string} [VersionId] The default is the current version.
+ * @param {ValueKind} kind
+ * @param {() => Promise<StoredValue>} read
  */
-export function valuePanel(SecretId, VersionId) {
+export function valuePanel(kind, read) {
+  const subject = `${kind.toLowerCase()} value`;
   const content = h("div", { class: "stack" });
   const feedback = h("div", { role: "status", class: "stack" });
   const toggle = button("", () => (timer ? hide() : withValue(reveal)));
@@ -34,8 +34,8 @@ export function valuePanel(SecretId, VersionId) {
     isReading = true;
     fill(feedback);
     try {
-      const { SecretString, SecretBinary = "" } = await call("secretsmanager:GetSecretValue", { SecretId, VersionId });
-      await use(SecretString ?? SecretBinary, SecretString === undefined);
+      const { text, base64 = "" } = await read();
+      await use(text ?? base64, text === undefined);
     } catch (error) {
       fill(feedback, problem(error));
     }
@@ -46,7 +46,7 @@ export function valuePanel(SecretId, VersionId) {
   function reveal(text, isBinary) {
     fill(
       content,
-      isBinary ? codeBlock("secret value", text) : textValue(text),
+      isBinary ? codeBlock(subject, text) : textValue(subject, text),
       note(
         isBinary && "This value is binary, shown in Base64. ",
         `It is hidden again after ${REVEAL_SECONDS} seconds.`,
@@ -66,7 +66,7 @@ export function valuePanel(SecretId, VersionId) {
   hide();
   return panel(
     {
-      title: "Secret value",
+      title: `${kind} value`,
       description: "Each time you reveal or copy the value, the audit log records it.",
       actions: [copy, toggle],
     },
@@ -75,9 +75,13 @@ export function valuePanel(SecretId, VersionId) {
   );
 }
 
-/** Shows a JSON object as fields, each without its JSON escapes. @param {string} text */
-function textValue(text) {
-  const [fields, whole] = [parseFields(text), codeBlock("secret value", text)];
+/**
+ * Shows a JSON object as fields, each without its JSON escapes.
+ * @param {string} subject
+ * @param {string} text
+ */
+function textValue(subject, text) {
+  const [fields, whole] = [parseFields(text), codeBlock(subject, text)];
   if (!fields?.length) return whole;
   const list = table(
     "Fields",

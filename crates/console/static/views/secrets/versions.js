@@ -1,24 +1,38 @@
 // The versions of a secret, and the return to an earlier one.
 
 import { pages } from "../../api/pages.js";
+import { keyLink } from "../../app/links.js";
 import { rowButton } from "../../ui/buttons.js";
-import { chips, emptyState, mono, note, notice, panel, properties } from "../../ui/content.js";
+import { chips, emptyState, lines, mono, note, notice, panel, properties } from "../../ui/content.js";
 import { confirmChange, openDialog } from "../../ui/dialog.js";
 import { dateTime, utcDate } from "../../ui/format.js";
 import { pagedTable, rowActions } from "../../ui/table.js";
-import { checkUnchanged, currentVersion } from "./secret.js";
+import { checkUnchanged, currentVersion, DEFAULT_KEY, readSecret } from "./secret.js";
 import { valuePanel } from "./value.js";
 
 /** @typedef {Responses["secretsmanager:ListSecretVersionIds"]["Versions"][number]} Version */
 
+/**
+ * @param {Secret} secret
+ * @param {string} [region]
+ */
+export function versionPages(secret, region) {
+  const input = { SecretId: secret.ARN, IncludeDeprecated: true };
+  return pages("secretsmanager:ListSecretVersionIds", input, (response) => response.Versions, region);
+}
+
+/** Returns the keys of which any one decrypts a version. @param {Version} version */
+export const keysOf = ({ KmsKeyIds = [] }) =>
+  KmsKeyIds.map((key) => (key === "DefaultEncryptionKey" ? DEFAULT_KEY : key));
+
 /** @param {Secret} secret */
 export function versionsTab(secret) {
-  const input = { SecretId: secret.ARN, IncludeDeprecated: true };
   /** @param {Version} version */
   function actions(version) {
     const { VersionId: id, VersionStages = [] } = version;
+    const value = () => valuePanel("Secret", () => readSecret(secret.ARN, id));
     return rowActions(
-      rowButton("View", `version ${id}`, () => openDialog(`Version ${id}`, () => valuePanel(secret.ARN, id))),
+      rowButton("View", `version ${id}`, () => openDialog(`Version ${id}`, value)),
       !VersionStages.includes("AWSCURRENT") && rowButton("Make current", id, () => makeCurrent(secret, version)),
     );
   }
@@ -27,11 +41,12 @@ export function versionsTab(secret) {
     columns: [
       ["Version ID", (version) => mono(version.VersionId)],
       ["Staging labels", (version) => chips(version.VersionStages ?? [])],
+      ["Encryption keys", (version) => lines(keysOf(version).map((key) => keyLink(key)))],
       ["Created", (version) => dateTime(version.CreatedDate)],
       ["Last retrieved (UTC)", (version) => utcDate(version.LastAccessedDate)],
       ["Actions", (version) => !secret.DeletedDate && actions(version), "shrink"],
     ],
-    source: () => pages("secretsmanager:ListSecretVersionIds", input, (response) => response.Versions),
+    source: () => versionPages(secret),
     empty: () => emptyState("No versions", "This secret has no value yet."),
   });
   return panel({ title: "Versions" }, list.element);

@@ -1,0 +1,108 @@
+// Creates a parameter, or stores a new version.
+
+import { call } from "../../api/client.js";
+import { href, navigate, parameter as query } from "../../app/router.js";
+import { linkButton, submitButton } from "../../ui/buttons.js";
+import { page, panel } from "../../ui/content.js";
+import { commandPreview } from "../../ui/dialog.js";
+import { h } from "../../ui/dom.js";
+import { field, input, optionalLabel, select, tiles } from "../../ui/fields.js";
+import { flash } from "../../ui/flash.js";
+import { form, protectInput } from "../../ui/form.js";
+import { valueEditor } from "../secrets/editor.js";
+import { folderCrumbs, pathOf } from "../secrets/folders.js";
+import { VALUE_FILE, versionEditor } from "../secrets/new-version.js";
+import {
+  DEFAULT_KEY,
+  DEFAULT_KEY_WARNING,
+  describeParameter,
+  DESCRIPTION_HINT,
+  overwrite,
+  parameterHref,
+  protection,
+  readParameter,
+} from "./parameter.js";
+
+export function createParameterPage() {
+  const folder = query("folder");
+  const name = input({
+    value: folder && `/${folder}`,
+    required: true,
+    pattern: "[\\w.\\-]+|(\\/[\\w.\\-]+)+",
+    "data-invalid": "Enter letters, digits and the characters _.- with a slash before each level.",
+  });
+  const [description, key] = [input(), input({ placeholder: DEFAULT_KEY })];
+  const keyField = field(optionalLabel("Encryption key"), key, `A key ID, ARN or alias/NAME. ${DEFAULT_KEY_WARNING}`);
+  const type = tiles("Parameter type", [
+    ["SecureString", "SecureString", "Encrypted under a KMS key."],
+    ["String", "String", "Text that is not secret."],
+    ["StringList", "StringList", "Items separated by commas."],
+  ]);
+  type.element.addEventListener("input", () => (keyField.hidden = type.value() !== "SecureString"));
+  const tier = select([
+    ["Standard", "Standard: up to 4,096 bytes"],
+    ["Advanced", "Advanced: up to 8,192 bytes"],
+  ]);
+  const value = valueEditor("Parameter", "");
+  /** @param {unknown} Value */
+  const request = (Value) => ({
+    Name: name.value,
+    Description: description.value || undefined,
+    Type: type.value(),
+    KeyId: (!keyField.hidden && key.value.trim()) || undefined,
+    Tier: tier.value,
+    Value,
+  });
+  const creation = form({
+    content: [
+      panel(
+        { title: "Parameter details" },
+        field("Parameter name", name, "For example, /shop/prod/db-password."),
+        field(optionalLabel("Description"), description, DESCRIPTION_HINT),
+        type.element,
+        keyField,
+        field("Tier", tier),
+      ),
+      value.element,
+      commandPreview(() => [{ operation: "ssm:PutParameter", input: request(VALUE_FILE) }]),
+    ],
+    actions: [linkButton("Cancel", href(["secrets"], { folder }), "plain"), submitButton("Create parameter")],
+    async submit() {
+      const created = request(value.value());
+      await call("ssm:PutParameter", created);
+      navigate(parameterHref(created));
+      flash(`Created parameter ${created.Name}.`);
+    },
+  });
+  return page(
+    { title: "Create parameter", parents: folderCrumbs("") },
+    h("div", { class: "narrow" }, protectInput(creation)),
+  );
+}
+
+/** @param {string} name */
+export async function editParameterPage(name) {
+  const item = await editable(name);
+  return page(
+    { title: "Edit parameter value", parents: [...folderCrumbs(pathOf(name)), [name, item.address]] },
+    versionEditor(item),
+  );
+}
+
+/**
+ * @param {string} name
+ * @param {Parameter} [opened] The parameter as it was when the page opened.
+ * @returns {Promise<import("../secrets/new-version.js").Editable>}
+ */
+async function editable(name, opened) {
+  const parameter = await describeParameter(name);
+  const first = opened ?? parameter;
+  return {
+    kind: "Parameter",
+    address: parameterHref(parameter),
+    version: String(parameter.Version),
+    read: (version) => readParameter(name, version),
+    write: (value) => overwrite({ ...parameter, ...protection(parameter, first) }, value),
+    describe: () => editable(name, first),
+  };
+}
