@@ -240,3 +240,41 @@ def test_rotation_and_its_last_failure(browser: Browser, tmp_path: Path) -> None
         console.click("Save")
         assert secrets.describe_secret(SecretId=arn)["RotationRules"]["AutomaticallyAfterDays"] == 5
         expect(console.alert).to_contain_text("Someone else has changed this secret")
+
+
+def test_tags_are_added_and_removed(console: Console, account: Account) -> None:
+    secrets = account.client("secretsmanager")
+    secrets.create_secret(Name="database", Tags=[{"Key": "old", "Value": "shop"}])
+    console.sign_in(account.root, "secrets/database?tab=tags")
+    console.click("Edit tags")
+    console.field("Tag key").fill("team")
+    console.click("Save")
+    assert secrets.describe_secret(SecretId="database")["Tags"] == [{"Key": "team", "Value": "shop"}]
+
+
+def test_a_change_of_key_says_which_versions_stay_behind(console: Console, account: Account) -> None:
+    secrets, old = account.client("secretsmanager"), account.key("old")
+    account.key("new")
+    secrets.create_secret(Name="database", SecretString="first", KmsKeyId=old)
+    account.kms.disable_key(KeyId=old)
+    console.sign_in(account.root, "secrets/database")
+    console.click("Secret actions", "Change encryption key", "Select new")
+    check_accessible(console)
+    console.click("Change key")
+    expect(console.flash).to_contain_text("the current version was not re-encrypted")
+    account.kms.enable_key(KeyId=old)
+    console.click("Secret actions", "Change encryption key", "Select new", "Change key")
+    expect(console.flash).to_contain_text("It decrypts every version")
+    account.kms.disable_key(KeyId=old)
+    assert value(secrets, "database") == "first"
+
+    for text in ("second", "third"):
+        secrets.put_secret_value(SecretId="database", SecretString=text)
+    console.click("Secret actions", "Change encryption key")
+    console.field("New key").fill(" ")
+    console.click("Change key")
+    expect(console.field("New key")).to_have_attribute("aria-invalid", "true")
+    console.field("New key").fill("alias/aws/secretsmanager")
+    console.click("Change key")
+    expect(console.flash).to_contain_text("It does not decrypt 1 earlier version.")
+    expect(console.rows("Versions").filter(has_text="alias/aws/secretsmanager")).to_have_count(2)

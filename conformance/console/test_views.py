@@ -112,7 +112,7 @@ def test_empty_lists_say_so(console: Console, account: Account) -> None:
         "managed-keys": "No AWS managed keys",
         "key-stores": "No custom key stores",
         "clusters": "No clusters",
-        "secrets": "No secrets",
+        "secrets": "No secrets or parameters",
         "buckets": "No buckets",
         "disks": "No disks",
         "certificates": "No certificates",
@@ -134,7 +134,7 @@ def test_empty_lists_say_so(console: Console, account: Account) -> None:
 @pytest.mark.long
 def test_a_missing_resource_is_named(console: Console, account: Account) -> None:
     console.sign_in(account.root)
-    for section in ("keys", "secrets", "buckets", "users", "roles", "dashboards", "alarms"):
+    for section in ("keys", "secrets", "parameters", "buckets", "users", "roles", "dashboards", "alarms"):
         console.open(f"{section}/absent")
         expect(console.heading).to_have_text("absent")
         expect(console.alert.first).to_contain_text("Not found")

@@ -49,6 +49,7 @@ def test_secrets_are_read_across_restarts_and_each_read_reaches_the_trail_once(f
         trails.create_trail(Name="all", S3BucketName="audit")
         trails.start_logging(Name="all")
         first.connect("secretsmanager").create_secret(Name="kept", SecretString="value")
+        first.connect("ssm").put_parameter(Name="/a/kept", Value="value", Type="SecureString")
         sent = []
 
         def read_everywhere() -> None:
@@ -57,6 +58,8 @@ def test_secrets_are_read_across_restarts_and_each_read_reaches_the_trail_once(f
                 session = node.connect("sts").get_session_token()["Credentials"]
                 secret = node.connect("secretsmanager", session).get_secret_value(SecretId="kept")
                 assert secret["SecretString"] == "value"
+                path = node.connect("ssm", session).get_parameters_by_path(Path="/a", WithDecryption=True)
+                assert [parameter["Value"] for parameter in path["Parameters"]] == ["value"]
                 sent.append(secret["ResponseMetadata"]["RequestId"])
 
         nodes.stop_etcd()

@@ -155,7 +155,11 @@ def test_one_account_cannot_fill_etcd(node: Node) -> None:
     kms, secrets = node.connect("kms"), node.connect("secretsmanager")
     key = kms.create_key()["KeyMetadata"]["KeyId"]
     secrets.create_secret(Name="replicated", AddReplicaRegions=[{"Region": region} for region in REPLICA_REGIONS])
+    put_parameter = partial(node.connect("ssm").put_parameter, Type="String", Value="a" * 4096)
+    put_parameter(Name="early")
     fill_with_secrets(node, secrets)
+    repeat_until_refused(lambda: put_parameter(Name=str(uuid.uuid4())))
+    node.connect("ssm").delete_parameter(Name="early")
     assert metric(node, "store_share_refusals_total") > 0
     assert re.search(f"share of etcd.*{ACCOUNT}", node.log())
     # Policies can end access, but are no way around the share.
@@ -169,6 +173,7 @@ def test_one_account_cannot_fill_etcd(node: Node) -> None:
 
     root = credentials_in(node.command("account", "create", "--id", "444455556666"))
     create_secret(node.connect("secretsmanager", root))
+    node.connect("ssm", root).put_parameter(Name="other", Type="SecureString", Value="a")
     other = node.connect("kms", root)
     other.put_key_policy(KeyId=other.create_key()["KeyMetadata"]["KeyId"], Policy=policy("444455556666"))
 

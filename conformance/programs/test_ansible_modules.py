@@ -1,4 +1,4 @@
-"""Ansible's own modules for IAM, KMS and secrets: playbooks make, change and delete, then change nothing more."""
+"""Ansible's own modules for IAM, KMS, secrets and parameters: playbooks make, change and delete, each only once."""
 
 import json
 import os
@@ -65,3 +65,9 @@ def test_a_playbook_changes_only_what_differs(environment: dict[str, str]) -> No
 def test_the_secret_module_changes_only_what_differs(environment: dict[str, str]) -> None:
     for purpose, state in [("first", "present"), ("second", "present"), ("second", "absent"), ("third", "present")]:
         assert [changes(environment, "secret.yml", purpose=purpose, state=state) for _ in range(2)] == [1, 0]
+
+
+@pytest.mark.timeout(6 * SECONDS_MAX)
+def test_the_parameter_module_changes_only_what_differs(environment: dict[str, str]) -> None:
+    for purpose, state in [("first", "present"), ("second", "present"), ("second", "absent")]:
+        assert [changes(environment, "parameter.yml", purpose=purpose, state=state) for _ in range(2)] == [1, 0]

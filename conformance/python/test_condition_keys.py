@@ -20,6 +20,7 @@ CALLS = {
     "cloudhsmv2": "describe_clusters",
     "s3": "list_buckets",
     "secretsmanager": "list_secrets",
+    "ssm": "describe_parameters",
     "acm-pca": "list_certificate_authorities",
     "acm": "list_acme_endpoints",
     "resourcegroupstaggingapi": "get_tag_keys",

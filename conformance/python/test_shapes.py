@@ -11,7 +11,7 @@ from programs import answers
 
 # How many operations are served, which is all that botocore knows of KMS.
 SERVED = {"kms": 56, "iam": 132, "sts": 7, "cloudtrail": 16, "cloudwatch": 19, "cloudhsmv2": 18}
-SERVED |= {"secretsmanager": 26, "resourcegroupstaggingapi": 5, "acm-pca": 18, "acm": 35}
+SERVED |= {"secretsmanager": 26, "resourcegroupstaggingapi": 5, "acm-pca": 18, "acm": 35, "ssm": 13}
 # Whose exceptions are one set of ours.
 FAMILIES = {
     "kms": ["kms"],

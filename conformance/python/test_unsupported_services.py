@@ -12,7 +12,7 @@ from botocore.exceptions import ClientError
     ("service", "operation", "parameters"),
     [
         pytest.param("dynamodb", "list_tables", {}, id="json-1.0"),
-        pytest.param("ssm", "describe_parameters", {}, id="json-1.1"),
+        pytest.param("ecs", "list_clusters", {}, id="json-1.1"),
         pytest.param("sqs", "list_queues", {}, id="query-compatible"),
         pytest.param("sns", "list_topics", {}, id="query"),
         pytest.param("ec2", "describe_instances", {}, id="ec2"),

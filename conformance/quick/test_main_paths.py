@@ -72,6 +72,15 @@ def test_secrets_manager_keeps_the_current_and_the_previous_value(account: str, 
     assert secrets.get_secret_value(SecretId="password", VersionStage="AWSPREVIOUS")["SecretString"] == "first"
 
 
+def test_parameter_store_decrypts_a_path_and_an_earlier_version(account: str, key: str) -> None:
+    ssm = client(ENDPOINT, "ssm", account)
+    for text in ("first", "second"):
+        ssm.put_parameter(Name="/shop/password", Value=text, Type="SecureString", KeyId=key, Overwrite=True)
+    [found] = ssm.get_parameters_by_path(Path="/shop", WithDecryption=True)["Parameters"]
+    assert found["Value"] == "second"
+    assert ssm.get_parameter(Name="/shop/password:1", WithDecryption=True)["Parameter"]["Value"] == "first"
+
+
 def test_s3_serves_an_object_until_its_key_is_disabled(account: str, kms: Client, key: str) -> None:
     s3, place = client(ENDPOINT, "s3", account), {"Bucket": "orders", "Key": "note"}
     s3.create_bucket(Bucket="orders")

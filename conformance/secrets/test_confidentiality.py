@@ -1,6 +1,5 @@
 """Values never appear in files, logs, audit records, metrics or errors, and survive a crash and a restore."""
 
-import base64
 import contextlib
 import json
 import pathlib
@@ -17,7 +16,7 @@ from botocore.exceptions import ClientError
 from dev_server import Client
 from rotation_runner import replacing_value, webhook
 from secret_clients import allow, await_rotation, client, labels, token, value
-from secret_server import SecretServer, Vault
+from secret_server import SecretServer, Vault, encodings
 
 MARKER = "Zq8wXv3KpL0tRn5YbH7m"
 
@@ -27,12 +26,6 @@ def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[SecretServer]:
     server = SecretServer(tmp_path_factory.mktemp("s"))
     yield server
     server.stop()
-
-
-def encodings(text: str) -> list[bytes]:
-    """The text, in hexadecimal, and in Base64 at each alignment."""
-    data = text.encode()
-    return [data, data.hex().encode(), *(base64.b64encode(data[skip:])[:-4] for skip in range(3))]
 
 
 def post(server: SecretServer, operation: str, body: str) -> str:

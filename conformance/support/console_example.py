@@ -27,6 +27,7 @@ class Example(Account):
         self.create_keys()
         self.create_key_store()
         self.create_secrets_and_buckets()
+        self.create_parameter()
         self.create_authority()
         self.import_certificate()
         self.create_monitoring()
@@ -115,6 +116,15 @@ class Example(Account):
         s3.delete_public_access_block(Bucket="downloads")
         public = allow("s3:GetObject", Principal="*", Resource="arn:aws:s3:::downloads/*")
         s3.put_bucket_policy(Bucket="downloads", Policy=policy(public))
+
+    def create_parameter(self) -> None:
+        self.client("ssm").put_parameter(
+            Name="/orders/api-key",
+            Description=f"Payment provider{self.markup}",
+            Type="SecureString",
+            KeyId="alias/orders",
+            Value=f"battery staple{self.markup}",
+        )
 
     def create_authority(self) -> None:
         pca = self.client("acm-pca")

@@ -1,5 +1,6 @@
 """A production server with a Vault port, metrics and rotation functions, which keeps its ports across restarts."""
 
+import base64
 import contextlib
 import http.client
 import json
@@ -100,3 +101,9 @@ class Vault:
         status, response = self.request(path)
         assert status == 200, response
         return response["data"]
+
+
+def encodings(text: str) -> list[bytes]:
+    """The text, in hexadecimal, and in Base64 at each alignment."""
+    data = text.encode()
+    return [data, data.hex().encode(), *(base64.b64encode(data[skip:])[:-4] for skip in range(3))]

@@ -27,6 +27,7 @@ BLOCK = re.compile(r'^(?:# Fails with: (.*)\n)?(resource|data|ephemeral) "(aws_\
 SERVICES = {
     "KMS": ("aws_kms_", r"aws_kms_"),
     "Secrets Manager": ("aws_secretsmanager_", r"aws_secretsmanager_"),
+    "Parameter Store": ("aws_ssm_", r"aws_ssm_parameter"),
     "IAM": ("aws_iam_", r"aws_iam_"),
     "STS": ("aws_", r"aws_sts_|aws_caller_identity"),
     "S3": ("aws_s3_", r"aws_s3_|aws_canonical_user_id"),

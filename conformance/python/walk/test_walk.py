@@ -12,7 +12,7 @@ from fake_proxy import FakeProxy, self_signed
 from key_stores import HOST
 from pages import free_ports
 
-from . import certificates, cloudhsm, cloudtrail, cloudwatch, iam, kms, secretsmanager, sts, tagging
+from . import certificates, cloudhsm, cloudtrail, cloudwatch, iam, kms, secretsmanager, ssm, sts, tagging
 from .engine import Server, Walk, error_of
 
 ROOT = Path(__file__).parents[3]
@@ -24,6 +24,7 @@ SERVICES = {
     "CloudWatch": cloudwatch.SERVICE,
     "CloudHSM": cloudhsm.SERVICE,
     "Secrets Manager": secretsmanager.SERVICE,
+    "Parameter Store": ssm.SERVICE,
     "Resource Groups Tagging": tagging.SERVICE,
     "Private CA": certificates.PRIVATE_CA,
     "Certificate Manager": certificates.CERTIFICATE_MANAGER,

@@ -34,6 +34,22 @@ resource "aws_secretsmanager_secret_version" "main" {
   version_stages = ["AWSCURRENT", "revision-${var.revision}"]
 }
 
+resource "aws_ssm_parameter" "main" {
+  name        = "/orders/password"
+  description = local.description
+  type        = "SecureString"
+  key_id      = aws_kms_key.main[0].arn
+  value       = "battery staple ${var.revision}"
+  tags        = local.tags
+
+  lifecycle {
+    postcondition {
+      condition     = self.key_id == aws_kms_key.main[0].arn
+      error_message = "The value is under another key."
+    }
+  }
+}
+
 resource "aws_iam_role" "main" {
   name        = "orders"
   description = local.description
@@ -104,6 +120,7 @@ output "imports" {
     "aws_s3_bucket.main"                     = aws_s3_bucket.main.id
     "aws_secretsmanager_secret.main"         = aws_secretsmanager_secret.main.id
     "aws_secretsmanager_secret_version.main" = aws_secretsmanager_secret_version.main.id
+    "aws_ssm_parameter.main"                 = aws_ssm_parameter.main.id
   }
 }
 

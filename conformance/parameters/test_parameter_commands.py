@@ -1,0 +1,103 @@
+"""The guide, `strongroom run` and seeds."""
+
+import pathlib
+
+import clients
+import dev_server
+import pytest
+import secret_clients
+from clients import refused
+from console_server import deny
+from dev_server import Client
+from pages import Shell, blocks, free_ports
+from parameter_clients import DENIED, arn_of, below, client, described, history, put, tags_of
+
+SEED = """
+[[account]]
+id = "111122223333"
+[[account.key]]
+id = "0a0a0a0a-0000-4000-8000-000000000000"
+aliases = ["alias/app"]
+[[account.parameter]]
+name = "/shop/password"
+value = "first"
+kms_key = "alias/app"
+tier = "Advanced"
+description = "Orders"
+tags = { team = "shop" }
+[[account.parameter]]
+name = "zones"
+value = "a,b"
+type = "StringList"
+region = "eu-west-1"
+"""
+
+
+@pytest.fixture
+def shell(tmp_path: pathlib.Path, account: str) -> Shell:
+    shell = Shell(tmp_path)
+    shell.environment["AWS_ACCESS_KEY_ID"] = account
+    return shell
+
+
+def test_the_guide_to_parameters(shell: Shell, ssm: Client, iam: Client, account: str) -> None:
+    store, versions, access, run, reference, delete = blocks("docs/operations/parameters.md")
+    printed = shell.run(store, versions, access)
+    assert "\n/shop/db/host\tdb.example.com\n/shop/db/password\tfirst value\n" in printed
+    assert "\nfirst value\n" in printed
+    *_, key_id, secret = printed.split()
+    assert shell.run(run, AWS_ACCESS_KEY_ID=key_id, AWS_SECRET_ACCESS_KEY=secret) == "db.example.com\nsecond value\n"
+    shop = client({"AccessKeyId": key_id, "SecretAccessKey": secret})
+    refused(shop.get_parameters_by_path, DENIED, Path="/", Recursive=True)
+    context = {"kms:EncryptionContext:PARAMETER_ARN": arn_of(account, "/shop/db/password")}
+    portable = secret_clients.policy(deny("kms:Decrypt", Condition={"StringEquals": context}))
+    iam.put_user_policy(UserName="shop", PolicyName="portable", PolicyDocument=portable)
+    refused(below, DENIED, ssm=shop, path="/shop/db")
+    assert shell.run(reference, delete).endswith("\ncorrect horse\n")
+    assert list(described(ssm)) == ["/shop/db/host"]
+
+
+def test_run_passes_every_page_of_every_path(shell: Shell, ssm: Client) -> None:
+    values = {f"V{number}": f" $é'\n{number}" for number in range(12)}
+    for name, text in values.items():
+        put(ssm, f"/a/{name}", text)
+    put(ssm, "/b/db/user-name", '{"a": 1}', Type="String")
+    put(ssm, "/ab/OTHER")
+    endpoints = {"AWS_ENDPOINT_URL_SSM": clients.ENDPOINT, "AWS_ENDPOINT_URL": f"http://127.0.0.1:{free_ports(1)[0]}"}
+    printed = shell.run("strongroom run --parameter-path /a --parameter-path /b/ -- env -0", **endpoints)
+    variables = dict(entry.split("=", 1) for entry in printed.split("\0")[:-1])
+    assert variables.items() >= {**values, "DB_USER_NAME": '{"a": 1}'}.items()
+    assert not [name for name in variables if name.endswith("OTHER")]
+
+
+def test_run_starts_nothing_unless_every_parameter_is_safe_and_readable(
+    shell: Shell, ssm: Client, kms: Client, key: str
+) -> None:
+    for name in ["/loader/LD_PRELOAD", "/twice/db-user", "/twice/db/user"]:
+        put(ssm, name, "hunter2")
+    put(ssm, "/zero/a", "hunter2\0")
+    put(ssm, "/locked/a", "hunter2", KeyId=key)
+    kms.disable_key(KeyId=key)
+    for path, cause in [
+        ("/loader", "LD_PRELOAD"),
+        ("/twice", "DB_USER"),
+        ("/zero", "variable a"),
+        ("/locked", "disabled"),
+        ("/empty", "/empty"),
+        ("relative", "slash"),
+    ]:
+        printed = shell.run(f"strongroom run --parameter-path {path} -- true || echo $?")
+        assert printed.endswith("\n125\n") and cause in printed and "hunter2" not in printed, printed
+
+
+def test_a_seed_creates_parameters_once(tmp_path: pathlib.Path) -> None:
+    (tmp_path / "seed.toml").write_text(SEED)
+    for expected in [["first"], ["first", "changed"]]:
+        with dev_server.running(tmp_path, "--seed", tmp_path / "seed.toml") as endpoint:
+            ssm = client("111122223333", endpoint=endpoint)
+            versions = history(ssm, "/shop/password")
+            assert [version["Value"] for version in versions] == expected
+            assert versions[0].items() >= {"KeyId": "alias/app", "Tier": "Advanced", "Description": "Orders"}.items()
+            assert tags_of(ssm, "/shop/password") == {"team": "shop"}
+            assert described(client("111122223333", "eu-west-1", endpoint))["zones"]["Type"] == "StringList"
+            put(ssm, "/shop/password", "changed")
