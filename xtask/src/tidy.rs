@@ -20,6 +20,9 @@ const UNSAFE_ALLOWED: &[&str] = &[
     "crates/base/src/env/system.rs",
     // One call that keeps the C library of a static binary to itself.
     "crates/cli/src/name_lookups.rs",
+    // The function table of the key storage provider, and its own test as a caller.
+    "crates/cng/src/ffi",
+    "crates/cng/tests/it/",
     // One call that asks the kernel whether it has secret memory.
     "crates/core/src/key_process/secret_memory.rs",
     "crates/crypto/src/ffi.rs",

@@ -48,6 +48,10 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("strongroom-cloudhsm", &["base", "crypto", "hsm-api", "hsm"]),
     ("strongroom-hsm-client", &["base", "crypto", "hsm-api"]),
     (
+        "strongroom-cng",
+        &["base", "crypto", "hsm-api", "hsm-client"],
+    ),
+    (
         "strongroom-pkcs11",
         &["base", "crypto", "hsm-api", "hsm-client"],
     ),

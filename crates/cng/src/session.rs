@@ -1,0 +1,171 @@
+//! The connection to the configured cluster, and its login.
+//!
+//! An HSM hides keys from an application whose login has ended, and callers create a key that they
+//! believe to be missing. So a reply that may hide a key counts only if the login outlasts it.
+
+use std::collections::VecDeque;
+use std::sync::{Arc, Mutex};
+
+use strongroom_hsm_api::application::{self as api, Command, Role};
+use strongroom_hsm_api::attribute::{AttributeSet, Attributes};
+use strongroom_hsm_client::{ClientError, Cluster, Configuration, Hsm};
+use windows_sys::Win32::Foundation::{
+    NTE_DEVICE_NOT_READY, NTE_INCORRECT_PASSWORD, NTE_PROVIDER_DLL_FAIL,
+};
+
+use crate::credentials::{Credentials, ReadStored};
+use crate::error::{Error, Result};
+use crate::sync::lock;
+use crate::text::variable;
+
+const CLUSTER_VARIABLE: &str = "STRONGROOM_CNG_CLUSTER";
+const LOGINS_PER_CALL_MAX: usize = 2;
+const REFUSED_MAX: usize = 64;
+
+/// Outlives the provider handles, because .NET opens and frees one for each key.
+static CURRENT: Mutex<Option<Arc<Session>>> = Mutex::new(None);
+
+type Reply<T> = std::result::Result<T, ClientError>;
+
+pub(crate) struct Session {
+    cluster: Cluster,
+    read_stored: ReadStored,
+    /// Held during a login, so that concurrent calls spend one attempt.
+    state: Mutex<State>,
+}
+
+#[derive(Default)]
+struct State {
+    login: Option<Arc<Login>>,
+    /// The fingerprints of refused credentials.
+    refused: VecDeque<u64>,
+}
+
+/// A client that logs in only once, so that an ended login cannot be mistaken for its successor.
+struct Login {
+    hsm: Hsm,
+    user: String,
+}
+
+impl Session {
+    /// Reads the configuration, and returns the process's session for it without connecting.
+    pub(crate) fn open(read_stored: ReadStored) -> Result<Arc<Self>> {
+        let cluster = configured_cluster()?;
+        let mut current = lock(&CURRENT);
+        current.take_if(|session| session.cluster != cluster);
+        let state = Mutex::default();
+        let new = || {
+            Arc::new(Self {
+                cluster,
+                read_stored,
+                state,
+            })
+        };
+        Ok(Arc::clone(current.get_or_insert_with(new)))
+    }
+
+    /// Returns the name of the crypto user, in any case.
+    pub(crate) fn user(&self) -> Result<String> {
+        Ok(self.login()?.user.clone())
+    }
+
+    /// Executes a command as the crypto user.
+    pub(crate) fn call<'a, C: Command<'a>>(&self, command: &C) -> Result<C::Reply> {
+        self.with_login(|login| match login.hsm.call(command) {
+            Err(ClientError::Refused(_)) if !login.is_valid()? => Ok(None),
+            reply => reply.map(Some),
+        })
+    }
+
+    /// Returns all matching objects that the crypto user can see.
+    pub(crate) fn find(&self, template: &AttributeSet) -> Result<Vec<api::Object>> {
+        let template = template.encode();
+        let template = Attributes::from_encoded(&template);
+        self.with_login(|login| {
+            let mut found: Vec<api::Object> = Vec::new();
+            loop {
+                let after = found.last().map_or(0, |object| object.handle);
+                let page = login.hsm.call(&api::FindObjects { template, after })?;
+                found.extend(page.objects.0);
+                if !page.has_more {
+                    return Ok(login.is_valid()?.then_some(found));
+                }
+            }
+        })
+    }
+
+    /// Runs `work`, which returns `None` to be repeated with a new login.
+    fn with_login<T>(&self, work: impl Fn(&Login) -> Reply<Option<T>>) -> Result<T> {
+        for _ in 0..LOGINS_PER_CALL_MAX {
+            let login = self.login()?;
+            if let Some(result) = work(&login).map_err(|error| explain(&login.hsm, error))? {
+                return Ok(result);
+            }
+            lock(&self.state)
+                .login
+                .take_if(|current| Arc::ptr_eq(current, &login));
+        }
+        Err(Error::new(
+            NTE_DEVICE_NOT_READY,
+            "the HSM ended a new login",
+        ))
+    }
+
+    fn login(&self) -> Result<Arc<Login>> {
+        let mut state = lock(&self.state);
+        if let Some(login) = &state.login {
+            return Ok(Arc::clone(login));
+        }
+        let credentials = Credentials::read(self.read_stored)?;
+        let fingerprint = credentials.fingerprint();
+        if state.refused.contains(&fingerprint) {
+            let cause = "the password was refused before; correct it, or restart the application";
+            return Err(Error::new(NTE_INCORRECT_PASSWORD, cause));
+        }
+        let Credentials { user, password } = credentials;
+        let hsm = Hsm::new(&self.cluster)?;
+        if let Err(error) = hsm.log_in(Role::CryptoUser, &user, password.expose().as_bytes()) {
+            let error = explain(&hsm, error);
+            if error.status == NTE_INCORRECT_PASSWORD {
+                state.refused.push_front(fingerprint);
+                state.refused.truncate(REFUSED_MAX);
+            }
+            return Err(error);
+        }
+        Ok(Arc::clone(
+            state.login.insert(Arc::new(Login { hsm, user })),
+        ))
+    }
+}
+
+impl Login {
+    fn is_valid(&self) -> Reply<bool> {
+        let state = self.hsm.call(&api::GetTokenState {
+            user: &[],
+            admin: &[],
+        })?;
+        Ok(state.role.0.contains(&Role::CryptoUser))
+    }
+}
+
+fn explain(hsm: &Hsm, error: ClientError) -> Error {
+    match (error, hsm.connect_error()) {
+        (ClientError::Unreachable, Some(cause)) => Error::new(NTE_DEVICE_NOT_READY, cause),
+        _ => error.into(),
+    }
+}
+
+fn configured_cluster() -> Result<Cluster> {
+    let path = Configuration::default_path();
+    let Configuration { mut clusters } = Configuration::read(&path)
+        .map_err(|error| Error::new(NTE_PROVIDER_DLL_FAIL, error.to_string()))?;
+    if let Some(name) = variable(CLUSTER_VARIABLE) {
+        clusters.retain(|cluster| name == *cluster.name);
+    }
+    let [cluster] = clusters.try_into().map_err(|_| {
+        let path = path.display();
+        let cause = format!("list one cluster in {path}, or set {CLUSTER_VARIABLE} to its name");
+        Error::new(NTE_PROVIDER_DLL_FAIL, cause)
+    })?;
+    Ok(cluster)
+}
