@@ -85,6 +85,15 @@ class Operator(Owner):
         self.endpoint = ""
         printed = self.operate("init", "--passphrase-file", "passphrase")
         credentials = dict(re.findall(r"export AWS_(\w+)=(\S+)", printed))
+        self.serve_and_unseal()
+        self.client = boto3.client(
+            "cloudhsmv2",
+            endpoint_url=self.endpoint,
+            aws_access_key_id=credentials["ACCESS_KEY_ID"],
+            aws_secret_access_key=credentials["SECRET_ACCESS_KEY"],
+        )
+
+    def serve_and_unseal(self) -> None:
         log = (self.folder / "server.log").open("ab")
         command = [self.program, "serve", "--config", "server.toml"]
         self.process = subprocess.Popen(command, cwd=self.folder, stdout=subprocess.PIPE, stderr=log)
@@ -92,12 +101,6 @@ class Operator(Owner):
         greeting = self.process.stdout.readline().decode()
         self.endpoint = greeting.split()[3].rstrip(",")
         self.unseal()
-        self.client = boto3.client(
-            "cloudhsmv2",
-            endpoint_url=self.endpoint,
-            aws_access_key_id=credentials["ACCESS_KEY_ID"],
-            aws_secret_access_key=credentials["SECRET_ACCESS_KEY"],
-        )
 
     def unseal(self) -> str:
         return self.operate("unseal", "--secret-file", "passphrase")

@@ -1,4 +1,4 @@
-"""A Wine installation that runs `windows/client.c` with the PKCS#11 DLL."""
+"""A Wine installation that runs `windows/client.c` with the PKCS#11 DLL and the key storage provider."""
 
 import contextlib
 import os
@@ -31,6 +31,7 @@ class Wine:
     def __init__(self, folder: Path) -> None:
         self.folder = folder
         self.drive = folder / "prefix" / "drive_c"
+        self.system = self.drive / "windows" / "system32"
         self.environment = {
             "PATH": os.environ["PATH"],
             "HOME": str(folder),
@@ -44,11 +45,16 @@ class Wine:
     def start(self) -> None:
         shutil.copy(os.environ["STRONGROOM_DLL"], self.folder)
         headers = ["-isystem", os.environ["PKCS11_HEADERS"], f"-I{ROOT}/crates/pkcs11/include"]
-        self._compile("client.exe", *headers, "client.c", "vendor_kdf.c")
-        self._compile("bcryptprimitives.dll", "-shared", "bcryptprimitives.c")
+        self._compile("client.exe", *headers, "client.c", "vendor_kdf.c", "-lncrypt")
         self.drive.parent.mkdir()
         subprocess.run(["wineserver", "--persistent"], env=self.environment, check=True)
         subprocess.run(["wine", "wineboot"], env=self.environment, check=True)
+        shutil.copy(os.environ["STRONGROOM_CNG_DLL"], self.system)
+        for name in ("bcryptprimitives", "ncrypt"):
+            self._compile(f"{name}.dll", "-shared", f"{name}.c")
+            (self.folder / f"{name}.dll").replace(self.system / f"{name}.dll")
+        # Wine cannot load a .NET assembly without mscoree.
+        self.environment["WINEDLLOVERRIDES"] = "mshtml,winemenubuilder.exe,winedbg.exe=;ncrypt=n"
 
     def stop(self) -> None:
         """Ends the processes of this prefix only."""
@@ -62,19 +68,29 @@ class Wine:
     @contextlib.contextmanager
     def client(self, scenario: str, **variables: str) -> Iterator[Client]:
         """Runs a scenario that must succeed."""
-        command, pipe = ["wine", "client.exe", scenario], subprocess.PIPE
+        with self.program("client.exe", scenario, **variables) as client:
+            yield client
+
+    @contextlib.contextmanager
+    def program(self, *arguments: str, **variables: str) -> Iterator[Client]:
+        """Runs a program that must succeed."""
+        command, pipe = ["wine", *arguments], subprocess.PIPE
         environment = self.environment | variables
         process = subprocess.Popen(command, cwd=self.folder, env=environment, stdin=pipe, stdout=pipe, text=True)
         try:
             yield Client(process)
-            process.communicate()
+            process.communicate(timeout=120)
         finally:
             process.kill()
         assert process.returncode == 0
 
     def run(self, scenario: str, status: int = 0, **variables: str) -> str:
         """Runs a scenario without input, and returns its standard error."""
-        command, environment = ["wine", "client.exe", scenario], self.environment | variables
+        return self.execute(["client.exe", scenario], status, **variables)
+
+    def execute(self, arguments: list[str], status: int = 0, /, **variables: str) -> str:
+        """Runs a program without input, and returns its standard error."""
+        command, environment = ["wine", *arguments], self.environment | variables
         done = subprocess.run(command, cwd=self.folder, env=environment, capture_output=True, text=True, check=False)
-        assert done.returncode == status, done.stderr
+        assert done.returncode == status, done.stdout + done.stderr
         return done.stderr

@@ -1,6 +1,6 @@
 /*
  * A Windows application of the PKCS#11 library: `client.exe SCENARIO`, with the PIN in the file
- * `pin`. It exchanges lines of hexadecimal with test_windows.py, which checks the cryptography.
+ * `pin`. It exchanges lines of hexadecimal with the tests, which check the cryptography.
  */
 
 #include <stdio.h>
@@ -366,6 +366,8 @@ static void service(void) {
     }
 }
 
+#include "cng_scenarios.h"
+
 int main(int count, char **arguments) {
     static const struct {
         const char *name;
@@ -382,6 +384,13 @@ int main(int count, char **arguments) {
         {"foreign-handle", foreign_handle},
         {"memory", memory},
         {"service", service},
+        {"cng-key", cng_key},
+        {"cng-list", cng_list},
+        {"cng-heap", cng_heap},
+        {"cng-memory", cng_memory},
+        {"cng-speed", cng_speed},
+        {"store-credential", store_credential},
+        {"delete-credential", delete_credential},
     };
     /* Wine sets some variables itself, so only the program can remove them. */
     if (getenv("UNSET")) {

@@ -7,11 +7,10 @@ import shutil
 import socket
 import struct
 import subprocess
-from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from cluster import PASSWORD, ZONES, Cluster, Operator, until
+from cluster import Operator
 from cryptography.hazmat.primitives.asymmetric import padding, rsa
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 from cryptography.hazmat.primitives.hashes import SHA256, SHA384
@@ -25,54 +24,9 @@ KEY = b"k" * 32
 WINDOWS_LIBRARIES = {"advapi32", "bcrypt", "bcryptprimitives", "kernel32", "msvcrt", "ntdll", "userenv", "ws2_32"}
 
 
-@pytest.fixture(scope="module")
-def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Operator]:
-    server = Operator(tmp_path_factory.mktemp("server"))
-    server.start()
-    cluster = Cluster(server, Mode="NON_FIPS")
-    cluster.add_hsm(ZONES[0])
-    until(cluster.shown, lambda shown: "sealed" in shown["Hsms"][0].get("StateMessage", ""))
-    server.unseal()
-    cluster.initialize()
-    cluster.activate()
-    new = "req -x509 -new -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 9"
-    server.openssl(f"{new} -keyout clientCA.key -out clientCA.crt -subj /CN=Machines")
-    issuer = "-CA clientCA.crt -CAkey clientCA.key -addext basicConstraints=CA:FALSE"
-    server.openssl(f"{new} -keyout machine.key -out machine.crt -subj /CN=Machine {issuer}")
-    cluster.command("cluster", "mtls", "register-trust-anchor", "--path", "clientCA.crt", **cluster.admin)
-    cluster.configuration = str(server.folder / "pkcs11.toml")
-    Path(cluster.configuration).write_text(
-        f"[[cluster]]\nname = 'payments'\nid = '{cluster.id}'\naddress = '{server.address()}'\n"
-        "ca = 'customerCA.crt'\nclient_certificate = 'machine.crt'\nclient_key = 'machine.key'\n"
-    )
-    cluster.command("cluster", "mtls", "set-enforcement", "--level", "cluster", **cluster.admin)
-    yield server
-    server.stop()
-
-
-@pytest.fixture(scope="module")
-def wine(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Wine]:
-    wine = Wine(tmp_path_factory.mktemp("wine"))
-    try:
-        wine.start()
-        yield wine
-    finally:
-        wine.stop()
-
-
-@pytest.fixture(autouse=True)
-def configuration(server: Operator, wine: Wine) -> Path:
-    """Installs a working configuration at the default path."""
-    folder = wine.drive / "Program Files" / "Strongroom"
-    folder.mkdir(exist_ok=True)
-    for name in ("pkcs11.toml", "customerCA.crt", "machine.crt", "machine.key"):
-        shutil.copy(server.folder / name, folder)
-    (wine.folder / "pin").write_text(f"alice:{PASSWORD}")
-    return folder / "pkcs11.toml"
-
-
-def test_the_dll_imports_only_libraries_of_windows() -> None:
-    headers = subprocess.check_output(["x86_64-w64-mingw32-objdump", "-p", os.environ["STRONGROOM_DLL"]], text=True)
+@pytest.mark.parametrize("variable", ["STRONGROOM_DLL", "STRONGROOM_CNG_DLL"])
+def test_the_dll_imports_only_libraries_of_windows(variable: str) -> None:
+    headers = subprocess.check_output(["x86_64-w64-mingw32-objdump", "-p", os.environ[variable]], text=True)
     imports = set(re.findall(r"dll name: (?!api-ms-win-)(\S+)\.dll", headers.lower()))
     assert {"kernel32"} < imports <= WINDOWS_LIBRARIES
     assert "DYNAMIC_BASE" in headers and "NX_COMPAT" in headers

@@ -39,7 +39,7 @@ pub(crate) const TOKEN_IMAGE: Artifact = Artifact {
 };
 pub(crate) const DLL: Artifact = Artifact {
     name: "strongroom-pkcs11-dll",
-    parts: &["strongroom-pkcs11"],
+    parts: &["strongroom-pkcs11", "strongroom-cng"],
 };
 
 /// Checks the dependencies against `deny.toml`.

@@ -73,7 +73,7 @@ cargo xtask package [BINARY]
                             and the library and strongroom-token beside it
 cargo xtask arm64 [--profile NAME]
                             cross-compiles the package and the image for ARM64, and tests them in qemu
-cargo xtask windows         cross-compiles the PKCS#11 library as a DLL, and prints its path
+cargo xtask windows         cross-compiles the PKCS#11 and CNG DLLs, and prints their paths
 cargo xtask previous        builds the previous release for the tests of upgrades, and prints its path
 cargo xtask conform SUITE [--profile dist]
                             one suite (see below) with its long tests, or `all` of test and ci without them, against the debug

@@ -303,7 +303,7 @@ const CRYPTSETUP: Tool = tool(
 );
 const SYSTEMD: Tool = tool(&["systemd-analyze", "--version"], "systemd", "systemd");
 pub(crate) const OPENSSL: Tool = tool(&["openssl", "version"], "openssl", "openssl 3 or newer");
-const PKCS11_ENGINE: Tool = tool(
+pub(crate) const PKCS11_ENGINE: Tool = tool(
     &["openssl", "engine", "pkcs11"],
     "libengine-pkcs11-openssl",
     "the engine pkcs11 of OpenSSL",
