@@ -5,7 +5,8 @@ use strongroom_crypto::signature::Curve;
 use strongroom_hsm_api::mechanism as ckm;
 use windows_sys::Win32::Security::Cryptography::{
     BCRYPT_ECDSA_PUBLIC_P256_MAGIC, BCRYPT_ECDSA_PUBLIC_P384_MAGIC, BCRYPT_ECDSA_PUBLIC_P521_MAGIC,
-    BCRYPT_RSAPUBLIC_MAGIC,
+    BCRYPT_RSAPUBLIC_MAGIC, NCRYPT_ALLOW_DECRYPT_FLAG, NCRYPT_ALLOW_KEY_AGREEMENT_FLAG,
+    NCRYPT_ALLOW_SIGNING_FLAG,
 };
 
 use crate::error::{Error, Result};
@@ -20,6 +21,7 @@ pub(crate) static ALGORITHMS: [Algorithm; 4] = [
         bits_min: 2048,
         bits_max: 4096,
         bits_step: 256,
+        usages: NCRYPT_ALLOW_SIGNING_FLAG | NCRYPT_ALLOW_DECRYPT_FLAG,
     },
     Algorithm::ecdsa(
         "ECDSA_P256",
@@ -41,6 +43,7 @@ pub(crate) static ALGORITHMS: [Algorithm; 4] = [
     ),
 ];
 
+#[derive(PartialEq)]
 pub(crate) struct Algorithm {
     pub(crate) name: &'static str,
     pub(crate) group: &'static str,
@@ -52,6 +55,8 @@ pub(crate) struct Algorithm {
     pub(crate) bits_min: u32,
     pub(crate) bits_max: u32,
     pub(crate) bits_step: u32,
+    /// The usages that such a key can have in the HSM.
+    pub(crate) usages: u32,
 }
 
 impl Algorithm {
@@ -65,6 +70,7 @@ impl Algorithm {
             bits_min: bits,
             bits_max: bits,
             bits_step: 0,
+            usages: NCRYPT_ALLOW_SIGNING_FLAG | NCRYPT_ALLOW_KEY_AGREEMENT_FLAG,
         }
     }
 

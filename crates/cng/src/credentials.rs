@@ -11,8 +11,21 @@ use crate::text::variable;
 /// The name of the environment variable, and of the entry in Credential Manager.
 pub(crate) const SOURCE: &str = "CLOUDHSM_PIN";
 
-/// Reads the entry in Credential Manager.
-pub(crate) type ReadStored = fn() -> Result<Credentials>;
+/// The operating system's answers about the account of the calling thread, which may impersonate.
+#[derive(Clone, Copy)]
+pub(crate) struct Host {
+    /// Returns its security identifier.
+    pub(crate) account: fn() -> Result<Vec<u8>>,
+    /// Reads its entry in Credential Manager.
+    pub(crate) credentials: fn() -> Result<Credentials>,
+}
+
+impl Host {
+    /// Returns the account whose entry applies, or `None` for the variable, which serves them all.
+    pub(crate) fn credential_owner(self) -> Result<Option<Vec<u8>>> {
+        variable(SOURCE).is_none().then(self.account).transpose()
+    }
+}
 
 pub(crate) struct Credentials {
     pub(crate) user: String,
@@ -21,9 +34,9 @@ pub(crate) struct Credentials {
 
 impl Credentials {
     /// Reads the variable, or else the stored entry.
-    pub(crate) fn read(read_stored: ReadStored) -> Result<Self> {
+    pub(crate) fn read(host: Host) -> Result<Self> {
         let Some(pin) = variable(SOURCE) else {
-            return read_stored();
+            return (host.credentials)();
         };
         let pin = Secret::new(pin.into_encoded_bytes());
         let (user, password) = std::str::from_utf8(pin.expose())

@@ -14,6 +14,7 @@ use windows_sys::core::HRESULT;
 pub(crate) type Result<T> = std::result::Result<T, Error>;
 
 /// The status for the application, and a cause without secrets for the trace.
+#[derive(Debug)]
 pub(crate) struct Error {
     pub(crate) status: HRESULT,
     pub(crate) cause: Cow<'static, str>,

@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 
+use strongroom_hsm_client::Cluster;
 use windows_sys::Win32::Foundation::{NTE_INVALID_HANDLE, NTE_NO_MEMORY};
 
 use crate::error::{Error, Result};
 use crate::key::Key;
-use crate::session::Session;
 use crate::sync::lock;
 
 const ENTRIES_MAX: usize = 1 << 20;
@@ -19,7 +19,7 @@ pub(crate) static PROVIDERS: Table<usize, Provider> = Table::new();
 pub(crate) static KEYS: Table<(usize, usize), Key> = Table::new();
 
 pub(crate) struct Provider {
-    pub(crate) session: Arc<Session>,
+    pub(crate) cluster: Cluster,
     pub(crate) use_context: Mutex<Option<Vec<u8>>>,
 }
 

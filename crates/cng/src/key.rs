@@ -1,6 +1,6 @@
 //! The object behind a key handle. A new key collects settings until FinalizeKey generates it.
 
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
+use std::sync::{Arc, Mutex, OnceLock};
 
 use windows_sys::Win32::Foundation::NTE_BAD_KEY_STATE;
 use windows_sys::Win32::Security::Cryptography::{
@@ -62,11 +62,20 @@ impl Key {
         *lock(&self.settings)
     }
 
-    /// Locks the settings of a key that is not finalized.
-    pub(crate) fn draft(&self) -> Result<MutexGuard<'_, Settings>> {
-        let settings = lock(&self.settings);
+    /// Changes the settings. Those of a finalized key can only be repeated.
+    pub(crate) fn change(&self, edit: impl FnOnce(Settings) -> Result<Settings>) -> Result<()> {
+        let mut settings = lock(&self.settings);
+        let changed = edit(*settings)?;
+        if changed != *settings {
+            self.require_draft()?;
+            *settings = changed;
+        }
+        Ok(())
+    }
+
+    fn require_draft(&self) -> Result<()> {
         match self.stored.get() {
-            None => Ok(settings),
+            None => Ok(()),
             Some(_) => Err(Error::new(
                 NTE_BAD_KEY_STATE,
                 "the key is already finalized",
@@ -75,7 +84,8 @@ impl Key {
     }
 
     pub(crate) fn finalize(&self) -> Result<()> {
-        let mut settings = self.draft()?;
+        let mut settings = lock(&self.settings);
+        self.require_draft()?;
         let name = self
             .name
             .as_ref()

@@ -16,6 +16,8 @@ mod key;
 mod store;
 
 mod public_key;
+mod reservation;
+
 mod session;
 
 mod algorithm;

@@ -44,7 +44,8 @@ pub(crate) fn of_key(key: &Key, property: &str) -> Result<Vec<u8>> {
         "SignatureLength" => numbers([algorithm.signature_bytes(settings.bits)]),
         "Export Policy" if settings.is_extractable => numbers([NCRYPT_ALLOW_EXPORT_FLAG]),
         "Export Policy" => numbers([0]),
-        "Key Usage" => numbers([settings.usage]),
+        // Other usages are available only through PKCS#11.
+        "Key Usage" => numbers([settings.usage & NCRYPT_ALLOW_SIGNING_FLAG]),
         "Key Type" => numbers([key.machine_flag]),
         "Security Descr" => numbers(NO_ACL),
         _ => return of_any(property),
@@ -63,26 +64,25 @@ pub(crate) fn set_on_key(key: &Key, property: &str, value: &[u8]) -> Result<()> 
     if !matches!(property, "Length" | "Key Usage" | "Export Policy") {
         return set_on_any(property, value);
     }
-    // Applications repeat settings after FinalizeKey.
-    if of_key(key, property)? == value {
-        return Ok(());
-    }
     let value = value
         .try_into()
         .map_err(|_| Error::invalid("the value must have four bytes"))?;
-    let mut settings = key.draft()?;
-    match (property, u32::from_le_bytes(value)) {
-        ("Length", bits) if settings.algorithm.can_generate(bits) => settings.bits = bits,
-        ("Key Usage", usage) if usage & NCRYPT_ALLOW_SIGNING_FLAG != 0 => settings.usage = usage,
-        ("Export Policy", 0) => settings.is_extractable = false,
-        ("Export Policy", NCRYPT_ALLOW_EXPORT_FLAG) => settings.is_extractable = true,
-        (_, number) => {
-            return Err(Error::unsupported(format!(
-                "the value {number} is not supported"
-            )));
+    key.change(|mut settings| {
+        match (property, u32::from_le_bytes(value)) {
+            ("Length", bits) if settings.algorithm.can_generate(bits) => settings.bits = bits,
+            ("Key Usage", usage) if usage & NCRYPT_ALLOW_SIGNING_FLAG != 0 => {
+                settings.usage = usage & settings.algorithm.usages;
+            }
+            ("Export Policy", 0) => settings.is_extractable = false,
+            ("Export Policy", NCRYPT_ALLOW_EXPORT_FLAG) => settings.is_extractable = true,
+            (_, number) => {
+                return Err(Error::unsupported(format!(
+                    "the value {number} is not supported"
+                )));
+            }
         }
-    }
-    Ok(())
+        Ok(settings)
+    })
 }
 
 fn of_any(property: &str) -> Result<Vec<u8>> {

@@ -1,7 +1,10 @@
-//! The connection to the configured cluster, and its login.
+//! One Windows account's connection to the configured cluster, and its login.
 //!
 //! An HSM hides keys from an application whose login has ended, and callers create a key that they
 //! believe to be missing. So a reply that may hide a key counts only if the login outlasts it.
+
+#[cfg(test)]
+mod tests;
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex};
@@ -10,10 +13,10 @@ use strongroom_hsm_api::application::{self as api, Command, Role};
 use strongroom_hsm_api::attribute::{AttributeSet, Attributes};
 use strongroom_hsm_client::{ClientError, Cluster, Configuration, Hsm};
 use windows_sys::Win32::Foundation::{
-    NTE_DEVICE_NOT_READY, NTE_INCORRECT_PASSWORD, NTE_PROVIDER_DLL_FAIL,
+    NTE_DEVICE_NOT_READY, NTE_INCORRECT_PASSWORD, NTE_PERM, NTE_PROVIDER_DLL_FAIL,
 };
 
-use crate::credentials::{Credentials, ReadStored};
+use crate::credentials::{Credentials, Host};
 use crate::error::{Error, Result};
 use crate::sync::lock;
 use crate::text::variable;
@@ -21,15 +24,17 @@ use crate::text::variable;
 const CLUSTER_VARIABLE: &str = "STRONGROOM_CNG_CLUSTER";
 const LOGINS_PER_CALL_MAX: usize = 2;
 const REFUSED_MAX: usize = 64;
+const SESSIONS_MAX: usize = 256;
 
-/// Outlives the provider handles, because .NET opens and frees one for each key.
-static CURRENT: Mutex<Option<Arc<Session>>> = Mutex::new(None);
+/// They outlive the provider handles, because .NET opens and frees one for each key.
+static SESSIONS: Mutex<VecDeque<Arc<Session>>> = Mutex::new(VecDeque::new());
 
 type Reply<T> = std::result::Result<T, ClientError>;
 
 pub(crate) struct Session {
     cluster: Cluster,
-    read_stored: ReadStored,
+    host: Host,
+    owner: Option<Vec<u8>>,
     /// Held during a login, so that concurrent calls spend one attempt.
     state: Mutex<State>,
 }
@@ -48,20 +53,23 @@ struct Login {
 }
 
 impl Session {
-    /// Reads the configuration, and returns the process's session for it without connecting.
-    pub(crate) fn open(read_stored: ReadStored) -> Result<Arc<Self>> {
-        let cluster = configured_cluster()?;
-        let mut current = lock(&CURRENT);
-        current.take_if(|session| session.cluster != cluster);
-        let state = Mutex::default();
-        let new = || {
-            Arc::new(Self {
-                cluster,
-                read_stored,
-                state,
-            })
-        };
-        Ok(Arc::clone(current.get_or_insert_with(new)))
+    /// Returns the session of the calling thread's account, without connecting.
+    pub(crate) fn of_caller(host: Host, cluster: &Cluster) -> Result<Arc<Self>> {
+        let owner = host.credential_owner()?;
+        let mut sessions = lock(&SESSIONS);
+        let matches = |session: &&Arc<Self>| session.owner == owner && session.cluster == *cluster;
+        if let Some(session) = sessions.iter().find(matches) {
+            return Ok(Arc::clone(session));
+        }
+        let session = Arc::new(Self {
+            cluster: cluster.clone(),
+            host,
+            owner,
+            state: Mutex::default(),
+        });
+        sessions.push_front(Arc::clone(&session));
+        sessions.truncate(SESSIONS_MAX);
+        Ok(session)
     }
 
     /// Returns the name of the crypto user, in any case.
@@ -116,7 +124,11 @@ impl Session {
         if let Some(login) = &state.login {
             return Ok(Arc::clone(login));
         }
-        let credentials = Credentials::read(self.read_stored)?;
+        if self.host.credential_owner()? != self.owner {
+            let cause = "the login has ended, and was another account's; open the key again";
+            return Err(Error::new(NTE_PERM, cause));
+        }
+        let credentials = Credentials::read(self.host)?;
         let fingerprint = credentials.fingerprint();
         if state.refused.contains(&fingerprint) {
             let cause = "the password was refused before; correct it, or restart the application";
@@ -155,7 +167,7 @@ fn explain(hsm: &Hsm, error: ClientError) -> Error {
     }
 }
 
-fn configured_cluster() -> Result<Cluster> {
+pub(crate) fn configured_cluster() -> Result<Cluster> {
     let path = Configuration::default_path();
     let Configuration { mut clusters } = Configuration::read(&path)
         .map_err(|error| Error::new(NTE_PROVIDER_DLL_FAIL, error.to_string()))?;

@@ -9,7 +9,7 @@ use strongroom_hsm_api::application as api;
 use strongroom_hsm_api::attribute::{self as cka, AttributeSet, Attributes, class};
 use strongroom_hsm_api::mechanism::{self as ckm, Parameter};
 use windows_sys::Win32::Foundation::{
-    NTE_BAD_KEYSET, NTE_DEVICE_NOT_READY, NTE_EXISTS, NTE_KEYSET_ENTRY_BAD, NTE_NO_MORE_ITEMS,
+    NTE_BAD_KEYSET, NTE_EXISTS, NTE_KEYSET_ENTRY_BAD, NTE_NO_MORE_ITEMS,
 };
 use windows_sys::Win32::Security::Cryptography::{
     NCRYPT_ALLOW_DECRYPT_FLAG, NCRYPT_ALLOW_KEY_AGREEMENT_FLAG, NCRYPT_ALLOW_SIGNING_FLAG,
@@ -18,15 +18,19 @@ use windows_sys::Win32::Security::Cryptography::{
 use crate::algorithm::{Algorithm, Scheme};
 use crate::error::{Error, Result};
 use crate::public_key::PublicKey;
+use crate::reservation::Reservation;
 use crate::session::Session;
 use crate::text::is_key_name;
 use crate::trace;
 
-/// How often a key is generated while other applications compete for its name.
-const GENERATIONS_MAX: usize = 8;
+const USAGES: [(u32, u32); 3] = [
+    (cka::SIGN, NCRYPT_ALLOW_SIGNING_FLAG),
+    (cka::DECRYPT, NCRYPT_ALLOW_DECRYPT_FLAG),
+    (cka::DERIVE, NCRYPT_ALLOW_KEY_AGREEMENT_FLAG),
+];
 
 /// The properties that an application chooses for a new key.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq)]
 pub(crate) struct Settings {
     pub(crate) algorithm: &'static Algorithm,
     pub(crate) bits: u32,
@@ -56,24 +60,10 @@ impl StoredKey {
         Self::new(key)
     }
 
-    /// Generates a key pair. The HSM cannot reserve a label, so an application that then finds a
-    /// rival withdraws its own pair. If all withdraw, the last finds the name free again.
     pub(crate) fn create(session: &Session, name: &str, settings: Settings) -> Result<Self> {
-        for _ in 0..GENERATIONS_MAX {
-            require_free(session, name)?;
-            let key = Self::new(generate(session, name, settings)?.private)?;
-            if resolve(session, name)?
-                .iter()
-                .all(|found| found.handle == key.object.handle)
-            {
-                return Ok(key);
-            }
-            key.delete(session)?;
-        }
-        Err(Error::new(
-            NTE_DEVICE_NOT_READY,
-            "other applications are creating this key",
-        ))
+        let _reservation = Reservation::acquire(session, name)?;
+        require_free(session, name)?;
+        Self::new(generate(session, name, settings)?.private)
     }
 
     fn new(object: api::Object) -> Result<Self> {
@@ -83,17 +73,16 @@ impl StoredKey {
         Ok(Self { object, public })
     }
 
-    /// Describes the key. Its usage omits what this provider cannot do.
     pub(crate) fn settings(&self) -> Settings {
         let has = |flag| attributes(&self.object).flag(flag) == Some(true);
+        let usage: u32 = USAGES
+            .iter()
+            .filter_map(|&(attribute, flag)| has(attribute).then_some(flag))
+            .sum();
         Settings {
             algorithm: self.public.algorithm,
             bits: self.public.bits,
-            usage: if has(cka::SIGN) {
-                NCRYPT_ALLOW_SIGNING_FLAG
-            } else {
-                0
-            },
+            usage: usage & self.public.algorithm.usages,
             is_extractable: has(cka::EXTRACTABLE),
         }
     }
@@ -222,17 +211,14 @@ fn generate(session: &Session, name: &str, settings: Settings) -> Result<api::Ke
         template.set(cka::LABEL, name);
         template.set(cka::ID, id);
     }
-    let is_rsa = settings.algorithm.curve.is_none();
-    let decrypts = is_rsa && settings.usage & NCRYPT_ALLOW_DECRYPT_FLAG != 0;
-    let derives = !is_rsa && settings.usage & NCRYPT_ALLOW_KEY_AGREEMENT_FLAG != 0;
-    public.set_flag(cka::ENCRYPT, decrypts);
+    for (attribute, flag) in USAGES {
+        private.set_flag(attribute, settings.usage & flag != 0);
+    }
+    public.set_flag(cka::ENCRYPT, private.flag(cka::DECRYPT));
     public.set_flag(cka::WRAP, false);
     private.set_flag(cka::PRIVATE, true);
     private.set_flag(cka::SENSITIVE, true);
     private.set_flag(cka::EXTRACTABLE, settings.is_extractable);
-    private.set_flag(cka::SIGN, true);
-    private.set_flag(cka::DECRYPT, decrypts);
-    private.set_flag(cka::DERIVE, derives);
     private.set_flag(cka::UNWRAP, false);
     let mechanism = match settings.algorithm.curve {
         None => {

@@ -8,7 +8,7 @@ use windows_sys::Win32::Security::Cryptography::BCryptBufferDesc;
 use windows_sys::core::{HRESULT, PCWSTR};
 
 use super::arguments::optional_string;
-use crate::error::{Error, Result};
+use crate::error::Result;
 use crate::trace;
 
 /// Dereferences an argument of an entry point: `from_c!(string(name))`.
@@ -49,13 +49,15 @@ macro_rules! unsupported {
 /// Runs the body of an entry point. The call is described first, because its output may overwrite
 /// its input.
 pub(super) fn run(describe: impl FnOnce() -> String, body: impl FnOnce() -> Result<()>) -> HRESULT {
-    let call = trace::is_enabled().then(describe);
-    let result = catch_unwind(AssertUnwindSafe(body))
-        .unwrap_or_else(|_| Err(Error::new(NTE_INTERNAL_ERROR, "the provider panicked")));
-    if let Some(call) = call {
-        trace::record(&call, &result);
-    }
-    result.map_or_else(|error| error.status, |()| S_OK)
+    let traced = || {
+        let call = trace::is_enabled().then(describe);
+        let result = body();
+        if let Some(call) = call {
+            trace::record(&call, &result);
+        }
+        result.map_or_else(|error| error.status, |()| S_OK)
+    };
+    catch_unwind(AssertUnwindSafe(traced)).unwrap_or(NTE_INTERNAL_ERROR)
 }
 
 /// An argument in the trace. Only names are dereferenced.

@@ -18,10 +18,11 @@ use super::arguments::{
 };
 use super::buffers;
 use crate::algorithm::{ALGORITHMS, Algorithm};
+use crate::credentials::Host;
 use crate::error::{Error, Result};
 use crate::handles::{self, KEYS, PROVIDERS, Provider};
 use crate::key::Key;
-use crate::session::Session;
+use crate::session::{Session, configured_cluster};
 use crate::store::Listing;
 use crate::sync::lock;
 use crate::{properties, trace};
@@ -29,6 +30,17 @@ use crate::{properties, trace};
 /// The `SECURITY_INFORMATION` flags, which select the parts of a security descriptor.
 const DESCRIPTOR_FLAGS: u32 = 0xf000_001f;
 const PROPERTY_FLAGS: u32 = NCRYPT_PERSIST_FLAG | NCRYPT_PERSIST_ONLY_FLAG | DESCRIPTOR_FLAGS;
+
+#[cfg(windows)]
+const HOST: Host = Host {
+    account: super::windows::account,
+    credentials: super::windows::stored_credentials,
+};
+#[cfg(not(windows))]
+const HOST: Host = Host {
+    account: || Ok(Vec::new()),
+    credentials: || Err(crate::credentials::unusable("there are no credentials")),
+};
 
 type Parameters = *const BCryptBufferDesc;
 
@@ -97,7 +109,9 @@ entry_points! {
     fn OpenProvider(provider: *mut usize, _name: PCWSTR, flags: u32) {
         let out = from_c!(Out::new(provider))?;
         check_flags(flags, NCRYPT_IGNORE_DEVICE_STATE_FLAG)?;
-        let opened = Provider { session: open_session()?, use_context: Mutex::default() };
+        #[cfg(windows)]
+        super::windows::pin_library()?;
+        let opened = Provider { cluster: configured_cluster()?, use_context: Mutex::default() };
         let handle = handles::next();
         PROVIDERS.insert(handle, Arc::new(opened))?;
         out.set(handle);
@@ -274,19 +288,8 @@ entry_points! {
     }
 }
 
-#[cfg(windows)]
-fn open_session() -> Result<Arc<Session>> {
-    super::windows::pin_library()?;
-    Session::open(super::windows::stored_credentials)
-}
-
-#[cfg(not(windows))]
-fn open_session() -> Result<Arc<Session>> {
-    Session::open(|| Err(crate::credentials::unusable("there are no credentials")))
-}
-
 fn session(provider: usize) -> Result<Arc<Session>> {
-    Ok(Arc::clone(&PROVIDERS.get(provider)?.session))
+    Session::of_caller(HOST, &PROVIDERS.get(provider)?.cluster)
 }
 
 fn hand_out(provider: usize, out: &Out<usize>, key: Key) -> Result<()> {

@@ -1,10 +1,11 @@
-//! The provider's calls to the Windows loader and to Credential Manager.
+//! The provider's calls to the Windows loader, access tokens and Credential Manager.
 
 use std::{io, ptr, slice};
 
 use strongroom_base::Secret;
-use windows_sys::Win32::Foundation::NTE_PROVIDER_DLL_FAIL;
+use windows_sys::Win32::Foundation::{NTE_PERM, NTE_PROVIDER_DLL_FAIL};
 use windows_sys::Win32::Security::Credentials::{CRED_TYPE_GENERIC, CredFree, CredReadW};
+use windows_sys::Win32::Security::{GetLengthSid, GetTokenInformation, TOKEN_USER, TokenUser};
 use windows_sys::Win32::System::LibraryLoader::{
     GET_MODULE_HANDLE_EX_FLAG_FROM_ADDRESS, GET_MODULE_HANDLE_EX_FLAG_PIN, GetModuleHandleExW,
 };
@@ -27,6 +28,31 @@ pub(super) fn pin_library() -> Result<()> {
         return Err(Error::new(NTE_PROVIDER_DLL_FAIL, cause));
     }
     Ok(())
+}
+
+/// Returns the security identifier of the calling thread's account.
+pub(super) fn account() -> Result<Vec<u8>> {
+    /// `GetCurrentThreadEffectiveToken`, which is an inline function.
+    const EFFECTIVE_TOKEN: isize = -6;
+    /// At least `TOKEN_USER_MAX_SIZE`.
+    const BYTES: u32 = 128;
+    let token = ptr::without_provenance_mut(EFFECTIVE_TOKEN.cast_unsigned());
+    let mut buffer = [0_u64; BYTES as usize / 8];
+    let user = buffer.as_mut_ptr().cast::<TOKEN_USER>();
+    // SAFETY: the buffer is aligned, and has this size.
+    if unsafe { GetTokenInformation(token, TokenUser, user.cast(), BYTES, &mut 0) } == 0 {
+        let cause = format!(
+            "cannot identify the account: {}",
+            io::Error::last_os_error()
+        );
+        return Err(Error::new(NTE_PERM, cause));
+    }
+    // SAFETY: the call has written the structure.
+    let sid = unsafe { user.read() }.User.Sid;
+    // SAFETY: it points to a valid identifier in the buffer.
+    let length = unsafe { GetLengthSid(sid) };
+    // SAFETY: the identifier has this length.
+    Ok(unsafe { slice::from_raw_parts(sid.cast(), length as usize) }.to_vec())
 }
 
 /// Reads the generic credential of the calling thread's account.

@@ -92,15 +92,53 @@ fn a_private_key_is_neither_overwritten_nor_exported() {
 }
 
 #[test]
-fn concurrent_creations_of_one_name_leave_one_key() {
+fn concurrent_creators_and_openers_of_a_name_get_the_same_key() {
     let (service, provider) = (Service::start(), Provider::new().unwrap());
-    let drafts = [(); 4].map(|()| provider.begin("ECDSA_P256", "raced").unwrap());
-    let threads = drafts.map(|draft| std::thread::spawn(move || draft.finalize()));
-    let mut results = Vec::from(threads.map(|thread| thread.join().unwrap()));
-    results.retain(|result| *result != Err(NTE_EXISTS));
-    assert_eq!(results.len(), 1);
-    results[0].unwrap().sign(NONE, DIGEST).unwrap();
-    assert_eq!(count(&service.user("user"), &[]), 2);
+    for name in ["a", "b", "c"] {
+        let open = move || provider.open(name);
+        let drafts = [(); 4].map(|()| provider.begin("ECDSA_P256", name).unwrap());
+        let threads = drafts.map(|draft| std::thread::spawn(move || (draft.finalize(), open())));
+        let mut first = open();
+        while first == Err(NTE_BAD_KEYSET) && !threads.iter().all(|thread| thread.is_finished()) {
+            first = open();
+        }
+        let first = if first == Err(NTE_BAD_KEYSET) {
+            open()
+        } else {
+            first
+        };
+        let results = threads.map(|thread| thread.join().unwrap());
+        let signature = first.unwrap().sign(NONE, DIGEST).unwrap();
+        let refused = results
+            .iter()
+            .filter(|(created, _)| *created == Err(NTE_EXISTS));
+        assert_eq!(refused.count(), 3);
+        for (created, opened) in results {
+            created
+                .or(opened)
+                .unwrap()
+                .verify(NONE, DIGEST, &signature)
+                .unwrap();
+        }
+    }
+    assert_eq!(count(&service.user("user"), &[]), 6);
+}
+
+#[test]
+fn the_reservation_of_a_crashed_creator_expires() {
+    let (service, provider) = (Service::start(), Provider::new().unwrap());
+    let mut marker = cka::AttributeSet::default();
+    marker.set_number(cka::CLASS, cka::class::DATA);
+    marker.set_flag(cka::TOKEN, true);
+    marker.set_flag(cka::PRIVATE, true);
+    marker.set(cka::APPLICATION, "Strongroom CNG reservation");
+    marker.set(cka::OBJECT_ID, "key");
+    marker.set_number(cka::VALUE, 1_000_000_000_000);
+    let (user, marker) = (service.user("user"), marker.encode());
+    let template = cka::Attributes::from_encoded(&marker);
+    user.call(&api::CreateObject { template }).unwrap();
+    provider.create("key").unwrap();
+    assert_eq!(count(&user, &[]), 2);
 }
 
 #[test]
@@ -209,7 +247,8 @@ fn a_property_is_applied_or_refused() {
     }
     key.finalize().unwrap();
     assert_eq!(key.finalize(), Err(NTE_BAD_KEY_STATE));
-    assert_eq!(key.set("Length", &numbers(&[2304])), Ok(()));
+    assert_eq!(key.set("Key Usage", &numbers(&[0xff_ffff])), Ok(()));
+    assert_eq!(key.set("Key Usage", &numbers(&[2])), Err(NTE_BAD_KEY_STATE));
     assert_eq!(
         key.set("Export Policy", &numbers(&[0])),
         Err(NTE_BAD_KEY_STATE)
