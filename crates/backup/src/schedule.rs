@@ -373,7 +373,7 @@ impl Scheduler {
 
     /// Decrypts every record, because damage to one that nobody reads shows in no other way.
     async fn is_store_sound(&self) -> bool {
-        for table in &self.backups.site.tables {
+        for table in &self.backups.site.catalog.store_tables() {
             let mut after = None;
             loop {
                 aside().await;

@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, Weak};
 use strongroom_audit::Record;
 use strongroom_base::Env;
 use strongroom_core::audit::log::AuditLog;
+use strongroom_core::catalog::Catalog;
 use strongroom_core::catalog::Task;
 use strongroom_core::failure::Failure;
 use strongroom_core::key_process::KeyProcess;
@@ -59,8 +60,8 @@ pub struct Site {
     pub audit: Arc<AuditLog>,
     /// Its key process.
     pub key_process: KeyProcess,
-    /// The tables of its store.
-    pub tables: Vec<strongroom_store::Table>,
+    /// Its services, which declare tables.
+    pub catalog: &'static Catalog,
 }
 
 /// The scheduled backups, journal and standby role of one server.

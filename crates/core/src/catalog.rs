@@ -45,6 +45,8 @@ pub struct Definition {
     pub dependents: &'static [dependents::Kind],
     /// Its own tables in the store.
     pub store_tables: &'static [Table],
+    /// Names what an operator loses by keeping one of two histories that differ in these tables.
+    pub comparisons: &'static [(Table, Compare)],
     /// The types of their records, as `records!` lists them.
     pub records: &'static [(&'static str, Reencode)],
     /// The storage priorities of the changes for which their verb does not decide it.
@@ -55,6 +57,18 @@ pub struct Definition {
     pub condition_keys: &'static [&'static str],
     /// Its calls of KMS with the permissions of its callers.
     pub key_use: Option<KeyUse>,
+}
+
+/// Compares the two forms of a row, either of which can be absent.
+pub type Compare = fn(kept: Option<&[u8]>, discarded: Option<&[u8]>) -> Loss;
+
+/// The cost of discarding one form of a row. Each text begins with an ARN.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct Loss {
+    /// A key or value that only the discarded form has.
+    pub value: Option<String>,
+    /// Access that only the kept form may allow.
+    pub revocation: Option<String>,
 }
 
 /// Tells access reports who can use a key through a service.
@@ -79,6 +93,7 @@ impl Definition {
             health: |_, _| Ok(Vec::new()),
             dependents: &[],
             store_tables: &[],
+            comparisons: &[],
             records: &[],
             priorities: &[],
             long_reads: &[],

@@ -369,7 +369,7 @@ impl Server {
             itself: itself.clone(),
             backups: Arc::new(Backups::new(
                 Site {
-                    tables: CATALOG.store_tables(),
+                    catalog: &CATALOG,
                     host: itself.clone(),
                     audit: Arc::clone(&parts.audit),
                     env: parts.env.clone(),

@@ -69,7 +69,8 @@ pub struct ServiceTable {
     pub number: u8,
     /// Its name in reports of damage.
     pub name: &'static str,
-    /// If it holds keys or secret values, what an operator loses with its rows, in the plural.
+    /// If it holds keys or secret values, their name in the plural. A comparison of two histories
+    /// then counts its rows. Omit it if the service names its losses itself.
     pub holds: Option<&'static str>,
 }
 

@@ -77,12 +77,12 @@ impl Backups {
             Arc::clone(&store.engine),
             tip.intents.clone(),
         );
-        let tables = site.tables.clone();
+        let catalog = site.catalog;
         let describe = move |_: &Archive| {
             let mut rows = BTreeMap::from_iter(differing_rows(&*own, &*theirs)?);
             rows.extend(rows_of_intents(&*theirs, intents)?);
             Ok(losses::describe(
-                &tables,
+                catalog,
                 &keys,
                 &*own,
                 rows,

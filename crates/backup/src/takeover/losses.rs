@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use strongroom_base::hex;
+use strongroom_core::catalog::Catalog;
 use strongroom_core::storage::journal::holds_changes;
 use strongroom_core::storage::key::KeyName;
 use strongroom_core::storage::records::secrets::SecretRecord;
@@ -53,12 +54,13 @@ impl Listing {
 /// Returns the losses if the store is kept, and if the journal is. `rows` would turn `own` into the
 /// store of `journal`.
 pub(super) fn describe(
-    tables: &[Table],
+    catalog: &Catalog,
     journal: &SealedStore,
     own: &dyn Engine,
     rows: BTreeMap<Vec<u8>, Option<Entry>>,
     has_other_seal: bool,
 ) -> (Losses, Losses) {
+    let tables = &catalog.store_tables();
     let mut sides = [Losses::default(), Losses::default()];
     let policy_owners = policy_owners(journal, &rows).unwrap_or_default();
     for (key, theirs) in rows {
@@ -83,6 +85,7 @@ pub(super) fn describe(
             sides.iter_mut().zip([(&ours, &theirs), (&theirs, &ours)])
         {
             losses.add(
+                catalog,
                 table,
                 Row {
                     kept: kept.as_deref(),
@@ -167,8 +170,18 @@ impl Losses {
         *self == Self::default()
     }
 
-    fn add(&mut self, table: Table, row: Row<'_>, policy_owner: Option<&str>) {
+    fn add(&mut self, catalog: &Catalog, table: Table, row: Row<'_>, policy_owner: Option<&str>) {
         let before = self.keys.count + self.revocations.count;
+        let mut comparisons = catalog
+            .definitions()
+            .flat_map(|service| service.comparisons);
+        if let Some((_, compare)) = comparisons.find(|(own, _)| *own == table) {
+            let loss = compare(row.kept, row.discarded);
+            loss.value.into_iter().for_each(|item| self.keys.add(item));
+            loss.revocation
+                .into_iter()
+                .for_each(|item| self.revocations.add(item));
+        }
         let access = match table {
             Table::Keys => {
                 self.add_key(row);

@@ -17,10 +17,12 @@ use crate::name::{ParameterName, Selection};
 use crate::queries::{self, Found, LOCK};
 use crate::records::ParameterRecord;
 
-/// The action that reads the parameters below a path.
-pub const BY_PATH: &str = "ssm:GetParametersByPath";
 /// An explicit Deny of any of these actions removes a parameter from the results for a path.
-pub const HIDING_ACTIONS: [&str; 3] = ["ssm:GetParameter", "ssm:GetParameters", BY_PATH];
+pub const HIDING_ACTIONS: [&str; 3] = [
+    "ssm:GetParameter",
+    "ssm:GetParameters",
+    "ssm:GetParametersByPath",
+];
 
 /// Returns the target for a name.
 pub(crate) fn named(name: &str) -> Target<'_> {
@@ -68,28 +70,15 @@ pub(crate) async fn lock<'r, O: Operation>(
     Ok((guard, request, found))
 }
 
-/// Returns the ARN of each path above a parameter, from the nearest: without and with its trailing
-/// slash, which the root always has.
-pub fn paths_above(arn: &str) -> impl Iterator<Item = [&str; 2]> {
-    arn.rmatch_indices('/').map(|(at, _)| {
-        let (bare, slashed) = (arn.split_at(at).0, arn.split_at(at + 1).0);
-        [if bare.contains('/') { bare } else { slashed }, slashed]
-    })
-}
-
-/// Returns whether a Deny applies, or cannot be ruled out: of one of the [`HIDING_ACTIONS`] on the
-/// parameter, or of [`BY_PATH`] on a path from `path_arn` down to it. All see the parameter's tags.
+/// Returns whether a Deny of one of the [`HIDING_ACTIONS`] applies, or cannot be ruled out.
 pub(crate) fn is_hidden(
     requester: &Requester<'_>,
-    path_arn: &str,
     parameter: &ParameterRecord,
     fill: &dyn Fn(&mut Keys<'static>),
 ) -> Result<bool, Failure> {
     let arn = parameter.name.arn();
-    let own = HIDING_ACTIONS.map(|action| (action, arn.as_str()));
-    let between = paths_above(&arn).take_while(|[_, slashed]| slashed.starts_with(path_arn));
-    for (action, arn) in between.flatten().map(|path| (BY_PATH, path)).chain(own) {
-        match requester.decide(action, &Thing::Own(arn, &parameter.tags), fill)? {
+    for action in HIDING_ACTIONS {
+        match requester.decide(action, &Thing::Own(&arn, &parameter.tags), fill)? {
             Verdict::Allowed | Verdict::Denied(Denied(Denial::Missing(_))) => {}
             Verdict::Denied(Denied(Denial::Explicit(_) | Denial::Undetermined)) => return Ok(true),
         }

@@ -13,7 +13,8 @@ use crate::records::ParameterRecord;
 pub(crate) const PARAMETERS: Kind = Kind {
     id: "parameter",
     title: "Parameters",
-    consequence: "Values that are encrypted under this key can no longer be read.",
+    consequence: "Values that are encrypted under this key can no longer be read, nor can a \
+                  decrypted history that includes one.",
     can_use: |key| key.record.spec == KeySpec::SymmetricDefault,
     find: |search| Box::pin(search.scan(queries::PARAMETERS, "ssm:DescribeParameters", visit)),
 };

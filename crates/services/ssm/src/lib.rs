@@ -2,6 +2,7 @@
 //! are encrypted under a KMS key with the permissions of the caller.
 
 pub mod authorization;
+mod comparison;
 mod deletion;
 mod dependents;
 pub mod encryption;
@@ -35,6 +36,7 @@ use crate::records::Tier;
 pub static DEFINITION: Definition = Definition {
     dependents: &[dependents::PARAMETERS],
     store_tables: &[queries::PARAMETERS, queries::HISTORY],
+    comparisons: &[(queries::PARAMETERS, comparison::compare)],
     records: records::ALL,
     priorities: &[
         ("LabelParameterVersion", Ordinary),
@@ -113,15 +115,15 @@ const DIFFERENCES: &[(&str, &str)] = &[
     (
         "GetParametersByPath",
         "Omits a parameter on which a policy explicitly denies ssm:GetParameter, ssm:GetParameters \
-         or ssm:GetParametersByPath, even by NotAction or NotResource. A Deny of \
-         the last on a path between the requested one and the parameter counts too. AWS returns \
-         them all.",
+         or ssm:GetParametersByPath, even by NotAction or NotResource. AWS returns it. As at \
+         AWS, a Deny on `parameter/a` does not cover `/a/` or `/a/b`: also deny `parameter/a/*`.",
     ),
     (
         "PutParameter",
         "Refuses Policies, and data types other than `text`. AllowedPattern must match the whole \
          value, and has no lookaround, backreferences or Unicode classes. Repetition counts above \
-         about 2,000 are refused.",
+         about 2,000 are refused. An overwrite without KeyId keeps the previous key, whereas \
+         AWS's guide says that it uses the default key.",
     ),
 ];
 

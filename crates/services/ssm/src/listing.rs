@@ -82,7 +82,6 @@ impl Operation for GetParametersByPath {
         let (call, input) = (request.call(), request.input());
         let requester = Requester::of_call(call)?;
         let has_omitted = AtomicBool::new(false);
-        let path_arn = ParameterName::parse_path(call, input.path.as_str())?.arn();
         let query = Query {
             list: List::of(
                 call,
@@ -92,7 +91,7 @@ impl Operation for GetParametersByPath {
             size: input.max_results.map_or(VALUES_PER_PAGE, |size| size.0),
             is_hidden: &|parameter| {
                 let fill = |keys: &mut Keys<'_>| path_keys(input, keys);
-                let is_hidden = authorization::is_hidden(&requester, &path_arn, parameter, &fill)?;
+                let is_hidden = authorization::is_hidden(&requester, parameter, &fill)?;
                 has_omitted.fetch_or(is_hidden, Ordering::Relaxed);
                 Ok(is_hidden)
             },

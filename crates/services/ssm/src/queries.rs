@@ -17,13 +17,13 @@ use crate::records::{HistoryRecord, ParameterRecord, Version};
 pub const PARAMETERS: Table = Table::Service(&ServiceTable {
     number: 210,
     name: "Parameters",
-    holds: Some("parameters"),
+    holds: None,
 });
 /// Their earlier versions, further by the parameter's id and a page number.
 pub(crate) const HISTORY: Table = Table::Service(&ServiceTable {
     number: 211,
     name: "ParameterHistory",
-    holds: Some("pages of earlier versions of parameters"),
+    holds: None,
 });
 
 /// Serializes the changes of a parameter. Lock several in the order of their names.

@@ -37,6 +37,10 @@ pub struct ParameterRecord {
     /// The encrypted versions, by the ARN of their key.
     #[n(6)]
     pub keys: BTreeMap<String, Vec<i64>>,
+    /// A random number for each version, from the oldest. Two histories of the store can give one
+    /// version number to different values.
+    #[n(7)]
+    pub(crate) marks: Vec<u64>,
 }
 
 /// Consecutive earlier versions of a parameter.

@@ -83,7 +83,8 @@ fn relay(id: &str, failure: Failure) -> Failure {
         return failure;
     };
     let exception = match cause {
-        SecretsException::ResourceNotFound => ParameterNotFound,
+        // The latter means that it is scheduled for deletion.
+        SecretsException::ResourceNotFound | SecretsException::InvalidRequest => ParameterNotFound,
         SecretsException::DecryptionFailure => InvalidKeyId,
         _ => Validation,
     };

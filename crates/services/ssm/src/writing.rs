@@ -52,7 +52,7 @@ impl Operation for PutParameter {
             Some(old) => overwrite(call, input, &old.record).await?,
             None => create(call, input).await?,
         };
-        update_keys(&mut new);
+        register_version(call, &mut new);
         let changes = match &old {
             Some(old) => queries::update(&call.kms.records, old, &new)?,
             None => queries::create(Changes::default(), &new, &[])?,
@@ -82,6 +82,7 @@ async fn create(call: &Call<'_>, input: &PutParameterRequest) -> Result<Paramete
         labels: BTreeMap::new(),
         tags,
         keys: BTreeMap::new(),
+        marks: Vec::new(),
     })
 }
 
@@ -110,7 +111,8 @@ async fn overwrite(
     })
 }
 
-/// The type, description and pattern default to the previous ones. As at AWS, the key does not.
+/// The type, key, description and pattern default to the previous ones. Terraform sends the key only
+/// when it changes, and the default key would give the value to more readers.
 async fn next_version(
     call: &Call<'_>,
     input: &PutParameterRequest,
@@ -132,7 +134,11 @@ async fn next_version(
     validation::require_match(pattern, value).await?;
     let (kind, value) = match (kind, &input.key_id) {
         (ParameterType::SecureString, key_id) => {
-            let key_id = key_id.as_ref().map_or(DEFAULT_KEY, |id| id.as_str());
+            let key_id = key_id
+                .as_ref()
+                .map(|id| id.as_str())
+                .or(previous.and_then(Version::key_id))
+                .unwrap_or(DEFAULT_KEY);
             let arn = &name.arn();
             let (key_arn, value) = Keyring { call, arn, key_id }.encrypt(tier, value).await?;
             (
@@ -209,9 +215,14 @@ async fn choose_tier(
         })
 }
 
-/// Adds the key of the latest version, and removes that of a deleted one.
-fn update_keys(parameter: &mut ParameterRecord) {
-    let kept = parameter.numbers();
+/// Adds the mark and key of the latest version, and removes those of a deleted one.
+fn register_version(call: &Call<'_>, parameter: &mut ParameterRecord) {
+    let (kept, mut mark) = (parameter.numbers(), [0; 8]);
+    call.kms.env.random.fill(&mut mark);
+    parameter.marks.push(u64::from_be_bytes(mark));
+    if parameter.marks.len() > kept.clone().count() {
+        parameter.marks.remove(0);
+    }
     parameter.keys.retain(|_, numbers| {
         numbers.retain(|number| kept.contains(number));
         !numbers.is_empty()

@@ -87,6 +87,8 @@ async fn each_decryption_needs_permission_and_an_enabled_key() {
             .put(tier, json!({"Tier": tier, "KeyId": key, "Value": "CANARY"}))
             .await
             .unwrap();
+        // A new version keeps the key and the tier.
+        bench.put(tier, json!({"Value": "CANARY"})).await.unwrap();
         assert_eq!(bench.get(tier).await, Ok(json!("CANARY")));
         let input = json!({"Name": tier, "WithDecryption": true});
         assert_eq!(bench.ssm_as(&user, "GetParameter", input).await, DENIED);
@@ -103,29 +105,18 @@ async fn each_decryption_needs_permission_and_an_enabled_key() {
 }
 
 #[tokio::test]
-async fn a_deny_on_a_path_holds_for_its_other_spelling_and_its_parents() {
+async fn a_deny_of_all_other_resources_hides_no_child() {
     let bench = Bench::new().await;
-    for name in ["/a/b/c/d", "/a/bc"] {
-        bench.put(name, json!({})).await.unwrap();
-    }
-    for (denied, other) in [("/a/b", "/a/b/"), ("/a/b/", "/a/b")] {
-        let policy = [
-            statement("Allow", "ssm:*", "/*"),
-            statement("Deny", "ssm:GetParametersByPath", denied),
-        ];
-        let user = bench.user_with("app", json!(policy)).await;
-        for (path, expected) in [
-            (other, json!([])),
-            ("/a", json!(["/a/bc"])),
-            ("/", json!(["/a/bc"])),
-        ] {
-            let input = json!({"Path": path, "Recursive": true});
-            assert_eq!(
-                bench
-                    .walk(&user, "GetParametersByPath", input, "Name")
-                    .await,
-                expected
-            );
-        }
-    }
+    bench.put("/a/b/c", json!({})).await.unwrap();
+    let others = json!({"Effect": "Deny", "Action": "ssm:*", "NotResource": "arn:aws:ssm:*:*:parameter/a/*"});
+    let user = bench
+        .user_with("app", json!([statement("Allow", "ssm:*", "/*"), others]))
+        .await;
+    let input = json!({"Path": "/a/", "Recursive": true});
+    assert_eq!(
+        bench
+            .walk(&user, "GetParametersByPath", input, "Name")
+            .await,
+        json!(["/a/b/c"])
+    );
 }

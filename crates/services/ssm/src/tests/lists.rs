@@ -34,6 +34,7 @@ fn index_of(paths: impl IntoIterator<Item = String>) -> NameIndex {
             labels: [].into(),
             tags: Vec::new(),
             keys: [].into(),
+            marks: Vec::new(),
         });
     }
     index

@@ -4,6 +4,7 @@ use strongroom_core::storage::records::{Record, TagRecord};
 use strongroom_core::storage::repository::Changes;
 
 use super::Bench;
+use crate::comparison::compare;
 use crate::from_backup::SavedParameter;
 use crate::name::ParameterName;
 use crate::queries::{self, HISTORY};
@@ -168,6 +169,38 @@ async fn concurrent_writes_each_get_a_version() {
     }
 }
 
+#[tokio::test]
+async fn a_comparison_names_exactly_the_values_that_would_be_lost() {
+    let bench = Bench::new().await;
+    let write = async || {
+        bench.put("a", json!({})).await.unwrap();
+        bench.saved("a")
+    };
+    let (base, left) = (write().await, write().await);
+    bench
+        .ssm("DeleteParameter", json!({"Name": "a"}))
+        .await
+        .unwrap();
+    assert!(base.recover(&bench.kms, Changes::default()).await.is_ok());
+    let (right, longer) = (write().await, write().await);
+    let arn = base.record.name.arn();
+    let [base, left, right, longer] = [base, left, right, longer].map(|it| it.record.to_bytes());
+    for (kept, discarded, is_lost) in [
+        (&base, &left, true),
+        (&left, &base, false),
+        (&left, &right, true),
+        (&longer, &left, true),
+        (&longer, &right, false),
+    ] {
+        assert_eq!(
+            compare(Some(kept), Some(discarded)).value,
+            is_lost.then(|| format!("{arn}: a value"))
+        );
+    }
+    assert_eq!(compare(None, Some(&base)).value, Some(arn));
+    assert!(compare(Some(&base), None).revocation.is_some());
+}
+
 #[test]
 fn the_stored_form_is_stable() {
     let version = |kind, tier| Version {
@@ -192,6 +225,7 @@ fn the_stored_form_is_stable() {
         labels: [("l".to_owned(), 2)].into(),
         tags: vec![TagRecord::from(("t", "u"))],
         keys: [("k".to_owned(), vec![3])].into(),
+        marks: vec![9],
     };
     let history = HistoryRecord {
         versions: [Kind::String, Kind::StringList]
@@ -200,8 +234,8 @@ fn the_stored_form_is_stable() {
     };
     assert_eq!(
         hex::encode(&parameter.to_bytes()),
-        "0187836c3131313131313131313131316975732d656173742d316161f550eeeeeeeeeeeeeeeeeeeeeeeeeeeeeeee\
-         88038202826169616b01617661646170076177a1616c02818261746175a1616b8103"
+        "0188836c3131313131313131313131316975732d656173742d316161f550eeeeeeeeeeeeeeeeeeeeeeeeeeeeeeee\
+         88038202826169616b01617661646170076177a1616c02818261746175a1616b81038109"
     );
     assert_eq!(
         hex::encode(&history.to_bytes()),

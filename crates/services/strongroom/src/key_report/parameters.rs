@@ -9,7 +9,7 @@ use strongroom_core::identity::PolicyName;
 use strongroom_core::storage::records::TagRecord;
 use strongroom_core::threads::aside::aside;
 use strongroom_policy::{Case, Effect, Resource, ResourcePolicy, Values, folds_to};
-use strongroom_service_ssm::authorization::{BY_PATH, HIDING_ACTIONS, paths_above};
+use strongroom_service_ssm::authorization::HIDING_ACTIONS;
 use strongroom_service_ssm::encryption::CONTEXT_KEY;
 use strongroom_service_ssm::queries::PARAMETERS;
 use strongroom_service_ssm::records::ParameterRecord;
@@ -29,6 +29,7 @@ const BY_NAME: [&str; 3] = [
     "ssm:GetParameters",
     "ssm:GetParameterHistory",
 ];
+const BY_PATH: &str = "ssm:GetParametersByPath";
 /// AWS managed policies whose names do not suggest that they read secrets.
 const READ_ONLY_POLICIES: [&str; 2] = [
     ":aws:policy/ReadOnlyAccess",
@@ -102,14 +103,16 @@ async fn read(
     for subject in &others {
         list.extend(row(subject)?.map(|reader| (subject, reader)));
     }
+    let needs_no_key =
+        has_plain_version(parameter) || keys.iter().any(|key| readers.may_be_aws_managed(key));
     let read_only = list
         .iter()
-        .filter(|(subject, _)| has_read_only_policy(subject))
+        .filter(|(subject, _)| needs_no_key && has_read_only_policy(subject))
         .map(|(subject, _)| subject.name.clone())
         .collect();
     let (rows, mut findings) = readers.finish(list).await?;
     findings.extend(READ_ONLY_READS_VALUES.naming(
-        "Principals with a read-only policy can read its value",
+        "Principals with a read-only policy can read the versions without a customer managed key",
         read_only,
     ));
     let lost = keys.iter().filter(|key| readers.is_deleted(key)).cloned();
@@ -122,6 +125,10 @@ async fn read(
         access: Some(rows),
         findings,
     })
+}
+
+fn has_plain_version(parameter: &ParameterRecord) -> bool {
+    parameter.keys.values().flatten().count() < parameter.numbers().count()
 }
 
 fn has_read_only_policy(subject: &Subject) -> bool {
@@ -174,8 +181,7 @@ impl Request<'_> {
                 .and(Level::depending_on("a direct call of kms:Decrypt"));
             levels.push(readers.decryption(subject, key, &context)?.or(direct));
         }
-        if parameter.keys.values().flatten().count() < parameter.numbers().count() {
-            // Some versions are not encrypted.
+        if has_plain_version(parameter) {
             levels.push(Level::Always);
         }
         let all = levels
@@ -192,23 +198,21 @@ impl Request<'_> {
                 is_recursive: Some(is_recursive),
                 ..self
             };
-            let mut visible = Level::Always;
+            let slashes = self.arn.rmatch_indices('/').take(height);
+            let paths = slashes.flat_map(|(at, _)| [self.arn.get(..at), self.arn.get(..=at)]);
+            let mut allowed = Level::Never;
+            for arn in paths.flatten().filter(|arn| arn.contains('/')) {
+                let path = Self {
+                    arn,
+                    tags: Some(&[]),
+                    ..request
+                };
+                allowed = allowed.or(path.permission(subject, BY_PATH)?);
+            }
             for action in HIDING_ACTIONS {
-                visible = visible.and(request.absence_of_deny(subject, action)?);
+                allowed = allowed.and(request.absence_of_deny(subject, action)?);
             }
-            for spellings in paths_above(self.arn).take(height) {
-                let mut allowed = Level::Never;
-                for arn in spellings {
-                    let path = Self { arn, ..request };
-                    visible = visible.and(path.absence_of_deny(subject, BY_PATH)?);
-                    let untagged = Self {
-                        tags: Some(&[]),
-                        ..path
-                    };
-                    allowed = allowed.or(untagged.permission(subject, BY_PATH)?);
-                }
-                level = level.or(allowed.and(visible.clone()));
-            }
+            level = level.or(allowed);
         }
         Ok(level)
     }

@@ -163,6 +163,15 @@ impl<'r> Readers<'r> {
         evaluation.level(subject, Actions::named("kms:Decrypt"), &stated)
     }
 
+    /// Returns whether a key is managed by AWS, or may be.
+    pub(super) fn may_be_aws_managed(&self, key_arn: &str) -> bool {
+        match self.keys.get(key_arn) {
+            Some(KeyRules::Known(rules)) => rules.key.record.managed_for.is_some(),
+            Some(KeyRules::Deleted) => false,
+            Some(KeyRules::Unknown(_)) | None => true,
+        }
+    }
+
     pub(super) fn is_deleted(&self, key_arn: &str) -> bool {
         matches!(self.keys.get(key_arn), Some(KeyRules::Deleted))
     }
