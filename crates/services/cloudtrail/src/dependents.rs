@@ -72,7 +72,7 @@ fn visit_used_key(search: &mut Search<'_>, used: UsedKeyRecord) -> Result<(), Fa
     }
     let note = match search.kms.records.trail(&name)? {
         Some(trail) if trail.record.kms_key.as_ref() == Some(&used.key_arn) => return Ok(()),
-        Some(_) => "has used this key for log files",
+        Some(_) => "may have log files under this key",
         None => "deleted, but its log files can remain",
     };
     let dependent = Dependent {

@@ -124,7 +124,7 @@ fn visit_used_key(search: &mut Search<'_>, used: UsedKeyRecord) -> Result<(), Fa
     {
         search.add(
             &used.key_arn,
-            dependent(&bucket, Some("has used this key for objects")),
+            dependent(&bucket, Some("may have objects under this key")),
         );
     }
     Ok(())

@@ -13,8 +13,8 @@ use crate::question::text_list;
 
 /// The dependents that no answer includes.
 pub(crate) const NOT_CHECKED: &str = "Not checked: resources of other accounts; S3 objects and log \
-    files that version 0.4.0 or another server wrote under another key than the default; and data \
-    that applications encrypted themselves.";
+    files under a key other than the default, if version 0.4.0 or another server wrote them, or if \
+    they are newer than a restored backup; and data that applications encrypted themselves.";
 
 pub(crate) struct ListKeyDependents;
 

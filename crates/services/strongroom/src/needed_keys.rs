@@ -269,14 +269,14 @@ fn describe(stored: Option<&KeyRecord>, needed: &NeededKeyRecord) -> Vec<Finding
         Some(key) if is_pending(key) => (
             format!("will be deleted {}", deletion_time(key)),
             "the key's owner must run `aws kms cancel-key-deletion` and `aws kms enable-key`; or \
-             delete these resources; for a bucket or trail that has no data under the key any \
-             more, run `strongroom key dismiss KEY ARN`",
+             delete these resources; or give a bucket or trail another key, re-encrypt or delete \
+             its data, and run `strongroom key dismiss KEY ARN`",
         ),
         Some(_) => (
             "is still unusable after a cancelled deletion or a recovery".to_owned(),
             "the key's owner must import any missing material and run `aws kms enable-key`; or \
-             delete these resources; for a bucket or trail that has no data under the key any \
-             more, run `strongroom key dismiss KEY ARN`",
+             delete these resources; or give a bucket or trail another key, re-encrypt or delete \
+             its data, and run `strongroom key dismiss KEY ARN`",
         ),
         None => (
             "was deleted".to_owned(),

@@ -54,7 +54,10 @@ pub(super) fn dismiss(Dismiss { target, resource }: &Dismiss) -> Result<(), Fail
     let outcome = match resource.as_deref().map(str::trim) {
         Some(arn) => {
             input.insert("ResourceArn".to_owned(), arn.into());
-            format!("The earlier data of {arn} no longer counts as a dependent of {key}.")
+            format!(
+                "The earlier data of {arn} no longer counts as a dependent of {key}. While that \
+                 is its key for new data, it still depends on it."
+            )
         }
         None => format!("The loss of {key} is no longer reported for this account."),
     };
