@@ -1,7 +1,9 @@
 """The server's own metrics and its busy keys' last uses stay out of the journal, but are not lost."""
 
+import contextlib
 import datetime
 import shutil
+import sqlite3
 
 import pytest
 from botocore.exceptions import ClientError
@@ -84,6 +86,17 @@ def test_a_damaged_sample_is_only_a_warning(site: Site) -> None:
         encryptions(main, key)
     main.reports("job_failing", "Series", "remove the folder `local`")
     assert "record_damaged" not in main.command("status")
+
+
+def test_damaged_metrics_keep_no_key_from_a_backup_or_a_restore(site: Site) -> None:
+    main, key = stopped_after_one_encryption(site)
+    with contextlib.closing(sqlite3.connect(main.data / "local/store.db")) as store, store:
+        # The backup has begun to copy the rows when it notices that there are too many.
+        store.executemany("INSERT INTO kv VALUES (?, 1, zeroblob(200000))", [[b"a"], [b"b"]])
+    assert "no CloudWatch samples" in main.command("backup", "create", "saved")
+    shutil.rmtree(main.data)
+    accept(main, printed := main.command("restore", "saved"))
+    assert "samples were not restored" in printed and keys(main) == {key}
 
 
 def test_moved_metrics_outlast_the_first_node(site: Site) -> None:

@@ -4,6 +4,7 @@ import json
 import pathlib
 import shutil
 import socket
+import time
 
 import pytest
 from journal_site import Site, assert_decrypts, destroy, encrypt, journal, keys, new_key, wait, wait_for_copy
@@ -157,8 +158,7 @@ def test_an_unreadable_history_hides_no_other(site: Site) -> None:
     destroy(node)
     last = site.files()[-1]
     recover(node)
-    last.unlink()
-    last.mkdir()
+    spoil(last, "unlisted")
     assert "--journal NAME" in recover(node, "--drill", status=1)
     for choice in (["--journal", site.files()[-1].parent.name], [max(site.target.glob("*.backup")).name]):
         assert "succeeded" in recover(node, "--drill", *choice)
@@ -189,6 +189,7 @@ def test_the_files_before_a_bad_last_one_are_recovered(site: Site, flaw: str) ->
     point = f"--until {int(last.stem) - 1} --journal {last.parent.name}"
     assert point in recover(node, status=1)
     recover(node, *point.split())
+    assert "succeeded" in recover(node, "--drill")
     assert_in_service(node, ciphertext)
 
 
@@ -216,7 +217,11 @@ def test_only_an_operator_does_without_the_end_of_a_journal(site: Site, history:
         assert_in_service(node, ciphertext)
 
 
-def test_a_newest_history_without_a_journal_is_the_default(site: Site) -> None:
-    site.begin(site.single("a")).stop()
+def test_a_newest_history_without_a_journal_is_the_default_unless_the_original_went_on(site: Site) -> None:
+    (main := site.begin(site.single("a"))).stop()
     recover(node := site.single("b", journal="off"))
     assert max(site.target.glob("*.backup"), key=lambda file: file.stat().st_mtime).name in recover(node, "--drill")
+    resumed = time.time()
+    main.start()
+    wait(main, lambda: time.time() > resumed + 1 and new_key(main))
+    assert "--journal NAME" in recover(node, "--drill", status=1)

@@ -55,6 +55,8 @@ pub struct Summary {
     pub records: u64,
     /// The audit log, if the backup omits it.
     pub omitted_log: Option<OmittedLog>,
+    /// Whether a fault kept the local store, with its CloudWatch samples, from being copied or restored.
+    pub lacks_local_store: bool,
     /// The kind of its data folder.
     pub kind: Kind,
 }
@@ -72,6 +74,7 @@ impl Summary {
             position,
             records: head.store.rows,
             omitted_log: None,
+            lacks_local_store: false,
             kind: Kind::Server,
         })
     }

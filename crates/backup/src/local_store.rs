@@ -12,8 +12,8 @@ use std::path::Path;
 use strongroom_core::nodes::files::NODE_FILE;
 use strongroom_service_cloudhsm::hsm_hosting::roster;
 use strongroom_store::{
-    BackupFault, BackupFile, BackupReader, BackupWriter, Folder, FolderDraft, Head, Kind, Snapshot,
-    make_store,
+    BackupFault, BackupFile, BackupReader, BackupWriter, Folder, FolderDraft, Head, Kind,
+    OpenError, Snapshot, make_store,
 };
 
 use crate::making::NotMade;
@@ -28,7 +28,8 @@ const TITLE: &[u8] = b"strongroom-local 1\n";
 /// Collects the pieces of a backup for the data folder `data`.
 pub(crate) struct Pieces<'p> {
     data: &'p Path,
-    spool: Option<File>,
+    /// Absent before the first piece. An error frees its space.
+    spool: Option<io::Result<File>>,
 }
 
 /// Turns each write into a piece of the outer backup.
@@ -38,37 +39,35 @@ struct PieceWriter<'w> {
 }
 
 /// Returns the rows of the local store in `data`, unless it has none or belongs to a node.
-pub(crate) fn snapshot(data: &Path) -> Option<Snapshot> {
+pub(crate) fn snapshot(data: &Path) -> Result<Option<Snapshot>, OpenError> {
     let folder = data.join(LOCAL_FOLDER);
     if data.join(NODE_FILE).exists() || Folder::check(&folder, Kind::Server).is_err() {
-        return None;
+        return Ok(None);
     }
-    Snapshot::take(&folder)
-        .inspect_err(|error| tracing::warn!(%error, "the backup omits the folder `local`"))
-        .ok()
-        .filter(|snapshot| snapshot.inventory().rows > 0)
+    Ok(Some(Snapshot::take(&folder)?).filter(|snapshot| snapshot.inventory().rows > 0))
 }
 
-/// Adds `snapshot` to the backup with `head`, after its rows.
+/// Adds `snapshot` to the backup with `head`, after its rows. Returns the fault of a damaged one,
+/// whose copy stays unfinished.
 pub(crate) fn write(
     writer: &mut BackupWriter,
     out: &mut dyn Write,
     head: Head,
     snapshot: &Snapshot,
-) -> io::Result<()> {
+) -> io::Result<Option<NotMade>> {
     let store = snapshot.inventory().clone();
     let pieces = &mut BufWriter::new(PieceWriter { writer, out });
     let mut nested = BackupWriter::begin(pieces, &Head { store, ..head })?;
-    match snapshot.read(|row| nested.row(pieces, row).map_err(NotMade::Write)) {
+    let fault = match snapshot.read(|row| nested.row(pieces, row).map_err(NotMade::Write)) {
         Ok(()) => {
             nested.end_rows(pieces)?;
             nested.finish(pieces)?;
+            None
         }
         Err(NotMade::Write(error)) => return Err(error),
-        // A restore skips the unfinished copy.
-        Err(error) => tracing::warn!(%error, "the backup omits the folder `local`"),
-    }
-    pieces.flush()
+        Err(fault) => Some(fault),
+    };
+    pieces.flush().map(|()| fault)
 }
 
 /// Restores only the local store of the backup in `source` into the data folder `data`.
@@ -79,7 +78,7 @@ pub(crate) fn restore(source: impl Read, data: &Path) -> Result<(), NotRead> {
     );
     reader.changes(|_| Ok::<_, BackupFault>(()))?;
     while let Some(piece) = reader.file()?.as_ref().and_then(piece_in) {
-        pieces.add(piece)?;
+        pieces.add(piece);
     }
     pieces.finish()
 }
@@ -96,17 +95,17 @@ impl<'p> Pieces<'p> {
         Self { data, spool: None }
     }
 
-    pub(crate) fn add(&mut self, piece: &[u8]) -> io::Result<()> {
-        let spool = match &mut self.spool {
-            Some(spool) => spool,
-            empty => empty.insert(tempfile::tempfile_in(self.data)?),
-        };
-        spool.write_all(piece)
+    pub(crate) fn add(&mut self, piece: &[u8]) {
+        let spool = self
+            .spool
+            .take()
+            .unwrap_or_else(|| tempfile::tempfile_in(self.data));
+        self.spool = Some(spool.and_then(|mut spool| spool.write_all(piece).map(|()| spool)));
     }
 
     /// Creates the local store, in place of that of an earlier backup.
     pub(crate) fn finish(self) -> Result<(), NotRead> {
-        let Some(mut spool) = self.spool else {
+        let Some(mut spool) = self.spool.transpose()? else {
             return Ok(());
         };
         let folder = self.data.join(LOCAL_FOLDER);
@@ -116,13 +115,10 @@ impl<'p> Pieces<'p> {
         spool.rewind()?;
         let mut reader = BackupReader::open(BufReader::new(spool))?;
         let (draft, inventory) = (FolderDraft::begin(&folder)?, reader.head().store.clone());
-        match make_store(draft.content(), &inventory, |put| {
+        make_store(draft.content(), &inventory, |put| {
             reader.rows(|row| Ok::<_, NotRead>(put(row)?))
-        }) {
-            Ok(()) => Ok(draft.finish(Kind::Server)?),
-            Err(NotRead::Backup(BackupFault::Cut { .. })) => Ok(()),
-            Err(error) => Err(error),
-        }
+        })?;
+        Ok(draft.finish(Kind::Server)?)
     }
 }
 

@@ -42,7 +42,7 @@ pub enum LogChoice {
 /// A backup that begins: all that was answered before is in it.
 pub struct Backup {
     snapshot: Snapshot,
-    local: Option<Snapshot>,
+    local: Result<Option<Snapshot>, OpenError>,
     head: Head,
     link: Option<Link>,
     summary: Summary,
@@ -205,7 +205,7 @@ impl Backup {
             snapshot,
             head,
             link: None,
-            local: None,
+            local: Ok(None),
             summary: Summary { kind, ..summary },
             files,
         })
@@ -225,7 +225,8 @@ impl Backup {
 
     /// Returns an upper estimate of the bytes that [`Self::write_store`] writes.
     pub(super) fn store_length(&self) -> u64 {
-        self.snapshot.length() + self.local.as_ref().map_or(0, Snapshot::length)
+        let local = self.local.as_ref().ok().and_then(Option::as_ref);
+        self.snapshot.length() + local.map_or(0, Snapshot::length)
     }
 
     /// How many bytes are to be read, about.
@@ -253,11 +254,18 @@ impl Backup {
         })?;
         writer.end_rows(out).map_err(NotMade::Write)?;
         drop(self.snapshot);
-        if let Some(local) = &self.local {
-            local_store::write(&mut writer, out, self.head, local).map_err(NotMade::Write)?;
-            read(local.length());
-            // A roster must follow the pieces, and an empty one lists no HSM.
-            self.files.hsm_roster.get_or_insert_default();
+        let fault = match self.local {
+            Ok(Some(local)) => {
+                // A roster must follow the pieces, and an empty one lists no HSM.
+                self.files.hsm_roster.get_or_insert_default();
+                read(local.length());
+                local_store::write(&mut writer, out, self.head, &local).map_err(NotMade::Write)?
+            }
+            absent => absent.err().map(NotMade::Store),
+        };
+        if let Some(fault) = fault {
+            tracing::warn!(%fault, "the backup omits the folder `local`");
+            self.summary.lacks_local_store = true;
         }
         Ok(Beside {
             writer,

@@ -93,7 +93,8 @@ pub fn fill(env: &Env, source: impl Read, draft: &FolderDraft) -> Result<Summary
     let mut pieces = Pieces::new(content);
     let mut put = |part: Part, file: BackupFile| {
         if let Some(piece) = piece_in(&file) {
-            return pieces.add(piece);
+            pieces.add(piece);
+            return Ok(());
         }
         if part == Part::OmittedLog {
             return Ok(());
@@ -103,13 +104,13 @@ pub fn fill(env: &Env, source: impl Read, draft: &FolderDraft) -> Result<Summary
         let name = path.file_name().and_then(|name| name.to_str());
         replace_file(folder_of(&path), name.unwrap_or_default(), &file.content)
     };
-    let summary = go_through(source, Some(content), &mut put)?;
-    pieces.finish()?;
+    let mut summary = go_through(source, Some(content), &mut put)?;
     if let Some(omitted) = &summary.omitted_log {
         omitted.begin_successor(env, &log, summary.made)?;
     }
     Origin::of(&summary).write(content)?;
     hold::mark(content)?;
+    summary.lacks_local_store = pieces.finish().is_err();
     Ok(summary)
 }
 

@@ -98,7 +98,7 @@ impl JournalEnd {
             let earlier = other
                 .as_ref()
                 .ok()
-                .filter(|other| other.unread.is_none() && self.succeeds(other, &settled));
+                .filter(|other| self.succeeds(other, &settled));
             settled.extend(
                 earlier
                     .iter()
@@ -110,7 +110,9 @@ impl JournalEnd {
 
     fn succeeds(&self, other: &Self, settled: &[Point]) -> bool {
         let is_settled = match self.link.change.and(other.link.change) {
-            Some(change) => settled.contains(&change),
+            Some(change) => settled
+                .iter()
+                .any(|point| point.span == change.span && point.progress.reaches(change.progress)),
             // The files of earlier programs name no change, which leaves only their times.
             None => other.time.seconds() <= self.start().seconds(),
         };
@@ -154,6 +156,7 @@ pub(crate) fn choose(request: &Request<'_>) -> Result<Option<Archive>, String> {
     let later = newest.archive.successors().map_err(failed)?.pop();
     if let Some(later) = &later
         && request.until == Until::End
+        && newest.time.seconds() <= HistoryId(later.id()).start().seconds()
         && !later.backups().map_err(failed)?.is_empty()
         && later.newest_base().map_err(failed)?.is_none()
     {

@@ -90,6 +90,8 @@ pub(crate) struct Pass<'p> {
     pub(crate) base: Option<String>,
     /// Whether it also restores the local store of a backup.
     pub(crate) wants_local_store: bool,
+    /// Whether that has failed.
+    pub(crate) lacks_local_store: bool,
 }
 
 impl Follower {
@@ -144,6 +146,7 @@ impl Follower {
             applied: None,
             base: None,
             wants_local_store: false,
+            lacks_local_store: false,
         }
     }
 
@@ -393,14 +396,10 @@ impl Pass<'_> {
         self.apply(file, content, backup).map(|()| true)
     }
 
-    fn restore_local_store<R: Read>(&self, open: impl FnOnce() -> Result<R, Fault>) {
+    fn restore_local_store<R: Read>(&mut self, open: impl FnOnce() -> Result<R, Fault>) {
         let restore =
             |source| local_store::restore(source, &self.follower.data).map_err(Fault::local);
-        if self.wants_local_store
-            && let Err(fault) = open().and_then(restore)
-        {
-            tracing::warn!(%fault, "cannot restore the CloudWatch samples of a backup");
-        }
+        self.lacks_local_store = self.wants_local_store && open().and_then(restore).is_err();
     }
 
     fn fetch(

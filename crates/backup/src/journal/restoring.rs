@@ -76,9 +76,10 @@ pub fn fill(
     let stop = pass
         .run()
         .map_err(|fault| explain(&archive, &fault, follower.position()))?;
-    let (Some(file), Some(base)) = (pass.applied, pass.base) else {
+    let (Some(mut file), Some(base)) = (pass.applied, pass.base) else {
         return Err(explain_missing_base(&archive));
     };
+    file.summary.lacks_local_store = pass.lacks_local_store;
     follower.finish().map_err(unwritten)?;
     check_complete(&archive, request, &file, stop)?;
     let later = archive

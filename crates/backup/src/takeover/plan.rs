@@ -130,7 +130,12 @@ impl Backups {
             plan.settled.push(history.settled());
             if let Some(cause) = history.unusable_end() {
                 if store.needs_end_of(history) {
-                    plan.bad_end = Some(format!("{cause}\n  {DAMAGED_END}"));
+                    let remedy = if history.tip.is_some() {
+                        DAMAGED_END
+                    } else {
+                        UNREADABLE
+                    };
+                    plan.bad_end = Some(format!("{cause}\n  {remedy}"));
                 }
                 comparison.warnings.push(cause);
             }

@@ -6,7 +6,7 @@ use std::io::{BufReader, Write};
 use std::path::{Path, PathBuf};
 
 use strongroom_aws::time::iso8601;
-use strongroom_backup::{self as backup, NotRead};
+use strongroom_backup::{self as backup, NotRead, Summary};
 use strongroom_base::Env;
 
 use crate::operator::Server;
@@ -82,6 +82,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
         writeln!(Standard, "Restored the S3 objects to {}.", folder.display())?;
     }
     journal::warn_if_newer(server, &restored);
+    warn_of_lost_samples(&restored);
     if restored.omitted_log.is_some() {
         writeln!(
             Standard,
@@ -154,5 +155,15 @@ fn server_file(backup: &Path, objects: Option<&Path>) -> Result<PathBuf, Failed>
         )
         .into()),
         None => Ok(backup.to_owned()),
+    }
+}
+
+/// Warns if a restore had to leave out the local store.
+pub(crate) fn warn_of_lost_samples(restored: &Summary) {
+    if restored.lacks_local_store {
+        output::note(
+            "strongroom: warning: the server's own CloudWatch samples were not restored, because \
+             their copy is damaged or the disk is full; no key is affected",
+        );
     }
 }

@@ -193,5 +193,13 @@ fn named(error: NotMade, target: &Path) -> Failed {
 /// `nightly: backup of 2026-12-01T12:00:00Z, 34 records, 120.5 kB`
 fn told(name: &str, made: &Summary, length: u64) -> String {
     let (time, records, size) = (iso8601(made.made), made.records, size(length));
-    format!("{name}: backup of {time}, {records} records, {size}")
+    let warning = match made.lacks_local_store {
+        true => {
+            "\nstrongroom: warning: it has all keys, but no CloudWatch samples, because the folder \
+             `local` cannot be read\n  check the disk, stop the server, and remove that folder \
+             from its data folder"
+        }
+        false => "",
+    };
+    format!("{name}: backup of {time}, {records} records, {size}") + warning
 }

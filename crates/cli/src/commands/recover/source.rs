@@ -14,6 +14,7 @@ use strongroom_store::{FolderDraft, Kind};
 
 use crate::commands::restore::{
     JournalPoint, Scheduled, ask_target, find_scheduled, target, warn_if_newer,
+    warn_of_lost_samples,
 };
 use crate::findings::Findings;
 use crate::operator::Server;
@@ -85,6 +86,7 @@ impl<'s> Source<'s> {
                 "this backup is of a development server\n  use `strongroom restore`".into(),
             );
         }
+        warn_of_lost_samples(&summary);
         out.add("domain", hex::encode(&summary.domain))?;
         out.add("store", format_args!("{} records", summary.records))?;
         out.add("state of", iso8601(summary.made))?;
