@@ -9,6 +9,7 @@ import os
 import re
 import signal
 import subprocess
+import tempfile
 import time
 from pathlib import Path
 
@@ -36,6 +37,22 @@ def encrypted(me: Workstation, options: str = "") -> Path:
     me.run("key create --alias new")
     me.run(f"encrypt - -k old -c tenant=7 -o file {options}", CONTENT)
     return me.folder / "file"
+
+
+def test_an_interrupted_pipeline_never_replaces_a_file(me: Workstation) -> None:
+    me.run("key create --alias files")
+    # On a disk, the time of fsync would hide the race.
+    with tempfile.TemporaryDirectory(dir="/dev/shm") as folder:
+        (file := Path(folder, "file")).write_bytes(b"before")
+        for _ in range(10):
+            with me.start(f"encrypt - -k files -o {file} --force") as process:
+                assert process.stdin
+                process.stdin.write(CONTENT)
+                process.stdin.flush()
+                # Ctrl-C also ends the writer, so the signal and the end of the input arrive together.
+                process.send_signal(signal.SIGINT)
+                process.stdin.close()
+            assert (process.returncode, file.read_bytes()) == (130, b"before")
 
 
 def test_empty_input_never_replaces_a_file(me: Workstation) -> None:

@@ -5,7 +5,8 @@ use std::io::{self, BufWriter, ErrorKind, IsTerminal, Read, Write};
 use std::os::fd::{AsFd, BorrowedFd};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, PoisonError};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, LazyLock, Mutex, PoisonError};
 
 use strongroom_base::durable::Draft;
 use strongroom_base::{FileFault, Secret, access};
@@ -21,6 +22,9 @@ use crate::output::{self, Binary, Standard};
 const STANDARD: &str = "-";
 /// The exit status of a program that was interrupted, as shells have it.
 pub(crate) const INTERRUPTED: i32 = 130;
+
+/// Set by the signal handler itself, before the task of [`remove_when_ended`] can run.
+static IS_ENDING: LazyLock<Arc<AtomicBool>> = LazyLock::new(Arc::default);
 
 /// What to read, and where the result goes.
 #[derive(clap::Args)]
@@ -264,6 +268,11 @@ impl Unfinished {
         let fault = |error: io::Error| format!("{}: {error}", self.target.display());
         let content = self.content.into_inner();
         let content = content.map_err(|error| fault(error.into()))?;
+        // The signal may also have ended the program that writes the input, which then looks complete.
+        if IS_ENDING.load(Ordering::SeqCst) {
+            drop(content);
+            std::process::exit(INTERRUPTED);
+        }
         let named = match self.existing {
             Existing::IsReplaced => content.replace(),
             Existing::Stays => content.create(),
@@ -353,6 +362,10 @@ fn exists(target: &Path) -> Failed {
 /// Ends the program on the signals that would have ended it anyway, without leaving the file or folder behind.
 pub(crate) fn remove_when_ended(runtime: &Handle, path: &Path) -> Result<(), Failed> {
     let _within = runtime.enter();
+    let signal = |kind: SignalKind| {
+        let stream = signal(kind)?;
+        signal_hook::flag::register(kind.as_raw_value(), Arc::clone(&IS_ENDING)).map(|_| stream)
+    };
     let mut interrupt = signal(SignalKind::interrupt())?;
     let mut terminate = signal(SignalKind::terminate())?;
     let mut hangup = (!is_hangup_ignored())
