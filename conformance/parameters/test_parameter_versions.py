@@ -78,10 +78,16 @@ def test_each_version_keeps_its_settings_and_its_writer(ssm: Client, iam: Client
     assert [described(ssm)["a"][name] for name in members] == second
 
 
-def test_an_overwrite_keeps_the_description_but_not_the_key(ssm: Client, key: str) -> None:
-    put(ssm, "a", KeyId=key, Description="kept")
+def test_an_overwrite_keeps_the_key_and_the_description_unless_it_names_others(
+    ssm: Client, kms: Client, key: str
+) -> None:
+    """Terraform's provider sends each only when it changes."""
+    put(ssm, "a", KeyId="alias/app", Description="kept")
     put(ssm, "a", "second")
-    assert described(ssm)["a"].items() >= {"KeyId": "alias/aws/ssm", "Description": "kept"}.items()
+    assert described(ssm)["a"].items() >= {"KeyId": "alias/app", "Description": "kept"}.items()
+    kms.disable_key(KeyId=key)
+    refused(value, "InvalidKeyId", ssm=ssm, name="a")
+    refused(put, "InvalidKeyId", ssm=ssm, name="a")
     put(ssm, "a", Type="String", Description="")
     assert not any(described(ssm)["a"].get(member) for member in ["KeyId", "Description"])
 

@@ -38,13 +38,13 @@ resource "aws_ssm_parameter" "main" {
   name        = "/orders/password"
   description = local.description
   type        = "SecureString"
-  key_id      = aws_kms_key.main[var.revision - 1].arn
+  key_id      = aws_kms_key.main[0].arn
   value       = "battery staple ${var.revision}"
   tags        = local.tags
 
   lifecycle {
     postcondition {
-      condition     = self.key_id == aws_kms_key.main[var.revision - 1].arn
+      condition     = self.key_id == aws_kms_key.main[0].arn
       error_message = "The value is under another key."
     }
   }
