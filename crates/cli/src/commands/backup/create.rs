@@ -57,7 +57,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
         Some(file) if files::is_standard(file) => match arguments.objects {
             None => {
                 let data = data()?;
-                print(&data, log).map(|()| note_omitted_samples(&data))
+                print(&data, log).map(|made| note_omitted_samples(&data, &made))
             }
             Some(_) => Err(
                 "a backup with --objects is a directory\n  pass a directory name instead of -"
@@ -81,7 +81,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
                     "strongroom: warning: that is no subcommand, so a backup of that name was created",
                 );
             }
-            note_omitted_samples(&data);
+            note_omitted_samples(&data, &made);
             if arguments.objects.is_none() && arguments.server.has_service(s3::PRINCIPAL) {
                 output::note("S3 objects are not in this backup; --objects DIR includes a folder");
             }
@@ -91,7 +91,14 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
     }
 }
 
-fn note_omitted_samples(data: &Path) {
+fn note_omitted_samples(data: &Path, made: &Summary) {
+    if made.lacks_local_store {
+        output::note(
+            "strongroom: warning: the backup has all keys, but no CloudWatch samples, because the \
+             folder `local` cannot be read\n  check the disk, stop the server, and remove that \
+             folder from its data folder",
+        );
+    }
     if data.join(NODE_FILE).exists() {
         output::note(
             "a node's backup omits the CloudWatch samples of the cluster, including custom metrics",
@@ -156,7 +163,7 @@ fn make(data: &Path, target: &Path, existing: Existing, log: LogChoice) -> Resul
 }
 
 /// Writes the backup to standard output.
-fn print(data: &Path, log: LogChoice) -> Result<(), Failed> {
+fn print(data: &Path, log: LogChoice) -> Result<Summary, Failed> {
     if files::is_output_seen() {
         return Err(
             "cannot write a backup to a terminal\n  name a file, or redirect standard output"
@@ -178,8 +185,8 @@ fn print(data: &Path, log: LogChoice) -> Result<(), Failed> {
     let beside = beside.map_err(|error| named(error, &folder))?;
     store.rewind()?;
     io::copy(&mut store, &mut output)?;
-    beside.write(&mut output, &mut read)?;
-    output.finish()
+    let made = beside.write(&mut output, &mut read)?;
+    output.finish().map(|()| made)
 }
 
 /// Tells where the backup could not be written.
@@ -193,13 +200,5 @@ fn named(error: NotMade, target: &Path) -> Failed {
 /// `nightly: backup of 2026-12-01T12:00:00Z, 34 records, 120.5 kB`
 fn told(name: &str, made: &Summary, length: u64) -> String {
     let (time, records, size) = (iso8601(made.made), made.records, size(length));
-    let warning = match made.lacks_local_store {
-        true => {
-            "\nstrongroom: warning: it has all keys, but no CloudWatch samples, because the folder \
-             `local` cannot be read\n  check the disk, stop the server, and remove that folder \
-             from its data folder"
-        }
-        false => "",
-    };
-    format!("{name}: backup of {time}, {records} records, {size}") + warning
+    format!("{name}: backup of {time}, {records} records, {size}")
 }
