@@ -64,8 +64,7 @@ def test_a_denied_list_is_named_and_the_other_is_shown(
 
 def test_create_and_edit_without_losing_the_key(console: Console, account: Account) -> None:
     ssm, name = account.client("ssm"), "/shop/password"
-    for alias in ["orders", "theirs"]:
-        account.key(alias)
+    keys = {alias: account.key(alias) for alias in ["orders", "theirs"]}
     console.sign_in(account.root, "secrets?folder=shop/")
     console.link("Create parameter").click()
     expect(console.field("Parameter name")).to_have_value("/shop/")
@@ -84,14 +83,18 @@ def test_create_and_edit_without_losing_the_key(console: Console, account: Accou
     console.click("Load current value")
     console.field("Text").fill("mine!")
     theirs = {"KeyId": "alias/theirs", "Description": "Theirs", "AllowedPattern": "^[a-z]+$", "Tier": "Advanced"}
+    expect(console.value("Encryption key")).to_contain_text(keys["orders"])
+    # The new parameter has the same version number.
+    ssm.delete_parameter(Name=name)
     put(ssm, name, "second", **theirs)
     console.click("Save", "Compare with their version")
     expect(console.main.locator("del")).to_contain_text("second")
+    expect(console.value("Encryption key")).to_contain_text(keys["theirs"])
     console.click("Save")
     expect(console.alert).to_contain_text("The input is not valid")
     console.field("Text").fill("mine")
     console.click("Save")
-    assert history(ssm, name)[-1].items() >= {**theirs, "Value": "mine", "Version": 3}.items()
+    assert history(ssm, name)[-1].items() >= {**theirs, "Value": "mine", "Version": 2}.items()
 
 
 def test_versions_labels_key_tags_and_deletion(console: Console, account: Account) -> None:
@@ -149,15 +152,16 @@ def test_a_key_the_report_and_the_events_lead_to_a_parameter(console: Console, a
     console.link("parameter/shop/own").first.click()
     expect(console.heading).to_have_text("/shop/own")
     console.open("report")
-    console.link("/shop/default").click()
+    console.link("parameter /shop/default").click()
     expect(console.value("Encryption key")).to_have_text("alias/aws/ssm")
 
 
-@pytest.mark.parametrize("weaker", [{"Type": "String"}, {"KeyId": "alias/aws/ssm"}])
+@pytest.mark.parametrize("change", ["type", "key"])
 def test_a_value_keeps_its_key_after_another_writer_has_dropped_it(
-    console: Console, account: Account, weaker: dict[str, str]
+    console: Console, account: Account, change: str
 ) -> None:
     ssm, key = account.client("ssm"), account.key("orders")
+    weaker = {"Type": "String"} if change == "type" else {"KeyId": account.describe("alias/aws/ssm")["Arn"]}
     put(ssm, "token", KeyId=key)
     console.sign_in(account.root, "parameters/token/edit")
     console.click("Replace without reading")

@@ -284,6 +284,8 @@ interface ParameterVersion {
 
 interface Parameter extends ParameterVersion {
   ARN: string;
+  /** Added by the console. */
+  hasDefaultKey?: boolean;
 }
 
 interface Bucket {
@@ -568,7 +570,7 @@ interface Responses {
   "ssm:AddTagsToResource": object;
   "ssm:DeleteParameter": object;
   "ssm:DescribeParameters": { Parameters: Parameter[] };
-  "ssm:GetParameter": { Parameter: { Version: number; Value: string } };
+  "ssm:GetParameter": { Parameter: { Version: number; LastModifiedDate: number; Value: string } };
   "ssm:GetParameterHistory": { Parameters: ParameterVersion[] };
   "ssm:LabelParameterVersion": object;
   "ssm:ListTagsForResource": { TagList: Tag[] };

@@ -18,6 +18,7 @@ import {
   parameterKey,
   readParameter,
 } from "./parameter.js";
+import { protectionProperties } from "./protection.js";
 
 /** @param {Parameter} parameter */
 export function parameterActions(parameter) {
@@ -58,7 +59,7 @@ function editDescription(parameter) {
   const description = input({ value: parameter.Description });
   confirmRewrite(parameter, () => ({ Description: description.value }), {
     title: "Edit description",
-    content: field(optionalLabel("Description"), description, DESCRIPTION_HINT),
+    content: [field(optionalLabel("Description"), description, DESCRIPTION_HINT), protectionProperties(parameter)],
     confirm: "Save",
     success: "Updated the description.",
   });

@@ -12,7 +12,7 @@ import { folderCrumbs, pathOf } from "../secrets/folders.js";
 import { valuePanel } from "../secrets/value.js";
 import { editTagsButton, tagsPanel } from "../tags.js";
 import { parameterActions } from "./actions.js";
-import { DEFAULT_KEY, DEFAULT_KEY_WARNING, describeParameter, parameterKey, readParameter } from "./parameter.js";
+import { DEFAULT_KEY_WARNING, describeParameter, parameterKey, readParameter } from "./parameter.js";
 import { versionsTab } from "./versions.js";
 
 /** @param {string} name */
@@ -54,7 +54,7 @@ function details(parameter) {
       ["Changed by", resourceLink(parameter.LastModifiedUser)],
       parameter.AllowedPattern && ["Allowed pattern", mono(parameter.AllowedPattern)],
     ),
-    parameter.KeyId === DEFAULT_KEY && notice("info", "This parameter uses the default key", DEFAULT_KEY_WARNING),
+    parameter.hasDefaultKey && notice("info", "This parameter uses the default key", DEFAULT_KEY_WARNING),
   );
 }
 

@@ -19,9 +19,10 @@ import {
   DESCRIPTION_HINT,
   overwrite,
   parameterHref,
-  protection,
   readParameter,
+  versionId,
 } from "./parameter.js";
+import { protection, protectionProperties } from "./protection.js";
 
 export function createParameterPage() {
   const folder = query("folder");
@@ -97,12 +98,14 @@ export async function editParameterPage(name) {
 async function editable(name, opened) {
   const parameter = await describeParameter(name);
   const first = opened ?? parameter;
+  const next = { ...parameter, ...protection(parameter, first) };
   return {
     kind: "Parameter",
     address: parameterHref(parameter),
-    version: String(parameter.Version),
-    read: (version) => readParameter(name, version),
-    write: (value) => overwrite({ ...parameter, ...protection(parameter, first) }, value),
+    version: versionId(parameter),
+    summary: () => panel({ title: "New version" }, protectionProperties(next)),
+    read: () => readParameter(name),
+    write: (value) => overwrite(next, value),
     describe: () => editable(name, first),
   };
 }

@@ -1,7 +1,7 @@
 // Functions shared by the views of a parameter.
 
 import { call } from "../../api/client.js";
-import { ApiError } from "../../api/error.js";
+import { ApiError, optional } from "../../api/error.js";
 import { collect, pages } from "../../api/pages.js";
 import { keyLink } from "../../app/links.js";
 import { href } from "../../app/router.js";
@@ -21,6 +21,12 @@ export const parameterHref = ({ Name }, ...more) => href(["parameters", Name, ..
 /** @param {{ KeyId?: string }} version */
 export const parameterKey = ({ KeyId }) => (KeyId ? keyLink(KeyId) : muted("None"));
 
+/**
+ * A parameter that is deleted and created again repeats its version numbers.
+ * @param {{ Version: number, LastModifiedDate: number }} version
+ */
+export const versionId = ({ Version, LastModifiedDate }) => `${Version} ${LastModifiedDate}`;
+
 /** @param {string} name */
 export async function describeParameter(name) {
   // `a` and `/a` are one parameter.
@@ -31,18 +37,18 @@ export async function describeParameter(name) {
     1,
   );
   if (!found) throw new ApiError({ code: "ParameterNotFound", message: `There is no parameter ${name}.` });
-  return found;
+  return { ...found, hasDefaultKey: await hasDefaultKey(found) };
 }
 
 /**
  * @param {string} name
- * @param {number | string} [version] The default is the latest.
+ * @param {number} [version] The default is the latest.
  * @param {string} [region]
  */
 export async function readParameter(name, version, region) {
   const input = { Name: version ? `${name}:${version}` : name, WithDecryption: true };
   const { Parameter } = await call("ssm:GetParameter", input, region);
-  return { version: String(Parameter.Version), text: Parameter.Value };
+  return { version: versionId(Parameter), text: Parameter.Value };
 }
 
 /**
@@ -58,21 +64,18 @@ export function overwrite({ Name, Type, KeyId, Tier, Description, AllowedPattern
   };
 }
 
-/**
- * Returns the type and key for a value from an earlier version. They are the latest version's, unless that would move
- * the value to the default key or leave it unencrypted.
- * @param {ParameterVersion} latest
- * @param {ParameterVersion} earlier
- */
-export function protection(latest, earlier) {
-  const isWeaker = earlier.KeyId && (!latest.KeyId || latest.KeyId === DEFAULT_KEY);
-  const { Type, KeyId } = isWeaker ? earlier : latest;
-  return { Type, KeyId };
-}
-
 /** Throws unless the page still shows the latest version. @param {Parameter} shown */
 export async function checkUnchanged(shown) {
   const stored = await describeParameter(shown.Name);
-  if (stored.Version === shown.Version && stored.LastModifiedDate === shown.LastModifiedDate) return;
+  if (versionId(stored) === versionId(shown)) return;
   throw new InputError("Someone else has changed this parameter", "Nothing was changed. Open it again to see it.");
+}
+
+/** An ID or ARN is recognized only if the user may describe the key. @param {ParameterVersion} version */
+async function hasDefaultKey({ KeyId }) {
+  if (!KeyId) return false;
+  const alias = /alias\/.*/.exec(KeyId)?.[0];
+  if (alias) return alias === DEFAULT_KEY;
+  const response = await optional(call("kms:DescribeKey", { KeyId }), /^AccessDenied|NotFound/);
+  return response?.KeyMetadata.KeyManager === "AWS";
 }

@@ -3,7 +3,7 @@
 import { collect, onePage, pages } from "../../api/pages.js";
 import { resourceLink } from "../../app/links.js";
 import { rowButton } from "../../ui/buttons.js";
-import { chips, emptyState, note, panel, properties, status } from "../../ui/content.js";
+import { chips, emptyState, note, panel, status } from "../../ui/content.js";
 import { confirmChange, openDialog } from "../../ui/dialog.js";
 import { field, input } from "../../ui/fields.js";
 import { dateTime } from "../../ui/format.js";
@@ -11,7 +11,8 @@ import { InputError } from "../../ui/problem.js";
 import { pagedTable, rowActions } from "../../ui/table.js";
 import { valuePanel } from "../secrets/value.js";
 import { confirmRewrite } from "./actions.js";
-import { parameterKey, protection, readParameter } from "./parameter.js";
+import { parameterKey, readParameter } from "./parameter.js";
+import { protection, protectionProperties } from "./protection.js";
 
 /** LabelParameterVersion skips any other label, and still succeeds. */
 const LABEL = /^(?!\d|aws|ssm)[\w.-]{1,100}$/i;
@@ -83,11 +84,10 @@ function editLabels({ Name, Version, Labels: before = [] }) {
  * @param {ParameterVersion} version
  */
 function makeCurrent(parameter, version) {
-  const { Type, KeyId } = protection(parameter, version);
-  confirmRewrite(parameter, () => ({ Version: version.Version, Type, KeyId }), {
+  confirmRewrite(parameter, () => ({ Version: version.Version, ...protection(parameter, version) }), {
     title: `Make version ${version.Version} current`,
     content: [
-      properties(["Type", Type], ["Encryption key", parameterKey({ KeyId })]),
+      protectionProperties(protection(parameter, version)),
       note("Applications receive its value from their next read. Labels do not move."),
     ],
     confirm: "Make current",

@@ -74,7 +74,7 @@ function editable(secret) {
     kind: "Secret",
     address: secretHref(secret),
     version: currentVersion(secret),
-    warning:
+    summary: () =>
       secret.RotationEnabled &&
       notice("info", "This secret rotates", "Saving does not change the password in the service that checks it."),
     read: (version) => readSecret(SecretId, version),

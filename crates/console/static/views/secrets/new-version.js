@@ -19,8 +19,8 @@ import { valueEditor } from "./editor.js";
  * @property {ValueKind} kind
  * @property {string} address Its page.
  * @property {string | undefined} version The current version, if it has one.
- * @property {Child} [warning]
- * @property {(version?: string) => Promise<StoredValue>} read
+ * @property {() => Child} summary What the user should know before saving.
+ * @property {(version?: string) => Promise<StoredValue>} read Reads that version or a later one.
  * @property {(value: string | FileArgument) => Change} write
  * @property {() => Promise<Editable>} describe
  */
@@ -69,6 +69,12 @@ export function versionEditor(item) {
 function editForm(item, opened) {
   const [noun, { region }] = [item.kind.toLowerCase(), route()];
   const value = valueEditor(item.kind, opened?.text ?? "");
+  const summary = h("div", { class: "stack" });
+  function showSummary() {
+    fill(summary, item.summary());
+    summary.hidden = !summary.hasChildNodes();
+  }
+  showSummary();
   const comparison = h("div", { class: "stack", tabindex: -1, hidden: true });
   /** The version that the user knows they are replacing. @type {Partial<StoredValue>} */
   let known = opened ?? { version: item.version };
@@ -81,6 +87,7 @@ function editForm(item, opened) {
       notice("warning", "Saving now replaces their version", "It stays available as the previous version."),
       theirs && diff(indentJson(theirs.text ?? "(binary value)"), indentJson(value.value())),
     );
+    showSummary();
     known = theirs ?? { version };
   }
 
@@ -100,7 +107,7 @@ function editForm(item, opened) {
   return form({
     content: [
       opened?.base64 && notice("warning", "The current value is binary", "Saving replaces it with text."),
-      item.warning,
+      summary,
       value.element,
       commandPreview(() => [item.write(VALUE_FILE)]),
       comparison,
