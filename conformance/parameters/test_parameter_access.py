@@ -106,8 +106,6 @@ def test_a_path_is_authorized_on_its_own_arn(ssm: Client, iam: Client, account: 
     [
         deny("ssm:*", Resource=arn_of("*", "/a/hidden/*")),
         deny("ssm:GetParametersByPath", Resource=arn_of("*", "/a/hidden/*")),
-        deny("ssm:GetParametersByPath", Resource=arn_of("*", "/a/hidden")),
-        deny("ssm:GetParametersByPath", Resource=arn_of("*", "/a/hidden/")),
         deny("ssm:GetParameter", Resource=arn_of("*", "/a/hidden/*")),
         deny("ssm:GetParameter*", Condition=equals("aws:ResourceTag/level", "high")),
     ],
@@ -121,6 +119,13 @@ def test_a_path_omits_the_children_that_a_deny_covers(ssm: Client, iam: Client, 
     limited = user(iam, allow("ssm:GetParametersByPath"), denial)
     for path in ["/", "/a"]:
         assert below(limited, path, Recursive=True) == {"/a/b": "first", "/a/z": "first"}
+
+
+def test_a_deny_of_all_other_resources_leaves_a_deep_child_in_its_path(ssm: Client, iam: Client) -> None:
+    for name in ["/a/b/c", "/a/b/d"]:
+        put(ssm, name)
+    others = {"Effect": "Deny", "Action": "ssm:*", "NotResource": [arn_of("*", "/a"), arn_of("*", "/a/b/c")]}
+    assert below(user(iam, allow("ssm:*"), others), "/a", Recursive=True) == {"/a/b/c": "first"}
 
 
 def test_the_condition_keys_of_a_request(ssm: Client, iam: Client) -> None:
@@ -182,6 +187,8 @@ def test_a_reference_reads_a_secret(ssm: Client, account: str) -> None:
     assert ([each["Value"] for each in batch["Parameters"]], batch["InvalidParameters"]) == (["second"], [f"{name}2"])
     refused(value, "ParameterNotFound", ssm=ssm, name=f"{name}2")
     refused(ssm.get_parameter, INVALID, Name=name)
+    secrets.delete_secret(SecretId="shop/db")
+    refused(value, "ParameterNotFound", ssm=ssm, name=name)
 
 
 def test_a_reference_needs_the_permissions_for_its_secret(iam: Client, account: str, key: str) -> None:

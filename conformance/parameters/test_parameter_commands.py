@@ -45,6 +45,8 @@ def test_the_guide_to_parameters(shell: Shell, ssm: Client, iam: Client, account
     printed = shell.run(store, versions, access)
     assert "\n/shop/db/host\tdb.example.com\n/shop/db/password\tfirst value\n" in printed
     assert "\nfirst value\n" in printed
+    [key] = {version["KeyId"] for version in history(ssm, "/shop/db/password")}
+    assert ":key/" in key
     *_, key_id, secret = printed.split()
     assert shell.run(run, AWS_ACCESS_KEY_ID=key_id, AWS_SECRET_ACCESS_KEY=secret) == "db.example.com\nsecond value\n"
     shop = client({"AccessKeyId": key_id, "SecretAccessKey": secret})

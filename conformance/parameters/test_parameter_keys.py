@@ -88,6 +88,7 @@ def test_a_version_keeps_its_key_when_the_alias_moves(ssm: Client, kms: Client, 
     assert value(ssm, "a:1") == "first"
     kms.disable_key(KeyId=key)
     refused(value, "InvalidKeyId", ssm=ssm, name="a:1")
+    refused(ssm.get_parameter_history, "InvalidKeyId", Name="a", WithDecryption=True)
     assert value(ssm, "a") == "second"
 
 

@@ -1,7 +1,7 @@
 """Parameters return from the journal after a disk is lost, and from a backup after their deletion."""
 
 import pytest
-from journal_site import Site, accept, destroy, new_key
+from journal_site import Site, accept, destroy, new_key, wait_for_copy
 from parameter_clients import below, described, history, put, tag_list, tags_of, value
 from recovering import back_up, recover
 
@@ -49,3 +49,16 @@ def test_a_deleted_parameter_returns_once_its_name_is_free(site: Site) -> None:
         assert arn in recover(node, *arguments)
         assert (history(ssm, "/a/b"), tags_of(ssm, "/a/b")) == (versions, {"team": "shop"})
         assert (below(ssm, "/a"), put(ssm, "/a/b")) == ({"/a/b": "11"}, 14)
+
+
+def test_resuming_an_earlier_state_names_the_parameter_that_loses_a_value(site: Site) -> None:
+    node = site.begin(site.single("a"))
+    ssm = node.connect("ssm")
+    for name in ["/kept", "/changed"]:
+        put(ssm, name)
+    point = site.files()[-1].stem
+    put(ssm, "/changed", "second")
+    wait_for_copy(node)
+    destroy(node)
+    printed = site.restored("b", point).command("resume", "--dry-run")
+    assert "parameter/changed: a value" in printed and "parameter/kept" not in printed, printed
