@@ -129,8 +129,10 @@ def test_an_omitted_parameter_is_recorded_and_its_denial_explained(server: Conso
     api = AccessApi(server.endpoint, account.id)
     [event] = search(api, Operations=["GetParametersByPath"])
     assert event["additionalEventData"]["omittedByDeny"]
-    explained = api.explain(Principal=user["Arn"], Action="ssm:GetParameter", Resource="/a/b")
-    assert explained["Decision"] == "explicit-deny"
+    arn = f"arn:aws:ssm:us-east-1:{account.id}:parameter/a/b"
+    for name in ["/a/b", "/a/b:1", " /a/b:label", arn, f"{arn}:1"]:
+        explained = api.explain(Principal=user["Arn"], Action="ssm:GetParameter", Resource=name)
+        assert explained["Decision"] == "explicit-deny", name
 
 
 def can_read(ssm: Client, name: str) -> bool:

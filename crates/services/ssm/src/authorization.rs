@@ -13,7 +13,7 @@ use strongroom_core::request;
 use strongroom_core::threads::locks::WriteGuard;
 use strongroom_policy::Denial;
 
-use crate::name::{ParameterName, Selection};
+use crate::name::{ParameterName, Selection, place};
 use crate::queries::{self, Found, LOCK};
 use crate::records::ParameterRecord;
 
@@ -27,21 +27,24 @@ pub const HIDING_ACTIONS: [&str; 3] = [
 /// Returns the target for a name.
 pub(crate) fn named(name: &str) -> Target<'_> {
     Target::Entity(Entity::Named(name, |call, name| {
-        resource(call, &ParameterName::parse(call, name)?)
+        resource(call, &ParameterName::parse(&place(call), name)?)
     }))
 }
 
 /// Returns the target for a [`Selection`].
 pub(crate) fn selected(text: &str) -> Target<'_> {
     Target::Entity(Entity::Named(text, |call, text| {
-        resource(call, &Selection::parse(call, text)?.name)
+        resource(call, &Selection::parse(&place(call), text)?.name)
     }))
 }
 
 /// Returns the target for a path. It has no tags, even if a parameter has the same name.
 pub(crate) fn path(path: &str) -> Target<'_> {
     Target::Entity(Entity::Named(path, |call, path| {
-        Ok(untagged(call, &ParameterName::parse_path(call, path)?))
+        Ok(untagged(
+            call,
+            &ParameterName::parse_path(&place(call), path)?,
+        ))
     }))
 }
 
@@ -64,7 +67,7 @@ pub(crate) async fn lock<'r, O: Operation>(
     request: Authorized<'r, O>,
     name: &str,
 ) -> Result<(WriteGuard, Authorized<'r, O>, Option<Found>), Failure> {
-    let name = ParameterName::parse(request.call(), name)?;
+    let name = ParameterName::parse(&place(request.call()), name)?;
     let (guard, request) = request::lock_and_reauthorize(request, LOCK, &name).await?;
     let found = queries::parameter(&request.kms().records, &name)?;
     Ok((guard, request, found))

@@ -12,7 +12,7 @@ use strongroom_core::failure::Failure;
 use strongroom_core::storage::repository::Changes;
 
 use crate::authorization::{self, not_found};
-use crate::name::ParameterName;
+use crate::name::{ParameterName, place};
 use crate::queries::{self, LOCK};
 
 pub(crate) struct DeleteParameter;
@@ -60,7 +60,7 @@ impl Operation for DeleteParameters {
         // Several spellings can name one parameter, whose lock must be taken only once.
         let mut sorted = BTreeMap::new();
         for typed in &input.names.0 {
-            let name = ParameterName::parse(call, typed.as_str())?;
+            let name = ParameterName::parse(&place(call), typed.as_str())?;
             let (_, spellings) = sorted
                 .entry(name.path.clone())
                 .or_insert((name, BTreeSet::new()));

@@ -175,6 +175,8 @@ fn relay(arn: &str, failure: Failure) -> Failure {
     let cause = refusal.message.as_deref().unwrap_or(exception.name());
     refuse_with(
         InvalidKeyId,
-        format!("A version of {arn} needs an enabled, symmetric KMS key: {cause}"),
+        format!(
+            "A version of {arn} needs an enabled, symmetric KMS key, which KeyId selects: {cause}"
+        ),
     )
 }

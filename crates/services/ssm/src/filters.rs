@@ -13,7 +13,7 @@ use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, refuse_with};
 
 use crate::index::Names;
-use crate::name::{ParameterName, relative, trim};
+use crate::name::{ParameterName, place, relative, trim};
 use crate::records::{DATA_TYPE, ParameterRecord, Version};
 
 pub(crate) const FILTERS_MAX: usize = 64;
@@ -236,7 +236,7 @@ impl<'f> Filter<'f> {
 
 /// Returns the beginning of the names below `path`.
 fn prefix(call: &Call<'_>, path: &str) -> Result<String, Failure> {
-    let mut prefix = ParameterName::parse_path(call, path)?.path;
+    let mut prefix = ParameterName::parse_path(&place(call), path)?.path;
     if !prefix.is_empty() && !prefix.ends_with('/') {
         prefix.push('/');
     }

@@ -122,7 +122,7 @@ const DIFFERENCES: &[(&str, &str)] = &[
         "PutParameter",
         "Refuses Policies, and data types other than `text`. AllowedPattern must match the whole \
          value, and has no lookaround, backreferences or Unicode classes. Repetition counts above \
-         about 2,000 are refused. An overwrite without KeyId keeps the previous key, whereas \
+         about 2,000 are refused. An overwrite without KeyId keeps the previous KeyId, whereas \
          AWS's guide says that it uses the default key.",
     ),
 ];

@@ -60,7 +60,7 @@ impl ParameterName {
     }
 
     /// Parses a name without a selector.
-    pub(crate) fn parse(call: &Call<'_>, text: &str) -> Result<Self, Failure> {
+    pub(crate) fn parse(place: &Place, text: &str) -> Result<Self, Failure> {
         let name = trim(text);
         if name.starts_with("arn:") {
             return Err(refuse_with(
@@ -75,18 +75,29 @@ impl ParameterName {
             ));
         }
         check_levels(relative(name))?;
-        Self::at(&place(call), relative(name)).with_valid_length()
+        Self::at(place, relative(name)).with_valid_length()
     }
 
     /// Parses a path. It keeps a trailing slash, which policies see.
-    pub(crate) fn parse_path(call: &Call<'_>, text: &str) -> Result<Self, Failure> {
+    pub(crate) fn parse_path(place: &Place, text: &str) -> Result<Self, Failure> {
         let path = trim(text)
             .strip_prefix('/')
             .ok_or_else(|| refuse_with(Validation, "A path must begin with a slash."))?;
         if !path.is_empty() {
             check_levels(path.strip_suffix('/').unwrap_or(path))?;
         }
-        Self::at(&place(call), path).with_valid_length()
+        Self::at(place, path).with_valid_length()
+    }
+
+    /// Returns the resource on which a call of `action` with the name or path `text` is authorized.
+    pub fn of_request(place: &Place, action: &str, text: &str) -> Result<Self, Failure> {
+        if action != "ssm:GetParametersByPath" {
+            return Ok(Selection::parse(place, text)?.name);
+        }
+        match Self::of_arn(text) {
+            Some(name) if name.place() == *place => Ok(name),
+            _ => Self::parse_path(place, text),
+        }
     }
 
     /// Returns the ARN.
@@ -131,7 +142,7 @@ impl ParameterName {
 
 impl<'s> Selection<'s> {
     /// Parses a name, an ARN or a reference to a secret, with an optional selector.
-    pub(crate) fn parse(call: &Call<'_>, text: &'s str) -> Result<Self, Failure> {
+    pub(crate) fn parse(place: &Place, text: &'s str) -> Result<Self, Failure> {
         let text = trim(text);
         let secret = text
             .strip_prefix('/')
@@ -153,9 +164,9 @@ impl<'s> Selection<'s> {
             ));
         }
         let name = match secret {
-            Some(_) => ParameterName::at(&place(call), relative(typed)).with_valid_length()?,
-            None if is_arn => own_arn(call, typed)?,
-            None => ParameterName::parse(call, typed)?,
+            Some(_) => ParameterName::at(place, relative(typed)).with_valid_length()?,
+            None if is_arn => own_arn(place, typed)?,
+            None => ParameterName::parse(place, typed)?,
         };
         Ok(Self {
             name,
@@ -190,8 +201,8 @@ pub(crate) fn is_reserved(text: &str) -> bool {
         .is_some_and(|start| start.eq_ignore_ascii_case("aws") || start.eq_ignore_ascii_case("ssm"))
 }
 
-fn own_arn(call: &Call<'_>, arn: &str) -> Result<ParameterName, Failure> {
-    let name = ParameterName::of_arn(arn).filter(|name| name.place() == place(call));
+fn own_arn(place: &Place, arn: &str) -> Result<ParameterName, Failure> {
+    let name = ParameterName::of_arn(arn).filter(|name| name.place() == *place);
     let name = name.ok_or_else(|| {
         let message = "The ARN must name a parameter of your account in the Region of the request. \
                        Shared parameters are not supported.";

@@ -14,7 +14,7 @@ use strongroom_core::failure::{Failure, refuse_with};
 
 use crate::authorization::{self, not_found};
 use crate::encryption::Keyring;
-use crate::name::Selection;
+use crate::name::{Selection, place};
 use crate::paging::List;
 use crate::records::{DATA_TYPE, ParameterRecord, Version};
 use crate::{queries, references};
@@ -33,7 +33,7 @@ impl Operation for GetParameter {
 
     async fn run(request: Authorized<'_, Self>) -> Result<Self::Output, Failure> {
         let (call, input) = (request.call(), request.input());
-        let selection = Selection::parse(call, input.name.as_str())?;
+        let selection = Selection::parse(&place(call), input.name.as_str())?;
         let parameter = Reader::new(call, input.with_decryption)
             .get(&selection)
             .await?;
@@ -65,7 +65,7 @@ impl Operation for GetParameters {
         names.dedup();
         let selections = names
             .iter()
-            .map(|name| Selection::parse(call, name.as_str()))
+            .map(|name| Selection::parse(&place(call), name.as_str()))
             .collect::<Result<Vec<_>, _>>()?;
         authorization::note_all(call, selections.iter().map(|selection| &selection.name));
         let reader = Reader::new(call, input.with_decryption);
@@ -102,7 +102,7 @@ impl Operation for GetParameterHistory {
             name,
             selector,
             typed,
-        } = Selection::parse(call, input.name.as_str())?;
+        } = Selection::parse(&place(call), input.name.as_str())?;
         if selector.is_some() || name.secret_id().is_some() {
             return Err(refuse_with(
                 Validation,

@@ -16,7 +16,7 @@ use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::storage::records::TagRecord;
 use strongroom_core::tags::{self, KeyCase};
 
-use crate::name::ParameterName;
+use crate::name::{ParameterName, place};
 use crate::{authorization, queries};
 
 pub(crate) const TAGS_MAX: usize = 50;
@@ -96,7 +96,7 @@ impl Operation for ListTagsForResource {
 
     async fn run(request: Authorized<'_, Self>) -> Result<Self::Output, Failure> {
         let (call, input) = (request.call(), request.input());
-        let name = ParameterName::parse(call, input.resource_id.as_str())?;
+        let name = ParameterName::parse(&place(call), input.resource_id.as_str())?;
         let found = authorization::read(call, &name)?.ok_or_else(|| missing(&input.resource_id))?;
         let tags = found.record.tags.iter().map(|tag| Tag {
             key: tag.key.as_str().into(),

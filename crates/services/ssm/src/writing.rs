@@ -17,7 +17,7 @@ use strongroom_core::storage::repository::Changes;
 
 use crate::encryption::{DEFAULT_KEY, Keyring};
 use crate::index::NameIndex;
-use crate::name::{self, ParameterName};
+use crate::name::{self, ParameterName, place};
 use crate::records::{Kind, ParameterRecord, Tier, VERSIONS_MAX, Version};
 use crate::validation::{self, has_tags, overwrites};
 use crate::{authorization, queries, tags};
@@ -68,7 +68,7 @@ impl Operation for PutParameter {
 }
 
 async fn create(call: &Call<'_>, input: &PutParameterRequest) -> Result<ParameterRecord, Failure> {
-    let name = ParameterName::parse(call, input.name.as_str())?;
+    let name = ParameterName::parse(&place(call), input.name.as_str())?;
     let (mut id, mut tags) = ([0; 16], Vec::new());
     call.kms.env.random.fill(&mut id);
     if let Some(added) = &input.tags {
@@ -199,11 +199,7 @@ async fn choose_tier(
     if let Some(kept) = previous.filter(|tier| candidates.contains(tier)) {
         return Ok(kept);
     }
-    let index = call
-        .kms
-        .records
-        .view::<NameIndex>(&name::place(call))
-        .await?;
+    let index = call.kms.records.view::<NameIndex>(&place(call)).await?;
     candidates
         .iter()
         .copied()

@@ -27,7 +27,7 @@ use strongroom_core::storage::records::{
 use strongroom_core::storage::repository::{EntityName, Repository};
 use strongroom_core::storage::secrets::Secret;
 use strongroom_policy::{Arn, Context, Decision, MapContext, Outcome, Principal, Values, folded};
-use strongroom_service_ssm::name::{ParameterName, relative};
+use strongroom_service_ssm::name::ParameterName;
 use strongroom_service_ssm::queries::parameter;
 
 use super::question::CONTEXT_VALUES_MAX;
@@ -327,6 +327,9 @@ impl Posed {
                     "the call also needs permission to use the secret's KMS key {key}"
                 ))
             }
+            (_, "ssm:PutParameter") => {
+                Some("a SecureString also needs permission to use its KMS key".to_owned())
+            }
             (_, action) if action.starts_with("ssm:GetParameter") => Some(
                 "a SecureString also needs kms:Decrypt, and ssm:GetParametersByPath on a path \
                  above a parameter reads it too, unless a policy explicitly denies a read of it"
@@ -544,27 +547,30 @@ impl Finding<'_> {
         match text.parse::<Arn>() {
             Ok(arn) if arn.service() == "iam" => self.entity(text, &arn),
             Ok(arn) if arn.service() == "secretsmanager" => self.secret(text),
-            Ok(arn) if arn.service() == "ssm" => self.parameter(text),
+            Ok(arn)
+                if arn.service() == "ssm"
+                    && text.contains(":parameter/")
+                    && !text.contains('*') =>
+            {
+                self.parameter(text)
+            }
             Ok(arn) if arn.service() == "s3" => self.in_bucket(text, &arn),
             Ok(arn) if arn.service() != "kms" => Ok(Resource::Own(text.to_owned(), Vec::new())),
-            _ if self.action.starts_with("ssm:") => {
-                let place = (self.caller.account, self.region.clone());
-                self.parameter(&ParameterName::at(&place, relative(text)).arn())
-            }
+            _ if self.action.starts_with("ssm:") => self.parameter(text),
             _ => self.key(text),
         }
     }
 
-    fn parameter(&self, arn: &str) -> Result<Resource, Unexplained> {
-        let is_path = self.action == "ssm:GetParametersByPath";
-        let found = match ParameterName::of_arn(arn) {
-            Some(name) if name.account == self.caller.account && !is_path => {
-                parameter(&self.kms.records, &name)?
-            }
-            _ => None,
-        };
+    fn parameter(&self, text: &str) -> Result<Resource, Unexplained> {
+        let place = (self.caller.account, self.region.clone());
+        let name = ParameterName::of_request(&place, self.action, text).map_err(|failure| {
+            Unexplained::Question(failure.refusal().message.unwrap_or_default())
+        })?;
+        // A path has no tags.
+        let found = parameter(&self.kms.records, &name)?
+            .filter(|_| self.action != "ssm:GetParametersByPath");
         let tags = found.map(|found| found.record.tags.clone());
-        Ok(Resource::Own(arn.to_owned(), tags.unwrap_or_default()))
+        Ok(Resource::Own(name.arn(), tags.unwrap_or_default()))
     }
 
     fn in_bucket(&self, text: &str, arn: &Arn) -> Result<Resource, Unexplained> {

@@ -117,6 +117,8 @@ fn look_up(
         finding.resource(reference)
     });
     match found {
+        // A parameter has no policy of its own.
+        Ok(found) if decision.action.starts_with("ssm:") => Ok(Some(found)),
         Ok(Resource::Own(..)) | Err(Unexplained::Question(_) | Unexplained::Refused(_)) => Ok(None),
         Ok(found) => Ok(Some(found)),
         Err(Unexplained::Failed(failure)) => Err(failure),

@@ -104,7 +104,7 @@ async fn read(
         list.extend(row(subject)?.map(|reader| (subject, reader)));
     }
     let needs_no_key =
-        has_plain_version(parameter) || keys.iter().any(|key| readers.may_be_aws_managed(key));
+        has_plain_version(parameter) || keys.iter().any(|key| readers.is_aws_managed(key));
     let read_only = list
         .iter()
         .filter(|(subject, _)| needs_no_key && has_read_only_policy(subject))

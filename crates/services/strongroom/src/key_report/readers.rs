@@ -163,12 +163,10 @@ impl<'r> Readers<'r> {
         evaluation.level(subject, Actions::named("kms:Decrypt"), &stated)
     }
 
-    /// Returns whether a key is managed by AWS, or may be.
-    pub(super) fn may_be_aws_managed(&self, key_arn: &str) -> bool {
+    pub(super) fn is_aws_managed(&self, key_arn: &str) -> bool {
         match self.keys.get(key_arn) {
             Some(KeyRules::Known(rules)) => rules.key.record.managed_for.is_some(),
-            Some(KeyRules::Deleted) => false,
-            Some(KeyRules::Unknown(_)) | None => true,
+            _ => false,
         }
     }
 
