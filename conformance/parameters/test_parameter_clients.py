@@ -41,6 +41,7 @@ def test_powertools(account: str, key: str) -> None:
     provider.set("/flags", "{}")
     assert provider.set("/flags", '{"new": {"on": true}}', overwrite=True)["Version"] == 2
     assert provider.get("/flags", transform="json") == {"new": {"on": True}}
-    assert provider.get_parameters_by_name({"/absent": {}}, raise_on_error=False) == {"_errors": ["/absent"]}
+    absent: object = provider.get_parameters_by_name({"/absent": {}}, raise_on_error=False)
+    assert absent == {"_errors": ["/absent"]}
     with pytest.raises(GetParameterError, match="ParameterNotFound"):
         provider.get("/absent")
