@@ -103,8 +103,17 @@ def test_a_recovery_of_the_past_lists_what_it_discards(site: Site) -> None:
 def test_histories_that_ran_side_by_side_need_a_choice(site: Site) -> None:
     main = site.begin(site.single("a"))
     recover(site.single("b"))
+    known, node = site.files(), site.single("c")
     new_key(main)
-    assert "--journal NAME" in recover(site.single("c"), status=1)
+    main.kill()
+    assert "--journal NAME" in recover(node, status=1)
+
+    for file in set(site.files()) - set(known):
+        spoil(file, "unreadable")
+    assert "are unusable" in recover(node, "--drill", status=1)
+    newest = ("--journal", known[-1].parent.name)
+    assert "add --keep" in recover(node, *newest, status=1)
+    recover(node, *newest, "--keep", "store")
 
 
 def test_without_a_journal_the_newest_backup_is_recovered(site: Site) -> None:
@@ -189,6 +198,8 @@ def test_the_files_before_a_bad_last_one_are_recovered(site: Site, flaw: str) ->
     point = f"--until {int(last.stem) - 1} --journal {last.parent.name}"
     assert point in recover(node, status=1)
     recover(node, *point.split())
+    assert "remove them" in recover(node, "--drill", status=1)
+    last.rename(site.folder / "removed")
     assert "succeeded" in recover(node, "--drill")
     assert_in_service(node, ciphertext)
 

@@ -24,8 +24,8 @@ pub(crate) struct JournalEnd {
     pub(crate) archive: Archive,
     pub(crate) time: UnixMillis,
     pub(crate) link: Link,
-    /// Why a later file cannot be read, if there is one.
-    unread: Option<io::Error>,
+    /// Whether later files exist, which are damaged or unreadable, and can hide changes.
+    has_bad_end: bool,
 }
 
 /// The name of a journal, with its end or with why that is unknown.
@@ -38,7 +38,7 @@ impl JournalEnd {
         if numbers.is_empty() {
             return Ok(None);
         }
-        for number in numbers.into_iter().rev() {
+        for &number in numbers.iter().rev() {
             let (summary, link) = match target.journals().read(name, number)?.map(peek) {
                 Some(Ok((summary, Some(link)))) => (summary, link),
                 Some(Err(BackupFault::Read(error))) => {
@@ -60,7 +60,7 @@ impl JournalEnd {
                     archive,
                     time: summary.made,
                     link,
-                    unread: skipped.pop(),
+                    has_bad_end: numbers.last() != Some(&number),
                 }));
             }
         }
@@ -117,7 +117,9 @@ impl JournalEnd {
             None => other.time.seconds() <= self.start().seconds(),
         };
         other.link.content == Content::End
-            || (other.archive.series.domain == self.archive.series.domain && is_settled)
+            || (other.archive.series.domain == self.archive.series.domain
+                && is_settled
+                && !other.has_bad_end)
     }
 }
 
@@ -164,8 +166,9 @@ pub(crate) fn choose(request: &Request<'_>) -> Result<Option<Archive>, String> {
     }
     if let Some(history) = later.and_then(|later| later.series.history) {
         return Err(format!(
-            "{target} also has the later history {history}, but not its journal; finish the copy, \
-             restore one of its backup files, or choose with --journal NAME:{listing}"
+            "{target} also has the later history {history}, but not its journal; finish the copy \
+             if it had one, restore one of its backup files, or choose with --journal \
+             NAME:{listing}"
         ));
     }
     let in_force = match request.until {
@@ -189,11 +192,12 @@ pub(crate) fn choose(request: &Request<'_>) -> Result<Option<Archive>, String> {
 
 fn describe(name: &str, end: &Result<JournalEnd, String>) -> String {
     match end {
-        Ok(JournalEnd {
-            time,
-            unread: Some(error),
-            ..
-        }) => format!("\n  {name}  up to {} or later ({error})", iso8601(*time)),
+        Ok(end) if end.has_bad_end => format!(
+            "\n  {name}  up to {}; its files after number {} are unusable, so replace them, or \
+             remove them to give up their changes",
+            iso8601(end.time),
+            end.link.number
+        ),
         Ok(end) if end.link.content == Content::End => {
             format!("\n  {name}  ended by a promotion at {}", iso8601(end.time))
         }

@@ -85,10 +85,14 @@ impl History {
                 self.archive.name
             ));
         }
-        let last = self.end.as_ref().or(self.tip.as_ref().map(|tip| &tip.file));
         let path = self.archive.path(self.listed);
-        (self.listed > last.map_or(0, |file| file.link.number))
+        self.has_bad_last_file()
             .then(|| format!("{path} is unusable, so the store may lack keys and revocations"))
+    }
+
+    pub(super) fn has_bad_last_file(&self) -> bool {
+        let last = self.end.as_ref().or(self.tip.as_ref().map(|tip| &tip.file));
+        self.listed > last.map_or(0, |file| file.link.number)
     }
 
     pub(super) fn settled(&self) -> Settled {

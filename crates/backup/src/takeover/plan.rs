@@ -129,15 +129,16 @@ impl Backups {
         for history in evidence.all().skip(usize::from(!store.is_held)) {
             plan.settled.push(history.settled());
             if let Some(cause) = history.unusable_end() {
-                if store.needs_end_of(history) {
+                if keep.is_none() && store.needs_end_of(history) {
                     let remedy = if history.tip.is_some() {
                         DAMAGED_END
                     } else {
                         UNREADABLE
                     };
                     plan.bad_end = Some(format!("{cause}\n  {remedy}"));
+                } else {
+                    comparison.warnings.push(cause);
                 }
-                comparison.warnings.push(cause);
             }
             undecided.extend(self.weigh(&store, history, keep, comparison).await);
         }

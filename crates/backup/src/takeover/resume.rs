@@ -59,7 +59,7 @@ impl Backups {
             last_file,
             bad_end,
         } = self.plan(keep).await?;
-        comparison.refusal = bad_end.filter(|_| keep.is_none()).or(comparison.refusal);
+        comparison.refusal = bad_end.or(comparison.refusal);
         if intent == Intent::Resume {
             comparison
                 .refusal

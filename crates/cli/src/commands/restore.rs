@@ -163,7 +163,7 @@ pub(crate) fn warn_of_lost_samples(restored: &Summary) {
     if restored.lacks_local_store {
         output::note(
             "strongroom: warning: the server's own CloudWatch samples were not restored, because \
-             their copy is damaged or the disk is full; no key is affected",
+             their copy is damaged or unreadable, or the disk is full; no key is affected",
         );
     }
 }

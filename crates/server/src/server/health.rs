@@ -166,6 +166,12 @@ fn of_records(kms: &Kms) -> Vec<Finding> {
     if kms.earlier_records().is_some() {
         let remedy = "check the disk; stop the server, and remove the folder `local` from its data folder, \
                       which loses only CloudWatch samples and can repeat syslog events";
+        let local = kms.local_records().health();
+        if !(local.absence_proved && local.writable) {
+            findings.push(
+                Condition::JobFailing.found("the store in the folder `local` is damaged", remedy),
+            );
+        }
         let damage = kms.local_records().check_damage().into_iter();
         findings.extend(damage.map(|found| Condition::JobFailing.found(found.cause, remedy)));
     } else if kms.settings.journal.is_some() {
