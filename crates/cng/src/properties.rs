@@ -44,8 +44,7 @@ pub(crate) fn of_key(key: &Key, property: &str) -> Result<Vec<u8>> {
         "SignatureLength" => numbers([algorithm.signature_bytes(settings.bits)]),
         "Export Policy" if settings.is_extractable => numbers([NCRYPT_ALLOW_EXPORT_FLAG]),
         "Export Policy" => numbers([0]),
-        // Other usages are available only through PKCS#11.
-        "Key Usage" => numbers([settings.usage & NCRYPT_ALLOW_SIGNING_FLAG]),
+        "Key Usage" => numbers([settings.usage]),
         "Key Type" => numbers([key.machine_flag]),
         "Security Descr" => numbers(NO_ACL),
         _ => return of_any(property),

@@ -28,17 +28,23 @@ pub(crate) struct Reservation<'s> {
 }
 
 impl<'s> Reservation<'s> {
-    /// Waits until no other application has reserved `name`.
-    pub(crate) fn acquire(session: &'s Session, name: &str) -> Result<Self> {
+    /// Waits until no other application has reserved `name`, or until `check` fails. It also runs
+    /// once the name is reserved.
+    pub(crate) fn acquire(
+        session: &'s Session,
+        name: &str,
+        check: impl Fn() -> Result<()>,
+    ) -> Result<Self> {
         let start = SystemClock.monotonic();
         while SystemClock.monotonic().since(start) < WAIT_MAX {
             if live_markers(session, name)?.is_empty() {
                 let reservation = Self::announce(session, name)?;
                 if live_markers(session, name)? == [reservation.marker] {
-                    return Ok(reservation);
+                    return check().map(|()| reservation);
                 }
             }
             pause();
+            check()?;
         }
         Err(Error::new(
             NTE_DEVICE_NOT_READY,

@@ -61,8 +61,7 @@ impl StoredKey {
     }
 
     pub(crate) fn create(session: &Session, name: &str, settings: Settings) -> Result<Self> {
-        let _reservation = Reservation::acquire(session, name)?;
-        require_free(session, name)?;
+        let _reservation = Reservation::acquire(session, name, || require_free(session, name))?;
         Self::new(generate(session, name, settings)?.private)
     }
 

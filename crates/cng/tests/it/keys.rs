@@ -258,7 +258,7 @@ fn a_property_is_applied_or_refused() {
         ("Algorithm Group", Ok(b"R\0S\0A\0\0\0".to_vec())),
         ("Lengths", Ok(numbers(&[2048, 4096, 256, 2048]))),
         ("Block Length", Ok(numbers(&[288]))),
-        ("Key Usage", Ok(numbers(&[2]))),
+        ("Key Usage", Ok(numbers(&[3]))),
         ("Key Type", Ok(numbers(&[0x20]))),
         ("CLR IsEphemeral", Err(NTE_NOT_FOUND)),
     ] {
