@@ -88,22 +88,25 @@ static LONGLONG nanoseconds(void) {
     return 1e9 * ticks.QuadPart / frequency.QuadPart;
 }
 
-/* Prints pairs of durations. The two interfaces alternate, so that other load slows both alike. */
+/* Prints pairs of durations. The interfaces take turns in random order, so that load slows both alike. */
 static void cng_speed(void) {
     static LONGLONG durations[1000][2];
     NCRYPT_KEY_HANDLE key = open_key();
     CK_OBJECT_HANDLE object = find_key(CKO_PRIVATE_KEY);
-    CK_MECHANISM mechanism = {is_rsa(object) ? CKM_RSA_PKCS : CKM_ECDSA, NULL, 0};
+    CK_MECHANISM mechanism = {is_rsa(object) ? CKM_SHA256_RSA_PKCS : CKM_ECDSA, NULL, 0};
     BCRYPT_PKCS1_PADDING_INFO padding = {L"SHA256"};
     for (size_t i = 0; i < COUNT(durations); i++) {
-        DWORD length;
-        LONGLONG start = nanoseconds();
-        EQUAL(NCryptSignHash(key, &padding, input, 32, output, sizeof output, &length, BCRYPT_PAD_PKCS1), 0);
-        LONGLONG middle = nanoseconds();
-        OK(C_SignInit(session, &mechanism, object));
-        OK(C_Sign(session, input, 32, output, &length));
-        durations[i][1] = nanoseconds() - middle;
-        durations[i][0] = middle - start;
+        for (int turn = 0, is_pkcs11 = rand() % 2; turn < 2; turn++, is_pkcs11 = !is_pkcs11) {
+            DWORD length = sizeof output;
+            LONGLONG start = nanoseconds();
+            if (is_pkcs11) {
+                OK(C_SignInit(session, &mechanism, object));
+                OK(C_Sign(session, input, 32, output, &length));
+            } else {
+                EQUAL(NCryptSignHash(key, &padding, input, 32, output, length, &length, BCRYPT_PAD_PKCS1), 0);
+            }
+            durations[i][is_pkcs11] = nanoseconds() - start;
+        }
     }
     print((BYTE *)durations, sizeof durations);
 }
