@@ -19,8 +19,8 @@ from urllib.parse import quote
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
 CARGO = os.environ.get("CARGO", "cargo")
-# xtask builds these together, so each can enable optional dependencies of the others.
-BUILT_TOGETHER = ["strongroom", "strongroom-bench", "strongroom-pkcs11", "strongroom-token"]
+# xtask builds most of these together, so each can enable optional dependencies of the others.
+BUILT_TOGETHER = ["strongroom", "strongroom-bench", "strongroom-cng", "strongroom-pkcs11", "strongroom-token"]
 CROSS_COMPILERS = {
     "aarch64-unknown-linux-gnu": "aarch64-linux-gnu-gcc",
     "x86_64-pc-windows-gnu": "x86_64-w64-mingw32-gcc",
