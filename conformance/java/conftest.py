@@ -32,6 +32,12 @@ def java(jar: pathlib.Path) -> list[str]:
     return ["java", *options, "-cp", f"{jar}{os.pathsep}{classes}"]
 
 
+@pytest.fixture
+def fixed_heap() -> list[str]:
+    """The options for a heap of constant size, with which any growth is native."""
+    return ["-Xms64m", "-Xmx64m", "-XX:+AlwaysPreTouch", "-XX:+UseSerialGC"]
+
+
 @pytest.fixture(scope="session")
 def hsm(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Hsm]:
     hsm = Hsm(tmp_path_factory.mktemp("hsm"))

@@ -12,6 +12,14 @@ from hsm import Hsm
 
 
 @pytest.fixture
+def empty_hsm(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Hsm]:
+    hsm = Hsm(tmp_path_factory.mktemp("e"))
+    hsm.start()
+    yield hsm
+    hsm.stop()
+
+
+@pytest.fixture
 def owner(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Owner]:
     # `tmp_path` is too long for the paths of sockets.
     owner = Owner(tmp_path_factory.mktemp("o"))
@@ -58,6 +66,11 @@ def variables(cluster: Cluster) -> dict[str, str]:
 )
 def test_program(hsm: Hsm, java: list[str], program: str) -> None:
     assert hsm.run(*java, program) == ""
+
+
+@pytest.mark.timeout(900)
+def test_50_000_operations_leak_nothing(empty_hsm: Hsm, java: list[str], fixed_heap: list[str]) -> None:
+    subprocess.run([*java, *fixed_heap, "Leaks", "50000"], env=empty_hsm.environment(), check=True)
 
 
 @pytest.mark.parametrize(

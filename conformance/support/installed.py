@@ -10,6 +10,7 @@ from typing import Any
 
 from machines import Machine
 from new_server import PASSPHRASE, converse
+from pages import block
 
 ACCOUNT = "111122223333"
 CONFIG = "/etc/strongroom/strongroom.toml"
@@ -100,3 +101,13 @@ def check_isolation(machine: Machine, *more: str) -> None:
     assert machine.run(f"runuser -u strongroom -- {probe} {' '.join(paths)}").split() == paths
     paths += [f"/proc/{server}/root{path}" for path in paths] + ["/proc/self"]
     assert machine.run(f"{gateway} {probe} {' '.join(paths)} {DATA}/s3.sock").split() == [f"{DATA}/s3.sock"]
+
+
+def step(page: str, text: str, language: str = "sh") -> str:
+    return block(f"docs/operations/{page}.md", text, language)
+
+
+def move_the_anchor(machine: Machine) -> None:
+    add_disk(machine, "/other/disk")
+    configure(machine, step("anchor", "[anchor]", "toml"))
+    machine.run(step("anchor", "systemctl"), TYPED)

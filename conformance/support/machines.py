@@ -129,7 +129,7 @@ class Machine:
             raise
 
     def install(self, packages: str) -> None:
-        """Installs packages of the image's archive, which only the long suites have."""
+        """Installs packages of the image's archive."""
         self.run(f"apt-get update\napt-get install {packages}")
 
     def allow_ssh(self) -> None:

@@ -7,7 +7,8 @@ import time
 from collections.abc import Callable, Iterator
 
 from node_workload import Workload
-from nodes import Node, partition, running
+from nodes import Node, Nodes, partition, running
+from pages import ROOT, free_ports
 
 Fault = Callable[[Workload], None]
 
@@ -25,6 +26,19 @@ def under_load(folder: pathlib.Path, members: int = 1) -> Iterator[Workload]:
             yield workload
             workload.expect_progress()
         workload.check()
+
+
+def start_documented_haproxy(nodes: Nodes) -> str:
+    [port] = free_ports(1)
+    configuration = (ROOT / "packaging/haproxy.cfg").read_text()
+    replacements = {"bind :4599": f"bind 127.0.0.1:{port}"}
+    for number, node in enumerate(nodes, 1):
+        replacements[f"10.0.0.{number}:4599 check port 4600"] = f"127.0.0.1:{node.port} check port {node.metrics_port}"
+    for documented, local in replacements.items():
+        assert documented in configuration
+        configuration = configuration.replace(documented, local)
+    assert "10.0.0." not in configuration
+    return nodes.start_haproxy(configuration, port)
 
 
 def kill_leader(workload: Workload) -> None:

@@ -68,6 +68,11 @@ pub(crate) fn install(programs: &Path, list: &Path) -> Outcome<()> {
     run(pip(programs).arg("--requirement").arg(list))
 }
 
+/// Adds `package` without its dependencies.
+pub(crate) fn install_alone(programs: &Path, package: &str) -> Outcome<()> {
+    run(pip(programs).args(["--no-deps", package]))
+}
+
 /// Replaces the contents of `folder` with the files of `package`, without its dependencies.
 pub(crate) fn unpack(programs: &Path, package: &str, folder: &Path) -> Outcome<()> {
     empty(folder)?;

@@ -13,8 +13,7 @@ use self::needs::Need::{Programs, Value};
 use self::needs::{
     BOOT_IMAGE, CONSOLE_PACKAGES, CRATE_SOURCES, EARLIER_RELEASES, HELM, JAVASCRIPT_SDK,
     KUBE_APISERVER, MOTO_SERVER, MOTO_SOURCES, NEWEST_JAVA, NODE, OPENTOFU, PKCS11_PROVIDER,
-    PKCS11_SUITES, PODS, PROWLER, RUST_RECIPE, SEAWEEDFS, SECOND_ETCD, SLOW_CLIENTS,
-    SYSTEMD_ARCHIVE, SYSTEMD_IMAGE,
+    PKCS11_SUITES, PODS, PROWLER, RUST_RECIPE, SEAWEEDFS, SECOND_ETCD, SLOW_CLIENTS, SYSTEMD_IMAGE,
 };
 use crate::Outcome;
 use crate::run::root;
@@ -23,7 +22,7 @@ use crate::tools::{
     self, CEPH, CERTIFICATE_CLIENTS, CHROMIUM, DATABASES, FOR_BOOTING, FOR_CRYPTENROLL, FOR_DISKS,
     FOR_HARDWARE, FOR_JAVA_APPLICATIONS, FOR_NODES, FOR_OPENSSL, FOR_OPENTOFU, FOR_RECIPES,
     FOR_SYSTEMD, FOR_TPM2_PKCS11, FOR_UNATTENDED, JDK, MICROMAMBA, OPENSC, OPENSSL, PKCS11_CLIENTS,
-    ROOT_ON_DEBIAN, Tool,
+    ROOT_ON_DEBIAN, TOMCAT, Tool,
 };
 
 /// The suites of a tier start in this order, so the longest come first.
@@ -66,10 +65,18 @@ pub(crate) const SUITES: &[Suite] = &[
     ci("key-stores", "key_stores", "custom key stores"),
     ci("kmip", "kmip_clients", "KMIP clients")
         .needs(&[Programs(FOR_NODES)]),
+    ci("prowler", "prowler", "Prowler under SecurityAudit")
+        .needs(&[PROWLER]),
+    ci("tomcat", "java/test_java_tomcat.py", "Tomcat with the Java provider")
+        .needs(&[Programs(&[JDK, TOMCAT])]),
+    ci("openssl", "openssl", "OpenSSL and nginx with pkcs11-provider")
+        .needs(&[Programs(FOR_OPENSSL), PKCS11_PROVIDER]),
+    ci("radosgw", "kmip_clients/test_radosgw.py", "Ceph's gateway through outages")
+        .needs(&[Programs(CEPH)]),
     ci("xks", "xks", "the XKS proxy"),
     ci("encryption-sdk", "encryption_sdk", "the AWS Encryption SDK"),
-    ci("helm", "helm", "the chart's lint and schema")
-        .needs(&[Programs(&[MICROMAMBA]), HELM]),
+    ci("helm", "helm", "the chart's lint, schema and dry runs")
+        .needs(&[Programs(&[MICROMAMBA]), HELM, KUBE_APISERVER]),
     ci("disks", "disks", "unlocking disks with Clevis and PKCS#11")
         .needs(&[Programs(FOR_DISKS), Programs(FOR_CRYPTENROLL)]),
     ci("policy", "policy", "a second policy evaluator")
@@ -80,15 +87,15 @@ pub(crate) const SUITES: &[Suite] = &[
         .needs(&[JAVASCRIPT_SDK]).kind(Kind::Node),
 
     prove("nodes-long", "nodes/long", "faults, upgrades and runbooks of several nodes")
-        .needs(&[Programs(FOR_NODES), Programs(FOR_HARDWARE), JAVASCRIPT_SDK, SYSTEMD_ARCHIVE, EARLIER_RELEASES])
+        .needs(&[Programs(FOR_NODES), Programs(FOR_HARDWARE), JAVASCRIPT_SDK, SYSTEMD_IMAGE, EARLIER_RELEASES])
         .kind(Kind::ByFile),
     prove("systemd-long", "systemd/long", "as root: the other guides, and a package upgrade")
-        .needs(&[SYSTEMD_ARCHIVE, EARLIER_RELEASES]).kind(Kind::ByFile),
+        .needs(&[SYSTEMD_IMAGE, EARLIER_RELEASES]).kind(Kind::ByFile),
     prove("hardware-long", "hardware/long", "slot changes with kills, and tpm2-pkcs11")
         .needs(&[Programs(FOR_HARDWARE), Programs(FOR_TPM2_PKCS11), EARLIER_RELEASES]).kind(Kind::ByFile),
     prove("terraform-long", "terraform/long", "every supported type of the AWS provider")
         .needs(&[Programs(FOR_OPENTOFU), OPENTOFU]),
-    prove("unattended-long", "unattended/long", "a simulated year, kills during setup, and Prometheus")
+    prove("unattended-long", "unattended/long", "kills during setup, stalls and Prometheus")
         .needs(&[Programs(FOR_NODES), Programs(FOR_HARDWARE), Programs(FOR_UNATTENDED)])
         .kind(Kind::ByFile),
     prove("restore-long", "restore/long", "hundreds of disk losses, and special cases of recovery")
@@ -96,21 +103,17 @@ pub(crate) const SUITES: &[Suite] = &[
         .kind(Kind::ByFile),
     prove("helm-long", "helm/long", "as root: the chart's pods under real kubelets")
         .needs(&[PODS, HELM, KUBE_APISERVER, EARLIER_RELEASES]),
-    prove("java-long", "java/long", "leaks, Tomcat and the newest JDK")
+    prove("java-long", "java/long", "leaks and the newest JDK")
         .needs(&[Programs(FOR_JAVA_APPLICATIONS), NEWEST_JAVA]).kind(Kind::ByFile),
     prove("console-long", "console/long", "sign-in through a proxy, and the tokens of Kubernetes")
         .needs(&[Programs(&[CHROMIUM]), Programs(FOR_UNATTENDED), CONSOLE_PACKAGES, HELM, KUBE_APISERVER, EARLIER_RELEASES]),
-    prove("openssl", "openssl", "OpenSSL and nginx with pkcs11-provider")
+    prove("openssl-upgrade", "openssl/test_earlier_release.py", "pkcs11-provider with the keys of earlier releases")
         .needs(&[Programs(FOR_OPENSSL), PKCS11_PROVIDER, EARLIER_RELEASES]),
     prove("disks-long", "disks/long", "as root: booting from an encrypted disk in qemu")
         .needs(&[Programs(FOR_BOOTING), Programs(FOR_DISKS), BOOT_IMAGE]),
-    prove("kmip-long", "kmip_clients/long", "Ceph's gateway through outages")
-        .needs(&[Programs(CEPH)]),
     prove("explanations", "python/test_access_agreement.py", "thousands of explained access decisions"),
-    prove("prowler", "prowler", "Prowler under SecurityAudit")
-        .needs(&[PROWLER]),
     prove("packages", "packages", "as root: providing test dependencies starts no service")
-        .needs(&[SYSTEMD_ARCHIVE]),
+        .needs(&[SYSTEMD_IMAGE]),
     prove("table", "python/table", "every KMS operation, key state and key type"),
     prove("vectors", "python/vectors", "published test vectors")
         .needs(&[CRATE_SOURCES]),

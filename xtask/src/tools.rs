@@ -90,7 +90,7 @@ const GCORE: Tool = tool(
 );
 pub(crate) const FOR_NODES: &[Tool] = &[PYTHON, OPENSSL, OPENSC, ETCD, ETCDCTL, HAPROXY, CURL, JQ];
 pub(crate) const FOR_RECIPES: &[Tool] = &[NGINX, CRYPTSETUP, QEMU_IMG, MKE2FS];
-pub(crate) const FOR_OPENSSL: &[Tool] = &[OPENSSL, OPENSC, NGINX, PKCS11_ENGINE];
+pub(crate) const FOR_OPENSSL: &[Tool] = &[OPENSSL, OPENSC, NGINX, PKCS11_ENGINE, PROVIDER_SOURCE];
 pub(crate) const FOR_JAVA_APPLICATIONS: &[Tool] = &[JDK, BOUNCY_CASTLE, TOMCAT, OPENSSL];
 /// tpm2-pkcs11, and a resource manager that stands in for the kernel's.
 pub(crate) const FOR_TPM2_PKCS11: &[Tool] = &[
@@ -308,6 +308,15 @@ pub(crate) const PKCS11_ENGINE: Tool = tool(
     "libengine-pkcs11-openssl",
     "the engine pkcs11 of OpenSSL",
 );
+/// On Debian, `conformance/openssl/fetch-provider` downloads it.
+const PROVIDER_SOURCE: Tool = precondition(
+    &[
+        "sh",
+        "-c",
+        "grep -qx ID=debian /etc/os-release || ls $(openssl info -modulesdir)/pkcs11.so",
+    ],
+    "pkcs11-provider",
+);
 const NGINX: Tool = tool(&["/usr/sbin/nginx", "-v"], "nginx", "nginx");
 const STRACE: Tool = tool(&["strace", "-V"], "strace", "strace 6 or newer");
 const ETCD: Tool = tool(&["etcd", "--version"], "etcd-server", "etcd 3.4 or newer");
@@ -332,7 +341,7 @@ const BOUNCY_CASTLE: Tool = tool(
     "libbcpkix-java",
     "Bouncy Castle in /usr/share/java",
 );
-const TOMCAT: Tool = tool(
+pub(crate) const TOMCAT: Tool = tool(
     &["test", "-x", "/usr/share/tomcat10/bin/catalina.sh"],
     "tomcat10-common",
     "Tomcat in /usr/share/tomcat10",

@@ -8,14 +8,12 @@ import subprocess
 import pytest
 from hsm import Hsm
 
-# With a heap of constant size, any growth is native.
-FIXED_HEAP = ["-Xms64m", "-Xmx64m", "-XX:+AlwaysPreTouch", "-XX:+UseSerialGC"]
 BOUNCY_CASTLE = [f"/usr/share/java/{name}.jar" for name in ("bcprov", "bcpkix", "bcutil")]
 
 
 @pytest.mark.timeout(1800)
-def test_a_million_operations_leak_nothing(hsm: Hsm, java: list[str]) -> None:
-    subprocess.run([*java, *FIXED_HEAP, "Leaks"], env=hsm.environment(), check=True)
+def test_a_million_operations_leak_nothing(hsm: Hsm, java: list[str], fixed_heap: list[str]) -> None:
+    subprocess.run([*java, *fixed_heap, "Leaks", "1000000"], env=hsm.environment(), check=True)
 
 
 def resident_kib(process: int) -> int:
@@ -25,7 +23,7 @@ def resident_kib(process: int) -> int:
 
 @pytest.mark.timeout(3600)
 def test_100_000_cms_messages_need_no_more_memory_than_the_first(
-    hsm: Hsm, java: list[str], tmp_path: pathlib.Path
+    hsm: Hsm, java: list[str], fixed_heap: list[str], tmp_path: pathlib.Path
 ) -> None:
     *launcher, class_path = java
     class_path = os.pathsep.join([class_path, str(tmp_path), *BOUNCY_CASTLE])
@@ -34,7 +32,7 @@ def test_100_000_cms_messages_need_no_more_memory_than_the_first(
     tasks = pathlib.Path(f"/proc/{hsm.process.pid}/task")
     children = [int(child) for file in tasks.glob("*/children") for child in file.read_text().split()]
     assert children
-    command, pipe = [*launcher, class_path, *FIXED_HEAP, "Cms"], subprocess.PIPE
+    command, pipe = [*launcher, class_path, *fixed_heap, "Cms"], subprocess.PIPE
     with subprocess.Popen(command, env=hsm.environment(), stdin=pipe, stdout=pipe, text=True) as program:
 
         def kib_after(messages: int) -> dict[str, int]:

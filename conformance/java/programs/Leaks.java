@@ -13,24 +13,25 @@ import javax.crypto.Cipher;
 import javax.crypto.SecretKey;
 import javax.crypto.spec.GCMParameterSpec;
 
-/** A million operations, including failed and abandoned ones, leave nothing behind. */
+/** The given number of operations, including failed and abandoned ones, leave nothing behind. */
 final class Leaks {
     /** Generating, wrapping and destroying a key each wait for the audit log's disk. */
-    private static final int KEYS = 2_000;
+    private static final int OPERATIONS_PER_KEY = 500;
     private static final int OPERATIONS_PER_ROUND = 4;
-    private static final int ROUNDS_PER_KEY = 1_000_000 / KEYS / OPERATIONS_PER_ROUND;
-    /** Less than nine bytes for each operation. */
+    private static final int ROUNDS_PER_KEY = OPERATIONS_PER_KEY / OPERATIONS_PER_ROUND;
+    /** Less than nine bytes for each of a million operations. */
     private static final long GROWTH_KIB_MAX = 8 * 1024;
 
     private Leaks() {}
 
     public static void main(String[] args) throws Exception {
+        int keys = Integer.parseInt(args[0]) / OPERATIONS_PER_KEY;
         Provider hsm = Fixtures.provider();
         KeyPair pair = KeyPairGenerator.getInstance("EC", hsm).generateKeyPair();
-        run(hsm, pair, KEYS / 10);
+        run(hsm, pair, keys / 10);
         long resident = residentKib();
         long descriptors = descriptors();
-        run(hsm, pair, KEYS);
+        run(hsm, pair, keys);
         long growth = residentKib() - resident;
         System.out.println("resident memory grew by " + growth + " KiB");
         Check.that(growth < GROWTH_KIB_MAX, "native memory");

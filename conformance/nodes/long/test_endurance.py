@@ -10,9 +10,9 @@ import signal
 import time
 
 import pytest
+from node_faults import start_documented_haproxy
 from node_workload import Workload
-from nodes import Nodes, running
-from pages import ROOT, free_ports
+from nodes import running
 
 MINUTES = float(os.environ.get("STRONGROOM_NODES_MINUTES", "3"))
 KILL_INTERVAL_SECONDS = 5
@@ -66,16 +66,3 @@ def test_calls_succeed_while_etcd_is_stopped_and_a_node_restarts(folder: pathlib
         figures = workload.check()
     assert figures["calls"] >= 10_000
     assert figures["failed_calls"] <= figures["calls"] / 10_000
-
-
-def start_documented_haproxy(nodes: Nodes) -> str:
-    [port] = free_ports(1)
-    configuration = (ROOT / "packaging/haproxy.cfg").read_text()
-    replacements = {"bind :4599": f"bind 127.0.0.1:{port}"}
-    for number, node in enumerate(nodes, 1):
-        replacements[f"10.0.0.{number}:4599 check port 4600"] = f"127.0.0.1:{node.port} check port {node.metrics_port}"
-    for documented, local in replacements.items():
-        assert documented in configuration
-        configuration = configuration.replace(documented, local)
-    assert "10.0.0." not in configuration
-    return nodes.start_haproxy(configuration, port)

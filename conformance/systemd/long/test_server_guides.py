@@ -1,34 +1,21 @@
 """Runs the guides that change the server's files or units, as printed."""
 
-import re
-
 import pytest
 from installed import (
     AS_ADMINISTRATOR,
-    DATA,
     GATEWAY_CERTIFICATE,
     IN_FOLDER,
     READ_BACK,
     TYPED,
-    add_disk,
     check_isolation,
     configure,
+    move_the_anchor,
     set_up,
+    step,
 )
 from machines import Machine
-from pages import block
 
 pytestmark = pytest.mark.timeout(600)
-
-
-def step(page: str, text: str, language: str = "sh") -> str:
-    return block(f"docs/operations/{page}.md", text, language)
-
-
-def move_the_anchor(machine: Machine) -> None:
-    add_disk(machine, "/other/disk")
-    configure(machine, step("anchor", "[anchor]", "toml"))
-    machine.run(step("anchor", "systemctl"), TYPED)
 
 
 def test_the_anchor_on_another_disk(machine: Machine) -> None:
@@ -74,25 +61,3 @@ def test_a_port_below_1024(machine: Machine) -> None:
     machine.edit("strongroom", step("installing", "CAP_NET_BIND_SERVICE", "ini"))
     set_up(machine, "--listen 0.0.0.0:443")
     machine.run(f"systemctl reload strongroom\n{READ_BACK}")
-
-
-def test_rotation_backup_and_restore(machine: Machine) -> None:
-    set_up(machine)
-    machine.run("systemctl enable --now strongroom-s3")
-    move_the_anchor(machine)
-    machine.run(f"{AS_ADMINISTRATOR}aws s3 mb s3://orders\ninstall -d -o strongroom /backup")
-    machine.run(f"echo {machine.address} backup.example.com >> /etc/hosts")
-    machine.allow_ssh()
-    as_server = IN_FOLDER + "runuser -u strongroom -- sh -e"
-
-    machine.run(IN_FOLDER + step("production", "domain rotate"))
-    machine.run(as_server, step("backup", "backup create /backup/strongroom"))
-    machine.run(IN_FOLDER + step("backup", "ssh "))
-    machine.run(f"{AS_ADMINISTRATOR}strongroom key create --alias later\nsystemctl stop strongroom\nmv {DATA} old-data")
-    [made] = re.findall(r"--backup (\S+)", machine.run(as_server, step("restore", "restore /backup")))
-    assert "anchor" in machine.attempt("systemctl start strongroom\nstrongroom unseal", TYPED).stderr
-    machine.run(IN_FOLDER + step("restore", "anchor accept").replace("2026-12-01T02:00:00Z", made) + READ_BACK)
-    aliases = machine.run(f"{READ_BACK}\naws kms list-aliases --query 'Aliases[].AliasName' --output text").split()
-    assert {"alias/first", "alias/later"} & set(aliases) == {"alias/first"}
-    # The gateway has kept running while the data folder was replaced.
-    assert "orders" in machine.run(f"{AS_ADMINISTRATOR}aws s3 ls")

@@ -7,7 +7,7 @@ use std::{env, fs};
 
 use super::folder_of;
 use crate::conform::{install_node_packages, python, python_programs};
-use crate::python::{environment, install, unpack};
+use crate::python::{environment, install, install_alone, unpack};
 use crate::run::{cargo, output, root, run_buffered, target};
 use crate::tools::{self, Tool};
 use crate::{Outcome, console, previous};
@@ -27,6 +27,7 @@ pub(crate) enum Need {
 }
 
 const MOTO_LIST: &str = "bench/peers/moto.txt";
+const PROWLER_PIN: &str = "prowler==5.46.0";
 
 pub(super) const NODE: Need = Need::Step(|_| tools::provide_node(&python()?));
 pub(super) const JAVASCRIPT_SDK: Need = Need::Step(|_| install_node_packages());
@@ -35,9 +36,7 @@ pub(super) const CRATE_SOURCES: Need = Need::Step(|_| download_crates(root()));
 pub(super) const EARLIER_RELEASES: Need = Need::Step(previous::provide);
 pub(super) const OPENTOFU: Need = Need::Located("OPENTOFU_PREFIX", tools::install_opentofu);
 pub(super) const HELM: Need = Need::Located("HELM", || Ok(tools::install_helm()?.join("helm")));
-pub(super) const SYSTEMD_IMAGE: Need = Need::Step(|tests| build_systemd_image(tests, &[]));
-pub(super) const SYSTEMD_ARCHIVE: Need =
-    Need::Step(|tests| build_systemd_image(tests, &["--archive"]));
+pub(super) const SYSTEMD_IMAGE: Need = Need::Step(build_systemd_image);
 
 pub(super) const KUBE_APISERVER: Need = Need::Located("KUBE_APISERVER", || {
     Ok(tools::install_kube_apiserver()?.join("kube-apiserver"))
@@ -87,7 +86,9 @@ pub(super) const BOOT_IMAGE: Need = Need::Located("STRONGROOM_BOOT_IMAGE", || {
 
 pub(super) const PROWLER: Need = Need::Located("PROWLER", || {
     let list = folder_of("prowler/requirements.txt");
-    Ok(environment(&target()?.join("prowler"), &list, &["python3"])?.join("prowler"))
+    let programs = environment(&target()?.join("prowler"), &list, &["python3"])?;
+    install_alone(&programs, PROWLER_PIN)?;
+    Ok(programs.join("prowler"))
 });
 
 pub(super) const MOTO_SERVER: Need = Need::Located("MOTO_SERVER", || {
@@ -125,10 +126,10 @@ fn download_crates(folder: &Path) -> Outcome<()> {
 }
 
 /// Builds the image that `tests` boot. Without root on Debian, they count as skipped.
-fn build_systemd_image(tests: &mut Command, options: &[&str]) -> Outcome<()> {
+fn build_systemd_image(tests: &mut Command) -> Outcome<()> {
     if tools::can_provide(&[tools::ROOT_ON_DEBIAN]) {
         tools::install(tools::FOR_SYSTEMD)?;
-        let image = run_script("systemd/build-image", "systemd-image", options)?;
+        let image = run_script("systemd/build-image", "systemd-image", &["--archive"])?;
         tests.env("STRONGROOM_SYSTEMD_IMAGE", image);
     }
     Ok(())

@@ -1,4 +1,7 @@
-"""A year on the development clock, on a disk that is smaller than the audit records of that year."""
+"""A year on the development clock, on a disk that is smaller than the audit records of that year.
+
+The short case makes few calls, and ends after the first rotation of the key.
+"""
 
 import gzip
 import json
@@ -15,7 +18,7 @@ from rotation_runner import replacing_value, webhook
 
 MIB = 1 << 20
 DISK_BYTES = 96 * MIB
-DAYS = 365
+YEAR_DAYS = 365
 RETENTION_DAYS = 30
 BACKUPS_KEPT = 3
 ROUND_TRIPS_PER_DAY = 25
@@ -24,10 +27,10 @@ CONTEXT_BYTES = 6000
 FUNCTION = f"arn:aws:lambda:us-east-1:{ACCOUNT}:function:rotate"
 
 
-def run_day(server: AuditedServer, key: str) -> list[str]:
+def run_day(server: AuditedServer, key: str, round_trips: int) -> list[str]:
     """Encrypts and decrypts, and returns the request IDs."""
     replies = []
-    for _ in range(ROUND_TRIPS_PER_DAY):
+    for _ in range(round_trips):
         context = {"filler": secrets.token_urlsafe(CONTEXT_BYTES * 3 // 4)}
         made = server.kms.generate_data_key(KeyId=key, KeySpec="AES_256", EncryptionContext=context)
         opened = server.kms.decrypt(CiphertextBlob=made["CiphertextBlob"], EncryptionContext=context)
@@ -49,8 +52,13 @@ def delivered_requests(trails: pathlib.Path) -> list[str]:
 
 
 @pytest.mark.timeout(3600)
-def test_a_year_passes_without_an_operator(tmp_path_factory: pytest.TempPathFactory) -> None:
-    assert DAYS * 2 * ROUND_TRIPS_PER_DAY * CONTEXT_BYTES > DISK_BYTES
+@pytest.mark.parametrize(
+    ("day_count", "round_trips"), [(95, 2), pytest.param(YEAR_DAYS, ROUND_TRIPS_PER_DAY, marks=pytest.mark.long)]
+)
+def test_months_pass_without_an_operator(
+    tmp_path_factory: pytest.TempPathFactory, day_count: int, round_trips: int
+) -> None:
+    assert YEAR_DAYS * 2 * ROUND_TRIPS_PER_DAY * CONTEXT_BYTES > DISK_BYTES
     folder = tmp_path_factory.mktemp("year")
     (folder / "delivery.toml").write_text('[delivery]\nfolder = "trails"\ninterval_seconds = 1\n')
     with small_disk(folder / "disk", DISK_BYTES) as disk, AuditedServer(folder, disk) as server, webhook() as runner:
@@ -71,8 +79,8 @@ def test_a_year_passes_without_an_operator(tmp_path_factory: pytest.TempPathFact
         vault.rotate_secret(SecretId=secret, RotationLambdaARN=FUNCTION, RotationRules={"AutomaticallyAfterDays": 30})
 
         days, values, backups = [], set(), set()
-        for _ in range(DAYS):
-            days.append(run_day(server, key))
+        for _ in range(day_count):
+            days.append(run_day(server, key, round_trips))
             wait_for_rotation(vault, secret)
             value = vault.get_secret_value(SecretId=secret)["SecretString"]
             values.add(value)
@@ -81,9 +89,9 @@ def test_a_year_passes_without_an_operator(tmp_path_factory: pytest.TempPathFact
             backups |= {file.name for file in (disk.from_outside / "backups").iterdir()}
             assert disk.free_bytes() > DISK_BYTES // 3
 
-        assert len(server.kms.list_key_rotations(KeyId=key)["Rotations"]) == DAYS // 90
-        assert len(values) >= DAYS // 30
-        assert len(backups) >= DAYS
+        assert len(server.kms.list_key_rotations(KeyId=key)["Rotations"]) == day_count // 90
+        assert len(values) >= day_count // 30
+        assert len(backups) >= day_count
 
         # The log holds the last days, and the trail holds every call once.
         eventually(lambda: server.request_ids().isdisjoint(days[-RETENTION_DAYS - 2]))

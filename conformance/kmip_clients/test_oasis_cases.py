@@ -60,6 +60,7 @@ def without_variables(fields: Fields) -> Fields:
     }
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("case", CASES, ids=[case.stem for case in CASES])
 def test_case(dev: Dev, identity: Identity, case: Path) -> None:
     messages, identifier = ElementTree.parse(case).getroot(), ""

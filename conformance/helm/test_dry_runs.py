@@ -3,16 +3,31 @@
 import json
 import os
 import subprocess
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 from chart import CHART, VARIANTS, Object, helm, of_kind, previous_chart, render
 from deployment import eventually
+from etcd import Etcd
 from kube_apiserver import ApiServer
+from kube_cluster import SERVICE_RANGE
 from previous_release import PREVIOUS_FORMAT, PREVIOUS_RELEASE
 
 NAMESPACE = "dry"
 MONITORS = f"/apis/monitoring.coreos.com/v1/namespaces/{NAMESPACE}/servicemonitors"
+
+
+@pytest.fixture(scope="module")
+def api(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ApiServer]:
+    """An API server without nodes, which needs no root."""
+    folder = tmp_path_factory.mktemp("kube")
+    with Etcd(folder / "etcd") as etcd:
+        api = ApiServer(folder, etcd, {"service-cluster-ip-range": SERVICE_RANGE})
+        with api.running():
+            eventually(api.is_ready)
+            with api.controllers("serviceaccount"):
+                yield api
 
 
 @pytest.fixture(scope="module", autouse=True)

@@ -1,0 +1,19 @@
+"""The setup and one runbook of docs/operations/high-availability.md. `nodes/long/test_guide.py` has all runbooks."""
+
+import pytest
+from cluster_guide import Site, commands_in, replace_etcd, set_up_three_nodes
+from machines import Network
+
+COMMANDS_MAX = 10
+
+
+@pytest.mark.timeout(1200)
+def test_ten_commands_set_up_three_nodes_whose_keys_outlive_etcd(network: Network) -> None:
+    site = Site(network)
+    set_up_three_nodes(site)
+    site.verify()
+    commands = [command for text in site.followed - {site.etcdctl()} for command in commands_in(text)]
+    assert len(commands) <= COMMANDS_MAX, commands
+
+    replace_etcd(site)
+    site.verify()
