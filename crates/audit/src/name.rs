@@ -205,7 +205,7 @@ mod tests {
         let (serial, colons) = ("4a".repeat(16), ["4A"; 16].join(":"));
         let certificate =
             format!("arn:aws:acm-pca:r:1:certificate-authority/c/certificate/{serial}");
-        let cases: [(&str, &[&str], &[&str]); 8] = [
+        let cases: [(&str, &[&str], &[&str]); 9] = [
             (
                 "arn:aws:iam::1:user/team/Ann",
                 &["ann", "user/team/Ann", "arn:aws:iam::1:user/ann"],

@@ -85,7 +85,7 @@ impl<'a> Environment<'a> {
         let value = content.text().filter(|text| !text.contains('\0'));
         let value = value.ok_or_else(|| {
             format!(
-                "{origin}: the variable {variable} cannot hold binary data; use `strongroom \
+                "{origin}: the variable {variable} cannot hold binary data; for a secret, use `strongroom \
              secret get`, or export JSON"
             )
         })?;

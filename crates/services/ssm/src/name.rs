@@ -91,12 +91,13 @@ impl ParameterName {
 
     /// Returns the resource on which a call of `action` with the name or path `text` is authorized.
     pub fn of_request(place: &Place, action: &str, text: &str) -> Result<Self, Failure> {
-        if action != "ssm:GetParametersByPath" {
-            return Ok(Selection::parse(place, text)?.name);
-        }
-        match Self::of_arn(text) {
-            Some(name) if name.place() == *place => Ok(name),
-            _ => Self::parse_path(place, text),
+        let own = Self::of_arn(text).filter(|name| name.place() == *place);
+        match (action, own) {
+            ("ssm:GetParametersByPath", own) => {
+                own.map_or_else(|| Self::parse_path(place, text), Ok)
+            }
+            (_, Some(reference)) if reference.secret_id().is_some() => Ok(reference),
+            _ => Ok(Selection::parse(place, text)?.name),
         }
     }
 

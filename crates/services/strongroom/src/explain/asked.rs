@@ -327,6 +327,9 @@ impl Posed {
                     "the call also needs permission to use the secret's KMS key {key}"
                 ))
             }
+            (Resource::Own(arn, _), _) if arn.contains(":parameter/aws/reference/") => {
+                Some("the call also needs secretsmanager:GetSecretValue on the secret".to_owned())
+            }
             (_, "ssm:PutParameter") => {
                 Some("a SecureString also needs permission to use its KMS key".to_owned())
             }
@@ -541,7 +544,7 @@ pub(crate) struct Finding<'f> {
 
 impl Finding<'_> {
     pub(crate) fn resource(&self, text: &str) -> Result<Resource, Unexplained> {
-        if text == "*" {
+        if text == "*" || self.action == "ssm:DescribeParameters" {
             return Ok(Resource::Nothing);
         }
         match text.parse::<Arn>() {
