@@ -10,6 +10,7 @@ import pytest
 from journal_site import Site, assert_decrypts, destroy, encrypt, journal, keys, new_key, wait, wait_for_copy
 from nodes import Node
 from recovering import agree_on_terminal
+from standbys import create_standby
 
 SECRET = ("--secret-file", "../secret")
 
@@ -112,8 +113,7 @@ def test_histories_that_ran_side_by_side_need_a_choice(site: Site) -> None:
         spoil(file, "unreadable")
     assert "are unusable" in recover(node, "--drill", status=1)
     newest = ("--journal", known[-1].parent.name)
-    assert "add --keep" in recover(node, *newest, status=1)
-    recover(node, *newest, "--keep", "store")
+    assert "may lack keys and revocations" in recover(node, *newest)
 
 
 def test_without_a_journal_the_newest_backup_is_recovered(site: Site) -> None:
@@ -198,7 +198,7 @@ def test_the_files_before_a_bad_last_one_are_recovered(site: Site, flaw: str) ->
     point = f"--until {int(last.stem) - 1} --journal {last.parent.name}"
     assert point in recover(node, status=1)
     recover(node, *point.split())
-    assert "remove them" in recover(node, "--drill", status=1)
+    assert "move them out" in recover(node, "--drill", status=1)
     last.rename(site.folder / "removed")
     assert "succeeded" in recover(node, "--drill")
     assert_in_service(node, ciphertext)
@@ -236,3 +236,13 @@ def test_a_newest_history_without_a_journal_is_the_default_unless_the_original_w
     main.start()
     wait(main, lambda: time.time() > resumed + 1 and new_key(main))
     assert "--journal NAME" in recover(node, "--drill", status=1)
+
+
+def test_a_bad_end_of_an_earlier_history_does_not_stop_a_promotion(site: Site) -> None:
+    destroy(main := site.begin(site.single("a")))
+    last = site.files()[-1]
+    recover(main)
+    standby = create_standby(site.single("b"))
+    spoil(last, "empty")
+    standby.command("promote", "--yes")
+    assert new_key(standby) in keys(standby)

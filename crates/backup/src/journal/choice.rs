@@ -193,8 +193,8 @@ pub(crate) fn choose(request: &Request<'_>) -> Result<Option<Archive>, String> {
 fn describe(name: &str, end: &Result<JournalEnd, String>) -> String {
     match end {
         Ok(end) if end.has_bad_end => format!(
-            "\n  {name}  up to {}; its files after number {} are unusable, so replace them, or \
-             remove them to give up their changes",
+            "\n  {name}  up to {}; its files after number {} are unusable (`strongroom backup \
+             list` says why); repair them, or move them out of the target to give up their changes",
             iso8601(end.time),
             end.link.number
         ),

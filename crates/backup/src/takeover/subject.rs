@@ -243,11 +243,10 @@ impl Subject {
     /// Returns whether the end of `history` may have changes about which nobody has decided.
     pub(super) fn needs_end_of(&self, history: &History) -> bool {
         let (id, own) = (history.archive.id(), self.archive.id());
-        // A settled history may have gone on since. One that is archived as a whole must not stop a
-        // promotion, and keeps any other from being the default of a restore.
-        let is_bad = history.tip.is_some() && history.has_bad_last_file();
-        let is_open = id == own || (id > own && !self.is_settled(id));
-        self.is_held && (is_bad || is_open) && !self.discards(history)
+        // An earlier history must not stop a promotion. A restore beside its bad end has no default,
+        // so the operator has chosen this one.
+        let is_open = !self.is_settled(id) || history.has_bad_last_file();
+        self.is_held && (id == own || (id > own && is_open)) && !self.discards(history)
     }
 
     /// Returns a file of a promoted standby that has replaced this server. It counts even if the end of
