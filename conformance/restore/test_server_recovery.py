@@ -238,10 +238,15 @@ def test_a_newest_history_without_a_journal_is_the_default_unless_the_original_w
     assert "--journal NAME" in recover(node, "--drill", status=1)
 
 
-def test_a_bad_end_of_an_earlier_history_does_not_stop_a_promotion(site: Site) -> None:
-    destroy(main := site.begin(site.single("a")))
+@pytest.mark.parametrize("tail", ["adopted", "discarded"])
+def test_a_bad_end_of_an_earlier_history_does_not_stop_a_promotion(site: Site, tail: str) -> None:
+    new_key(main := site.begin(site.single("a")))
+    point = ["--until", str(int(site.files()[-1].stem))] if tail == "discarded" else []
+    for _ in range(2):
+        new_key(main)
+    destroy(main)
     last = site.files()[-1]
-    recover(main)
+    recover(main, *point)
     standby = create_standby(site.single("b"))
     spoil(last, "empty")
     standby.command("promote", "--yes")

@@ -402,7 +402,11 @@ fn accounts_for(lineage: &JournalRecord, history: [u8; 8], tip: &Tip) -> bool {
     let discarded = lineage
         .settlement(history)
         .and_then(|settled| settled.change);
-    lineage.has(tip.point) || lineage.has(tip.change()) || discarded == Some(tip.change())
+    lineage.has(tip.point)
+        || lineage.has(tip.change())
+        || discarded.is_some_and(|last| {
+            last.span == tip.change().span && last.progress.reaches(tip.change().progress)
+        })
 }
 
 /// Returns the history whose journal and backups `store` writes, or wrote before its hold.
