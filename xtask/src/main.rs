@@ -113,7 +113,9 @@ fn main() -> ExitCode {
         ["package", binary] => package::package_binary(Path::new(binary)),
         ["arm64", options @ ..] => arm64::arm64(options),
         ["windows"] => windows::windows(),
-        ["previous"] => previous::RELEASE.program().map(|path| println!("{}", path.display())),
+        ["previous"] => previous::RELEASE
+            .program()
+            .map(|path| println!("{}", path.display())),
         ["conform", suite, options @ ..] => conform::conform(suite, options),
         ["campaign", name, options @ ..] => campaign::campaign(name, options),
         ["sim", options @ ..] => sim::sim(options),

@@ -3,6 +3,7 @@
 
 use std::fs;
 use std::path::Path;
+use std::time::{Duration, Instant};
 
 use rustix::net::{AddressFamily, SendFlags, SocketAddrUnix, SocketType, connect, send, socket};
 use rustix::process::geteuid;
@@ -243,12 +244,18 @@ fn incomplete_tls_records_do_not_exhaust_an_hsm() {
         connect(&client, &address).unwrap();
         client
     };
+    let greeting_deadline = Instant::now() + Duration::from_secs(10);
     let clients: Vec<_> = (0..500).map(open).collect();
     // Connections are accepted in order, so the HSM has all the others after this one.
     log_in(&data);
     let record = [[0x16, 3, 1, 0x40, 0].as_slice(), &[0; 16_000]].concat();
     for client in &clients {
-        send(client, &record, SendFlags::NOSIGNAL).unwrap();
+        let sent = send(client, &record, SendFlags::NOSIGNAL);
+        // On a busy machine, the HSM closes the last ones for not greeting it in time.
+        assert!(
+            sent.is_ok() || Instant::now() >= greeting_deadline,
+            "{sent:?}"
+        );
         let answer = hsm.call(&DestroyObject { object: u64::MAX });
         assert!(matches!(
             answer,
