@@ -57,7 +57,15 @@ fn fresh_seeds_lose_nothing_unannounced() {
     let mut reached = BTreeMap::<_, usize>::new();
     thread::scope(|scope| {
         let run_share = |share| {
-            let seeds = (first..first + count).skip(share).step_by(THREADS);
+            // The runner ends a test that is silent for five minutes.
+            let seeds = (first..first + count)
+                .skip(share)
+                .step_by(THREADS)
+                .inspect(|seed| {
+                    if seed % 25 == 0 {
+                        println!("reached history {seed}");
+                    }
+                });
             scope.spawn(move || Vec::from_iter(seeds.flat_map(|seed| check(&history(seed, steps)))))
         };
         for thread in Vec::from_iter((0..THREADS).map(run_share)) {
