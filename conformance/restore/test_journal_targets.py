@@ -116,7 +116,8 @@ def test_a_resumed_server_does_not_write_into_an_empty_mount_point(site: Site) -
     accept(copy, site.restore(copy, "--until", "end"))
     wait(copy, (copy.data / "backup.mount").exists)
     disk.unmount()
-    copy.command("resume", "--yes")
+    assert "--keep store" in copy.command("resume", "--yes", status=1)
+    copy.command("resume", "--yes", "--keep", "store")
     copy.reports("journal_failing", "no disk is mounted")
     assert_refuses_keys(copy)
 
