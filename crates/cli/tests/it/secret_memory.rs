@@ -3,7 +3,7 @@
 
 use std::fs;
 use std::path::Path;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use rustix::net::{AddressFamily, SendFlags, SocketAddrUnix, SocketType, connect, send, socket};
 use rustix::process::geteuid;
@@ -13,7 +13,7 @@ use strongroom_hsm_api::application::{CreateObject, DestroyObject};
 use strongroom_hsm_api::attribute::{self as cka, AttributeSet, Attributes, class};
 use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_client::{ClientError, Hsm};
-use strongroom_testkit::{Process, Program, Server, base64, with_own_secret_memory};
+use strongroom_testkit::{Process, Program, Server, base64, now, with_own_secret_memory};
 
 use crate::children::{child, log_in, status};
 use crate::seal::{Made, PASSPHRASE};
@@ -244,7 +244,7 @@ fn incomplete_tls_records_do_not_exhaust_an_hsm() {
         connect(&client, &address).unwrap();
         client
     };
-    let greeting_deadline = Instant::now() + Duration::from_secs(10);
+    let greeting_deadline = now() + Duration::from_secs(10);
     let clients: Vec<_> = (0..500).map(open).collect();
     // Connections are accepted in order, so the HSM has all the others after this one.
     log_in(&data);
@@ -252,10 +252,7 @@ fn incomplete_tls_records_do_not_exhaust_an_hsm() {
     for client in &clients {
         let sent = send(client, &record, SendFlags::NOSIGNAL);
         // On a busy machine, the HSM closes the last ones for not greeting it in time.
-        assert!(
-            sent.is_ok() || Instant::now() >= greeting_deadline,
-            "{sent:?}"
-        );
+        assert!(sent.is_ok() || now() >= greeting_deadline, "{sent:?}");
         let answer = hsm.call(&DestroyObject { object: u64::MAX });
         assert!(matches!(
             answer,
