@@ -244,7 +244,7 @@ fn incomplete_tls_records_do_not_exhaust_an_hsm() {
         connect(&client, &address).unwrap();
         client
     };
-    let greeting_deadline = now() + Duration::from_secs(10);
+    let (start, greeting_timeout) = (now(), Duration::from_secs(10));
     let clients: Vec<_> = (0..500).map(open).collect();
     // Connections are accepted in order, so the HSM has all the others after this one.
     log_in(&data);
@@ -252,7 +252,10 @@ fn incomplete_tls_records_do_not_exhaust_an_hsm() {
     for client in &clients {
         let sent = send(client, &record, SendFlags::NOSIGNAL);
         // On a busy machine, the HSM closes the last ones for not greeting it in time.
-        assert!(sent.is_ok() || now() >= greeting_deadline, "{sent:?}");
+        assert!(
+            sent.is_ok() || now().since(start) >= greeting_timeout,
+            "{sent:?}"
+        );
         let answer = hsm.call(&DestroyObject { object: u64::MAX });
         assert!(matches!(
             answer,
