@@ -1,6 +1,7 @@
 //! Runs client suites. Each gets a server and a network of its own, after its prerequisites have
 //! been installed from the project's pinned lists.
 
+use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::OnceLock;
@@ -14,7 +15,7 @@ use crate::parts::{Part, run_all};
 use crate::python::{environment, partial_environment};
 use crate::queue::{self, Job};
 use crate::run::{Runner, run_and_keep, run_beside, run_buffered, target};
-use crate::server::{Server, build, build_tools};
+use crate::server::{Server, TOKEN, build, build_tools};
 use crate::suites::{self, Kind, Need, Suite, Tier, folder_of};
 use crate::{Outcome, ci, rust_tests, silence, test, tools};
 
@@ -23,9 +24,8 @@ const SILENCE_MAX: Duration = Duration::from_secs(65 * 60);
 
 /// The program that answers the twin's cases.
 const DECIDE: &str = "strongroom-decide";
-/// The programs that show our shapes and signatures to the tests that compare them with botocore's.
-const SHAPES: &str = "strongroom-shapes";
-const SIGN: &str = "strongroom-sign";
+/// The programs of `bench/` that suites call. The last two show our shapes and signatures.
+pub(crate) const TEST_PROGRAMS: [&str; 3] = [DECIDE, "strongroom-shapes", "strongroom-sign"];
 
 /// Debian's build is profile-optimized, unlike a default build from source.
 const PYTHONS: &[&str] = &["/usr/bin/python3.11", "python3"];
@@ -185,10 +185,10 @@ pub(crate) fn job(suite: &'static Suite, build: Build) -> Job<'static> {
     queue::job(suite.name, move || selection.run(run_beside))
 }
 
-/// Builds the programs as they are shipped, once per run.
-pub(crate) fn build_dist() -> Outcome<PathBuf> {
+/// Builds the programs with the `dist` profile, once per run.
+fn build_dist() -> Outcome<PathBuf> {
     static BUILT: OnceLock<Outcome<()>> = OnceLock::new();
-    let build_all = || build().and_then(|()| build_tools(&[DECIDE, SHAPES, SIGN]));
+    let build_all = || build().and_then(|()| build_tools(&[&TEST_PROGRAMS[..], &[TOKEN]].concat()));
     BUILT.get_or_init(build_all).clone()?;
     Ok(target()?.join("dist"))
 }
@@ -235,12 +235,19 @@ pub(crate) fn install_node_packages() -> Outcome<()> {
     INSTALLED.get_or_init(install).clone()
 }
 
-/// Installs the packages of the lock file in `folder`.
+/// Installs the packages of the lock file in `folder`, unless it has them.
 pub(crate) fn replace_node_packages(folder: &Path) -> Outcome<()> {
     tools::provide_node(&python()?)?;
+    let failed = |error| format!("{}: {error}", folder.display());
+    let wanted = fs::read(folder.join("package-lock.json")).map_err(failed)?;
+    let stamp = folder.join("node_modules/.installed");
+    if fs::read(&stamp).is_ok_and(|installed| installed == wanted) {
+        return Ok(());
+    }
     run_buffered(
         tools::npm()?
             .args(["ci", "--no-audit", "--no-fund"])
             .current_dir(folder),
-    )
+    )?;
+    fs::write(stamp, wanted).map_err(failed)
 }

@@ -77,7 +77,7 @@ cargo xtask windows         cross-compiles the PKCS#11 and CNG DLLs, and prints 
 cargo xtask previous        builds the previous release for the tests of upgrades, and prints its path
 cargo xtask conform SUITE [--profile dist]
                             one suite (see below) with its long tests, or `all` of test and ci without them, against the debug
-                            build or the shipped one
+                            build or the optimized one
 cargo xtask campaign NAME [--minutes N] [--seed N]
                             one way to treat a server badly, or all of them (docs/design/proof.md)
 cargo xtask soak [--minutes N]
@@ -109,8 +109,8 @@ fn main() -> ExitCode {
         ["java"] => java::java(),
         ["release"] => release::release(),
         ["release", "--profiled"] => release::release_profiled(),
-        ["package"] => package::package(),
-        ["package", binary] => package::package_binary(Path::new(binary)),
+        ["package"] => package::package().map(drop),
+        ["package", binary] => package::package_binary(Path::new(binary)).map(drop),
         ["arm64", options @ ..] => arm64::arm64(options),
         ["windows"] => windows::windows(),
         ["previous"] => previous::RELEASE

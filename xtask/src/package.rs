@@ -18,7 +18,7 @@ use crate::server::{LIBRARY, TOKEN, build_token, build_tools, empty, library_of}
 use crate::tools;
 
 /// Builds the profile-guided binary, and a package of it.
-pub(crate) fn package() -> Outcome<()> {
+pub(crate) fn package() -> Outcome<PathBuf> {
     // The training run needs some of these tools too.
     tools::install_for_package()?;
     package_binary(&build_profiled()?)
@@ -26,7 +26,7 @@ pub(crate) fn package() -> Outcome<()> {
 
 /// Makes a package of a binary that was built, such as a profiled one, and holds it to what users do with it.
 /// The library and `strongroom-token` are compiled only if they are not beside it.
-pub(crate) fn package_binary(built: &Path) -> Outcome<()> {
+pub(crate) fn package_binary(built: &Path) -> Outcome<PathBuf> {
     refuse_test_hooks(built)?;
     tools::install_for_package()?;
     let library = library_of(built).map_or_else(build_library, Ok)?;
@@ -45,7 +45,7 @@ pub(crate) fn package_binary(built: &Path) -> Outcome<()> {
     run(script("check").arg(package).env("PATH", path_with_aws()?))?;
     warn_of_other_sources(built)?;
     println!("{package}");
-    Ok(())
+    Ok(package.into())
 }
 
 /// The documents come from this tree, whichever commit the binary was built from.

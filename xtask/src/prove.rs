@@ -1,6 +1,7 @@
 //! The third tier: tests that need an emulator, a special build or hours. Each part's result is
 //! recorded when it ends, so a later run continues with the stale ones.
 
+mod packaged;
 mod results;
 #[cfg(test)]
 mod tests;
@@ -9,7 +10,7 @@ use std::path::Path;
 use std::time::Instant;
 
 use self::results::{Results, Verdict, checked_out};
-use crate::conform::{self, Marks, Selection};
+use crate::conform::{Marks, Selection};
 use crate::count::Count;
 use crate::counts::Proof;
 use crate::options::{Options, split_names};
@@ -18,8 +19,8 @@ use crate::run::{cargo, run_and_keep, target};
 use crate::suites::{self, Kind, SUITES, Tier};
 use crate::tools::{self, Tool, tool};
 use crate::{
-    Outcome, arm64, bench, bugs, campaign, fuzz, licenses, limit, manual, memcheck, package, queue,
-    release, rust_tests, sim, windows,
+    Outcome, arm64, bench, bugs, campaign, fuzz, licenses, limit, manual, memcheck, queue, release,
+    rust_tests, sim, windows,
 };
 
 /// Tests that try only a sample of their cases unless `STRONGROOM_EXHAUSTIVE` is set.
@@ -145,7 +146,7 @@ fn all_parts() -> Outcome<Vec<Part<'static>>> {
         compiling("licenses", move || licenses::check().map(no_tests)),
         compiling("manual", move || manual::manual().map(no_tests)),
         compiling("release", move || release::release().map(no_tests)),
-        compiling("package", move || package::package().map(no_tests)),
+        compiling("package", move || packaged::build().map(drop).map(no_tests)),
         compiling("arm64", arm64::prove),
         compiling("windows", windows::prove),
         compiling("instructions", || bench::check_budget().map(Proof::from)),
@@ -167,18 +168,25 @@ fn all_parts() -> Outcome<Vec<Part<'static>>> {
     Ok(parts)
 }
 
-/// The long tests of the other tiers run against the debug build, as their neighbours do. This
-/// tier's own suites run against the shipped one.
+/// The long tests of the other tiers run against the debug build, which has more assertions.
+/// Their other tests, and this tier's own suites, run against the package.
 fn suite_parts() -> Outcome<Vec<Part<'static>>> {
     let (files, mut parts) = (suites::test_files()?, Vec::new());
     for suite in SUITES {
         let name = suite.name;
         let shipped = |path: &str| Selection {
             path: path.to_owned(),
-            build: conform::build_dist,
+            build: packaged::programs,
             ..Selection::new(suite, Marks::Any)
         };
         if suite.tier != Tier::Prove {
+            parts.push(suite_part(
+                &format!("packaged/{name}"),
+                Selection {
+                    marks: Marks::NotLong,
+                    ..shipped(suite.path)
+                },
+            ));
             if suite.has_long_tests(&files)? {
                 parts.push(suite_part(
                     &format!("long/{name}"),

@@ -327,7 +327,7 @@ pub(super) fn in_turn(count: usize, round: u64) -> impl Iterator<Item = usize> {
 }
 
 /// Builds the programs that measure whole servers.
-pub(crate) fn build_measuring() -> Outcome<()> {
+fn build_measuring() -> Outcome<()> {
     build_tools(&[
         "strongroom-audit-search",
         "strongroom-hello",

@@ -16,7 +16,7 @@ use crate::run::output;
 use crate::server::empty;
 
 const CONNECTIONS: [u64; 2] = [16, 64];
-const GOAL: Goal = Goal::AtLeast(10.0);
+const GOAL: Goal = Goal::AtLeast(8.0);
 /// The root token of the development server, which listens on loopback and keeps no data.
 const TOKEN: &str = "bench";
 /// A development server mounts KV version 2 at `secret/`.

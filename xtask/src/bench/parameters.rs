@@ -17,12 +17,7 @@ pub(crate) fn measure(lab: &mut Lab) -> Outcome<Vec<Finding>> {
     let many = lab.plan().keys;
     let few = many.div_ceil(10);
     let small = start(lab, "parameters-small", few)?;
-    let body = r#"{"Name":"/rare/0","WithDecryption":true}"#;
-    let ours = Variant::new(
-        "ours",
-        &small,
-        calling("GetParameter", CONNECTIONS, body, &quoted(VALUE)),
-    );
+    let ours = Variant::new("ours", &small, reads());
     let mut findings = compare_with_openbao(lab, "GetParameter", ours, Goal::AtLeast(4.0))?;
     let large = start(lab, "parameters-large", many)?;
     for path in ["/rare", "/load"] {
@@ -42,15 +37,25 @@ pub(crate) fn measure(lab: &mut Lab) -> Outcome<Vec<Finding>> {
 fn start(lab: &Lab, name: &str, count: u64) -> Outcome<Rc<Subject>> {
     let server = lab.start(name, &[])?;
     for (path, count) in [("/rare", RARE), ("/load", count)] {
-        let body = format!(
-            r#"{{"Name":"{path}/${{number}}","Type":"SecureString","Tier":"Intelligent-Tiering","Value":{}}}"#,
-            quoted(VALUE)
-        );
-        calling("PutParameter", CONNECTIONS, &body, "Version")
+        creations(path)
             .with("--calls", count)
             .prepare(&lab.program("strongroom-load"), &server)?;
     }
     Ok(Rc::new(server))
+}
+
+/// Creates numbered parameters below `path`.
+pub(super) fn creations(path: &str) -> Load {
+    let body = format!(
+        r#"{{"Name":"{path}/${{number}}","Type":"SecureString","Tier":"Intelligent-Tiering","Value":{}}}"#,
+        quoted(VALUE)
+    );
+    calling("PutParameter", CONNECTIONS, &body, "Version")
+}
+
+pub(super) fn reads() -> Load {
+    let body = r#"{"Name":"/rare/0","WithDecryption":true}"#;
+    calling("GetParameter", CONNECTIONS, body, &quoted(VALUE))
 }
 
 fn calling(operation: &str, connections: u64, body: &str, expected: &str) -> Load {

@@ -7,13 +7,14 @@ use std::process::Command;
 use std::rc::Rc;
 
 use super::finding::{Finding, Goal};
-use super::lab::{Lab, build_measuring, start_program};
+use super::lab::{Lab, start_program};
 use super::load::{CPU, Load, RATE};
 use super::symmetric::{self, of_base, side_by_side};
-use super::{openbao, pkcs11, tls};
+use super::{openbao, parameters, pkcs11, secrets, tls};
 use crate::Outcome;
 use crate::run::{build_with_flags, cargo, output, run, target};
-use crate::server::{SERVER, building, empty, library_of};
+use crate::server::{SERVER, build_tools, building, empty, library_of};
+use crate::tools::{has_micromamba, install_from_conda_forge};
 
 const CONNECTIONS: [u64; 2] = [16, 64];
 /// What the build that counts is asked: an operation, by how many, for how many seconds. What is called most weighs most.
@@ -32,6 +33,8 @@ const WORK: &[(&str, u64, u64)] = &[
 ];
 /// More keys than the key process caches with the default limit on locked memory.
 const MANY_KEYS: u64 = 10_000;
+/// The number of secrets, and of parameters.
+const VALUES: u64 = 1000;
 /// Values are not counted: the files that processes map have no room for them.
 const WITHOUT_VALUES: &str = "-Cllvm-args=-disable-vp";
 
@@ -63,8 +66,8 @@ pub(crate) fn measure(lab: &mut Lab) -> Outcome<Vec<Finding>> {
 
 /// Builds it, and returns where it is.
 pub(crate) fn build() -> Outcome<PathBuf> {
-    run(Command::new("rustup").args(["component", "add", "llvm-tools"]))?;
-    build_measuring()?;
+    let merger = provide_merger()?;
+    build_tools(&["strongroom-load", "strongroom-pkcs11-times"])?;
     let folder = target()?.join("profiled");
     // Cargo does not look into a profile, and would take what was built by another.
     empty(&folder)?;
@@ -79,7 +82,7 @@ pub(crate) fn build() -> Outcome<PathBuf> {
     dynamic.args(["--bin", "strongroom"]);
     let counter = build_in(&folder.join("counting"), &counting, &mut dynamic)?;
     work(&counter, &folder)?;
-    merge(&counts, &profile)?;
+    merge(&merger, &counts, &profile)?;
     let using = format!("-Cprofile-use={}", profile.display());
     let mut ordered = building();
     if cfg!(all(target_os = "linux", target_arch = "x86_64")) {
@@ -104,7 +107,8 @@ fn build_in(folder: &Path, flags: &[&str], building: &mut Command) -> Outcome<Pa
     Ok(built.join("dist").join("strongroom"))
 }
 
-/// Runs the training load: KMS with and without TLS, and PKCS#11. Other code is optimized for size.
+/// Runs the training load: KMS with and without TLS, secrets, parameters and PKCS#11.
+/// Other code is optimized for size.
 fn work(server: &Path, folder: &Path) -> Outcome<()> {
     let (programs, work) = (target()?.join("dist"), folder.join("work"));
     let program = programs.join("strongroom-load");
@@ -120,12 +124,24 @@ fn work(server: &Path, folder: &Path) -> Outcome<()> {
         .with("--keys", MANY_KEYS)
         .with("--prepared", MANY_KEYS)
         .run(&program, &subject, 2)?;
+    for (creations, reads) in [
+        (
+            secrets::creations("load"),
+            secrets::reads().with("--prepared", VALUES),
+        ),
+        (parameters::creations("/rare"), parameters::reads()),
+    ] {
+        creations
+            .with("--calls", VALUES)
+            .prepare(&program, &subject)?;
+        reads.run(&program, &subject, 2)?;
+    }
     pkcs11::exercise(&programs, &work)?;
     subject.stop()
 }
 
 /// Makes one profile of what every process counted.
-fn merge(counts: &Path, profile: &Path) -> Outcome<()> {
+fn merge(merger: &Path, counts: &Path, profile: &Path) -> Outcome<()> {
     let fault = |error| format!("{}: {error}", counts.display());
     let mut counted = Vec::new();
     for process in fs::read_dir(counts).map_err(fault)? {
@@ -133,13 +149,32 @@ fn merge(counts: &Path, profile: &Path) -> Outcome<()> {
             counted.push(file.map_err(fault)?.path());
         }
     }
-    let libraries = output(Command::new("rustc").args(["--print", "target-libdir"]))?;
-    let tools = Path::new(libraries.trim()).parent();
-    let tools = tools.ok_or("rustc has no libraries")?;
-    let mut merge = Command::new(tools.join("bin").join("llvm-profdata"));
-    run(merge
+    run(Command::new(merger)
         .arg("merge")
         .arg("--output")
         .arg(profile)
         .args(counted))
+}
+
+/// Returns an `llvm-profdata` of the compiler's own version of LLVM, from rustup or conda-forge.
+fn provide_merger() -> Outcome<PathBuf> {
+    const NAME: &str = "llvm-profdata";
+    let libraries = output(Command::new("rustc").args(["--print", "target-libdir"]))?;
+    let of_rustup = Path::new(libraries.trim()).with_file_name("bin").join(NAME);
+    if of_rustup.exists() {
+        return Ok(of_rustup);
+    }
+    if !has_micromamba() {
+        run(Command::new("rustup").args(["component", "add", "llvm-tools"]))?;
+        return Ok(of_rustup);
+    }
+    let versions = output(Command::new("rustc").arg("-vV"))?;
+    let version = versions
+        .lines()
+        .find_map(|line| line.strip_prefix("LLVM version: "));
+    let package = (
+        "llvm-tools",
+        version.ok_or("rustc does not name its version of LLVM")?,
+    );
+    Ok(install_from_conda_forge(&[package], [NAME, "--version"])?.join(NAME))
 }

@@ -12,7 +12,7 @@ use crate::parts::Part;
 use crate::run::{output, root};
 
 /// Follows the commit if the tree has uncommitted changes. Such a result is always stale.
-const MODIFIED: &str = "+modified";
+pub(super) const MODIFIED: &str = "+modified";
 
 /// How a part ended.
 #[derive(Clone, Copy)]

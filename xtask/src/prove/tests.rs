@@ -30,6 +30,7 @@ fn parts_and_groups_are_selected_by_name() {
     for (group, member) in [
         ("suites", "suites/table"),
         ("long", "suites/long/console"),
+        ("packaged", "suites/packaged/quick"),
         ("nodes-long", "suites/nodes-long/test_histories.py"),
         ("bugs", "bugs/kms"),
     ] {
