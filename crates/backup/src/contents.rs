@@ -2,6 +2,7 @@
 //! authenticated. Errors are texts with their remedy.
 
 mod checker;
+mod pace;
 mod survey;
 
 use std::collections::BTreeSet;

@@ -25,6 +25,9 @@ pub(crate) fn measure(lab: &mut Lab) -> Outcome<Vec<Finding>> {
         let addresses = site.configure("a")?;
         let server = Rc::new(site.wait_until_ready(site.spawn("a")?, &addresses)?);
         site.wait_for_status("a", "\"name\": \"journal-")?;
+        // A start also reads the store once, and warms its caches. Neither belongs to the read-back.
+        site.wait_for_status("a", "\"surveyed\": true")?;
+        lab.run(&Variant::new("warm-up", &server, load.clone()), round)?;
         during.push(lab.run(&Variant::new("during", &server, load.clone()), round)?);
         if output(&mut site.command("a", &["status", "--json"]))?.contains(CHECKED) {
             return Err("the read-back ended too soon; pass more --keys or fewer --seconds".into());

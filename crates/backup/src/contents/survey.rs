@@ -6,6 +6,7 @@ use std::io::Read;
 use strongroom_base::UnixMillis;
 use strongroom_hsm_api::anchor::Position;
 
+use super::pace::{Pace, Paced};
 use crate::journal::archive::Archive;
 use crate::journal::fault::{Fault, Flaw};
 use crate::journal::file::{JournalFile, peek};
@@ -48,6 +49,7 @@ pub(crate) struct Survey {
     pub(crate) faults: Vec<Fault>,
     pub(crate) files_read: u64,
     pub(crate) bytes_read: u64,
+    pace: Option<Pace>,
 }
 
 /// The snapshots of sound backups, by the journal file that they name.
@@ -61,8 +63,10 @@ impl Survey {
         verified: Option<&str>,
     ) -> Result<Self, Fault> {
         let (mut backups, mut attempts) = (archive.backups().map_err(Fault::Target)?, 1);
+        // These are the server's own checks. A further attempt hurries, so that it overtakes retention.
+        let mut pace = matches!(scope, Scope::LatestChain | Scope::LatestBackup).then(Pace::start);
         loop {
-            let survey = Self::read(archive, &backups, scope, verified);
+            let survey = Self::read(archive, &backups, scope, verified, pace.take());
             if attempts == ATTEMPTS_MAX
                 || survey.as_ref().is_ok_and(|found| found.faults.is_empty())
             {
@@ -87,8 +91,13 @@ impl Survey {
         backups: &[Name],
         scope: Scope,
         verified: Option<&str>,
+        pace: Option<Pace>,
     ) -> Result<Self, Fault> {
-        let (mut survey, mut bases) = (Self::default(), Bases::new());
+        let mut survey = Self {
+            pace,
+            ..Self::default()
+        };
+        let mut bases = Bases::new();
         for name in backups.iter().rev() {
             let read = Self::base_of(archive, name).and_then(|base| {
                 if scope != Scope::Journal && verified != Some(name.as_str()) {
@@ -206,7 +215,8 @@ impl Survey {
     }
 
     fn counting<T>(&mut self, source: impl Read, read: impl FnOnce(&mut dyn Read) -> T) -> T {
-        let mut source = source.take(u64::MAX);
+        let pace = self.pace.as_mut();
+        let mut source = Paced { source, pace }.take(u64::MAX);
         let result = read(&mut source);
         self.files_read += 1;
         self.bytes_read += u64::MAX - source.limit();
