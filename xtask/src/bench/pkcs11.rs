@@ -130,8 +130,8 @@ pub(super) fn compare(lab: &mut Lab, server: &Path, library: PathBuf) -> Outcome
 }
 
 /// Runs every operation once on the HSM of the development server in `folder`, without measuring.
-pub(super) fn exercise(programs: &Path, folder: &Path) -> Outcome<()> {
-    let module = Module::of_server(folder, programs.join(LIBRARY));
+pub(super) fn exercise(programs: &Path, library: PathBuf, folder: &Path) -> Outcome<()> {
+    let module = Module::of_server(folder, library);
     let command = |what| module.command_of(&programs.join(TIMES), what);
     output(command("prepare").args(["--objects", &OBJECTS.to_string()]))?;
     output(command("module").args(["--seconds", "2"])).map(drop)

@@ -41,6 +41,10 @@ const WITHOUT_VALUES: &str = "-Cllvm-args=-disable-vp";
 /// When each function was first called is noted, too.
 const WITH_ORDER: &str = "-Cllvm-args=-pgo-temporal-instrumentation";
 
+/// Counters are inserted before link-time optimization, so it would only lengthen the first build.
+/// Another Cargo profile would change the names of the functions.
+const WITHOUT_LTO: &[&str] = &["-Clto=off", "-Clinker-plugin-lto=no"];
+
 /// What is gained by compiling the server for what it does (`cargo xtask release --profiled`).
 pub(crate) fn measure(lab: &mut Lab) -> Outcome<Vec<Finding>> {
     let program = build()?;
@@ -69,19 +73,24 @@ pub(crate) fn build() -> Outcome<PathBuf> {
     let merger = provide_merger()?;
     build_tools(&["strongroom-load", "strongroom-pkcs11-times"])?;
     let folder = target()?.join("profiled");
-    // Cargo does not look into a profile, and would take what was built by another.
-    empty(&folder)?;
     let (counts, profile) = (folder.join("counts"), folder.join("profile"));
+    empty(&counts)?;
+    // Cargo does not notice that a profile has changed.
+    empty(&folder.join("binary"))?;
     // Each process maps a file of its own when it starts (%c, %p): the key process can open none later.
     let counting = format!("-Cprofile-generate={}/%c%p", counts.display());
     let relocated = "-Cllvm-args=-runtime-counter-relocation";
-    let counting = [counting.as_str(), relocated, WITHOUT_VALUES, WITH_ORDER];
+    let counting = [
+        &[counting.as_str(), relocated, WITHOUT_VALUES, WITH_ORDER],
+        WITHOUT_LTO,
+    ]
+    .concat();
     // Instrumentation keeps unused functions of `nix`, whose versioned symbols the static C library lacks.
     let mut dynamic = cargo();
     dynamic.args(["build", "--profile=dist", "--locked", "--package", SERVER]);
     dynamic.args(["--bin", "strongroom"]);
     let counter = build_in(&folder.join("counting"), &counting, &mut dynamic)?;
-    work(&counter, &folder)?;
+    work(&counter, &folder.join("training"))?;
     merge(&merger, &counts, &profile)?;
     let using = format!("-Cprofile-use={}", profile.display());
     let mut ordered = building();
@@ -112,6 +121,7 @@ fn build_in(folder: &Path, flags: &[&str], building: &mut Command) -> Outcome<Pa
 fn work(server: &Path, folder: &Path) -> Outcome<()> {
     let (programs, work) = (target()?.join("dist"), folder.join("work"));
     let program = programs.join("strongroom-load");
+    empty(folder)?;
     tls::certify(folder)?;
     let production = tls::serve_program(server, folder, "tls")?;
     Load::new("Encrypt", 16).run(&program, &production, 4)?;
@@ -136,7 +146,8 @@ fn work(server: &Path, folder: &Path) -> Outcome<()> {
             .prepare(&program, &subject)?;
         reads.run(&program, &subject, 2)?;
     }
-    pkcs11::exercise(&programs, &work)?;
+    let library = library_of(server).ok_or("the build produced no PKCS#11 library")?;
+    pkcs11::exercise(&programs, library, &work)?;
     subject.stop()
 }
 
