@@ -14,7 +14,7 @@ def restart_with(node: Node, **backup: str) -> None:
     node.settings["backup"] |= backup
     node.configure()
     node.start()
-    wait(node, lambda: node.status()["backup"]["last"]["target"] == backup["folder"])
+    wait(node, lambda: (node.status()["backup"]["last"] or {}).get("target") == backup["folder"])
 
 
 @pytest.mark.parametrize("mode", ["required", pytest.param("off", marks=pytest.mark.long)])
