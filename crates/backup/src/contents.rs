@@ -214,7 +214,7 @@ impl Contents {
     }
 
     fn add(&mut self, archive: &Archive, scope: Scope) -> Result<(), Fault> {
-        let survey = Survey::of(archive, scope, None)?;
+        let survey = Survey::of(archive, scope, None, None)?;
         let backups = survey.backups.iter().rev().map(|name| StoredBackup {
             name: name.as_str().to_owned(),
             time: iso8601(name.time()),

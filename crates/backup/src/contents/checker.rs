@@ -10,6 +10,7 @@ use strongroom_core::runner::{Backoff, Next, Worker};
 use strongroom_core::storage::journal::Moment;
 use strongroom_health::{Condition, Finding};
 
+use super::pace::Pace;
 use super::survey::{Scope, Survey};
 use crate::detached::detach;
 use crate::journal::archive::Archive;
@@ -158,7 +159,7 @@ impl Worker for Checker {
             }
             Some(stored) => {
                 if let Some(occasion) = self.occasion(&stored).await {
-                    self.last = Some(self.check(stored, occasion).await);
+                    self.last = self.check(stored, occasion).await;
                 }
             }
         }
@@ -197,10 +198,16 @@ impl Checker {
         }
     }
 
-    async fn check(&mut self, stored: Stored, occasion: Occasion) -> Pass {
+    /// Reports nothing if the server has meanwhile stopped writing this history.
+    async fn check(&mut self, stored: Stored, occasion: Occasion) -> Option<Pass> {
         let (archive, clock) = (&stored.archive, &*self.backups.site.env.clock);
         self.backups.locate_target().await;
-        let sound = match self.survey(&stored, occasion).await {
+        let listed = Moment::now(clock);
+        let survey = self.survey(&stored, occasion).await;
+        if self.backups.last_stored()?.archive.series != archive.series {
+            return None;
+        }
+        let sound = match survey {
             Ok(survey) => {
                 let is_sound = stored.is_reached_by(&survey);
                 let mut read_back = stored.judge(&survey, clock.now());
@@ -233,12 +240,12 @@ impl Checker {
             Moment::now(clock),
             sound.and_then(|mut survey| survey.ranges.pop()),
         );
-        Pass {
+        Some(Pass {
             stored,
             ended,
             pause,
-            chain: range.map(|((first, _), _)| (first, ended)),
-        }
+            chain: range.map(|((first, _), _)| (first, listed)),
+        })
     }
 
     async fn survey(&self, stored: &Stored, occasion: Occasion) -> Result<Survey, Fault> {
@@ -249,10 +256,17 @@ impl Checker {
             .backup
             .clone()
             .filter(|_| occasion == Occasion::NewBackup);
+        // An alarm must not outlast its cause.
+        let is_routine = self.backups.report().read_back.finding.is_none();
         let read = move |archive: &Archive| {
             // On Linux this concerns only the calling thread, which ends with the survey.
             let _lowered = setpriority_process(None, NICENESS);
-            Survey::of(archive, scope, verified.as_deref())
+            Survey::of(
+                archive,
+                scope,
+                verified.as_deref(),
+                is_routine.then(Pace::start),
+            )
         };
         let mut survey = stored.archive.run(read).await?;
         // The proof of the last file covers the digests of all before it.

@@ -17,16 +17,21 @@ const PAUSE_FACTOR: u32 = 24;
 /// A bucket may close a connection that is idle for long.
 const PAUSE_MAX: Duration = Duration::from_secs(1);
 
+/// Limits the sum of the pauses, because they delay the discovery of damage.
+const DELAY_MAX: Duration = Duration::from_mins(1);
+
 /// The account of one thread.
-pub(super) struct Pace {
+pub(crate) struct Pace {
     /// The thread's processor time that needs no further pause.
     settled: Duration,
+    delay_left: Duration,
 }
 
 impl Pace {
     pub(super) fn start() -> Self {
         Self {
             settled: thread_time() + ALLOWANCE,
+            delay_left: DELAY_MAX,
         }
     }
 
@@ -35,7 +40,9 @@ impl Pace {
             .checked_sub(self.settled)
             .filter(|used| *used >= SLICE)?;
         self.settled = thread_time;
-        Some((used * PAUSE_FACTOR).min(PAUSE_MAX))
+        let pause = (used * PAUSE_FACTOR).min(PAUSE_MAX).min(self.delay_left);
+        self.delay_left = self.delay_left.saturating_sub(pause);
+        Some(pause)
     }
 }
 
@@ -74,11 +81,21 @@ mod tests {
 
     #[test]
     fn work_beyond_the_allowance_earns_one_bounded_pause() {
-        let mut pace = Pace { settled: ALLOWANCE };
+        let mut pace = Pace {
+            settled: ALLOWANCE,
+            delay_left: DELAY_MAX,
+        };
         let pauses = [150_000, 200_600, 202_000, 202_900, 203_000, 900_000].map(|micros| {
             pace.pause_at(Duration::from_micros(micros))
                 .map(|pause| pause.as_millis())
         });
         assert_eq!(pauses, [None, None, Some(48), None, Some(24), Some(1000)]);
+    }
+
+    #[test]
+    fn a_large_store_is_delayed_by_at_most_a_minute() {
+        let mut pace = Pace::start();
+        let pauses = (0..100_000).filter_map(|slices| pace.pause_at(SLICE * slices));
+        assert_eq!(pauses.sum::<Duration>(), Duration::from_mins(1));
     }
 }

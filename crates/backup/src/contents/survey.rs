@@ -57,14 +57,14 @@ type Bases = BTreeMap<u64, Position>;
 
 impl Survey {
     /// Reads only the beginning of the `verified` backup. Fails only if the target cannot be read.
+    /// `pace` applies until the first fault.
     pub(crate) fn of(
         archive: &Archive,
         scope: Scope,
         verified: Option<&str>,
+        mut pace: Option<Pace>,
     ) -> Result<Self, Fault> {
         let (mut backups, mut attempts) = (archive.backups().map_err(Fault::Target)?, 1);
-        // These are the server's own checks. A further attempt hurries, so that it overtakes retention.
-        let mut pace = matches!(scope, Scope::LatestChain | Scope::LatestBackup).then(Pace::start);
         loop {
             let survey = Self::read(archive, &backups, scope, verified, pace.take());
             if attempts == ATTEMPTS_MAX
@@ -215,7 +215,7 @@ impl Survey {
     }
 
     fn counting<T>(&mut self, source: impl Read, read: impl FnOnce(&mut dyn Read) -> T) -> T {
-        let pace = self.pace.as_mut();
+        let pace = self.pace.as_mut().filter(|_| self.faults.is_empty());
         let mut source = Paced { source, pace }.take(u64::MAX);
         let result = read(&mut source);
         self.files_read += 1;
