@@ -89,6 +89,8 @@ pub(crate) fn build() -> Outcome<PathBuf> {
     let mut dynamic = cargo();
     dynamic.args(["build", "--profile=dist", "--locked", "--package", SERVER]);
     dynamic.args(["--bin", "strongroom"]);
+    // Otherwise every commit would compile it again.
+    dynamic.env("STRONGROOM_COMMIT", "instrumented build");
     let counter = build_in(&folder.join("counting"), &counting, &mut dynamic)?;
     work(&counter, &folder.join("training"))?;
     merge(&merger, &counts, &profile)?;
