@@ -89,6 +89,8 @@ enum Occasion {
 pub struct Checker {
     backups: Arc<Backups>,
     is_new: bool,
+    /// Whether the target has failed, or lacked a file, since the last pass.
+    has_doubt: bool,
     last: Option<Pass>,
     backoff: Backoff,
 }
@@ -100,6 +102,7 @@ impl Backups {
         Some(Checker {
             backups: Arc::clone(self),
             is_new: true,
+            has_doubt: false,
             last: None,
             backoff: Backoff::default(),
         })
@@ -156,10 +159,12 @@ impl Worker for Checker {
             // The writer reports the outage, which a read-back follows.
             Some(_) if self.backups.report().failure.is_some() => {
                 (self.last, self.backups.report().read_back.finding) = (None, None);
+                self.has_doubt = true;
             }
             Some(stored) => {
                 if let Some(occasion) = self.occasion(&stored).await {
                     self.last = self.check(stored, occasion).await;
+                    self.has_doubt = false;
                 }
             }
         }
@@ -191,7 +196,8 @@ impl Checker {
                 let is_complete = extent.is_ok_and(|extent| {
                     extent.reaches(extent.numbers.last().map_or(file, |last| file.max(*last)))
                 });
-                (!is_complete).then_some(Occasion::Schedule)
+                self.has_doubt = !is_complete;
+                self.has_doubt.then_some(Occasion::Schedule)
             }
             (None, _) if last.stored.full_file != stored.full_file => Some(Occasion::Bridge),
             _ => None,
@@ -252,12 +258,12 @@ impl Checker {
         let scope = stored
             .file
             .map_or(Scope::LatestBackup, |_| Scope::LatestChain);
+        // After any sign of trouble, a pass reads everything, and at full speed.
+        let is_routine = !self.has_doubt && self.backups.report().read_back.finding.is_none();
         let verified = stored
             .backup
             .clone()
-            .filter(|_| occasion == Occasion::NewBackup);
-        // An alarm must not outlast its cause.
-        let is_routine = self.backups.report().read_back.finding.is_none();
+            .filter(|_| is_routine && occasion == Occasion::NewBackup);
         let read = move |archive: &Archive| {
             // On Linux this concerns only the calling thread, which ends with the survey.
             let _lowered = setpriority_process(None, NICENESS);
