@@ -251,3 +251,13 @@ def test_a_bad_end_of_an_earlier_history_does_not_stop_a_promotion(site: Site, t
     spoil(last, "empty")
     standby.command("promote", "--yes")
     assert new_key(standby) in keys(standby)
+
+
+def test_a_wholly_unreadable_journal_is_not_called_a_conflict(site: Site) -> None:
+    node = site.begin(site.single("a"))
+    destroy(node)
+    for file in site.files():
+        file.write_bytes(b"")
+    refusal = recover(node, status=1)
+    assert f"no journal of {site.target} can be read" in refusal
+    assert "lacks all later keys" in refusal

@@ -145,6 +145,12 @@ pub(crate) fn choose(request: &Request<'_>) -> Result<Option<Archive>, String> {
             .map(|end| Some(end.archive.clone()))
             .ok_or_else(undecided);
     }
+    if legible.clone().next().is_none() {
+        return Err(format!(
+            "no journal of {target} can be read:{listing}\n  only if that cannot be repaired, \
+             restore one backup file, which lacks all later keys"
+        ));
+    }
     let newest = legible
         .clone()
         .rfind(|end| end.link.content != Content::End)

@@ -142,7 +142,9 @@ impl Target for FolderTarget {
                 "free space there: the disk needs room for one backup more than `keep`"
             }
             ErrorKind::ReadOnlyFilesystem => READ_ONLY_REMEDY,
-            ErrorKind::PermissionDenied => "let the server's user read and write the folder",
+            ErrorKind::PermissionDenied => {
+                "let the server's user enter the folder's parents, and own all that is in it (chown -R)"
+            }
             ErrorKind::NotFound | ErrorKind::NotADirectory => {
                 "mount its disk, or create the folder for the server's user"
             }

@@ -199,7 +199,7 @@ pub(crate) fn target(
     let config = server.config().map(config::read).transpose()?;
     match config.and_then(|config| Some((config.backup?, config.data))) {
         Some((table, data)) => table.source(&data, env),
-        None => Err("no backup target is configured\n  pass --config with a [backup] table".into()),
+        None => Err("no backup target is configured\n  put the server's settings back, or pass --config with a [backup] table".into()),
     }
 }
 
