@@ -29,7 +29,7 @@ pub(crate) fn package() -> Outcome<PathBuf> {
 pub(crate) fn package_binary(built: &Path) -> Outcome<PathBuf> {
     refuse_test_hooks(built)?;
     tools::install_for_package()?;
-    let library = library_of(built).map_or_else(build_library, Ok)?;
+    let library = library_of(built).or_else(|_| build_library())?;
     let token = Some(built.with_file_name(TOKEN)).filter(|token| token.is_file());
     let token = token.map_or_else(build_token, Ok)?;
     let folder = target()?.join("package");

@@ -54,7 +54,7 @@ fn try_and_lay_out(built: &Path) -> Outcome<()> {
     let programs = Programs {
         triple: host()?,
         server: built.to_owned(),
-        library: library_of(built).ok_or("the build produced no PKCS#11 library")?,
+        library: library_of(built)?,
         token: build_token()?,
     };
     let binary = write_context(&programs, &container)?;

@@ -181,12 +181,15 @@ pub(crate) fn build_token() -> Outcome<PathBuf> {
 }
 
 /// The PKCS#11 library that was built or laid out with `binary`.
-pub(crate) fn library_of(binary: &Path) -> Option<PathBuf> {
+pub(crate) fn library_of(binary: &Path) -> Outcome<PathBuf> {
     let places = [
         binary.with_file_name("deps").join(LIBRARY),
         binary.with_file_name(LIBRARY),
     ];
-    places.into_iter().find(|place| place.is_file())
+    places
+        .into_iter()
+        .find(|place| place.is_file())
+        .ok_or_else(|| "the build produced no PKCS#11 library".to_owned())
 }
 
 /// What `processes` have in memory, in KiB; code that several map counts for each.

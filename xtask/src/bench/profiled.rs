@@ -63,7 +63,7 @@ pub(crate) fn measure(lab: &mut Lab) -> Outcome<Vec<Finding>> {
     findings.extend(symmetric::compare(lab, &profiled)?);
     findings.extend(symmetric::compare_latencies(lab, &profiled)?);
     findings.extend(openbao::compare(lab, &profiled)?);
-    let library = library_of(&program).ok_or("the build produced no PKCS#11 library")?;
+    let library = library_of(&program)?;
     findings.extend(pkcs11::compare(lab, &program, library)?);
     Ok(findings)
 }
@@ -148,7 +148,7 @@ fn work(server: &Path, folder: &Path) -> Outcome<()> {
             .prepare(&program, &subject)?;
         reads.run(&program, &subject, 2)?;
     }
-    let library = library_of(server).ok_or("the build produced no PKCS#11 library")?;
+    let library = library_of(server)?;
     pkcs11::exercise(&programs, library, &work)?;
     subject.stop()
 }
