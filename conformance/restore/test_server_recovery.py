@@ -257,7 +257,7 @@ def test_a_wholly_unreadable_journal_is_not_called_a_conflict(site: Site) -> Non
     node = site.begin(site.single("a"))
     destroy(node)
     for file in site.files():
-        file.write_bytes(b"")
+        spoil(file, "empty")
     refusal = recover(node, status=1)
     assert f"no journal of {site.target} can be read" in refusal
     assert "lacks all later keys" in refusal
