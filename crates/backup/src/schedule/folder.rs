@@ -143,7 +143,8 @@ impl Target for FolderTarget {
             }
             ErrorKind::ReadOnlyFilesystem => READ_ONLY_REMEDY,
             ErrorKind::PermissionDenied => {
-                "let the server's user enter the folder's parents, and own all that is in it (chown -R)"
+                "let the server's user read and write the folder and its contents (chown -R), \
+                 and enter its parents"
             }
             ErrorKind::NotFound | ErrorKind::NotADirectory => {
                 "mount its disk, or create the folder for the server's user"
