@@ -36,7 +36,8 @@ def test_macs_verify(kms, key_of, spec):
         assert (reply["KeyId"], reply["MacValid"], reply["MacAlgorithm"]) == (key, True, algorithm_of(spec))
         for other in [made[:-1], made + b"\0", bytes([made[0] ^ 1]) + made[1:], b"x", made * 2]:
             refused(kms.verify_mac, "KMSInvalidMacException", "", Message=message, Mac=other, **arguments)
-        refused(kms.verify_mac, "KMSInvalidMacException", "", Message=message[:-1] + b"!", Mac=made, **arguments)
+        changed = message[:-1] + bytes([message[-1] ^ 1])
+        refused(kms.verify_mac, "KMSInvalidMacException", "", Message=changed, Mac=made, **arguments)
 
 
 @pytest.mark.parametrize("spec", specs.HMAC)

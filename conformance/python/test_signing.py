@@ -80,7 +80,7 @@ def test_ed25519(kms, key_of):
         count(algorithm, "ours, judged by cryptography", "RAW")
         verifies(kms, key, algorithm, message, signature)
         assert signature == sign(kms, key, algorithm, message, "RAW")
-        no_signature(kms, key, algorithm, b"!" + message[1:], signature)
+        no_signature(kms, key, algorithm, bytes([message[0] ^ 1]) + message[1:], signature)
 
 
 def test_ed25519ph_signs_a_message_and_its_pre_hash_alike(kms, key_of):

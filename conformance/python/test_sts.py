@@ -211,7 +211,7 @@ def test_tokens_of_an_identity_provider_need_no_signature(iam, account):
         (identity_provider.token(exp=now - 301), "ExpiredTokenException", None),
         (identity_provider.token(nbf=now + 600), "IDPRejectedClaim", None),
         (identity_provider.token(algorithm="none"), "InvalidIdentityToken", None),
-        (identity_provider.token()[:-4] + "AAAA", "InvalidIdentityToken", None),
+        (identity_provider.token()[:-16] + "A" * 16, "InvalidIdentityToken", None),
         (identity_provider.token(iss="https://other.example.com"), "InvalidIdentityToken", None),
     ]
     for token, code, text in rows:
