@@ -137,8 +137,9 @@ def test_no_key_serves_both_a_slot_and_an_account(faulty: FaultyToken, own_serve
         KeyId=adopt_pair(store, "release", "RSA_2048"), Message=b"data", SigningAlgorithm="RSASSA_PSS_SHA_256"
     )
     server.test("existing")
-    faulty.tool("--keygen --sensitive --key-type AES:32 --label known")
-    server.test("existing")
+    if faulty.has_aes:
+        faulty.tool("--keygen --sensitive --key-type AES:32 --label known")
+        server.test("existing")
 
 
 def test_a_symmetric_key_must_be_suitable_and_stay_the_same(

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator
 
 import pytest
 from machines import Machine, Network, package_under_test
-from previous_release import Release
+from previous_release import RELEASES, Release
 
 
 @pytest.fixture(scope="session")
@@ -17,7 +17,9 @@ def package(tmp_path_factory: pytest.TempPathFactory) -> pathlib.Path:
 @pytest.fixture(scope="session")
 def old_package(tmp_path_factory: pytest.TempPathFactory) -> Callable[[Release], pathlib.Path]:
     """Builds the package of an earlier release once, in a folder with its sources."""
-    return functools.cache(lambda release: release.build_package(tmp_path_factory.mktemp("old")))
+    # A folder that appears during a test is removed with that test.
+    folders = {release: tmp_path_factory.mktemp("old") for release in RELEASES}
+    return functools.cache(lambda release: release.build_package(folders[release]))
 
 
 @pytest.fixture
