@@ -1,12 +1,11 @@
 //! The bug bank: faults that are planted on purpose, as patches in `bugs/`, each with the test that must fail once it is
-//! in. Works on copies of the tree, each with a target folder of its own: never changes the files it was started from.
+//! in. Works on a copy of the tree, with a target folder of its own: never changes the files it was started from.
 //!
 //! A patch begins with two lines: `Fault: what is wrong` and `Caught by: PACKAGE BINARY TEST`, where the binary is `lib`
 //! or the name of an integration test. `Caught by: conformance FILE TEST` names a Python test with a history checker.
 
 mod copy;
 
-use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -16,7 +15,6 @@ use std::time::Instant;
 use crate::Outcome;
 use crate::count::Count;
 use crate::counts::{Counts, Proof};
-use crate::lanes;
 use crate::run::{output, root};
 
 use copy::{Copy, Ended};
@@ -85,15 +83,7 @@ pub(crate) fn run_bank(only: Option<&str>) -> Outcome<()> {
 pub(crate) fn plant(only: Option<&str>) -> Outcome<Proof> {
     let begun = Instant::now();
     let bugs = bank(only)?;
-    let mut packages: Vec<&[Bug]> = bugs
-        .chunk_by(|one, other| one.caught_by.package == other.caught_by.package)
-        .collect();
-    // The longest first: then nothing runs alone for long.
-    packages.sort_by_key(|bugs| Reverse(bugs.len()));
-    let mut count = Count::default();
-    for planted in lanes::run_beside_each_other(packages, plant_in_package)? {
-        count.add(planted?);
-    }
+    let count = plant_each(&bugs)?;
     let (caught, escaped) = (count.passed, count.failed);
     let (planted, seconds) = (caught + escaped, begun.elapsed().as_secs());
     println!("bug bank: caught {caught}/{planted} in {seconds} s");
@@ -104,9 +94,9 @@ pub(crate) fn plant(only: Option<&str>) -> Outcome<Proof> {
     })
 }
 
-/// Plants `bugs`, whose tests are those of one package, one after another.
-fn plant_in_package(lane: usize, bugs: &[Bug]) -> Outcome<Count> {
-    let copy = Copy::make(lane)?;
+/// Plants `bugs` one after another. A second copy would compile every crate again.
+fn plant_each(bugs: &[Bug]) -> Outcome<Count> {
+    let copy = Copy::make()?;
     // A test that fails without its fault, too, catches nothing.
     for bug in bugs {
         let ended = copy.test(&bug.caught_by)?;

@@ -1,10 +1,9 @@
 //! Runs cargo for another platform, and provides that platform's standard library.
 
-use std::path::Path;
 use std::process::Command;
 
 use crate::Outcome;
-use crate::run::{cargo, output, root, run, target};
+use crate::run::{cargo, root, run, standard_library, target};
 
 /// Returns `cargo SUBCOMMAND --locked --target TRIPLE`, which writes to `target/TRIPLE/PROFILE`.
 /// The caller provides the C compiler and the linker.
@@ -17,9 +16,7 @@ pub(crate) fn cargo_for(subcommand: &str, triple: &str) -> Outcome<Command> {
 }
 
 fn install_standard_library(triple: &str) -> Outcome<()> {
-    let mut rustc = Command::new("rustc");
-    rustc.args(["--print", "target-libdir", "--target", triple]);
-    if Path::new(output(rustc.current_dir(root()))?.trim()).is_dir() {
+    if standard_library(triple)?.is_dir() {
         return Ok(());
     }
     let mut rustup = Command::new("rustup");

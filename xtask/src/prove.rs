@@ -19,7 +19,7 @@ use crate::run::{cargo, run_and_keep, target};
 use crate::suites::{self, Kind, SUITES, Tier};
 use crate::tools::{self, Tool, tool};
 use crate::{
-    Outcome, arm64, bench, bugs, campaign, fuzz, licenses, limit, manual, memcheck, queue, release,
+    Outcome, arm64, bench, bugs, campaign, fuzz, licenses, limit, manual, memcheck, queue,
     rust_tests, sim, windows,
 };
 
@@ -134,10 +134,10 @@ fn all_parts() -> Outcome<Vec<Part<'static>>> {
         with_debug_build("corruption", run_sampled_tests_in_full),
         with_debug_build("campaigns", campaign::run_all),
         with_debug_build("sim", sim::run_for_proof),
-        with_debug_build("disasters", || {
+        compiling("disasters", || {
             sim::run_disasters_for_proof(100_000, 19_500, 8)
         }),
-        with_debug_build("disasters-deep", || {
+        compiling("disasters-deep", || {
             sim::run_disasters_for_proof(200_000, 500, 40)
         }),
         with_debug_build("hsm-sim", sim::run_hsms_for_proof),
@@ -145,14 +145,12 @@ fn all_parts() -> Outcome<Vec<Part<'static>>> {
         with_debug_build("cargo-test", run_plain_cargo_test),
         compiling("licenses", move || licenses::check().map(no_tests)),
         compiling("manual", move || manual::manual().map(no_tests)),
-        compiling("release", move || release::release().map(no_tests)),
+        compiling("release", move || packaged::check_image().map(no_tests)),
         compiling("package", move || packaged::build().map(drop).map(no_tests)),
         compiling("arm64", arm64::prove),
         compiling("windows", windows::prove),
         compiling("instructions", || bench::check_budget().map(Proof::from)),
-        compiling("growth", move || {
-            bench::bench(&["growth", "--seconds", "2", "--keys", "50000"]).map(no_tests)
-        }),
+        compiling("growth", move || packaged::measure_growth().map(no_tests)),
         compiling("fuzz", || {
             tools::install(&[CXX]).and_then(|()| fuzz::run_all())
         }),
@@ -160,7 +158,7 @@ fn all_parts() -> Outcome<Vec<Part<'static>>> {
     for area in bugs::areas()? {
         parts.push(compiling(&format!("bugs/{area}"), move || {
             tools::install(&suites::programs_of_ci())?;
-            // The copies of the tree take their compiled dependencies from this build.
+            // The copy of the tree takes its compiled dependencies from this build.
             rust_tests::build()?;
             bugs::plant(Some(&area))
         }));

@@ -46,7 +46,8 @@ pub(crate) fn release_profiled() -> Outcome<()> {
     try_and_lay_out(&build_profiled()?)
 }
 
-fn try_and_lay_out(built: &Path) -> Outcome<()> {
+/// Runs `built` as a container would, and writes the build context of the images.
+pub(crate) fn try_and_lay_out(built: &Path) -> Outcome<()> {
     refuse_test_hooks(built)?;
     let target = target()?;
     let figures = try_alone(built, &target.join("alone"))?;

@@ -58,10 +58,25 @@ pub(crate) fn build_with_flags(
 
 /// Returns the target triple of this machine.
 pub(crate) fn host() -> Outcome<String> {
-    let told = output(Command::new("rustc").arg("-vV").current_dir(root()))?;
-    let line = told.lines().find_map(|line| line.strip_prefix("host: "));
-    line.map(str::to_owned)
-        .ok_or_else(|| "rustc does not tell its host".to_owned())
+    compiler_detail("host")
+}
+
+/// Returns a value that `rustc -vV` prints, such as "LLVM version".
+pub(crate) fn compiler_detail(name: &str) -> Outcome<String> {
+    let printed = output(Command::new("rustc").arg("-vV").current_dir(root()))?;
+    let value = printed
+        .lines()
+        .find_map(|line| line.strip_prefix(name)?.strip_prefix(": "));
+    value
+        .map(str::to_owned)
+        .ok_or_else(|| format!("rustc does not print its {name}"))
+}
+
+/// Returns the folder of Rust's standard library for `triple`. It need not exist.
+pub(crate) fn standard_library(triple: &str) -> Outcome<PathBuf> {
+    let mut rustc = Command::new("rustc");
+    rustc.args(["--print", "target-libdir", "--target", triple]);
+    Ok(output(rustc.current_dir(root()))?.trim().into())
 }
 
 /// Runs `command` and fails unless it succeeds.

@@ -75,6 +75,9 @@ pub(crate) fn run_hsms_for_proof() -> Outcome<Proof> {
 /// Runs so many histories of disasters, from the seed `first` on.
 pub(crate) fn run_disasters_for_proof(first: u64, histories: u64, steps: u64) -> Outcome<Proof> {
     let mut command = disasters_command(steps);
+    // Optimizing takes less time than it saves here, and keeps the assertions.
+    command.env("CARGO_PROFILE_DEV_OPT_LEVEL", "1");
+    command.env("CARGO_INCREMENTAL", "0");
     command.env("STRONGROOM_SIM_SEED", first.to_string());
     command.env("STRONGROOM_SIM_HISTORIES", histories.to_string());
     let (printed, succeeded) = run_and_keep(&mut command)?;

@@ -12,7 +12,7 @@ use super::load::{CPU, Load, RATE};
 use super::symmetric::{self, of_base, side_by_side};
 use super::{openbao, parameters, pkcs11, secrets, tls};
 use crate::Outcome;
-use crate::run::{build_with_flags, cargo, output, run, target};
+use crate::run::{build_with_flags, cargo, compiler_detail, host, run, standard_library, target};
 use crate::server::{SERVER, build_tools, building, empty, library_of};
 use crate::tools::{has_micromamba, install_from_conda_forge};
 
@@ -172,8 +172,7 @@ fn merge(merger: &Path, counts: &Path, profile: &Path) -> Outcome<()> {
 /// Returns an `llvm-profdata` of the compiler's own version of LLVM, from rustup or conda-forge.
 fn provide_merger() -> Outcome<PathBuf> {
     const NAME: &str = "llvm-profdata";
-    let libraries = output(Command::new("rustc").args(["--print", "target-libdir"]))?;
-    let of_rustup = Path::new(libraries.trim()).with_file_name("bin").join(NAME);
+    let of_rustup = standard_library(&host()?)?.with_file_name("bin").join(NAME);
     if of_rustup.exists() {
         return Ok(of_rustup);
     }
@@ -181,13 +180,7 @@ fn provide_merger() -> Outcome<PathBuf> {
         run(Command::new("rustup").args(["component", "add", "llvm-tools"]))?;
         return Ok(of_rustup);
     }
-    let versions = output(Command::new("rustc").arg("-vV"))?;
-    let version = versions
-        .lines()
-        .find_map(|line| line.strip_prefix("LLVM version: "));
-    let package = (
-        "llvm-tools",
-        version.ok_or("rustc does not name its version of LLVM")?,
-    );
+    let version = compiler_detail("LLVM version")?;
+    let package = ("llvm-tools", version.as_str());
     Ok(install_from_conda_forge(&[package], [NAME, "--version"])?.join(NAME))
 }

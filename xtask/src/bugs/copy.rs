@@ -9,7 +9,6 @@ use std::process::Command;
 use crate::Outcome;
 use crate::conform::{python_programs, run_isolated};
 use crate::run::{cargo, files_of_git, output, root, run, run_beside, shown, target};
-use crate::server::SERVER;
 use crate::tools;
 
 use super::Test;
@@ -18,6 +17,9 @@ use super::Test;
 const SECONDS_MAX: &str = "240";
 /// Folders of a target folder that hold what other crates were built to.
 const BUILT: &[&str] = &[".fingerprint", "build", "deps"];
+
+/// Gives the dependencies the features with which they were already compiled.
+const COMMON_FEATURES: &str = "strongroom-common-features";
 
 /// The folder of the Python tests, which a patch names in place of a package.
 const CONFORMANCE: &str = "conformance";
@@ -40,10 +42,10 @@ pub(super) struct Copy {
 }
 
 impl Copy {
-    /// Copies what git knows of the tree, as it is now, and what other crates were already built to. Each lane has a copy.
-    pub(super) fn make(lane: usize) -> Outcome<Self> {
+    /// Copies what git knows of the tree, as it is now, and what other crates were already built to.
+    pub(super) fn make() -> Outcome<Self> {
         let original = target()?;
-        let folder = original.join("bugs").join(lane.to_string());
+        let folder = original.join("bugs");
         let copy = Self {
             tree: folder.join("tree"),
             target: folder.join("target"),
@@ -68,12 +70,11 @@ impl Copy {
         if test.package == CONFORMANCE {
             return self.test_history(test);
         }
-        // The package beside has no such binary. With it, crates have the features that they were built with for all others, or nearly.
-        let (beside, chosen) = match test.binary.as_str() {
-            "lib" => (SERVER, vec!["--lib"]),
-            name => ("strongroom-testkit", vec!["--test", name]),
+        let chosen = match test.binary.as_str() {
+            "lib" => vec!["--lib"],
+            name => vec!["--test", name],
         };
-        let packages = ["--package", &test.package, "--package", beside];
+        let packages = ["--package", &test.package, "--package", COMMON_FEATURES];
         let options = [packages.as_slice(), &chosen].concat();
         let cargo = cargo();
         let cargo = cargo.get_program().to_string_lossy();
@@ -93,7 +94,7 @@ impl Copy {
     /// Builds the server and the PKCS#11 library, and runs a Python test against them.
     fn test_history(&self, test: &Test) -> Outcome<Ended> {
         tools::install_for_nodes()?;
-        let building = ["build", "--locked", "-p", SERVER, "-p", "strongroom-pkcs11"];
+        let building = ["build", "--locked"];
         run(&mut self.in_copy(&cargo().get_program().to_string_lossy(), &building))?;
         let mut testing = Command::new(python_programs()?.join("python"));
         testing.args(["-m", "pytest", &format!("{}::{}", test.binary, test.name)]);

@@ -1,7 +1,7 @@
-//! Provides the programs of the Debian package to the client suites.
+//! Provides the programs of the Debian package to the parts that test what is shipped.
 
 use std::os::unix::fs::symlink;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::OnceLock;
 use std::{env, fs};
@@ -9,8 +9,8 @@ use std::{env, fs};
 use super::results::{MODIFIED, checked_out};
 use crate::conform::{TEST_PROGRAMS, build_debug};
 use crate::run::{run, target};
-use crate::server::{LIBRARY, SERVER, empty};
-use crate::{Outcome, package};
+use crate::server::{LIBRARY, SERVER, build_tools, empty};
+use crate::{Outcome, bench, package, release};
 
 /// Names a package to test instead of building one.
 const VARIABLE: &str = "STRONGROOM_PACKAGE";
@@ -37,6 +37,36 @@ pub(super) fn programs() -> Outcome<PathBuf> {
     UNPACKED.get_or_init(unpack).clone()
 }
 
+/// Runs the packaged server with nothing else on its disk, as the image does.
+pub(super) fn check_image() -> Outcome<()> {
+    release::try_and_lay_out(&programs()?.join(SERVER))
+}
+
+/// Checks that the packaged server's cost grows no faster than its data.
+pub(super) fn measure_growth() -> Outcome<()> {
+    const TOOLS: [&str; 2] = ["strongroom-lists", "strongroom-load"];
+    build_tools(&TOOLS)?;
+    let (built, folder) = (target()?.join("dist"), target()?.join("growth"));
+    empty(&folder)?;
+    let server = (programs()?, SERVER);
+    copy_into(
+        &folder,
+        TOOLS
+            .map(|name| (built.clone(), name))
+            .into_iter()
+            .chain([server]),
+    )?;
+    bench::bench(&[
+        "growth",
+        "--seconds",
+        "2",
+        "--keys",
+        "50000",
+        "--programs",
+        &folder.to_string_lossy(),
+    ])
+}
+
 fn unpack() -> Outcome<PathBuf> {
     let package = env::var_os(VARIABLE).map_or_else(build, |given| Ok(given.into()))?;
     let folder = target()?.join("packaged");
@@ -47,14 +77,17 @@ fn unpack() -> Outcome<PathBuf> {
     // The suites expect all of these beside the server.
     let (programs, debug) = (folder.join("usr/bin"), build_debug()?);
     let library = (folder.join("usr/lib/strongroom"), LIBRARY);
-    for (source, name) in TEST_PROGRAMS
-        .map(|name| (debug.clone(), name))
-        .into_iter()
-        .chain([library])
-    {
-        fs::copy(source.join(name), programs.join(name))
-            .map_err(|error| format!("{name}: {error}"))?;
-    }
+    let tools = TEST_PROGRAMS.map(|name| (debug.clone(), name));
+    copy_into(&programs, tools.into_iter().chain([library]))?;
     run(Command::new(programs.join(SERVER)).arg("--version"))?;
     Ok(programs)
+}
+
+/// Copies files, each given by its folder and its name.
+fn copy_into<'n>(folder: &Path, files: impl Iterator<Item = (PathBuf, &'n str)>) -> Outcome<()> {
+    for (source, name) in files {
+        fs::copy(source.join(name), folder.join(name))
+            .map_err(|error| format!("{name}: {error}"))?;
+    }
+    Ok(())
 }
