@@ -7,6 +7,7 @@ import time
 from collections.abc import Iterator
 from unittest import mock
 
+from botocore.exceptions import ClientError
 from journal_site import Site, accept, destroy, journal, wait
 from key_workload import KINDS, KeyWorkload
 from nodes import Node
@@ -24,7 +25,11 @@ def run(site: Site, names: str, kills: int, seed: int) -> None:
     workload = KeyWorkload(site, seed)
     first, verified = site.all[0], 0
     for number in range(kills):
-        workload.create_key()
+        try:
+            workload.create_key()
+        except ClientError as error:
+            writer = _writer(site)
+            raise AssertionError(f"round {number}: {writer.status()}\n{writer.log()[-3000:]}") from error
         name = journal(_writer(site))["name"]
         with workload.running():
             if number == 0:
