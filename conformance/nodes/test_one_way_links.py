@@ -1,5 +1,6 @@
 """A node that others reach, but that cannot reach them, stops serving, and the others go on."""
 
+import os
 import pathlib
 import subprocess
 from collections.abc import Iterator
@@ -24,6 +25,8 @@ def nodes(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Nodes]:
 
 @pytest.fixture(scope="module")
 def outgoing(nodes: Nodes) -> Outgoing:
+    if b"INTERP" not in subprocess.check_output(["readelf", "--program-headers", os.environ["STRONGROOM"]]):
+        pytest.skip("a static program ignores LD_PRELOAD; `cargo xtask prove long/nodes` runs this test")
     library, source = nodes.folder / "redirect.so", pathlib.Path(__file__).with_name("redirect.c")
     subprocess.run(["cc", "-shared", "-fPIC", "-o", library, source, "-ldl"], check=True)
     outgoing: Outgoing = {nodes.add(name): [] for name in "abc"}
