@@ -47,7 +47,8 @@ pub(crate) fn prove() -> Outcome<Proof> {
             return Err(format!("cargo built no tests of {folder}"));
         }
     }
-    queue::run_together(jobs)
+    // The first handshake takes seconds under Valgrind, and an HSM allows it ten.
+    queue::run(1, jobs)
 }
 
 fn memcheck(program: &Path) -> Command {
