@@ -42,7 +42,7 @@ pub(super) fn check_image() -> Outcome<()> {
     release::try_and_lay_out(&programs()?.join(SERVER))
 }
 
-/// Checks that the packaged server's cost grows no faster than its data.
+/// Measures how the packaged server's cost grows with its data.
 pub(super) fn measure_growth() -> Outcome<()> {
     const TOOLS: [&str; 2] = ["strongroom-lists", "strongroom-load"];
     build_tools(&TOOLS)?;
