@@ -80,7 +80,7 @@ pub(crate) const FOR_CI: &[Tool] = &[
 ];
 /// Without one of these, the Rust tests that use it are skipped.
 pub(crate) const FOR_RUST_TESTS: &[Tool] = &[
-    OPENSSL, OPENSC, SOFTHSM, SWTPM, TPM2_TOOLS, ETCD, ETCDCTL, GCORE,
+    OPENSSL, OPENSC, SOFTHSM, SWTPM, TPM2_TOOLS, ETCD, ETCDCTL, GCORE, STRACE,
 ];
 /// Only root can dump the memory of a server.
 const GCORE: Tool = tool(
@@ -291,8 +291,9 @@ const BOTO3: Tool = tool(
     "python3-boto3",
     "boto3 for the system's Python",
 );
+/// Without a module, OpenSC's programs need the PC/SC library, which Debian only recommends.
 pub(crate) const OPENSC: Tool = tool(
-    &["opensc-tool", "--info"],
+    &["sh", "-c", "command -v pkcs11-tool"],
     "opensc",
     "pkcs11-tool of OpenSC",
 );

@@ -13,7 +13,9 @@ use strongroom_hsm_api::application::{CreateObject, DestroyObject};
 use strongroom_hsm_api::attribute::{self as cka, AttributeSet, Attributes, class};
 use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_client::{ClientError, Hsm};
-use strongroom_testkit::{Process, Program, Server, base64, now, with_own_secret_memory};
+use strongroom_testkit::{
+    Process, Program, Server, base64, now, skip_without, with_own_secret_memory,
+};
 
 use crate::children::{child, log_in, status};
 use crate::seal::{Made, PASSPHRASE};
@@ -105,6 +107,9 @@ fn a_passphrase_unseals_under_the_default_limit() {
 
 #[test]
 fn without_secret_memory_a_server_works_and_reports_it() {
+    if skip_without("strace") {
+        return;
+    }
     let (folder, data) = scratch();
     let server = Server::dev(&without_secret_memory(folder.path()), &data);
     let _session = log_in(&data);
@@ -118,6 +123,9 @@ fn without_secret_memory_a_server_works_and_reports_it() {
 
 #[test]
 fn every_command_that_holds_keys_honours_the_requirement() {
+    if skip_without("strace") {
+        return;
+    }
     let made = Made::new(&[]);
     let program = without_secret_memory(&made.path("")).within(&made.path(""));
     for name in ["data", "new"] {
@@ -213,6 +221,9 @@ fn an_hsm_keeps_its_capacity_when_another_process_takes_the_secret_memory() {
 
 #[test]
 fn a_fragmented_arena_refuses_objects_and_recovers() {
+    if skip_without("strace") {
+        return;
+    }
     let (folder, data) = scratch();
     let _server = Server::dev(&without_secret_memory(folder.path()), &data);
     let hsm = log_in(&data);
@@ -235,6 +246,9 @@ fn a_fragmented_arena_refuses_objects_and_recovers() {
 
 #[test]
 fn incomplete_tls_records_do_not_exhaust_an_hsm() {
+    if skip_without("strace") {
+        return;
+    }
     let (folder, data) = scratch();
     let _server = Server::dev(&without_secret_memory(folder.path()), &data);
     let hsm = log_in(&data);
