@@ -330,8 +330,8 @@ pub(crate) const CHROMIUM: Tool = tool(
     "chromium-headless-shell",
     "Chromium's headless shell",
 );
-const CURL: Tool = tool(&["curl", "--version"], "curl", "curl");
-const JQ: Tool = tool(&["jq", "--version"], "jq", "jq");
+pub(crate) const CURL: Tool = tool(&["curl", "--version"], "curl", "curl");
+pub(crate) const JQ: Tool = tool(&["jq", "--version"], "jq", "jq");
 pub(crate) const JDK: Tool = tool(
     &["javac", "--release", "17", "--version"],
     "default-jdk-headless",

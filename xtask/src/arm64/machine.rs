@@ -10,14 +10,10 @@ use crate::Outcome;
 use crate::count::Count;
 use crate::run::{root, run, run_and_keep, target};
 use crate::server::empty;
-use crate::tools::{OPENSC, Tool, install, tool};
+use crate::tools::{CURL, JQ, OPENSC, Tool, install, tool};
 
 const CPIO: Tool = tool(&["cpio", "--version"], "cpio", "cpio");
-const CLIENTS: &[Tool] = &[
-    tool(&["curl", "--version"], "curl", "curl"),
-    tool(&["jq", "--version"], "jq", "jq"),
-    OPENSC,
-];
+const CLIENTS: &[Tool] = &[CURL, JQ, OPENSC];
 
 /// The kernel's page size, and qemu's name of the processor.
 #[derive(Clone, Copy)]

@@ -1,4 +1,4 @@
-//! Provides the programs of the Debian package to the parts that test what is shipped.
+//! Provides the programs of the Debian package to the client suites, `release` and `growth`.
 
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
