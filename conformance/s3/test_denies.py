@@ -192,6 +192,25 @@ def test_parts_inherit_the_encryption_of_their_upload(s3: Client, account: str, 
     assert s3.complete_multipart_upload(**upload)["ETag"] == s3.complete_multipart_upload(**upload)["ETag"]
 
 
+def test_policies_see_the_default_key_of_the_bucket(s3: Client, account: str, bucket: str) -> None:
+    key, key_id = new_key(account), f"{SSE}-aws-kms-key-id"
+    deny(s3, bucket, "s3:PutObject", {"Null": {key_id: "true"}})
+    refused(s3.put_object, 403, "AccessDenied", Bucket=bucket, Key="k")
+    encrypted_by(s3, bucket, key, with_bucket_key=False)
+    assert s3.put_object(Bucket=bucket, Key="k")["SSEKMSKeyId"] == key
+    refused(s3.put_object, 403, "AccessDenied", Bucket=bucket, Key="k", ServerSideEncryption="AES256")
+    upload, unfinished = uploaded(s3, bucket), uploaded(s3, bucket)
+    assert s3.complete_multipart_upload(**upload)["ETag"] == s3.complete_multipart_upload(**upload)["ETag"]
+
+    deny(s3, bucket, "s3:PutObject", {"StringEquals": {key_id: key}})
+    refused(s3.put_object, 403, "AccessDenied", Bucket=bucket, Key="k")
+    refused(s3.copy_object, 403, "AccessDenied", Bucket=bucket, Key="copy", CopySource=f"{bucket}/k")
+    refused(s3.create_multipart_upload, 403, "AccessDenied", Bucket=bucket, Key="k")
+    encrypted_by(s3, bucket, new_key(account), with_bucket_key=False)
+    s3.put_object(Bucket=bucket, Key="k")
+    refused(s3.complete_multipart_upload, 403, "AccessDenied", **unfinished)
+
+
 def test_parts_do_not_inherit_headers_that_were_never_sent(s3: Client, bucket: str) -> None:
     deny(s3, bucket, "s3:PutObject", {"Null": {SSE: "false"}})
     s3.complete_multipart_upload(**uploaded(s3, bucket))

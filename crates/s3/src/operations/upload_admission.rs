@@ -31,8 +31,14 @@ pub(super) fn details(request: &Request, upload: Option<&Upload>) -> Result<Deta
     let Some(upload) = upload else {
         return Ok(Details::None);
     };
+    let mut headers = upload.policy_headers.clone().unwrap_or_default();
+    // Policies also see a key that came from the bucket's default.
+    if let Wrapped::Kms { key, .. } = envelope(&upload.attributes)?.wrapped {
+        headers.retain(|(name, _)| name != KMS_KEY);
+        headers.push((KMS_KEY.into(), key));
+    }
     Ok(Details::Upload {
-        headers: upload.policy_headers.clone().unwrap_or_default(),
+        headers,
         state: object_state(request.name(), &upload.attributes)?,
     })
 }
@@ -44,13 +50,19 @@ pub(super) async fn admit_completed(
     request: &Request,
     object: &Attributes,
 ) -> Result<Admitted, Error> {
-    let requested = match envelope(object)?.wrapped {
+    let requested: Vec<(String, String)> = match envelope(object)?.wrapped {
         Wrapped::Owned { .. } => vec![(ALGORITHM.into(), "AES256".into())],
         Wrapped::Kms { key, .. } => {
             vec![(ALGORITHM.into(), "aws:kms".into()), (KMS_KEY.into(), key)]
         }
         Wrapped::Customer { .. } => vec![(CUSTOMER_ALGORITHM.into(), "AES256".into())],
     };
+    let by_default = Vec::from_iter(
+        requested
+            .iter()
+            .filter(|(name, _)| name == KMS_KEY)
+            .cloned(),
+    );
     let state = object_state(request.name(), object)?;
     let admit = |headers| {
         gateway.admit_with(
@@ -63,7 +75,7 @@ pub(super) async fn admit_completed(
         )
     };
     match admit(requested).await {
-        Err(error) if error.code == Code::AccessDenied => admit(Vec::new()).await,
+        Err(error) if error.code == Code::AccessDenied => admit(by_default).await,
         admitted => admitted,
     }
 }

@@ -47,16 +47,11 @@ pub(super) fn choose(object: &ObjectRequest<'_>) -> Result<Encryption, Error> {
         return customer(request, head, bucket, algorithm);
     }
     let rule = &bucket.record.encryption;
-    let is_kms = match algorithm {
-        None if request.header(KMS_KEY).is_some() => {
+    match algorithm {
+        None | Some("AES256") if request.header(KMS_KEY).is_some() => {
             return Err(invalid(text::KMS_HEADER_REQUIRED));
         }
-        None => rule.keys == EncryptionKeys::Kms,
-        Some("AES256") if request.header(KMS_KEY).is_some() => {
-            return Err(invalid(text::KMS_HEADER_REQUIRED));
-        }
-        Some("AES256") => false,
-        Some("aws:kms") => true,
+        None | Some("AES256" | "aws:kms") => {}
         Some("aws:kms:dsse") => {
             return Err(Error::new(Code::NotImplemented, text::DSSE_NOT_IMPLEMENTED));
         }
@@ -65,26 +60,23 @@ pub(super) fn choose(object: &ObjectRequest<'_>) -> Result<Encryption, Error> {
                 .with("ArgumentName", ALGORITHM)
                 .with("ArgumentValue", other));
         }
-    };
+    }
     let is_bucket_key = match request.header(BUCKET_KEY) {
         Some(sent) => sent.to_ascii_lowercase().parse::<bool>().map_err(|_| {
             Error::invalid_argument("The value must be true or false.", BUCKET_KEY, sent)
         })?,
         None => rule.uses_bucket_key,
     };
-    if !is_kms {
+    let Some(key) = effective_key(request, bucket) else {
         return match request.header(CONTEXT) {
             Some(_) => Err(invalid(text::KMS_HEADER_REQUIRED)),
             None => Ok(Encryption::Owned),
         };
-    }
+    };
     require_sigv4(auth)?;
     if !head.is_confidential() {
         return Err(invalid(text::KMS_NEEDS_TLS));
     }
-    // A request for `aws:kms` without a key ID uses the AWS managed key, not the bucket's default.
-    let default_key = rule.kms_key.as_deref().filter(|_| algorithm.is_none());
-    let key = request.header(KMS_KEY).or(default_key).unwrap_or(AWS_KEY);
     let mut context = context(request)?;
     let bucket_arn = bucket.arn();
     let context_arn = if is_bucket_key {
@@ -103,19 +95,27 @@ pub(super) fn choose(object: &ObjectRequest<'_>) -> Result<Encryption, Error> {
     })
 }
 
-/// Returns the key that the object must be encrypted under: the one that policies saw, or the
-/// current target of the bucket's default.
+/// Returns the name of the KMS key for a new object, if it gets one.
+pub(super) fn effective_key<'r>(request: &'r Request, bucket: &'r Bucket) -> Option<&'r str> {
+    let rule = &bucket.record.encryption;
+    match request.header(ALGORITHM) {
+        _ if CUSTOMER.iter().any(|name| request.header(name).is_some()) => None,
+        // Without a key ID this is the AWS managed key, not the bucket's default.
+        Some("aws:kms") => Some(request.header(KMS_KEY).unwrap_or(AWS_KEY)),
+        None if rule.keys == EncryptionKeys::Kms => {
+            Some(rule.kms_key.as_deref().unwrap_or(AWS_KEY))
+        }
+        _ => None,
+    }
+}
+
+/// Returns the key that the object must be encrypted under: the one that policies saw.
 fn pinned_key(request: &ObjectRequest<'_>, name: &str) -> Option<String> {
     let resource = ArnParts::parse(name).map_or(name, |arn| arn.resource);
     if resource.starts_with(managed_keys::PREFIX) {
         return None;
     }
-    Some(
-        request
-            .kms_key
-            .clone()
-            .unwrap_or_else(|| request.resolve_key(name)),
-    )
+    request.kms_key.clone()
 }
 
 /// SSE-KMS requires Signature Version 4: no other caller has an identity that a key policy could

@@ -12,6 +12,7 @@ use strongroom_core::kms::Kms;
 use strongroom_core::storage::buckets::Bucket;
 
 use super::authentication::Authentication;
+use super::object_encryption::effective_key;
 
 /// A request that the gateway wants to execute.
 pub(super) struct ObjectRequest<'r> {
@@ -27,7 +28,7 @@ pub(super) struct ObjectRequest<'r> {
     pub arn: String,
     /// The bucket of a copy's source; `None` also if it does not exist.
     pub source_bucket: Option<Arc<Bucket>>,
-    /// The KMS key that the request names. It is resolved only once, so that authorization and
+    /// The KMS key that encrypts the object. It is resolved only once, so that authorization and
     /// encryption agree even if an alias changes in between.
     pub kms_key: Option<String>,
 }
@@ -37,6 +38,9 @@ impl ObjectRequest<'_> {
     pub(super) fn with_kms_key(mut self) -> Self {
         let name = match &self.admission.details {
             Details::KeyChange { to, .. } => Some(Cow::from(&to.id)),
+            _ if self.parsed.route.operation.starts_object() => {
+                effective_key(self.parsed, self.bucket).map(Cow::from)
+            }
             _ => self.policy_header("x-amz-server-side-encryption-aws-kms-key-id"),
         };
         self.kms_key = name.map(|name| self.resolve_key(&name));
