@@ -1,6 +1,7 @@
 """The twin against AWS's recorded behaviour, one row for each, so that both evaluators are not wrong together."""
 
 import json
+import pathlib
 
 import pytest
 
@@ -85,7 +86,6 @@ CONDITIONS = [
     ("StringNotEquals", "x", {}, True),
     ("NotIpAddress", "10.0.0.0/8", {}, True),
     ("ForAllValues:StringEquals", "x", {}, True),
-    ("ForAllValues:StringEquals", "x", many(""), True),
     ("ForAnyValue:StringEquals", "x", {}, False),
     ("ForAnyValue:StringNotEquals", "x", {}, False),
     ("ForAnyValue:StringEqualsIfExists", "x", {}, True),
@@ -131,6 +131,15 @@ def test_conditions(form, values, context, expected):
             holds(form, values, context)
     else:
         assert holds(form, values, context) is expected
+
+
+# Rules that were observed on AWS. The first evaluator reads the same table, with the rows for two spellings of a key.
+OBSERVED = json.loads((pathlib.Path(__file__).parents[2] / "crates/policy/src/clause/observed.json").read_text())
+
+
+@pytest.mark.parametrize("form, values, given, expected", [row for row in OBSERVED if not isinstance(row[2], dict)])
+def test_observed_conditions(form, values, given, expected):
+    assert holds(form, values, many(*given) if isinstance(given, list) else one(given)) is expected
 
 
 def test_a_wildcard_in_a_tag_does_not_reach_the_pattern():

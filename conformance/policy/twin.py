@@ -293,8 +293,6 @@ def condition(form, key, texts, variables):
     def holds(context):
         decided[form] += 1
         many, values = context.get(key, (False, ()))
-        if quantifier:
-            values = [value for value in values if value]
         if not values:
             return when_absent
         if quantifier:
@@ -319,7 +317,7 @@ def null_condition(key, texts):
 
     def holds(context):
         decided["Null"] += 1
-        absent = not any(context.get(key, (False, ()))[1])
+        absent = not context.get(key, (False, ()))[1]
         return absent in wanted
 
     return holds

@@ -7,9 +7,10 @@ use strongroom_base::network::Network;
 
 use crate::answers::Answers;
 use crate::context::{Context, Undetermined, Values, folded};
-use crate::document::{Comparison, Condition, SetOperator, Version};
+use crate::document::{Comparison, Condition, Effect, SetOperator, Version};
 use crate::pattern::{Symbol, matches};
 use crate::resource::cut;
+use crate::spellings;
 use crate::template::{Resolved, Template, symbols_fit};
 use crate::value::{Decimal, is_base64, parse_block, parse_bool, parse_date, same_bytes};
 
@@ -18,6 +19,7 @@ use crate::value::{Decimal, is_base64, parse_block, parse_bool, parse_date, same
 pub(crate) struct Clause {
     /// Folded.
     key: Box<str>,
+    written_key: Box<str>,
     set: Option<SetOperator>,
     if_exists: bool,
     polarity: Polarity,
@@ -95,6 +97,7 @@ impl Clause {
     pub(crate) fn new(condition: &Condition, version: Version) -> Self {
         let operator = condition.operator;
         Self {
+            written_key: condition.key.as_str().into(),
             key: folded(&condition.key).into(),
             set: operator.set,
             if_exists: operator.if_exists,
@@ -103,10 +106,23 @@ impl Clause {
         }
     }
 
-    pub(crate) fn holds<'a>(&'a self, answers: &Answers<'a>) -> Result<bool, Undetermined> {
-        answers.test(&self.key, |values| {
-            self.holds_of_values(values, answers.context())
-        })
+    /// Tests the clause in a statement with this `effect`.
+    pub(crate) fn holds<'a>(
+        &'a self,
+        effect: Effect,
+        answers: &Answers<'a>,
+    ) -> Result<bool, Undetermined> {
+        answers
+            .test(&self.key, |values| {
+                self.holds_of_values(values, answers.context())
+            })
+            .or_else(|Undetermined| {
+                let variables = self.test.templates().iter().flat_map(Template::variables);
+                let keys = std::iter::once(&*self.written_key).chain(variables);
+                spellings::test_each(effect, keys, answers.context(), &|context| {
+                    self.holds_of_values(&context.values(&self.key)?, context)
+                })
+            })
     }
 
     fn holds_of_values(
@@ -114,28 +130,25 @@ impl Clause {
         values: &Values<'_>,
         context: &dyn Context,
     ) -> Result<bool, Undetermined> {
+        // An empty text is a value, as AWS's policy simulator shows.
+        let is_absent = match values {
+            Values::Absent => true,
+            Values::One(_) => false,
+            Values::Many(values) => values.is_empty(),
+            Values::Spellings(_) => return Err(Undetermined),
+        };
         if let Test::Null(accepted) = &self.test {
-            return Ok(accepted.contains(&is_null(values)));
+            return Ok(accepted.contains(&is_absent));
         }
-        if self.is_absent(values) {
+        if is_absent {
             return Ok(self.holds_of_absent());
         }
         match (self.set, values) {
-            (_, Values::Absent) | (None, Values::Many(_)) => Ok(false),
             (_, Values::One(value)) => self.holds_of(value, context),
             (Some(set), Values::Many(values)) => {
-                let values = values.iter().filter(|value| !value.is_empty());
-                self.holds_of_set(set, values.map(AsRef::as_ref), context)
+                self.holds_of_set(set, values.iter().map(AsRef::as_ref), context)
             }
-        }
-    }
-
-    /// Empty texts count as null for set operators.
-    fn is_absent(&self, values: &Values<'_>) -> bool {
-        match values {
-            Values::Absent => true,
-            Values::Many(values) if values.is_empty() => true,
-            values => self.set.is_some() && is_null(values),
+            _ => Ok(false),
         }
     }
 
@@ -166,15 +179,6 @@ impl Clause {
     fn holds_of(&self, value: &str, context: &dyn Context) -> Result<bool, Undetermined> {
         let fits = self.test.fits(value, context)?;
         Ok(fits == (self.polarity == Polarity::Positive))
-    }
-}
-
-/// Nothing but empty texts.
-fn is_null(values: &Values<'_>) -> bool {
-    match values {
-        Values::Absent => true,
-        Values::One(value) => value.is_empty(),
-        Values::Many(values) => values.iter().all(|value| value.is_empty()),
     }
 }
 
@@ -238,6 +242,13 @@ impl Test {
             C::Null => Self::Null(read(values, parse_bool)),
             C::BinaryEquals => Self::Binary(read(values, base64)),
             C::IpAddress | C::NotIpAddress => Self::Ip(read(values, parse_block)),
+        }
+    }
+
+    fn templates(&self) -> &[Template] {
+        match self {
+            Self::Text(all) | Self::FoldedText(all) | Self::Pattern(all) | Self::Arn(all) => all,
+            _ => &[],
         }
     }
 

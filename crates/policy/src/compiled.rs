@@ -5,12 +5,13 @@ pub(crate) mod excerpt;
 use crate::answers::Answers;
 use crate::case::{Caller, Case, Word};
 use crate::clause::Clause;
-use crate::context::Undetermined;
+use crate::context::{Context, Undetermined};
 use crate::document::{Effect, Listed, Statement};
 use crate::names::Names;
 use crate::pattern::matches_ignoring_case;
 use crate::policy::{Grammar, Policy};
 use crate::resource::{Cut, ResourcePattern, cut};
+use crate::spellings;
 
 /// A policy as decisions read it.
 #[derive(Debug)]
@@ -242,10 +243,11 @@ impl CompiledStatement {
     fn holds_favouring<'q>(&'q self, favoured: Effect, question: &Question<'q>) -> bool {
         let assumed = self.effect == favoured;
         self.has_resource(question).unwrap_or(assumed)
-            && self
-                .clauses
-                .iter()
-                .all(|clause| clause.holds(&question.answers).unwrap_or(assumed))
+            && self.clauses.iter().all(|clause| {
+                clause
+                    .holds(self.effect, &question.answers)
+                    .unwrap_or(assumed)
+            })
     }
 
     fn names(&self, question: &Question<'_>) -> Option<Word> {
@@ -268,17 +270,25 @@ impl CompiledStatement {
     }
 
     fn has_resource(&self, question: &Question<'_>) -> Result<bool, Undetermined> {
-        match &self.resources {
-            Resources::Implied => Ok(true),
-            Resources::Nothing => Ok(false),
-            Resources::Listed(Listed::These(patterns)) => any_fits(patterns, question),
-            Resources::Listed(Listed::AllBut(patterns)) => Ok(!any_fits(patterns, question)?),
-        }
+        let listed = match &self.resources {
+            Resources::Implied => return Ok(true),
+            Resources::Nothing => return Ok(false),
+            Resources::Listed(listed) => listed,
+        };
+        let test = |context: &dyn Context| match listed {
+            Listed::These(patterns) => any_fits(patterns, question, context),
+            Listed::AllBut(patterns) => Ok(!any_fits(patterns, question, context)?),
+        };
+        let context = question.answers.context();
+        test(context).or_else(|Undetermined| {
+            let keys = listed.values().iter().flat_map(ResourcePattern::variables);
+            spellings::test_each(self.effect, keys, context, &test)
+        })
     }
 
     fn holds<'a>(&'a self, answers: &Answers<'a>) -> Result<bool, Undetermined> {
         for clause in &self.clauses {
-            if !clause.holds(answers)? {
+            if !clause.holds(self.effect, answers)? {
                 return Ok(false);
             }
         }
@@ -286,9 +296,13 @@ impl CompiledStatement {
     }
 }
 
-fn any_fits(patterns: &[ResourcePattern], question: &Question<'_>) -> Result<bool, Undetermined> {
+fn any_fits(
+    patterns: &[ResourcePattern],
+    question: &Question<'_>,
+    context: &dyn Context,
+) -> Result<bool, Undetermined> {
     for pattern in patterns {
-        if pattern.fits(question.resource.as_ref(), question.answers.context())? {
+        if pattern.fits(question.resource.as_ref(), context)? {
             return Ok(true);
         }
     }

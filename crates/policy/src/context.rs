@@ -13,6 +13,36 @@ pub enum Values<'v> {
     One(Cow<'v, str>),
     /// The values of a key that can have several, however many it has.
     Many(Vec<Cow<'v, str>>),
+    /// The values of several names that differ only in case, such as the tags `env` and `Env`.
+    Spellings(Vec<(String, Values<'v>)>),
+}
+
+impl<'v> Values<'v> {
+    /// Returns the values of the `entries` whose name is `name` once it is [`folded`].
+    pub fn named<'n>(entries: impl Iterator<Item = (&'n str, Self)>, name: &str) -> Self {
+        let mut found = entries.filter(|(key, _)| folds_to(key, name));
+        match (found.next(), found.next()) {
+            (None, _) => Self::Absent,
+            (Some((_, values)), None) => values,
+            (Some(first), Some(second)) => {
+                let all = [first, second].into_iter().chain(found);
+                Self::Spellings(all.map(|(key, values)| (key.to_owned(), values)).collect())
+            }
+        }
+    }
+
+    /// Returns every value as text.
+    pub fn into_texts(self) -> Vec<String> {
+        match self {
+            Self::Absent => Vec::new(),
+            Self::One(value) => vec![value.into_owned()],
+            Self::Many(values) => values.into_iter().map(Cow::into_owned).collect(),
+            Self::Spellings(all) => all
+                .into_iter()
+                .flat_map(|(_, values)| values.into_texts())
+                .collect(),
+        }
+    }
 }
 
 /// The value cannot be had, because a look-up failed: the decision is no.

@@ -24,6 +24,7 @@ mod policy;
 mod principal;
 mod resource;
 mod shared_issuers;
+mod spellings;
 mod template;
 mod value;
 

@@ -42,6 +42,15 @@ impl ResourcePattern {
         }
     }
 
+    /// The names of the variables, as written.
+    pub(crate) fn variables(&self) -> impl Iterator<Item = &str> {
+        let template = match self {
+            Self::Arn { last, .. } => Some(last),
+            Self::Everything | Self::Nothing => None,
+        };
+        template.into_iter().flat_map(Template::variables)
+    }
+
     /// Whether the ARN `found` fits; the absent one fits nothing but `*`.
     pub(crate) fn fits(
         &self,

@@ -145,6 +145,7 @@ impl Variable {
             Values::One(value) => Some(value),
             Values::Absent => self.default.as_deref().map(Cow::Borrowed),
             Values::Many(_) => None,
+            Values::Spellings(_) => return Err(Undetermined),
         })
     }
 }

@@ -3,6 +3,7 @@ use serde_json::{Value, json};
 use super::Clause;
 use crate::answers::Answers;
 use crate::context::{Context, MapContext, Undetermined, Values};
+use crate::document::Effect;
 use crate::policy::{Grammar, Policy};
 
 /// The one condition of a policy with this block.
@@ -40,7 +41,7 @@ fn context(value: &Value) -> MapContext {
 /// Checks whether `operator` on these policy values holds of the request's value.
 fn check(operator: &str, policy: &Value, request: &Value, holds: bool) {
     let block = json!({operator: {"k:K": policy}});
-    let found = clause(&block).holds(&Answers::of(&context(request)));
+    let found = clause(&block).holds(Effect::Allow, &Answers::of(&context(request)));
     assert_eq!(found, Ok(holds), "{operator} {policy} {request}");
 }
 
@@ -84,35 +85,88 @@ fn absent_keys() {
 }
 
 #[test]
-fn empty_texts_are_absent_to_set_operators_and_null_only() {
-    for empty in [json!(""), json!([""]), json!(["", ""])] {
-        check("ForAllValues:StringEquals", &json!("x"), &empty, true);
-        check("ForAnyValue:StringEquals", &json!(["x", ""]), &empty, false);
-        check("ForAnyValue:StringNotEquals", &json!("x"), &empty, false);
+fn an_empty_text_is_a_value() {
+    for empty in [json!(""), json!([""]), json!(["", "x"])] {
+        check("ForAllValues:StringEquals", &json!("x"), &empty, false);
+        check("ForAnyValue:StringEquals", &json!(""), &empty, true);
+        check("ForAnyValue:StringNotEquals", &json!("x"), &empty, true);
         check(
             "ForAnyValue:StringEqualsIfExists",
-            &json!("x"),
+            &json!("y"),
             &empty,
-            true,
+            false,
         );
-        check("Null", &json!("true"), &empty, true);
-        check("Null", &json!(false), &empty, false);
+        check("Null", &json!(true), &empty, false);
+        check("Null", &json!(false), &empty, true);
     }
     check("StringEquals", &json!(""), &json!(""), true);
     check("StringEqualsIfExists", &json!("x"), &json!(""), false);
     check("StringNotEquals", &json!("x"), &json!(""), true);
-    check(
-        "ForAllValues:StringEquals",
-        &json!("x"),
-        &json!(["", "x"]),
-        true,
-    );
-    check(
-        "ForAnyValue:StringNotEquals",
-        &json!("x"),
-        &json!(["", "x"]),
-        false,
-    );
+}
+
+/// A context with the keys `k:NAME`.
+struct Tags<'t>(&'t [(&'t str, &'t str)]);
+
+impl Context for Tags<'_> {
+    fn values(&self, key: &str) -> Result<Values<'_>, Undetermined> {
+        let entries = self
+            .0
+            .iter()
+            .map(|&(name, value)| (name, Values::One(value.into())));
+        Ok(Values::named(entries, key.trim_start_matches("k:")))
+    }
+}
+
+#[test]
+fn an_allow_prefers_the_exact_spelling_and_a_deny_reads_all() {
+    let tags = Tags(&[("Env", "b"), ("env", "a"), ("other", "b")]);
+    for (operator, key, value, in_allow, in_deny) in [
+        ("StringEquals", "k:env", "a", true, true),
+        ("StringEquals", "k:env", "b", false, true),
+        ("StringEquals", "K:Env", "b", true, true),
+        ("StringEquals", "k:env", "c", false, false),
+        ("StringEquals", "k:ENV", "a", false, true),
+        ("StringLike", "k:ENV", "?", true, true),
+        ("StringNotEquals", "k:env", "a", false, true),
+        ("StringNotLike", "k:env", "?", false, false),
+        ("Null", "k:env", "true", false, false),
+        ("StringEquals", "k:other", "${k:env}", false, true),
+        ("StringEquals", "k:other", "${k:Env}", true, true),
+        ("StringNotEquals", "k:other", "${k:Env}", false, true),
+    ] {
+        let clause = clause(&json!({operator: {key: value}}));
+        let found =
+            [Effect::Allow, Effect::Deny].map(|effect| clause.holds(effect, &Answers::of(&tags)));
+        assert_eq!(
+            found,
+            [Ok(in_allow), Ok(in_deny)],
+            "{operator} {key} {value}"
+        );
+    }
+}
+
+/// The second evaluator, in `conformance/policy`, reads the same table.
+#[test]
+fn conditions_agree_with_those_observed_on_aws() {
+    let rows: Vec<(String, Value, Value, bool)> =
+        serde_json::from_str(include_str!("observed.json")).unwrap();
+    for (operator, policy, request, holds) in rows {
+        let Some(spellings) = request.as_object() else {
+            check(&operator, &policy, &request, holds);
+            continue;
+        };
+        let tags = Vec::from_iter(
+            spellings
+                .iter()
+                .map(|(name, value)| (name.as_str(), value.as_str().unwrap())),
+        );
+        let clause = clause(&json!({operator: {"k:k": policy}}));
+        assert_eq!(
+            clause.holds(Effect::Allow, &Answers::of(&Tags(&tags))),
+            Ok(holds),
+            "{policy}"
+        );
+    }
 }
 
 #[test]
@@ -384,11 +438,14 @@ fn what_cannot_be_had_is_not_absent() {
     ] {
         let clause = clause(&json!({operator: {"k:k": "x"}}));
         assert_eq!(
-            clause.holds(&Answers::of(&Failing)),
+            clause.holds(Effect::Allow, &Answers::of(&Failing)),
             Err(Undetermined),
             "{operator}"
         );
     }
     let clause = clause(&json!({"Null": {"k:k": "true"}}));
-    assert_eq!(clause.holds(&Answers::of(&Failing)), Err(Undetermined));
+    assert_eq!(
+        clause.holds(Effect::Allow, &Answers::of(&Failing)),
+        Err(Undetermined)
+    );
 }

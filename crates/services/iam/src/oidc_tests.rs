@@ -397,8 +397,8 @@ fn claims_are_condition_keys_under_the_host() {
     let mut claims = claims();
     claims["amr"] = json!(["authenticated", "mfa"]);
     claims["Repo"] = json!("Org/Repo");
-    claims["twice"] = json!(1);
     claims["TWICE"] = json!(2);
+    claims["twice"] = json!(1);
     claims["deep"] = json!({"a": 1});
     claims["mixed"] = json!(["a", 7, null]);
     claims["sure"] = json!(true);
@@ -429,7 +429,13 @@ fn claims_are_condition_keys_under_the_host() {
         ),
         ("idp.example.com/realm:deep", Some(Ok(Values::Absent))),
         ("idp.example.com/realm:none", Some(Ok(Values::Absent))),
-        ("idp.example.com/realm:twice", Some(Err(Undetermined))),
+        (
+            "idp.example.com/realm:twice",
+            Some(Ok(Values::Spellings(vec![
+                ("TWICE".into(), Values::One("2".into())),
+                ("twice".into(), Values::One("1".into())),
+            ]))),
+        ),
         ("idp.example.com:sub", None),
         ("aws:sub", None),
     ];

@@ -241,16 +241,16 @@ impl<'i> Keys<'i> {
             return Err(Undetermined);
         }
         if let Some(name) = key.strip_prefix("kms:encryptioncontext:") {
-            return unique(self.context.iter().copied(), name);
+            return Ok(pair(self.context.iter().copied(), name));
         }
         if let Some(name) = key.strip_prefix("aws:requesttag/") {
-            return unique(self.tags.iter().copied(), name);
+            return Ok(pair(self.tags.iter().copied(), name));
         }
         if let Some(name) = key.strip_prefix("s3:existingobjecttag/") {
-            return unique(self.object_tags.iter().copied(), name);
+            return Ok(pair(self.object_tags.iter().copied(), name));
         }
         if let Some(name) = key.strip_prefix("s3:requestobjecttag/") {
-            return unique(self.new_object_tags.iter().copied(), name);
+            return Ok(pair(self.new_object_tags.iter().copied(), name));
         }
         match key {
             "s3:requestobjecttagkeys" if !self.new_object_tags.is_empty() => {
@@ -278,17 +278,9 @@ impl<'i> Keys<'i> {
     }
 }
 
-/// The value of the only pair with this name, case ignored; of two it cannot be said which one is meant.
-fn unique<'v>(
-    pairs: impl Iterator<Item = (&'v str, &'v str)>,
-    name: &str,
-) -> Result<Values<'v>, Undetermined> {
-    let mut found = pairs.filter(|(key, _)| folds_to(key, name));
-    match (found.next(), found.next()) {
-        (None, _) => Ok(Values::Absent),
-        (Some((_, value)), None) => Ok(Values::One(value.into())),
-        (Some(_), Some(_)) => Err(Undetermined),
-    }
+/// The value of the pair with this name, case ignored.
+fn pair<'v>(pairs: impl Iterator<Item = (&'v str, &'v str)>, name: &str) -> Values<'v> {
+    Values::named(pairs.map(|(key, value)| (key, one(value))), name)
 }
 
 fn several<'v>(values: impl Iterator<Item = &'v str>) -> Values<'v> {
@@ -387,25 +379,25 @@ impl Context for RequestContext<'_, '_> {
             Some(("kms", name)) => self.of_key(name)?,
             Some(("iam", "policyarn" | "permissionsboundary")) => self.managed_policy(key)?,
             Some(("iam", name)) => match name.strip_prefix("resourcetag/") {
-                Some(tag) if self.key.is_none() => self.resource_tag(tag)?,
+                Some(tag) if self.key.is_none() => self.resource_tag(tag),
                 Some(_) | None => Values::Absent,
             },
             Some(("s3", "resourceaccount")) if self.action.starts_with("s3:") => {
                 one(self.owner.to_string())
             }
             Some(("s3", name)) => match name.strip_prefix("buckettag/") {
-                Some(tag) => self.resource_tag(tag)?,
+                Some(tag) => self.resource_tag(tag),
                 None => Values::Absent,
             },
             Some(("secretsmanager", "kmskeyarn")) => self.secrets_key_arn()?,
             Some(("secretsmanager", name)) if self.action.starts_with("secretsmanager:") => {
                 match name.strip_prefix("resourcetag/") {
-                    Some(tag) => self.resource_tag(tag)?,
+                    Some(tag) => self.resource_tag(tag),
                     None => Values::Absent,
                 }
             }
             _ => match self.declared_tag(key) {
-                Some(tag) => self.resource_tag(tag)?,
+                Some(tag) => self.resource_tag(tag),
                 None => self.session_claim(key),
             },
         };
@@ -488,7 +480,7 @@ impl<'r, 'i> RequestContext<'r, 'i> {
             return Ok(self.caller.tag(tag).map_or(Values::Absent, one));
         }
         if let Some(tag) = name.strip_prefix("resourcetag/") {
-            return self.resource_tag(tag);
+            return Ok(self.resource_tag(tag));
         }
         // Whom a token vouches for is no principal yet, and who signs nothing is none.
         let is_nobody = matches!(self.caller.identity, Identity::Web(_));
@@ -583,9 +575,9 @@ impl<'r, 'i> RequestContext<'r, 'i> {
         self.key.map_or(self.resource_tags, |key| &key.record.tags)
     }
 
-    fn resource_tag(&self, name: &str) -> Result<Values<'_>, Undetermined> {
+    fn resource_tag(&self, name: &str) -> Values<'_> {
         let pairs = self.resource_tag_records().iter();
-        unique(
+        pair(
             pairs.map(|tag| (tag.key.as_str(), tag.value.as_str())),
             name,
         )

@@ -162,6 +162,7 @@ fn request(requester: &Requester<'_>, context: &RequestContext<'_, '_>) -> Optio
             Values::Absent => continue,
             Values::One(value) => (vec![value], false),
             Values::Many(values) => (values, true),
+            Values::Spellings(_) => return None,
         };
         recorded.push(RequestKeyRecord {
             key: name.to_owned(),

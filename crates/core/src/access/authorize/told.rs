@@ -189,8 +189,7 @@ fn conditions(context: &RequestContext<'_, '_>) -> Vec<ConditionRecord> {
 pub(super) fn condition(context: &RequestContext<'_, '_>, key: &str) -> Option<ConditionRecord> {
     let values = match context.values(&folded(key)).ok()? {
         Values::Absent => return None,
-        Values::One(value) => vec![value.into_owned()],
-        Values::Many(values) => values.into_iter().map(|value| value.into_owned()).collect(),
+        values => values.into_texts(),
     };
     Some(ConditionRecord {
         key: key.to_owned(),

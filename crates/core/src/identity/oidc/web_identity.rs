@@ -109,11 +109,9 @@ impl WebIdentity {
 
     /// Returns the claims that policies can test during the session. Errors: IDPRejectedClaim.
     pub fn session_claims(&self) -> Result<SessionClaimsRecord, Refusal> {
-        let methods = match claim(&self.claims, "amr").map_or(Values::Absent, values_of) {
-            Values::Absent => Vec::new(),
-            Values::One(method) => vec![method.into_owned()],
-            Values::Many(methods) => methods.into_iter().map(Cow::into_owned).collect(),
-        };
+        let methods = claim(&self.claims, "amr")
+            .map_or(Values::Absent, values_of)
+            .into_texts();
         let bytes: usize = methods.iter().map(|method| method.len() + 1).sum();
         if bytes > METHODS_BYTES_MAX {
             return Err(rejected("amr"));
@@ -126,8 +124,7 @@ impl WebIdentity {
         })
     }
 
-    /// The values of the condition key `HOST:CLAIM`, in lower case; `None` when it is another's. Two claims that
-    /// differ in nothing but case determine nothing.
+    /// The values of the condition key `HOST:CLAIM`, in lower case; `None` when it is another's.
     pub fn values(&self, key: &str) -> Option<Result<Values<'_>, Undetermined>> {
         let name = key.strip_prefix(&folded(self.host()))?.strip_prefix(':')?;
         // `oaud` is the original `aud` claim, even if `azp` takes its place.
@@ -138,19 +135,21 @@ impl WebIdentity {
             };
             return Some(Ok(original.map_or(Values::Absent, values_of)));
         }
-        let mut named = self
+        let named = self
             .claims
             .iter()
             .filter(|(claim, _)| folded(claim) == name);
-        Some(match (named.next(), named.next()) {
-            (None | Some((_, Json::Null)), _) if names::is_withheld(&self.claims, name) => {
-                Err(Undetermined)
-            }
-            (None, _) => Ok(Values::Absent),
-            (Some(_), Some(_)) => Err(Undetermined),
-            (Some(_), None) if name == "aud" => Ok(Values::One(self.audience.as_str().into())),
-            (Some((_, value)), None) => Ok(values_of(value)),
-        })
+        let first = named.clone().next();
+        // A second spelling must not stand in for a claim that the token only refers to.
+        let is_plain = named.clone().count() == 1 && !matches!(first, Some((_, Json::Null)));
+        if !is_plain && names::is_withheld(&self.claims, name) {
+            return Some(Err(Undetermined));
+        }
+        let entries = named.map(|(claim, value)| match &**claim {
+            "aud" => ("aud", Values::One(self.audience.as_str().into())),
+            claim => (claim, values_of(value)),
+        });
+        Some(Ok(Values::named(entries, name)))
     }
 }
 
@@ -164,7 +163,7 @@ fn values_of<'j>(value: &'j Json<'_>) -> Values<'j> {
             // An item without a value must not hide the others from a Deny.
             let texts = items.iter().filter_map(|item| match values_of(item) {
                 Values::One(text) => Some(text),
-                Values::Absent | Values::Many(_) => None,
+                Values::Absent | Values::Many(_) | Values::Spellings(_) => None,
             });
             let texts: Vec<_> = texts.collect();
             match texts.is_empty() && !items.is_empty() {

@@ -8,7 +8,7 @@ use strongroom_core::failure::Failure;
 use strongroom_core::identity::PolicyName;
 use strongroom_core::storage::records::TagRecord;
 use strongroom_core::threads::aside::aside;
-use strongroom_policy::{Case, Effect, Resource, ResourcePolicy, Values, folds_to};
+use strongroom_policy::{Case, Effect, Resource, ResourcePolicy, Values};
 use strongroom_service_ssm::authorization::HIDING_ACTIONS;
 use strongroom_service_ssm::encryption::CONTEXT_KEY;
 use strongroom_service_ssm::queries::PARAMETERS;
@@ -259,10 +259,11 @@ impl Request<'_> {
             .iter()
             .find_map(|start| key.strip_prefix(start))
         {
-            let mut tags = self.tags?.iter().filter(|tag| folds_to(&tag.key, name));
-            let value = tags.next().map_or(Values::Absent, |tag| one(&tag.value));
-            // Keys that differ only in case leave it open.
-            return tags.next().is_none().then_some(value);
+            let tags = self
+                .tags?
+                .iter()
+                .map(|tag| (tag.key.as_str(), one(&tag.value)));
+            return Some(Values::named(tags, name));
         }
         match key {
             "aws:requestedregion" => Some(one(self.call.region.as_str())),

@@ -9,7 +9,7 @@ use strongroom_core::access::authorize::{Requester, Thing};
 use strongroom_core::call::Call;
 use strongroom_core::failure::Failure;
 use strongroom_core::storage::key::Key;
-use strongroom_policy::{Values, folds_to};
+use strongroom_policy::Values;
 
 use crate::access::actions::Actions;
 use crate::access::directory::{Directory, Member};
@@ -118,17 +118,17 @@ impl<'k> KeyAccess<'k> {
 }
 
 fn stated(context: &ContextEntryList, key: &str) -> Option<Values<'static>> {
-    let entry = context
-        .0
-        .iter()
-        .find(|entry| folds_to(entry.key.as_str(), key))?;
-    Some(match entry.values.0.as_slice() {
-        [value] => one(value.as_str()),
-        values => Values::Many(
-            values
-                .iter()
-                .map(|value| value.as_str().to_owned().into())
-                .collect(),
-        ),
-    })
+    let entries = context.0.iter().map(|entry| {
+        let values = match entry.values.0.as_slice() {
+            [value] => one(value.as_str()),
+            values => Values::Many(
+                values
+                    .iter()
+                    .map(|value| value.as_str().to_owned().into())
+                    .collect(),
+            ),
+        };
+        (entry.key.as_str(), values)
+    });
+    Some(Values::named(entries, key)).filter(|values| *values != Values::Absent)
 }
