@@ -17,6 +17,7 @@ mod identity;
 mod lookup;
 mod mentions;
 pub(crate) mod sessions;
+mod uses;
 
 pub use data::{DataDetails, S3_OBJECT, foreign_bucket_details, trail_id};
 pub use escape::without_controls;
@@ -24,6 +25,7 @@ pub use facts::Fact;
 pub use filter::{Filter, InvalidFilter, OutcomeFilter, is_denial, is_form_of};
 pub use lookup::Named;
 pub use sessions::{SessionQuery, started_session};
+pub use uses::Use;
 
 pub use crate::name::{is_long_serial, session_name};
 pub use crate::synonyms::Synonyms;

@@ -4,10 +4,12 @@
 mod dependents;
 mod keys;
 mod report;
+mod team;
 
 pub use dependents::*;
 pub use keys::*;
 pub use report::*;
+pub use team::*;
 
 use crate::cloudtrail::{EventsList, LookupAttribute};
 use crate::shape::OperationModel;
@@ -296,6 +298,7 @@ structure! {
         lookup_attribute: LookupAttribute = "LookupAttribute";
         request_id: EventId = "RequestId";
         exclude_console_reads: ExcludeConsoleReads = "ExcludeConsoleReads";
+        summarize: Switch = "Summarize";
         start_time: EventTime = "StartTime";
         end_time: EventTime = "EndTime";
         limit: EventPageSize = "Limit";
@@ -313,6 +316,8 @@ structure! {
         synonyms: TextList = "Synonyms";
         session_count: SessionCount = "SessionCount";
         history_start: EventTime = "HistoryStart";
+        uses: ResourceUseList = "Uses";
+        record_count: RecordCount = "RecordCount";
     }
 }
 

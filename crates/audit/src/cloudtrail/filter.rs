@@ -65,6 +65,9 @@ pub struct Filter {
     /// What it selects of sessions while it resolves.
     #[n(8)]
     pub session_query: Option<SessionQuery>,
+    /// Whether the search returns the last time of each [`Use`](super::Use) instead of events.
+    #[cbor(n(9), default)]
+    pub is_summary: bool,
 }
 
 /// A class of outcomes.

@@ -21,7 +21,9 @@ use strongroom_core::storage::records::{Millis, text};
 use crate::copies::LogId;
 use crate::copies::registry::{Coverage, EXPIRED, Log, Registry};
 use crate::copies::sources::{self, Source};
-use crate::history::{Cursor, Found, Lookups, NotRead, Page, Query, decode_token, encode_token};
+use crate::history::{
+    Cursor, Found, Lookups, NotRead, Page, Query, Uses, decode_token, encode_token,
+};
 use crate::recent_changes::log_recent_changes;
 
 /// Tells this token from that of a single server.
@@ -54,6 +56,8 @@ pub(crate) struct Merged {
     pub(crate) follows_sessions: bool,
     /// The latest time before which one of the logs was pruned.
     pub(crate) pruned_before: Option<Millis>,
+    /// The summary of each log, if its node made one.
+    pub(crate) uses: Vec<Option<Uses>>,
 }
 
 /// Asks a node for a page of its own log.
@@ -302,12 +306,25 @@ pub(crate) async fn events(
     let follows_sessions = pages.values().all(|page| page.follows_sessions);
     let has_outdated_node = pages.values().any(|page| page.pruned_before.is_none());
     let pruned_before = pages.values().filter_map(|page| page.pruned_before).max();
+    let mut uses = Vec::new();
+    if query
+        .filter
+        .as_ref()
+        .is_some_and(|filter| filter.is_summary)
+    {
+        pages.retain(|_, page| {
+            let is_summary = page.uses.is_some();
+            uses.push(page.uses.take());
+            is_summary
+        });
+    }
     let (found, mut next) = merge(pages, limit);
     if !next.0.is_empty() {
         // A node that is restarting may be back for a later page.
         next.0.extend(absent);
     }
     Ok(Merged {
+        uses,
         found,
         next,
         is_incomplete,

@@ -18,6 +18,7 @@ mod matching;
 mod rate;
 mod scan;
 mod selection;
+mod uses;
 
 pub use cursor::Cursor;
 #[cfg(test)]
@@ -29,6 +30,7 @@ use known::Known;
 use rate::Rates;
 pub use rate::{CALLS_OF_ACCOUNT_PER_SECOND_MAX, CALLS_PER_SECOND_MAX};
 pub use scan::{Found, Page, missing_before};
+pub use uses::Uses;
 
 /// The most logs whose segments are remembered: this server's, and copies.
 const LOGS_MAX: usize = 8;

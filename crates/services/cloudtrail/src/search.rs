@@ -13,8 +13,8 @@ use strongroom_audit::cloudtrail::{Fact, Filter, OutcomeFilter, SessionQuery, Sy
 use strongroom_aws::cloudtrail::EventsList;
 use strongroom_aws::error::{KmsException, Refusal};
 use strongroom_aws::strongroom::{
-    EventOutcome, EventPageSize, EventTime, IsIncomplete, SearchEventsRequest,
-    SearchEventsResponse, SessionCount, TextList,
+    EventOutcome, EventPageSize, EventTime, IsIncomplete, RecordCount, ResourceUse,
+    ResourceUseList, SearchEventsRequest, SearchEventsResponse, SessionCount, TextList,
 };
 use strongroom_aws::text::cloudtrail as text;
 use strongroom_base::UnixMillis;
@@ -27,7 +27,7 @@ use crate::events::{
     RESULTS_MAX, check_attribute, not_read, oldest_event_time, query_between, shown,
 };
 use crate::gathering::{self, Cursors};
-use crate::history::{Cursor, Found, Lookups, Query, decode_token, encode_token};
+use crate::history::{Cursor, Found, Lookups, Query, Uses, decode_token, encode_token};
 use crate::recent_changes::log_recent_changes;
 pub use gap::{Gap, Scope};
 
@@ -77,6 +77,7 @@ pub async fn page(
         filter: filter(input),
         gaps: BTreeSet::new(),
         pruned_before: None,
+        uses: Uses::default(),
     };
     let position = match &input.marker {
         Some(marker) => Some(search.resume(marker.as_str())?),
@@ -91,6 +92,9 @@ pub async fn page(
         .and_then(|EventPageSize(count)| usize::try_from(count).ok());
     let limit = limit.unwrap_or(RESULTS_MAX);
     let (mut found, mut next) = search.read(search.query(input), position, limit).await?;
+    if is_summary(input) {
+        return Ok(search.summarize(next));
+    }
     if position.is_none() {
         // A call through an alias also reveals its key, even if that belongs to another account.
         let known = search.filter.synonyms.names().count();
@@ -113,6 +117,7 @@ struct Search<'c> {
     filter: Filter,
     gaps: BTreeSet<Gap>,
     pruned_before: Option<UnixMillis>,
+    uses: Uses,
 }
 
 impl Search<'_> {
@@ -231,10 +236,17 @@ impl Search<'_> {
     fn query(&self, input: &SearchEventsRequest) -> Query {
         let start = input.start_time.map(|EventTime(time)| time);
         let end = input.end_time.map(|EventTime(time)| time);
-        Query {
-            filter: Some(self.filter.clone()),
-            ..query_between(self.call, input.lookup_attribute.as_ref(), start, end)
+        let mut query = query_between(self.call, input.lookup_attribute.as_ref(), start, end);
+        let is_summary = is_summary(input);
+        // A permission that is needed once a year must not look unused.
+        if is_summary {
+            query.start = start.unwrap_or(UnixMillis(0));
         }
+        query.filter = Some(Filter {
+            is_summary,
+            ..self.filter.clone()
+        });
+        query
     }
 
     /// Returns the events from `position` on, and the next position.
@@ -254,6 +266,11 @@ impl Search<'_> {
             let page = gathering::events(kms, query, cursors, limit)
                 .await
                 .map_err(not_read)?;
+            for uses in page.uses {
+                self.gaps
+                    .extend(uses.is_none().then_some(Gap::OutdatedNode));
+                self.uses.merge(uses.unwrap_or_default());
+            }
             let has_names =
                 filter.principal.is_some() || filter.resource.is_some() || filter.request.is_some();
             if page.has_outdated_node && has_names {
@@ -284,6 +301,7 @@ impl Search<'_> {
                 .read(folder, query, cursor, limit)
                 .await
                 .map_err(not_read)?;
+            self.uses.merge(page.uses.unwrap_or_default());
             let found = page.found.into_iter().map(|(found, _)| found).collect();
             let next = page.next.and_then(|next| next.token(asked));
             (found, next, page.damaged.is_some(), page.pruned_before)
@@ -294,6 +312,30 @@ impl Search<'_> {
             .filter(|time| time.0 > 0);
         self.pruned_before = self.pruned_before.max(pruned_before);
         Ok((found, next))
+    }
+
+    fn summarize(mut self, position: Option<String>) -> SearchEventsResponse {
+        let uses = take(&mut self.uses);
+        let log_start = uses
+            .log_start
+            .map_or(self.call.kms.env.clock.now(), UnixMillis::from);
+        let start = self
+            .pruned_before
+            .max(self.call.kms.restore_time())
+            .max(Some(log_start));
+        let last = uses.last.into_iter().map(|(used, time)| ResourceUse {
+            principal: used.principal.into(),
+            principal_id: used.principal_id.into(),
+            action: used.action.into(),
+            resource: used.resource.into(),
+            time: EventTime(time.into()),
+        });
+        SearchEventsResponse {
+            uses: Some(ResourceUseList(last.collect())),
+            record_count: uses.events.try_into().ok().map(RecordCount),
+            history_start: start.map(EventTime),
+            ..self.respond(Vec::new(), position)
+        }
     }
 
     fn respond(mut self, found: Vec<Found>, position: Option<String>) -> SearchEventsResponse {
@@ -309,6 +351,8 @@ impl Search<'_> {
         let reasons = TextList(self.gaps.iter().map(|gap| gap.message().into()).collect());
         let is_incomplete = !self.gaps.is_empty();
         SearchEventsResponse {
+            uses: None,
+            record_count: None,
             events: EventsList(found.into_iter().map(shown).collect()),
             next_marker: marker.map(Into::into),
             is_incomplete: is_incomplete.then_some(IsIncomplete(true)),
@@ -329,6 +373,10 @@ impl Search<'_> {
                 .map(EventTime),
         }
     }
+}
+
+fn is_summary(input: &SearchEventsRequest) -> bool {
+    input.summarize.is_some_and(|switch| switch.0)
 }
 
 fn filter(input: &SearchEventsRequest) -> Filter {

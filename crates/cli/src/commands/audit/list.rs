@@ -232,6 +232,7 @@ impl Arguments {
                 .collect(),
         );
         let request = SearchEventsRequest {
+            summarize: None,
             outcome: self.outcome.map(|outcome| match outcome {
                 Outcome::Success => EventOutcome::Success,
                 Outcome::Denied => EventOutcome::Denied,

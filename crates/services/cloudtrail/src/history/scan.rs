@@ -13,11 +13,11 @@ use strongroom_base::UnixMillis;
 use strongroom_core::audit::log::segments;
 use strongroom_core::storage::records::Millis;
 
-use super::Query;
 use super::cursor::{Cursor, Place, Rank};
 use super::index::load;
 use super::known::{Known, Segment, StoredRecord};
 use super::selection::Selection;
+use super::{Query, Uses};
 
 /// The most records that one look-up reads; the part in which it is reached is read to its end.
 const RECORDS_MAX: usize = 262_144;
@@ -112,6 +112,9 @@ pub struct Page {
     /// False from a release that neither follows sessions nor derives the outcomes of HSM events.
     #[cbor(n(4), default)]
     pub follows_sessions: bool,
+    /// Replaces `found` in a summary. Versions up to 0.5.0 return events instead.
+    #[n(5)]
+    pub uses: Option<Uses>,
 }
 
 /// At most `limit` events of `cursor` that `query` asks for, newest first. Errors: a folder or segment that cannot
@@ -140,7 +143,20 @@ pub(super) fn page_within(
     let pruned_before = segments
         .iter()
         .find_map(|(_, path)| missing_before(File::open(path).ok()?));
+    let uses = query
+        .filter
+        .as_ref()
+        .filter(|filter| filter.is_summary)
+        .map(|_| {
+            let mut uses = Uses::default();
+            uses.log_start = segments
+                .iter()
+                .find_map(|(_, path)| beginning(path).ok()?)
+                .map(Millis::from);
+            uses
+        });
     let mut scan = Scan {
+        uses,
         known,
         query,
         before,
@@ -183,6 +199,7 @@ pub(super) fn page_within(
         next,
         damaged: scan.damaged,
         follows_sessions: true,
+        uses: scan.uses,
         pruned_before: Some(pruned_before.map_or(Millis(0), Millis::from)),
     })
 }
@@ -233,6 +250,7 @@ struct Scan<'q> {
     /// A damaged segment that was needed.
     damaged: Option<u64>,
     selection: Selection<Found>,
+    uses: Option<Uses>,
 }
 
 impl Scan<'_> {
@@ -326,6 +344,9 @@ impl Scan<'_> {
         let Some(event) = events.find(|event| self.query.asks_for(event)) else {
             return true;
         };
+        if let Some(uses) = &mut self.uses {
+            return uses.add(&event);
+        }
         let rank = Rank {
             time: event.time().into(),
             place: Place {

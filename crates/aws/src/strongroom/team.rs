@@ -1,0 +1,268 @@
+//! The shapes of the operations that manage users, groups, roles and their access.
+
+use super::{EventTime, Marker, PrincipalName, ResourceName, Text, TextList};
+use crate::{boolean, enumeration, integer, list, structure, text};
+
+boolean!(Switch);
+integer!(AccessSeconds, 1..=315_360_000);
+integer!(RecordCount);
+text!(ClaimValue, 1..=512);
+text!(PolicyText, 1..=131_072);
+enumeration!(AssetType { Key = "key", Secret = "secret", Parameter = "parameter" });
+enumeration!(HolderType { User = "user", Group = "group", Role = "role" });
+enumeration!(PermissionLevel {
+    Read = "read",
+    Write = "write",
+    Use = "use",
+    EncryptOnly = "encrypt-only",
+    Sign = "sign",
+    Verify = "verify",
+    Administer = "administer",
+});
+list!(AccessKeySummaryList of AccessKeySummary);
+list!(AssetList of AssetReference, 1..=100);
+list!(EffectiveAccessList of EffectiveAccess);
+list!(GroupNameList of PrincipalName, 0..=10);
+list!(HeldPermissionList of HeldPermission);
+list!(LevelDefinitionList of LevelDefinition);
+list!(PrincipalSummaryList of PrincipalSummary);
+list!(ResourceUseList of ResourceUse);
+list!(WrittenStatementList of WrittenStatement);
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    AssetReference {
+        kind: AssetType = "Type", required;
+        name: ResourceName = "Name", required;
+        level: PermissionLevel = "Level";
+    }
+}
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    AllowAccessRequest {
+        principal: PrincipalName = "Principal", required;
+        resources: AssetList = "Resources", required;
+        duration_seconds: AccessSeconds = "DurationSeconds";
+        is_future: Switch = "Future";
+        is_dry_run: Switch = "DryRun";
+    }
+}
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    RevokeAccessRequest {
+        principal: PrincipalName = "Principal", required;
+        resources: AssetList = "Resources", required;
+        is_dry_run: Switch = "DryRun";
+    }
+}
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    ChangeAccessResponse {
+        principal: Text = "Principal", required;
+        policy_name: Text = "PolicyName", required;
+        policy: Text = "Policy";
+        added: HeldPermissionList = "Added", required;
+        removed: HeldPermissionList = "Removed", required;
+        problems: TextList = "Problems", required;
+        notes: TextList = "Notes", required;
+    }
+}
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    HeldPermission {
+        kind: AssetType = "Type", required;
+        name: Text = "Name", required;
+        pattern: Text = "Pattern", required;
+        level: PermissionLevel = "Level", required;
+        expires: EventTime = "Expires";
+    }
+}
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    ListEffectiveAccessRequest {
+        principal: PrincipalName = "Principal";
+        resource: AssetReference = "Resource";
+        marker: Marker = "Marker";
+    }
+}
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    ListEffectiveAccessResponse {
+        access: EffectiveAccessList = "Access", required;
+        resource_arns: TextList = "ResourceArns", required;
+        notes: TextList = "Notes", required;
+        next_marker: Marker = "NextMarker";
+    }
+}
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    EffectiveAccess {
+        principal: Text = "Principal", required;
+        principal_id: Text = "PrincipalId";
+        kind: AssetType = "Type", required;
+        name: Text = "Name", required;
+        arn: Text = "Arn", required;
+        level: PermissionLevel = "Level", required;
+        actions: TextList = "Actions", required;
+        reason: Text = "Reason", required;
+    }
+}
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    ListPrincipalsRequest {
+        kind: HolderType = "Type";
+        principal: PrincipalName = "Principal";
+        marker: Marker = "Marker";
+    }
+}
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    ListPrincipalsResponse {
+        principals: PrincipalSummaryList = "Principals", required;
+        levels: LevelDefinitionList = "Levels", required;
+        next_marker: Marker = "NextMarker";
+    }
+}
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    PrincipalSummary {
+        kind: HolderType = "Type", required;
+        name: Text = "Name", required;
+        arn: Text = "Arn", required;
+        id: Text = "Id", required;
+        created: EventTime = "Created", required;
+        groups: TextList = "Groups", required;
+        trusts: TextList = "Trusts", required;
+        access_keys: AccessKeySummaryList = "AccessKeys", required;
+        policies: TextList = "Policies", required;
+        permissions: HeldPermissionList = "Permissions", required;
+        statements: WrittenStatementList = "Statements", required;
+    }
+}
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    AccessKeySummary {
+        id: Text = "Id", required;
+        is_active: Switch = "Active", required;
+        created: EventTime = "Created", required;
+        last_used: EventTime = "LastUsed";
+    }
+}
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    WrittenStatement {
+        name: Text = "Name", required;
+        actions: TextList = "Actions", required;
+        patterns: TextList = "Patterns", required;
+    }
+}
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    LevelDefinition {
+        kind: AssetType = "Type", required;
+        level: PermissionLevel = "Level", required;
+        actions: TextList = "Actions", required;
+    }
+}
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    AddPrincipalRequest {
+        kind: HolderType = "Type", required;
+        name: PrincipalName = "Name", required;
+        groups: GroupNameList = "Groups";
+        is_administrator: Switch = "Administrator";
+        trust: RoleTrust = "Trust";
+    }
+}
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    RoleTrust {
+        provider: ClaimValue = "Provider";
+        service_account: ClaimValue = "ServiceAccount";
+        repository: ClaimValue = "Repository";
+        branch: ClaimValue = "Branch";
+        group: ClaimValue = "Group";
+    }
+}
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    AddPrincipalResponse {
+        arn: Text = "Arn", required;
+        trusts: TextList = "Trusts", required;
+    }
+}
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    RemovePrincipalRequest {
+        principal: PrincipalName = "Principal", required;
+        id: PrincipalName = "Id";
+        is_dry_run: Switch = "DryRun";
+    }
+}
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    RemovePrincipalResponse {
+        arn: Text = "Arn", required;
+        id: Text = "Id", required;
+        created: EventTime = "Created", required;
+        holdings: TextList = "Holdings", required;
+        regions: TextList = "Regions", required;
+        notes: TextList = "Notes", required;
+    }
+}
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    GroupMemberRequest {
+        group: PrincipalName = "Group", required;
+        user: PrincipalName = "User", required;
+    }
+}
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    GroupMemberResponse {}
+}
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    CheckPolicyRequest {
+        policy: PolicyText = "Policy", required;
+    }
+}
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    CheckPolicyResponse {
+        warnings: TextList = "Warnings", required;
+    }
+}
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    ResourceUse {
+        principal: Text = "Principal", required;
+        principal_id: Text = "PrincipalId", required;
+        action: Text = "Action", required;
+        resource: Text = "Resource", required;
+        time: EventTime = "Time", required;
+    }
+}

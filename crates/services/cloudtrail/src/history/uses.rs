@@ -1,0 +1,58 @@
+//! The summary of a page: the last time of each use. Its size depends on the number of distinct
+//! uses, and not on the number of events.
+
+use std::collections::BTreeMap;
+
+use minicbor::{Decode, Encode};
+use strongroom_audit::cloudtrail::{Event, Use};
+use strongroom_core::storage::records::Millis;
+
+/// A page ends once the names in its uses have this size.
+const NAME_BYTES_MAX: usize = 1 << 20;
+
+/// The uses in one part of a log.
+#[derive(Debug, Default, PartialEq, Eq, Encode, Decode)]
+pub struct Uses {
+    /// The last time of each.
+    #[n(0)]
+    pub last: BTreeMap<Use, Millis>,
+    /// The number of events that it summarizes.
+    #[n(1)]
+    pub events: usize,
+    /// The time of the log's first record.
+    #[n(2)]
+    pub log_start: Option<Millis>,
+    #[cbor(skip)]
+    name_bytes: usize,
+}
+
+impl Uses {
+    /// Adds the uses of `event`, or returns false if the page is full.
+    pub(super) fn add(&mut self, event: &Event<'_>) -> bool {
+        if self.name_bytes >= NAME_BYTES_MAX {
+            return false;
+        }
+        self.events += 1;
+        for used in event.uses() {
+            self.insert(used, event.time().into());
+        }
+        true
+    }
+
+    /// Adds the uses in the log of another node.
+    pub(crate) fn merge(&mut self, other: Self) {
+        self.events += other.events;
+        self.log_start = self.log_start.into_iter().chain(other.log_start).min();
+        for (used, time) in other.last {
+            self.insert(used, time);
+        }
+    }
+
+    fn insert(&mut self, used: Use, time: Millis) {
+        let last = self.last.entry(used).or_insert_with_key(|used| {
+            self.name_bytes += used.principal.len() + used.resource.len();
+            time
+        });
+        *last = time.max(*last);
+    }
+}
