@@ -6,5 +6,6 @@ pub mod grants;
 pub mod guardrails;
 pub mod managed_keys;
 pub mod resolve;
+pub mod spelling;
 pub mod strictness;
 pub mod trails;

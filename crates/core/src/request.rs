@@ -21,7 +21,7 @@ use strongroom_base::UnixMillis;
 use tokio::time::Instant;
 
 use crate::access::authorize::{Authorized, Operation, authorize};
-use crate::access::strictness;
+use crate::access::{spelling, strictness};
 use crate::audit::log::Durability;
 use crate::audit::recorded;
 use crate::call::Call;
@@ -89,6 +89,9 @@ async fn run_and_record(call: &Call<'_>, run: Run, needs_turn: bool) -> Result<V
     }
     if is_left_to_leader(call, &result) {
         return result;
+    }
+    if call.op.audit == AuditClass::Mutation && result.is_ok() {
+        spelling::warn_of_saved_policy(call);
     }
     let result = record(call, result).await;
     hide(call, arrived).await;
