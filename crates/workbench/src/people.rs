@@ -76,6 +76,7 @@ impl Bench {
             padding: None,
             domain_lead_millis: None,
             root_resets: None,
+            started_by: None,
         }
     }
 

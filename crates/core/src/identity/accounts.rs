@@ -260,7 +260,9 @@ impl Signers {
         self.note_session(state, &session.record, claim.service, &claim.region);
         let found = Caller::of_session(&state.records, Arc::clone(&session), home)?;
         Ok(match found {
-            None if claim.service == IDENTITY_SERVICE => Caller::of_former_role(session, home),
+            None if claim.service == IDENTITY_SERVICE && !session.is_revoked(&state.records)? => {
+                Caller::of_former_role(session, home)
+            }
             found => found,
         })
     }

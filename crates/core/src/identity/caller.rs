@@ -74,8 +74,11 @@ impl Session {
         })
     }
 
-    /// Returns whether a root began it with credentials that operators have reset since.
-    fn is_revoked(&self, records: &Repository) -> Result<bool, Failure> {
+    /// Returns whether it was begun by a user who is deleted, or by a root that was reset since.
+    pub(super) fn is_revoked(&self, records: &Repository) -> Result<bool, Failure> {
+        if let Some(user) = &self.record.started_by {
+            return Ok(records.user_with_id(user)?.is_none());
+        }
         let (SessionOf::Root(account) | SessionOf::FederatedByRoot(account)) = &self.record.of
         else {
             return Ok(false);
@@ -433,6 +436,16 @@ impl Caller {
         }
         let session = self.session.as_deref()?;
         session.record.second_factor.map(Into::into)
+    }
+
+    /// Returns the unique ID of the user who calls, or who started the caller's session.
+    pub fn person_id(&self) -> Option<&str> {
+        match &self.identity {
+            Identity::User(user) | Identity::FederatedUser(Some(user)) => {
+                Some(&user.record.entity.id)
+            }
+            _ => self.session.as_ref()?.record.started_by.as_deref(),
+        }
     }
 
     /// The source identity of the caller's session, which sessions it begins inherit.

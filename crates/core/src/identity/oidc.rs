@@ -223,6 +223,11 @@ impl Providers {
         providers.any(|provider| host_of(&provider.issuer) == host)
     }
 
+    /// Returns the host and path of each provider.
+    pub fn hosts(&self) -> impl Iterator<Item = &str> {
+        self.0.iter().map(|provider| host_of(&provider.issuer))
+    }
+
     fn named(&self, issuer: &str) -> Option<&Provider> {
         self.0.iter().find(|provider| provider.issuer == issuer)
     }

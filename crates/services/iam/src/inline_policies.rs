@@ -16,6 +16,11 @@ use super::inputs::{AsksForDocument, BringsDocument, Lists, Names, NamesInlinePo
 use super::subjects::{Holder, Subject};
 use super::{documents, in_turn, pages, replace};
 
+/// The inline policy that `strongroom allow` writes.
+pub const ACCESS_POLICY: &str = "strongroom-access";
+/// It has a limit of its own, that of a role, because a user's would hold only a few secrets.
+pub const ACCESS_POLICY_CHARACTERS_MAX: usize = 10_240;
+
 /// IAM API, PutUserPolicy, PutGroupPolicy, PutRolePolicy. Errors: NoSuchEntity, MalformedPolicyDocument,
 /// LimitExceeded.
 pub(crate) struct PutPolicy<I>(PhantomData<I>);
@@ -38,7 +43,7 @@ impl<I: BringsDocument<Record: Holder>> Operation for PutPolicy<I> {
         let mut stored = I::Record::get(request.call(), input.name())?;
         let inline = &mut stored.record.policies_mut().inline;
         put(inline, input.policy_name(), input.document());
-        require_fit(&stored.record)?;
+        require_fit(&stored.record, input.policy_name())?;
         replace(&request, &stored).await
     }
 }
@@ -66,12 +71,18 @@ fn position(inline: &[InlinePolicyRecord], name: &str) -> Result<usize, usize> {
     inline.binary_search_by(|policy| policy.name.to_ascii_lowercase().cmp(&name))
 }
 
-fn require_fit<H: Holder>(holder: &H) -> Result<(), Failure> {
+/// Checks the size of the policies that share a limit with the policy `name`.
+fn require_fit<H: Holder>(holder: &H, name: &str) -> Result<(), Failure> {
+    let is_generated = |name: &str| name.eq_ignore_ascii_case(ACCESS_POLICY);
     let policies = holder.policies().inline.iter();
     let used: usize = policies
+        .filter(|policy| is_generated(&policy.name) == is_generated(name))
         .map(|policy| counted_characters(&policy.document))
         .sum();
-    let max = H::INLINE_CHARACTERS_MAX;
+    let max = match is_generated(name) {
+        true => ACCESS_POLICY_CHARACTERS_MAX,
+        false => H::INLINE_CHARACTERS_MAX,
+    };
     if used <= max {
         return Ok(());
     }

@@ -20,6 +20,7 @@ use strongroom_core::table;
 use strongroom_core::threads::locks::WriteGuard;
 use strongroom_core::usage::{self, quotas};
 
+pub use inline_policies::{ACCESS_POLICY, ACCESS_POLICY_CHARACTERS_MAX};
 use subjects::{Holder, Subject};
 
 pub(crate) mod access_keys;
@@ -28,7 +29,7 @@ mod account_settings;
 pub mod administrator;
 mod arns;
 pub(crate) mod attachments;
-mod belongings;
+pub mod belongings;
 pub mod certificate_index;
 pub mod credential_report;
 mod credentials;
@@ -280,6 +281,11 @@ const LIMITS: &[Limit] = &[
     Limit(
         "characters of all inline policies of a role, without white space",
         Most::Count(&RoleRecord::INLINE_CHARACTERS_MAX),
+        "LimitExceeded",
+    ),
+    Limit(
+        "characters of the inline policy `strongroom-access`, which counts separately",
+        Most::Count(&ACCESS_POLICY_CHARACTERS_MAX),
         "LimitExceeded",
     ),
     Limit(

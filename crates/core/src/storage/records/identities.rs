@@ -292,6 +292,9 @@ pub struct SessionRecord {
     /// If a root began the session, its account's count of resets at that time.
     #[n(18)]
     pub root_resets: Option<u32>,
+    /// The unique ID of the user who assumed the role, directly or through other roles.
+    #[n(19)]
+    pub started_by: Option<String>,
 }
 
 /// The OIDC claims that remain condition keys throughout a session (IAM User Guide, "Available keys

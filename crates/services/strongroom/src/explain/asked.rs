@@ -531,6 +531,7 @@ fn session(kms: &Kms, role: &str, name: &str) -> SessionRecord {
         padding: None,
         domain_lead_millis: None,
         root_resets: None,
+        started_by: None,
     }
 }
 

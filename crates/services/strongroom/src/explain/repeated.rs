@@ -232,6 +232,8 @@ fn caller(
     let (id, region) = (&request.principal_id, &request.region);
     if let Some(session) = &request.session {
         let mut session = session.clone();
+        // The role outlasts the user who assumed it.
+        session.started_by = None;
         // A reset ends the root's sessions, but the root still exists.
         if let SessionOf::Root(root) | SessionOf::FederatedByRoot(root) = session.of {
             session.root_resets = kms.records.root_resets(&root)?;

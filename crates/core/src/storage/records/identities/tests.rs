@@ -24,6 +24,7 @@ fn session() -> SessionRecord {
         padding: None,
         domain_lead_millis: None,
         root_resets: None,
+        started_by: None,
     }
 }
 

@@ -92,6 +92,7 @@ pub(super) fn caller(request: &Request<'_>, account: &Account) -> Result<Caller,
         padding: None,
         domain_lead_millis: None,
         root_resets: None,
+        started_by: None,
     })?;
     let (kms, name) = (request.kms, request.name());
     kms.signers
