@@ -343,4 +343,15 @@ pub const OPERATIONS: &[OperationModel] = &[
     ),
     OperationModel::new::<SearchEventsRequest, SearchEventsResponse>("SearchEvents"),
     OperationModel::new::<SearchKeysRequest, SearchKeysResponse>("SearchKeys"),
+    OperationModel::new::<GroupMemberRequest, GroupMemberResponse>("AddGroupMember"),
+    OperationModel::new::<AddPrincipalRequest, AddPrincipalResponse>("AddPrincipal"),
+    OperationModel::new::<AllowAccessRequest, ChangeAccessResponse>("AllowAccess"),
+    OperationModel::new::<CheckPolicyRequest, CheckPolicyResponse>("CheckPolicy"),
+    OperationModel::new::<ListEffectiveAccessRequest, ListEffectiveAccessResponse>(
+        "ListEffectiveAccess",
+    ),
+    OperationModel::new::<ListPrincipalsRequest, ListPrincipalsResponse>("ListPrincipals"),
+    OperationModel::new::<GroupMemberRequest, GroupMemberResponse>("RemoveGroupMember"),
+    OperationModel::new::<RemovePrincipalRequest, RemovePrincipalResponse>("RemovePrincipal"),
+    OperationModel::new::<RevokeAccessRequest, ChangeAccessResponse>("RevokeAccess"),
 ];

@@ -105,7 +105,7 @@ structure! {
     #[derive(Clone, Debug, PartialEq, Eq)]
     EffectiveAccess {
         principal: Text = "Principal", required;
-        principal_id: Text = "PrincipalId";
+        principal_id: Text = "PrincipalId", required;
         kind: AssetType = "Type", required;
         name: Text = "Name", required;
         arn: Text = "Arn", required;
@@ -143,7 +143,7 @@ structure! {
         created: EventTime = "Created", required;
         groups: TextList = "Groups", required;
         trusts: TextList = "Trusts", required;
-        access_keys: AccessKeySummaryList = "AccessKeys", required;
+        access_keys: AccessKeySummaryList = "AccessKeys";
         policies: TextList = "Policies", required;
         permissions: HeldPermissionList = "Permissions", required;
         statements: WrittenStatementList = "Statements", required;

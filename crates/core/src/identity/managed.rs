@@ -65,7 +65,7 @@ impl Managed {
     }
 
     /// The document of the version in force.
-    pub(super) fn document(&self) -> Result<&str, Cause> {
+    pub fn document(&self) -> Result<&str, Cause> {
         match self {
             Self::Customer(policy) => policy
                 .record
