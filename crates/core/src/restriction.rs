@@ -34,6 +34,8 @@ pub enum Restriction {
     KeyProcess,
     /// The audit log cannot be written.
     AuditLog,
+    /// The node's TLS certificate has expired, and another node can serve.
+    Certificate,
     /// The node has no lease, or is being removed.
     Cluster,
     /// A standby has replaced the server.
@@ -86,7 +88,15 @@ impl Activity {
         match self {
             Self::Serve => &[Sealed, Standby, Cluster, Behind],
             Self::BeReady => &[
-                Sealed, Anchor, Standby, KeyProcess, AuditLog, Cluster, Superseded, Behind,
+                Sealed,
+                Anchor,
+                Standby,
+                KeyProcess,
+                AuditLog,
+                Certificate,
+                Cluster,
+                Superseded,
+                Behind,
             ],
             Self::Change => &[Sealed, Standby, Superseded, Behind],
             Self::AddMaterial => &[Sealed, Standby, Superseded, Behind, Forked, JournalRequired],
@@ -118,6 +128,7 @@ impl Restriction {
             Self::Standby => "standby",
             Self::KeyProcess => "key_process",
             Self::AuditLog => "audit_log",
+            Self::Certificate => "certificate",
             Self::Cluster => "cluster",
             Self::Superseded => "superseded",
             Self::Behind => "behind",
@@ -136,7 +147,7 @@ impl Restriction {
             Self::Sealed | Self::Anchor | Self::Standby => text::SEALED,
             Self::KeyProcess => text::KEY_PROCESS_UNAVAILABLE,
             Self::AuditLog => text::AUDIT_UNAVAILABLE,
-            Self::Cluster | Self::Follower => text::NO_LEASE,
+            Self::Certificate | Self::Cluster | Self::Follower => text::NO_LEASE,
             Self::Superseded => text::SUPERSEDED,
             Self::Behind | Self::Forked => text::BEHIND,
             Self::Restored | Self::JournalRequired | Self::Uncompared | Self::OtherHistory => {

@@ -66,6 +66,11 @@ impl Expiry {
         findings
     }
 
+    /// Returns whether a listener presents it, although it has expired.
+    pub(super) fn turns_clients_away(&self, now: UnixMillis) -> bool {
+        matches!(self.role, Role::Listener) && self.ends.iter().any(|end| *end < now.0)
+    }
+
     /// Reports a certificate that has expired or soon will.
     fn finding(&self, now: UnixMillis) -> Option<Finding> {
         let end = UnixMillis(match self.role {

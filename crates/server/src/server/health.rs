@@ -125,6 +125,7 @@ pub fn watch(server: Arc<Server>) -> BoxFuture<'static, ()> {
                 let audit = Arc::clone(&server.audit);
                 let _ = tokio::task::spawn_blocking(move || audit.begin_segment()).await;
             }
+            server.check_certificate().await;
             // The first read of a large store can block.
             let collecting = Arc::clone(&server);
             match tokio::task::spawn_blocking(move || collecting.health()).await {

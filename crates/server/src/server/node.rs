@@ -23,6 +23,7 @@ use strongroom_service_cloudtrail::delivery;
 use strongroom_store::{Engine, SealedStore, StoreKeys, Table};
 use tokio::sync::watch;
 
+use super::readiness::CanServe;
 use super::{Parts, Server, StartError, URGENT_FLUSH_TIME_MAX, key_process_failed, settle_within};
 use crate::services::CATALOG;
 
@@ -151,6 +152,7 @@ impl Server {
         self.handle(|server, _, stage: distribution::Stage| async move {
             Some(stage.store(&*server.nodes()?, &server.folder).await)
         });
+        self.handle(|server, _, CanServe| async move { server.can_serve() });
         self.handle(|server, _, Drain| async move { server.drain().await });
         let weak = Arc::downgrade(kms);
         tokio::spawn(follow_records(

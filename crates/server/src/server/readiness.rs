@@ -2,11 +2,13 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use minicbor::{Decode, Encode};
 use strongroom_core::audit::log::{AuditStatus, ReserveState};
 use strongroom_core::kms::Kms;
+use strongroom_core::nodes::Message;
 use strongroom_core::restriction::{Activity, Restriction};
 
 use crate::server::Server;
@@ -16,6 +18,19 @@ const ANSWER_TIME_MAX: Duration = Duration::from_secs(1);
 
 /// A record is synced within milliseconds: a log that has not been for so long is stuck.
 pub(super) const UNSYNCED_TIME_MAX: Duration = Duration::from_secs(10);
+
+/// Asks a node whether it is ready, with valid certificates.
+#[derive(Encode, Decode)]
+pub(super) struct CanServe;
+
+impl Message for CanServe {
+    const KIND: &'static str = "can-serve";
+    type Reply = bool;
+}
+
+/// Set while the node leaves its clients to others.
+#[derive(Default)]
+struct Relieved(AtomicBool);
 
 impl Server {
     /// Returns the records, if the server may answer calls.
@@ -57,6 +72,31 @@ impl Server {
         found
     }
 
+    /// Answers [`CanServe`].
+    pub(super) fn can_serve(&self) -> bool {
+        !self.has_expired_certificate() && self.restriction(Activity::BeReady).is_none()
+    }
+
+    /// Updates [`Restriction::Certificate`]. The last nodes stay ready, because a client that
+    /// accepts their certificate would otherwise have none.
+    pub(super) async fn check_certificate(&self) {
+        let replies = match self.nodes().filter(|_| self.has_expired_certificate()) {
+            Some(nodes) => nodes.ask_others(&CanServe, ANSWER_TIME_MAX).await,
+            None => Vec::new(),
+        };
+        let is_relieved = replies.iter().any(|(_, reply)| matches!(reply, Ok(true)));
+        if let Some(kms) = self.kms() {
+            let relieved = kms.extensions.get::<Relieved>();
+            relieved.0.store(is_relieved, Ordering::Relaxed);
+        }
+    }
+
+    fn has_expired_certificate(&self) -> bool {
+        let (files, now) = (self.notices.noted().files, self.env.clock.now());
+        let mut certificates = files.certificates.iter();
+        certificates.any(|expiry| expiry.turns_clients_away(now))
+    }
+
     pub(crate) fn has_restriction(&self, restriction: Restriction) -> bool {
         match (restriction, self.kms()) {
             (Restriction::Sealed, None) => {
@@ -66,6 +106,9 @@ impl Server {
             (Restriction::Anchor, _) => self.mismatch().is_some(),
             (Restriction::KeyProcess, _) => !self.key_process.is_connected(),
             (Restriction::AuditLog, _) => is_stuck(&self.audit_status()),
+            (Restriction::Certificate, Some(kms)) => {
+                kms.extensions.get::<Relieved>().0.load(Ordering::Relaxed)
+            }
             (_, kms) => kms.is_some_and(|kms| kms.records.is(restriction)),
         }
     }

@@ -53,7 +53,8 @@ impl Repository {
             Restriction::Anchor
             | Restriction::Standby
             | Restriction::KeyProcess
-            | Restriction::AuditLog => false,
+            | Restriction::AuditLog
+            | Restriction::Certificate => false,
             Restriction::Sealed => self.gate.is_cut_off.load(Ordering::SeqCst),
             Restriction::Cluster => self.nodes().is_some_and(|nodes| !nodes.accepts_calls()),
             Restriction::Follower => self.leading_term().is_none(),
