@@ -51,6 +51,15 @@ pub use webhooks::{WebhookFormat, WebhookOptions, Webhooks};
 pub use xks_endpoints::XksEndpoint;
 pub use xks_endpoints::XksEndpoints;
 
+/// The IDs that tell this machine from one with a copy of its files.
+#[derive(Clone, Default)]
+pub struct Machine {
+    /// See machine-id(5). Most containers have none.
+    pub id: Option<Vec<u8>>,
+    /// The kernel's boot ID.
+    pub boot_id: Option<Vec<u8>>,
+}
+
 /// What is fixed while the service runs, but for identity providers, whose keys are read again.
 #[derive(Clone)]
 pub struct Settings {
@@ -82,6 +91,8 @@ pub struct Settings {
     pub enforces_fips_mode: bool,
     /// The backup journal, if one is configured.
     pub journal: Option<Arc<Journal>>,
+    /// Absent on a development server, whose data folder may be copied freely.
+    pub machine: Option<Machine>,
     /// What a development server does otherwise; production has none.
     pub development: Option<Arc<dyn Hooks>>,
 }
@@ -112,6 +123,7 @@ impl Settings {
             tokens: Arc::default(),
             enforces_fips_mode: false,
             journal: None,
+            machine: None,
             development: None,
         }
     }

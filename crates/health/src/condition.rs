@@ -122,6 +122,7 @@ conditions! {
     StoreBehind "store_behind" Critical "The store lacks changes of its backup journal, so calls are refused.";
     StoreForked "store_forked" Critical "The store and its backup journal have different changes, so new key material is refused.";
     BackupTargetUnusable "backup_target_unusable" Warning "This node could not write the backup journal if it led.";
+    BackupTargetUnshared "backup_target_unshared" Critical "The nodes do not share one backup target, so a recovery can lack keys.";
     Superseded "superseded" Critical "A standby has replaced this server, so changes are refused.";
 
     // etcd.

@@ -243,6 +243,7 @@ async fn start(arguments: &Arguments, env: Env, data: &Path) -> Result<(), Faile
             tokens,
             enforces_fips_mode: false,
             journal: None,
+            machine: None,
             development: Some(Arc::new(development)),
         },
         folder,

@@ -122,6 +122,8 @@ struct State {
     last_ticket: u64,
     /// A stored file was begun after all tickets up to this one.
     copied_ticket: u64,
+    /// Counts the calls of [`Journal::restart_waits`].
+    restarts: u64,
     /// Set by a failure or a timeout, until a file is stored.
     is_down: bool,
     /// Whether the writer has tried to learn if a standby was promoted.
@@ -201,12 +203,13 @@ impl Journal {
     async fn wait_for_file(&self, ticket: u64) -> bool {
         let mut states = self.state.subscribe();
         loop {
-            let copied = match &*states.borrow() {
+            let before = match &*states.borrow() {
                 state if state.copied_ticket >= ticket => return true,
                 state if state.is_down => return false,
-                state => state.copied_ticket,
+                state => (state.copied_ticket, state.restarts),
             };
-            let stored = states.wait_for(|state| state.copied_ticket != copied || state.is_down);
+            let stored = states
+                .wait_for(|state| (state.copied_ticket, state.restarts) != before || state.is_down);
             if timeout(WAIT_MAX, stored).await.is_err() {
                 self.set_down(true);
             }
@@ -258,6 +261,11 @@ impl Journal {
             state.copied_ticket = intents.ticket;
             state.is_down = false;
         });
+    }
+
+    /// Gives waiting commits their full time again, after a delay that was not the target's fault.
+    pub fn restart_waits(&self) {
+        self.state.send_modify(|state| state.restarts += 1);
     }
 
     /// Returns whether the journal lacks a commit other than bookkeeping.

@@ -7,7 +7,7 @@ use strongroom_audit::retention::Retention;
 use strongroom_backup::STANDBY_FILE;
 use strongroom_backup::schedule::Schedule;
 use strongroom_base::Env;
-use strongroom_core::kms::Settings;
+use strongroom_core::kms::{Machine, Settings};
 use strongroom_core::state::AccountRule;
 use strongroom_health::EXPIRY_NOTICE;
 use strongroom_server::http::cors::AllowedOrigins;
@@ -135,6 +135,10 @@ fn settings(config: &Config, key_sets: &KeySets) -> Result<Settings, Failed> {
             .backup
             .as_ref()
             .map_or(Ok(None), |table| table.journal())?,
+        machine: Some(Machine {
+            id: std::fs::read("/etc/machine-id").ok(),
+            boot_id: crate::cluster::identity::boot_id()?,
+        }),
         enforces_fips_mode: config.enforce_fips_mode,
         development: None,
     })
