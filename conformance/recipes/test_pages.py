@@ -38,10 +38,9 @@ def test_sops(tmp_path: pathlib.Path) -> None:
     assert user["KEY"] not in (tmp_path / ".sops.yaml").read_text()
 
 
-@pytest.mark.long
 def test_sops_with_a_role(tmp_path: pathlib.Path) -> None:
     shell = Shell(tmp_path)
-    create, encrypt, _, assume, name_role = blocks("recipes/sops.md")
+    create, encrypt, _, export_sts, name_role = blocks("recipes/sops.md")
     key = shell.run(create, 'echo "$KEY"').strip()
     iam = clients.iam(shell.environment["AWS_ACCESS_KEY_ID"])
     user = create_user(iam)
@@ -50,7 +49,10 @@ def test_sops_with_a_role(tmp_path: pathlib.Path) -> None:
     allowed = policy({"Action": ["kms:Encrypt", "kms:Decrypt"], "Resource": key})
     iam.put_role_policy(RoleName="sops", PolicyName="key", PolicyDocument=allowed)
     caller = {"AWS_ACCESS_KEY_ID": user["AccessKeyId"], "AWS_SECRET_ACCESS_KEY": user["SecretAccessKey"]}
-    assert "the password is correct horse" in shell.run(assume, encrypt, ROLE=role, **caller)
+    keys = "".join(f"{name.lower()} = {value}\n" for name, value in caller.items())
+    (tmp_path / "config").write_text(f"[profile me]\n{keys}[profile role]\nrole_arn = {role}\nsource_profile = me\n")
+    use_profile = "unset AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY; export AWS_CONFIG_FILE=config AWS_PROFILE=role"
+    assert "the password is correct horse" in shell.run(export_sts, use_profile, encrypt)
     assert "correct horse" in shell.run(name_role, "sops decrypt secrets/team.yaml", KEY=key, ROLE=role, **caller)
     assert "AccessDenied" in shell.run("! sops decrypt secrets/app.yaml", **caller)
 

@@ -49,6 +49,7 @@ def test_the_commands_of_a_copy_do_not_reach_the_original(original: NewServer, c
     if host != "localhost":
         set_endpoint(copy, f"https://{host}:{copy.ports[0]}")
     assert "load it again" in restore(copy, original)
+    assert copy.settings()["AWS_ENDPOINT_URL_STS"] == copy.settings()["AWS_ENDPOINT_URL"]
     assert (copy.folder / "admin.env").stat().st_mode & 0o077 == 0
     copy.run("sh", "-c", '. kms/admin.env && "$0" key create', copy.program)
     assert [len(server.client("kms").list_keys()["Keys"]) for server in (original, copy)] == [0, 1]
@@ -77,5 +78,6 @@ def test_an_address_that_the_certificate_lacks_is_not_written(original: NewServe
 def test_the_file_of_the_original_is_never_changed(original: NewServer, copy: NewServer, flags: str) -> None:
     before = original.settings()
     copy.run("ln", flags, str(original.folder / "admin.env"), "kms")
-    assert f"run `export AWS_ENDPOINT_URL='https://localhost:{copy.ports[0]}'`" in restore(copy, original)
+    url = f"https://localhost:{copy.ports[0]}"
+    assert f"run `export AWS_ENDPOINT_URL={url}` and `export AWS_ENDPOINT_URL_STS={url}`" in restore(copy, original)
     assert original.settings() == before

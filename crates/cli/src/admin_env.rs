@@ -13,8 +13,9 @@ use strongroom_client::certificates;
 use strongroom_server::server::x509::Parsed;
 
 use crate::config::{self, Config};
-use crate::operator::{Server, quoted};
+use crate::operator::Server;
 use crate::output;
+use crate::settings_file::export_endpoint;
 
 /// The configuration that `setup` writes.
 pub(crate) const CONFIG_FILE: &str = "strongroom.toml";
@@ -50,14 +51,15 @@ pub(crate) fn point_at(server: &Server) {
         ));
     }
     let endpoint = format!("{scheme}://{host}:{port}");
-    let line = format!("{ASSIGNMENT}{}", quoted(endpoint.as_ref()));
+    let lines = export_endpoint(&endpoint);
     let changed = current.and_then(|_| match config_file.ends_with(CONFIG_FILE) {
-        true => append(&file, &line),
+        true => append(&file, &lines),
         false => Err(io::Error::other(format!("it belongs to {CONFIG_FILE}"))),
     });
     output::note(&match changed {
         Ok(()) => format!("strongroom: {name} now names this server, {endpoint}; load it again"),
         Err(error) => {
+            let line = lines.trim_end().replace('\n', "` and `");
             format!("{warning}, and was not changed: {error}\n  after you load it, run `{line}`")
         }
     });
@@ -67,7 +69,7 @@ pub(crate) fn point_at(server: &Server) {
 pub(crate) fn remind() {
     output::note(&format!(
         "strongroom: if this server is a copy, its {ADMIN_FILE} still sends commands to the original; \
-         change AWS_ENDPOINT_URL"
+         change AWS_ENDPOINT_URL and AWS_ENDPOINT_URL_STS"
     ));
 }
 
@@ -121,7 +123,7 @@ fn is_local(address: &SocketAddr) -> bool {
 }
 
 /// Appending keeps the owner, the mode and the credentials. A link may lead to the original's file.
-fn append(file: &Path, line: &str) -> io::Result<()> {
+fn append(file: &Path, lines: &str) -> io::Result<()> {
     let found = file.symlink_metadata()?;
     if !found.is_file() || found.nlink() > 1 {
         return Err(io::Error::other("it is a link"));
@@ -132,7 +134,7 @@ fn append(file: &Path, line: &str) -> io::Result<()> {
         .custom_flags(OFlags::NOFOLLOW.bits().cast_signed());
     let mut file = options.open(file)?;
     let text = format!(
-        "\n# Added after a restore or promotion, because the endpoint above may be another server.\n{line}\n"
+        "\n# Added after a restore or promotion, because the endpoint above may be another server.\n{lines}"
     );
     let written = file
         .write_all(text.as_bytes())

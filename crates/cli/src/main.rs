@@ -48,6 +48,7 @@ mod secret_source;
 mod secrets;
 mod seed;
 mod server;
+mod settings_file;
 mod sign_in;
 mod supervision;
 mod table;

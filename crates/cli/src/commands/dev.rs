@@ -40,6 +40,7 @@ use crate::output::Standard;
 use crate::retention::RetentionArguments;
 use crate::s3_process::{S3Process, Sockets};
 use crate::server::Addresses;
+use crate::settings_file::{Ca, SettingsFile};
 use crate::{
     Failed, config, console, data_folder, input, ownership, pkcs11, rotation_functions, seed,
     server, tokens, webhooks, xks_endpoints,
@@ -353,19 +354,14 @@ fn key_file(folder: &Folder, env: &Env) -> Result<Secret<[u8; 32]>, Failed> {
 
 /// What a shell needs to know for the stock AWS CLI and SDKs.
 fn variables(endpoint: &str, ca: Option<&Path>) -> String {
-    let bundle = ca
-        .map(|ca| format!("export AWS_CA_BUNDLE={}\n", quoted(ca)))
-        .unwrap_or_default();
-    format!(
-        "unset AWS_SESSION_TOKEN AWS_PROFILE AWS_IGNORE_CONFIGURED_ENDPOINT_URLS \
-         AWS_ENDPOINT_URL_KMS AWS_ENDPOINT_URL_SECRETS_MANAGER AWS_ENDPOINT_URL_SSM\n\
-         export AWS_ENDPOINT_URL={endpoint}\n\
-         export AWS_ACCESS_KEY_ID=test\n\
-         export AWS_SECRET_ACCESS_KEY=test\n\
-         export AWS_REGION=us-east-1\n\
-         export AWS_DEFAULT_REGION=us-east-1\n\
-         {bundle}"
-    )
+    let settings = SettingsFile {
+        endpoint,
+        region: "us-east-1",
+        ca: ca.map_or(Ca::System, Ca::File),
+        access_key_id: "test",
+        secret_access_key: "test",
+    };
+    settings.script().expose().clone()
 }
 
 fn announce(

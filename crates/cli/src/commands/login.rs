@@ -57,7 +57,10 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
          [profile strongroom]\n\
          credential_process = strongroom credentials --endpoint-url {endpoint}\n\
          endpoint_url = {endpoint}\n\
-         region = {region}{}\n",
+         services = strongroom\n\
+         region = {region}{}\n\
+         [services strongroom]\n\
+         sts =\n  endpoint_url = {endpoint}\n",
         ca.unwrap_or_default()
     ));
     if credentials_of_environment().is_some() {

@@ -69,7 +69,7 @@ fn draft(arguments: &Arguments, plan: &Plan, staging: &mut Staging) -> Result<St
     let data = staging::draft_of(&layout.data);
     let create = || server::block_on(store::create(&data, &seal, tpm.as_ref(), id));
     let account = layout.owner.run(create)?;
-    let settings = texts::admin_env(plan, &account, has_ca)?;
+    let settings = texts::admin_env(plan, &account, has_ca);
     staging.write(ADMIN_FILE, settings.expose(), Access::Caller)?;
     staging.write(CONFIG_FILE, &texts::configuration(plan), Access::Public)?;
     Ok(texts::summary(plan, &account))

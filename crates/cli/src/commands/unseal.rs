@@ -304,6 +304,6 @@ fn for_clients(clients: &ForClients) -> String {
         None => String::new(),
     };
     format!(
-        "\nClients need credentials, any Region, and the endpoint:\nexport AWS_ENDPOINT_URL={endpoint}\nexport AWS_REGION=us-east-1 AWS_DEFAULT_REGION=us-east-1\n{ca}"
+        "\nClients need credentials, any Region, and the endpoint:\nexport AWS_ENDPOINT_URL={endpoint}\nexport AWS_ENDPOINT_URL_STS={endpoint}\nexport AWS_REGION=us-east-1 AWS_DEFAULT_REGION=us-east-1\n{ca}"
     )
 }

@@ -89,8 +89,8 @@ fn message(name: &str, path: &str) -> String {
     let provided: Vec<_> = services::services().map(|service| service.name).collect();
     format!(
         "Strongroom does not provide the service '{name}'. It provides {}. To send only some \
-         services to Strongroom, set variables such as AWS_ENDPOINT_URL_KMS instead of \
-         AWS_ENDPOINT_URL.",
+         services to Strongroom, set variables such as AWS_ENDPOINT_URL_KMS and \
+         AWS_ENDPOINT_URL_STS instead of AWS_ENDPOINT_URL.",
         provided.join(", ")
     )
 }

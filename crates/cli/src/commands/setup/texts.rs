@@ -1,6 +1,5 @@
 //! The configuration, `admin.env` and the summary.
 
-use std::fmt::Write;
 use std::net::SocketAddr;
 use std::path::Path;
 
@@ -12,14 +11,11 @@ use super::plan::{
     CHAIN_FILE, KEY_FILE, ORIGINAL_FILE, Plan, UNIT_BACKUP_FOLDER, UNPRIVILEGED_PORT_MIN,
 };
 use super::store::{ADMINISTRATOR, Account};
-use crate::Failed;
 use crate::admin_env::{ADMIN_FILE, CONFIG_FILE};
 use crate::local_ca::CA_KEY_FILE;
 use crate::operator::{command, quoted};
 use crate::secret_source::UNSEAL_FILE;
-
-/// More than `admin.env` takes with the longest path.
-const ADMIN_BYTES_MAX: usize = 32 * 1024;
+use crate::settings_file::{Ca, SettingsFile};
 
 /// Returns the configuration. It has only complete tables, so that more can be appended.
 pub(super) fn configuration(plan: &Plan) -> String {
@@ -76,37 +72,20 @@ max_age = "400d"
     text
 }
 
-pub(super) fn admin_env(
-    plan: &Plan,
-    account: &Account,
-    has_ca: bool,
-) -> Result<Secret<String>, Failed> {
-    // Growing would leave copies.
-    let mut secret = Secret::new(String::with_capacity(ADMIN_BYTES_MAX));
-    let text = secret.expose_mut();
-    writeln!(
-        text,
-        "# administrator {ADMINISTRATOR} of account {}\n\
-         unset AWS_SESSION_TOKEN AWS_PROFILE AWS_IGNORE_CONFIGURED_ENDPOINT_URLS \
-         AWS_ENDPOINT_URL_KMS AWS_ENDPOINT_URL_SECRETS_MANAGER AWS_ENDPOINT_URL_SSM\n\
-         export AWS_ENDPOINT_URL={}",
-        account.id,
-        url(plan, plan.listen)
-    )?;
-    if has_ca {
-        let file = quoted(&plan.layout.folder.join(CA_FILE));
-        writeln!(text, "export AWS_CA_BUNDLE={file}")?;
-    }
-    writeln!(
-        text,
-        "export AWS_REGION=us-east-1\n\
-         export AWS_DEFAULT_REGION=us-east-1\n\
-         export AWS_ACCESS_KEY_ID={}\n\
-         export AWS_SECRET_ACCESS_KEY={}",
-        account.access_key_id,
-        account.secret_access_key.expose()
-    )?;
-    Ok(secret)
+pub(super) fn admin_env(plan: &Plan, account: &Account, has_ca: bool) -> Secret<String> {
+    let ca = plan.layout.folder.join(CA_FILE);
+    let settings = SettingsFile {
+        endpoint: &url(plan, plan.listen),
+        region: "us-east-1",
+        ca: if has_ca { Ca::File(&ca) } else { Ca::System },
+        access_key_id: &account.access_key_id,
+        secret_access_key: account.secret_access_key.expose(),
+    };
+    let title = format!(
+        "# administrator {ADMINISTRATOR} of account {}\n",
+        account.id
+    );
+    Secret::new(title + settings.script().expose())
 }
 
 pub(super) fn summary(plan: &Plan, account: &Account) -> String {
