@@ -19,7 +19,7 @@ const UNSAFE_ALLOWED: &[&str] = &[
     // One call that reads a clock.
     "crates/base/src/env/system.rs",
     // One call that keeps the C library of a static binary to itself.
-    "crates/cli/src/name_lookups.rs",
+    "crates/cli-client/src/name_lookups.rs",
     // The function table of the key storage provider, and its own test as a caller.
     "crates/cng/src/ffi",
     "crates/cng/tests/it/",

@@ -2,8 +2,10 @@
 //! issued certificates. AWS has no equivalent, but the protocol is AWS JSON 1.1.
 
 mod dependents;
+pub mod explanation;
 mod keys;
 mod report;
+pub mod sign_in;
 mod team;
 
 pub use dependents::*;

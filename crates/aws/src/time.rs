@@ -13,6 +13,16 @@ pub fn iso8601(time: UnixMillis) -> String {
     }
 }
 
+/// Returns the first millisecond of the second that contains `time`.
+pub fn start_of_second(time: UnixMillis) -> UnixMillis {
+    UnixMillis(time.seconds().saturating_mul(1000))
+}
+
+/// Returns the last millisecond of the second that contains `time`.
+pub fn end_of_second(time: UnixMillis) -> UnixMillis {
+    UnixMillis(start_of_second(time).0.saturating_add(999))
+}
+
 /// The time that `text` tells as ISO 8601 with an offset, such as `2026-11-22T10:00:00Z`.
 pub fn parse_iso8601(text: &str) -> Option<UnixMillis> {
     let time: Timestamp = text.parse().ok()?;

@@ -6,7 +6,6 @@ pub mod input;
 pub mod output;
 pub mod public_keys;
 pub mod terminal;
-pub mod unseal_secret;
 
 /// The error of a command, which is printed for the user.
 pub type Failed = Box<dyn std::error::Error + Send + Sync>;

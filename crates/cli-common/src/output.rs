@@ -141,6 +141,20 @@ pub fn exit_code(error: &(dyn Error + 'static), usual: ExitCode) -> ExitCode {
     usual
 }
 
+/// Prints the help that was asked for, or what is wrong with the arguments.
+pub fn unparsed(error: &clap::Error) -> ExitCode {
+    if error.use_stderr() {
+        // Nobody can be told that nobody can be told.
+        let _untold = error.print();
+        return u8::try_from(error.exit_code()).map_or(ExitCode::FAILURE, ExitCode::from);
+    }
+    let printed = error.print().and_then(|()| io::stdout().flush());
+    match written(printed) {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(error) => exit_code(&error, ExitCode::FAILURE),
+    }
+}
+
 /// Whether `error` is, or comes from, a closed standard output.
 fn is_reader_gone(error: &(dyn Error + 'static)) -> bool {
     let mut causes = std::iter::successors(Some(error), |error| (*error).source());

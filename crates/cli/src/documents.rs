@@ -1,27 +1,15 @@
-//! Reads files in TOML, YAML and JSON. Any of them may hold a secret, if only because the wrong file was named: what is wrong
-//! is told by line and by what was expected, never by what is there.
+//! Reads TOML and YAML. An error names the line and what was expected, but never the content, which
+//! may be a secret.
 
-use std::fs::File;
 use std::ops::Range;
 use std::path::Path;
 
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_saphyr::{DefaultMessageFormatter, Error, MessageFormatter};
-use strongroom_base::{FileFault, saved};
-
-/// The text of the file at `path`, which has `bytes_max` bytes at most, however it was saved.
-pub(crate) fn read_text(path: &Path, bytes_max: u64) -> Result<String, FileFault> {
-    let read = File::open(path).and_then(|file| saved::read_text(file, bytes_max));
-    let text = read.map_err(|error| FileFault::unreadable(path, &error))?;
-    let text = text.expose();
-    // Text copied from some terminals ends its lines with CR alone.
-    Ok(if text.contains('\n') {
-        text.clone()
-    } else {
-        text.replace('\r', "\n")
-    })
-}
+use strongroom_base::FileFault;
+use strongroom_cli_client::documents::line_of;
+pub(crate) use strongroom_cli_client::documents::{Lines, from_json, read_text};
 
 /// What `text`, the content of the file at `path`, says in TOML.
 pub(crate) fn from_toml<'t, T: Deserialize<'t>>(
@@ -81,61 +69,9 @@ fn yaml_reason(error: &Error) -> Option<&'static str> {
     })
 }
 
-/// The same in JSON.
-pub(crate) fn from_json<T: DeserializeOwned>(path: &Path, text: &str) -> Result<T, FileFault> {
-    serde_json::from_str(text).map_err(|error| {
-        let message = error.to_string();
-        let fault = match message.rsplit_once(" at line ") {
-            Some((message, _)) if error.is_data() => FileFault::misshapen(path, message),
-            _ => FileFault::syntax(
-                path,
-                line_of(text, Some(error.line())),
-                "invalid or truncated JSON",
-            ),
-        };
-        fault.at_line(error.line())
-    })
-}
-
-/// Where the lines of a text end.
-pub(crate) struct Lines(Vec<usize>);
-
-impl Lines {
-    /// Those of `text`.
-    pub(crate) fn of(text: &str) -> Self {
-        Self(text.match_indices('\n').map(|(end, _)| end).collect())
-    }
-
-    /// The line, counted from 1, that has the byte at `offset`.
-    pub(crate) fn at(&self, offset: usize) -> usize {
-        self.0.partition_point(|end| *end < offset) + 1
-    }
-}
-
-/// Returns the line with this number, counted from 1; empty if there is none.
-fn line_of(text: &str, number: Option<usize>) -> &str {
-    let line = number.and_then(|number| text.lines().nth(number.checked_sub(1)?));
-    line.unwrap_or_default()
-}
-
 fn at_span(fault: FileFault, text: &str, span: Option<Range<usize>>) -> FileFault {
     match span {
         Some(span) => fault.at_line(Lines::of(text).at(span.start)),
         None => fault,
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::Lines;
-
-    #[test]
-    fn lines_are_counted_from_one() {
-        let text = "a\nbc\n\nd";
-        let lines = Lines::of(text);
-        for (offset, line) in [(0, 1), (1, 1), (2, 2), (4, 2), (5, 3), (6, 4), (7, 4)] {
-            assert_eq!(lines.at(offset), line, "{offset}");
-        }
-        assert_eq!(Lines::of("").at(0), 1);
     }
 }

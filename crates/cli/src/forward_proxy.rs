@@ -33,13 +33,6 @@ pub(crate) struct ProxyArguments {
     pub(crate) proxy_credentials: Option<PathBuf>,
 }
 
-/// Sets the proxy of this process from `HTTPS_PROXY` and `NO_PROXY`.
-pub(crate) fn apply_environment() {
-    set_proxy(Proxy::from_variables(|name| {
-        std::env::var_os(name).map(|value| value.to_string_lossy().into_owned())
-    }));
-}
-
 /// Sets the proxy of this process from a configuration. It reads no file.
 pub(crate) fn apply_table(table: Option<&Configured>) -> Result<(), Failed> {
     set_proxy(table.map(Configured::open).transpose()?);

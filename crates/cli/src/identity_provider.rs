@@ -6,9 +6,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde::Deserialize;
+use strongroom_client::exchange::secure_origin;
 use strongroom_client::roots;
 use strongroom_core::identity::oidc::discovery::{Discovery, Options, ReadSecret};
-use strongroom_core::identity::oidc::exchange::secure_origin;
 use strongroom_server::protocol::sign_in::SignIn;
 
 use crate::config_paths::place_file;

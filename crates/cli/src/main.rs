@@ -8,62 +8,54 @@ mod cluster;
 mod commands;
 mod config;
 mod config_paths;
-mod confirmation;
 mod console;
-mod customer;
 mod data_folder;
 mod delivery;
 mod disk_listener;
 mod documents;
-mod envelope;
 mod ephemeral;
-mod export;
-mod files;
 mod findings;
 mod forward_proxy;
-mod help;
 mod identity_provider;
 mod joining;
-mod json;
 mod key_sets;
 mod kmip_process;
 mod local_ca;
 mod log_filter;
-mod login;
-mod name_lookups;
 mod object_backup;
 mod operator;
 mod owner;
 mod ownership;
-mod package;
 mod pkcs11;
 mod pki_listeners;
 mod ports;
-mod progress;
 mod proof;
 mod retention;
 mod rotation_functions;
 mod s3_process;
 mod secret_source;
-mod secrets;
 mod seed;
 mod server;
-mod settings_file;
 mod sign_in;
 mod supervision;
-mod table;
 mod tamper;
+mod terminal;
 mod tokens;
+mod unseal_secret;
 mod webhooks;
 mod xks_endpoints;
 mod xks_proxy;
 
-use std::io::Write;
 use std::process::ExitCode;
 
-use clap::{Parser, Subcommand};
+use clap::{CommandFactory, Parser, Subcommand};
 use mimalloc::MiMalloc;
-use strongroom_cli_common::{Failed, input, output, terminal, unseal_secret};
+use strongroom_cli_client::commands::Command as ClientCommand;
+use strongroom_cli_client::{
+    confirmation, customer, envelope, files, help, json, name_lookups, package, progress,
+    settings_file, table,
+};
+use strongroom_cli_common::{Failed, input, output};
 use strongroom_cloudhsm_cli as cloudhsm_cli;
 use strongroom_hsm::arena::Heap;
 
@@ -91,91 +83,8 @@ struct Arguments {
 
 #[derive(Subcommand)]
 enum Command {
-    /// Create, list, rotate, import and delete KMS keys
-    #[command(after_help = help::examples(&[
-        "strongroom key create --alias files",
-        "strongroom key create --alias signing --spec ECC_NIST_P256 --usage SIGN_VERIFY",
-        "strongroom key rotate files",
-        "strongroom key list",
-    ]))]
-    Key(commands::key::Arguments),
-    /// List, create and delete key aliases
-    #[command(after_help = help::examples(&[
-        r#"strongroom alias create reports "$KEY_ID""#,
-        "strongroom alias list",
-        "strongroom alias delete reports",
-    ]))]
-    Alias(commands::alias::Arguments),
-    /// Encrypt a file of any size under a KMS key
-    ///
-    /// The file is encrypted locally with a data key from KMS, in the format of the AWS Encryption
-    /// SDK. The output defaults to FILE.encrypted.
-    #[command(after_help = help::examples(&[
-        "strongroom encrypt report.pdf --key files",
-        "strongroom encrypt report.pdf --key files --key spare --context tenant=7 --output report.bin",
-    ]))]
-    Encrypt(commands::encrypt::Arguments),
-    /// Decrypt a file
-    ///
-    /// The input comes from `strongroom encrypt` or an AWS Encryption SDK. The output defaults to
-    /// FILE without .encrypted, or else to FILE.decrypted.
-    #[command(after_help = help::examples(&[
-        "strongroom decrypt report.pdf.encrypted",
-        "strongroom decrypt report.bin --context tenant=7 --output copy.pdf",
-    ]))]
-    Decrypt(commands::decrypt::Arguments),
-    /// Move encrypted files to other keys, in place
-    ///
-    /// Each file gets a new data key, and keeps its encryption context, owner and permissions. It is
-    /// replaced atomically, and no plaintext is written to disk.
-    #[command(after_help = help::examples(&["strongroom reencrypt report.pdf.encrypted --key files-2"]))]
-    Reencrypt(commands::reencrypt::Arguments),
-    /// Sign a file of any size with a KMS key
-    ///
-    /// The output defaults to FILE.sig. You need kms:GetPublicKey and kms:Sign.
-    #[command(after_help = help::examples(&["strongroom sign release.tar --key signing"]))]
-    Sign(commands::sign::Sign),
-    /// Verify the signature of a file
-    ///
-    /// The exit status is 0 only for a valid signature. You need kms:GetPublicKey and kms:Verify.
-    #[command(after_help = help::examples(&["strongroom verify release.tar --key signing"]))]
-    Verify(commands::sign::Verify),
-    /// Read, store, import and export secrets
-    #[command(after_help = help::examples(&[
-        "strongroom secret put shop/api-key",
-        "strongroom secret get shop/api-key",
-        "strongroom secret import .env --name shop/env",
-    ]))]
-    Secret(commands::secret::Arguments),
-    /// Run a program with secrets in its environment
-    ///
-    /// The program replaces this command, so signals and the exit status are its own. If a secret is
-    /// missing or refused, the program does not start, and the exit status is 125.
-    #[command(after_help = help::examples(&[
-        "strongroom run --secret shop/env -- ./server --port 8080",
-        "strongroom run --secret PGPASSWORD=shop/db#password -- psql",
-    ]))]
-    Run(commands::run::Arguments),
-    /// Show the server and the identity that commands use
-    Whoami(commands::whoami::Arguments),
-    /// Sign in through the server's identity provider
-    ///
-    /// The commands that call the API then use the session, unless the
-    /// environment has an access key. The endpoint defaults to that of the saved login.
-    #[command(after_help = help::examples(&[
-        "strongroom login --endpoint-url https://kms.example.com:4599 --role admin",
-    ]))]
-    Login(commands::login::Arguments),
-    /// Delete the session that `strongroom login` saved
-    Logout,
-    /// Manage certificate authorities, their certificates and ACME
-    #[command(after_help = help::examples(&[
-        r#"strongroom ca create "Example Root CA""#,
-        r#"strongroom ca create "Example Issuing CA" --parent "$ROOT_CA_ARN""#,
-        r#"strongroom ca root "$ROOT_CA_ARN" > root.pem"#,
-        "strongroom ca certificates --state issued --expires-within 30",
-    ]))]
-    Ca(commands::ca::Arguments),
+    #[command(flatten)]
+    Client(ClientCommand),
     /// Manage the machines whose disks unlock at boot with clevis
     #[command(after_help = help::examples(&[
         "strongroom disk add web-1 --allow 192.0.2.0/24",
@@ -297,15 +206,6 @@ enum Command {
         "strongroom audit prune --before 2026-01-01",
     ]))]
     Audit(commands::audit::Arguments),
-    /// Export every key, who can use it, and findings for an audit
-    ///
-    /// The report covers one account and one Region, and shows only what your credentials may read.
-    /// The AWS managed policy SecurityAudit is enough.
-    #[command(after_help = help::examples(&[
-        "strongroom report --output keys.html",
-        "strongroom report --format csv --unused-days 45 --output keys.csv",
-    ]))]
-    Report(commands::report::Arguments),
     /// Report the calls and keys of a period, and estimate their cost
     #[command(after_help = help::examples(&[
         "strongroom usage",
@@ -386,41 +286,12 @@ enum Command {
     Kmip(Box<commands::kmip::Arguments>),
     /// Run the KMS v2 plugin that encrypts Kubernetes Secrets
     Kubernetes(commands::kubernetes::Arguments),
-    /// Print a token for reading secrets through the Vault listener
-    #[command(after_help = help::examples(&["strongroom vault-token --region us-east-1"]))]
-    VaultToken(commands::vault_token::Arguments),
-    /// Print your login for the credential_process of the AWS CLI
-    Credentials(commands::login::ProcessArguments),
-    /// Print a shell completion script
-    #[command(after_help = help::examples(&["strongroom completions bash > strongroom.bash"]))]
-    Completions(commands::completions::Arguments),
-    /// Print the manual, or write its pages to a folder
-    #[command(after_help = help::examples(&["strongroom man | man -l -"]))]
-    Man(commands::man::Arguments),
 }
 
 impl Command {
     /// Returns whether it calls a server over the network, for a person or a script.
     fn is_api_client(&self) -> bool {
-        matches!(
-            self,
-            Self::Login(_)
-                | Self::Credentials(_)
-                | Self::Key(_)
-                | Self::Alias(_)
-                | Self::Encrypt(_)
-                | Self::Decrypt(_)
-                | Self::Reencrypt(_)
-                | Self::Sign(_)
-                | Self::Verify(_)
-                | Self::Secret(_)
-                | Self::Run(_)
-                | Self::Whoami(_)
-                | Self::Ca(_)
-                | Self::Disk(_)
-                | Self::Kmip(_)
-                | Self::Report(_)
-        )
+        matches!(self, Self::Client(_) | Self::Disk(_) | Self::Kmip(_))
     }
 }
 
@@ -448,16 +319,18 @@ fn main() -> ExitCode {
     }
     if cloudhsm_cli::is_invoked_as_cloudhsm_cli() {
         return cloudhsm_cli::run_standalone::<LocalServer>()
-            .unwrap_or_else(|error| unparsed(&error));
+            .unwrap_or_else(|error| output::unparsed(&error));
     }
     let command = match input::parse_arguments::<Arguments>(std::env::args_os()) {
         Ok(arguments) => arguments.command,
-        Err(error) => return unparsed(&error),
+        Err(error) => return output::unparsed(&error),
     };
     if command.is_api_client() {
-        forward_proxy::apply_environment();
+        strongroom_cli_client::prepare_network();
     }
     let result = match command {
+        Command::Client(ClientCommand::Login(arguments)) => commands::login::run(&arguments),
+        Command::Client(command) => return command.run(Arguments::command),
         Command::Dev(arguments) => commands::dev::run(&arguments),
         Command::Setup(arguments) => commands::setup::run(*arguments),
         Command::Init(arguments) => commands::init::run(&arguments),
@@ -472,22 +345,7 @@ fn main() -> ExitCode {
         Command::Zeroize(arguments) => commands::zeroize::run(&arguments),
         Command::Slot(arguments) => commands::slot::run(&arguments),
         Command::EncryptSecret(arguments) => commands::encrypt_secret::run(&arguments),
-        Command::Login(arguments) => commands::login::run(&arguments),
-        Command::Logout => commands::login::logout(),
-        Command::Credentials(arguments) => commands::login::print_credentials(&arguments),
-        Command::Key(arguments) => commands::key::run(&arguments),
-        Command::Alias(arguments) => commands::alias::run(&arguments),
-        Command::Encrypt(arguments) => commands::encrypt::run(&arguments),
-        Command::Decrypt(arguments) => commands::decrypt::run(&arguments),
-        Command::Reencrypt(arguments) => commands::reencrypt::run(&arguments),
-        Command::Sign(arguments) => commands::sign::sign(&arguments),
-        Command::Verify(arguments) => commands::sign::verify(&arguments),
-        Command::Secret(arguments) => commands::secret::run(&arguments),
-        Command::Run(arguments) => return commands::run::run(&arguments),
-        Command::Whoami(arguments) => commands::whoami::run(&arguments),
-        Command::Ca(arguments) => commands::ca::run(&arguments),
         Command::Disk(arguments) => commands::disk::run(&arguments),
-        Command::VaultToken(arguments) => commands::vault_token::run(&arguments),
         Command::Status(arguments) => commands::status::run(&arguments),
         Command::Account(arguments) => commands::account::run(&arguments),
         Command::Explain(arguments) => commands::explain::run(&arguments),
@@ -503,29 +361,12 @@ fn main() -> ExitCode {
         Command::Join(arguments) => commands::join::run(&arguments),
         Command::Move(arguments) => commands::move_store::run(&arguments),
         Command::Audit(arguments) => return commands::audit::run(&arguments),
-        Command::Report(arguments) => commands::report::run(&arguments),
         Command::Usage(arguments) => commands::usage::run(&arguments),
         Command::Cloudhsm(arguments) => return cloudhsm_cli::run(&arguments),
-        Command::Completions(arguments) => commands::completions::run(&arguments),
-        Command::Man(arguments) => commands::man::run(&arguments),
     };
     match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => output::exit_code(&*error, ExitCode::FAILURE),
-    }
-}
-
-/// Prints the help that was asked for, or what is wrong with the arguments.
-fn unparsed(error: &clap::Error) -> ExitCode {
-    if error.use_stderr() {
-        // Nobody can be told that nobody can be told.
-        let _untold = error.print();
-        return u8::try_from(error.exit_code()).map_or(ExitCode::FAILURE, ExitCode::from);
-    }
-    let printed = error.print().and_then(|()| std::io::stdout().flush());
-    match output::written(printed) {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(error) => output::exit_code(&error, ExitCode::FAILURE),
     }
 }
 

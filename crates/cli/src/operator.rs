@@ -15,6 +15,7 @@ use strongroom_server::operators::proof::from_hex;
 use strongroom_store::{Folder, FolderError, Kind};
 
 use crate::customer::Selected;
+pub(crate) use crate::customer::unexpected;
 use crate::secret_source::Sources;
 use crate::{Failed, config, output, ownership, package};
 use default::DEFAULT;
@@ -258,12 +259,6 @@ pub(crate) fn quoted(path: &Path) -> String {
         true => text,
         false => format!("'{}'", text.replace('\'', r"'\''")),
     }
-}
-
-/// The error of an answer that is none to what was asked.
-pub(crate) fn unexpected() -> Failed {
-    "unexpected response from the server; check that it runs the same version as this command"
-        .into()
 }
 
 fn open(data: &Path) -> io::Result<io::Result<Conversation>> {

@@ -7,12 +7,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use clap::ValueEnum;
-use rustix::process::{DumpableBehavior, Resource, Rlimit, set_dumpable_behavior, setrlimit};
 use serde::Deserialize;
 use strongroom_attestation::TrustRoots;
 use strongroom_aws::s3;
+pub(crate) use strongroom_cli_client::platform::forbid_dumps;
+use strongroom_client::exchange::secure_origin;
 use strongroom_client::read_pem;
-use strongroom_core::identity::oidc::exchange::secure_origin;
 use strongroom_core::restriction::Activity;
 use strongroom_server::http::cors::AllowedOrigins;
 use strongroom_server::http::tls::Acceptor;
@@ -101,17 +101,6 @@ pub(crate) fn vault_note(scheme: &str, addresses: Addresses) -> String {
 pub(crate) fn metrics_told(addresses: Addresses) -> String {
     let told = |address| format!("; metrics at http://{address}/metrics");
     addresses.metrics.map(told).unwrap_or_default()
-}
-
-/// Keeps what passes through the service from core dumps, and from other processes of the same user.
-pub(crate) fn forbid_dumps() -> Result<(), Failed> {
-    let none = Rlimit {
-        current: Some(0),
-        maximum: Some(0),
-    };
-    setrlimit(Resource::Core, none)?;
-    set_dumpable_behavior(DumpableBehavior::NotDumpable)?;
-    Ok(())
 }
 
 /// Runs `work` on a runtime of its own.

@@ -5,8 +5,8 @@ use std::num::NonZeroU16;
 use std::path::PathBuf;
 
 use serde::Deserialize;
+use strongroom_aws::strongroom::sign_in::{self, Settings};
 use strongroom_base::id::AccountId;
-use strongroom_server::protocol::sign_in::messages::{self, Settings};
 
 use crate::Failed;
 use crate::input::fields;
@@ -80,7 +80,7 @@ impl Configured {
 }
 
 impl Role {
-    fn check(&self) -> Result<messages::Role, Failed> {
+    fn check(&self) -> Result<sign_in::Role, Failed> {
         let arn = &self.arn;
         let parts: Vec<&str> = arn.splitn(6, ':').collect();
         let is_role = matches!(
@@ -96,7 +96,7 @@ impl Role {
         if self.groups.as_ref().is_some_and(Vec::is_empty) {
             return Err(format!("{arn} has no groups; omit the list to offer it to all").into());
         }
-        Ok(messages::Role {
+        Ok(sign_in::Role {
             arn: arn.clone(),
             groups: self.groups.clone(),
         })

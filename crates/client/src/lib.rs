@@ -2,6 +2,7 @@
 //! speaks them. It has no other way in, follows no redirects, and tells nobody a secret access key.
 
 mod endpoint;
+pub mod exchange;
 mod flow;
 mod kms;
 mod proxy;

@@ -55,9 +55,19 @@ const ALLOWED: &[(&str, &[&str])] = &[
         "strongroom-pkcs11",
         &["base", "crypto", "hsm-api", "hsm-client"],
     ),
+    ("strongroom-cli-common", &["base", "client"]),
+    // The client is built without the server, and for other systems than Linux.
     (
-        "strongroom-cli-common",
-        &["base", "client", "hsm", "hsm-api"],
+        "strongroom-cli-client",
+        &[
+            "base",
+            "crypto",
+            "aws",
+            "audit",
+            "client",
+            "envelope",
+            "cli-common",
+        ],
     ),
     (
         "strongroom-cloudhsm-cli",

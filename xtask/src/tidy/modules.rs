@@ -14,6 +14,7 @@ use crate::run::root;
 /// the order of its layers if it has one.
 const CRATES: &[(&str, Option<&[&str]>)] = &[
     ("cli", None),
+    ("cli-client", None),
     ("cloudhsm", None),
     ("cloudhsm-cli", None),
     ("core", Some(CORE)),

@@ -9,7 +9,6 @@ pub(super) mod keys;
 mod list;
 mod local_search;
 mod prune;
-pub(super) mod row;
 pub(super) mod segments;
 pub(super) mod source;
 mod verify;

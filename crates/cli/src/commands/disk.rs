@@ -8,12 +8,12 @@ use std::io::Write;
 use serde_json::{Value, json};
 use strongroom_service_disks::{ALIAS_PREFIX, NETWORKS_TAG, Network, is_name};
 
-use super::alias;
 use crate::Failed;
 use crate::customer::{Api, Asked, Customer};
 use crate::output::{self, Standard};
 use crate::table::{printable, table};
 use machine::{Machine, text};
+use strongroom_cli_client::commands::alias;
 
 /// The longest value of a tag, in characters.
 const NETWORKS_LENGTH_MAX: usize = 256;

@@ -7,7 +7,7 @@ mod moving;
 mod objects;
 mod space;
 
-use crate::{Failed, forward_proxy, server, supervision};
+use crate::{Failed, server, supervision};
 
 #[derive(clap::Args)]
 #[command(args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
@@ -44,7 +44,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
         return gateway::run(&arguments.gateway);
     };
     supervision::deliver_reloads()?;
-    forward_proxy::apply_environment();
+    strongroom_cli_client::prepare_network();
     match action {
         Action::Enroll(arguments) => enrollment::enroll(arguments),
         Action::Renew(client) => enrollment::renew(client),

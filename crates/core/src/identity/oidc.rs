@@ -3,7 +3,6 @@
 //! all accounts, and each account to itself once it created the provider in IAM.
 
 pub mod discovery;
-pub mod exchange;
 mod jwk;
 mod jwt;
 mod registered;

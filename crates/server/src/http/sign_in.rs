@@ -5,14 +5,12 @@ use std::sync::Arc;
 use http::header::{AUTHORIZATION, CACHE_CONTROL, CONTENT_TYPE};
 use http::{HeaderValue, Method, Request, Response, StatusCode};
 use serde_json::json;
+pub use strongroom_aws::strongroom::sign_in::PATH;
+use strongroom_aws::strongroom::sign_in::Reply;
 
 use crate::protocol;
 use crate::protocol::sign_in::SignIn;
-use crate::protocol::sign_in::messages::Reply;
 use crate::server::Server;
-
-/// The path at the server's endpoint and at the console.
-pub const PATH: &str = "/.well-known/strongroom/sign-in";
 
 /// Returns whether `request` is for single sign-on. A signed request is for an S3 object.
 pub(super) fn is_requested<B>(request: &Request<B>) -> bool {

@@ -6,7 +6,6 @@
 
 mod claims;
 mod health;
-pub mod messages;
 mod pacing;
 mod provider;
 
@@ -16,8 +15,8 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use strongroom_aws::query;
 use strongroom_base::Env;
+use strongroom_client::exchange::{encode, secure_origin};
 use strongroom_core::identity::oidc::discovery::{Metadata, ReadSecret};
-use strongroom_core::identity::oidc::exchange::{encode, secure_origin};
 use strongroom_core::identity::oidc::{GOOGLE, Registration, Unverified};
 use strongroom_core::kms::Kms;
 use strongroom_core::storage::repository::EntityName;
@@ -25,9 +24,11 @@ use strongroom_crypto::digest::sha256;
 
 use claims::Claims;
 use health::{Fault, Health};
-use messages::{Offer, Redirect, Reply, Role, RoleTerms, Settings, Step};
 use pacing::Pacing;
 use provider::{Direct, Provider};
+use strongroom_aws::strongroom::sign_in::{
+    Offer, Redirect, Reply, Role, RoleTerms, Settings, Step,
+};
 
 /// The paths at which the console and `login` receive the redirect.
 const REDIRECT_PATHS: [&str; 2] = ["/sso.html", "/callback"];

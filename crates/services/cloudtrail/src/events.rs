@@ -10,6 +10,7 @@ use strongroom_aws::error::{CloudTrailException, Refusal};
 use strongroom_aws::json::Json;
 use strongroom_aws::shape::{self, Shape as _};
 use strongroom_aws::text::cloudtrail as text;
+use strongroom_aws::time::{end_of_second, start_of_second};
 use strongroom_base::UnixMillis;
 use strongroom_core::access::authorize::{Authorized, Operation, Target};
 use strongroom_core::audit::recorded;
@@ -156,16 +157,6 @@ pub(crate) fn check_attribute(attribute: Option<&LookupAttribute>) -> Result<(),
         CloudTrailException::InvalidLookupAttributes,
         message,
     ))
-}
-
-/// Returns the first millisecond of the second that contains `time`.
-pub fn start_of_second(time: UnixMillis) -> UnixMillis {
-    UnixMillis(time.seconds().saturating_mul(1000))
-}
-
-/// Returns the last millisecond of the second that contains `time`.
-pub fn end_of_second(time: UnixMillis) -> UnixMillis {
-    UnixMillis(start_of_second(time).0.saturating_add(999))
 }
 
 /// Returns the time at which the event history begins.

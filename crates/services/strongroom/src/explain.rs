@@ -3,11 +3,9 @@
 
 mod asked;
 mod dependence;
-mod question;
 mod repeated;
 mod weighed;
 
-use serde::{Deserialize, Serialize};
 use strongroom_aws::error::Refusal;
 use strongroom_core::access::authorize::Requester;
 use strongroom_core::access::grants;
@@ -22,9 +20,10 @@ use dependence::{Dependence, SessionGrants};
 use weighed::Weighed;
 
 pub(super) use asked::{Finding, PAIR_PREFIXES, Resource, bucket_of};
-pub(super) use question::CONTEXT_VALUES_MAX;
-pub use question::ExplainQuestion;
 pub(super) use repeated::{Repeated, current_resource, repeat};
+pub use strongroom_aws::strongroom::explanation::{
+    ExplainQuestion, Explanation, MatchedStatement, PolicyWeighed,
+};
 
 /// Why there is no explanation.
 #[derive(Debug)]
@@ -47,64 +46,8 @@ impl From<Failure> for Unexplained {
     }
 }
 
-/// The answer to an [`ExplainQuestion`].
-#[derive(Debug, Serialize, Deserialize)]
-pub struct Explanation {
-    /// Whether the principal may.
-    pub allowed: bool,
-    /// `allowed`, `explicit-deny` or `implicit-deny`.
-    pub decision: String,
-    /// The principal's ARN, as requests of it would carry it.
-    pub principal: String,
-    /// The action.
-    pub action: String,
-    /// The ARN of what it is on, `*` when it is on nothing in particular.
-    pub resource: String,
-    /// Why, in one sentence.
-    pub reason: String,
-    /// The type of policy that had to allow and did not.
-    pub missing: Option<String>,
-    /// The ID of the grant that allows it, if no policy does.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub grant: Option<String>,
-    /// The IDs of grants for the principal and the action that need a different request.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub related_grants: Vec<String>,
-    /// The statements that made the decision.
-    pub statements: Vec<MatchedStatement>,
-    /// The message of the AccessDeniedException that the client gets.
-    pub message: Option<String>,
-    /// Every policy that had a say.
-    pub policies: Vec<PolicyWeighed>,
-    /// Condition keys that could change the decision, and that the question does not set.
-    pub keys_without_value: Vec<String>,
-    /// What else a reader should know.
-    pub notes: Vec<String>,
-}
-
-/// A statement that made a decision.
-#[derive(Debug, Serialize, Deserialize)]
-pub struct MatchedStatement {
-    /// `guardrail`, `resource`, `identity`, `boundary` or `session`.
-    pub policy_type: String,
-    /// Which policy.
-    pub policy: String,
-    /// Its number in the policy, from 1.
-    pub number: usize,
-    /// Its Sid, if it has one.
-    pub sid: Option<String>,
-    /// Its text in the document.
-    pub text: String,
-}
-
-/// A policy that had a say.
-#[derive(Debug, Serialize, Deserialize)]
-pub struct PolicyWeighed {
-    /// `guardrail`, `resource`, `identity`, `boundary` or `session`.
-    pub policy_type: String,
-    /// Which policy.
-    pub policy: String,
-}
+/// The most values of condition keys in a question.
+pub(crate) const CONTEXT_VALUES_MAX: usize = 256;
 
 /// Answers `question` as things are now. Nothing is changed, and no key is made.
 pub fn explain(kms: &Kms, question: &ExplainQuestion) -> Result<Explanation, Unexplained> {
@@ -152,38 +95,36 @@ impl Explainer {
             notes,
         };
         if !posed.is_in_reach(kms) {
-            explanation.out_of_reach(posed, &requester);
+            out_of_reach(&mut explanation, posed, &requester);
         }
         if requester.policies.own.boundary.is_some() {
-            explanation.note_not_principal();
+            note_not_principal(&mut explanation);
         }
         Ok(explanation)
     }
 }
 
-impl Explanation {
-    /// IAM User Guide, "NotPrincipal": who reads the statement that denies may find the principal among those that
-    /// it seems to spare.
-    fn note_not_principal(&mut self) {
-        let mut statements = self.statements.iter();
-        if statements.any(|one| one.text.contains("\"NotPrincipal\"")) {
-            let text = "a Deny with NotPrincipal denies every principal that has a permissions boundary, \
+/// IAM User Guide, "NotPrincipal": who reads the statement that denies may find the principal among those that
+/// it seems to spare.
+fn note_not_principal(explanation: &mut Explanation) {
+    let mut statements = explanation.statements.iter();
+    if statements.any(|one| one.text.contains("\"NotPrincipal\"")) {
+        let text = "a Deny with NotPrincipal denies every principal that has a permissions boundary, \
                         even those that it lists";
-            self.notes.push(text.to_owned());
-        }
+        explanation.notes.push(text.to_owned());
     }
+}
 
-    /// KMS Developer Guide, "Allowing users in other accounts to use a KMS key": whatever policies say, other
-    /// operations do not reach there.
-    fn out_of_reach(&mut self, posed: &Posed, requester: &Requester<'_>) {
-        self.allowed = false;
-        "implicit-deny".clone_into(&mut self.decision);
-        "this action cannot be used on keys of other accounts".clone_into(&mut self.reason);
-        self.missing = None;
-        self.grant = None;
-        self.statements.clear();
-        self.message = Some(posed.unseen(requester));
-    }
+/// KMS Developer Guide, "Allowing users in other accounts to use a KMS key": whatever policies say, other
+/// operations do not reach there.
+fn out_of_reach(explanation: &mut Explanation, posed: &Posed, requester: &Requester<'_>) {
+    explanation.allowed = false;
+    "implicit-deny".clone_into(&mut explanation.decision);
+    "this action cannot be used on keys of other accounts".clone_into(&mut explanation.reason);
+    explanation.missing = None;
+    explanation.grant = None;
+    explanation.statements.clear();
+    explanation.message = Some(posed.unseen(requester));
 }
 
 fn name_of(decision: &Decision) -> &'static str {

@@ -7,12 +7,12 @@ use std::path::{Path, PathBuf};
 use strongroom_audit::Record;
 use strongroom_audit::cloudtrail::{self, Event, Filter, SessionQuery, started_session};
 use strongroom_base::{Env, UnixMillis};
+use strongroom_cli_client::commands::audit::source::Coverage;
 use strongroom_core::audit::server_events::ends_restore;
 use strongroom_core::state::hold::MARKER_FILE;
 use strongroom_service_cloudtrail::copies::registry::EXPIRED;
 use strongroom_service_cloudtrail::search::{Gap, Scope};
 
-use super::source::Coverage;
 use super::{copies, segments};
 use crate::Failed;
 

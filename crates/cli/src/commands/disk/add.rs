@@ -5,10 +5,10 @@ use strongroom_client::{NotDone, Service};
 use strongroom_service_disks::{ALIAS_PREFIX, NAME_TAG, NETWORKS_TAG, PRINCIPAL, SIGNING_ALIAS};
 
 use super::machine::{describe, tag, tags, text};
-use crate::commands::alias;
 use crate::customer::{Asked, Customer};
 use crate::table::printable;
 use crate::{Failed, output};
+use strongroom_cli_client::commands::alias;
 
 const SPEC: &str = "ECC_NIST_P521";
 const USAGE: &str = "KEY_AGREEMENT";

@@ -18,7 +18,7 @@ use tokio::time::{Instant, timeout};
 use super::InvalidProvider;
 use super::jwk::{self, Key};
 
-pub use fetch::Metadata;
+pub use strongroom_aws::strongroom::sign_in::Metadata;
 
 /// For this long after such a request or a failure, unauthenticated callers cause no round.
 const REQUEST_PAUSE: Duration = Duration::from_secs(10);

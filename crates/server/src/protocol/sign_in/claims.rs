@@ -5,8 +5,8 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde_json::Value;
 use strongroom_core::identity::oidc::issuer_url;
 
-use super::messages::{Role, Settings};
 use super::{Interruption, failure, mismatch};
+use strongroom_aws::strongroom::sign_in::{Role, Settings};
 
 /// The claims that can name a session, in order of preference.
 const NAME_CLAIMS: [&str; 4] = [

@@ -5,12 +5,12 @@ use base64::engine::general_purpose::STANDARD;
 use http::StatusCode;
 use strongroom_aws::xml::uri_encode;
 use strongroom_base::Secret;
+use strongroom_client::exchange::{Exchange, TIMEOUT, encode};
 use strongroom_core::identity::oidc::discovery::{Discovery, Metadata};
-use strongroom_core::identity::oidc::exchange::{Exchange, TIMEOUT, encode};
 
 use super::health::{Fault, Health};
-use super::messages::{ProviderResponse, Settings};
 use super::{Interruption, SignIn, failure, mismatch, refusal};
+use strongroom_aws::strongroom::sign_in::{ProviderResponse, Settings};
 
 /// How the provider is reached.
 pub(super) enum Provider<'p> {

@@ -30,7 +30,7 @@ use strongroom_policy::{Arn, Context, Decision, MapContext, Outcome, Principal, 
 use strongroom_service_ssm::name::ParameterName;
 use strongroom_service_ssm::queries::parameter;
 
-use super::question::CONTEXT_VALUES_MAX;
+use super::CONTEXT_VALUES_MAX;
 use super::{ExplainQuestion, Unexplained};
 
 /// The name of the session that a role is asked about as.

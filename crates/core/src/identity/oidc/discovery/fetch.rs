@@ -5,35 +5,18 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use http::StatusCode;
-use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
+use strongroom_aws::strongroom::sign_in::Metadata;
 use strongroom_base::Secret;
 use tokio::time::Instant;
 
 use super::Discovery;
-use crate::identity::oidc::exchange::{Exchange, TIMEOUT, secure_origin, target_of};
+use strongroom_client::exchange::{Exchange, TIMEOUT, secure_origin, target_of};
 
 /// The most characters of a provider's text that a message repeats.
 const QUOTE_LENGTH_MAX: usize = 300;
 /// The members of a JWK that verification reads.
 const KEY_MEMBERS: [&str; 9] = ["alg", "crv", "e", "kid", "kty", "n", "use", "x", "y"];
-
-/// OpenID Connect Discovery §3. Issuers of workload tokens have no endpoints for people.
-#[derive(Clone, Default, Deserialize, Serialize)]
-pub struct Metadata {
-    /// Must equal the configured issuer.
-    pub issuer: Option<String>,
-    /// The URL of the keys.
-    pub jwks_uri: Option<String>,
-    /// Where people authenticate.
-    pub authorization_endpoint: Option<String>,
-    /// Where codes are redeemed.
-    pub token_endpoint: Option<String>,
-    /// How a client can present its secret.
-    pub token_endpoint_auth_methods_supported: Option<Vec<String>>,
-    /// RFC 9207 §3.
-    pub authorization_response_iss_parameter_supported: Option<bool>,
-}
 
 /// Why a document cannot be used, for the operator.
 pub(crate) struct FetchError {

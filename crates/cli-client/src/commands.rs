@@ -1,0 +1,162 @@
+//! The commands that both programs have, one file each. `help.rs` puts them into groups.
+
+pub mod alias;
+pub mod audit;
+mod ca;
+mod completions;
+mod decrypt;
+mod encrypt;
+pub mod explain;
+mod key;
+pub mod login;
+mod man;
+mod reencrypt;
+mod report;
+mod run;
+mod secret;
+mod sign;
+mod vault_token;
+mod whoami;
+
+use std::process::ExitCode;
+
+use crate::{help, output};
+
+#[derive(clap::Subcommand)]
+pub enum Command {
+    /// Create, list, rotate, import and delete KMS keys
+    #[command(after_help = help::examples(&[
+        "strongroom key create --alias files",
+        "strongroom key create --alias signing --spec ECC_NIST_P256 --usage SIGN_VERIFY",
+        "strongroom key rotate files",
+        "strongroom key list",
+    ]))]
+    Key(key::Arguments),
+    /// List, create and delete key aliases
+    #[command(after_help = help::examples(&[
+        r#"strongroom alias create reports "$KEY_ID""#,
+        "strongroom alias list",
+        "strongroom alias delete reports",
+    ]))]
+    Alias(alias::Arguments),
+    /// Encrypt a file of any size under a KMS key
+    ///
+    /// The file is encrypted locally with a data key from KMS, in the format of the AWS Encryption
+    /// SDK. The output defaults to FILE.encrypted.
+    #[command(after_help = help::examples(&[
+        "strongroom encrypt report.pdf --key files",
+        "strongroom encrypt report.pdf --key files --key spare --context tenant=7 --output report.bin",
+    ]))]
+    Encrypt(encrypt::Arguments),
+    /// Decrypt a file
+    ///
+    /// The input comes from `strongroom encrypt` or an AWS Encryption SDK. The output defaults to
+    /// FILE without .encrypted, or else to FILE.decrypted.
+    #[command(after_help = help::examples(&[
+        "strongroom decrypt report.pdf.encrypted",
+        "strongroom decrypt report.bin --context tenant=7 --output copy.pdf",
+    ]))]
+    Decrypt(decrypt::Arguments),
+    /// Move encrypted files to other keys, in place
+    ///
+    /// Each file gets a new data key, and keeps its encryption context, owner and permissions. It is
+    /// replaced atomically, and no plaintext is written to disk.
+    #[command(after_help = help::examples(&["strongroom reencrypt report.pdf.encrypted --key files-2"]))]
+    Reencrypt(reencrypt::Arguments),
+    /// Sign a file of any size with a KMS key
+    ///
+    /// The output defaults to FILE.sig. You need kms:GetPublicKey and kms:Sign.
+    #[command(after_help = help::examples(&["strongroom sign release.tar --key signing"]))]
+    Sign(sign::Sign),
+    /// Verify the signature of a file
+    ///
+    /// The exit status is 0 only for a valid signature. You need kms:GetPublicKey and kms:Verify.
+    #[command(after_help = help::examples(&["strongroom verify release.tar --key signing"]))]
+    Verify(sign::Verify),
+    /// Read, store, import and export secrets
+    #[command(after_help = help::examples(&[
+        "strongroom secret put shop/api-key",
+        "strongroom secret get shop/api-key",
+        "strongroom secret import .env --name shop/env",
+    ]))]
+    Secret(secret::Arguments),
+    /// Run a program with secrets in its environment
+    ///
+    /// The program replaces this command, so signals and the exit status are its own. If a secret is
+    /// missing or refused, the program does not start, and the exit status is 125.
+    #[command(after_help = help::examples(&[
+        "strongroom run --secret shop/env -- ./server --port 8080",
+        "strongroom run --secret PGPASSWORD=shop/db#password -- psql",
+    ]))]
+    Run(run::Arguments),
+    /// Show the server and the identity that commands use
+    Whoami(whoami::Arguments),
+    /// Sign in through the server's identity provider
+    ///
+    /// The commands that call the API then use the session, unless the
+    /// environment has an access key. The endpoint defaults to that of the saved login.
+    #[command(after_help = help::examples(&[
+        "strongroom login --endpoint-url https://kms.example.com:4599 --role admin",
+    ]))]
+    Login(login::Arguments),
+    /// Delete the session that `strongroom login` saved
+    Logout,
+    /// Manage certificate authorities, their certificates and ACME
+    #[command(after_help = help::examples(&[
+        r#"strongroom ca create "Example Root CA""#,
+        r#"strongroom ca create "Example Issuing CA" --parent "$ROOT_CA_ARN""#,
+        r#"strongroom ca root "$ROOT_CA_ARN" > root.pem"#,
+        "strongroom ca certificates --state issued --expires-within 30",
+    ]))]
+    Ca(ca::Arguments),
+    /// Export every key, who can use it, and findings for an audit
+    ///
+    /// The report covers one account and one Region, and shows only what your credentials may read.
+    /// The AWS managed policy SecurityAudit is enough.
+    #[command(after_help = help::examples(&[
+        "strongroom report --output keys.html",
+        "strongroom report --format csv --unused-days 45 --output keys.csv",
+    ]))]
+    Report(report::Arguments),
+    /// Print a token for reading secrets through the Vault listener
+    #[command(after_help = help::examples(&["strongroom vault-token --region us-east-1"]))]
+    VaultToken(vault_token::Arguments),
+    /// Print your login for the credential_process of the AWS CLI
+    Credentials(login::ProcessArguments),
+    /// Print a shell completion script
+    #[command(after_help = help::examples(&["strongroom completions bash > strongroom.bash"]))]
+    Completions(completions::Arguments),
+    /// Print the manual, or write its pages to a folder
+    #[command(after_help = help::examples(&["strongroom man | man -l -"]))]
+    Man(man::Arguments),
+}
+
+impl Command {
+    /// Runs the command. `program` describes the whole program, for completions and manual pages.
+    pub fn run(&self, program: fn() -> clap::Command) -> ExitCode {
+        let result = match self {
+            Self::Key(arguments) => key::run(arguments),
+            Self::Alias(arguments) => alias::run(arguments),
+            Self::Encrypt(arguments) => encrypt::run(arguments),
+            Self::Decrypt(arguments) => decrypt::run(arguments),
+            Self::Reencrypt(arguments) => reencrypt::run(arguments),
+            Self::Sign(arguments) => sign::sign(arguments),
+            Self::Verify(arguments) => sign::verify(arguments),
+            Self::Secret(arguments) => secret::run(arguments),
+            Self::Run(arguments) => return run::run(arguments),
+            Self::Whoami(arguments) => whoami::run(arguments),
+            Self::Login(arguments) => login::run(arguments),
+            Self::Logout => login::logout(),
+            Self::Ca(arguments) => ca::run(arguments),
+            Self::Report(arguments) => report::run(arguments),
+            Self::VaultToken(arguments) => vault_token::run(arguments),
+            Self::Credentials(arguments) => login::print_credentials(arguments),
+            Self::Completions(arguments) => completions::run(arguments, program()),
+            Self::Man(arguments) => man::run(arguments, program()),
+        };
+        match result {
+            Ok(()) => ExitCode::SUCCESS,
+            Err(error) => output::exit_code(&*error, ExitCode::FAILURE),
+        }
+    }
+}

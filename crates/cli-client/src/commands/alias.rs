@@ -1,0 +1,130 @@
+//! `strongroom alias`: the names of keys.
+
+use std::io::Write;
+
+use serde_json::{Value, json};
+
+use crate::Failed;
+use crate::customer::{Api, Asked, Customer};
+use crate::input::identifier;
+use crate::output::{self, Standard};
+use crate::table::table;
+
+/// What every name begins with.
+const PREFIX: &str = "alias/";
+
+#[derive(clap::Args)]
+pub struct Arguments {
+    #[command(subcommand)]
+    action: Action,
+}
+
+#[derive(clap::Subcommand)]
+enum Action {
+    /// List the aliases of a Region and their keys
+    List {
+        #[command(flatten)]
+        api: Api,
+        /// Print JSON
+        #[arg(long)]
+        json: bool,
+    },
+    /// Create an alias for a key
+    Create {
+        /// The alias name, such as files or alias/files
+        #[arg(value_parser = identifier)]
+        name: String,
+        /// The ID, ARN or another alias of the key
+        #[arg(value_parser = crate::input::key)]
+        key: String,
+        #[command(flatten)]
+        api: Api,
+    },
+    /// Delete an alias, but not its key
+    Delete {
+        /// The alias name
+        #[arg(value_parser = identifier)]
+        name: String,
+        #[command(flatten)]
+        api: Api,
+    },
+}
+
+pub fn run(arguments: &Arguments) -> Result<(), Failed> {
+    match &arguments.action {
+        Action::List { api, json } => {
+            let aliases = list(&mut api.open()?)?;
+            match json {
+                true => writeln!(Standard, "{:#}", Value::from(aliases))?,
+                false => output::print(&rows(&aliases))?,
+            }
+            Ok(())
+        }
+        Action::Create { name, key, api } => {
+            let mut customer = api.open_for(key)?;
+            let key = customer.resolve(key)?;
+            create(&mut customer, name, &key)
+        }
+        Action::Delete { name, api } => {
+            let name = full_name(name);
+            let asked = Asked::about("DeleteAlias", &name);
+            let input = json!({ "AliasName": name });
+            api.open()?.call(&asked, &input).map(drop)
+        }
+    }
+}
+
+/// Every alias of the Region.
+pub fn list(customer: &mut Customer) -> Result<Vec<Value>, Failed> {
+    customer.list(&Asked::of("ListAliases"), "Aliases")
+}
+
+/// Returns the aliases of the Region, or none if the caller may not list them.
+pub fn list_if_allowed(customer: &mut Customer) -> Result<Vec<Value>, Failed> {
+    customer.list_if_allowed(&Asked::of("ListAliases"), "Aliases")
+}
+
+/// Names `key`.
+pub fn create(customer: &mut Customer, name: &str, key: &str) -> Result<(), Failed> {
+    let input = json!({ "AliasName": full_name(name), "TargetKeyId": key });
+    let created = customer.call(&Asked::about("CreateAlias", key), &input);
+    created.map(drop)
+}
+
+/// Returns the full name of a new alias, unless CreateAlias would refuse it.
+pub(super) fn check_name(name: &str) -> Result<String, &'static str> {
+    let name = full_name(name);
+    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"/_-".contains(&byte);
+    if name == PREFIX || name.len() > 256 || !name.bytes().all(is_allowed) {
+        return Err("an alias has 1 to 250 letters, digits and the characters /_-");
+    }
+    if name.starts_with("alias/aws/") {
+        return Err("aliases that start with aws/ are reserved");
+    }
+    Ok(name)
+}
+
+/// The name as the API has it.
+pub(super) fn full_name(name: &str) -> String {
+    match name.starts_with(PREFIX) {
+        true => name.to_owned(),
+        false => format!("{PREFIX}{name}"),
+    }
+}
+
+/// In the order of their names; those that AWS keeps for keys that nobody has used yet come last.
+fn rows(aliases: &[Value]) -> String {
+    let text = |alias: &Value, name| {
+        alias
+            .get(name)
+            .and_then(Value::as_str)
+            .unwrap_or("")
+            .to_owned()
+    };
+    let rows = aliases
+        .iter()
+        .map(|alias| [text(alias, "AliasName"), text(alias, "TargetKeyId")]);
+    let mut rows: Vec<_> = rows.collect();
+    rows.sort_by_key(|[name, key]| (key.is_empty(), name.clone()));
+    table(["ALIAS", "KEY ID"], &rows)
+}

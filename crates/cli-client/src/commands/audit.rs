@@ -1,0 +1,5 @@
+//! `strongroom audit`, as far as the API serves it.
+
+pub mod list;
+pub(crate) mod row;
+pub mod source;

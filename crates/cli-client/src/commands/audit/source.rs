@@ -1,0 +1,92 @@
+//! Calls Strongroom's own API, and pages through SearchEvents.
+
+use std::collections::BTreeSet;
+
+use serde_json::{Value, json};
+use strongroom_aws::shape::{self, Shape};
+use strongroom_aws::strongroom::SearchEventsResponse;
+use strongroom_base::UnixMillis;
+use strongroom_client::Service;
+
+use crate::Failed;
+use crate::customer::{Api, Asked, Customer, unexpected};
+
+const OUTDATED_SERVER: &str =
+    "A node runs an earlier version, which finds fewer names. Search again after its upgrade.";
+
+/// Returns a client of Strongroom's own API, in the Region of `resource`.
+pub fn open(api: &Api, resource: Option<&str>) -> Result<Customer, Failed> {
+    let mut customer = api.open_for(resource.unwrap_or_default())?;
+    customer.switch_to(Service::STRONGROOM)?;
+    Ok(customer)
+}
+
+/// What a search included, and what it may have missed.
+#[derive(Default)]
+pub struct Coverage {
+    pub synonyms: Vec<String>,
+    /// The number of sessions that were followed, unless the server follows none.
+    pub sessions: Option<usize>,
+    /// The time before which nothing was searched.
+    pub start: Option<UnixMillis>,
+    pub gaps: BTreeSet<String>,
+}
+
+/// The pages of a search through the API.
+pub struct Pages {
+    /// The input for the next page.
+    input: Option<Value>,
+    pub coverage: Coverage,
+}
+
+impl Pages {
+    pub fn new(input: Value) -> Self {
+        Self {
+            input: Some(input),
+            coverage: Coverage::default(),
+        }
+    }
+
+    /// Returns the CloudTrail events of the next page as JSON, newest first.
+    pub fn read(&mut self, customer: &mut Customer) -> Result<Option<Vec<String>>, Failed> {
+        let Some(mut input) = self.input.take() else {
+            return Ok(None);
+        };
+        let page: SearchEventsResponse = call(customer, "SearchEvents", &input)?;
+        if let (Some(marker), Some(members)) = (page.next_marker, input.as_object_mut()) {
+            members.insert("Marker".to_owned(), json!(marker.as_str()));
+            self.input = Some(input);
+        }
+        let coverage = &mut self.coverage;
+        let synonyms = page.synonyms.iter().flat_map(|list| &list.0);
+        coverage.synonyms = synonyms.map(|name| name.as_str().to_owned()).collect();
+        coverage.sessions = page.session_count.and_then(|count| count.0.try_into().ok());
+        coverage.start = coverage.start.max(page.history_start.map(|time| time.0));
+        let reasons = page.incomplete_reasons.iter().flat_map(|list| &list.0);
+        coverage
+            .gaps
+            .extend(reasons.map(|reason| reason.as_str().to_owned()));
+        if page.history_start.is_none() {
+            coverage.gaps.insert(OUTDATED_SERVER.to_owned());
+        }
+        let events = page
+            .events
+            .0
+            .into_iter()
+            .map(|event| Some(event.cloud_trail_event?.as_str().to_owned()));
+        events
+            .collect::<Option<_>>()
+            .map(Some)
+            .ok_or_else(unexpected)
+    }
+}
+
+/// Calls an operation of Strongroom's own API.
+pub fn call<S: Shape>(
+    customer: &mut Customer,
+    operation: &'static str,
+    input: &Value,
+) -> Result<S, Failed> {
+    let output = customer.call(&Asked::of(operation), input)?;
+    shape::decode(output.to_string().as_bytes()).map_err(|_| unexpected())
+}

@@ -1,0 +1,162 @@
+//! `strongroom decrypt`: files that `strongroom encrypt` or an AWS Encryption SDK encrypted. Nothing is let out that is not
+//! authenticated, and no file appears that is not whole.
+
+use std::ffi::OsStr;
+use std::io::{self, Write};
+use std::path::{Path, PathBuf};
+
+use strongroom_base::{Env, Secret};
+use strongroom_envelope::{Context, Message, OpenError, Suite};
+
+use super::encrypt::ENDING;
+use crate::Failed;
+use crate::customer::Api;
+use crate::envelope::{Done, Pair, context, key_arns, listed, of_people, pair};
+use crate::files::{Files, Readers};
+use crate::input;
+use crate::platform;
+use crate::progress::Progress;
+use crate::table::printable;
+
+/// The longest plaintext that is held back until its signature is checked, in bytes.
+const HELD_BYTES_MAX: usize = 64 << 20;
+
+#[derive(clap::Args)]
+pub struct Arguments {
+    #[command(flatten)]
+    files: Files,
+    /// Decrypt only with this key ID, ARN or alias, which may be repeated; by default, any key that the file names
+    #[arg(short, long, value_parser = input::key)]
+    key: Vec<String>,
+    /// Require this encryption context pair, such as tenant=7; may be repeated
+    #[arg(short, long, value_name = "KEY=VALUE", value_parser = pair)]
+    context: Vec<Pair>,
+    /// Stream plaintext to standard output before the signature is verified
+    ///
+    /// The signature is at the end of the file. If the command fails, you must discard the output
+    /// and undo anything done with it.
+    #[arg(long)]
+    danger_before_signature: bool,
+    #[command(flatten)]
+    api: Api,
+}
+
+pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
+    platform::forbid_dumps()?;
+    let (files, env) = (&arguments.files, Env::system());
+    let input = files.open()?;
+    let length = input.length;
+    let fault = |error| fault_in(files.name(), error);
+    let message = Message::read(Progress::of(input, &env)).map_err(fault)?;
+    let (suite, bound_to) = (message.suite(), message.context().clone());
+    check_context(&context(&arguments.context)?, &bound_to)?;
+    let target = files.target(without_ending)?;
+    let is_held = target.is_none() && suite == Suite::Signed && !arguments.danger_before_signature;
+    if is_held && length.is_some_and(|length| !can_be_held(length)) {
+        return Err(TOO_LONG_TO_HOLD.into());
+    }
+    let named = key_arns(message.data_keys());
+    let arn = arguments
+        .key
+        .iter()
+        .chain(&named)
+        .find(|key| key.starts_with("arn:"));
+    let mut customer = arguments.api.open_for(arn.map_or("", String::as_str))?;
+    let mut output = files.make(target.as_deref(), Readers::Owner, customer.runtime())?;
+    let opened = customer.decrypt_data_key(message.data_keys(), &arguments.key, &bound_to)?;
+    let bytes = if is_held {
+        let mut held = Held::with_room(length);
+        let bytes = message.open(&opened.data_key, &mut held).map_err(fault)?;
+        output.write_all(held.0.expose())?;
+        bytes
+    } else {
+        message.open(&opened.data_key, &mut output).map_err(fault)?
+    };
+    output.finish()?;
+    files.tell(&Done {
+        target: target.as_deref(),
+        bytes,
+        key_arns: &[opened.key_arn],
+        context: &bound_to,
+        suite,
+    })?;
+    Ok(())
+}
+
+/// Names the encrypted file, unless it is the plaintext that cannot be written.
+fn fault_in(name: &Path, error: OpenError) -> Failed {
+    match error {
+        OpenError::Write(_) => error.into(),
+        error => format!("{}: {error}", name.display()).into(),
+    }
+}
+
+/// Every pair that is asked for must be there; others may be, and are told.
+pub(super) fn check_context(wanted: &Context, found: &Context) -> Result<(), Failed> {
+    let is_there = |(key, value): (&String, &String)| found.get(key) == Some(value);
+    if wanted.iter().all(is_there) {
+        return Ok(());
+    }
+    let found = match listed(&of_people(found)) {
+        none if none.is_empty() => "nothing".to_owned(),
+        found => found,
+    };
+    let text = format!(
+        "the file's encryption context does not match: expected {}, found {found}",
+        listed(wanted)
+    );
+    Err(printable(&text).into())
+}
+
+/// `orders.csv` of `orders.csv.encrypted`, `orders.csv.decrypted` of any other name.
+fn without_ending(file: &Path) -> PathBuf {
+    let name = file.file_name().and_then(OsStr::to_str).unwrap_or_default();
+    let length = name.len().saturating_sub(ENDING.len());
+    match name.split_at_checked(length) {
+        Some((name, ending)) if !name.is_empty() && ending.eq_ignore_ascii_case(ENDING) => {
+            file.with_file_name(name)
+        }
+        _ => {
+            let mut name = file.as_os_str().to_owned();
+            name.push(".decrypted");
+            name.into()
+        }
+    }
+}
+
+const TOO_LONG_TO_HOLD: &str = "a signed file is held in memory until its signature is \
+     verified, and this one exceeds the limit of 64 MiB for standard output\n  \
+     write it to a file: --output FILE\n  \
+     to change its key: strongroom reencrypt FILE --key KEY\n  \
+     or encrypt it without a signature: --unsigned";
+
+/// A plaintext that waits for its signature.
+struct Held(Secret<Vec<u8>>);
+
+impl Held {
+    /// With room for all of a message of `length` bytes, so that growing leaves no copies.
+    fn with_room(length: Option<u64>) -> Self {
+        let room = length.and_then(|length| usize::try_from(length).ok());
+        Self(Secret::new(Vec::with_capacity(room.unwrap_or(0))))
+    }
+}
+
+impl Write for Held {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let held = self.0.expose_mut();
+        if held.len() + bytes.len() > HELD_BYTES_MAX {
+            return Err(io::Error::other(TOO_LONG_TO_HOLD));
+        }
+        held.extend(bytes);
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+/// Whether a message of `length` bytes may have a plaintext that can be held: it is a little longer.
+fn can_be_held(length: u64) -> bool {
+    usize::try_from(length).is_ok_and(|length| length <= HELD_BYTES_MAX + HELD_BYTES_MAX / 8)
+}

@@ -1,0 +1,76 @@
+//! `strongroom encrypt`: a file of any size, encrypted under a key of KMS. The file stays on this machine: KMS makes the data
+//! key, and the result is a message of the AWS Encryption SDK.
+
+use strongroom_base::Env;
+use strongroom_envelope::{Draft, Suite};
+
+use crate::Failed;
+use crate::customer::Api;
+use crate::envelope::{Done, Pair, context, key_arns, pair};
+use crate::files::{self, Files, Readers};
+use crate::input;
+use crate::platform;
+use crate::progress::Progress;
+
+/// What the names of encrypted files end in, unless others are asked for.
+pub(crate) const ENDING: &str = ".encrypted";
+
+#[derive(clap::Args)]
+pub struct Arguments {
+    #[command(flatten)]
+    files: Files,
+    /// The key ID, ARN or alias, such as files; repeat it so that any one of the keys opens the file
+    #[arg(short, long, value_parser = input::key)]
+    key: Vec<String>,
+    /// Bind the file to this encryption context pair, such as tenant=7, which is not secret; may be
+    /// repeated
+    #[arg(short, long, value_name = "KEY=VALUE", value_parser = pair)]
+    context: Vec<Pair>,
+    /// Omit the signature: faster, and decrypts as a stream, but anyone who can decrypt the file
+    /// can also modify it
+    #[arg(long)]
+    unsigned: bool,
+    #[command(flatten)]
+    api: Api,
+}
+
+pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
+    platform::forbid_dumps()?;
+    let key = arguments.key.first().ok_or(
+        "no key was given; pass --key\n  \
+         list the keys: strongroom key list\n  \
+         create one: strongroom key create --alias files",
+    )?;
+    // Signed as the SDKs do: a right to decrypt is none to write what others take for genuine.
+    let suite = match arguments.unsigned {
+        true => Suite::Committed,
+        false => Suite::Signed,
+    };
+    let draft = Draft::new(suite, context(&arguments.context)?)?;
+    let bound_to = draft.context().clone();
+    let (files, env) = (&arguments.files, Env::system());
+    let input = files.open()?;
+    let target = files.target(|file| files::with_ending(file, ENDING))?;
+    if target.is_none() && files::is_output_seen() {
+        return Err(
+            "cannot write encrypted data to a terminal\n  name a file: --output FILE".into(),
+        );
+    }
+    let mut customer = arguments.api.open_for(key)?;
+    let mut output = files.make(target.as_deref(), Readers::Usual, customer.runtime())?;
+    let (data_key, encrypted) = customer.generate_data_keys(&arguments.key, &bound_to)?;
+    let key_arns = key_arns(&encrypted);
+    let mut input = Progress::of(input, &env);
+    let bytes = draft.seal(&*env.random, &data_key, encrypted, &mut input, &mut output)?;
+    drop(input);
+    files.check_not_emptied(bytes, target.as_deref())?;
+    output.finish()?;
+    files.tell(&Done {
+        target: target.as_deref(),
+        bytes,
+        key_arns: &key_arns,
+        context: &bound_to,
+        suite,
+    })?;
+    Ok(())
+}

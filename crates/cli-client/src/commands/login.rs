@@ -1,0 +1,262 @@
+//! `strongroom login`, `logout` and `credentials`: single sign-on for the command line.
+
+use std::io::{self, IsTerminal};
+use std::path::{self, Path};
+use std::process::Stdio;
+
+use strongroom_aws::strongroom::sign_in::{Offer, PATH, Reply, Settings, Step};
+use strongroom_base::Secret;
+use strongroom_client::exchange::encode;
+
+use crate::customer::{Api, Destination, credentials_of_environment, redirecting_variable};
+use crate::login::Login;
+use crate::login::exchange::Peer;
+use crate::login::flow;
+use crate::table::printable;
+use crate::{Failed, output};
+
+#[derive(clap::Args)]
+pub struct Arguments {
+    #[command(flatten)]
+    api: Api,
+    /// The name or ARN of the role; asks if several are offered to you
+    #[arg(long)]
+    role: Option<String>,
+    /// Print the provider's URL without opening a browser
+    #[arg(long)]
+    no_browser: bool,
+    /// Receive the provider's redirect at this port of 127.0.0.1; defaults to the server's login_port, or a free port
+    #[arg(long)]
+    port: Option<u16>,
+    /// End the session after this time; defaults to the role's maximum
+    #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(i64).range(900..=43_200))]
+    duration_seconds: Option<i64>,
+}
+
+#[derive(clap::Args)]
+pub struct ProcessArguments {
+    /// The endpoint that the credentials are for; a login to another one is refused
+    #[arg(long, value_name = "URL")]
+    endpoint_url: String,
+}
+
+pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
+    run_with_fallback(arguments, async |_, _| Reply::Failure {
+        message: "the server refuses the steps of a sign-in; if it runs version 0.3.0, upgrade it"
+            .to_owned(),
+    })
+}
+
+/// Signs in. `fallback` answers the steps in place of a server of version 0.3.0.
+pub fn run_with_fallback(
+    arguments: &Arguments,
+    fallback: impl AsyncFn(&Settings, &Step) -> Reply,
+) -> Result<(), Failed> {
+    // A damaged file is about to be replaced.
+    let previous = Login::load().ok().flatten();
+    let destination = Destination::find(&arguments.api, previous.as_ref())?;
+    let runtime = tokio::runtime::Runtime::new()?;
+    let login = runtime.block_on(sign_in(arguments, destination, fallback))?;
+    login.save()?;
+    let (arn, expiration) = (printable(&login.arn), login.expiration);
+    output::print(&format!("Signed in as {arn} until {expiration}\n"))?;
+    let (endpoint, region) = (&login.endpoint, &login.region);
+    let ca = login.ca.as_ref().map(|ca| format!("\nca_bundle = {ca}"));
+    output::note(&format!(
+        "\nFor the AWS CLI, add this to ~/.aws/config and pass --profile strongroom:\n\n\
+         [profile strongroom]\n\
+         credential_process = strongroom credentials --endpoint-url {endpoint}\n\
+         endpoint_url = {endpoint}\n\
+         services = strongroom\n\
+         region = {region}{}\n\
+         [services strongroom]\n\
+         sts =\n  endpoint_url = {endpoint}\n",
+        ca.unwrap_or_default()
+    ));
+    if credentials_of_environment().is_some() {
+        output::note(
+            "strongroom: the credentials in your environment override this login; \
+             run: unset AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY AWS_SESSION_TOKEN",
+        );
+    }
+    Ok(())
+}
+
+pub(crate) fn logout() -> Result<(), Failed> {
+    let text = match Login::delete()? {
+        true => "Signed out. Copies of the credentials stay valid until they expire.\n",
+        false => "You are not signed in.\n",
+    };
+    Ok(output::print(text)?)
+}
+
+pub(crate) fn print_credentials(arguments: &ProcessArguments) -> Result<(), Failed> {
+    let login = Login::load()?.ok_or("you are not signed in; run `strongroom login`")?;
+    let endpoint = &login.endpoint;
+    if !login.is_for(&arguments.endpoint_url) {
+        return Err(format!(
+            "your login is for {endpoint}; run `strongroom login` with this profile's endpoint"
+        )
+        .into());
+    }
+    if let Some(name) = redirecting_variable(&login) {
+        return Err(format!(
+            "your login is for {endpoint}, but {name} selects another endpoint; unset it"
+        )
+        .into());
+    }
+    login.check_expiration()?;
+    let line = Secret::new(format!("{}\n", login.process_credentials()));
+    Ok(output::print(line.expose())?)
+}
+
+async fn sign_in(
+    arguments: &Arguments,
+    destination: Destination,
+    fallback: impl AsyncFn(&Settings, &Step) -> Reply,
+) -> Result<Login, Failed> {
+    let url = format!("{}{PATH}", destination.endpoint);
+    let response = peer(&destination).send(&url, None).await?;
+    let settings: Settings = serde_json::from_slice(response.body()).map_err(
+        |_| "the server offers no single sign-on; check the endpoint, or configure [oidc.sign_in]",
+    )?;
+    let local = async |step: &Step| fallback(&settings, step).await;
+    let named = arguments
+        .role
+        .as_deref()
+        .map(|name| find_role(&settings, name));
+    let named = named.transpose()?;
+    let show = |url: &str| {
+        let (endpoint, shown) = (&destination.endpoint, printable(url));
+        output::note(&format!("To sign in to {endpoint}, open:\n{shown}"));
+        if !arguments.no_browser {
+            open_browser(url);
+        }
+    };
+    let port = arguments.port.or(settings.login_port).unwrap_or(0);
+    let offer = flow::authenticate(destination.ca.as_deref(), &url, &local, port, show).await?;
+    let role = match named {
+        Some(role) => role,
+        None => choose_role(&offer)?,
+    };
+    let terms = offer.roles.iter().find(|terms| terms.arn == role);
+    let terms = terms.ok_or("the server no longer offers this role")?;
+    let seconds = arguments.duration_seconds.unwrap_or(terms.seconds);
+    assume_role(destination, role, seconds, &offer).await
+}
+
+fn peer(destination: &Destination) -> Peer<'_> {
+    Peer::Server(destination.ca.as_deref())
+}
+
+fn open_browser(url: &str) {
+    let started = tokio::process::Command::new("xdg-open")
+        .arg(url)
+        .stdin(Stdio::null())
+        .stdout(Stdio::null())
+        .stderr(Stdio::null())
+        .spawn();
+    if let Err(error) = started {
+        output::note(&format!(
+            "strongroom: cannot run xdg-open ({error}); open the URL yourself"
+        ));
+    }
+}
+
+fn find_role<'s>(settings: &'s Settings, name: &str) -> Result<&'s str, Failed> {
+    let all: Vec<&str> = settings
+        .roles
+        .iter()
+        .map(|role| role.arn.as_str())
+        .collect();
+    let mut found = settings
+        .roles
+        .iter()
+        .filter(|role| role.arn == name || role.name() == name);
+    match (found.next(), found.next()) {
+        (Some(role), None) => Ok(&role.arn),
+        _ => Err(format!(
+            "--role must name exactly one of these roles:\n{}",
+            list(&all)
+        )
+        .into()),
+    }
+}
+
+fn choose_role(offer: &Offer) -> Result<&str, Failed> {
+    if let Some(refusal) = &offer.refusal {
+        return Err(printable(refusal).into());
+    }
+    let offered = offer.roles.iter().filter(|role| role.is_offered);
+    let roles: Vec<&str> = offered.map(|role| role.arn.as_str()).collect();
+    if let [only] = roles.as_slice() {
+        return Ok(*only);
+    }
+    if !io::stdin().is_terminal() {
+        return Err(format!("pass --role with one of these roles:\n{}", list(&roles)).into());
+    }
+    output::note(&format!("{}\nEnter the number of a role:", list(&roles)));
+    let mut answer = String::new();
+    io::stdin().read_line(&mut answer)?;
+    let number = answer.trim().parse::<usize>().ok();
+    let role = number.and_then(|number| roles.get(number.checked_sub(1)?));
+    role.copied()
+        .ok_or_else(|| "no role has this number".into())
+}
+
+fn list(roles: &[&str]) -> String {
+    let lines: Vec<String> = roles
+        .iter()
+        .enumerate()
+        .map(|(index, role)| format!("  {}. {}", index + 1, printable(role)))
+        .collect();
+    lines.join("\n")
+}
+
+async fn assume_role(
+    destination: Destination,
+    role: &str,
+    seconds: i64,
+    offer: &Offer,
+) -> Result<Login, Failed> {
+    let seconds = seconds.to_string();
+    let form = [
+        ("Action", "AssumeRoleWithWebIdentity"),
+        ("Version", "2011-06-15"),
+        ("RoleArn", role),
+        ("DurationSeconds", seconds.as_str()),
+        ("RoleSessionName", offer.session_name.as_str()),
+        ("WebIdentityToken", offer.token.as_str()),
+    ];
+    let url = format!("{}/", destination.endpoint);
+    let response = peer(&destination).send(&url, Some(&encode(&form))).await?;
+    let body = str::from_utf8(response.body()).unwrap_or_default();
+    if !response.status().is_success() {
+        let status = response.status();
+        let reason = element(body, "Message").unwrap_or_else(|_| format!("HTTP status {status}"));
+        return Err(printable(&format!("cannot assume {role}: {reason}")).into());
+    }
+    Ok(Login {
+        ca: destination.ca.as_deref().map(absolute).transpose()?,
+        endpoint: destination.endpoint,
+        region: destination.region.to_string(),
+        arn: element(body, "Arn")?,
+        access_key_id: element(body, "AccessKeyId")?,
+        secret_access_key: Secret::new(element(body, "SecretAccessKey")?),
+        session_token: Secret::new(element(body, "SessionToken")?),
+        expiration: element(body, "Expiration")?.parse()?,
+    })
+}
+
+/// Returns the text of an element. Credentials and session ARNs contain nothing that XML escapes.
+pub(super) fn element(xml: &str, name: &str) -> Result<String, Failed> {
+    let rest = xml.split_once(&format!("<{name}>"));
+    let text = rest.and_then(|(_, rest)| rest.split('<').next());
+    let text = text.ok_or_else(|| format!("the server's response has no {name}"))?;
+    Ok(text.to_owned())
+}
+
+fn absolute(file: &Path) -> Result<String, Failed> {
+    let text = path::absolute(file)?.into_os_string().into_string();
+    text.map_err(|_| "the path of the CA certificate is not UTF-8".into())
+}

@@ -1,0 +1,142 @@
+//! `strongroom run`. The program replaces this process, so it keeps the process ID and receives
+//! signals directly.
+
+use std::ffi::OsString;
+use std::io::ErrorKind;
+use std::os::unix::process::CommandExt;
+use std::process::{Command, ExitCode};
+
+use rustix::process::{DumpableBehavior, set_dumpable_behavior};
+
+use crate::customer::Api;
+use crate::secrets::environment::{Environment, is_variable};
+use crate::secrets::{self, Secrets, parameters};
+use crate::{Failed, input, output};
+
+// The exit statuses of env(1).
+const NOT_STARTED: u8 = 125;
+const NOT_EXECUTABLE: u8 = 126;
+const NOT_FOUND: u8 = 127;
+
+#[derive(clap::Args)]
+pub struct Arguments {
+    /// A secret to pass; may be repeated
+    ///
+    /// Each field of a JSON object becomes a variable. Another value is named after the secret:
+    /// shop/api-key sets API_KEY. VARIABLE= chooses the name, and #FIELD selects one field.
+    #[arg(short, long, value_name = "[VARIABLE=]NAME[#FIELD]", value_parser = reference, required_unless_present_any = ["prefix", "parameter_path"])]
+    secret: Vec<Reference>,
+    /// Pass each secret below this prefix, named by the rest of its name; may be repeated
+    #[arg(long, value_parser = secrets::prefix)]
+    prefix: Vec<String>,
+    /// Pass each parameter below this path, named by the rest of its name; may be repeated
+    ///
+    /// Below /app, /app/port sets port. A name that is no valid variable is converted:
+    /// /app/db/api-key sets DB_API_KEY.
+    #[arg(long, value_name = "PATH", value_parser = input::identifier)]
+    parameter_path: Vec<String>,
+    /// Let a secret or parameter set this variable, although it can control the program; may be repeated
+    #[arg(long, value_name = "VARIABLE")]
+    allow: Vec<String>,
+    #[command(flatten)]
+    api: Api,
+    /// The program and its arguments
+    #[arg(required = true, last = true)]
+    program: Vec<OsString>,
+}
+
+#[derive(Clone)]
+struct Reference {
+    variable: Option<String>,
+    name: String,
+    field: Option<String>,
+}
+
+pub(crate) fn run(arguments: &Arguments) -> ExitCode {
+    let mut command = match prepare(arguments) {
+        Ok(command) => command,
+        Err(error) => return output::exit_code(&*error, NOT_STARTED.into()),
+    };
+    let error = command.exec();
+    output::note(&format!(
+        "strongroom: cannot run {}: {error}",
+        command.get_program().display()
+    ));
+    match error.kind() {
+        ErrorKind::NotFound => NOT_FOUND.into(),
+        _ => NOT_EXECUTABLE.into(),
+    }
+}
+
+fn prepare(arguments: &Arguments) -> Result<Command, Failed> {
+    // Unlike a limit on core files, this does not pass on to the program.
+    set_dumpable_behavior(DumpableBehavior::NotDumpable)?;
+    let mut environment = Environment::new(&arguments.allow);
+    if !arguments.secret.is_empty() || !arguments.prefix.is_empty() {
+        add_secrets(arguments, &mut environment)?;
+    }
+    for path in &arguments.parameter_path {
+        let values = parameters::get_all(&mut arguments.api.open_parameters()?, path)?;
+        environment.add_all(path, &values)?;
+    }
+    let (program, words) = arguments.program.split_first().ok_or("name a program")?;
+    let mut command = Command::new(program);
+    command.args(words);
+    for (name, value) in &environment.variables {
+        if std::env::var_os(name).is_some() {
+            output::note(&format!(
+                "strongroom: a secret replaces the variable {name}"
+            ));
+        }
+        command.env(name, value.expose());
+    }
+    Ok(command)
+}
+
+fn add_secrets(arguments: &Arguments, environment: &mut Environment<'_>) -> Result<(), Failed> {
+    let first = arguments.secret.first().map_or("", |secret| &secret.name);
+    let mut secrets = Secrets(arguments.api.open_secrets(first)?);
+    for prefix in &arguments.prefix {
+        let values = secrets.get_all(prefix, |name| {
+            Err(format!("{name} has no value; store one, or delete the secret").into())
+        })?;
+        environment.add_all(prefix, &values)?;
+    }
+    // Two fields of a secret, such as a user and a password, must come from the same version.
+    let mut references: Vec<_> = arguments.secret.iter().collect();
+    references.sort_by_key(|reference| &reference.name);
+    for group in references.chunk_by(|one, other| one.name == other.name) {
+        let id = group.first().map_or("", |reference| &reference.name);
+        let (name, content) = secrets.get(id)?;
+        let name = name.as_str();
+        for reference in group {
+            match (&reference.variable, &reference.field) {
+                (None, None) => environment.add_secret(name, &content),
+                (None, Some(field)) => {
+                    environment.add_all(name, &[(field.clone(), content.field(name, field)?)])
+                }
+                (Some(variable), None) => environment.set(name, variable, &content),
+                (Some(variable), Some(field)) => {
+                    environment.set(name, variable, &content.field(name, field)?)
+                }
+            }?;
+        }
+    }
+    Ok(())
+}
+
+fn reference(text: &str) -> Result<Reference, &'static str> {
+    let (variable, rest) = match text.split_once('=') {
+        Some((variable, rest)) if is_variable(variable) => (Some(variable.to_owned()), rest),
+        _ => (None, text),
+    };
+    let (name, field) = match rest.split_once('#') {
+        Some((name, field)) => (name, Some(field.to_owned())),
+        None => (rest, None),
+    };
+    Ok(Reference {
+        variable,
+        name: input::identifier(name)?,
+        field,
+    })
+}

@@ -1,0 +1,519 @@
+//! Calling the KMS API as any customer does, of Strongroom or of AWS: signed requests and nothing else. What is refused is
+//! told with what to do next.
+
+mod advice;
+mod data_keys;
+mod profile;
+mod selection;
+mod settings;
+mod variables;
+
+use std::net::IpAddr;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use http::Uri;
+use serde_json::{Value, json};
+use strongroom_base::id::Region;
+use strongroom_base::{Env, Instant, percent};
+use strongroom_client::{Credentials, Endpoint, KmsClient, NotDone, Service, roots};
+use tokio::runtime::{Builder, Handle, Runtime};
+
+use crate::{Failed, output};
+pub use advice::Asked;
+use selection::Context;
+pub use settings::{Destination, Selected, development_endpoint, without_login};
+use settings::{PROCESS, Settings};
+pub(crate) use variables::redirecting_variable;
+pub use variables::{credentials_of_environment, variable};
+
+pub const IAM: Service = Service {
+    signing_name: "iam",
+    target_prefix: None,
+};
+const STS: Service = Service {
+    signing_name: "sts",
+    target_prefix: None,
+};
+pub const SECRETS_MANAGER: Service = Service {
+    signing_name: "secretsmanager",
+    target_prefix: Some(strongroom_aws::secretsmanager::TARGET_PREFIX),
+};
+const PARAMETER_STORE: Service = Service {
+    signing_name: strongroom_aws::ssm::SIGNING_NAME,
+    target_prefix: Some(strongroom_aws::ssm::TARGET_PREFIX),
+};
+const SECRETS_MANAGER_ID: &str = "secrets_manager";
+/// After a longer pause, as at a prompt, the server may have closed the connection.
+const IDLE_TIME_MAX: Duration = Duration::from_secs(2);
+const IAM_VERSION: &str = "2010-05-08";
+/// The pages that one list is read in, at most.
+const PAGES_MAX: usize = 10_000;
+/// The names of the token of the next page in a response and in a request of KMS.
+const MARKERS: [&str; 2] = ["NextMarker", "Marker"];
+/// The member that proves the result of an operation. Without it, a command would print nothing and
+/// succeed against any web server.
+const RESULTS: [(&str, &str); 10] = [
+    ("CreateSecret", "VersionId"),
+    ("DeleteSecret", "ARN"),
+    ("ListSecrets", "SecretList"),
+    ("PutSecretValue", "VersionId"),
+    ("RestoreSecret", "ARN"),
+    ("CreateKey", "KeyMetadata"),
+    ("DescribeKey", "KeyMetadata"),
+    ("ListAliases", "Aliases"),
+    ("ListKeys", "Keys"),
+    ("SearchKeys", "Keys"),
+];
+
+/// Where the KMS API is, and whose certificates are trusted. Credentials are never arguments.
+#[derive(Clone, Default, clap::Args)]
+pub struct Api {
+    /// The API endpoint; defaults to AWS_ENDPOINT_URL, then that of your profile or login
+    #[arg(long, value_name = "URL")]
+    endpoint_url: Option<String>,
+    /// The Region; defaults to the Region in the key's ARN, then AWS_REGION
+    #[arg(long)]
+    region: Option<String>,
+    /// Trust the certificates in this PEM file instead of the system's; defaults to AWS_CA_BUNDLE
+    #[arg(long, value_name = "FILE")]
+    ca: Option<PathBuf>,
+    /// Use this profile of ~/.aws/config; defaults to AWS_PROFILE, and otherwise to none
+    #[arg(long, value_name = "NAME", value_parser = crate::input::identifier)]
+    profile: Option<String>,
+}
+
+impl Api {
+    /// Returns whether an option names the endpoint or its certificates.
+    pub fn is_named(&self) -> bool {
+        self.endpoint_url.is_some() || self.ca.is_some() || self.profile.is_some()
+    }
+
+    /// Returns the value of `--region`.
+    pub fn region_option(&self) -> Option<&str> {
+        self.region.as_deref()
+    }
+
+    /// Gets ready to call; nothing is sent yet.
+    pub fn open(&self) -> Result<Customer, Failed> {
+        self.open_for("")
+    }
+
+    /// As [`Api::open`], in the Region of `resource` if that is an ARN.
+    pub fn open_for(&self, resource: &str) -> Result<Customer, Failed> {
+        Customer::new(
+            Settings::find(self, &PROCESS, region_of(resource))?,
+            resource,
+        )
+    }
+
+    /// As [`Api::open_for`], for Secrets Manager.
+    pub fn open_secrets(&self, secret: &str) -> Result<Customer, Failed> {
+        self.open_store(SECRETS_MANAGER, SECRETS_MANAGER_ID, secret)
+    }
+
+    /// Opens Parameter Store.
+    pub fn open_parameters(&self) -> Result<Customer, Failed> {
+        self.open_store(PARAMETER_STORE, "ssm", "")
+    }
+
+    fn open_store(
+        &self,
+        service: Service,
+        service_id: &str,
+        secret: &str,
+    ) -> Result<Customer, Failed> {
+        let context = Context {
+            service_id,
+            ..PROCESS
+        };
+        let mut settings = Settings::find(self, &context, region_of(secret))?;
+        // A forgotten variable must not send secrets to AWS.
+        if settings.endpoint.is_none() && self.profile.is_none() {
+            return Err("no endpoint is set; pass --endpoint-url or set \
+                 AWS_ENDPOINT_URL, or pass --profile for AWS"
+                .into());
+        }
+        settings.service = service;
+        Customer::new(settings, secret)
+    }
+
+    /// Opens KMS or Secrets Manager with a second profile. Of the environment, which describes the
+    /// first server, only the Region applies.
+    pub fn open_other(profile: &str, service: Service) -> Result<Customer, Failed> {
+        let api = Self {
+            profile: Some(profile.to_owned()),
+            ..Self::default()
+        };
+        let context = Context {
+            service_id: if service == SECRETS_MANAGER {
+                SECRETS_MANAGER_ID
+            } else {
+                "kms"
+            },
+            variable: &|name| variable(name).filter(|_| variables::REGION.contains(&name)),
+            ..PROCESS
+        };
+        Customer::new(
+            Settings {
+                service,
+                ..Settings::find(&api, &context, None)?
+            },
+            "",
+        )
+    }
+
+    /// Returns the credentials and Region for a command that calls no server.
+    pub fn credentials(
+        profile: Option<String>,
+        region: Option<String>,
+    ) -> Result<(Arc<Credentials>, Region), Failed> {
+        let api = Self {
+            profile,
+            region,
+            ..Self::default()
+        };
+        let settings = Settings::find(&api, &PROCESS, None)?;
+        Ok((settings.credentials, settings.region))
+    }
+
+    /// Returns a function that creates clients for a key in `region`, for a service with its own
+    /// runtime and log. Nothing is sent yet.
+    pub fn clients(
+        &self,
+        region: &Region,
+    ) -> Result<impl Fn() -> KmsClient + Send + Sync + use<>, Failed> {
+        let api = Self {
+            region: self.region.clone().or_else(|| Some(region.to_string())),
+            ..self.clone()
+        };
+        // A service must not depend on a person's session, which expires.
+        let context = Context {
+            load_login: || Ok(None),
+            ..PROCESS
+        };
+        let settings = Settings::find(&api, &context, None)?;
+        if settings.credentials.session_token.is_some()
+            && credentials_of_environment().is_none_or(|_| api.profile.is_some())
+        {
+            return Err(
+                "the profile has temporary credentials, which this service does \
+                 not renew; use an access key"
+                    .into(),
+            );
+        }
+        if settings.region != *region {
+            return Err(format!("the key is in {region}; remove --region").into());
+        }
+        let endpoint = endpoint(&settings, region)?;
+        log_endpoint(endpoint.uri());
+        let Settings {
+            region,
+            credentials,
+            ..
+        } = settings;
+        let clock = Env::system().clock;
+        Ok(move || {
+            let (credentials, clock) = (Arc::clone(&credentials), Arc::clone(&clock));
+            KmsClient::new(endpoint.clone(), region.clone(), credentials, clock)
+        })
+    }
+}
+
+/// Somebody who calls the KMS API.
+pub struct Customer {
+    settings: Settings,
+    client: KmsClient,
+    runtime: Runtime,
+    last_call: Instant,
+}
+
+impl Customer {
+    fn new(settings: Settings, resource: &str) -> Result<Self, Failed> {
+        if settings.endpoint.is_none() {
+            output::note(&format!(
+                "strongroom: the {} names no endpoint, so it selects AWS",
+                settings.source
+            ));
+        }
+        let mut customer = Self {
+            client: connect(&settings, &settings.region)?,
+            settings,
+            // One worker goes on while this thread encrypts: it waits for signals.
+            runtime: Builder::new_multi_thread()
+                .worker_threads(1)
+                .enable_all()
+                .build()?,
+            last_call: Env::system().clock.monotonic(),
+        };
+        customer.go_to(resource)?;
+        Ok(customer)
+    }
+
+    /// Goes to the Region of `key` when that is an ARN and no other Region was asked for.
+    pub fn go_to(&mut self, key: &str) -> Result<(), Failed> {
+        match region_of(key) {
+            Some(_) => self.go_to_own_region(key),
+            None => Ok(()),
+        }
+    }
+
+    /// As [`Customer::go_to`], but a name that is not an ARN returns to the default Region.
+    pub fn go_to_own_region(&mut self, key: &str) -> Result<(), Failed> {
+        let region = region_of(key).filter(|_| !self.settings.is_region_asked_for);
+        let region = region.as_ref().unwrap_or(&self.settings.region);
+        if region != self.client.region() {
+            self.client = connect(&self.settings, region)?;
+        }
+        Ok(())
+    }
+
+    /// Directs the following calls to `service`, at the same endpoint and in the same Region.
+    pub fn switch_to(&mut self, service: Service) -> Result<(), Failed> {
+        if self.settings.endpoint.is_none() {
+            return Err("no endpoint is set; pass --endpoint-url or set AWS_ENDPOINT_URL".into());
+        }
+        self.use_service(service)
+    }
+
+    /// As [`Customer::switch_to`], for a service that AWS has too.
+    pub fn use_service(&mut self, service: Service) -> Result<(), Failed> {
+        self.settings.service = service;
+        self.client = connect(&self.settings, self.client.region())?;
+        Ok(())
+    }
+
+    /// Returns the URL of the following calls.
+    pub fn url(&self) -> Result<String, Failed> {
+        let url = self.settings.url(self.client.region())?;
+        Ok(without_login(url.trim_end_matches('/')))
+    }
+
+    /// Returns where the credentials come from.
+    pub fn source(&self) -> &str {
+        &self.settings.source
+    }
+
+    /// Returns the XML output of GetCallerIdentity.
+    pub fn caller_identity(&mut self) -> Result<String, Failed> {
+        self.use_service(STS)?;
+        self.call_query(
+            "GetCallerIdentity",
+            "Action=GetCallerIdentity&Version=2011-06-15",
+        )
+    }
+
+    /// Returns the Region of the following calls.
+    pub fn current_region(&self) -> &Region {
+        self.client.region()
+    }
+
+    /// Runs what waits for signals.
+    pub fn runtime(&self) -> &Handle {
+        self.runtime.handle()
+    }
+
+    /// Returns the KeyMetadata of `key`.
+    pub fn describe_key(&mut self, key: &str) -> Result<Value, Failed> {
+        let output = self.call(&Asked::about("DescribeKey", key), &json!({ "KeyId": key }))?;
+        Ok(crate::json::member(&output, "KeyMetadata").clone())
+    }
+
+    /// Replaces an alias with the ARN of its key, for the operations that take no alias.
+    pub fn resolve(&mut self, key: &str) -> Result<String, Failed> {
+        match key.contains("alias/") {
+            true => Ok(crate::json::text(&self.describe_key(key)?, "Arn").to_owned()),
+            false => Ok(key.to_owned()),
+        }
+    }
+
+    /// Calls an operation, and returns its output.
+    pub fn call(&mut self, asked: &Asked<'_>, input: &Value) -> Result<Value, Failed> {
+        let output = self.try_call(asked.operation, input);
+        output.map_err(|error| self.explained(&error, asked))
+    }
+
+    /// The same, for who can go on without it.
+    pub fn try_call(&mut self, operation: &str, input: &Value) -> Result<Value, NotDone> {
+        let output = self.send(operation, input)?;
+        // Operations without output answer with nothing.
+        let output = match output.trim_ascii() {
+            [] => Some(Value::Null),
+            output => serde_json::from_slice(output).ok(),
+        };
+        let member = RESULTS.iter().find(|(name, _)| *name == operation);
+        let is_result = |output: &Value| member.is_none_or(|(_, name)| output.get(name).is_some());
+        output.filter(is_result).ok_or_else(|| NotDone::Refused {
+            code: "InvalidResponse".to_owned(),
+            message: format!(
+                "the endpoint did not return a JSON response to {operation}; check its URL"
+            ),
+        })
+    }
+
+    /// Calls an action after a switch to [`IAM`], and returns its XML output.
+    pub fn call_iam(
+        &mut self,
+        action: &str,
+        parameters: &[(&str, &str)],
+    ) -> Result<String, Failed> {
+        let mut form = format!("Action={action}&Version={IAM_VERSION}");
+        for (name, value) in parameters {
+            form.push_str(&format!("&{name}="));
+            percent::encode(value.as_bytes(), &mut form);
+        }
+        self.call_query(action, &form)
+    }
+
+    fn call_query(&mut self, action: &str, form: &str) -> Result<String, Failed> {
+        let output = self
+            .runtime
+            .block_on(self.client.call(action, form.as_bytes()))
+            .map_err(|error| self.explained(&error, &Asked::of(action)))?;
+        Ok(String::from_utf8_lossy(&output).into_owned())
+    }
+
+    /// All that the pages of a list have under `member`.
+    pub fn list(&mut self, asked: &Asked<'_>, member: &str) -> Result<Vec<Value>, Failed> {
+        self.list_pages(asked, member, json!({}), MARKERS)
+    }
+
+    /// As [`Customer::list`], but a list that the caller may not see is empty.
+    pub fn list_if_allowed(
+        &mut self,
+        asked: &Asked<'_>,
+        member: &str,
+    ) -> Result<Vec<Value>, Failed> {
+        match self.try_list(asked.operation, member, json!({}), MARKERS, usize::MAX) {
+            Err(NotDone::Refused { code, .. }) if code == "AccessDeniedException" => Ok(Vec::new()),
+            listed => listed.map_err(|error| self.explained(&error, asked)),
+        }
+    }
+
+    /// As [`Customer::list`], with an input, and with the names that the token of the next page
+    /// has in a response and in a request.
+    pub fn list_pages(
+        &mut self,
+        asked: &Asked<'_>,
+        member: &str,
+        input: Value,
+        tokens: [&str; 2],
+    ) -> Result<Vec<Value>, Failed> {
+        let listed = self.try_list(asked.operation, member, input, tokens, usize::MAX);
+        listed.map_err(|error| self.explained(&error, asked))
+    }
+
+    /// As [`Customer::list`] with an input, but stops at the page that reaches `count` items.
+    pub fn list_first(
+        &mut self,
+        asked: &Asked<'_>,
+        member: &str,
+        input: Value,
+        count: usize,
+    ) -> Result<Vec<Value>, Failed> {
+        let listed = self.try_list(asked.operation, member, input, MARKERS, count);
+        listed.map_err(|error| self.explained(&error, asked))
+    }
+
+    fn try_list(
+        &mut self,
+        operation: &str,
+        member: &str,
+        mut input: Value,
+        [returned, sent]: [&str; 2],
+        count: usize,
+    ) -> Result<Vec<Value>, NotDone> {
+        let mut found = Vec::new();
+        for _ in 0..PAGES_MAX {
+            let mut page = self.try_call(operation, &input)?;
+            if let Some(Value::Array(items)) = page.get_mut(member).map(Value::take) {
+                found.extend(items);
+            }
+            match (
+                page.get_mut(returned).map(Value::take),
+                input.as_object_mut(),
+            ) {
+                (Some(token @ Value::String(_)), Some(input)) if found.len() < count => {
+                    input.insert(sent.to_owned(), token)
+                }
+                _ => return Ok(found),
+            };
+        }
+        Err(NotDone::Refused {
+            code: "InvalidResponse".to_owned(),
+            message: format!("{operation} returned too many pages"),
+        })
+    }
+
+    /// Leaves out the members of `input` that are null.
+    fn send(&mut self, operation: &str, input: &Value) -> Result<Bytes, NotDone> {
+        let mut input = input.clone();
+        if let Some(members) = input.as_object_mut() {
+            members.retain(|_, value| !value.is_null());
+        }
+        let input = input.to_string();
+        let clock = Env::system().clock;
+        if clock.monotonic().since(self.last_call) > IDLE_TIME_MAX
+            && let Ok(client) = connect(&self.settings, self.client.region())
+        {
+            self.client = client;
+        }
+        let output = self
+            .runtime
+            .block_on(self.client.call(operation, input.as_bytes()));
+        self.last_call = clock.monotonic();
+        output
+    }
+
+    /// Adds advice to an error of [`Customer::try_call`].
+    pub fn explained(&self, error: &NotDone, asked: &Asked<'_>) -> Failed {
+        advice::explained(error, asked, &self.settings, &self.client).into()
+    }
+}
+
+fn connect(settings: &Settings, region: &Region) -> Result<KmsClient, Failed> {
+    let endpoint = endpoint(settings, region)?;
+    let (credentials, clock) = (Arc::clone(&settings.credentials), Env::system().clock);
+    Ok(KmsClient::new(endpoint, region.clone(), credentials, clock).for_service(settings.service))
+}
+
+fn log_endpoint(uri: &Uri) {
+    let endpoint = without_login(&uri.to_string());
+    tracing::info!(endpoint, "calling KMS");
+    let host = uri.host().unwrap_or_default().trim_matches(['[', ']']);
+    let is_loopback = host.eq_ignore_ascii_case("localhost")
+        || host
+            .parse()
+            .is_ok_and(|it: IpAddr| it.to_canonical().is_loopback());
+    if uri.scheme_str() == Some("http") && !is_loopback {
+        tracing::warn!(
+            endpoint,
+            "plaintexts cross the network unencrypted; use https"
+        );
+    }
+}
+
+fn endpoint(settings: &Settings, region: &Region) -> Result<Endpoint, Failed> {
+    let url = settings.url(region)?;
+    let uri = crate::input::url(&url)
+        .map_err(|reason| format!("--endpoint-url or AWS_ENDPOINT_URL: {reason}"))?;
+    let trusted = settings.ca.as_deref().map(roots).transpose()?;
+    let endpoint = Endpoint::new(uri, trusted);
+    Ok(endpoint.map_err(|error| format!("the endpoint {}: {error}", without_login(&url)))?)
+}
+
+/// The Region that an ARN names.
+pub fn region_of(key: &str) -> Option<Region> {
+    let mut parts = key.split(':');
+    let is_arn = parts.next() == Some("arn");
+    let region = parts.nth(2).filter(|_| is_arn);
+    region?.parse().ok()
+}
+
+/// The error of an answer that is none to what was asked.
+pub fn unexpected() -> Failed {
+    "unexpected response from the server; check that it runs the same version as this command"
+        .into()
+}

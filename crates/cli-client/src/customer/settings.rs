@@ -1,0 +1,260 @@
+//! The endpoint, Region and credentials of the selected server.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use strongroom_base::id::Region;
+use strongroom_base::{Secret, input};
+use strongroom_client::{Credentials, Service};
+
+use super::Api;
+use super::selection::{Context, Selection, Source};
+use super::variables::{
+    ACCESS_KEY_ID, DEVELOPMENT, PROFILE, SECRET_ACCESS_KEY, credentials, left_by_development,
+    variable,
+};
+use crate::login::Login;
+use crate::table::printable;
+use crate::{Failed, output};
+
+/// The environment and login of this process.
+pub(super) const PROCESS: Context<'static> = Context {
+    service_id: "kms",
+    variable: &variable,
+    load_login: Login::load,
+};
+
+const LOAD_ADMINISTRATOR: &str = "load the file that `strongroom setup` wrote (. DIR/admin.env)";
+
+/// Where AWS serves the KMS API, by partition.
+const AWS_DOMAINS: [(&str, &str); 3] = [
+    ("aws", "amazonaws.com"),
+    ("aws-us-gov", "amazonaws.com"),
+    ("aws-cn", "amazonaws.com.cn"),
+];
+
+/// Where and as whom to call.
+pub(super) struct Settings {
+    /// Nothing for AWS itself.
+    pub(super) endpoint: Option<String>,
+    pub(super) region: Region,
+    /// Whether it was an argument, which counts more than that of a key.
+    pub(super) is_region_asked_for: bool,
+    pub(super) credentials: Arc<Credentials>,
+    /// Where the credentials come from, for people.
+    pub(super) source: String,
+    pub(super) ca: Option<PathBuf>,
+    /// The service of the following calls.
+    pub(super) service: Service,
+}
+
+/// Where `strongroom login` signs in.
+pub struct Destination {
+    /// Without a trailing slash.
+    pub endpoint: String,
+    pub region: Region,
+    pub ca: Option<PathBuf>,
+}
+
+/// A server that the environment or a login selects, as operator commands see it.
+pub struct Selected {
+    pub endpoint: String,
+    pub is_login: bool,
+}
+
+impl Selected {
+    pub fn find() -> Option<Self> {
+        let selection = Selection::find(&Api::default(), &PROCESS).ok()?;
+        match selection.source {
+            Source::Development(_) => None,
+            source => Some(Self {
+                endpoint: printable(&without_login(&selection.endpoint?)),
+                is_login: matches!(source, Source::Login(_)),
+            }),
+        }
+    }
+}
+
+/// Returns the last endpoint of the development server in the working directory.
+pub fn development_endpoint() -> Option<String> {
+    left_by_development(Path::new(DEVELOPMENT))
+        .ok()?
+        .remove("AWS_ENDPOINT_URL")
+}
+
+impl Destination {
+    /// Consults the arguments, then the environment, then the previous login to the same endpoint.
+    pub(crate) fn find(api: &Api, previous: Option<&Login>) -> Result<Self, Failed> {
+        let mut selection = Selection::find(api, &PROCESS)?;
+        let endpoint = selection.endpoint.as_ref();
+        if let Some(login) = previous.filter(|login| endpoint.is_none_or(|url| login.is_for(url))) {
+            selection.add_login(login);
+        }
+        let endpoint = selection
+            .endpoint
+            .ok_or("no endpoint is set; pass --endpoint-url or set AWS_ENDPOINT_URL")?;
+        Ok(Self {
+            endpoint: input::trim(&endpoint).trim_end_matches('/').to_owned(),
+            region: input::region(selection.region.as_deref().unwrap_or("us-east-1"))
+                .map_err(|reason| format!("--region or AWS_REGION: {reason}"))?,
+            ca: trusted(api, selection.ca)?,
+        })
+    }
+}
+
+impl Settings {
+    /// Selects the server and gets its credentials. `default_region` applies if no Region is set.
+    pub(super) fn find(
+        api: &Api,
+        context: &Context<'_>,
+        default_region: Option<Region>,
+    ) -> Result<Self, Failed> {
+        let Selection {
+            endpoint,
+            region,
+            ca,
+            source,
+        } = Selection::find(api, context)?;
+        let (credentials, source) = authenticate(source, endpoint.as_deref(), context)?;
+        let region = match region {
+            // Not quoted: where a file of variables lost its line breaks, the next one is in it, and may be a secret.
+            Some(region) => input::region(&region).map_err(|_| {
+                "--region or AWS_REGION is not a valid Region; expected a name such as us-east-1"
+            })?,
+            None => default_region.ok_or("no Region is set; pass --region or set AWS_REGION")?,
+        };
+        Ok(Self {
+            endpoint,
+            region,
+            is_region_asked_for: api.region.is_some(),
+            credentials: Arc::new(credentials),
+            source,
+            ca: trusted(api, ca)?,
+            service: Service::KMS,
+        })
+    }
+
+    /// Whether the API is AWS's own.
+    pub(super) fn is_aws(&self, region: &Region) -> bool {
+        let url = self.url(region).unwrap_or_default();
+        AWS_DOMAINS
+            .iter()
+            .any(|(_, domain)| url.trim_end_matches('/').ends_with(domain))
+    }
+
+    /// Where the API of a Region is.
+    pub(super) fn url(&self, region: &Region) -> Result<String, Failed> {
+        if let Some(endpoint) = &self.endpoint {
+            return Ok(endpoint.clone());
+        }
+        let mut domains = AWS_DOMAINS.iter();
+        let domain = domains.find(|(partition, _)| *partition == region.partition());
+        let (_, domain) =
+            domain.ok_or("no KMS endpoint is known for this Region; pass --endpoint-url")?;
+        Ok(format!(
+            "https://{}.{region}.{domain}",
+            self.service.signing_name
+        ))
+    }
+}
+
+/// A URL as it may be told: without the name and password that it may have.
+pub fn without_login(url: &str) -> String {
+    let Some((scheme, rest)) = url.split_once("://") else {
+        return String::new();
+    };
+    // After the last one: a password may have any character.
+    let shown = rest.rsplit('@').next().unwrap_or_default();
+    format!("{scheme}://{shown}")
+}
+
+/// Returns the credentials and the name of their source. Prints a notice for an implicit choice.
+fn authenticate(
+    source: Source,
+    endpoint: Option<&str>,
+    context: &Context<'_>,
+) -> Result<(Credentials, String), Failed> {
+    let missing = || no_credentials(endpoint);
+    match source {
+        Source::Environment => {
+            if let Ok(Some(login)) = (context.load_login)()
+                && endpoint.is_none_or(|url| login.is_for(url))
+                && login.check_expiration().is_ok()
+            {
+                output::note(&format!(
+                    "strongroom: your login is not used; unset {ACCESS_KEY_ID} and \
+                     {SECRET_ACCESS_KEY} to use it"
+                ));
+            }
+            Ok((
+                credentials(context.variable).ok_or_else(missing)?,
+                "environment".to_owned(),
+            ))
+        }
+        Source::Profile(profile) => {
+            let own = profile.endpoint(context.service_id);
+            let other = endpoint.filter(|url| own.as_deref() != Some(url));
+            if own.is_some() && endpoint.is_none() {
+                return Err("the endpoint of the profile would be ignored; unset \
+                     AWS_IGNORE_CONFIGURED_ENDPOINT_URLS"
+                    .into());
+            }
+            Ok((
+                profile.credentials(other)?,
+                format!("profile {}", profile.name),
+            ))
+        }
+        Source::Login(login) => {
+            login.check_expiration()?;
+            let unused = (context.variable)(PROFILE).map(|_| format!(", not {PROFILE}"));
+            output::note(&printable(&format!(
+                "strongroom: using your login to {} as {}{}",
+                login.endpoint,
+                login.arn,
+                unused.unwrap_or_default()
+            )));
+            let credentials = Credentials {
+                access_key_id: login.access_key_id,
+                secret_access_key: Secret::new(
+                    login.secret_access_key.expose().as_bytes().to_vec(),
+                ),
+                session_token: Some(login.session_token),
+            };
+            Ok((credentials, "login".to_owned()))
+        }
+        Source::Development(saved) => {
+            output::note(&format!(
+                "strongroom: no credentials are set; using those in {DEVELOPMENT}"
+            ));
+            let credentials = credentials(&|name| saved.get(name).cloned());
+            Ok((credentials.ok_or_else(missing)?, DEVELOPMENT.to_owned()))
+        }
+        Source::Missing(reason) => Err(reason.unwrap_or_else(missing)),
+    }
+}
+
+fn trusted(api: &Api, bundle: Option<String>) -> Result<Option<PathBuf>, Failed> {
+    let bundle = bundle.filter(|_| api.ca.is_none());
+    let bundle = bundle.map(|path| input::path::expand(Path::new(""), Path::new(&path)));
+    let bundle = bundle
+        .transpose()
+        .map_err(|reason| format!("AWS_CA_BUNDLE: {reason}"))?;
+    Ok(api.ca.clone().or(bundle))
+}
+
+fn no_credentials(endpoint: Option<&str>) -> Failed {
+    // A development server has no TLS by default.
+    let is_production = endpoint.is_some_and(|url| url.starts_with("https:"));
+    let next = if !is_production && Path::new(DEVELOPMENT).exists() {
+        format!("use those of the development server in this folder: . {DEVELOPMENT}")
+    } else if is_production {
+        LOAD_ADMINISTRATOR.to_owned()
+    } else {
+        format!("{LOAD_ADMINISTRATOR}, or start a development server: strongroom dev")
+    };
+    format!("no credentials found: set both {ACCESS_KEY_ID} and {SECRET_ACCESS_KEY}\n  {next}")
+        .into()
+}
+
+#[cfg(test)]
+mod tests;
