@@ -20,6 +20,10 @@ const UNSAFE_ALLOWED: &[&str] = &[
     "crates/base/src/env/system.rs",
     // One call that keeps the C library of a static binary to itself.
     "crates/cli-client/src/name_lookups.rs",
+    // System calls of the client that std lacks: ACLs, the console, jobs and signals.
+    "crates/base/src/durable/windows.rs",
+    "crates/cli-client/src/platform/",
+    "crates/cli-common/src/terminal/windows.rs",
     // The function table of the key storage provider, and its own test as a caller.
     "crates/cng/src/ffi",
     "crates/cng/tests/it/",

@@ -3,13 +3,13 @@
 //! The functions serve the server's own state, and end the process if they cannot sync the folder.
 //! Other files use [`Draft`] directly, which returns that error.
 
-use std::fs::{self, File, OpenOptions};
-use std::io::{self, ErrorKind, Write};
-use std::os::unix::fs::OpenOptionsExt;
-use std::path::{Path, PathBuf};
+#[cfg_attr(unix, path = "durable/unix.rs")]
+#[cfg_attr(windows, path = "durable/windows.rs")]
+mod system;
 
-use rustix::fs::{CWD, RenameFlags, renameat_with, syncfs};
-use rustix::io::Errno;
+use std::fs::{self, File};
+use std::io::{self, ErrorKind, Write};
+use std::path::{Path, PathBuf};
 
 use crate::env::SystemRandom;
 use crate::{Random, hex};
@@ -72,14 +72,7 @@ impl Draft {
     /// Creates the target durably, or fails with [`ErrorKind::AlreadyExists`].
     pub fn create(mut self) -> io::Result<()> {
         self.file.sync_all()?;
-        match renameat_with(CWD, &self.path, CWD, &self.target, RenameFlags::NOREPLACE) {
-            // rename(2): NFS and ZFS before 2.2 lack the flag.
-            Err(Errno::INVAL | Errno::NOSYS) => {
-                fs::hard_link(&self.path, &self.target)?;
-                fs::remove_file(&self.path)?;
-            }
-            renamed => renamed?,
-        }
+        system::rename_new(&self.path, &self.target)?;
         self.is_renamed = true;
         self.sync_name()
     }
@@ -90,10 +83,8 @@ impl Draft {
     }
 
     fn open(path: PathBuf, target: &Path, mode: u32) -> io::Result<Self> {
-        let mut options = OpenOptions::new();
-        options.read(true).write(true).create_new(true).mode(mode);
         Ok(Self {
-            file: options.open(&path)?,
+            file: system::create(&path, mode)?,
             path,
             target: target.to_owned(),
             is_renamed: false,
@@ -107,12 +98,7 @@ impl Draft {
     }
 
     fn sync_name(&self) -> io::Result<()> {
-        let synced = File::open(folder_of(&self.target)).and_then(|folder| folder.sync_all());
-        match synced.as_ref().map_err(io::Error::kind) {
-            // A folder can be writable but not readable, and some file systems cannot sync one.
-            Err(ErrorKind::PermissionDenied | ErrorKind::InvalidInput) => Ok(syncfs(&self.file)?),
-            _ => synced,
-        }
+        system::sync_folder(folder_of(&self.target), &self.file)
     }
 }
 

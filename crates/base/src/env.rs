@@ -4,17 +4,17 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-#[cfg(all(unix, debug_assertions))]
+#[cfg(all(target_os = "linux", debug_assertions))]
 pub mod moved_clock;
-#[cfg(unix)]
+#[cfg(not(target_os = "linux"))]
+mod portable;
+#[cfg(target_os = "linux")]
 mod system;
-#[cfg(windows)]
-mod windows;
 
-#[cfg(unix)]
+#[cfg(not(target_os = "linux"))]
+pub use portable::{SystemClock, SystemRandom};
+#[cfg(target_os = "linux")]
 pub use system::{Drawn, SystemClock, SystemRandom};
-#[cfg(windows)]
-pub use windows::{SystemClock, SystemRandom};
 
 /// Wall-clock time as milliseconds since 1970-01-01T00:00:00Z, without leap seconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -4,7 +4,6 @@ use std::fmt;
 use std::io;
 use std::path::{Path, PathBuf};
 
-#[cfg(unix)]
 use crate::access;
 use crate::input::is_blank;
 
@@ -41,9 +40,6 @@ impl FileFault {
     /// The file at `path` cannot be opened or read.
     pub fn unreadable(path: &Path, error: &io::Error) -> Self {
         let reason = match (error.raw_os_error(), error.kind()) {
-            #[cfg(windows)]
-            (Some(code), _) => io::Error::from_raw_os_error(code).to_string(),
-            #[cfg(unix)]
             (Some(code), _) => access::explain(path, &io::Error::from_raw_os_error(code)),
             (None, io::ErrorKind::InvalidData) => {
                 "the file is not UTF-8 text; save it as UTF-8".to_owned()

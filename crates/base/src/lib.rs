@@ -1,11 +1,10 @@
 //! What every other crate is given: secrets, identifiers, limits, and the environment (clock and
 //! randomness). Knows nothing of HTTP, storage or cryptography.
 
-#[cfg(unix)]
+#[cfg_attr(windows, path = "access/windows.rs")]
 pub mod access;
 mod calendar;
 pub mod csv;
-#[cfg(unix)]
 pub mod durable;
 pub mod env;
 pub mod file_fault;
@@ -16,17 +15,19 @@ pub mod history;
 pub mod id;
 pub mod input;
 pub mod join;
-#[cfg(unix)]
+#[cfg(target_os = "linux")]
 pub mod memory;
-#[cfg(unix)]
+#[cfg(target_os = "linux")]
 pub mod mounts;
 pub mod network;
 pub mod percent;
 pub mod saved;
 mod secret;
-#[cfg(unix)]
+#[cfg(target_os = "linux")]
 pub mod service_manager;
 pub mod watch;
+#[cfg(windows)]
+pub mod windows;
 mod wipe;
 
 pub use env::{Clock, Env, Instant, Random, UnixMillis};

@@ -216,7 +216,7 @@ impl Api {
         } = settings;
         let clock = Env::system().clock;
         Ok(move || {
-            let (credentials, clock) = (Arc::clone(&credentials), Arc::clone(&clock));
+            let (credentials, clock) = (credentials.clone(), Arc::clone(&clock));
             KmsClient::new(endpoint.clone(), region.clone(), credentials, clock)
         })
     }
@@ -475,7 +475,7 @@ impl Customer {
 
 fn connect(settings: &Settings, region: &Region) -> Result<KmsClient, Failed> {
     let endpoint = endpoint(settings, region)?;
-    let (credentials, clock) = (Arc::clone(&settings.credentials), Env::system().clock);
+    let (credentials, clock) = (settings.credentials.clone(), Env::system().clock);
     Ok(KmsClient::new(endpoint, region.clone(), credentials, clock).for_service(settings.service))
 }
 

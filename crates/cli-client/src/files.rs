@@ -2,28 +2,22 @@
 
 use std::fs::{self, File};
 use std::io::{self, BufWriter, ErrorKind, IsTerminal, Read, Write};
-use std::os::fd::{AsFd, BorrowedFd};
-use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, LazyLock, Mutex, PoisonError};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use strongroom_base::durable::{Draft, folder_of};
 use strongroom_base::{FileFault, Secret, access};
 use tokio::runtime::Handle;
-use tokio::signal::unix::{SignalKind, signal};
 
-use crate::Failed;
 use crate::envelope::Done;
 use crate::output::{self, Binary, Standard};
+use crate::terminal::duplicate;
+use crate::{Failed, platform};
 
 /// What stands for standard input and output.
 const STANDARD: &str = "-";
 /// The exit status of a program that was interrupted, as shells have it.
 pub const INTERRUPTED: i32 = 130;
-
-/// Set by the signal handler itself, before the task of [`remove_when_ended`] can run.
-static IS_ENDING: LazyLock<Arc<AtomicBool>> = LazyLock::new(Arc::default);
 
 /// What to read, and where the result goes.
 #[derive(clap::Args)]
@@ -79,8 +73,7 @@ pub struct Input {
 impl Input {
     /// Returns whether it is the file at `path`.
     pub fn is_file(&self, path: &Path) -> bool {
-        let files = (self.content.metadata(), path.metadata());
-        matches!(files, (Ok(own), Ok(other)) if (own.dev(), own.ino()) == (other.dev(), other.ino()))
+        platform::is_same_file(&self.content, path)
     }
 }
 
@@ -167,7 +160,7 @@ impl Files {
 /// Opens `file` for reading.
 pub fn open(file: &Path) -> Result<Input, Failed> {
     if is_standard(file) {
-        let content = duplicate(io::stdin().as_fd())?;
+        let content = duplicate(io::stdin())?;
         return Ok(Input {
             content,
             length: None,
@@ -261,7 +254,7 @@ impl Unfinished {
         let content = self.content.into_inner();
         let content = content.map_err(|error| fault(error.into()))?;
         // The signal may also have ended the program that writes the input, which then looks complete.
-        if IS_ENDING.load(Ordering::SeqCst) {
+        if platform::is_terminating() {
             drop(content);
             std::process::exit(INTERRUPTED);
         }
@@ -305,7 +298,7 @@ pub fn read_secret(
     bytes_max: usize,
 ) -> Result<Secret<Vec<u8>>, Failed> {
     let content = match is_standard(file) {
-        true => duplicate(io::stdin().as_fd())?,
+        true => duplicate(io::stdin())?,
         false => File::open(file).map_err(|error| FileFault::unopened(option, file, &error))?,
     };
     let mut bytes = Secret::new(Vec::new());
@@ -332,10 +325,6 @@ pub fn is_standard(path: &Path) -> bool {
     path.as_os_str() == STANDARD
 }
 
-fn duplicate(stream: BorrowedFd<'_>) -> io::Result<File> {
-    stream.try_clone_to_owned().map(File::from)
-}
-
 pub fn not_created(target: &Path, error: &io::Error) -> String {
     let folder = folder_of(target);
     let reason = match error.kind() {
@@ -353,38 +342,16 @@ fn exists(target: &Path) -> Failed {
 
 /// Ends the program on the signals that would have ended it anyway, without leaving the file or folder behind.
 pub fn remove_when_ended(runtime: &Handle, path: &Path) -> Result<(), Failed> {
-    let _within = runtime.enter();
-    let signal = |kind: SignalKind| {
-        let stream = signal(kind)?;
-        signal_hook::flag::register(kind.as_raw_value(), Arc::clone(&IS_ENDING)).map(|_| stream)
-    };
-    let mut interrupt = signal(SignalKind::interrupt())?;
-    let mut terminate = signal(SignalKind::terminate())?;
-    let mut hangup = (!is_hangup_ignored())
-        .then(|| signal(SignalKind::hangup()))
-        .transpose()?;
-    // Any one of several tasks may be the one that ends the program.
     static PATHS: Mutex<Vec<PathBuf>> = Mutex::new(Vec::new());
-    let paths = || PATHS.lock().unwrap_or_else(PoisonError::into_inner);
+    fn paths() -> MutexGuard<'static, Vec<PathBuf>> {
+        PATHS.lock().unwrap_or_else(PoisonError::into_inner)
+    }
     paths().push(path.to_owned());
-    runtime.spawn(async move {
-        tokio::select! {
-            _ = interrupt.recv() => {}
-            _ = terminate.recv() => {}
-            Some(()) = async { hangup.as_mut()?.recv().await } => {}
-        }
+    Ok(platform::on_termination(runtime, || {
         // It may be complete, and have its name, by now.
         for path in paths().iter() {
             let _gone = fs::remove_file(path).or_else(|_| fs::remove_dir_all(path));
         }
-        std::process::exit(INTERRUPTED);
-    });
-    Ok(())
-}
-
-/// Returns whether the program runs under `nohup`. SIGHUP is the lowest bit of the mask.
-fn is_hangup_ignored() -> bool {
-    let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
-    mask.is_some_and(|mask| u64::from_str_radix(mask.trim(), 16).is_ok_and(|mask| mask & 1 == 1))
+        std::process::exit(INTERRUPTED)
+    })?)
 }

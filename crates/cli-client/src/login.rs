@@ -5,17 +5,15 @@ mod callback;
 pub(crate) mod exchange;
 pub(crate) mod flow;
 
-use std::fs::{self, DirBuilder, File};
+use std::fs::{self, File};
 use std::io::{ErrorKind, Write};
-use std::os::unix::fs::{DirBuilderExt, MetadataExt};
-use std::path::PathBuf;
 
 use jiff::Timestamp;
 use serde_json::{Value, json};
 use strongroom_base::durable::{Draft, PRIVATE_MODE};
 use strongroom_base::{Env, FileFault, Secret, input, saved};
 
-use crate::Failed;
+use crate::{Failed, platform};
 
 const FILE_BYTES_MAX: u64 = 64 * 1024;
 const FILE_NAME: &str = "login.json";
@@ -37,7 +35,7 @@ pub(crate) struct Login {
 impl Login {
     /// Reads the saved session, which may have expired.
     pub(crate) fn load() -> Result<Option<Self>, Failed> {
-        let Ok(path) = folder().map(|folder| folder.join(FILE_NAME)) else {
+        let Ok(path) = platform::cache_folder().map(|folder| folder.join(FILE_NAME)) else {
             return Ok(None);
         };
         let file = match File::open(&path) {
@@ -48,8 +46,7 @@ impl Login {
         let unusable = |reason: &str| -> Failed {
             format!("{} {reason}; run `strongroom login` again", path.display()).into()
         };
-        let metadata = file.metadata()?;
-        if metadata.uid() != rustix::process::geteuid().as_raw() || metadata.mode() & 0o077 != 0 {
+        if !platform::is_private(&file)? {
             return Err(unusable("is accessible to other users"));
         }
         let content = saved::read(file, FILE_BYTES_MAX);
@@ -60,7 +57,7 @@ impl Login {
 
     /// Replaces the saved session atomically.
     pub(crate) fn save(&self) -> Result<(), Failed> {
-        let folder = folder()?;
+        let folder = platform::cache_folder()?;
         let content = json!({
             "Version": VERSION,
             "Endpoint": self.endpoint,
@@ -70,10 +67,7 @@ impl Login {
             "Credentials": self.process_credentials(),
         });
         let write = || -> std::io::Result<()> {
-            DirBuilder::new()
-                .recursive(true)
-                .mode(0o700)
-                .create(&folder)?;
+            platform::create_private_folder(&folder)?;
             let mut file = Draft::beside(&folder.join(FILE_NAME), PRIVATE_MODE)?;
             file.write_all(content.to_string().as_bytes())?;
             file.replace()
@@ -85,7 +79,7 @@ impl Login {
 
     /// Deletes the saved session, and returns whether there was one.
     pub(crate) fn delete() -> Result<bool, Failed> {
-        let path = folder()?.join(FILE_NAME);
+        let path = platform::cache_folder()?.join(FILE_NAME);
         match fs::remove_file(&path) {
             Ok(()) => Ok(true),
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(false),
@@ -136,15 +130,4 @@ impl Login {
             expiration: text("/Credentials/Expiration")?.parse().ok()?,
         })
     }
-}
-
-/// The XDG Base Directory Specification ignores relative paths.
-fn folder() -> Result<PathBuf, Failed> {
-    let absolute = |name: &str| {
-        let path = std::env::var_os(name).map(PathBuf::from);
-        path.filter(|path| path.is_absolute())
-    };
-    let cache = absolute("XDG_CACHE_HOME").or_else(|| Some(absolute("HOME")?.join(".cache")));
-    let cache = cache.ok_or("set HOME or XDG_CACHE_HOME to an absolute path")?;
-    Ok(cache.join("strongroom"))
 }

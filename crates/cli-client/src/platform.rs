@@ -1,16 +1,18 @@
-//! The functions that depend on the operating system.
+//! The functions that depend on the operating system. Each has the same signature on Linux, macOS
+//! and Windows. A private file needs none of them: see `files::make`.
 
-use rustix::process::{DumpableBehavior, Resource, Rlimit, set_dumpable_behavior, setrlimit};
+#[cfg_attr(unix, path = "platform/unix/files.rs")]
+#[cfg_attr(windows, path = "platform/windows/files.rs")]
+mod files;
+#[cfg_attr(unix, path = "platform/unix/process.rs")]
+#[cfg_attr(windows, path = "platform/windows/process.rs")]
+mod process;
 
-use crate::Failed;
-
-/// Keeps what passes through the service from core dumps, and from other processes of the same user.
-pub fn forbid_dumps() -> Result<(), Failed> {
-    let none = Rlimit {
-        current: Some(0),
-        maximum: Some(0),
-    };
-    setrlimit(Resource::Core, none)?;
-    set_dumpable_behavior(DumpableBehavior::NotDumpable)?;
-    Ok(())
-}
+pub(crate) use files::{
+    cache_folder, copy_access, create_private_folder, is_private, is_same_file, is_write_protected,
+    link_count, revision,
+};
+pub use process::forbid_dumps;
+pub(crate) use process::{
+    BROWSER, command, hand_over, hide_memory, is_terminating, on_termination, split_command_line,
+};

@@ -2,13 +2,18 @@
 
 use std::path::Path;
 
-use strongroom_base::Secret;
+use strongroom_aws::pem;
+use strongroom_base::{Secret, hex};
+use strongroom_crypto::digest::sha256;
 
 /// Variables that would send a call to another server, or make it as another principal.
 const OVERRIDES: &str = "AWS_SESSION_TOKEN AWS_PROFILE AWS_IGNORE_CONFIGURED_ENDPOINT_URLS \
     AWS_ENDPOINT_URL_KMS AWS_ENDPOINT_URL_SECRETS_MANAGER AWS_ENDPOINT_URL_SSM";
 /// Node.js ignores the first.
 const CA_VARIABLES: [&str; 2] = ["AWS_CA_BUNDLE", "NODE_EXTRA_CA_CERTS"];
+/// The lines around embedded certificates.
+pub(crate) const CA_START: &str = r#"[ -s "$AWS_CA_BUNDLE" ] || cat > "$AWS_CA_BUNDLE" << 'END'"#;
+pub(crate) const CA_END: &str = "END";
 
 /// The settings of one client.
 pub struct SettingsFile<'a> {
@@ -26,6 +31,8 @@ pub enum Ca<'a> {
     System,
     /// Those in a file on this machine.
     File(&'a Path),
+    /// These certificates, in DER. The script contains them, so it works on another machine.
+    Embedded(&'a [Vec<u8>]),
 }
 
 impl SettingsFile<'_> {
@@ -34,6 +41,7 @@ impl SettingsFile<'_> {
         let ca = match self.ca {
             Ca::System => String::new(),
             Ca::File(path) => export(&CA_VARIABLES, &path.to_string_lossy()),
+            Ca::Embedded(certificates) => embed(certificates),
         };
         let parts = [
             format!("unset {OVERRIDES}\n"),
@@ -51,6 +59,18 @@ impl SettingsFile<'_> {
 /// obtains a role's credentials, and would send the token or the signed request to AWS.
 pub fn export_endpoint(endpoint: &str) -> String {
     export(&["AWS_ENDPOINT_URL", "AWS_ENDPOINT_URL_STS"], endpoint)
+}
+
+/// SDKs trust only a file, so the script writes one. Its name depends on its content.
+fn embed(certificates: &[Vec<u8>]) -> String {
+    let pem: String = certificates
+        .iter()
+        .map(|der| pem::encode("CERTIFICATE", der))
+        .collect();
+    let digest = hex::encode(&sha256(&[pem.as_bytes()]));
+    let exports =
+        CA_VARIABLES.map(|name| format!("export {name}=~/.strongroom-ca-{digest:.16}.pem\n"));
+    format!("{}{CA_START}\n{pem}{CA_END}\n", exports.concat())
 }
 
 fn export(names: &[&str], value: &str) -> String {

@@ -1,25 +1,20 @@
 //! Standard output and standard error. A reader that has seen enough and closes the pipe is an ordinary end; a full disk is an
 //! error to tell; what is shown only once is known to be taken before anything relies on it.
 
+#[cfg(unix)]
+mod once;
+
 use std::error::Error;
 use std::fmt;
 use std::fs::File;
 use std::io::{self, ErrorKind, Write};
-use std::os::fd::AsFd;
 use std::process::ExitCode;
 
-use rustix::event::{PollFd, PollFlags, Timespec, poll};
-use rustix::fs::{FileType, fstat};
-use rustix::io::{ioctl_fionread, retry_on_intr};
+#[cfg(unix)]
+pub use once::{is_discarded, show_once};
 
 /// The exit status of a program that SIGPIPE ended, as shells have it: 128 and the signal's number.
 const READER_GONE: u8 = 141;
-/// How often, and for how long each time, a reader is waited for that leaves what was written in the pipe: ten seconds in all.
-const LOOKS_MAX: usize = 500;
-const PAUSE: Timespec = Timespec {
-    tv_sec: 0,
-    tv_nsec: 20_000_000,
-};
 
 /// Standard output could not be written.
 #[derive(Debug)]
@@ -59,8 +54,7 @@ pub struct Binary(File);
 
 impl Binary {
     pub fn open() -> io::Result<Self> {
-        let output = io::stdout().as_fd().try_clone_to_owned()?;
-        Ok(Self(output.into()))
+        crate::terminal::duplicate(io::stdout()).map(Self)
     }
 }
 
@@ -83,52 +77,6 @@ pub fn print(text: &str) -> io::Result<()> {
 /// Tells people something on standard error. That nobody can be told changes nothing.
 pub fn note(text: &str) {
     let _untold = writeln!(io::stderr(), "{text}");
-}
-
-/// Writes `text`, which is shown only now, and returns when all of it is on the disk, on the terminal, or taken by the program
-/// that reads it.
-///
-/// A program such as `head -1` closes the pipe after the lines that it wants. So each line is written when the one before was
-/// taken: what is left in a closed pipe is an error.
-pub fn show_once(text: &str) -> io::Result<()> {
-    let stdout = io::stdout();
-    let kind = fstat(&stdout).map(|found| FileType::from_raw_mode(found.st_mode))?;
-    let mut looks = 0;
-    for line in text.split_inclusive('\n') {
-        print(line)?;
-        while kind == FileType::Fifo && looks < LOOKS_MAX && !is_taken(&stdout)? {
-            looks += 1;
-        }
-    }
-    if kind == FileType::RegularFile {
-        written(Binary::open()?.0.sync_all())?;
-    }
-    Ok(())
-}
-
-/// Whether the pipe is empty; an error when nobody will read what is in it. Waits a little for either.
-fn is_taken(pipe: &impl AsFd) -> io::Result<bool> {
-    if ioctl_fionread(pipe)? == 0 {
-        return Ok(true);
-    }
-    // Asks for nothing, and is told all the same that the reader is gone.
-    let mut ends = [PollFd::new(pipe, PollFlags::empty())];
-    retry_on_intr(|| poll(&mut ends, Some(&PAUSE)))?;
-    let [end] = &ends;
-    // What a reader took before it went is taken all the same.
-    match end.revents().contains(PollFlags::ERR) && ioctl_fionread(pipe)? > 0 {
-        true => written(Err(ErrorKind::BrokenPipe.into())),
-        false => Ok(false),
-    }
-}
-
-/// Whether whatever is written to standard output is lost.
-pub fn is_discarded() -> bool {
-    // A program that is started without a standard output has this one.
-    let (Ok(output), Ok(null)) = (fstat(io::stdout()), rustix::fs::stat("/dev/null")) else {
-        return false;
-    };
-    output.st_rdev == null.st_rdev && output.st_mode == null.st_mode
 }
 
 /// Tells what a command failed with, and returns `usual`, its exit status. That the reader of its output has gone is told by a

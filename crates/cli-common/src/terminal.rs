@@ -1,27 +1,22 @@
 //! Asking people for secrets: without echo on a terminal, from standard input otherwise.
 
+#[cfg_attr(unix, path = "terminal/unix.rs")]
+#[cfg_attr(windows, path = "terminal/windows.rs")]
+mod system;
+
 use std::fs::File;
 use std::io::{BufRead, IsTerminal, Read, Write};
 use std::path::Path;
 
-use rustix::event::{PollFd, PollFlags, Timespec, poll};
-use rustix::termios::{LocalModes, OptionalActions, tcgetattr, tcsetattr};
 use strongroom_base::{FileFault, Secret, saved};
 
 use crate::{Failed, output};
+pub use system::duplicate;
+#[cfg(unix)]
+pub use system::is_input_waiting;
 
 /// The longest secret, in bytes: what KMS encrypts.
 pub const SECRET_BYTES_MAX: u64 = 4096;
-/// How long to wait for the next line of a paste.
-const PASTE_PAUSE: Timespec = Timespec {
-    tv_sec: 0,
-    tv_nsec: 100_000_000,
-};
-/// How long to wait for further shares on a pipe that stays open.
-const PIPE_PAUSE: Timespec = Timespec {
-    tv_sec: 3,
-    tv_nsec: 0,
-};
 /// termios(3): a terminal discards the rest of a longer line.
 const LINE_BYTES_MAX: usize = 4095;
 const STANDARD_INPUT: &str = "standard input";
@@ -31,11 +26,7 @@ const SECRET_FILE: &str = "the secret file";
 pub fn whole_line(prompt: &str) -> Result<Secret<String>, Failed> {
     ask(prompt, || {
         let line = read_line()?;
-        // In canonical mode, a last line without a line break would not count as input.
-        let mut modes = tcgetattr(std::io::stdin())?;
-        modes.local_modes.remove(LocalModes::ICANON);
-        tcsetattr(std::io::stdin(), OptionalActions::Now, &modes)?;
-        if is_input_waiting()? || line.expose().len() >= LINE_BYTES_MAX {
+        if system::is_paste_unread()? || line.expose().len() >= LINE_BYTES_MAX {
             return Err("the prompt takes one short line; pass a longer value in a file".into());
         }
         Ok(line)
@@ -84,14 +75,11 @@ pub fn ask(
     if !stdin.is_terminal() {
         return read();
     }
-    let shown = tcgetattr(&stdin)?;
-    let mut hidden = shown.clone();
-    hidden.local_modes.remove(LocalModes::ECHO);
-    tcsetattr(&stdin, OptionalActions::Flush, &hidden)?;
-    // Prompt only now: the flush above would discard an immediate paste.
-    let prompted = write!(std::io::stderr(), "{prompt}: ");
-    let line = prompted.map_err(Failed::from).and_then(|()| read());
-    tcsetattr(&stdin, OptionalActions::Flush, &shown)?;
+    // Prompt only without echo: turning it off would discard an immediate paste.
+    let line = system::without_echo(|| {
+        write!(std::io::stderr(), "{prompt}: ")?;
+        read()
+    })?;
     output::note("");
     line
 }
@@ -107,16 +95,6 @@ pub fn read_line() -> Result<Secret<String>, Failed> {
         input.take(1).read_to_end(line.expose_mut())?;
     }
     decode(line.expose())
-}
-
-pub fn is_input_waiting() -> std::io::Result<bool> {
-    let stdin = std::io::stdin();
-    let pause = if stdin.is_terminal() {
-        PASTE_PAUSE
-    } else {
-        PIPE_PAUSE
-    };
-    Ok(poll(&mut [PollFd::new(&stdin, PollFlags::IN)], Some(&pause))? > 0)
 }
 
 pub fn decode(bytes: &[u8]) -> Result<Secret<String>, Failed> {

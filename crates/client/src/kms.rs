@@ -2,6 +2,7 @@
 //! if it was throttled, because after another failure it may have taken effect.
 
 use std::fmt;
+use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -32,7 +33,8 @@ const PAUSES: [Duration; 3] = [
     Duration::from_millis(1600),
 ];
 /// How the names of the operations that are safe to repeat begin.
-const REPEATABLE: [&str; 11] = [
+const REPEATABLE: [&str; 12] = [
+    "AssumeRole",
     "Decrypt",
     "Describe",
     "Encrypt",
@@ -44,6 +46,13 @@ const REPEATABLE: [&str; 11] = [
     "Search",
     "Sign",
     "Verify",
+];
+/// The errors for a session that has expired or is unknown, in JSON and in Query.
+const INVALID_SESSION: [&str; 4] = [
+    "ExpiredTokenException",
+    "UnrecognizedClientException",
+    "ExpiredToken",
+    "InvalidClientTokenId",
 ];
 
 /// An AWS API.
@@ -79,12 +88,33 @@ pub struct Credentials {
     pub session_token: Option<Secret<String>>,
 }
 
+/// Supplies the credentials of each call, so that a session can be renewed.
+pub trait CredentialSource: Send + Sync {
+    /// Returns credentials that are valid now.
+    fn current(self: Arc<Self>) -> PendingCredentials;
+
+    /// Reports that the server refused `credentials`. Returns whether others may be accepted.
+    fn discard(&self, _credentials: &Credentials) -> bool {
+        false
+    }
+}
+
+/// The result of [`CredentialSource::current`].
+pub type PendingCredentials =
+    Pin<Box<dyn Future<Output = Result<Arc<Credentials>, NotDone>> + Send>>;
+
+impl CredentialSource for Credentials {
+    fn current(self: Arc<Self>) -> PendingCredentials {
+        Box::pin(std::future::ready(Ok(self)))
+    }
+}
+
 /// Calls the KMS API, or another API, of one Region over one connection.
 pub struct KmsClient {
     service: Service,
     endpoint: Endpoint,
     region: Region,
-    credentials: Arc<Credentials>,
+    credentials: Arc<dyn CredentialSource>,
     clock: Arc<dyn Clock>,
     connection: Option<Connection>,
     request_id: Option<String>,
@@ -124,7 +154,7 @@ impl KmsClient {
     pub fn new(
         endpoint: Endpoint,
         region: Region,
-        credentials: Arc<Credentials>,
+        credentials: Arc<dyn CredentialSource>,
         clock: Arc<dyn Clock>,
     ) -> Self {
         Self {
@@ -159,12 +189,22 @@ impl KmsClient {
     /// [`NotDone`], as it says.
     pub async fn call(&mut self, operation: &str, input: &[u8]) -> Result<Bytes, NotDone> {
         let mut pauses = PAUSES.into_iter();
+        let mut is_renewed = false;
         loop {
-            let answer = self.send_with_retries(operation, input).await?;
+            let credentials = Arc::clone(&self.credentials).current().await?;
+            let answer = self
+                .send_with_retries(&credentials, operation, input)
+                .await?;
             let refused = match judge(answer) {
                 Ok(output) => return Ok(output),
                 Err(refused) => refused,
             };
+            // The call had no effect, so it is safe to repeat.
+            if refused.is_session_invalid() && !is_renewed && self.credentials.discard(&credentials)
+            {
+                is_renewed = true;
+                continue;
+            }
             match pauses.next() {
                 Some(pause) if refused.is_throttled() => sleep(pause).await,
                 _ => return Err(refused),
@@ -174,13 +214,14 @@ impl KmsClient {
 
     async fn send_with_retries(
         &mut self,
+        credentials: &Credentials,
         operation: &str,
         input: &[u8],
     ) -> Result<Response<Bytes>, NotDone> {
         let is_repeatable = REPEATABLE.iter().any(|verb| operation.starts_with(verb));
         let mut backoff = Backoff::default();
         loop {
-            let outcome = self.send(operation, input).await;
+            let outcome = self.send(credentials, operation, input).await;
             let may_pass = match &outcome {
                 Ok(response) => is_transient(response.status()),
                 // Another node behind the same address may have a valid certificate.
@@ -195,8 +236,13 @@ impl KmsClient {
         }
     }
 
-    async fn send(&mut self, operation: &str, input: &[u8]) -> Result<Response<Bytes>, NotDone> {
-        let request = self.request(operation, input)?;
+    async fn send(
+        &mut self,
+        credentials: &Credentials,
+        operation: &str,
+        input: &[u8],
+    ) -> Result<Response<Bytes>, NotDone> {
+        let request = self.request(credentials, operation, input)?;
         let open = self.connection.take().filter(Connection::is_open);
         let mut connection = match open {
             Some(connection) => connection,
@@ -215,7 +261,12 @@ impl KmsClient {
         Ok(answer)
     }
 
-    fn request(&self, operation: &str, input: &[u8]) -> Result<Request<Full<Bytes>>, NotDone> {
+    fn request(
+        &self,
+        credentials: &Credentials,
+        operation: &str,
+        input: &[u8],
+    ) -> Result<Request<Full<Bytes>>, NotDone> {
         let mut request = Request::new(Full::new(Bytes::copy_from_slice(input)));
         *request.method_mut() = Method::POST;
         if let Ok(path) = self.endpoint.uri().path().parse() {
@@ -224,9 +275,12 @@ impl KmsClient {
         let headers = self.headers(operation, input);
         *request.headers_mut() = headers.map_err(|_| NotDone::Credentials)?;
         let credentials = sigv4::Credentials {
-            access_key_id: &self.credentials.access_key_id,
-            secret_access_key: self.credentials.secret_access_key.expose(),
-            session_token: (self.credentials.session_token.as_ref()).map(|it| it.expose().as_str()),
+            access_key_id: &credentials.access_key_id,
+            secret_access_key: credentials.secret_access_key.expose(),
+            session_token: credentials
+                .session_token
+                .as_ref()
+                .map(|it| it.expose().as_str()),
         };
         let scope = (self.region.as_str(), self.service.signing_name);
         let uri = request.uri().clone();
@@ -257,13 +311,18 @@ impl KmsClient {
 }
 
 impl NotDone {
+    /// A session also ends early, for example after a restore or a change of the server's clock.
+    fn is_session_invalid(&self) -> bool {
+        matches!(self, Self::Refused { code, .. } if INVALID_SESSION.contains(&code.as_str()))
+    }
+
     fn is_throttled(&self) -> bool {
         matches!(self, Self::Refused { code, .. } if code == "ThrottlingException")
     }
 }
 
 /// The output in `answer`, or the exception (AWS JSON 1.1: its name is in `__type`, perhaps behind a namespace).
-fn judge(answer: Response<Bytes>) -> Result<Bytes, NotDone> {
+pub fn judge(answer: Response<Bytes>) -> Result<Bytes, NotDone> {
     if answer.status().is_success() {
         return Ok(answer.into_body());
     }

@@ -12,7 +12,9 @@ mod tls;
 
 pub use endpoint::{Connection, Endpoint, Unreachable};
 pub use flow::{Flow, Flowing};
-pub use kms::{Credentials, KmsClient, NotDone, Service};
+pub use kms::{
+    CredentialSource, Credentials, KmsClient, NotDone, PendingCredentials, Service, judge,
+};
 pub use proxy::{Exemption, InvalidProxy, Proxy, set_proxy};
 pub use retry::{Backoff, is_transient};
 pub use s3::{S3Client, S3Options};

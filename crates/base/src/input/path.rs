@@ -24,7 +24,8 @@ pub fn expand(folder: &Path, path: &Path) -> Result<PathBuf, &'static str> {
     let first = first.filter(|name| name.starts_with(['~', '$']) && is_absent(&folder.join(name)));
     match first {
         Some("~" | "$HOME" | "${HOME}") => {
-            let home = std::env::var_os("HOME").filter(|home| !home.is_empty());
+            let name = if cfg!(windows) { "USERPROFILE" } else { "HOME" };
+            let home = std::env::var_os(name).filter(|home| !home.is_empty());
             let home = home.ok_or("HOME is not set; write the full path")?;
             Ok(Path::new(&home).join(components.as_path()))
         }

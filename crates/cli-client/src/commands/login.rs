@@ -13,7 +13,7 @@ use crate::login::Login;
 use crate::login::exchange::Peer;
 use crate::login::flow;
 use crate::table::printable;
-use crate::{Failed, output};
+use crate::{Failed, output, platform};
 
 #[derive(clap::Args)]
 pub struct Arguments {
@@ -150,7 +150,9 @@ fn peer(destination: &Destination) -> Peer<'_> {
 }
 
 fn open_browser(url: &str) {
-    let started = tokio::process::Command::new("xdg-open")
+    let (program, arguments) = platform::BROWSER;
+    let started = tokio::process::Command::new(program)
+        .args(arguments)
         .arg(url)
         .stdin(Stdio::null())
         .stdout(Stdio::null())
@@ -158,7 +160,7 @@ fn open_browser(url: &str) {
         .spawn();
     if let Err(error) = started {
         output::note(&format!(
-            "strongroom: cannot run xdg-open ({error}); open the URL yourself"
+            "strongroom: cannot run {program} ({error}); open the URL yourself"
         ));
     }
 }

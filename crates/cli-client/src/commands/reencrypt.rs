@@ -1,14 +1,11 @@
 //! `strongroom reencrypt`: replaces encrypted files with copies under a new data key. The plaintext
 //! passes only through a pipe, and a file is replaced only after all of it was authenticated.
 
-use std::fs::{self, File, Metadata};
+use std::fs;
 use std::io;
-use std::os::unix::fs::{MetadataExt, fchown};
 use std::path::{Path, PathBuf};
 use std::thread;
 
-use rustix::fs::{XattrFlags, fremovexattr, fsetxattr, getxattr};
-use rustix::io::Errno;
 use serde_json::Value;
 use strongroom_base::{Env, durable};
 use strongroom_client::Service;
@@ -20,10 +17,6 @@ use crate::envelope::{Done, Pair, context, key_arns, of_people, pair};
 use crate::progress::Progress;
 use crate::table::printable;
 use crate::{Failed, files, input, json, output, platform};
-
-const ACL: &str = "system.posix_acl_access";
-/// xattr(7): the limit of Linux for one value.
-const ACL_BYTES_MAX: usize = 64 << 10;
 
 #[derive(clap::Args)]
 pub struct Arguments {
@@ -91,7 +84,7 @@ fn replace(
     if !before.is_file() {
         return Err("it is not a regular file".into());
     }
-    if before.nlink() > 1 {
+    if platform::link_count(&path)? > 1 {
         return Err(
             "it has other hard links, which would stay under the old key; re-encrypt a copy".into(),
         );
@@ -114,7 +107,7 @@ fn replace(
     let mut copy = durable::Draft::beside(&path, durable::PRIVATE_MODE)
         .map_err(|error| files::not_created(&path, &error))?;
     files::remove_when_ended(target.runtime(), copy.path())?;
-    copy_access(&path, &before, copy.file()).map_err(|error| {
+    platform::copy_access(&path, &mut copy).map_err(|error| {
         format!("cannot keep its owner and permissions: {error}; run this as its owner")
     })?;
     let (mut reader, mut writer) = io::pipe()?;
@@ -128,7 +121,7 @@ fn replace(
         Ok(opening.join().map_err(|_| "decryption stopped")??)
     })?;
     copy.file().sync_all()?;
-    if revision(&fs::metadata(&path)?) != revision(&before) {
+    if platform::revision(&fs::metadata(&path)?) != platform::revision(&before) {
         return Err("another program changed it meanwhile; try again".into());
     }
     copy.replace()?;
@@ -151,33 +144,4 @@ fn replace(
         )));
     }
     Ok(done.json())
-}
-
-fn copy_access(path: &Path, metadata: &Metadata, copy: &File) -> io::Result<()> {
-    fchown(copy, Some(metadata.uid()), Some(metadata.gid()))?;
-    let mut acl = vec![0; ACL_BYTES_MAX];
-    let copied = match getxattr(path, ACL, acl.as_mut_slice()) {
-        Ok(length) => fsetxattr(
-            copy,
-            ACL,
-            acl.get(..length).unwrap_or_default(),
-            XattrFlags::empty(),
-        ),
-        // The copy may have inherited the folder's default.
-        Err(Errno::NODATA) => fremovexattr(copy, ACL),
-        Err(error) => Err(error),
-    };
-    match copied {
-        Ok(()) | Err(Errno::NODATA | Errno::NOTSUP) => copy.set_permissions(metadata.permissions()),
-        Err(error) => Err(error.into()),
-    }
-}
-
-fn revision(metadata: &Metadata) -> (u64, u64, i64, i64) {
-    (
-        metadata.ino(),
-        metadata.len(),
-        metadata.ctime(),
-        metadata.ctime_nsec(),
-    )
 }

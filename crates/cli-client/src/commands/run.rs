@@ -1,17 +1,14 @@
 //! `strongroom run`. The program replaces this process, so it keeps the process ID and receives
-//! signals directly.
+//! signals directly. Windows cannot do that, so this process waits for it there.
 
 use std::ffi::OsString;
 use std::io::ErrorKind;
-use std::os::unix::process::CommandExt;
 use std::process::{Command, ExitCode};
-
-use rustix::process::{DumpableBehavior, set_dumpable_behavior};
 
 use crate::customer::Api;
 use crate::secrets::environment::{Environment, is_variable};
 use crate::secrets::{self, Secrets, parameters};
-use crate::{Failed, input, output};
+use crate::{Failed, input, output, platform};
 
 // The exit statuses of env(1).
 const NOT_STARTED: u8 = 125;
@@ -57,7 +54,7 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
         Ok(command) => command,
         Err(error) => return output::exit_code(&*error, NOT_STARTED.into()),
     };
-    let error = command.exec();
+    let error = platform::hand_over(&mut command);
     output::note(&format!(
         "strongroom: cannot run {}: {error}",
         command.get_program().display()
@@ -69,8 +66,7 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
 }
 
 fn prepare(arguments: &Arguments) -> Result<Command, Failed> {
-    // Unlike a limit on core files, this does not pass on to the program.
-    set_dumpable_behavior(DumpableBehavior::NotDumpable)?;
+    platform::hide_memory()?;
     let mut environment = Environment::new(&arguments.allow);
     if !arguments.secret.is_empty() || !arguments.prefix.is_empty() {
         add_secrets(arguments, &mut environment)?;
@@ -80,7 +76,7 @@ fn prepare(arguments: &Arguments) -> Result<Command, Failed> {
         environment.add_all(path, &values)?;
     }
     let (program, words) = arguments.program.split_first().ok_or("name a program")?;
-    let mut command = Command::new(program);
+    let mut command = platform::command(program);
     command.args(words);
     for (name, value) in &environment.variables {
         if std::env::var_os(name).is_some() {

@@ -7,14 +7,14 @@ mod tests;
 use std::collections::BTreeMap;
 use std::io::{self, IsTerminal};
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 use serde::Deserialize;
 use strongroom_base::{Env, FileFault, Secret, input, saved};
 use strongroom_client::Credentials;
 
 use super::variables::{ENDPOINT, PROFILE, variable};
-use crate::{Failed, documents};
+use crate::{Failed, documents, platform};
 
 const FILE_BYTES_MAX: u64 = 4 << 20;
 const OUTPUT_BYTES_MAX: u64 = 64 << 10;
@@ -131,9 +131,9 @@ impl Profile {
 }
 
 fn run_process(line: &str, other_endpoint: Option<&str>) -> Result<Credentials, Failed> {
-    let words = shlex::split(line).unwrap_or_default();
+    let words = platform::split_command_line(line).unwrap_or_default();
     let (program, arguments) = words.split_first().ok_or("a quote is not closed")?;
-    let mut command = Command::new(program);
+    let mut command = platform::command(program);
     command.args(arguments).stdout(Stdio::piped());
     // A process that read the same profile would start itself again.
     command.env_remove(PROFILE);

@@ -3,14 +3,13 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
 use strongroom_base::{FileFault, Secret, input, saved};
 use strongroom_client::Credentials;
 
-use crate::Failed;
 use crate::login::Login;
+use crate::{Failed, platform};
 
 /// What `strongroom dev` leaves for shells.
 pub(super) const DEVELOPMENT: &str = "strongroom-data/aws.env";
@@ -82,9 +81,7 @@ pub(super) fn left_by_development(path: &Path) -> Result<BTreeMap<String, String
     let Ok(file) = fs::File::open(path) else {
         return Ok(BTreeMap::new());
     };
-    let metadata = file.metadata()?;
-    let is_own = metadata.uid() == rustix::process::geteuid().as_raw();
-    if !is_own || metadata.mode() & 0o022 != 0 {
+    if !platform::is_write_protected(&file)? {
         let path = path.display();
         return Err(format!(
             "{path} may have been written by another user; review it, then run `. {path}`"

@@ -44,7 +44,6 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
         return gateway::run(&arguments.gateway);
     };
     supervision::deliver_reloads()?;
-    strongroom_cli_client::prepare_network();
     match action {
         Action::Enroll(arguments) => enrollment::enroll(arguments),
         Action::Renew(client) => enrollment::renew(client),

@@ -1,4 +1,4 @@
-//! The clocks and the random number generator of Windows, for the PKCS#11 library.
+//! The clocks and the random number generator of Windows and macOS, for clients.
 
 use std::sync::LazyLock;
 use std::time::{self, UNIX_EPOCH};

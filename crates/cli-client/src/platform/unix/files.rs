@@ -1,0 +1,109 @@
+//! Files on Linux and macOS.
+
+use std::fs::{DirBuilder, File, Metadata};
+use std::io;
+use std::os::unix::fs::{DirBuilderExt, MetadataExt, fchown};
+use std::path::{Path, PathBuf};
+
+use strongroom_base::durable::Draft;
+
+use crate::Failed;
+
+/// Returns the folder of the saved login.
+/// The XDG Base Directory Specification ignores relative paths.
+pub(crate) fn cache_folder() -> Result<PathBuf, Failed> {
+    let absolute = |name: &str| {
+        let path = std::env::var_os(name).map(PathBuf::from);
+        path.filter(|path| path.is_absolute())
+    };
+    let cache = absolute("XDG_CACHE_HOME").or_else(|| Some(absolute("HOME")?.join(".cache")));
+    let cache = cache.ok_or("set HOME or XDG_CACHE_HOME to an absolute path")?;
+    Ok(cache.join("strongroom"))
+}
+
+/// Creates a folder within the user's own, and any missing parents.
+pub(crate) fn create_private_folder(path: &Path) -> io::Result<()> {
+    DirBuilder::new().recursive(true).mode(0o700).create(path)
+}
+
+/// Returns whether only this user can use a file in [`cache_folder`].
+pub(crate) fn is_private(file: &File) -> io::Result<bool> {
+    is_own_without(file, 0o077)
+}
+
+/// Returns whether only this user can have written `file`.
+pub(crate) fn is_write_protected(file: &File) -> io::Result<bool> {
+    is_own_without(file, 0o022)
+}
+
+pub(crate) fn is_same_file(file: &File, path: &Path) -> bool {
+    let files = (file.metadata(), path.metadata());
+    matches!(files, (Ok(own), Ok(other)) if (own.dev(), own.ino()) == (other.dev(), other.ino()))
+}
+
+pub(crate) fn link_count(path: &Path) -> io::Result<u64> {
+    Ok(path.metadata()?.nlink())
+}
+
+/// Returns a value that differs after a file was changed or replaced.
+pub(crate) fn revision(metadata: &Metadata) -> impl PartialEq + use<> {
+    (
+        metadata.ino(),
+        metadata.len(),
+        metadata.ctime(),
+        metadata.ctime_nsec(),
+    )
+}
+
+/// Gives `copy` the owner and permissions of the file at `path`.
+pub(crate) fn copy_access(path: &Path, copy: &mut Draft) -> io::Result<()> {
+    let (metadata, copy) = (path.metadata()?, &*copy.file());
+    fchown(copy, Some(metadata.uid()), Some(metadata.gid()))?;
+    copy_acl(path, copy)?;
+    copy.set_permissions(metadata.permissions())
+}
+
+#[cfg(target_os = "linux")]
+fn copy_acl(path: &Path, copy: &File) -> io::Result<()> {
+    use rustix::fs::{XattrFlags, fremovexattr, fsetxattr, getxattr};
+    use rustix::io::Errno;
+
+    const ACL: &str = "system.posix_acl_access";
+    /// xattr(7): the limit of Linux for one value.
+    const ACL_BYTES_MAX: usize = 64 << 10;
+
+    let mut acl = vec![0; ACL_BYTES_MAX];
+    let copied = match getxattr(path, ACL, acl.as_mut_slice()) {
+        Ok(length) => fsetxattr(
+            copy,
+            ACL,
+            acl.get(..length).unwrap_or_default(),
+            XattrFlags::empty(),
+        ),
+        // The copy may have inherited the folder's default.
+        Err(Errno::NODATA) => fremovexattr(copy, ACL),
+        Err(error) => Err(error),
+    };
+    match copied {
+        Ok(()) | Err(Errno::NODATA | Errno::NOTSUP) => Ok(()),
+        Err(error) => Err(error.into()),
+    }
+}
+
+#[cfg(target_os = "macos")]
+fn copy_acl(path: &Path, copy: &File) -> io::Result<()> {
+    use std::os::fd::AsRawFd;
+
+    let original = File::open(path)?;
+    let (from, to) = (original.as_raw_fd(), copy.as_raw_fd());
+    // SAFETY: both descriptors are open, and copyfile(3) accepts a null state.
+    match unsafe { libc::fcopyfile(from, to, std::ptr::null_mut(), libc::COPYFILE_ACL) } {
+        0 => Ok(()),
+        _ => Err(io::Error::last_os_error()),
+    }
+}
+
+fn is_own_without(file: &File, permissions: u32) -> io::Result<bool> {
+    let metadata = file.metadata()?;
+    Ok(metadata.uid() == rustix::process::geteuid().as_raw() && metadata.mode() & permissions == 0)
+}

@@ -1,0 +1,154 @@
+//! Processes and console events on Windows.
+
+use std::ffi::OsStr;
+use std::os::windows::io::{AsRawHandle, FromRawHandle, OwnedHandle};
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, ExitStatus};
+use std::sync::OnceLock;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::{env, io, ptr};
+
+use strongroom_base::windows::{check, length_of};
+use tokio::runtime::Handle;
+use windows_sys::Win32::Foundation::{FALSE, TRUE};
+use windows_sys::Win32::System::Console::{CTRL_BREAK_EVENT, CTRL_C_EVENT, SetConsoleCtrlHandler};
+use windows_sys::Win32::System::ErrorReporting::{WER_FAULT_REPORTING_FLAG_NOHEAP, WerSetFlags};
+use windows_sys::Win32::System::JobObjects::{
+    AssignProcessToJobObject, CreateJobObjectW, JOB_OBJECT_LIMIT_KILL_ON_JOB_CLOSE,
+    JOB_OBJECT_LIMIT_SILENT_BREAKAWAY_OK, JOBOBJECT_EXTENDED_LIMIT_INFORMATION,
+    JobObjectExtendedLimitInformation, SetInformationJobObject,
+};
+use windows_sys::core::BOOL;
+
+use crate::{Failed, output};
+
+/// The program that opens a URL, and its arguments before the URL. No shell sees the URL.
+pub(crate) const BROWSER: (&str, &[&str]) = ("rundll32", &["url.dll,FileProtocolHandler"]);
+
+/// The extensions that [`Command`] can start, in the default order of PATHEXT.
+const EXTENSIONS: [&str; 4] = ["com", "exe", "bat", "cmd"];
+
+static IS_TERMINATING: AtomicBool = AtomicBool::new(false);
+static EXIT: OnceLock<fn() -> !> = OnceLock::new();
+
+/// Keeps the heap of this process out of crash reports.
+pub fn forbid_dumps() -> Result<(), Failed> {
+    // SAFETY: the call takes no pointer. It fails where there is no error reporting.
+    unsafe { WerSetFlags(WER_FAULT_REPORTING_FLAG_NOHEAP) };
+    Ok(())
+}
+
+pub(crate) use forbid_dumps as hide_memory;
+
+/// Returns a command that finds `program` as PowerShell would: `npm` is `npm.cmd`.
+pub(crate) fn command(program: impl AsRef<OsStr>) -> Command {
+    let program = Path::new(&program);
+    let places: Vec<PathBuf> = match program.components().count() {
+        1 => env::split_paths(&env::var_os("PATH").unwrap_or_default())
+            .filter(|folder| folder.is_absolute())
+            .map(|folder| folder.join(program))
+            .collect(),
+        _ => vec![program.to_owned()],
+    };
+    let found = places
+        .iter()
+        .flat_map(|place| EXTENSIONS.map(|extension| place.with_added_extension(extension)))
+        .find(|file| file.is_file());
+    Command::new(found.as_deref().unwrap_or(program))
+}
+
+/// Splits a configured command into words, unless a quote is not closed. Only `"` quotes, because
+/// paths contain backslashes and apostrophes.
+pub(crate) fn split_command_line(line: &str) -> Option<Vec<String>> {
+    let mut is_quoted = false;
+    let words = line
+        .split(|letter: char| {
+            is_quoted ^= letter == '"';
+            letter.is_ascii_whitespace() && !is_quoted
+        })
+        .filter(|word| !word.is_empty())
+        .map(|word| word.replace('"', ""))
+        .collect();
+    (!is_quoted).then_some(words)
+}
+
+/// Runs `command`, and exits with its status. Returns only if the program does not start.
+pub(crate) fn hand_over(command: &mut Command) -> io::Error {
+    match supervise(command) {
+        Ok(status) => std::process::exit(status.code().unwrap_or(1)),
+        Err(error) => error,
+    }
+}
+
+/// Calls `exit` on Ctrl-C, and when the console closes.
+pub(crate) fn on_termination(_runtime: &Handle, exit: fn() -> !) -> io::Result<()> {
+    extern "system" fn terminate(_event: u32) -> BOOL {
+        IS_TERMINATING.store(true, Ordering::SeqCst);
+        EXIT.get().map_or(FALSE, |exit| exit())
+    }
+    match EXIT.set(exit) {
+        Ok(()) => add_handler(terminate),
+        Err(_) => Ok(()),
+    }
+}
+
+/// Returns whether an event of [`on_termination`] has arrived.
+pub(crate) fn is_terminating() -> bool {
+    IS_TERMINATING.load(Ordering::SeqCst)
+}
+
+fn supervise(command: &mut Command) -> io::Result<ExitStatus> {
+    // The console sends each event to the program too, which decides whether to exit.
+    extern "system" fn keep_waiting(event: u32) -> BOOL {
+        // HandlerRoutine: after any other event, returning ends this process, and with it the program.
+        if !matches!(event, CTRL_C_EVENT | CTRL_BREAK_EVENT) {
+            loop {
+                std::thread::park();
+            }
+        }
+        TRUE
+    }
+    add_handler(keep_waiting)?;
+    let mut child = command.spawn()?;
+    // This frees the secrets, which wipes them.
+    command.env_clear();
+    let job = bind_to_job(&child);
+    if let Err(error) = &job
+        && child.try_wait()?.is_none()
+    {
+        output::note(&format!(
+            "strongroom: warning: ending this command will not end the program: {error}"
+        ));
+    }
+    child.wait()
+}
+
+/// Returns a job that ends `child` if this process is killed. The child's own children stay free.
+fn bind_to_job(child: &Child) -> io::Result<OwnedHandle> {
+    // SAFETY: the attributes and the name are optional.
+    let handle = unsafe { CreateJobObjectW(ptr::null(), ptr::null()) };
+    check((!handle.is_null()).into())?;
+    // SAFETY: the handle is open, and has no other owner.
+    let job = unsafe { OwnedHandle::from_raw_handle(handle) };
+    let mut limits = JOBOBJECT_EXTENDED_LIMIT_INFORMATION::default();
+    limits.BasicLimitInformation.LimitFlags =
+        JOB_OBJECT_LIMIT_KILL_ON_JOB_CLOSE | JOB_OBJECT_LIMIT_SILENT_BREAKAWAY_OK;
+    let length = length_of::<JOBOBJECT_EXTENDED_LIMIT_INFORMATION>()?;
+    // SAFETY: `limits` has the type and the length of this class.
+    check(unsafe {
+        SetInformationJobObject(
+            handle,
+            JobObjectExtendedLimitInformation,
+            (&raw const limits).cast(),
+            length,
+        )
+    })?;
+    // SAFETY: both handles are open.
+    check(unsafe { AssignProcessToJobObject(handle, child.as_raw_handle()) })?;
+    Ok(job)
+}
+
+fn add_handler(handler: extern "system" fn(u32) -> BOOL) -> io::Result<()> {
+    // SAFETY: the handler lives as long as the process, and can run on any thread.
+    check(unsafe { SetConsoleCtrlHandler(Some(handler), TRUE) })
+}
