@@ -135,6 +135,37 @@ pub fn verify(
     }
 }
 
+/// As [`verify`] for Ed25519ph, given the SHA-512 of the message.
+///
+/// # Errors
+/// [`Unauthentic`] when the signature is not valid, or `spki` is no Ed25519 key.
+pub fn verify_ed25519_digest(
+    spki: &[u8],
+    digest: &[u8; 64],
+    signature: &[u8],
+) -> Result<(), Unauthentic> {
+    let key = PKey::from_spki(spki)?;
+    if key.algorithm() != Some(Algorithm::Ed25519) {
+        return Err(Unauthentic);
+    }
+    Ok(key
+        .public_for_digests()?
+        .verify_digest(Mode::Plain, digest, signature)?)
+}
+
+/// Returns the most common scheme for the public key `spki`, if [`verify`] accepts that key.
+pub fn usual_scheme(spki: &[u8]) -> Option<Scheme> {
+    Some(match PKey::from_spki(spki).ok()?.algorithm()? {
+        Algorithm::Rsa(2048..=8192) => Scheme::Rsa(RsaPadding::Pkcs1, Hash::Sha256),
+        Algorithm::Ec(Curve::P384) => Scheme::Ecdsa(Curve::P384, Hash::Sha384),
+        Algorithm::Ec(Curve::P521) => Scheme::Ecdsa(Curve::P521, Hash::Sha512),
+        Algorithm::Ec(curve) => Scheme::Ecdsa(curve, Hash::Sha256),
+        Algorithm::Ed25519 => Scheme::Ed25519,
+        Algorithm::MlDsa(level) => Scheme::MlDsa(level),
+        _ => return None,
+    })
+}
+
 fn sign_hashed(key: &PKey, mode: Mode, hash: Hash, input: Input<'_>) -> Result<Vec<u8>, NotSigned> {
     input.suits(hash)?;
     // Never an abort: the back end verifies what an RSA private key made, and whoever made the key may have
