@@ -376,7 +376,8 @@ impl<'r> Requester<'r> {
         )
     }
 
-    pub(super) fn evaluate<T>(
+    /// Passes the request and the policies that bear on it to `evaluate`.
+    pub fn evaluate<T>(
         &self,
         action: &str,
         thing: &Thing<'_>,
