@@ -70,6 +70,9 @@ def in_our_names(name: str, shape: Shape) -> Shape:
         shape["members"] = [
             [member, referred(reference)] for member, reference in shape["members"].items() if member not in OMITTED
         ]
+    # Our only addition: AWS omits no parameter.
+    if name == "GetParametersByPathResult":
+        shape["members"].append(["OmittedByDeny", "Boolean"])
     if name in SECRET:
         shape["sensitive"] = True
     # The tagging API also returns the codes of other services, which its enumeration lacks.

@@ -132,6 +132,8 @@ structure! {
     GetParametersByPathResult {
         parameters: ParameterList = "Parameters";
         next_token: NextToken = "NextToken";
+        // Not in AWS's model, so its SDKs ignore it.
+        omitted_by_deny: Boolean = "OmittedByDeny";
     }
 }
 

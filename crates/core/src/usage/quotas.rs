@@ -119,3 +119,9 @@ pub fn certificate_mib(quotas: Option<&Quotas>) -> usize {
     let quota = quotas.and_then(|quotas| quotas.resources.certificate_mib);
     quota.unwrap_or(resources::CERTIFICATE_MIB)
 }
+
+/// Returns how many parameters an account may have in a Region under `quotas`.
+pub fn parameters(quotas: Option<&Quotas>) -> usize {
+    let quota = quotas.and_then(|quotas| quotas.resources.parameters);
+    quota.unwrap_or(resources::PARAMETERS)
+}

@@ -5,24 +5,15 @@ use strongroom_aws::ssm::BATCH_MEMBER;
 use strongroom_aws::ssm::SsmException::ParameterNotFound;
 use strongroom_aws::text::Where;
 use strongroom_core::access::authorize::{
-    Authorized, Denied, Entity, Keys, NamedResource, Operation, Requester, Target, Thing, Verdict,
+    Authorized, Entity, NamedResource, Operation, Requester, Target, Thing,
 };
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::request;
 use strongroom_core::threads::locks::WriteGuard;
-use strongroom_policy::Denial;
 
-use crate::name::{ParameterName, Selection, place};
+use crate::name::{ParameterName, Selection, place, relative, trim};
 use crate::queries::{self, Found, LOCK};
-use crate::records::ParameterRecord;
-
-/// An explicit Deny of any of these actions removes a parameter from the results for a path.
-pub const HIDING_ACTIONS: [&str; 3] = [
-    "ssm:GetParameter",
-    "ssm:GetParameters",
-    "ssm:GetParametersByPath",
-];
 
 /// Returns the target for a name.
 pub(crate) fn named(name: &str) -> Target<'_> {
@@ -35,6 +26,34 @@ pub(crate) fn named(name: &str) -> Target<'_> {
 pub(crate) fn selected(text: &str) -> Target<'_> {
     Target::Entity(Entity::Named(text, |call, text| {
         resource(call, &Selection::parse(&place(call), text)?.name)
+    }))
+}
+
+/// Returns the target for a name or an ARN.
+pub(crate) fn identified(id: &str) -> Target<'_> {
+    Target::Entity(Entity::Named(id, |call, id| {
+        resource(call, &ParameterName::parse_id(&place(call), id)?)
+    }))
+}
+
+/// As [`named`], but a malformed name is authorized like an absent one.
+pub(crate) fn named_in_batch(name: &str) -> Target<'_> {
+    Target::Entity(Entity::Named(
+        name,
+        |call, text| match ParameterName::parse(&place(call), text) {
+            Ok(name) => resource(call, &name),
+            Err(_) => Ok(malformed(call, text)),
+        },
+    ))
+}
+
+/// As [`selected`], but a malformed name is authorized like an absent one.
+pub(crate) fn selected_in_batch(text: &str) -> Target<'_> {
+    Target::Entity(Entity::Named(text, |call, text| {
+        match Selection::parse(&place(call), text) {
+            Ok(selection) => resource(call, &selection.name),
+            Err(_) => Ok(malformed(call, text)),
+        }
     }))
 }
 
@@ -67,26 +86,10 @@ pub(crate) async fn lock<'r, O: Operation>(
     request: Authorized<'r, O>,
     name: &str,
 ) -> Result<(WriteGuard, Authorized<'r, O>, Option<Found>), Failure> {
-    let name = ParameterName::parse(&place(request.call()), name)?;
+    let name = ParameterName::parse_id(&place(request.call()), name)?;
     let (guard, request) = request::lock_and_reauthorize(request, LOCK, &name).await?;
     let found = queries::parameter(&request.kms().records, &name)?;
     Ok((guard, request, found))
-}
-
-/// Returns whether a Deny of one of the [`HIDING_ACTIONS`] applies, or cannot be ruled out.
-pub(crate) fn is_hidden(
-    requester: &Requester<'_>,
-    parameter: &ParameterRecord,
-    fill: &dyn Fn(&mut Keys<'static>),
-) -> Result<bool, Failure> {
-    let arn = parameter.name.arn();
-    for action in HIDING_ACTIONS {
-        match requester.decide(action, &Thing::Own(&arn, &parameter.tags), fill)? {
-            Verdict::Allowed | Verdict::Denied(Denied(Denial::Missing(_))) => {}
-            Verdict::Denied(Denied(Denial::Explicit(_) | Denial::Undetermined)) => return Ok(true),
-        }
-    }
-    Ok(false)
 }
 
 /// Adds the parameters of a batch or a page to the audit record, so that a search finds each.
@@ -105,6 +108,14 @@ fn resource(call: &Call<'_>, name: &ParameterName) -> Result<NamedResource, Fail
         resource.tags.clone_from(&found.record.tags);
     }
     Ok(resource)
+}
+
+fn malformed(call: &Call<'_>, text: &str) -> NamedResource {
+    NamedResource {
+        arn: ParameterName::at(&place(call), relative(trim(text))).arn(),
+        tags: Vec::new(),
+        shared: None,
+    }
 }
 
 fn untagged(call: &Call<'_>, name: &ParameterName) -> NamedResource {

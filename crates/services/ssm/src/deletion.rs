@@ -51,16 +51,20 @@ impl Operation for DeleteParameters {
             .names
             .0
             .iter()
-            .map(|name| authorization::named(name.as_str()))
+            .map(|name| authorization::named_in_batch(name.as_str()))
             .collect()
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<Self::Output, Failure> {
         let (call, input) = (request.call(), request.input());
+        let (mut deleted, mut invalid) = (Vec::new(), BTreeSet::new());
         // Several spellings can name one parameter, whose lock must be taken only once.
         let mut sorted = BTreeMap::new();
         for typed in &input.names.0 {
-            let name = ParameterName::parse(&place(call), typed.as_str())?;
+            let Ok(name) = ParameterName::parse(&place(call), typed.as_str()) else {
+                invalid.insert(typed.clone());
+                continue;
+            };
             let (_, spellings) = sorted
                 .entry(name.path.clone())
                 .or_insert((name, BTreeSet::new()));
@@ -68,7 +72,6 @@ impl Operation for DeleteParameters {
         }
         authorization::note_all(call, sorted.values().map(|(name, _)| name));
         let (mut guards, mut changes) = (Vec::new(), Changes::default());
-        let (mut deleted, mut invalid) = (Vec::new(), Vec::new());
         for (name, spellings) in sorted.into_values() {
             guards.push(call.kms.locks.write(LOCK, &name).await);
             match queries::parameter(&call.kms.records, &name)? {
@@ -81,7 +84,7 @@ impl Operation for DeleteParameters {
         }
         let output = DeleteParametersResult {
             deleted_parameters: Some(ParameterNameList(deleted)),
-            invalid_parameters: Some(ParameterNameList(invalid)),
+            invalid_parameters: Some(ParameterNameList(Vec::from_iter(invalid))),
         };
         call.note_response(recorded::output(&output));
         // This authorizes the request again, under the locks.

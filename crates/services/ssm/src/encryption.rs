@@ -21,6 +21,8 @@ use crate::records::{Tier, Version};
 /// The key of the encryption context, whose value is the parameter's ARN.
 pub const CONTEXT_KEY: &str = "PARAMETER_ARN";
 pub(crate) const DEFAULT_KEY: &str = "alias/aws/ssm";
+/// KMS API, Encrypt: the longest Plaintext, and thus the longest standard value.
+pub(crate) const DIRECT_BYTES_MAX: usize = 4096;
 const PRINCIPAL: &str = "ssm.amazonaws.com";
 /// The default of the Encryption SDK.
 const FRAME_BYTES: u32 = 4096;

@@ -23,8 +23,8 @@ pub(crate) const FILTERS_MAX: usize = 64;
 pub(crate) struct Filters<'f> {
     /// Those that the index can answer.
     pub names: Vec<Vec<Names>>,
-    /// Parts of names.
-    fragments: Vec<&'f str>,
+    /// Parts of names, in lower case.
+    fragments: Vec<String>,
     labels: Vec<&'f str>,
     properties: Vec<Filter<'f>>,
 }
@@ -79,9 +79,16 @@ impl<'f> Filters<'f> {
         Ok(filters)
     }
 
+    pub(crate) fn of_names_only(self) -> Self {
+        Self {
+            names: self.names,
+            ..Self::default()
+        }
+    }
+
     pub(crate) fn admit_name(&self, path: &str) -> bool {
         let has_fragment = || {
-            let name = format!("/{path}");
+            let name = format!("/{path}").to_ascii_lowercase();
             self.fragments
                 .iter()
                 .any(|fragment| name.contains(fragment))
@@ -156,7 +163,13 @@ impl<'f> Filters<'f> {
         match (filter.key, filter.option) {
             ("Name", "Equals") => self.names.insert(0, names.map(Names::One).collect()),
             ("Name", "BeginsWith") => self.names.push(names.map(Names::Prefixed).collect()),
-            ("Name", "Contains") => self.fragments = filter.values,
+            ("Name", "Contains") => {
+                self.fragments = filter
+                    .values
+                    .iter()
+                    .map(|part| part.to_ascii_lowercase())
+                    .collect()
+            }
             ("Path", "OneLevel") => self.names.push(below(Names::Children)?),
             ("Path", "Recursive") => self.names.push(below(Names::Prefixed)?),
             ("Label", "Equals") => self.labels = filter.values,

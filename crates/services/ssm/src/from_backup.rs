@@ -44,12 +44,9 @@ impl SavedParameter {
                           try again";
             return Err(Unchanged::Refused(reason.to_owned()));
         }
-        if !records
-            .view::<NameIndex>(&name.place())
-            .await?
-            .has_room(self.record.latest.tier)
-        {
-            let reason = "its tier is full in this Region; delete another parameter first";
+        if !NameIndex::has_room(kms, &name.place()).await? {
+            let reason =
+                "its Region is full; delete another parameter, or raise the quota `parameters`";
             return Err(Unchanged::Refused(reason.to_owned()));
         }
         let changes = queries::create(audit, &self.record, &self.earlier)?;

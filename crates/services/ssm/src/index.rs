@@ -1,25 +1,26 @@
 //! The names of a Region's parameters in order. The store has only their hashes.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::ops::Bound::{Excluded, Included, Unbounded};
 
 use strongroom_core::failure::Failure;
+use strongroom_core::kms::Kms;
 use strongroom_core::storage::repository::Repository;
 use strongroom_core::storage::repository::views::{Changed, View};
 use strongroom_core::storage::scan::Listed;
 use strongroom_core::storage::secrets::Place;
+use strongroom_core::usage::quotas;
 use strongroom_store::Cursor;
 
 use crate::name::{LEVELS_MAX, ParameterName};
 use crate::queries::{self, GROUP, PARAMETERS};
-use crate::records::{ParameterRecord, Tier};
+use crate::records::ParameterRecord;
 
 /// A damaged record makes it fail, because an application must not start with part of its settings.
 #[derive(Default)]
 pub struct NameIndex {
     /// By their number of slashes, so that a list of children passes over no deeper names.
-    levels: [BTreeMap<Box<str>, Tier>; LEVELS_MAX],
-    standard_count: usize,
+    levels: [BTreeSet<Box<str>>; LEVELS_MAX],
 }
 
 /// A set of names, which have no leading slash.
@@ -44,13 +45,11 @@ impl Names {
 }
 
 impl NameIndex {
-    pub(crate) fn has_room(&self, tier: Tier) -> bool {
-        let all: usize = self.levels.iter().map(BTreeMap::len).sum();
-        let count = match tier {
-            Tier::Standard => self.standard_count,
-            Tier::Advanced => all - self.standard_count,
-        };
-        count < tier.count_max()
+    /// Returns whether the quota allows one more parameter in `place`.
+    pub(crate) async fn has_room(kms: &Kms, place: &Place) -> Result<bool, Failure> {
+        let index = kms.records.view::<Self>(place).await?;
+        let count: usize = index.levels.iter().map(BTreeSet::len).sum();
+        Ok(count < quotas::parameters(kms.quotas().as_deref()))
     }
 
     /// Returns the first `limit` names after `after` that are in any of `sets`.
@@ -67,14 +66,14 @@ impl NameIndex {
             for level in &self.levels {
                 let names = level
                     .range::<str, _>((start, Unbounded))
-                    .map(|(name, _)| &**name);
+                    .map(|name| &**name);
                 found.extend(names.take_while(|name| set.contains(name)).take(limit));
             }
         }
         found.into_iter().take(limit).map(str::to_owned).collect()
     }
 
-    fn level(&mut self, name: &str) -> Option<&mut BTreeMap<Box<str>, Tier>> {
+    fn level(&mut self, name: &str) -> Option<&mut BTreeSet<Box<str>>> {
         self.levels.get_mut(name.matches('/').count())
     }
 }
@@ -111,17 +110,15 @@ impl View for NameIndex {
         Ok(stored.map(|stored| stored.record))
     }
 
-    fn insert(&mut self, ParameterRecord { name, latest, .. }: ParameterRecord) {
+    fn insert(&mut self, ParameterRecord { name, .. }: ParameterRecord) {
         if let Some(level) = self.level(&name.path) {
-            level.insert(name.path.into(), latest.tier);
-            self.standard_count += usize::from(latest.tier == Tier::Standard);
+            level.insert(name.path.into());
         }
     }
 
     fn remove(&mut self, path: &String) {
-        let tier = self
-            .level(path)
-            .and_then(|level| level.remove(path.as_str()));
-        self.standard_count -= usize::from(tier == Some(Tier::Standard));
+        if let Some(level) = self.level(path) {
+            level.remove(path.as_str());
+        }
     }
 }

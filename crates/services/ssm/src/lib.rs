@@ -1,13 +1,14 @@
 //! Parameter Store (docs/design/parameters.md): named, versioned values, of which the secure ones
 //! are encrypted under a KMS key with the permissions of the caller.
 
-pub mod authorization;
+mod authorization;
 mod comparison;
 mod deletion;
 mod dependents;
 pub mod encryption;
 mod filters;
 pub mod from_backup;
+pub mod hiding;
 pub mod index;
 mod labels;
 mod listing;
@@ -107,7 +108,10 @@ const DIFFERENCES: &[(&str, &str)] = &[
         "AddTagsToResource",
         "Supports only the resource type Parameter.",
     ),
-    ("DescribeParameters", "Refuses Shared."),
+    (
+        "DescribeParameters",
+        "Refuses Shared. MaxResults defaults to 50, not 10.",
+    ),
     (
         "GetParameter",
         "There are no public or shared parameters. A reference to a binary secret is refused.",
@@ -115,12 +119,13 @@ const DIFFERENCES: &[(&str, &str)] = &[
     (
         "GetParametersByPath",
         "Omits a parameter on which a policy explicitly denies ssm:GetParameter, ssm:GetParameters \
-         or ssm:GetParametersByPath, even by NotAction or NotResource. AWS returns it. As at \
+         or ssm:GetParametersByPath, and sets OmittedByDeny on the last page. AWS returns it. As at \
          AWS, a Deny on `parameter/a` does not cover `/a/` or `/a/b`: also deny `parameter/a/*`.",
     ),
     (
         "PutParameter",
-        "Refuses Policies, and data types other than `text`. AllowedPattern must match the whole \
+        "Tier defaults to Intelligent-Tiering, and both tiers share one quota. \
+         Refuses Policies, and data types other than `text`. AllowedPattern must match the whole \
          value, and has no lookaround, backreferences or Unicode classes. Repetition counts above \
          about 2,000 are refused. An overwrite without KeyId keeps the previous KeyId, whereas \
          AWS's guide says that it uses the default key.",
@@ -129,23 +134,18 @@ const DIFFERENCES: &[(&str, &str)] = &[
 
 const LIMITS: &[Limit] = &[
     Limit(
-        "standard parameters in a Region",
-        Most::Count(&Tier::Standard.count_max()),
-        "ParameterLimitExceeded",
+        "characters of a standard value (bytes, if encrypted)",
+        Most::Count(&Tier::Standard.characters_max()),
+        "the tier becomes Advanced, or ValidationException if Tier is Standard",
     ),
     Limit(
-        "advanced parameters in a Region",
-        Most::Count(&Tier::Advanced.count_max()),
-        "ParameterLimitExceeded",
-    ),
-    Limit(
-        "size of a standard value",
-        Most::Bytes(Tier::Standard.bytes_max()),
+        "characters of an advanced value",
+        Most::Count(&Tier::Advanced.characters_max()),
         "ValidationException",
     ),
     Limit(
-        "size of an advanced value",
-        Most::Bytes(Tier::Advanced.bytes_max()),
+        "stored size of a value with its description and pattern",
+        Most::Bytes(queries::VERSION_BYTES_MAX),
         "ValidationException",
     ),
     Limit(

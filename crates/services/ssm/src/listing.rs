@@ -1,24 +1,24 @@
 //! Lists parameters in the order of their names. A page costs as much as the names that it passes
 //! over in its path.
 
-use std::sync::atomic::{AtomicBool, Ordering};
-
 use strongroom_audit::Value;
 use strongroom_aws::ssm::SsmException::Validation;
 use strongroom_aws::ssm::{
-    DateTime, DescribeParametersRequest, DescribeParametersResult, GetParametersByPathRequest,
-    GetParametersByPathResult, NextToken, PSParameterVersion, ParameterList, ParameterMetadata,
-    ParameterMetadataList, ParameterPolicyList,
+    Boolean, DateTime, DescribeParametersRequest, DescribeParametersResult,
+    GetParametersByPathRequest, GetParametersByPathResult, NextToken, PSParameterVersion,
+    ParameterList, ParameterMetadata, ParameterMetadataList, ParameterPolicyList,
 };
-use strongroom_core::access::authorize::{Authorized, Keys, Operation, Requester, Target};
+use strongroom_core::access::authorize::{Authorized, Keys, Operation, Requester, Target, Thing};
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::page_tokens;
 use strongroom_core::storage::scan::RECORDS_AT_ONCE;
 use strongroom_core::threads::aside::aside;
+use strongroom_policy::{Case, ResourcePolicy};
 
 use crate::authorization;
 use crate::filters::Filters;
+use crate::hiding::{self, BY_PATH};
 use crate::index::{NameIndex, Names};
 use crate::name::{self, ParameterName};
 use crate::paging::List;
@@ -53,7 +53,7 @@ impl Operation for DescribeParameters {
             size: input
                 .max_results
                 .map_or(DESCRIPTIONS_PER_PAGE, |size| size.0),
-            is_hidden: &|_| Ok(false),
+            admits: &|_| true,
         };
         let (page, next_token) = query.page(call, input.next_token.as_ref()).await?;
         let entries = page.iter().map(|(found, _)| describe(&found.record));
@@ -81,7 +81,19 @@ impl Operation for GetParametersByPath {
     async fn run(request: Authorized<'_, Self>) -> Result<Self::Output, Failure> {
         let (call, input) = (request.call(), request.input());
         let requester = Requester::of_call(call)?;
-        let has_omitted = AtomicBool::new(false);
+        let evaluate = |thing: &Thing<'_>, test: fn(&Case<'_>) -> bool| {
+            let fill = |keys: &mut Keys<'_>| path_keys(input, keys);
+            let context = requester.context(BY_PATH, thing, &fill);
+            requester.evaluate(BY_PATH, thing, &context, ResourcePolicy::None, &[], test)
+        };
+        let may_hide = evaluate(&Thing::Own("*", &[]), hiding::is_possible);
+        let is_hidden = |parameter: &ParameterRecord| {
+            may_hide
+                && evaluate(
+                    &Thing::Own(&parameter.name.arn(), &parameter.tags),
+                    |case| hiding::is_hidden(case).unwrap_or(true),
+                )
+        };
         let query = Query {
             list: List::of(
                 call,
@@ -89,15 +101,20 @@ impl Operation for GetParametersByPath {
             ),
             filters: Filters::for_path(call, input)?,
             size: input.max_results.map_or(VALUES_PER_PAGE, |size| size.0),
-            is_hidden: &|parameter| {
-                let fill = |keys: &mut Keys<'_>| path_keys(input, keys);
-                let is_hidden = authorization::is_hidden(&requester, parameter, &fill)?;
-                has_omitted.fetch_or(is_hidden, Ordering::Relaxed);
-                Ok(is_hidden)
-            },
+            admits: &|parameter| !is_hidden(parameter),
         };
         let (page, next_token) = query.page(call, input.next_token.as_ref()).await?;
-        if has_omitted.load(Ordering::Relaxed) {
+        // INVARIANT: the flag depends on neither the position nor the filters, with which a client
+        // could search for the name or the key of a hidden parameter.
+        let hidden = Query {
+            filters: query.filters.of_names_only(),
+            admits: &is_hidden,
+            ..query
+        };
+        let has_omitted = may_hide
+            && next_token.is_none()
+            && !hidden.find(call, String::new(), 1).await?.is_empty();
+        if has_omitted {
             call.note_additional("omittedByDeny", Value::Bool(true));
         }
         authorization::note_all(call, page.iter().map(|(found, _)| &found.record.name));
@@ -108,6 +125,7 @@ impl Operation for GetParametersByPath {
         Ok(GetParametersByPathResult {
             parameters: Some(ParameterList(entries)),
             next_token,
+            omitted_by_deny: has_omitted.then_some(Boolean(true)),
         })
     }
 }
@@ -119,7 +137,7 @@ struct Query<'q> {
     list: List,
     filters: Filters<'q>,
     size: i32,
-    is_hidden: &'q (dyn Fn(&ParameterRecord) -> Result<bool, Failure> + Sync),
+    admits: &'q (dyn Fn(&ParameterRecord) -> bool + Sync),
 }
 
 impl Query<'_> {
@@ -173,7 +191,7 @@ impl Query<'_> {
             && let Some(number) = self.filters.select(&found.record)
             && let version = queries::version(records, &found.record, number)?
             && self.filters.admit(&found.record, &version)
-            && !(self.is_hidden)(&found.record)?
+            && (self.admits)(&found.record)
         {
             return Ok(Some((Found::clone(&found), version.into_owned())));
         }

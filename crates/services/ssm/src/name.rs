@@ -78,6 +78,14 @@ impl ParameterName {
         Self::at(place, relative(name)).with_valid_length()
     }
 
+    /// Parses a name or an ARN, without a selector.
+    pub(crate) fn parse_id(place: &Place, text: &str) -> Result<Self, Failure> {
+        match trim(text) {
+            arn if arn.starts_with("arn:") => own_arn(place, arn),
+            name => Self::parse(place, name),
+        }
+    }
+
     /// Parses a path. It keeps a trailing slash, which policies see.
     pub(crate) fn parse_path(place: &Place, text: &str) -> Result<Self, Failure> {
         let path = trim(text)

@@ -33,6 +33,8 @@ pub(crate) const GROUP: &str = "ssm";
 /// So many of the largest versions fit in a row, and one commit can delete ten full histories.
 /// Stored names depend on it.
 const VERSIONS_PER_PAGE: i64 = 10;
+/// The most that an encoded version may take, which only values of multibyte characters reach.
+pub(crate) const VERSION_BYTES_MAX: usize = 25 * 1024;
 const MISSING_VERSION: Cause = Cause::Inconsistent("a version of a parameter is missing");
 
 /// A parameter with the version of its row.

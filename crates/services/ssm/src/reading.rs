@@ -54,7 +54,7 @@ impl Operation for GetParameters {
             .names
             .0
             .iter()
-            .map(|name| authorization::selected(name.as_str()))
+            .map(|name| authorization::selected_in_batch(name.as_str()))
             .collect()
     }
 
@@ -65,13 +65,20 @@ impl Operation for GetParameters {
         names.dedup();
         let selections = names
             .iter()
-            .map(|name| Selection::parse(&place(call), name.as_str()))
-            .collect::<Result<Vec<_>, _>>()?;
-        authorization::note_all(call, selections.iter().map(|selection| &selection.name));
+            .map(|name| Selection::parse(&place(call), name.as_str()).ok())
+            .collect::<Vec<_>>();
+        authorization::note_all(
+            call,
+            selections.iter().flatten().map(|selection| &selection.name),
+        );
         let reader = Reader::new(call, input.with_decryption);
         let absent = [ParameterNotFound.into(), ParameterVersionNotFound.into()];
         let (mut found, mut invalid) = (Vec::new(), Vec::new());
         for (name, selection) in names.into_iter().zip(&selections) {
+            let Some(selection) = selection else {
+                invalid.push(name.clone());
+                continue;
+            };
             match reader.get(selection).await {
                 Err(Failure::Refused(refusal)) if absent.contains(&refusal.exception) => {
                     invalid.push(name.clone())

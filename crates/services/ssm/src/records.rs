@@ -151,18 +151,10 @@ impl Kind {
 }
 
 impl Tier {
-    pub(crate) const fn bytes_max(self) -> usize {
+    pub(crate) const fn characters_max(self) -> usize {
         match self {
             Self::Standard => 4096,
             Self::Advanced => 8192,
-        }
-    }
-
-    /// Returns the most parameters of this tier in one account and Region.
-    pub(crate) const fn count_max(self) -> usize {
-        match self {
-            Self::Standard => 10_000,
-            Self::Advanced => 100_000,
         }
     }
 

@@ -28,7 +28,7 @@ impl Operation for AddTagsToResource {
     type Output = AddTagsToResourceResult;
 
     fn targets(input: &Self::Input) -> Vec<Target<'_>> {
-        vec![authorization::named(input.resource_id.as_str())]
+        vec![authorization::identified(input.resource_id.as_str())]
     }
 
     fn condition_keys<'i>(input: &'i Self::Input, _: usize, keys: &mut Keys<'i>) {
@@ -53,7 +53,7 @@ impl Operation for RemoveTagsFromResource {
     type Output = RemoveTagsFromResourceResult;
 
     fn targets(input: &Self::Input) -> Vec<Target<'_>> {
-        vec![authorization::named(input.resource_id.as_str())]
+        vec![authorization::identified(input.resource_id.as_str())]
     }
 
     fn condition_keys<'i>(input: &'i Self::Input, _: usize, keys: &mut Keys<'i>) {
@@ -87,7 +87,7 @@ impl Operation for ListTagsForResource {
     type Output = ListTagsForResourceResult;
 
     fn targets(input: &Self::Input) -> Vec<Target<'_>> {
-        vec![authorization::named(input.resource_id.as_str())]
+        vec![authorization::identified(input.resource_id.as_str())]
     }
 
     fn check(input: &Self::Input) -> Result<(), Refusal> {
@@ -96,7 +96,7 @@ impl Operation for ListTagsForResource {
 
     async fn run(request: Authorized<'_, Self>) -> Result<Self::Output, Failure> {
         let (call, input) = (request.call(), request.input());
-        let name = ParameterName::parse(&place(call), input.resource_id.as_str())?;
+        let name = ParameterName::parse_id(&place(call), input.resource_id.as_str())?;
         let found = authorization::read(call, &name)?.ok_or_else(|| missing(&input.resource_id))?;
         let tags = found.record.tags.iter().map(|tag| Tag {
             key: tag.key.as_str().into(),

@@ -6,10 +6,11 @@ use strongroom_aws::ssm::PutParameterRequest;
 use strongroom_aws::ssm::SsmException::{
     InvalidAllowedPattern, ParameterPatternMismatch, Validation,
 };
-use strongroom_core::failure::{Failure, refuse_with};
+use strongroom_core::failure::{Cause, Failure, refuse_with};
 use strongroom_core::threads::aside::aside;
 
-use crate::records::{DATA_TYPE, Tier};
+use crate::queries::VERSION_BYTES_MAX;
+use crate::records::{DATA_TYPE, Tier, Version};
 
 /// The time of a match is at most proportional to this and the length of the value.
 pub(crate) const PATTERN_BYTES_MAX: usize = 128 * 1024;
@@ -18,8 +19,8 @@ pub(crate) const PATTERN_BYTES_MAX: usize = 128 * 1024;
 pub(crate) fn check(input: &PutParameterRequest) -> Result<(), Refusal> {
     let value = input.value.0.expose();
     let data_type = input.data_type.as_ref().map_or("", |it| it.as_str());
-    let message = if !(1..=Tier::Advanced.bytes_max()).contains(&value.len()) {
-        "A value must have 1 to 4096 bytes, or up to 8192 in the Advanced tier."
+    let message = if !(1..=Tier::Advanced.characters_max()).contains(&value.chars().count()) {
+        "A value must have 1 to 8192 characters."
     } else if value
         .split_once("{{")
         .is_some_and(|(_, rest)| rest.contains("}}"))
@@ -35,6 +36,19 @@ pub(crate) fn check(input: &PutParameterRequest) -> Result<(), Refusal> {
         return Ok(());
     };
     Err(Refusal::new(Validation, message))
+}
+
+/// Refuses a version that would later overflow its page of the history.
+pub(crate) fn require_storable(version: &Version) -> Result<(), Failure> {
+    let encoded = minicbor::to_vec(version).map_err(|_| Cause::Encoding("a parameter"))?;
+    if encoded.len() > VERSION_BYTES_MAX {
+        let message = format!(
+            "The stored value, description and pattern would exceed {VERSION_BYTES_MAX} bytes. \
+             Shorten them, or use Secrets Manager."
+        );
+        return Err(refuse_with(Validation, message));
+    }
+    Ok(())
 }
 
 pub(crate) fn overwrites(input: &PutParameterRequest) -> bool {

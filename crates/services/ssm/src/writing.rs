@@ -15,7 +15,7 @@ use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::storage::repository::Changes;
 
-use crate::encryption::{DEFAULT_KEY, Keyring};
+use crate::encryption::{DEFAULT_KEY, DIRECT_BYTES_MAX, Keyring};
 use crate::index::NameIndex;
 use crate::name::{self, ParameterName, place};
 use crate::records::{Kind, ParameterRecord, Tier, VERSIONS_MAX, Version};
@@ -52,6 +52,7 @@ impl Operation for PutParameter {
             Some(old) => overwrite(call, input, &old.record).await?,
             None => create(call, input).await?,
         };
+        validation::require_storable(&new.latest)?;
         register_version(call, &mut new);
         let changes = match &old {
             Some(old) => queries::update(&call.kms.records, old, &new)?,
@@ -69,6 +70,11 @@ impl Operation for PutParameter {
 
 async fn create(call: &Call<'_>, input: &PutParameterRequest) -> Result<ParameterRecord, Failure> {
     let name = ParameterName::parse(&place(call), input.name.as_str())?;
+    if !NameIndex::has_room(call.kms, &name.place()).await? {
+        let message = "The account has its maximum of parameters in this Region. Delete some, or ask \
+                       the operator to raise the quota `parameters`.";
+        return Err(refuse_with(ParameterLimitExceeded, message));
+    }
     let (mut id, mut tags) = ([0; 16], Vec::new());
     call.kms.env.random.fill(&mut id);
     if let Some(added) = &input.tags {
@@ -129,7 +135,7 @@ async fn next_version(
     let pattern = pattern
         .or(previous.map(|it| it.allowed_pattern.as_str()))
         .unwrap_or_default();
-    let tier = choose_tier(call, input, previous.map(|it| it.tier)).await?;
+    let tier = choose_tier(input, kind, previous.map(|it| it.tier))?;
     let value = input.value.0.expose();
     validation::require_match(pattern, value).await?;
     let (kind, value) = match (kind, &input.key_id) {
@@ -170,45 +176,32 @@ async fn next_version(
     })
 }
 
-/// Returns the lowest tier that the request allows, that fits the value and that has room.
-async fn choose_tier(
-    call: &Call<'_>,
+/// Returns the lowest tier that the request allows and that fits the value.
+fn choose_tier(
     input: &PutParameterRequest,
+    kind: ParameterType,
     previous: Option<Tier>,
 ) -> Result<Tier, Failure> {
-    let is_small = input.value.0.expose().len() <= Tier::Standard.bytes_max();
-    let candidates: &[Tier] = match (input.tier, previous) {
+    let value = input.value.0.expose();
+    let is_small = match kind {
+        ParameterType::SecureString => value.len() <= DIRECT_BYTES_MAX,
+        _ => value.chars().count() <= Tier::Standard.characters_max(),
+    };
+    match (input.tier, previous) {
         (Some(ParameterTier::Standard), Some(Tier::Advanced)) => {
             let message = "An advanced parameter cannot return to the Standard tier. Omit Tier, or \
                            delete the parameter and create it again.";
-            return Err(refuse_with(Validation, message));
+            Err(refuse_with(Validation, message))
         }
-        (Some(ParameterTier::IntelligentTiering), None | Some(Tier::Standard)) if is_small => {
-            &[Tier::Standard, Tier::Advanced]
+        (Some(ParameterTier::Advanced), _) | (_, Some(Tier::Advanced)) => Ok(Tier::Advanced),
+        _ if is_small => Ok(Tier::Standard),
+        (Some(ParameterTier::Standard), _) => {
+            let message = "A value of more than 4096 characters, or a SecureString of more than \
+                           4096 bytes, needs the Advanced tier.";
+            Err(refuse_with(Validation, message))
         }
-        (Some(ParameterTier::Advanced | ParameterTier::IntelligentTiering), _)
-        | (_, Some(Tier::Advanced)) => &[Tier::Advanced],
-        _ if is_small => &[Tier::Standard],
-        _ => {
-            return Err(refuse_with(
-                Validation,
-                "A value of more than 4096 bytes needs the Advanced tier.",
-            ));
-        }
-    };
-    if let Some(kept) = previous.filter(|tier| candidates.contains(tier)) {
-        return Ok(kept);
+        _ => Ok(Tier::Advanced),
     }
-    let index = call.kms.records.view::<NameIndex>(&place(call)).await?;
-    candidates
-        .iter()
-        .copied()
-        .find(|tier| index.has_room(*tier))
-        .ok_or_else(|| {
-            let message =
-                "This tier is full in this Region. Delete parameters, or use the other tier.";
-            refuse_with(ParameterLimitExceeded, message)
-        })
 }
 
 /// Adds the mark and key of the latest version, and removes those of a deleted one.

@@ -42,7 +42,7 @@ export function createParameterPage() {
   type.element.addEventListener("input", () => (keyField.hidden = type.value() !== "SecureString"));
   const tier = select([
     ["Standard", "Standard: up to 4,096 bytes"],
-    ["Advanced", "Advanced: up to 8,192 bytes"],
+    ["Advanced", "Advanced: up to 8,192 characters"],
   ]);
   const value = valueEditor("Parameter", "");
   /** @param {unknown} Value */

@@ -28,6 +28,8 @@ const AWS_KEY_STORES: usize = 10;
 const AWS_KEYS: u32 = 100_000;
 /// The default space for the certificates of one account. etcd needs up to three times as much.
 pub(super) const CERTIFICATE_MIB: usize = 256;
+/// The default number of parameters: the sum of AWS's quotas for the two tiers.
+pub(super) const PARAMETERS: usize = 110_000;
 /// Counts are kept of so many accounts and Regions in each shard; beyond, they are made again.
 const KNOWN_MAX: usize = 1024;
 /// How long a count that leaves no room is believed.
@@ -49,6 +51,9 @@ pub struct Resources {
     /// The space for the CAs, certificates and ACME resources of one account, in MiB.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub certificate_mib: Option<usize>,
+    /// Parameters of one account in one Region, in both tiers together.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub parameters: Option<usize>,
 }
 
 impl Resources {

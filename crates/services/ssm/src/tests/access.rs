@@ -41,6 +41,8 @@ async fn no_spelling_of_a_name_escapes_a_deny() {
             call("DeleteParameters", json!({"Names": ["b", " a"]})).await,
             DENIED
         );
+        let tags = json!({"ResourceType": "Parameter", "ResourceId": arn, "TagKeys": ["Tier"]});
+        assert_eq!(call("RemoveTagsFromResource", tags).await, DENIED);
         let listed = bench
             .walk(&user, "GetParametersByPath", json!({"Path": "/"}), "Name")
             .await;
@@ -119,4 +121,79 @@ async fn a_deny_of_all_other_resources_hides_no_child() {
             .await,
         json!(["/a/b/c"])
     );
+}
+
+#[tokio::test]
+async fn not_action_hides_only_the_children_that_it_singles_out() {
+    let bench = Bench::new().await;
+    for name in ["open", "shut"] {
+        let tags = json!({"Tags": [{"Key": "door", "Value": name}], "Overwrite": false});
+        bench.put(&format!("/a/{name}"), tags).await.unwrap();
+    }
+    let arn = |path| format!("arn:aws:ssm:*:*:parameter{path}");
+    let when = |operator: &str, key: &str, value| json!({"Resource": "*", "Condition": {operator: {key: value}}});
+    let deny = |mut scope: Value| {
+        scope["Effect"] = json!("Deny");
+        scope["NotAction"] = json!(["ssm:GetParametersByPath", "kms:Decrypt"]);
+        scope
+    };
+    for (scope, count) in [
+        (json!({"Resource": arn("/*")}), 2),
+        (when("StringEquals", "aws:RequestedRegion", "us-east-1"), 2),
+        (json!({"Resource": [arn("/"), arn("/a/shut")]}), 1),
+        (json!({"NotResource": arn("/a/open")}), 1),
+        (when("StringEquals", "ssm:resourceTag/door", "shut"), 1),
+        (when("StringNotEquals", "aws:ResourceTag/door", "open"), 1),
+        (json!({"Resource": arn("/a/*")}), 0),
+    ] {
+        let policy = json!([
+            statement("Allow", "ssm:*", "/*"),
+            deny(json!({"Resource": "*"})),
+            deny(scope)
+        ]);
+        let user = bench.user_with("app", policy.clone()).await;
+        let input = json!({"Path": "/a/", "WithDecryption": true});
+        let page = bench
+            .ssm_as(&user, "GetParametersByPath", input)
+            .await
+            .unwrap();
+        assert_eq!(
+            page["Parameters"].as_array().unwrap().len(),
+            count,
+            "{policy}"
+        );
+        assert_eq!(page["OmittedByDeny"] == true, count < 2, "{policy}");
+        assert_eq!(page.to_string().contains("shut"), count == 2, "{policy}");
+    }
+}
+
+#[tokio::test]
+async fn an_omission_reveals_neither_position_nor_properties() {
+    let bench = Bench::new().await;
+    let names = ["/a/1", "/a/2", "/a/3"];
+    for name in names {
+        bench.put(name, json!({})).await.unwrap();
+    }
+    for hidden in names {
+        let policy = [
+            statement("Allow", "ssm:*", "/*"),
+            statement("Deny", "ssm:*", hidden),
+        ];
+        let user = bench.user_with("app", json!(policy)).await;
+        let read = async |input| {
+            bench
+                .ssm_as(&user, "GetParametersByPath", input)
+                .await
+                .unwrap()
+        };
+        let first = read(json!({"Path": "/a", "MaxResults": 1})).await;
+        let last = read(json!({"Path": "/a", "NextToken": first["NextToken"]})).await;
+        let filter = json!({"Key": "Type", "Values": ["String"]});
+        let filtered = read(json!({"Path": "/a", "ParameterFilters": [filter]})).await;
+        let other = read(json!({"Path": "/b"})).await;
+        assert_eq!(
+            [first, last, filtered, other].map(|page| page["OmittedByDeny"] == true),
+            [false, true, true, false]
+        );
+    }
 }

@@ -58,13 +58,18 @@ proptest! {
     }
 }
 
-#[test]
-fn each_tier_has_its_own_quota() {
-    let mut index = index_of((0..10_000).map(|number| number.to_string()));
-    index.remove(&"absent".to_owned());
-    assert!(!index.has_room(Tier::Standard) && index.has_room(Tier::Advanced));
-    index.remove(&"7".to_owned());
-    assert!(index.has_room(Tier::Standard));
+#[tokio::test]
+async fn contains_ignores_case() {
+    let bench = Bench::new().await;
+    for name in ["/Shop/db", "/other"] {
+        bench.put(name, json!({})).await.unwrap();
+    }
+    let filter = json!({"Key": "Name", "Option": "Contains", "Values": ["shop/D"]});
+    let input = json!({"ParameterFilters": [filter]});
+    let found = bench
+        .walk(&bench.root(), "DescribeParameters", input, "Name")
+        .await;
+    assert_eq!(found, json!(["/Shop/db"]));
 }
 
 #[tokio::test]

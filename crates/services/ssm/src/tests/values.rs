@@ -107,7 +107,7 @@ async fn one_call_deletes_ten_full_histories() {
 async fn the_largest_versions_fit_their_page() {
     let bench = Bench::new().await;
     let input = json!({
-        "Value": "😀".repeat(2048),
+        "Value": "😀".repeat(3400),
         "Tier": "Advanced",
         "Description": "€".repeat(1024),
         "AllowedPattern": format!(".*|{}", "€".repeat(1021)),
@@ -116,6 +116,53 @@ async fn the_largest_versions_fit_their_page() {
         bench.put("a", input.clone()).await.unwrap();
     }
     assert_eq!(bench.get("a:19").await.unwrap(), input["Value"]);
+}
+
+#[tokio::test]
+async fn sizes_count_characters_and_choose_the_tier() {
+    let bench = Bench::new().await;
+    let invalid = Err("ValidationException");
+    for (kind, letter, count, tier, expected) in [
+        ("String", "😀", 4096, Some("Standard"), Ok("Standard")),
+        ("String", "é", 4097, Some("Standard"), invalid),
+        ("String", "a", 4097, None, Ok("Advanced")),
+        ("String", "€", 8192, None, Ok("Advanced")),
+        ("SecureString", "é", 2048, None, Ok("Standard")),
+        ("SecureString", "é", 2049, None, Ok("Advanced")),
+        ("SecureString", "é", 8192, None, Ok("Advanced")),
+        ("SecureString", "😀", 8000, None, invalid),
+    ] {
+        let (name, value) = (format!("{kind}{count}"), letter.repeat(count));
+        let input = json!({"Name": name, "Value": value, "Type": kind, "Tier": tier});
+        let output = bench.ssm("PutParameter", input).await;
+        assert_eq!(
+            output.map(|mut output| output["Tier"].take()),
+            expected.map(Into::into),
+            "{name}"
+        );
+        assert_eq!(
+            bench.get(&name).await.ok(),
+            expected.ok().map(|_| json!(value))
+        );
+    }
+}
+
+#[tokio::test]
+async fn a_malformed_name_does_not_fail_its_batch() {
+    let bench = Bench::new().await;
+    bench.put("/a/b", json!({})).await.unwrap();
+    let input = json!({"Names": ["/a/b", "/a//b", "/aws/a", "a b", "a/b", "a:"]});
+    for (operation, member) in [
+        ("GetParameters", "Parameters"),
+        ("DeleteParameters", "DeletedParameters"),
+    ] {
+        let output = bench.ssm(operation, input.clone()).await.unwrap();
+        assert_eq!(output[member].as_array().unwrap().len(), 1);
+        assert_eq!(
+            output["InvalidParameters"],
+            json!(["/a//b", "/aws/a", "a b", "a/b", "a:"])
+        );
+    }
 }
 
 #[tokio::test]
@@ -130,7 +177,7 @@ async fn a_refused_write_uses_no_version() {
     for (changes, error) in [
         (json!({"Overwrite": false}), "ParameterAlreadyExists"),
         (json!({"Value": ""}), invalid),
-        (json!({"Value": "a".repeat(4097)}), invalid),
+        (json!({"Value": "a".repeat(8193)}), invalid),
         (json!({"Value": "{{ssm:b}}"}), invalid),
         (json!({"Type": "String", "KeyId": "alias/k"}), invalid),
         (json!({"KeyId": "alias/absent"}), "InvalidKeyId"),

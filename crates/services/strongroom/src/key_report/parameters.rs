@@ -8,9 +8,9 @@ use strongroom_core::failure::Failure;
 use strongroom_core::identity::PolicyName;
 use strongroom_core::storage::records::TagRecord;
 use strongroom_core::threads::aside::aside;
-use strongroom_policy::{Case, Effect, Resource, ResourcePolicy, Values};
-use strongroom_service_ssm::authorization::HIDING_ACTIONS;
+use strongroom_policy::{Case, Resource, ResourcePolicy, Values};
 use strongroom_service_ssm::encryption::CONTEXT_KEY;
+use strongroom_service_ssm::hiding::{self, BY_PATH, TAG_PREFIXES};
 use strongroom_service_ssm::queries::PARAMETERS;
 use strongroom_service_ssm::records::ParameterRecord;
 
@@ -29,13 +29,11 @@ const BY_NAME: [&str; 3] = [
     "ssm:GetParameters",
     "ssm:GetParameterHistory",
 ];
-const BY_PATH: &str = "ssm:GetParametersByPath";
 /// AWS managed policies whose names do not suggest that they read secrets.
 const READ_ONLY_POLICIES: [&str; 2] = [
     ":aws:policy/ReadOnlyAccess",
     ":aws:policy/AmazonSSMReadOnlyAccess",
 ];
-const TAG_PREFIXES: [&str; 2] = ["aws:resourcetag/", "ssm:resourcetag/"];
 
 /// A request, as far as a parameter or a path decides it.
 #[derive(Clone, Copy)]
@@ -209,10 +207,7 @@ impl Request<'_> {
                 };
                 allowed = allowed.or(path.permission(subject, BY_PATH)?);
             }
-            for action in HIDING_ACTIONS {
-                allowed = allowed.and(request.absence_of_deny(subject, action)?);
-            }
-            level = level.or(allowed);
+            level = level.or(allowed.and(request.absence_of_deny(subject)?));
         }
         Ok(level)
     }
@@ -224,26 +219,18 @@ impl Request<'_> {
         })
     }
 
-    fn absence_of_deny(self, subject: &Subject, action: &str) -> Result<Level, Failure> {
+    fn absence_of_deny(self, subject: &Subject) -> Result<Level, Failure> {
         subject.with_case(self.resource(), ResourcePolicy::None, |case| {
             let fixed = |key: &str| self.fixed(key);
             let context = FixedKeys::new(&fixed, subject);
-            let case = Case {
-                action,
+            match hiding::is_hidden(&Case {
                 context: &context,
                 ..case
-            };
-            let policies = case
-                .guardrails
-                .iter()
-                .chain(case.identity)
-                .chain(&case.boundary);
-            let levels = policies.map(|policy| match policy.first_match(Effect::Deny, &case) {
-                Ok(None) => Level::Always,
-                Ok(Some(_)) => Level::Never,
+            }) {
+                Ok(false) => Level::Always,
+                Ok(true) => Level::Never,
                 Err(_) => context.conditional(),
-            });
-            levels.fold(Level::Always, Level::and)
+            }
         })
     }
 
