@@ -4,12 +4,16 @@
 mod advice;
 mod data_keys;
 mod profile;
+mod role;
 mod selection;
+mod session;
 mod settings;
+mod sts;
+mod token;
 mod variables;
 
 use std::net::IpAddr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -176,7 +180,10 @@ impl Api {
             ..Self::default()
         };
         let settings = Settings::find(&api, &PROCESS, None)?;
-        Ok((settings.credentials, settings.region))
+        let key = settings
+            .access_key
+            .ok_or("a role has no access key; use one of an IAM user")?;
+        Ok((key, settings.region))
     }
 
     /// Returns a function that creates clients for a key in `region`, for a service with its own
@@ -195,12 +202,10 @@ impl Api {
             ..PROCESS
         };
         let settings = Settings::find(&api, &context, None)?;
-        if settings.credentials.session_token.is_some()
-            && credentials_of_environment().is_none_or(|_| api.profile.is_some())
-        {
+        if settings.expires && credentials_of_environment().is_none_or(|_| api.profile.is_some()) {
             return Err(
                 "the profile has temporary credentials, which this service does \
-                 not renew; use an access key"
+                 not renew; use an access key or a token file"
                     .into(),
             );
         }
@@ -496,12 +501,15 @@ fn log_endpoint(uri: &Uri) {
 }
 
 fn endpoint(settings: &Settings, region: &Region) -> Result<Endpoint, Failed> {
-    let url = settings.url(region)?;
-    let uri = crate::input::url(&url)
+    endpoint_at(&settings.url(region)?, settings.ca.as_deref())
+}
+
+fn endpoint_at(url: &str, ca: Option<&Path>) -> Result<Endpoint, Failed> {
+    let uri = crate::input::url(url)
         .map_err(|reason| format!("--endpoint-url or AWS_ENDPOINT_URL: {reason}"))?;
-    let trusted = settings.ca.as_deref().map(roots).transpose()?;
+    let trusted = ca.map(roots).transpose()?;
     let endpoint = Endpoint::new(uri, trusted);
-    Ok(endpoint.map_err(|error| format!("the endpoint {}: {error}", without_login(&url)))?)
+    Ok(endpoint.map_err(|error| format!("the endpoint {}: {error}", without_login(url)))?)
 }
 
 /// The Region that an ARN names.
@@ -516,4 +524,12 @@ pub fn region_of(key: &str) -> Option<Region> {
 pub fn unexpected() -> Failed {
     "unexpected response from the server; check that it runs the same version as this command"
         .into()
+}
+
+/// Returns the text of an element. Credentials and session ARNs contain nothing that XML escapes.
+pub(crate) fn element(xml: &str, name: &str) -> Result<String, Failed> {
+    let rest = xml.split_once(&format!("<{name}>"));
+    let text = rest.and_then(|(_, rest)| rest.split('<').next());
+    let text = text.ok_or_else(|| format!("the server's response has no {name}"))?;
+    Ok(text.to_owned())
 }

@@ -61,6 +61,14 @@ pub fn export_endpoint(endpoint: &str) -> String {
     export(&["AWS_ENDPOINT_URL", "AWS_ENDPOINT_URL_STS"], endpoint)
 }
 
+/// Returns the command that loads `file` in the usual shell of this system.
+pub(crate) fn load_command(file: &str) -> String {
+    match cfg!(windows) {
+        true => format!("strongroom env {file} | Invoke-Expression"),
+        false => format!(". {file}"),
+    }
+}
+
 /// SDKs trust only a file, so the script writes one. Its name depends on its content.
 fn embed(certificates: &[Vec<u8>]) -> String {
     let pem: String = certificates

@@ -8,7 +8,9 @@ use strongroom_aws::strongroom::sign_in::{Offer, PATH, Reply, Settings, Step};
 use strongroom_base::Secret;
 use strongroom_client::exchange::encode;
 
-use crate::customer::{Api, Destination, credentials_of_environment, redirecting_variable};
+use crate::customer::{
+    Api, Destination, credentials_of_environment, element, redirecting_variable, variable,
+};
 use crate::login::Login;
 use crate::login::exchange::Peer;
 use crate::login::flow;
@@ -77,6 +79,11 @@ pub fn run_with_fallback(
         output::note(
             "strongroom: the credentials in your environment override this login; \
              run: unset AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY AWS_SESSION_TOKEN",
+        );
+    }
+    if variable("AWS_WEB_IDENTITY_TOKEN_FILE").is_some() {
+        output::note(
+            "strongroom: with an endpoint, AWS_WEB_IDENTITY_TOKEN_FILE overrides this login; unset it",
         );
     }
     Ok(())
@@ -248,14 +255,6 @@ async fn assume_role(
         session_token: Secret::new(element(body, "SessionToken")?),
         expiration: element(body, "Expiration")?.parse()?,
     })
-}
-
-/// Returns the text of an element. Credentials and session ARNs contain nothing that XML escapes.
-pub(super) fn element(xml: &str, name: &str) -> Result<String, Failed> {
-    let rest = xml.split_once(&format!("<{name}>"));
-    let text = rest.and_then(|(_, rest)| rest.split('<').next());
-    let text = text.ok_or_else(|| format!("the server's response has no {name}"))?;
-    Ok(text.to_owned())
 }
 
 fn absolute(file: &Path) -> Result<String, Failed> {

@@ -2,8 +2,7 @@
 
 use serde_json::{Map, Value};
 
-use super::login::element;
-use crate::customer::Api;
+use crate::customer::{Api, element};
 use crate::table::printable;
 use crate::{Failed, json, output};
 

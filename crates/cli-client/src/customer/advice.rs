@@ -68,10 +68,7 @@ pub(super) fn explained(
         NotDone::Refused { code, .. }
             if code.starts_with("AccessDenied") && !settings.is_aws(region) =>
         {
-            let next = client.request_id().map(quoted).map(|id| {
-                format!("to see why, an administrator can run: strongroom explain --request {id}")
-            });
-            (error.to_string(), next)
+            (error.to_string(), client.request_id().map(explain_request))
         }
         NotDone::Refused { code, message } => {
             let next = after_refusal(code, message, asked, settings, region);
@@ -83,6 +80,13 @@ pub(super) fn explained(
         Some(next) => format!("{text}\n  {}", printable(&next)),
         None => text,
     }
+}
+
+pub(super) fn explain_request(id: &str) -> String {
+    format!(
+        "to see why, an administrator can run: strongroom explain --request {}",
+        quoted(id)
+    )
 }
 
 fn unreachable(
@@ -159,9 +163,12 @@ fn after_unknown_key(settings: &Settings) -> String {
     if settings.endpoint.is_none() {
         return NO_ENDPOINT.to_owned();
     }
-    let next = if settings.credentials.session_token.is_some() {
+    let Some(key) = &settings.access_key else {
+        return "the server refuses its own session; check that the endpoint leads to one server or cluster".to_owned();
+    };
+    let next = if key.session_token.is_some() {
         "unset AWS_SESSION_TOKEN if it is left over from another session"
-    } else if settings.credentials.access_key_id == "test" {
+    } else if key.access_key_id == "test" {
         "only a development server accepts test/test; load the admin.env of `strongroom setup`, \
          or use the key that `strongroom init` printed"
     } else {

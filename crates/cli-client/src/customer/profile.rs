@@ -13,13 +13,18 @@ use serde::Deserialize;
 use strongroom_base::{Env, FileFault, Secret, input, saved};
 use strongroom_client::Credentials;
 
-use super::variables::{ENDPOINT, PROFILE, variable};
+use super::role::{Identity, Proof, Role, RoleRequest, role_arn};
+use super::selection::Context;
+use super::token::TokenFile;
+use super::variables::{ENDPOINT, PROFILE, credentials, variable};
 use crate::{Failed, documents, platform};
 
 const FILE_BYTES_MAX: u64 = 4 << 20;
 const OUTPUT_BYTES_MAX: u64 = 64 << 10;
+const CHAIN_LENGTH_MAX: usize = 32;
+const TOKEN_FILE: &str = "web_identity_token_file";
 /// Ignoring one of these would make the calls as another principal than the AWS CLI does.
-const UNSUPPORTED: [&str; 4] = ["role_arn", "sso_session", "sso_start_url", "login_session"];
+const UNSUPPORTED: [&str; 3] = ["sso_session", "sso_start_url", "login_session"];
 
 /// A nested setting has the name `parent.child`.
 type Section = BTreeMap<String, String>;
@@ -93,21 +98,99 @@ impl Profile {
     }
 
     pub(super) fn has_credentials(&self) -> bool {
-        ["aws_access_key_id", "credential_process"]
+        ["aws_access_key_id", "credential_process", "role_arn"]
             .iter()
             .chain(&UNSUPPORTED)
             .any(|name| self.get(name).is_some())
     }
 
-    /// Returns the credentials, for the profile's own endpoint or for `other_endpoint`.
-    pub(super) fn credentials(&self, other_endpoint: Option<&str>) -> Result<Credentials, Failed> {
-        let name = &self.name;
-        if let Some(setting) = UNSUPPORTED.iter().find(|name| self.get(name).is_some()) {
+    /// Returns the principal for calls to `endpoint`.
+    pub(super) fn identity(
+        &self,
+        endpoint: Option<&str>,
+        context: &Context<'_>,
+    ) -> Result<Identity, Failed> {
+        self.resolve(endpoint, context, &[])
+    }
+
+    /// `chain` has the profiles that lead to this one through `source_profile`.
+    fn resolve(
+        &self,
+        endpoint: Option<&str>,
+        context: &Context<'_>,
+        chain: &[&str],
+    ) -> Result<Identity, Failed> {
+        self.refuse(&UNSUPPORTED)?;
+        let name = self.name.as_str();
+        // As in the AWS CLI, a source with an access key ends the chain, so a profile can name itself.
+        let ends_chain = !chain.is_empty() && self.get("aws_access_key_id").is_some();
+        let Some(arn) = self.get("role_arn").filter(|_| !ends_chain) else {
+            let own = self.endpoint(context.service_id);
+            return self
+                .credentials(endpoint.filter(|url| own.as_deref() != Some(url)))
+                .map(Identity::Key);
+        };
+        self.refuse(&["mfa_serial"])?;
+        if chain.contains(&name) || chain.len() == CHAIN_LENGTH_MAX {
             return Err(format!(
+                "source_profile forms a loop or too long a chain: {} -> {name}\n  end it with a \
+                 profile that has an access key, credential_process or {TOKEN_FILE}",
+                chain.join(" -> ")
+            )
+            .into());
+        }
+        let proof = self.proof(endpoint, context, &[chain, &[name]].concat())?;
+        let request = RoleRequest {
+            arn: role_arn(arn)
+                .map_err(|reason| format!("role_arn of the profile {name} {reason}"))?,
+            session_name: self.get("role_session_name"),
+            duration_seconds: self.get("duration_seconds"),
+            external_id: self.get("external_id"),
+        };
+        Ok(Identity::Role(Box::new(Role { request, proof })))
+    }
+
+    fn proof(
+        &self,
+        endpoint: Option<&str>,
+        context: &Context<'_>,
+        chain: &[&str],
+    ) -> Result<Proof<Identity>, Failed> {
+        let name = &self.name;
+        match [TOKEN_FILE, "source_profile", "credential_source"].map(|setting| self.get(setting)) {
+            [Some(file), None, None] => TokenFile::new(TOKEN_FILE, &file).map(Proof::Token),
+            [None, Some(source), None] => Self::load(&source)
+                .map_err(|error| format!("source_profile of the profile {name}: {error}"))?
+                .resolve(endpoint, context, chain)
+                .map(Proof::Signature),
+            [None, None, Some(source)] if source.eq_ignore_ascii_case("Environment") => {
+                let key = credentials(context.variable).ok_or_else(|| {
+                    format!("the profile {name} needs AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY; set them, or use source_profile")
+                })?;
+                Ok(Proof::Signature(Identity::Key(key)))
+            }
+            _ => Err(format!(
+                "the profile {name} has role_arn, so it needs exactly one of source_profile, \
+                 {TOKEN_FILE} and credential_source = Environment"
+            )
+            .into()),
+        }
+    }
+
+    fn refuse(&self, settings: &[&str]) -> Result<(), Failed> {
+        let name = &self.name;
+        match settings.iter().find(|setting| self.get(setting).is_some()) {
+            Some(setting) => Err(format!(
                 "the profile {name} has {setting}, which this command does not support\n  with AWS CLI 2, use another \
                  profile with: credential_process = aws configure export-credentials --profile {name}"
-            ).into());
+            ).into()),
+            None => Ok(()),
         }
+    }
+
+    /// Returns the credentials, for the profile's own endpoint or for `other_endpoint`.
+    fn credentials(&self, other_endpoint: Option<&str>) -> Result<Credentials, Failed> {
+        let name = &self.name;
         if let Some((access_key_id, secret)) = self
             .get("aws_access_key_id")
             .zip(self.get("aws_secret_access_key"))
@@ -121,7 +204,7 @@ impl Profile {
         let line = self.get("credential_process").ok_or_else(|| {
             format!(
                 "no credentials found in the profile {name}; set aws_access_key_id and \
-             aws_secret_access_key, or credential_process"
+             aws_secret_access_key, credential_process or role_arn"
             )
         })?;
         run_process(&line, other_endpoint).map_err(|reason| {

@@ -7,8 +7,8 @@ use std::path::Path;
 use super::Api;
 use super::profile::Profile;
 use super::variables::{
-    ACCESS_KEY_ID, DEVELOPMENT, ENDPOINT, PROFILE, REGION, SECRET_ACCESS_KEY, configured_endpoint,
-    first, ignores_endpoints, left_by_development,
+    ACCESS_KEY_ID, DEVELOPMENT, ENDPOINT, PROFILE, REGION, SECRET_ACCESS_KEY, TOKEN_FILE,
+    configured_endpoint, first, ignores_endpoints, left_by_development,
 };
 use crate::Failed;
 use crate::login::Login;
@@ -25,6 +25,8 @@ pub(super) struct Selection {
 /// Where the credentials come from.
 pub(super) enum Source {
     Environment,
+    /// The path of a workload's token.
+    Token(String),
     Profile(Profile),
     Login(Login),
     Development(BTreeMap<String, String>),
@@ -77,6 +79,15 @@ impl Selection {
         let of_server = loaded.filter(|profile| profile.endpoint(context.service_id).is_some());
         if let Some(profile) = of_server {
             self.add_profile(profile, context);
+        }
+        // Without an endpoint, the token is for AWS itself, as in a pod of EKS.
+        if let Some(file) = variable(TOKEN_FILE).filter(|_| self.endpoint.is_some())
+            && !loaded.is_some_and(Profile::has_credentials)
+        {
+            if let Some(profile) = profile.transpose()? {
+                self.add_profile(&profile, context);
+            }
+            return Ok(Source::Token(file));
         }
         let login = match of_server.is_some_and(Profile::has_credentials) {
             true => None,

@@ -5,15 +5,18 @@ use std::sync::Arc;
 
 use strongroom_base::id::Region;
 use strongroom_base::{Secret, input};
-use strongroom_client::{Credentials, Service};
+use strongroom_client::{CredentialSource, Credentials, Service};
 
 use super::Api;
+use super::role::Identity;
 use super::selection::{Context, Selection, Source};
+use super::sts::Sts;
 use super::variables::{
-    ACCESS_KEY_ID, DEVELOPMENT, PROFILE, SECRET_ACCESS_KEY, credentials, left_by_development,
-    variable,
+    ACCESS_KEY_ID, DEVELOPMENT, PROFILE, ROLE_ARN, SECRET_ACCESS_KEY, TOKEN_FILE, credentials,
+    left_by_development, variable,
 };
 use crate::login::Login;
+use crate::settings_file::load_command;
 use crate::table::printable;
 use crate::{Failed, output};
 
@@ -24,7 +27,8 @@ pub(super) const PROCESS: Context<'static> = Context {
     load_login: Login::load,
 };
 
-const LOAD_ADMINISTRATOR: &str = "load the file that `strongroom setup` wrote (. DIR/admin.env)";
+/// Kubernetes sets the last in every container.
+const WORKLOAD_SIGNS: [&str; 3] = [TOKEN_FILE, ROLE_ARN, "KUBERNETES_SERVICE_HOST"];
 
 /// Where AWS serves the KMS API, by partition.
 const AWS_DOMAINS: [(&str, &str); 3] = [
@@ -40,7 +44,11 @@ pub(super) struct Settings {
     pub(super) region: Region,
     /// Whether it was an argument, which counts more than that of a key.
     pub(super) is_region_asked_for: bool,
-    pub(super) credentials: Arc<Credentials>,
+    pub(super) credentials: Arc<dyn CredentialSource>,
+    /// The same credentials, unless they are those of a role that this process assumes.
+    pub(super) access_key: Option<Arc<Credentials>>,
+    /// Whether they depend on a session that this process cannot renew.
+    pub(super) expires: bool,
     /// Where the credentials come from, for people.
     pub(super) source: String,
     pub(super) ca: Option<PathBuf>,
@@ -115,7 +123,7 @@ impl Settings {
             ca,
             source,
         } = Selection::find(api, context)?;
-        let (credentials, source) = authenticate(source, endpoint.as_deref(), context)?;
+        let (identity, source) = authenticate(source, endpoint.as_deref(), context)?;
         let region = match region {
             // Not quoted: where a file of variables lost its line breaks, the next one is in it, and may be a secret.
             Some(region) => input::region(&region).map_err(|_| {
@@ -123,13 +131,26 @@ impl Settings {
             })?,
             None => default_region.ok_or("no Region is set; pass --region or set AWS_REGION")?,
         };
+        let (ca, expires) = (trusted(api, ca)?, identity.expires());
+        let (credentials, access_key): (Arc<dyn CredentialSource>, _) = match identity {
+            Identity::Key(key) => {
+                let key = Arc::new(key);
+                (key.clone(), Some(key))
+            }
+            Identity::Role(role) => {
+                let sts = Sts::new(endpoint.as_deref(), ca.as_deref(), &region)?;
+                (sts.credentials(*role)?, None)
+            }
+        };
         Ok(Self {
             endpoint,
             region,
             is_region_asked_for: api.region.is_some(),
-            credentials: Arc::new(credentials),
+            credentials,
+            access_key,
+            expires,
             source,
-            ca: trusted(api, ca)?,
+            ca,
             service: Service::KMS,
         })
     }
@@ -173,8 +194,8 @@ fn authenticate(
     source: Source,
     endpoint: Option<&str>,
     context: &Context<'_>,
-) -> Result<(Credentials, String), Failed> {
-    let missing = || no_credentials(endpoint);
+) -> Result<(Identity, String), Failed> {
+    let missing = || no_credentials(endpoint, context);
     match source {
         Source::Environment => {
             if let Ok(Some(login)) = (context.load_login)()
@@ -187,20 +208,23 @@ fn authenticate(
                 ));
             }
             Ok((
-                credentials(context.variable).ok_or_else(missing)?,
+                Identity::Key(credentials(context.variable).ok_or_else(missing)?),
                 "environment".to_owned(),
             ))
         }
+        Source::Token(file) => Ok((
+            Identity::of_workload(&file, context.variable)?,
+            "web identity".to_owned(),
+        )),
         Source::Profile(profile) => {
             let own = profile.endpoint(context.service_id);
-            let other = endpoint.filter(|url| own.as_deref() != Some(url));
             if own.is_some() && endpoint.is_none() {
                 return Err("the endpoint of the profile would be ignored; unset \
                      AWS_IGNORE_CONFIGURED_ENDPOINT_URLS"
                     .into());
             }
             Ok((
-                profile.credentials(other)?,
+                profile.identity(endpoint, context)?,
                 format!("profile {}", profile.name),
             ))
         }
@@ -220,14 +244,17 @@ fn authenticate(
                 ),
                 session_token: Some(login.session_token),
             };
-            Ok((credentials, "login".to_owned()))
+            Ok((Identity::Key(credentials), "login".to_owned()))
         }
         Source::Development(saved) => {
             output::note(&format!(
                 "strongroom: no credentials are set; using those in {DEVELOPMENT}"
             ));
             let credentials = credentials(&|name| saved.get(name).cloned());
-            Ok((credentials.ok_or_else(missing)?, DEVELOPMENT.to_owned()))
+            Ok((
+                Identity::Key(credentials.ok_or_else(missing)?),
+                DEVELOPMENT.to_owned(),
+            ))
         }
         Source::Missing(reason) => Err(reason.unwrap_or_else(missing)),
     }
@@ -242,15 +269,42 @@ fn trusted(api: &Api, bundle: Option<String>) -> Result<Option<PathBuf>, Failed>
     Ok(api.ca.clone().or(bundle))
 }
 
-fn no_credentials(endpoint: Option<&str>) -> Failed {
+/// Names the variables that a pod or pipeline lacks, if this process seems to run in one.
+fn missing_in_workload(endpoint: Option<&str>, context: &Context<'_>) -> Option<String> {
+    let is_set = |name: &&str| (context.variable)(name).is_some();
+    if !WORKLOAD_SIGNS.iter().any(is_set) {
+        return None;
+    }
+    if [ACCESS_KEY_ID, SECRET_ACCESS_KEY].iter().any(is_set) {
+        return Some(format!(
+            "set both {ACCESS_KEY_ID} and {SECRET_ACCESS_KEY}, or neither to use a token"
+        ));
+    }
+    let mut missing = vec![TOKEN_FILE, ROLE_ARN];
+    missing.retain(|name| !is_set(name));
+    missing.extend(endpoint.is_none().then_some("AWS_ENDPOINT_URL"));
+    Some(format!(
+        "to use this workload's identity, set {}",
+        missing.join(" and ")
+    ))
+}
+
+fn no_credentials(endpoint: Option<&str>, context: &Context<'_>) -> Failed {
+    if let Some(remedy) = missing_in_workload(endpoint, context) {
+        return format!("no credentials found: {remedy}").into();
+    }
+    let load = format!(
+        "run `strongroom login`, or load your settings, such as the admin.env of `strongroom setup` ({})",
+        load_command("FILE")
+    );
     // A development server has no TLS by default.
     let is_production = endpoint.is_some_and(|url| url.starts_with("https:"));
     let next = if !is_production && Path::new(DEVELOPMENT).exists() {
         format!("use those of the development server in this folder: . {DEVELOPMENT}")
     } else if is_production {
-        LOAD_ADMINISTRATOR.to_owned()
+        load
     } else {
-        format!("{LOAD_ADMINISTRATOR}, or start a development server: strongroom dev")
+        format!("{load}, or start a development server: strongroom dev")
     };
     format!("no credentials found: set both {ACCESS_KEY_ID} and {SECRET_ACCESS_KEY}\n  {next}")
         .into()

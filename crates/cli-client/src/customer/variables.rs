@@ -9,6 +9,7 @@ use strongroom_base::{FileFault, Secret, input, saved};
 use strongroom_client::Credentials;
 
 use crate::login::Login;
+use crate::settings_file::load_command;
 use crate::{Failed, platform};
 
 /// What `strongroom dev` leaves for shells.
@@ -21,6 +22,9 @@ pub(super) const REGION: [&str; 2] = ["AWS_REGION", "AWS_DEFAULT_REGION"];
 pub(super) const ACCESS_KEY_ID: &str = "AWS_ACCESS_KEY_ID";
 pub(super) const SECRET_ACCESS_KEY: &str = "AWS_SECRET_ACCESS_KEY";
 pub(super) const PROFILE: &str = "AWS_PROFILE";
+pub(super) const TOKEN_FILE: &str = "AWS_WEB_IDENTITY_TOKEN_FILE";
+pub(super) const ROLE_ARN: &str = "AWS_ROLE_ARN";
+pub(super) const ROLE_SESSION_NAME: &str = "AWS_ROLE_SESSION_NAME";
 
 /// The credentials that are set in the environment, if any are.
 pub fn credentials_of_environment() -> Option<Credentials> {
@@ -84,7 +88,8 @@ pub(super) fn left_by_development(path: &Path) -> Result<BTreeMap<String, String
     if !platform::is_write_protected(&file)? {
         let path = path.display();
         return Err(format!(
-            "{path} may have been written by another user; review it, then run `. {path}`"
+            "{path} may have been written by another user; review it, then run `{}`",
+            load_command(&path.to_string())
         )
         .into());
     }

@@ -111,3 +111,37 @@ fn what_development_left_counts_when_nobody_else_could_have_written_it() {
     fs::set_permissions(&path, Permissions::from_mode(0o666)).unwrap();
     assert!(left_by_development(&path).is_err());
 }
+
+#[test]
+fn a_token_is_only_for_a_strongroom_server_that_can_keep_it_secret() {
+    let variable = |name: &str| match name {
+        "AWS_WEB_IDENTITY_TOKEN_FILE" => Some("token".to_owned()),
+        "AWS_ROLE_ARN" => Some("arn:aws:iam::111122223333:role/orders".to_owned()),
+        _ => None,
+    };
+    let only_ours = "only at a Strongroom server";
+    for (endpoint, expected) in [
+        (Some("https://kms.example.com:4599"), "web identity"),
+        (
+            Some("https://kms-1.elb.us-east-1.amazonaws.com"),
+            "web identity",
+        ),
+        (Some("http://127.0.0.1:4599"), "web identity"),
+        (Some("http://kms.example.com"), "must be an https URL"),
+        (Some("https://sts.amazonaws.com"), only_ours),
+        (
+            Some("https://KMS-fips.us-east-1.amazonaws.com.:443/"),
+            only_ours,
+        ),
+        (
+            Some("https://vpce-1.kms.us-east-1.vpce.amazonaws.com"),
+            only_ours,
+        ),
+        (Some("https://ssm.us-east-1.api.aws"), only_ours),
+        (None, "set AWS_ENDPOINT_URL"),
+    ] {
+        let outcome = find(&api(endpoint, Some("us-east-1")), &variable)
+            .map_or_else(|error| error.to_string(), |settings| settings.source);
+        assert!(outcome.contains(expected), "{endpoint:?}: {outcome}");
+    }
+}
