@@ -6,6 +6,7 @@ mod ca;
 mod completions;
 mod decrypt;
 mod encrypt;
+mod env;
 pub mod explain;
 mod key;
 pub mod login;
@@ -123,6 +124,9 @@ pub enum Command {
     VaultToken(vault_token::Arguments),
     /// Print your login for the credential_process of the AWS CLI
     Credentials(login::ProcessArguments),
+    /// Print a settings file as commands for PowerShell
+    #[command(after_help = help::examples(&["strongroom env admin.env | Invoke-Expression"]))]
+    Env(env::Arguments),
     /// Print a shell completion script
     #[command(after_help = help::examples(&["strongroom completions bash > strongroom.bash"]))]
     Completions(completions::Arguments),
@@ -151,6 +155,7 @@ impl Command {
             Self::Report(arguments) => report::run(arguments),
             Self::VaultToken(arguments) => vault_token::run(arguments),
             Self::Credentials(arguments) => login::print_credentials(arguments),
+            Self::Env(arguments) => env::run(arguments),
             Self::Completions(arguments) => completions::run(arguments, program()),
             Self::Man(arguments) => man::run(arguments, program()),
         };

@@ -6,7 +6,7 @@ use clap::Command;
 use clap::builder::Styles;
 
 /// The headings of `strongroom --help`, each with its commands.
-pub const GROUPS: [(&str, &[&str]); 6] = [
+pub const GROUPS: [(&str, &[&str]); 7] = [
     (
         "Use keys and secrets",
         &[
@@ -25,6 +25,7 @@ pub const GROUPS: [(&str, &[&str]); 6] = [
         ],
     ),
     ("Certificates, disks and HSMs", &["ca", "disk", "cloudhsm"]),
+    ("Audit", &["explain", "audit", "report", "usage"]),
     (
         "Run a server",
         &[
@@ -42,11 +43,7 @@ pub const GROUPS: [(&str, &[&str]); 6] = [
             "status",
             "upgrade",
             "account",
-            "explain",
             "domain",
-            "audit",
-            "report",
-            "usage",
         ],
     ),
     (
@@ -64,6 +61,7 @@ pub const GROUPS: [(&str, &[&str]); 6] = [
             "kubernetes",
             "vault-token",
             "credentials",
+            "env",
             "completions",
             "man",
         ],
@@ -104,9 +102,15 @@ fn template(program: &Command) -> String {
     let width = lengths.max().unwrap_or(0);
     let mut text = String::from("{about-with-newline}\n{usage-heading} {usage}\n");
     for (title, names) in GROUPS {
-        text.push_str(&format!("\n{}\n", heading(title)));
-        for name in names {
-            let about = program.find_subcommand(name).and_then(Command::get_about);
+        let mut commands = names
+            .iter()
+            .filter_map(|name| program.find_subcommand(name))
+            .peekable();
+        if commands.peek().is_some() {
+            text.push_str(&format!("\n{}\n", heading(title)));
+        }
+        for command in commands {
+            let (name, about) = (command.get_name(), command.get_about());
             let about = about.map(ToString::to_string).unwrap_or_default();
             text.push_str(&format!("  {literal}{name:width$}{literal:#}  {about}\n"));
         }

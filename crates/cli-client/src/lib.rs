@@ -16,6 +16,7 @@ mod login;
 pub mod name_lookups;
 pub mod package;
 pub mod platform;
+pub mod program;
 pub mod progress;
 mod secrets;
 pub mod settings_file;

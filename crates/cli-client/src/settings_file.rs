@@ -10,7 +10,7 @@ use strongroom_crypto::digest::sha256;
 const OVERRIDES: &str = "AWS_SESSION_TOKEN AWS_PROFILE AWS_IGNORE_CONFIGURED_ENDPOINT_URLS \
     AWS_ENDPOINT_URL_KMS AWS_ENDPOINT_URL_SECRETS_MANAGER AWS_ENDPOINT_URL_SSM";
 /// Node.js ignores the first.
-const CA_VARIABLES: [&str; 2] = ["AWS_CA_BUNDLE", "NODE_EXTRA_CA_CERTS"];
+pub(crate) const CA_VARIABLES: [&str; 2] = ["AWS_CA_BUNDLE", "NODE_EXTRA_CA_CERTS"];
 /// The lines around embedded certificates.
 pub(crate) const CA_START: &str = r#"[ -s "$AWS_CA_BUNDLE" ] || cat > "$AWS_CA_BUNDLE" << 'END'"#;
 pub(crate) const CA_END: &str = "END";
@@ -69,15 +69,20 @@ pub(crate) fn load_command(file: &str) -> String {
     }
 }
 
-/// SDKs trust only a file, so the script writes one. Its name depends on its content.
+/// Returns a name that depends on the content, so that the files of two servers never collide.
+pub(crate) fn ca_file_name(pem: &str) -> String {
+    let digest = hex::encode(&sha256(&[pem.as_bytes()]));
+    format!(".strongroom-ca-{digest:.16}.pem")
+}
+
+/// SDKs trust only a file, so the script writes one.
 fn embed(certificates: &[Vec<u8>]) -> String {
     let pem: String = certificates
         .iter()
         .map(|der| pem::encode("CERTIFICATE", der))
         .collect();
-    let digest = hex::encode(&sha256(&[pem.as_bytes()]));
-    let exports =
-        CA_VARIABLES.map(|name| format!("export {name}=~/.strongroom-ca-{digest:.16}.pem\n"));
+    let file = ca_file_name(&pem);
+    let exports = CA_VARIABLES.map(|name| format!("export {name}=~/{file}\n"));
     format!("{}{CA_START}\n{pem}{CA_END}\n", exports.concat())
 }
 

@@ -1,0 +1,61 @@
+use super::*;
+use crate::settings_file::{Ca, SettingsFile};
+
+fn script(ca: Ca<'_>) -> String {
+    let settings = SettingsFile {
+        endpoint: "https://[::1]:4599",
+        region: "us-east-1",
+        ca,
+        access_key_id: "id",
+        secret_access_key: "it's $x; `y`",
+    };
+    settings.script().expose().clone()
+}
+
+#[test]
+fn written_settings_are_read_back() {
+    let read = parse(&script(Ca::File(Path::new("/a b/ca.pem")))).unwrap();
+    for (name, value) in [
+        ("AWS_PROFILE", None),
+        ("AWS_ENDPOINT_URL_STS", Some("https://[::1]:4599")),
+        ("NODE_EXTRA_CA_CERTS", Some("/a b/ca.pem")),
+        ("AWS_SECRET_ACCESS_KEY", Some("it's $x; `y`")),
+    ] {
+        assert!(
+            read.variables
+                .contains(&(name.to_owned(), value.map(str::to_owned))),
+            "{name}"
+        );
+    }
+    let embedded = script(Ca::Embedded(&[b"der".to_vec()])).replace('\n', "\r\n");
+    let pem = strongroom_aws::pem::encode("CERTIFICATE", b"der");
+    assert_eq!(parse(&embedded).unwrap().embedded_ca, Some(pem));
+}
+
+#[test]
+fn a_line_that_is_not_a_literal_setting_is_refused() {
+    for line in [
+        "export PATH=/tmp",
+        "export AWS_REGION=$REGION",
+        "export AWS_REGION=a;id",
+        "export 'AWS_X;id=a'",
+        "export AWS_REGION='a",
+        "export AWS_REGION",
+        "AWS_REGION=a",
+        CA_START,
+    ] {
+        assert_eq!(
+            parse(&format!("# comment\n{line}\n")).err(),
+            Some(2),
+            "{line}"
+        );
+    }
+}
+
+#[test]
+fn a_value_cannot_end_its_quotes() {
+    assert_eq!(
+        literal("a'$b’\n"),
+        "'a''$b' + [char]8217 + '' + [char]10 + ''"
+    );
+}
