@@ -69,7 +69,7 @@ pub(crate) static SERVICE: Service = Service {
     changes_rights: false,
     // The answers quote IAM policies, which these sessions cannot read through IAM either.
     serves_user_sessions: false,
-    shapes: wire::OPERATIONS.split_at(OPERATIONS.len()).0,
+    shapes: wire::OPERATIONS.split_at(11).0,
     differences: DIFFERENCES,
     limits: LIMITS,
 };
