@@ -20,7 +20,11 @@ def client(caller: Credentials, region: str = "us-east-1", endpoint: str = clien
 
 def check_response(operation_model: Client, response_dict: Json, **_: object) -> None:
     if response_dict["status_code"] == 200:
-        check_shape(operation_model.output_shape, model.read_json(response_dict["body"]))
+        body = model.read_json(response_dict["body"])
+        if operation_model.name == "GetParametersByPath":
+            # Our only addition to the model.
+            assert body.pop("OmittedByDeny", True) is True
+        check_shape(operation_model.output_shape, body)
     else:
         assert response_dict["status_code"] == 400, response_dict["body"]
 

@@ -69,7 +69,7 @@ output "imports" {
   value = {
     "aws_kms_key.main"          = aws_kms_key.main.id
     "aws_ssm_parameter.retyped" = aws_ssm_parameter.retyped.id
-    "aws_ssm_parameter.secure"  = aws_ssm_parameter.secure.id
+    "aws_ssm_parameter.secure"  = aws_ssm_parameter.secure.arn
   }
 }
 
