@@ -8,7 +8,7 @@ use strongroom_aws::shape::{self, Shape};
 use strongroom_base::Secret;
 use strongroom_envelope::{Context, DATA_KEY_BYTES, DataKey, EncryptedDataKey};
 
-use super::{Asked, Customer};
+use super::{Asked, Customer, region_of};
 use crate::Failed;
 use crate::json::{blob, text};
 
@@ -95,7 +95,7 @@ impl Customer {
         let of_kms = data_keys.iter().filter(|one| one.provider_id == PROVIDER);
         let mut refusals = Vec::new();
         for encrypted in of_kms.take(TRIED_MAX) {
-            let named = [String::from_utf8_lossy(&encrypted.provider_info).into_owned()];
+            let named = self.with_replica(&String::from_utf8_lossy(&encrypted.provider_info));
             for key in if keys.is_empty() { &named } else { keys } {
                 match self.try_data_key(encrypted, key, context) {
                     Ok(opened) => return Ok(opened),
@@ -111,6 +111,20 @@ impl Customer {
         // The same for each when the server does not answer.
         refusals.dedup();
         Err(refusals.join("\n").into())
+    }
+
+    /// Returns the keys to try for `arn`. A multi-Region key may have a replica in the selected Region.
+    fn with_replica(&self, arn: &str) -> Vec<String> {
+        let selected = &self.settings.region;
+        let Some(own) = region_of(arn).filter(|own| own != selected && arn.contains(":key/mrk-"))
+        else {
+            return vec![arn.to_owned()];
+        };
+        let replica = arn.replacen(&format!(":kms:{own}:"), &format!(":kms:{selected}:"), 1);
+        match self.settings.is_region_asked_for {
+            true => vec![replica],
+            false => vec![arn.to_owned(), replica],
+        }
     }
 
     fn try_data_key(
