@@ -261,3 +261,49 @@ def test_a_command_under_nohup_survives_a_hangup(me: Workstation) -> None:
         process.send_signal(signal.SIGHUP)
         process.communicate(CONTENT)
     assert me.run("decrypt file -o -") == CONTENT * 2
+
+
+def test_a_stream_that_breaks_off_loses_no_file(me: Workstation) -> None:
+    encrypted(me)
+    for number, source in enumerate(["-", "/dev/stdin"], 1):
+        status, _, notes = me.attempt(f"encrypt {source} -k new -o file --force", CONTENT[:1000])
+        assert status == 0 and f"file.~{number}~" in notes and "reencrypt" in notes
+    me.run("encrypt - -k new -o file --force --no-backup", b"new")
+    contents = [me.run(f"decrypt {file} -o -") for file in sorted(me.folder.iterdir())]
+    assert contents == [b"new", CONTENT, CONTENT[:1000]]
+
+
+def test_a_replica_opens_the_files_of_a_disabled_key(me: Workstation) -> None:
+    kms = me.client("kms")
+    primary = kms.create_key(MultiRegion=True)["KeyMetadata"]["Arn"]
+    replica = kms.replicate_key(KeyId=primary, ReplicaRegion="eu-west-1")["ReplicaKeyMetadata"]["Arn"]
+    me.run(f"encrypt - -k {primary} -o file", b"text")
+    kms.disable_key(KeyId=primary)
+    assert "disabled" in me.refused("decrypt file")
+    assert me.json("decrypt file --region eu-west-1")["keyArn"] == replica
+    assert me.run("decrypt file -o -", AWS_REGION="eu-west-1") == b"text"
+    assert me.json(f"reencrypt file -k {replica} --region eu-west-1")[0]["keyArn"] == replica
+
+
+@pytest.mark.parametrize(
+    ("spec", "length", "options"),
+    [
+        ("RSA_2048", 5000, ""),
+        ("RSA_2048", 5000, "--algorithm RSASSA_PSS_SHA_384"),
+        ("ECC_NIST_EDWARDS25519", 100, ""),
+        *[(f"ECC_NIST_{curve}", 5000, "") for curve in ["P256", "P384", "P521", "EDWARDS25519"]],
+        *[(spec, 5000, "") for spec in ["ECC_SECG_P256K1", "ML_DSA_44", "SM2"]],
+    ],
+)
+def test_a_public_key_verifies_without_a_server(me: Workstation, spec: str, length: int, options: str) -> None:
+    if spec == "SM2":
+        me.environment["AWS_REGION"] = "cn-north-1"
+    sign(me, spec, CONTENT[:length], options)
+    der = me.client("kms", me.environment["AWS_REGION"]).get_public_key(KeyId="alias/k")["PublicKey"]
+    keys = [me.run("key public k"), der, base64.b64encode(der)]
+    me.environment = {}
+    for key in keys:
+        me.write("key", key)
+        assert me.json(f"verify file --public-key key {options}")["valid"]
+    assert "not a valid" in me.refused(f"verify - -s file.sig --public-key key {options}", CONTENT[1:length])
+    assert "expected a public key" in me.refused("verify file --public-key file")

@@ -1,9 +1,10 @@
 //! `strongroom sign` and `verify`: detached signatures of files, in the format of OpenSSL.
 
 mod message;
+mod public_key;
 
 use std::io::{Read, Write};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -13,11 +14,12 @@ use strongroom_client::NotDone;
 
 use crate::customer::{Api, Asked, Customer};
 use crate::files::{self, Files, Input, Readers};
-use crate::json::{self, blob, member, text};
+use crate::json::{self, blob, items, member, text};
 use crate::progress::Progress;
 use crate::table::{printable, size};
 use crate::{Failed, input, output};
 use message::Message;
+use public_key::PublicKey;
 
 const ENDING: &str = ".sig";
 /// KMS API, Verify: the longest Signature, with room for base64.
@@ -27,6 +29,9 @@ const SIGNATURE_BYTES_MAX: usize = 2 * 6144;
 pub struct Sign {
     #[command(flatten)]
     files: Files,
+    /// The ID, ARN or alias of a key for SIGN_VERIFY
+    #[arg(short, long, value_parser = input::key)]
+    key: String,
     #[command(flatten)]
     signer: Signer,
 }
@@ -35,6 +40,12 @@ pub struct Sign {
 pub struct Verify {
     /// The signed file, or - for standard input
     file: PathBuf,
+    /// The ID, ARN or alias of the key
+    #[arg(short, long, value_parser = input::key, required_unless_present = "public_key")]
+    key: Option<String>,
+    /// Verify without a server, with this output of `strongroom key public`
+    #[arg(long, value_name = "FILE", conflicts_with = "key")]
+    public_key: Option<PathBuf>,
     /// The file with the signature; defaults to FILE.sig
     #[arg(short, long, value_name = "FILE")]
     signature: Option<PathBuf>,
@@ -47,9 +58,6 @@ pub struct Verify {
 
 #[derive(clap::Args)]
 struct Signer {
-    /// The ID, ARN or alias of a key for SIGN_VERIFY
-    #[arg(short, long, value_parser = input::key)]
-    key: String,
     /// The signing algorithm, such as RSASSA_PSS_SHA_256
     ///
     /// An RSA key defaults to RSASSA_PKCS1_V1_5_SHA_256. An Ed25519 key defaults to ED25519_SHA_512
@@ -62,12 +70,15 @@ struct Signer {
 
 /// A file that was read for a key.
 struct Prepared {
-    key_arn: String,
+    /// The ARN of the key, or its file.
+    key: String,
+    /// The member of the JSON output that has `key`.
+    key_member: &'static str,
     message: Message,
     bytes: u64,
 }
 
-pub(crate) fn sign(Sign { files, signer }: &Sign) -> Result<(), Failed> {
+pub(crate) fn sign(Sign { files, key, signer }: &Sign) -> Result<(), Failed> {
     let input = files.open()?;
     let target = files.target(|file| files::with_ending(file, ENDING))?;
     match &target {
@@ -83,11 +94,11 @@ pub(crate) fn sign(Sign { files, signer }: &Sign) -> Result<(), Failed> {
         }
         _ => {}
     }
-    let mut customer = signer.api.open_for(&signer.key)?;
+    let mut customer = signer.api.open_for(key)?;
     let mut out = files.make(target.as_deref(), Readers::Usual, customer.runtime())?;
-    let prepared = signer.prepare(&mut customer, input)?;
+    let prepared = signer.prepare(&mut customer, key, input)?;
     files.check_not_emptied(prepared.bytes, target.as_deref())?;
-    let signed = customer.call(&Asked::about("Sign", &signer.key), &prepared.request(None))?;
+    let signed = customer.call(&Asked::about("Sign", key), &prepared.request(None))?;
     out.write_all(&blob(&signed, "Signature")?)?;
     out.finish()?;
     let name = target
@@ -103,12 +114,10 @@ pub(crate) fn sign(Sign { files, signer }: &Sign) -> Result<(), Failed> {
 pub(crate) fn verify(arguments: &Verify) -> Result<(), Failed> {
     let (signer, input) = (&arguments.signer, files::open(&arguments.file)?);
     let signature = read_signature(arguments)?;
-    let mut customer = signer.api.open_for(&signer.key)?;
-    let prepared = signer.prepare(&mut customer, input)?;
-    let is_valid = match customer.try_call("Verify", &prepared.request(Some(&signature))) {
-        Ok(response) => member(&response, "SignatureValid") == true,
-        Err(NotDone::Refused { code, .. }) if code == "KMSInvalidSignatureException" => false,
-        Err(error) => return Err(customer.explained(&error, &Asked::about("Verify", &signer.key))),
+    let (prepared, is_valid) = match (&arguments.key, &arguments.public_key) {
+        (Some(key), _) => signer.verify_at_server(key, input, &signature)?,
+        (None, Some(file)) => signer.verify_locally(file, input, &signature)?,
+        (None, None) => return Err("pass --key or --public-key".into()),
     };
     if arguments.json {
         json::print(&prepared.json("valid", is_valid.into()))?;
@@ -118,13 +127,13 @@ pub(crate) fn verify(arguments: &Verify) -> Result<(), Failed> {
     match is_valid {
         true => Ok(()),
         false if signer.algorithm.is_none() && prepared.message.algorithm == message::ED25519_PH => Err(format!(
-            "this is not a valid {}\n  KMS verifies plain Ed25519 only for 1 to 4096 bytes; for such a \
+            "this is not a valid {}\n  this command verifies plain Ed25519 only for 1 to 4096 bytes; for such a \
              signature, use OpenSSL with `strongroom key public`",
             prepared.text()
         ).into()),
         false => Err(format!(
             "this is not a valid {}\n  the file or the signature has changed, or it \
-             needs another --key or --algorithm",
+             needs another key or --algorithm",
             prepared.text()
         )
         .into()),
@@ -159,17 +168,64 @@ fn read_signature(
 }
 
 impl Signer {
-    fn prepare(&self, customer: &mut Customer, input: Input) -> Result<Prepared, Failed> {
-        let key = customer.call(
-            &Asked::about("GetPublicKey", &self.key),
-            &json!({ "KeyId": self.key }),
-        )?;
+    fn verify_at_server(
+        &self,
+        key: &str,
+        input: Input,
+        signature: &[u8],
+    ) -> Result<(Prepared, bool), Failed> {
+        let mut customer = self.api.open_for(key)?;
+        let prepared = self.prepare(&mut customer, key, input)?;
+        let is_valid = match customer.try_call("Verify", &prepared.request(Some(signature))) {
+            Ok(response) => member(&response, "SignatureValid") == true,
+            Err(NotDone::Refused { code, .. }) if code == "KMSInvalidSignatureException" => false,
+            Err(error) => return Err(customer.explained(&error, &Asked::about("Verify", key))),
+        };
+        Ok((prepared, is_valid))
+    }
+
+    fn verify_locally(
+        &self,
+        file: &Path,
+        input: Input,
+        signature: &[u8],
+    ) -> Result<(Prepared, bool), Failed> {
+        let key = PublicKey::read(file)?;
+        let algorithm = self.algorithm.as_deref().map(input::constant);
+        let mut input = Progress::of(input, &Env::system());
+        let prepared = Prepared {
+            key: file.display().to_string(),
+            key_member: "publicKey",
+            message: key.message(algorithm.as_deref(), &mut input)?,
+            bytes: Progress::bytes(&input),
+        };
+        let is_valid = key.accepts(&prepared.message, signature);
+        Ok((prepared, is_valid))
+    }
+
+    fn prepare(
+        &self,
+        customer: &mut Customer,
+        key: &str,
+        input: Input,
+    ) -> Result<Prepared, Failed> {
+        let key = customer.call(&Asked::about("GetPublicKey", key), &json!({ "KeyId": key }))?;
+        let offered: Vec<_> = items(&key, "SigningAlgorithms")
+            .iter()
+            .filter_map(Value::as_str)
+            .collect();
         let algorithm = self.algorithm.as_deref().map(input::constant);
         let mut input = Progress::of(input, &Env::system());
         Ok(Prepared {
             // An alias may move to another key while the file is read.
-            key_arn: text(&key, "KeyId").to_owned(),
-            message: Message::read(&key, algorithm.as_deref(), &mut input)?,
+            key: text(&key, "KeyId").to_owned(),
+            key_member: "keyArn",
+            message: Message::read(
+                &blob(&key, "PublicKey")?,
+                &offered,
+                algorithm.as_deref(),
+                &mut input,
+            )?,
             bytes: Progress::bytes(&input),
         })
     }
@@ -178,7 +234,7 @@ impl Signer {
 impl Prepared {
     fn request(&self, signature: Option<&[u8]>) -> Value {
         json!({
-            "KeyId": self.key_arn,
+            "KeyId": self.key,
             "SigningAlgorithm": self.message.algorithm,
             "MessageType": self.message.kind,
             "Message": STANDARD.encode(&self.message.bytes),
@@ -191,7 +247,7 @@ impl Prepared {
             "{} signature of {} by {}",
             self.message.algorithm,
             size(self.bytes),
-            self.key_arn
+            self.key
         ))
     }
 
@@ -199,7 +255,7 @@ impl Prepared {
         json!({
             name: result,
             "bytes": self.bytes,
-            "keyArn": self.key_arn,
+            self.key_member: self.key,
             "signingAlgorithm": self.message.algorithm,
         })
     }

@@ -3,19 +3,17 @@
 
 use std::io::{self, Read};
 
-use serde_json::Value;
 use strongroom_crypto::der::subject_public_key;
 use strongroom_crypto::hash::{Hash, Hasher};
 use strongroom_crypto::signature::MlDsaHasher;
 use strongroom_crypto::sm2::{Sm2Hasher, Sm2PublicKey};
 
 use crate::Failed;
-use crate::json::{blob, items};
 
 /// KMS API, Sign: the longest Message.
 const RAW_BYTES_MAX: usize = 4096;
 const PIECE_BYTES: u64 = 256 << 10;
-const ED25519: &str = "ED25519_SHA_512";
+pub(super) const ED25519: &str = "ED25519_SHA_512";
 pub(super) const ED25519_PH: &str = "ED25519_PH_SHA_512";
 /// What OpenSSL verifies without options. The other key specs have one algorithm.
 const PREFERRED: [&str; 2] = ["RSASSA_PKCS1_V1_5_SHA_256", ED25519];
@@ -29,13 +27,14 @@ pub(super) struct Message {
 }
 
 impl Message {
-    /// Reads all of `input`. `key` is the output of GetPublicKey.
+    /// Reads all of `input` for the public key `spki`, which has the algorithms `offered`.
     pub(super) fn read(
-        key: &Value,
+        spki: &[u8],
+        offered: &[&str],
         requested: Option<&str>,
         input: &mut impl Read,
     ) -> Result<Self, Failed> {
-        let mut algorithm = choose(key, requested)?;
+        let mut algorithm = choose(offered, requested)?;
         let mut start = Vec::new();
         input
             .take(RAW_BYTES_MAX as u64 + 1)
@@ -49,20 +48,20 @@ impl Message {
             }
             algorithm = ED25519_PH;
         }
-        let (input, spki) = (start.as_slice().chain(input), blob(key, "PublicKey")?);
+        let input = start.as_slice().chain(input);
         let (kind, bytes) = match algorithm {
             ED25519 => ("RAW", start),
             // With DIGEST, KMS would hash the digest again.
             ED25519_PH => ("PRE_HASH", digest(Hash::Sha512, input)?),
             "ML_DSA_SHAKE_256" => {
                 let mut hasher =
-                    MlDsaHasher::new(subject_public_key(&spki).map_err(|_| INVALID_KEY)?);
+                    MlDsaHasher::new(subject_public_key(spki).map_err(|_| INVALID_KEY)?);
                 for_each_piece(input, |piece| hasher.update(piece))?;
                 ("EXTERNAL_MU", hasher.finish().to_vec())
             }
             "SM2DSA" => {
                 let mut hasher =
-                    Sm2Hasher::new(&Sm2PublicKey::from_spki(&spki).map_err(|_| INVALID_KEY)?);
+                    Sm2Hasher::new(&Sm2PublicKey::from_spki(spki).map_err(|_| INVALID_KEY)?);
                 for_each_piece(input, |piece| hasher.update(piece))?;
                 ("DIGEST", hasher.finish().to_vec())
             }
@@ -79,11 +78,7 @@ impl Message {
     }
 }
 
-fn choose<'a>(key: &'a Value, requested: Option<&'a str>) -> Result<&'a str, Failed> {
-    let offered: Vec<&str> = items(key, "SigningAlgorithms")
-        .iter()
-        .filter_map(Value::as_str)
-        .collect();
+fn choose<'a>(offered: &[&'a str], requested: Option<&'a str>) -> Result<&'a str, Failed> {
     let first = offered
         .first()
         .ok_or("the key cannot sign; it needs the usage SIGN_VERIFY")?;
