@@ -59,7 +59,13 @@ const PAGES_MAX: usize = 10_000;
 const MARKERS: [&str; 2] = ["NextMarker", "Marker"];
 /// The member that proves the result of an operation. Without it, a command would print nothing and
 /// succeed against any web server.
-const RESULTS: [(&str, &str); 10] = [
+const RESULTS: [(&str, &str); 16] = [
+    ("DescribeParameters", "Parameters"),
+    ("GetParameter", "Parameter"),
+    ("GetParametersByPath", "Parameters"),
+    ("PutParameter", "Version"),
+    ("ListSecretVersionIds", "Versions"),
+    ("UpdateSecretVersionStage", "ARN"),
     ("CreateSecret", "VersionId"),
     ("DeleteSecret", "ARN"),
     ("ListSecrets", "SecretList"),

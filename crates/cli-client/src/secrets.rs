@@ -4,7 +4,14 @@
 pub(crate) mod dotenv;
 pub(crate) mod environment;
 pub(crate) mod fields;
+pub(crate) mod formats;
 pub(crate) mod parameters;
+pub(crate) mod protected;
+pub(crate) mod references;
+pub(crate) mod replacement;
+pub(crate) mod transfer;
+
+use std::collections::BTreeSet;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -22,7 +29,9 @@ pub(crate) const NAME_RULE: &str =
     "the name of a secret has up to 512 letters, digits and the characters /_+=.@-";
 /// Holds the number of a deleted version. It is not a JSON object, so the Vault port refuses it.
 pub(crate) const PLACEHOLDER: &str = "This version was deleted before the import.";
-const TOKENS: [&str; 2] = ["NextToken"; 2];
+pub(crate) const CURRENT: &str = "AWSCURRENT";
+pub(crate) const PREVIOUS: &str = "AWSPREVIOUS";
+pub(crate) const TOKENS: [&str; 2] = ["NextToken"; 2];
 
 /// The value of one version.
 pub(crate) enum Content {
@@ -91,6 +100,14 @@ impl Content {
         )
     }
 
+    /// Returns the names of the fields that `other` lacks.
+    pub(crate) fn fields_missing_in(&self, other: &Self) -> Vec<String> {
+        let [own, kept] = [self, other].map(|content| {
+            BTreeSet::from_iter(content.fields().into_iter().flatten().map(|(name, _)| name))
+        });
+        own.difference(&kept).cloned().collect()
+    }
+
     /// Returns one member of the secret `name`.
     pub(crate) fn field(&self, name: &str, field: &str) -> Result<Self, Failed> {
         let fields = self
@@ -109,6 +126,17 @@ impl Secrets {
         &mut self,
         operation: &str,
         name: &str,
+        input: Value,
+    ) -> Result<Option<Value>, Failed> {
+        self.call_unless("ResourceNotFoundException", operation, name, input)
+    }
+
+    /// Calls an operation on the secret `name`. Returns `None` for the error `expected`.
+    fn call_unless(
+        &mut self,
+        expected: &str,
+        operation: &str,
+        name: &str,
         mut input: Value,
     ) -> Result<Option<Value>, Failed> {
         if let Some(members) = input.as_object_mut() {
@@ -122,7 +150,7 @@ impl Secrets {
         self.0.go_to_own_region(name)?;
         match self.0.try_call(operation, &input) {
             Ok(output) => Ok(Some(output)),
-            Err(NotDone::Refused { code, .. }) if code == "ResourceNotFoundException" => Ok(None),
+            Err(NotDone::Refused { code, .. }) if code == expected => Ok(None),
             Err(error) => Err(format!(
                 "{}: {}",
                 printable(name),

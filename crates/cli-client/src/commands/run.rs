@@ -1,12 +1,14 @@
 //! `strongroom run`. The program replaces this process, so it keeps the process ID and receives
 //! signals directly. Windows cannot do that, so this process waits for it there.
 
+mod inherited;
+
 use std::ffi::OsString;
 use std::io::ErrorKind;
 use std::process::{Command, ExitCode};
 
 use crate::customer::Api;
-use crate::secrets::environment::{Environment, is_variable};
+use crate::secrets::environment::{Environment, Naming, is_variable};
 use crate::secrets::{self, Secrets, parameters};
 use crate::{Failed, input, output, platform};
 
@@ -27,14 +29,16 @@ pub struct Arguments {
     #[arg(long, value_parser = secrets::prefix)]
     prefix: Vec<String>,
     /// Pass each parameter below this path, named by the rest of its name; may be repeated
-    ///
-    /// Below /app, /app/port sets port. A name that is no valid variable is converted:
-    /// /app/db/api-key sets DB_API_KEY.
     #[arg(long, value_name = "PATH", value_parser = input::identifier)]
     parameter_path: Vec<String>,
-    /// Let a secret or parameter set this variable, although it can control the program; may be repeated
-    #[arg(long, value_name = "VARIABLE")]
-    allow: Vec<String>,
+    /// Start the program even if a policy denies some parameters below a path
+    #[arg(long, requires = "parameter_path")]
+    allow_partial: bool,
+    /// Do not pass on your AWS credentials, profile, endpoints, Region and CA
+    #[arg(long)]
+    clean_env: bool,
+    #[command(flatten)]
+    naming: Naming,
     #[command(flatten)]
     api: Api,
     /// The program and its arguments
@@ -67,19 +71,35 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
 
 fn prepare(arguments: &Arguments) -> Result<Command, Failed> {
     platform::hide_memory()?;
-    let mut environment = Environment::new(&arguments.allow);
+    let mut environment = Environment::new(&arguments.naming);
     if !arguments.secret.is_empty() || !arguments.prefix.is_empty() {
         add_secrets(arguments, &mut environment)?;
     }
     for path in &arguments.parameter_path {
-        let values = parameters::get_all(&mut arguments.api.open_parameters()?, path)?;
-        environment.add_all(path, &values)?;
+        let found = parameters::get_all(&mut arguments.api.open_parameters()?, path)?;
+        if found.is_partial && !arguments.allow_partial {
+            return Err(format!(
+                "a policy denies you some parameters below {path}\n  \
+                 to start the program without them, pass --allow-partial"
+            )
+            .into());
+        }
+        environment.add_all(path, &found.values);
     }
+    let variables = environment.finish()?;
     let (program, words) = arguments.program.split_first().ok_or("name a program")?;
     let mut command = platform::command(program);
     command.args(words);
-    for (name, value) in &environment.variables {
-        if std::env::var_os(name).is_some() {
+    let mut removed = Vec::new();
+    match arguments.clean_env {
+        true => removed.extend(inherited::settings()),
+        false => inherited::warn_of_mixed_credentials(&variables),
+    }
+    for name in &removed {
+        command.env_remove(name);
+    }
+    for (name, value) in &variables {
+        if std::env::var_os(name).is_some() && !removed.contains(name) {
             output::note(&format!(
                 "strongroom: a secret replaces the variable {name}"
             ));
@@ -96,7 +116,7 @@ fn add_secrets(arguments: &Arguments, environment: &mut Environment<'_>) -> Resu
         let values = secrets.get_all(prefix, |name| {
             Err(format!("{name} has no value; store one, or delete the secret").into())
         })?;
-        environment.add_all(prefix, &values)?;
+        environment.add_all(prefix, &values);
     }
     // Two fields of a secret, such as a user and a password, must come from the same version.
     let mut references: Vec<_> = arguments.secret.iter().collect();
@@ -115,7 +135,7 @@ fn add_secrets(arguments: &Arguments, environment: &mut Environment<'_>) -> Resu
                 (Some(variable), Some(field)) => {
                     environment.set(name, variable, &content.field(name, field)?)
                 }
-            }?;
+            }
         }
     }
     Ok(())

@@ -1,10 +1,13 @@
-//! `strongroom secret`. A value is never an argument, because other users can read those.
+//! `strongroom secret`.
 
+mod edit;
+mod editor;
 mod export;
 mod import;
+mod put;
+mod versions;
 
-use std::io::{self, IsTerminal, Write};
-use std::path::{Path, PathBuf};
+use std::io::Write;
 
 use serde_json::{Value, json};
 use strongroom_audit::cloudtrail::without_controls;
@@ -14,9 +17,9 @@ use crate::confirmation::Confirmation;
 use crate::customer::Api;
 use crate::export::Destination;
 use crate::json::{self, member, text};
-use crate::secrets::{self, Content, NAME_RULE, Secrets, VALUE_BYTES_MAX, check_key, with_version};
-use crate::table::{printable, size, table};
-use crate::{Failed, files, help, input, output, platform, terminal};
+use crate::secrets::{Content, Secrets, transfer};
+use crate::table::{printable, table};
+use crate::{Failed, help, input, output, platform};
 
 const DELETION: Confirmation = Confirmation {
     warning: "No program can read a deleted secret. After the recovery window, all its versions are lost.",
@@ -36,7 +39,16 @@ enum Action {
     /// Print the value of a secret
     Get(Get),
     /// Create a secret or give it a new value, from a prompt, a file or standard input
-    Put(Put),
+    Put(put::Arguments),
+    /// Change a secret in the editor that VISUAL or EDITOR names
+    ///
+    /// The editor gets a file in a private folder, which is removed afterwards. On Linux, the folder
+    /// is in memory.
+    Edit(Target),
+    /// List the versions of a secret, newest first, without their values
+    Versions(Target),
+    /// Make the previous version, or another one, the current version
+    Rollback(versions::Rollback),
     /// List the secrets of a Region, without their values
     List {
         /// List only the secrets whose names start with this text
@@ -101,18 +113,6 @@ struct Get {
 }
 
 #[derive(clap::Args)]
-struct Put {
-    /// Store the exact content of this file; defaults to standard input, or a prompt
-    #[arg(short, long, value_name = "FILE")]
-    file: Option<PathBuf>,
-    /// The KMS key of a new secret; defaults to aws/secretsmanager
-    #[arg(short, long, value_parser = input::key)]
-    key: Option<String>,
-    #[command(flatten)]
-    target: Target,
-}
-
-#[derive(clap::Args)]
 struct Delete {
     /// The recovery window, from 7 to 30 days
     #[arg(long, default_value_t = 30, value_parser = clap::value_parser!(u8).range(7..=30))]
@@ -128,7 +128,10 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     platform::forbid_dumps()?;
     match &arguments.action {
         Action::Get(arguments) => get(arguments),
-        Action::Put(arguments) => put(arguments),
+        Action::Put(arguments) => put::run(arguments),
+        Action::Edit(target) => edit::run(target),
+        Action::Versions(target) => versions::list(target),
+        Action::Rollback(arguments) => versions::roll_back(arguments),
         Action::List { prefix, api, json } => {
             let found =
                 Secrets(api.open_secrets("")?).list(prefix.as_deref().unwrap_or_default())?;
@@ -187,73 +190,10 @@ fn get(arguments: &Get) -> Result<(), Failed> {
     }
     if target.json {
         writeln!(out, "{}", without_controls(format!("{response:#}")))?;
-    } else if destination.path().is_none() && files::is_output_seen() {
-        let text = content
-            .text()
-            .ok_or("the value is binary\n  name a file: --output FILE")?;
-        out.write_text(&format!("{}\n", text.strip_suffix('\n').unwrap_or(text)))?;
     } else {
-        out.write_all(content.bytes())?;
+        transfer::write_value(&mut out, destination, &content)?;
     }
     out.finish()
-}
-
-fn put(Put { file, key, target }: &Put) -> Result<(), Failed> {
-    let (name, key) = (&target.name, key.as_deref());
-    let is_arn = name.starts_with("arn:");
-    if !is_arn && !secrets::is_valid_name(name) {
-        return Err(NAME_RULE.into());
-    }
-    let mut secrets = target.open()?;
-    if key.is_some()
-        && let Some(described) = secrets.find("DescribeSecret", name, json!({}))?
-    {
-        check_key(&described, key)?;
-    }
-    let content = read_value(file.as_deref().filter(|file| !files::is_standard(file)))?;
-    let (response, outcome) = match secrets.find(
-        "PutSecretValue",
-        name,
-        with_version(json!({}), None, &content),
-    )? {
-        Some(response) => (response, "stored a new version"),
-        None if is_arn => return Err("no secret has this ARN; to create one, pass a name".into()),
-        None => {
-            let input = with_version(json!({ "KmsKeyId": key }), None, &content);
-            (
-                secrets.call("CreateSecret", name, input)?,
-                "created the secret",
-            )
-        }
-    };
-    let ending = match content.text().and_then(|text| text.strip_suffix('\n')) {
-        Some(line) if !line.contains('\n') => ", including a final line break",
-        _ => "",
-    };
-    target.report(
-        &response,
-        &format!(
-            "{outcome} with {}{ending}",
-            size(content.bytes().len() as u64)
-        ),
-    )
-}
-
-fn read_value(file: Option<&Path>) -> Result<Content, Failed> {
-    let content = match file {
-        Some(file) => Content::of_bytes(files::read_secret(file, "--file", VALUE_BYTES_MAX)?),
-        None if io::stdin().is_terminal() => Content::Text(terminal::whole_line("Value")?),
-        None => Content::of_bytes(files::read_secret(
-            Path::new("-"),
-            "standard input",
-            VALUE_BYTES_MAX,
-        )?),
-    };
-    match content.bytes() {
-        // `echo "$UNSET"` writes a line break.
-        b"" | b"\n" | b"\r\n" => Err("the value is empty; nothing was changed".into()),
-        _ => Ok(content),
-    }
 }
 
 fn delete(Delete { days, yes, target }: &Delete) -> Result<(), Failed> {

@@ -1,4 +1,4 @@
-//! Reads and writes `.env` files. Unlike dotenv libraries, it never expands `$`, which would change
+//! Reads `.env` files. Unlike dotenv libraries, it does not expand `$`, which would change
 //! passwords, and its errors quote nothing.
 
 use strongroom_base::Secret;
@@ -14,7 +14,12 @@ pub(crate) struct Entry {
     pub(crate) value: Secret<String>,
     /// The position of the entry in the text.
     pub(crate) offset: usize,
+    /// The position in the value of each `$` that is neither escaped nor in single quotes.
+    pub(super) dollars: Vec<usize>,
 }
+
+/// A value, and its [`Entry::dollars`].
+type Value = (String, Vec<usize>);
 
 /// Returns the entries, or the position of the first invalid one and the reason.
 pub(crate) fn parse(text: &str) -> Result<Vec<Entry>, (usize, &'static str)> {
@@ -26,21 +31,17 @@ pub(crate) fn parse(text: &str) -> Result<Vec<Entry>, (usize, &'static str)> {
             take_line(&mut rest).map_err(fault)?;
         } else {
             let name = take_name(&mut rest).map_err(fault)?.to_owned();
-            let value = Secret::new(take_value(&mut rest).map_err(fault)?);
+            let (value, dollars) = take_value(&mut rest).map_err(fault)?;
             entries.push(Entry {
                 name,
-                value,
+                value: Secret::new(value),
                 offset,
+                dollars,
             });
         }
         rest = rest.trim_start();
     }
     Ok(entries)
-}
-
-/// Returns an assignment that both [`parse`] and a POSIX shell read as exactly `value`.
-pub(crate) fn assignment(name: &str, value: &str) -> String {
-    format!("{name}='{}'\n", value.replace('\'', r"'\''"))
 }
 
 fn take_name<'a>(rest: &mut &'a str) -> Result<&'a str, &'static str> {
@@ -62,7 +63,7 @@ fn take_name<'a>(rest: &mut &'a str) -> Result<&'a str, &'static str> {
     Ok(name)
 }
 
-fn take_value(rest: &mut &str) -> Result<String, &'static str> {
+fn take_value(rest: &mut &str) -> Result<Value, &'static str> {
     let start = rest.trim_start_matches(BLANKS);
     if !start.starts_with(QUOTES) {
         let line = take_line(rest)?;
@@ -71,7 +72,8 @@ fn take_value(rest: &mut &str) -> Result<String, &'static str> {
             return Err("a # follows an open quote; put the whole value in single quotes");
         }
         check_unquoted(value, rest.lines().nth(1).unwrap_or_default().trim())?;
-        return Ok(value.to_owned());
+        let dollars = value.match_indices('$').map(|(at, _)| at);
+        return Ok((value.to_owned(), dollars.collect()));
     }
     *rest = start;
     let value = take_quoted(rest)?;
@@ -111,8 +113,8 @@ fn check_unquoted(value: &str, next_line: &str) -> Result<(), &'static str> {
     Ok(())
 }
 
-fn take_quoted(rest: &mut &str) -> Result<String, &'static str> {
-    let mut value = String::new();
+fn take_quoted(rest: &mut &str) -> Result<Value, &'static str> {
+    let (mut value, mut dollars) = (String::new(), Vec::new());
     if let Some(inside) = rest.strip_prefix('"') {
         let mut characters = inside.chars();
         loop {
@@ -129,11 +131,15 @@ fn take_quoted(rest: &mut &str) -> Result<String, &'static str> {
                         );
                     }
                 },
+                '$' => {
+                    dollars.push(value.len());
+                    value.push('$');
+                }
                 character => value.push(character),
             }
         }
         *rest = characters.as_str();
-        return Ok(value);
+        return Ok((value, dollars));
     }
     while let Some(inside) = rest.strip_prefix('\'') {
         let (part, after) = inside.split_once('\'').ok_or(UNCLOSED)?;
@@ -148,7 +154,7 @@ fn take_quoted(rest: &mut &str) -> Result<String, &'static str> {
             None => break,
         }
     }
-    Ok(value)
+    Ok((value, dollars))
 }
 
 /// Takes the text before the next line break.

@@ -36,6 +36,30 @@ pub(crate) fn find<'a>(text: &'a str, name: &str) -> Option<&'a str> {
     )
 }
 
+/// Returns the object `text` with the string `value` in the member `name`. All else stays as written.
+pub(crate) fn set(text: &str, name: &str, value: &str) -> Option<String> {
+    let (fields, value) = (split(text).ok()?, Value::from(value).to_string());
+    let mut changed = text.to_owned();
+    for field in fields.iter().rev().filter(|field| field.name == name) {
+        changed.replace_range(field.offset..field.offset + field.json.len(), &value);
+    }
+    if fields.iter().all(|field| field.name != name) {
+        let (end, comma) = match fields.last() {
+            Some(last) => (last.offset + last.json.len(), ","),
+            None => (text.rfind('}')?, ""),
+        };
+        changed.insert_str(end, &format!("{comma}{}:{value}", Value::from(name)));
+    }
+    Some(changed)
+}
+
+/// Returns the object `text` with each member on its own line.
+pub(crate) fn indent(text: &str) -> Option<String> {
+    let line = |field: Field<'_>| format!("  {}: {}", Value::from(field.name), field.json);
+    let lines: Vec<_> = split(text).ok()?.into_iter().map(line).collect();
+    Some(format!("{{\n{}\n}}", lines.join(",\n")))
+}
+
 fn split_valid(text: &str) -> Option<Vec<Field<'_>>> {
     let mut rest = text.trim_start().strip_prefix('{')?.trim_start();
     let mut fields = Vec::new();

@@ -1,7 +1,8 @@
 use proptest::proptest;
 
-use super::environment::Environment;
-use super::{Content, dotenv, fields};
+use super::environment::{Environment, Naming};
+use super::formats::Format;
+use super::{Content, dotenv, fields, references};
 use crate::documents::Lines;
 
 fn check(text: &str, value: &str) {
@@ -14,11 +15,13 @@ fn check(text: &str, value: &str) {
 }
 
 fn variables(name: &str, value: &str, allowed: &[String]) -> Option<Vec<String>> {
-    let mut environment = Environment::new(allowed);
-    environment
-        .add_secret(name, &Content::of_text(value))
-        .ok()?;
-    Some(environment.variables.into_keys().collect())
+    let naming = Naming {
+        allow: allowed.to_vec(),
+        ..Naming::default()
+    };
+    let mut environment = Environment::new(&naming);
+    environment.add_secret(name, &Content::of_text(value));
+    Some(environment.finish().ok()?.into_keys().collect())
 }
 
 #[test]
@@ -99,6 +102,12 @@ fn a_secret_sets_a_protected_variable_only_with_consent() {
         "NODE_OPTIONS",
         "PYTHONPATH",
         "https_proxy",
+        "GIT_SSH_COMMAND",
+        "GIT_CONFIG_KEY_0",
+        "GIT_DIR",
+        "JAVA_TOOL_OPTIONS",
+        "_JAVA_OPTIONS",
+        "XDG_CONFIG_HOME",
     ] {
         let object = format!(r#"{{"{name}": "x"}}"#);
         assert_eq!(variables("app", &object, &[]), None, "{name}");
@@ -120,10 +129,74 @@ fn a_secret_sets_a_protected_variable_only_with_consent() {
     assert_eq!(variables("shop/api-key", "x", &[]).unwrap(), ["API_KEY"]);
 }
 
+#[test]
+fn ordinary_variables_need_no_consent() {
+    let names = "GIT_SHA GIT_BRANCH GIT_SSH_KEY LANG LC_ALL UID PYTHONUNBUFFERED JAVA_VERSION \
+                 DB_OPTIONS HSTS_PRELOAD LD_SDK_KEY DOTNET_ENVIRONMENT MALLOC_ARENA_MAX";
+    for name in names.split(' ') {
+        assert_eq!(variables(name, "1", &[]), Some(vec![name.to_owned()]));
+    }
+}
+
+#[test]
+fn references_are_found_and_expanded_alike() {
+    for (written, is_found, expected) in [
+        ("x${A}y$A/$a", true, Some("x$a!y$a!/é")),
+        (r#""\$A é\n$a""#, true, Some("$A é\né")),
+        ("${E:-d-1}${U:-}${a:-d}${E}", true, Some("d-1é")),
+        ("'${A}'", false, Some("${A}")),
+        ("pa$$A$word$1$", false, Some("pa$$A$word$1$")),
+        ("$HOME", true, None),
+        ("${B}", true, None),
+        ("$later", true, None),
+        ("${A", true, None),
+        ("${A:?}", true, None),
+        ("${U:-${A}}", true, None),
+        ("$(id)", true, None),
+    ] {
+        let mut entries =
+            dotenv::parse(&format!("a=é\nA='$a!'\nE=\nB={written}\nlater=1")).unwrap();
+        assert_eq!(
+            references::find(&entries).len(),
+            usize::from(is_found),
+            "{written}"
+        );
+        let expanded = references::expand(&mut entries)
+            .ok()
+            .map(|()| entries[3].value.expose().as_str());
+        assert_eq!(expanded, expected, "{written}");
+    }
+    let doubling = "A=x\n".to_owned() + &"A=$A$A\n".repeat(64);
+    assert!(references::expand(&mut dotenv::parse(&doubling).unwrap()).is_err());
+}
+
+#[test]
+fn setting_a_field_changes_nothing_else() {
+    for (object, expected) in [
+        ("{ }", Some(r#"{ "a":"\""}"#)),
+        (r#"{"n": 1.10 }"#, Some(r#"{"n": 1.10,"a":"\"" }"#)),
+        (
+            r#"{"a":1,"b":{"a":2},"a":[]}"#,
+            Some(r#"{"a":"\"","b":{"a":2},"a":"\""}"#),
+        ),
+        ("[]", None),
+    ] {
+        assert_eq!(fields::set(object, "a", "\"").as_deref(), expected);
+    }
+}
+
 proptest! {
     #[test]
+    fn expansion_changes_only_values_with_references(value in "[Aaé${}(:-]{0,12}") {
+        let mut entries = dotenv::parse(&format!("A=1\nB={value}")).unwrap();
+        let is_plain = references::find(&entries).is_empty();
+        let is_kept = references::expand(&mut entries).is_ok() && *entries[1].value.expose() == value;
+        assert_eq!(is_kept, is_plain);
+    }
+
+    #[test]
     fn an_exported_value_is_read_back(value in "[a'\"\\\\$#= é\t\r\n]{0,20}") {
-        check(&dotenv::assignment("A", &value), &value);
+        check(&Format::Shell.line("A", &value).unwrap(), &value);
     }
 
     #[test]

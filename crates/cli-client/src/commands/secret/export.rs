@@ -7,8 +7,9 @@ use strongroom_audit::cloudtrail::without_controls;
 
 use crate::customer::Api;
 use crate::export::Destination;
-use crate::secrets::environment::Environment;
-use crate::secrets::{self, Content, Secrets, dotenv};
+use crate::secrets::environment::{Environment, Naming, Variables};
+use crate::secrets::formats::Format;
+use crate::secrets::{self, Content, Secrets};
 use crate::{Failed, input, output};
 
 #[derive(clap::Args)]
@@ -26,9 +27,11 @@ pub(super) struct Arguments {
     /// Write JSON, which keeps all names and binary values; implied by --output FILE.json
     #[arg(long)]
     json: bool,
-    /// Let a .env file set this variable, although it can control a program; may be repeated
-    #[arg(long, value_name = "VARIABLE")]
-    allow: Vec<String>,
+    /// The program that reads the .env file; defaults to shell
+    #[arg(long, conflicts_with = "json")]
+    format: Option<Format>,
+    #[command(flatten)]
+    naming: Naming,
     #[command(flatten)]
     destination: Destination,
     #[command(flatten)]
@@ -43,20 +46,25 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
 
 fn render(arguments: &Arguments) -> Result<String, Failed> {
     let extension = arguments.destination.path().and_then(Path::extension);
-    let is_json = arguments.json || extension.is_some_and(|text| text.eq_ignore_ascii_case("json"));
+    let is_json = arguments.json
+        || arguments.format.is_none()
+            && extension.is_some_and(|text| text.eq_ignore_ascii_case("json"));
+    if is_json && arguments.naming.uppercase {
+        return Err("JSON keeps the names as they are; omit --uppercase".into());
+    }
     let mut secrets = Secrets(
         arguments
             .api
             .open_secrets(arguments.name.as_deref().unwrap_or_default())?,
     );
-    let mut environment = Environment::new(&arguments.allow);
+    let mut environment = Environment::new(&arguments.naming);
     if let Some(id) = &arguments.name {
         let (name, content) = secrets.get(id)?;
         let name = name.as_str();
         match content.text() {
             Some(object) if is_json && content.fields().is_some() => return Ok(object.to_owned()),
             _ if is_json => return Ok(to_json(&[(name.to_owned(), content)])),
-            _ => environment.add_secret(name, &content)?,
+            _ => environment.add_secret(name, &content),
         }
     } else {
         let prefix = arguments.prefix.as_deref();
@@ -67,13 +75,29 @@ fn render(arguments: &Arguments) -> Result<String, Failed> {
         if is_json {
             return Ok(to_json(&values));
         }
-        environment.add_all(prefix.unwrap_or("the export"), &values)?;
+        environment.add_all(prefix.unwrap_or("the export"), &values);
     }
-    Ok(environment
-        .variables
+    let variables = environment.finish()?;
+    if arguments.format.is_none() {
+        warn_of_shell_quotes(&variables);
+    }
+    arguments.format.unwrap_or_default().write(&variables)
+}
+
+fn warn_of_shell_quotes(variables: &Variables) {
+    let names: Vec<_> = variables
         .iter()
-        .map(|(name, value)| dotenv::assignment(name, value.expose()))
-        .collect())
+        .filter(|(name, value)| {
+            Format::Shell.line(name, value.expose()) != Format::Dotenv.line(name, value.expose())
+        })
+        .map(|(name, _)| name.as_str())
+        .collect();
+    if !names.is_empty() {
+        output::note(&format!(
+            "strongroom: warning: only a shell reads {} correctly; name the reader with --format",
+            names.join(", ")
+        ));
+    }
 }
 
 fn to_json(values: &[(String, Content)]) -> String {

@@ -32,6 +32,9 @@ pub(super) struct Arguments {
     /// Store the whole file as this one secret, with a field for each entry
     #[arg(long, value_parser = input::identifier, conflicts_with_all = ["prefix", "from_vault", "from_profile", "exclude"])]
     name: Option<String>,
+    /// Replace $NAME, ${NAME} and ${NAME:-default} with the values of earlier lines of a .env file
+    #[arg(long, conflicts_with_all = ["from_vault", "from_profile"])]
+    expand: bool,
     /// Read this KV mount, or a folder in it, from OpenBao or Vault
     ///
     /// The command reads BAO_ADDR, BAO_TOKEN, BAO_CACERT and BAO_NAMESPACE, their equivalents with
@@ -95,7 +98,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
 fn read(arguments: &Arguments) -> Result<Vec<Item>, Failed> {
     let mut batch = Batch::new(arguments);
     if let Some(path) = &arguments.file {
-        file::read(&mut batch, path, arguments.name.as_deref())?;
+        file::read(&mut batch, path, arguments)?;
     } else if let Some(path) = &arguments.from_vault {
         vault::read(&mut batch, path)?;
     } else if let Some(profile) = &arguments.from_profile {

@@ -9,9 +9,8 @@ use super::Arguments;
 use crate::Failed;
 use crate::progress::Meter;
 use crate::secrets::Content;
+pub(super) use crate::secrets::{CURRENT, PREVIOUS};
 
-pub(super) const CURRENT: &str = "AWSCURRENT";
-pub(super) const PREVIOUS: &str = "AWSPREVIOUS";
 /// Strongroom's limit for one secret.
 pub(super) const VERSIONS_MAX: usize = 1000;
 const BYTES_MAX: usize = 1 << 30;

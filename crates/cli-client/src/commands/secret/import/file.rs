@@ -6,11 +6,12 @@ use std::path::Path;
 use serde::Deserialize;
 use strongroom_base::{FileFault, Secret, saved};
 
+use super::Arguments;
 use super::batch::{Batch, Version};
 use crate::documents::Lines;
 use crate::secrets::fields::{self, Field};
-use crate::secrets::{Content, dotenv};
-use crate::{Failed, files, input};
+use crate::secrets::{Content, dotenv, references};
+use crate::{Failed, files, input, output};
 
 const FILE_BYTES_MAX: usize = 256 << 20;
 
@@ -27,8 +28,12 @@ struct Binary {
     secret_binary: String,
 }
 
-/// Adds a secret for each entry, or the one secret `name` for all of them.
-pub(super) fn read(batch: &mut Batch<'_>, path: &Path, name: Option<&str>) -> Result<(), Failed> {
+/// Adds a secret for each entry, or the one secret of `--name` for all of them.
+pub(super) fn read(
+    batch: &mut Batch<'_>,
+    path: &Path,
+    arguments: &Arguments,
+) -> Result<(), Failed> {
     let bytes = saved::text(files::read_secret(
         path,
         "the file to import",
@@ -41,8 +46,8 @@ pub(super) fn read(batch: &mut Batch<'_>, path: &Path, name: Option<&str>) -> Re
     };
     let fault = |(line, reason)| FileFault::new(path, reason).at_line(line);
     let text = decode(bytes.expose()).map_err(fault)?;
-    let entries = parse(text).map_err(fault)?;
-    if let Some(name) = name {
+    let entries = parse(text, arguments).map_err(fault)?;
+    if let Some(name) = &arguments.name {
         let members: BTreeMap<_, _> = entries
             .iter()
             .map(|entry| (&entry.name, entry.content.text()))
@@ -65,7 +70,14 @@ pub(super) fn read(batch: &mut Batch<'_>, path: &Path, name: Option<&str>) -> Re
     {
         batch.add("", &name, |item| {
             item.origin = format!("{}, line {line}", path.display());
-            item.versions = Version::only(content);
+            if content.bytes().is_empty() {
+                item.note = Some(format!("line {line} has no value"));
+                if !is_json(text) && may_end_base64(&name) {
+                    "(name not shown)".clone_into(&mut item.name);
+                }
+            } else {
+                item.versions = Version::only(content);
+            }
             Ok(())
         })?;
     }
@@ -89,10 +101,13 @@ fn is_json(text: &str) -> bool {
 }
 
 /// Returns at least one entry, or a line and its fault.
-fn parse(text: &str) -> Result<Vec<Entry>, (usize, &'static str)> {
+fn parse(text: &str, arguments: &Arguments) -> Result<Vec<Entry>, (usize, &'static str)> {
     let lines = Lines::of(text);
     let mut entries = Vec::new();
     if is_json(text) {
+        if arguments.expand {
+            return Err((1, "--expand applies only to .env files; omit it for JSON"));
+        }
         for field in fields::split(text).map_err(|line| (line, "expected a valid JSON object"))? {
             let line = lines.at(field.offset);
             let content = content_of(&field).ok_or((line, "SecretBinary is not base64"))?;
@@ -103,7 +118,17 @@ fn parse(text: &str) -> Result<Vec<Entry>, (usize, &'static str)> {
             });
         }
     } else {
-        for entry in dotenv::parse(text).map_err(|(offset, reason)| (lines.at(offset), reason))? {
+        let at_line = |(offset, reason)| (lines.at(offset), reason);
+        let mut parsed = dotenv::parse(text).map_err(at_line)?;
+        if arguments.expand {
+            references::expand(&mut parsed).map_err(at_line)?;
+        }
+        warn_of_references(
+            references::find(&parsed)
+                .into_iter()
+                .map(|offset| lines.at(offset)),
+        );
+        for entry in parsed {
             entries.push(Entry {
                 name: entry.name,
                 line: lines.at(entry.offset),
@@ -117,6 +142,25 @@ fn parse(text: &str) -> Result<Vec<Entry>, (usize, &'static str)> {
         None if entries.is_empty() => Err((1, "the file has no entries")),
         None => Ok(entries),
     }
+}
+
+fn warn_of_references(lines: impl Iterator<Item = usize>) {
+    let lines: Vec<_> = lines.map(|line| format!("line {line}")).collect();
+    if !lines.is_empty() {
+        output::note(&format!(
+            "strongroom: warning: references to other variables are stored as written: {}\n  \
+             to insert their values, repeat the command with --expand\n  \
+             if the $ is part of a value, put that value in single quotes",
+            lines.join(", ")
+        ));
+    }
+}
+
+/// With its padding, the last line of a wrapped value looks like `NAME=`.
+fn may_end_base64(name: &str) -> bool {
+    let has_both_cases = name.contains(char::is_lowercase) && name.contains(char::is_uppercase);
+    (name.len() + 1).is_multiple_of(4)
+        && (has_both_cases || name.contains(char::is_numeric) && !name.contains('_'))
 }
 
 fn content_of(field: &Field<'_>) -> Option<Content> {

@@ -94,7 +94,8 @@ impl<'a> Plan<'a> {
                     item,
                     action: Action::Update,
                     missing: &item.versions,
-                    dropped_fields: stored.map_or(0, |stored| count_dropped(&stored, content)),
+                    dropped_fields: stored
+                        .map_or(0, |stored| stored.fields_missing_in(content).len()),
                 })),
             };
         }
@@ -200,17 +201,10 @@ fn check_limits(item: &Item) -> Result<(), &'static str> {
         .iter()
         .filter_map(|version| version.content.as_ref());
     values.try_for_each(|content| match content.bytes().len() {
-        0 => Err("a secret cannot be empty; remove the entry, or store the file as one secret with --name"),
+        0 => Err("a secret cannot be empty; pass --exclude"),
         1..=VALUE_BYTES_MAX => Ok(()),
         _ => Err("a secret holds at most 64 KiB; use `strongroom encrypt` for this value"),
     })
-}
-
-fn count_dropped(old: &Content, new: &Content) -> usize {
-    let [old, new] = [old, new].map(|content| content.fields().unwrap_or_default());
-    old.iter()
-        .filter(|(name, _)| new.iter().all(|(kept, _)| kept != name))
-        .count()
 }
 
 /// A version that the source has deleted matches any value.
