@@ -11,6 +11,7 @@ from console_server import deny
 from dev_server import Client
 from pages import Shell, blocks, free_ports
 from parameter_clients import DENIED, arn_of, below, client, described, history, put, tags_of
+from workstation import Workstation
 
 SEED = """
 [[account]]
@@ -43,8 +44,8 @@ def shell(tmp_path: pathlib.Path, account: str) -> Shell:
 def test_the_guide_to_parameters(shell: Shell, ssm: Client, iam: Client, account: str) -> None:
     store, versions, access, run, reference, delete = blocks("docs/operations/parameters.md")
     printed = shell.run(store, versions, access)
-    assert "\n/shop/db/host\tdb.example.com\n/shop/db/password\tfirst value\n" in printed
-    assert "\nfirst value\n" in printed
+    assert "\n/shop/db/password  SecureString  1 " in printed
+    assert "\nfirst value" in printed
     [key] = {version["KeyId"] for version in history(ssm, "/shop/db/password")}
     assert ":key/" in key
     *_, key_id, secret = printed.split()
@@ -55,7 +56,7 @@ def test_the_guide_to_parameters(shell: Shell, ssm: Client, iam: Client, account
     portable = secret_clients.policy(deny("kms:Decrypt", Condition={"StringEquals": context}))
     iam.put_user_policy(UserName="shop", PolicyName="portable", PolicyDocument=portable)
     refused(below, DENIED, ssm=shop, path="/shop/db")
-    assert shell.run(reference, delete).endswith("\ncorrect horse\n")
+    assert shell.run(reference, delete).endswith("\ncorrect horse\n/shop/db/password: deleted\n")
     assert list(described(ssm)) == ["/shop/db/host"]
 
 
@@ -103,3 +104,48 @@ def test_a_seed_creates_parameters_once(tmp_path: pathlib.Path) -> None:
             assert tags_of(ssm, "/shop/password") == {"team": "shop"}
             assert described(client("111122223333", "eu-west-1", endpoint))["zones"]["Type"] == "StringList"
             put(ssm, "/shop/password", "changed")
+
+
+def test_run_refuses_a_path_with_a_denied_parameter(tmp_path: pathlib.Path) -> None:
+    me = Workstation(tmp_path)
+    for name in ["a_password", *(f"v_{number}" for number in range(11))]:
+        put(me.client("ssm"), f"/shop/{name}")
+    hidden = deny("ssm:GetParameter", Resource=arn_of(me.account, "/shop/a_password"))
+    user = secret_clients.create_user(me.client("iam"), secret_clients.allow("ssm:*"), hidden)
+    me.environment |= {"AWS_ACCESS_KEY_ID": user["AccessKeyId"], "AWS_SECRET_ACCESS_KEY": user["SecretAccessKey"]}
+    refusal = me.refused("run --parameter-path /shop -- echo started")
+    assert "--allow-partial" in refusal and "password" not in refusal
+    for option, variable in [("", b"v_1"), ("--uppercase", b"V_1")]:
+        printed = me.run(f"run --parameter-path /shop --allow-partial {option} -- env")
+        assert variable + b"=first" in printed and b"password" not in printed.lower()
+
+
+def test_put_encrypts_a_new_parameter_and_keeps_the_type_of_another(tmp_path: pathlib.Path) -> None:
+    me, value = Workstation(tmp_path), "é\n".encode() * 4096
+    for options in ["/a/new", "/a/plain --type string", "/a/plain", "/ab"]:
+        me.run(f"parameter put {options}", value)
+    for bad in [b"\n", b"hunter2\xff", b"hunter2" + value]:
+        assert "hunter2" not in me.refused("parameter put /a/new", bad)
+    assert "--yes" in me.refused("parameter delete /a/new")
+    listed = [(entry["Type"], entry["Version"]) for entry in me.json("parameter list /a")]
+    assert listed == [("SecureString", 1), ("String", 2)]
+    assert me.run("parameter get /a/new") == value
+
+
+def test_tag_calls_take_an_arn(ssm: Client, account: str) -> None:
+    put(ssm, "/a/b")
+    arn, tags = arn_of(account, "/a/b"), [{"Key": key, "Value": "1"} for key in "xy"]
+    ssm.add_tags_to_resource(ResourceType="Parameter", ResourceId=arn, Tags=tags)
+    ssm.remove_tags_from_resource(ResourceType="Parameter", ResourceId=arn, TagKeys=["x"])
+    assert tags_of(ssm, arn) == tags_of(ssm, "/a/b") == {"y": "1"}
+    refused(tags_of, "ValidationException", ssm=client(clients.fresh_account()), name=arn)
+
+
+def test_the_operator_sets_the_number_of_parameters(tmp_path: pathlib.Path) -> None:
+    (tmp_path / "quotas.toml").write_text("[quotas]\nresources = { parameters = 1 }\n")
+    with dev_server.running(tmp_path, "--faults", tmp_path / "quotas.toml") as endpoint:
+        ssm = client("111122223333", endpoint=endpoint)
+        assert [put(ssm, "a"), put(ssm, "a", Tier="Advanced")] == [1, 2]
+        refused(put, "ParameterLimitExceeded", ssm=ssm, name="b")
+        ssm.delete_parameter(Name="a")
+        assert put(ssm, "b") == 1

@@ -11,6 +11,7 @@ pub mod explain;
 mod key;
 pub mod login;
 mod man;
+mod parameter;
 mod reencrypt;
 mod report;
 mod run;
@@ -71,8 +72,12 @@ pub enum Command {
     Sign(sign::Sign),
     /// Verify the signature of a file
     ///
-    /// The exit status is 0 only for a valid signature. You need kms:GetPublicKey and kms:Verify.
-    #[command(after_help = help::examples(&["strongroom verify release.tar --key signing"]))]
+    /// The exit status is 0 only for a valid signature. With --key, you need kms:GetPublicKey and
+    /// kms:Verify.
+    #[command(after_help = help::examples(&[
+        "strongroom verify release.tar --key signing",
+        "strongroom verify release.tar --public-key signing.pem",
+    ]))]
     Verify(sign::Verify),
     /// Read, store, import and export secrets
     #[command(after_help = help::examples(&[
@@ -81,12 +86,19 @@ pub enum Command {
         "strongroom secret import .env --name shop/env",
     ]))]
     Secret(secret::Arguments),
+    /// Read, store, list and delete parameters
+    #[command(after_help = help::examples(&[
+        "strongroom parameter put /shop/db/password --key shop",
+        "strongroom parameter get /shop/db/password",
+        "strongroom parameter list /shop",
+    ]))]
+    Parameter(parameter::Arguments),
     /// Run a program with secrets in its environment
     ///
     /// The program replaces this command, so signals and the exit status are its own. If a secret is
     /// missing or refused, the program does not start, and the exit status is 125.
     #[command(after_help = help::examples(&[
-        "strongroom run --secret shop/env -- ./server --port 8080",
+        "strongroom run --clean-env --secret shop/env -- ./server --port 8080",
         "strongroom run --secret PGPASSWORD=shop/db#password -- psql",
     ]))]
     Run(run::Arguments),
@@ -147,6 +159,7 @@ impl Command {
             Self::Sign(arguments) => sign::sign(arguments),
             Self::Verify(arguments) => sign::verify(arguments),
             Self::Secret(arguments) => secret::run(arguments),
+            Self::Parameter(arguments) => parameter::run(arguments),
             Self::Run(arguments) => return run::run(arguments),
             Self::Whoami(arguments) => whoami::run(arguments),
             Self::Login(arguments) => login::run(arguments),

@@ -18,6 +18,7 @@ pub const GROUPS: [(&str, &[&str]); 7] = [
             "sign",
             "verify",
             "secret",
+            "parameter",
             "run",
             "whoami",
             "login",

@@ -1,0 +1,227 @@
+//! `strongroom parameter`.
+
+use std::io::Write;
+use std::path::PathBuf;
+
+use serde_json::{Value, json};
+use strongroom_audit::cloudtrail::without_controls;
+use strongroom_client::NotDone;
+
+use super::key::shown;
+use crate::confirmation::Confirmation;
+use crate::customer::{Api, Asked, Customer};
+use crate::export::Destination;
+use crate::json::{self, member, text};
+use crate::secrets::{Content, TOKENS, transfer};
+use crate::table::{printable, table};
+use crate::{Failed, input, output, platform};
+
+const SECURE: &str = "SecureString";
+const TYPES: [&str; 3] = [SECURE, "String", "StringList"];
+const DELETION: Confirmation = Confirmation {
+    warning: "All versions of a parameter are deleted at once, without a recovery window.",
+    question: "Delete it?",
+    declined: "the parameter was not deleted",
+    action: "delete it",
+};
+
+#[derive(clap::Args)]
+pub struct Arguments {
+    #[command(subcommand)]
+    action: Action,
+}
+
+#[derive(clap::Subcommand)]
+enum Action {
+    /// Print the decrypted value of NAME, NAME:VERSION or NAME:LABEL
+    Get(Get),
+    /// Create a parameter or give it a new value, from a prompt, a file or standard input
+    Put(Put),
+    /// List the parameters of a Region, without their values
+    List(List),
+    /// Delete a parameter with all its versions
+    Delete(Delete),
+}
+
+#[derive(clap::Args)]
+struct Target {
+    /// The name of the parameter, such as /shop/db/password
+    #[arg(value_parser = input::identifier)]
+    name: String,
+    #[command(flatten)]
+    api: Api,
+    /// Print JSON
+    #[arg(long)]
+    json: bool,
+}
+
+#[derive(clap::Args)]
+struct Get {
+    #[command(flatten)]
+    destination: Destination,
+    #[command(flatten)]
+    target: Target,
+}
+
+#[derive(clap::Args)]
+struct Put {
+    /// Store the exact content of this file; defaults to standard input, or a prompt
+    #[arg(short, long, value_name = "FILE")]
+    file: Option<PathBuf>,
+    /// The type; defaults to that of the last version, or else to SecureString
+    #[arg(long = "type", value_name = "TYPE", value_parser = TYPES)]
+    kind: Option<String>,
+    /// Encrypt under this KMS key; defaults to that of the last version, or else to aws/ssm
+    #[arg(short, long, value_parser = input::key)]
+    key: Option<String>,
+    #[command(flatten)]
+    target: Target,
+}
+
+#[derive(clap::Args)]
+struct List {
+    /// List only the parameters below this path, such as /shop
+    #[arg(value_parser = input::identifier)]
+    path: Option<String>,
+    #[command(flatten)]
+    api: Api,
+    /// Print JSON
+    #[arg(long)]
+    json: bool,
+}
+
+#[derive(clap::Args)]
+struct Delete {
+    /// Do not ask for confirmation
+    #[arg(long)]
+    yes: bool,
+    #[command(flatten)]
+    target: Target,
+}
+
+pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
+    platform::forbid_dumps()?;
+    match &arguments.action {
+        Action::Get(arguments) => get(arguments),
+        Action::Put(arguments) => put(arguments),
+        Action::List(arguments) => list(arguments),
+        Action::Delete(arguments) => delete(arguments),
+    }
+}
+
+impl Target {
+    fn open(&self) -> Result<Customer, Failed> {
+        let mut client = self.api.open_parameters()?;
+        client.go_to(&self.name)?;
+        Ok(client)
+    }
+
+    fn report(&self, response: &Value, outcome: &str) -> Result<(), Failed> {
+        match self.json {
+            true => json::print(response)?,
+            false => output::note(&printable(&format!("{}: {outcome}", self.name))),
+        }
+        Ok(())
+    }
+}
+
+fn get(
+    Get {
+        destination,
+        target,
+    }: &Get,
+) -> Result<(), Failed> {
+    let mut out = destination.open_for_secrets()?;
+    let input = json!({ "Name": target.name, "WithDecryption": true });
+    let response = target.open()?.call(&Asked::of("GetParameter"), &input)?;
+    let parameter = member(&response, "Parameter");
+    if target.json {
+        writeln!(out, "{}", without_controls(format!("{parameter:#}")))?;
+    } else {
+        transfer::write_value(
+            &mut out,
+            destination,
+            &Content::of_text(text(parameter, "Value")),
+        )?;
+    }
+    out.finish()
+}
+
+fn put(
+    Put {
+        file,
+        kind,
+        key,
+        target,
+    }: &Put,
+) -> Result<(), Failed> {
+    let mut client = target.open()?;
+    let content = transfer::read_value(file.as_deref())?;
+    let value = content
+        .text()
+        .ok_or("a parameter holds only text; use `strongroom secret put`")?;
+    let kind = match kind {
+        Some(typed) => TYPES
+            .into_iter()
+            .find(|name| name.eq_ignore_ascii_case(typed)),
+        None => key.as_ref().map(|_| SECURE),
+    };
+    let input = |kind: Option<&str>, overwrite: bool| json!({ "Name": target.name, "Value": value, "Type": kind, "KeyId": key, "Overwrite": overwrite });
+    let asked = Asked::of("PutParameter");
+    // Only a new parameter gets the default type: the readers of a String do not ask to decrypt it.
+    let response = match client.try_call("PutParameter", &input(kind.or(Some(SECURE)), false)) {
+        Err(NotDone::Refused { code, .. }) if code == "ParameterAlreadyExists" => {
+            client.call(&asked, &input(kind, true))?
+        }
+        result => result.map_err(|error| client.explained(&error, &asked))?,
+    };
+    let (version, size) = (
+        member(&response, "Version"),
+        transfer::describe_size(&content),
+    );
+    target.report(&response, &format!("stored version {version} with {size}"))
+}
+
+fn list(List { path, api, json }: &List) -> Result<(), Failed> {
+    let filters = path
+        .as_ref()
+        .map(|path| json!([{ "Key": "Path", "Option": "Recursive", "Values": [path] }]));
+    let input = json!({ "ParameterFilters": filters, "MaxResults": 50 });
+    let found = api.open_parameters()?.list_pages(
+        &Asked::of("DescribeParameters"),
+        "Parameters",
+        input,
+        TOKENS,
+    )?;
+    if *json {
+        return Ok(json::print(&found.into())?);
+    }
+    let row = |parameter| {
+        [
+            text(parameter, "Name").to_owned(),
+            text(parameter, "Type").to_owned(),
+            member(parameter, "Version").to_string(),
+            shown(member(parameter, "LastModifiedDate")),
+        ]
+    };
+    let rows: Vec<_> = found.iter().map(row).collect();
+    Ok(output::print(&table(
+        ["NAME", "TYPE", "VERSION", "CHANGED"],
+        &rows,
+    ))?)
+}
+
+fn delete(Delete { yes, target }: &Delete) -> Result<(), Failed> {
+    let mut client = target.open()?;
+    if !yes {
+        output::note(&printable(&format!(
+            "{} in {}",
+            target.name,
+            client.current_region()
+        )));
+        DELETION.require()?;
+    }
+    let input = json!({ "Name": target.name });
+    client.call(&Asked::of("DeleteParameter"), &input)?;
+    target.report(&input, "deleted")
+}
