@@ -21,7 +21,8 @@ def me(tmp_path: Path) -> Workstation:
 
 def test_the_guide(tmp_path: Path) -> None:
     printed = Shell(tmp_path).run(*blocks("docs/operations/application-secrets.md"))
-    assert printed.endswith("DB_PASSWORD='pa$$word'\nDB_USER='shop'\npa$$word\ncorrect horse\n")
+    assert "\npostgres://shop:pa$$word@db\ncorrect horse\n" in printed
+    assert printed.endswith("DB_PASSWORD='pa$$word'\nDB_URL='postgres://shop:pa$$word@db'\n")
 
 
 def test_values_keep_their_bytes_and_empty_input_replaces_none(me: Workstation) -> None:
@@ -63,9 +64,9 @@ def test_env_files_import_exactly(me: Workstation, encoding: str, ending: str) -
 
 
 def test_a_bad_file_names_the_line_shows_no_value_and_changes_nothing(me: Workstation) -> None:
-    lines = [b"hunter2", b"B='hunter2", b"A=hunter2", b"B=hunter2\xe9", b"hunter2=", b"B=" + b"hunter2" * 10_000]
+    lines = [b"hunter2", b"B='hunter2", b"A=hunter2", b"B=hunter2\xe9", b"B=" + b"hunter2" * 10_000]
     lines += [b'B={"a": "b #hunter2"}', b"B=Basic " + b"A" * 64 + b"\nhunter2=", b"hunter2==", b"B=`hunter2`"]
-    members = [b'"b": hunter2', b'"a": "hunter2"', b'"b c": "hunter2"', b'"b": null']
+    members = [b'"b": hunter2', b'"a": "hunter2"', b'"b c": "hunter2"']
     for content in [b"A=1\n%s\n" % line for line in lines] + [b'{"a": "1",\n%s}' % member for member in members]:
         refusal = me.refused("secret import -", content)
         assert "line 2" in refusal
@@ -122,3 +123,55 @@ def test_run_keeps_the_process_its_signals_and_its_status(me: Workstation) -> No
         assert process.wait() == -signal.SIGTERM
     state = "grep -hE SigIgn|SigBlk|THP_|core /proc/self/status /proc/self/limits"
     assert me.run(f"run -s a -- {state}") == subprocess.check_output(state.split())
+
+
+def test_an_import_names_references_and_skips_empty_values(me: Workstation) -> None:
+    me.write(".env", 'A=hunter2\nURL=db:${A}\nAPI_KEY=\nB="$A"\nhunter2=\n')
+    status, output, notes = me.attempt("secret import .env")
+    assert status == 0 and "line 2, line 4\n" in notes and "--expand" in notes
+    assert b"API_KEY: line 3" in output and b"2 skipped" in output and "hunter2" not in output.decode() + notes
+    assert me.json("secret export --all") == {"A": "hunter2", "URL": "db:${A}", "B": "$A"}
+    assert me.notes("secret import .env --expand") == ""
+    refusal = me.refused("secret import - --expand", b"A=1\nB=${hunter2}", hunter2="set")
+    assert "line 2" in refusal and "hunter2" not in refusal
+    assert me.json("secret export --all") == {"A": "hunter2", "URL": "db:hunter2", "B": "hunter2"}
+
+
+def test_one_refusal_names_every_protected_variable(me: Workstation) -> None:
+    me.run("secret put a", b'{"GIT_SHA": "1", "GIT_SSH": "hunter2", "node_options": "hunter2"}')
+    me.run("secret put pager", b"hunter2")
+    refusal = me.refused("run -s a -s pager --uppercase -- true")
+    remedy = "--allow GIT_SSH,NODE_OPTIONS,PAGER"
+    assert remedy in refusal and "hunter2" not in refusal
+    assert me.run(f"run -s a -s pager --uppercase {remedy} -- printenv GIT_SHA") == b"1\n"
+
+
+def test_a_clean_environment_has_none_of_our_settings(me: Workstation) -> None:
+    own = {"AWS_ACCESS_KEY_ID": "own", "AWS_SECRET_ACCESS_KEY": "hunter2"}
+    me.run("secret put aws", json.dumps(own).encode())
+    notes = me.notes("run -s aws -- true")
+    assert "AWS_ENDPOINT_URL" in notes and "--clean-env" in notes and "hunter2" not in notes
+    ca = str(Path(__file__).parents[1] / "support/attestation-root.pem")
+    ours = {"AWS_ENDPOINT_URL_STS": me.endpoint, "AWS_CA_BUNDLE": ca, "NODE_EXTRA_CA_CERTS": ca}
+    _, output, notes = me.attempt("run -s aws --clean-env -- env", AWS_BUCKET="b", AWS_ROLE_SESSION_NAME="me", **ours)
+    kept = {name: me.environment[name] for name in ["HOME", "PATH"]} | {"AWS_BUCKET": "b"}
+    assert (dict(line.split("=", 1) for line in output.decode().splitlines()), notes) == (own | kept, "")
+
+
+def test_bash_completes_names(me: Workstation) -> None:
+    for command in ["key create --alias files", "secret put shop/db", "parameter put /shop/host"]:
+        me.run(command, b"x")
+    me.run("secret put far --region eu-west-1", b"x")
+    script = me.write("script", me.run("completions bash"))
+    complete = '. "$0"; COMP_POINT=${#COMP_LINE}; _strongroom strongroom; echo "${COMPREPLY[*]}"'
+    for line, expected in [
+        ("encrypt file --key ", "files"),
+        ("key describe alias/f", "alias/files"),
+        ("secret get s", "shop/db"),
+        (f"secret edit --endpoint-url {me.endpoint} --region=eu-west-1 ", "far"),
+        ("run -s URL=sh", "shop/db"),
+        ("parameter get /", "/shop/host"),
+        ("run -s shop/db -- sh", ""),
+    ]:
+        variables = me.environment | {"COMP_LINE": f"strongroom {line}"}
+        assert subprocess.check_output(["bash", "-c", complete, script], env=variables, text=True) == f"{expected}\n"

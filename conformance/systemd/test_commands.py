@@ -1,12 +1,15 @@
 """Commands that root types on a machine with the package."""
 
+import base64
 import pathlib
 import re
 from collections.abc import Iterator
 
 import pytest
+from exported_values import export
 from installed import CONFIG, READ_BACK, configure, set_up
 from machines import Machine, Network
+from workstation import Workstation
 
 
 @pytest.fixture(scope="module")
@@ -65,3 +68,13 @@ def test_a_restore_says_that_it_cannot_reach_its_folder(server: Machine) -> None
         cd /tmp
         runuser -u strongroom -- strongroom restore /srv/private/copy --until end --data restored""")
     assert "/srv/private/copy: Permission denied" in refused.stderr
+
+
+def test_systemd_reads_an_export_exactly(server: Machine, tmp_path: pathlib.Path) -> None:
+    text, values = export(Workstation(tmp_path), "systemd")
+    server.write("/run/exported.env", text)
+    server.run("""systemd-run -p Type=oneshot -p EnvironmentFile=/run/exported.env \
+        -p StandardOutput=file:/run/variables env -0""")
+    entries = base64.b64decode(server.run("base64 /run/variables")).decode().split("\0")[:-1]
+    variables = dict(entry.split("=", 1) for entry in entries)
+    assert {name: variables.get(name) for name in values} == values

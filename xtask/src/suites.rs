@@ -42,7 +42,7 @@ pub(crate) const SUITES: &[Suite] = &[
     ci("systemd", "systemd", "as root: the package under systemd")
         .needs(&[Programs(&[ROOT_ON_DEBIAN]), Programs(FOR_SYSTEMD), SYSTEMD_IMAGE]),
     ci("secrets", "secrets", "Secrets Manager, with real databases")
-        .needs(&[Programs(DATABASES)]),
+        .needs(&[Programs(DATABASES), JAVASCRIPT_SDK]),
     ci("terraform", "terraform", "OpenTofu with the AWS provider")
         .needs(&[Programs(FOR_OPENTOFU), OPENTOFU]),
     ci("console", "console", "the web console in Chromium")

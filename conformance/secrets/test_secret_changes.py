@@ -1,0 +1,86 @@
+"""The commands that change part of a secret, or undo a change."""
+
+import json
+import shlex
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import pytest
+from workstation import Workstation
+
+FIELDS = b'{"user": "shop", "password": "hunter2", "rate": 1.10}'
+
+
+@pytest.fixture
+def me(tmp_path: Path) -> Workstation:
+    me = Workstation(tmp_path)
+    (tmp_path / "runtime").mkdir()
+    me.environment["XDG_RUNTIME_DIR"] = str(tmp_path / "runtime")
+    me.run("secret put db", FIELDS)
+    return me
+
+
+def editor(script: str) -> str:
+    """Returns an editor that leaves a backup file, and then runs `script` on the file `$0`."""
+    return shlex.join(["sh", "-c", f'test "$(stat -c %a "${{0%/*}}")" = 700 && cp "$0" "$0~" && {script}'])
+
+
+@pytest.mark.parametrize("name", ["db", "new"])
+def test_concurrent_writers_lose_no_field(me: Workstation, name: str) -> None:
+    added = {f"field{number}": f"value {number}" for number in range(8)}
+    with ThreadPoolExecutor(8) as pool:
+        list(pool.map(lambda field: me.run(f"secret put {name} --field {field}", added[field].encode()), added))
+    assert me.json(f"secret export {name}") == added | (json.loads(FIELDS) if name == "db" else {})
+    labels = [label for version in me.json(f"secret versions {name}") for label in version.get("VersionStages", [])]
+    assert sorted(labels) == ["AWSCURRENT", "AWSPREVIOUS"]
+
+
+def test_put_warns_before_it_drops_fields(me: Workstation) -> None:
+    assert me.converse("secret put db", ("Value: ", "typed\n"), ("[y/N] ", "n\n"))[0] == 1
+    assert "hunter2" not in me.refused("secret put db --field password=hunter2", b"x")
+    assert me.run("secret get db") == FIELDS
+    status, _, notes = me.attempt("secret put db", b'{"user": "other"}')
+    assert status == 0 and "password, rate" in notes and "hunter2" not in notes
+    me.run("secret put db", b"plain", **me.user("secretsmanager:PutSecretValue"))
+    assert "not a JSON object" in me.refused("secret put db --field a", b"x")
+    assert me.run("secret get db") == b"plain"
+
+
+def test_rollback_returns_only_to_a_readable_version(me: Workstation) -> None:
+    assert "no such earlier version" in me.refused("secret rollback db")
+    for value in [b"second", b"third"]:
+        me.run("secret put db", value)
+    first = me.json("secret versions db")[-1]["VersionId"]
+    for options, expected in [("", b"second"), ("", b"third"), (f"--version-id {first}", FIELDS)]:
+        me.run(f"secret rollback db {options}")
+        assert me.run("secret get db") == expected
+    me.run("key create --alias old")
+    me.run("secret put moved --key old", b"first")
+    me.run("key disable old")
+    me.client("secretsmanager").update_secret(SecretId="moved", KmsKeyId="", SecretString="second")
+    me.refused("secret rollback moved")
+    assert me.run("secret get moved") == b"second"
+
+
+def test_edit_stores_only_a_finished_change_and_leaves_no_plaintext(me: Workstation) -> None:
+    for script, expected in [
+        ('echo >> "$0"', 0),
+        ('echo {} > "$0"; exit 1', 1),
+        ('echo > "$0"', 1),
+        ('echo hunter2 >> "$0"', 1),
+        ("kill $PPID; while grep -qs '^State:.[^Z]' /proc/$PPID/status; do :; done", 130),
+    ]:
+        status, _, notes = me.attempt("secret edit db", EDITOR=editor(script))
+        assert status == expected and "hunter2" not in notes, notes
+        assert len(me.json("secret versions db")) == 1
+    me.run("secret edit db", EDITOR=editor('sed -i s/shop/other/ "$0"'))
+    assert [me.run(f"secret get db --field {field}") for field in ["user", "rate"]] == [b"other", b"1.10"]
+    assert list(me.folder.rglob("*")) == [me.folder / "runtime"]
+
+
+def test_edit_loses_neither_of_two_changes(me: Workstation) -> None:
+    script = 'printf theirs | strongroom secret put db --field user && sed -i s/shop/mine/ "$0"'
+    refusal = me.refused("secret edit db", EDITOR=editor(script))
+    assert me.run("secret get db --field user") == b"theirs"
+    me.run(refusal.rpartition("strongroom ")[2])
+    assert me.run("secret get db --field user") == b"mine"
