@@ -3,6 +3,8 @@
 
 mod asked;
 mod dependence;
+mod key_use;
+mod near_miss;
 mod repeated;
 mod weighed;
 
@@ -12,14 +14,15 @@ use strongroom_core::access::grants;
 use strongroom_core::failure::Failure;
 use strongroom_core::identity::Identity;
 use strongroom_core::kms::Kms;
-use strongroom_core::storage::records::GrantId;
-use strongroom_policy::{Decision, Denial, Outcome, Word};
+use strongroom_core::storage::records::{GrantId, KeyState};
+use strongroom_policy::{Decision, Denial, Outcome, PolicyType, Word};
 
 use asked::Posed;
 use dependence::{Dependence, SessionGrants};
 use weighed::Weighed;
 
-pub(super) use asked::{Finding, PAIR_PREFIXES, Resource, bucket_of};
+pub(super) use asked::{Finding, PAIR_PREFIXES, Resource, bucket_of, caller_with_id};
+pub(super) use key_use::KeyUse;
 pub(super) use repeated::{Repeated, current_resource, repeat};
 pub use strongroom_aws::strongroom::explanation::{
     ExplainQuestion, Explanation, MatchedStatement, PolicyWeighed,
@@ -67,8 +70,69 @@ impl Explainer {
         question: &ExplainQuestion,
     ) -> Result<(Explanation, Resource), Unexplained> {
         let posed = Posed::new(kms, question)?;
-        let explanation = self.evaluate(kms, &posed)?;
+        let mut explanation = self.evaluate(kms, &posed)?;
+        // The writer of a parameter chooses its key.
+        if explanation.allowed && posed.action != "ssm:PutParameter" {
+            self.add_key(kms, question, &posed, &mut explanation)?;
+        }
         Ok((explanation, posed.resource))
+    }
+
+    /// Denies a call on a secret or parameter whose key the principal may not use.
+    fn add_key(
+        &mut self,
+        kms: &Kms,
+        question: &ExplainQuestion,
+        posed: &Posed,
+        explanation: &mut Explanation,
+    ) -> Result<(), Unexplained> {
+        let Some(key_use) = KeyUse::of(kms, &posed.resource, &posed.action)? else {
+            return Ok(());
+        };
+        let mut denial = None;
+        for key in &key_use.keys {
+            let on_key = self.evaluate(kms, &posed.on_key(question, &key_use, key))?;
+            let is_own = key.name.account == posed.caller.account;
+            if on_key.allowed {
+                if is_own && key.state() != KeyState::Enabled {
+                    explanation.notes.push(format!(
+                        "its key {} is {:?}, so the call may still fail",
+                        key.arn,
+                        key.state()
+                    ));
+                }
+                return Ok(());
+            }
+            denial = Some((on_key, is_own));
+        }
+        let Some((on_key, is_own)) = denial else {
+            return Ok(());
+        };
+        explanation.allowed = false;
+        explanation.reason = format!(
+            "the action itself is allowed, but its value needs {} on {}",
+            on_key.action, on_key.resource
+        );
+        explanation.statements.clear();
+        "implicit-deny".clone_into(&mut explanation.decision);
+        if is_own {
+            explanation.reason += &format!(", and {}", on_key.reason);
+            (explanation.decision, explanation.missing) = (on_key.decision, on_key.missing);
+            // The permission to read the secret's policy does not cover that of its key.
+            let statements = on_key.statements.into_iter();
+            explanation.statements.extend(
+                statements.filter(|statement| statement.policy_type != PolicyType::Resource.id()),
+            );
+            explanation
+                .keys_without_value
+                .extend(on_key.keys_without_value);
+            for note in on_key.notes {
+                if !explanation.notes.contains(&note) {
+                    explanation.notes.push(note);
+                }
+            }
+        }
+        Ok(())
     }
 
     fn evaluate(&mut self, kms: &Kms, posed: &Posed) -> Result<Explanation, Unexplained> {
@@ -78,6 +142,9 @@ impl Explainer {
         let dependence = Dependence::of((posed, &requester), (&decision, &weighed), &mut self.0)?;
         let mut notes = posed.notes(kms, &dependence.keys);
         notes.extend(dependence.notes(&posed.action));
+        if let Outcome::Denied(Denial::Missing(missing)) = decision.outcome {
+            notes.extend(weighed.near_misses(kms, posed, missing)?);
+        }
         let mut explanation = Explanation {
             allowed: decision.is_allowed(),
             decision: name_of(&decision).to_owned(),

@@ -5,13 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use strongroom_aws::kms::EncryptionContextType;
-use strongroom_aws::s3::operation::ROUTES;
 use strongroom_aws::text::{self, Where};
 use strongroom_base::id::{AccountId, Region};
 use strongroom_core::access::authorize::{
     Denied, Keys, Requester, Thing, Verdict, denied_in_bucket, secrets,
 };
 use strongroom_core::access::resolve::{self, Naming, Reference};
+use strongroom_core::access::spelling::known_actions;
 use strongroom_core::call::{Source, Via};
 use strongroom_core::failure::Failure;
 use strongroom_core::identity::{
@@ -25,12 +25,13 @@ use strongroom_core::storage::records::{
     GrantId, KeyState, Millis, SessionOf, SessionRecord, TagRecord,
 };
 use strongroom_core::storage::repository::{EntityName, Repository};
-use strongroom_core::storage::secrets::Secret;
+use strongroom_core::storage::secrets::{Secret, SecretName};
 use strongroom_policy::{Arn, Context, Decision, MapContext, Outcome, Principal, Values, folded};
 use strongroom_service_ssm::name::ParameterName;
 use strongroom_service_ssm::queries::parameter;
 
 use super::CONTEXT_VALUES_MAX;
+use super::key_use::KeyUse;
 use super::{ExplainQuestion, Unexplained};
 
 /// The name of the session that a role is asked about as.
@@ -44,12 +45,6 @@ const PRINCIPAL_TAG_PREFIX: &str = "aws:principaltag/";
 const RESOURCE_TAG_PREFIX: &str = "aws:resourcetag/";
 /// Condition keys that describe the connection, for which a question assumes a local one.
 const CONNECTION_KEYS: [&str; 3] = ["aws:sourceip", "aws:securetransport", "aws:useragent"];
-/// The actions for which Secrets Manager calls KMS with the caller's permissions.
-const USING_SECRET_KEY: [&str; 3] = [
-    "secretsmanager:GetSecretValue",
-    "secretsmanager:PutSecretValue",
-    "secretsmanager:UpdateSecret",
-];
 
 /// The condition keys that can have several values even when they have one (IAM User Guide, "Multivalued context
 /// keys").
@@ -166,6 +161,36 @@ impl Posed {
         };
         posed.state(&question.context)?;
         Ok(posed)
+    }
+
+    /// Returns the question about the call of KMS that this one causes.
+    pub(super) fn on_key(
+        &self,
+        question: &ExplainQuestion,
+        key_use: &KeyUse,
+        key: &Arc<Key>,
+    ) -> Self {
+        // The service passes on its caller, but neither its connection nor its resource.
+        let mut stated = MapContext::new();
+        for (name, value) in &question.context {
+            let name = folded(name);
+            if name.starts_with("aws:")
+                && !CONNECTION_KEYS.contains(&name.as_str())
+                && !name.starts_with(RESOURCE_TAG_PREFIX)
+            {
+                stated.set_one(&name, value);
+            }
+        }
+        Self {
+            action: key_use.action.to_owned(),
+            resource: Resource::Key(Arc::clone(key), None),
+            caller: self.caller.clone(),
+            source: key_use.source.clone(),
+            region: self.region.clone(),
+            stated,
+            pairs: key_use.context.clone(),
+            tags: Vec::new(),
+        }
     }
 
     fn state(&mut self, values: &[(String, String)]) -> Result<(), Unexplained> {
@@ -321,7 +346,7 @@ impl Posed {
                     "the key is {state:?}, so an allowed call may still fail"
                 ))
             }
-            (Resource::Secret(secret), action) if USING_SECRET_KEY.contains(&action) => {
+            (Resource::Secret(secret), "secretsmanager:UpdateSecret") => {
                 let key = secret.record.kms_key_id.as_ref()?;
                 Some(format!(
                     "the call also needs permission to use the secret's KMS key {key}"
@@ -437,13 +462,7 @@ fn operations(kms: &Kms) -> impl Iterator<Item = &'static Op> {
 }
 
 fn known_action(kms: &Kms, text: &str) -> Option<&'static str> {
-    let of_objects =
-        (ROUTES.iter()).flat_map(|it| std::iter::once(it.action).chain(it.version_action));
-    let mut actions = operations(kms)
-        .flat_map(|op| op.actions)
-        .copied()
-        .chain(of_objects);
-    actions.find(|action| action.eq_ignore_ascii_case(text))
+    known_actions(kms.catalog).find(|action| action.eq_ignore_ascii_case(text))
 }
 
 /// The Region of a key, secret or parameter that is named by ARN, otherwise the one that is said.
@@ -483,7 +502,7 @@ fn caller(
         (Some(Principal::Account { account, .. }), Bound::AsWritten) => {
             Ok(Caller::root(account, String::new(), region))
         }
-        (_, Bound::ById(_, id)) => match with_id(kms, &id, region)? {
+        (_, Bound::ById(_, id)) => match caller_with_id(kms, &id, region)? {
             Some(caller) => Ok(caller),
             None => refused("there is no such principal"),
         },
@@ -499,7 +518,12 @@ pub(crate) fn bucket_of(kms: &Kms, arn: &Arn) -> Result<Option<Arc<Bucket>>, Fai
         .bucket(arn.resource().split('/').next().unwrap_or_default())
 }
 
-fn with_id(kms: &Kms, id: &str, region: &Region) -> Result<Option<Caller>, Failure> {
+/// Returns the user with this unique ID, or a new session of the role.
+pub(crate) fn caller_with_id(
+    kms: &Kms,
+    id: &str,
+    region: &Region,
+) -> Result<Option<Caller>, Failure> {
     if let Some(user) = kms.records.user_with_id(id)? {
         return Ok(Some(Caller::user(user, String::new(), region)));
     }
@@ -561,6 +585,7 @@ impl Finding<'_> {
             Ok(arn) if arn.service() == "s3" => self.in_bucket(text, &arn),
             Ok(arn) if arn.service() != "kms" => Ok(Resource::Own(text.to_owned(), Vec::new())),
             _ if self.action.starts_with("ssm:") => self.parameter(text),
+            Err(_) if self.action.starts_with("secretsmanager:") => self.secret(text),
             _ => self.key(text),
         }
     }
@@ -593,7 +618,11 @@ impl Finding<'_> {
                 Err(Unexplained::Question(text.to_owned()))
             }
             Some(secret) => Ok(Resource::Secret(secret)),
-            None => Ok(Resource::Own(arn.to_owned(), Vec::new())),
+            None if arn.starts_with("arn:") => Ok(Resource::Own(arn.to_owned(), Vec::new())),
+            None => {
+                let name = SecretName::at(&(self.caller.account, self.region.clone()), arn);
+                Ok(Resource::Own(name.arn(secrets::UNKNOWN_SUFFIX), Vec::new()))
+            }
         }
     }
 

@@ -3,10 +3,17 @@
 use strongroom_core::access::authorize::Requester;
 use strongroom_core::access::authorize::documents::PolicyDocument;
 use strongroom_core::failure::Failure;
+use strongroom_core::kms::Kms;
+use strongroom_core::storage::key::alias_arn;
 use strongroom_policy::{At, Decision, Denial, Outcome, Policy, PolicyType, folded};
 
-use super::asked::Resource;
+use super::asked::{Posed, Resource};
+use super::near_miss;
 use super::{MatchedStatement, PolicyWeighed};
+
+const NEAR_MISSES_MAX: usize = 5;
+/// The most aliases of a key that statements are compared with.
+const ALIASES_MAX: usize = 50;
 
 /// Every policy that has a say, in the order in which a decision counts those of its type.
 pub(super) struct Weighed(Vec<One>);
@@ -52,6 +59,45 @@ impl Weighed {
             Some(policy.condition_keys_of(statement))
         });
         keys.iter().flatten().map(|key| folded(key)).collect()
+    }
+
+    /// Describes the statements of the `missing` type that nearly allow the request.
+    pub(super) fn near_misses(
+        &self,
+        kms: &Kms,
+        posed: &Posed,
+        missing: PolicyType,
+    ) -> Result<Vec<String>, Failure> {
+        let (mut found, mut aliases) = (Vec::new(), Vec::new());
+        // Reading the other policies takes a permission of its own.
+        if !matches!(missing, PolicyType::Identity | PolicyType::Boundary) {
+            return Ok(found);
+        }
+        if let Resource::Key(key, _) = &posed.resource {
+            let listed = kms
+                .records
+                .list_key_aliases(&key.name, None, ALIASES_MAX)?
+                .records;
+            aliases.extend(
+                listed
+                    .iter()
+                    .map(|alias| alias_arn(&key.name.region, &key.name.account, &alias.name)),
+            );
+        }
+        for one in self.0.iter().filter(|one| one.policy_type == missing) {
+            for (number, statement) in (1_usize..).zip(one.policy.statements()) {
+                if let Some(mistake) =
+                    near_miss::mistake(statement, &posed.action, &posed.resource, &aliases)
+                {
+                    found.push(format!(
+                        "statement {number} of {} {mistake}",
+                        one.document.name
+                    ));
+                }
+            }
+        }
+        found.truncate(NEAR_MISSES_MAX);
+        Ok(found)
     }
 
     /// All of them by name.
