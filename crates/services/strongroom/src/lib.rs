@@ -14,6 +14,7 @@ use strongroom_service_cloudtrail::history::CALLS_OF_ACCOUNT_PER_SECOND_MAX;
 use strongroom_service_disks::dependents as disks;
 
 mod access;
+mod check_policy;
 mod describe_disk_listener;
 mod describe_health;
 pub mod explain;
@@ -29,6 +30,7 @@ pub mod records;
 mod remove_key_dependent;
 mod search_events;
 mod search_keys;
+mod team;
 
 pub use describe_health::HealthSource;
 
@@ -69,28 +71,43 @@ pub(crate) static SERVICE: Service = Service {
     changes_rights: false,
     // The answers quote IAM policies, which these sessions cannot read through IAM either.
     serves_user_sessions: false,
-    shapes: wire::OPERATIONS.split_at(11).0,
+    shapes: wire::OPERATIONS,
     differences: DIFFERENCES,
     limits: LIMITS,
 };
 
 table! {
+    "AddGroupMember" json::<team::membership::AddGroupMember>, Account ["strongroom:AddGroupMember"], Mutation;
+    "AddPrincipal" json::<team::creation::AddPrincipal>, Account ["strongroom:AddPrincipal"], Mutation;
+    "AllowAccess" json::<team::change::AllowAccess>, Account ["strongroom:AllowAccess"], Mutation;
+    "CheckPolicy" json::<check_policy::CheckPolicy>, Nothing [], Read;
     "DescribeDiskListener" json::<describe_disk_listener::DescribeDiskListener>, Account ["strongroom:DescribeDiskListener"], Read;
     "DescribeHealth" json::<describe_health::DescribeHealth>, Account ["strongroom:DescribeHealth"], Read;
     "ExplainAccess" json::<explain_access::ExplainAccess>, Named("the resource; the principal") ["strongroom:ExplainAccess", "iam:SimulatePrincipalPolicy"], Read;
     "ExplainDenial" json::<explain_denial::ExplainDenial>, Named("the event history; the resource; the principal") ["cloudtrail:LookupEvents", "strongroom:ExplainAccess", "iam:SimulatePrincipalPolicy"], Read;
     "GetKeyReport" json::<key_report::GetKeyReport>, Account ["kms:ListKeys"], Read;
     "ListAccess" json::<list_access::ListAccess>, Named("all users and roles; the resource") ["iam:ListUsers", "iam:ListRoles", "strongroom:ListAccess", "iam:SimulatePrincipalPolicy"], Read;
+    "ListEffectiveAccess" json::<team::effective::ListEffectiveAccess>, Account ["strongroom:ListEffectiveAccess"], Read;
     "ListIssuedCertificates" json::<inventory::ListIssuedCertificates>, Named("the certificate authority") ["strongroom:ListIssuedCertificates"], Read;
     "ListKeyDependents" json::<list_key_dependents::ListKeyDependents>, Named("the key") ["kms:DescribeKey"], Read;
+    "ListPrincipals" json::<team::listing::ListPrincipals>, Account ["strongroom:ListPrincipals"], Read;
+    "RemoveGroupMember" json::<team::membership::RemoveGroupMember>, Account ["strongroom:RemoveGroupMember"], Mutation;
     "RemoveKeyDependent" json::<remove_key_dependent::RemoveKeyDependent>, Account ["strongroom:RemoveKeyDependent"], Mutation;
+    "RemovePrincipal" json::<team::removal::RemovePrincipal>, Account ["strongroom:RemovePrincipal"], Mutation;
+    "RevokeAccess" json::<team::change::RevokeAccess>, Account ["strongroom:RevokeAccess"], Mutation;
     "SearchEvents" json::<search_events::SearchEvents>, Account ["cloudtrail:LookupEvents"], Read;
     "SearchKeys" json::<search_keys::SearchKeys>, Account ["kms:ListKeys"], Read;
 }
 
 const NOT_IN_AWS: &str =
     "AWS has no such operation. See [Explain access decisions](../explain.md#api).";
+const OF_TEAMS: &str =
+    "AWS has no such operation. See [Give access](../../operations/access.md#api).";
 const DIFFERENCES: &[(&str, &str)] = &[
+    ("AddGroupMember", OF_TEAMS),
+    ("AddPrincipal", OF_TEAMS),
+    ("AllowAccess", OF_TEAMS),
+    ("CheckPolicy", OF_TEAMS),
     (
         "DescribeDiskListener",
         "AWS has no such operation. See [Root disks](../../operations/disks.md).",
@@ -106,6 +123,7 @@ const DIFFERENCES: &[(&str, &str)] = &[
         "AWS has no such operation. See [Evidence for auditors](../../operations/auditors.md#api).",
     ),
     ("ListAccess", NOT_IN_AWS),
+    ("ListEffectiveAccess", OF_TEAMS),
     (
         "ListIssuedCertificates",
         "AWS has no such operation. See [Find certificates](../../operations/certificates.md#find-certificates).",
@@ -114,10 +132,14 @@ const DIFFERENCES: &[(&str, &str)] = &[
         "ListKeyDependents",
         "AWS has no such operation. See [Dependents](../../operations/key-inventory.md#find-what-depends-on-a-key).",
     ),
+    ("ListPrincipals", OF_TEAMS),
+    ("RemoveGroupMember", OF_TEAMS),
     (
         "RemoveKeyDependent",
         "AWS has no such operation. See [Dismiss a dependent](../../operations/key-inventory.md#dismiss-a-dependent).",
     ),
+    ("RemovePrincipal", OF_TEAMS),
+    ("RevokeAccess", OF_TEAMS),
     (
         "SearchEvents",
         "AWS has no such operation. See [Search the log](../../operations/audit.md#search-the-log).",

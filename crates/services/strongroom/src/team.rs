@@ -1,0 +1,47 @@
+//! Users, groups, roles and their access, for callers who do not write policies
+//! (docs/design/authorization.md, "Access commands").
+//!
+//! INVARIANT: every change is an ordinary call of IAM or KMS with the caller's permissions.
+
+mod administrators;
+mod assets;
+pub(crate) mod change;
+pub(crate) mod creation;
+pub(crate) mod effective;
+mod holder;
+mod iam;
+pub(crate) mod listing;
+pub(crate) mod membership;
+mod outsiders;
+mod paging;
+mod policy;
+mod probe;
+pub(crate) mod removal;
+mod rights;
+mod trust;
+mod verification;
+
+use strongroom_aws::error::KmsException;
+use strongroom_aws::strongroom::Switch;
+use strongroom_core::failure::{Failure, refuse_with};
+
+fn invalid(message: impl Into<String>) -> Failure {
+    refuse_with(KmsException::Validation, message)
+}
+
+fn not_found(kind: &str, name: &str, nearest: Option<String>, remedy: &str) -> Failure {
+    let hint = nearest
+        .map(|name| format!(" Did you mean '{name}'?"))
+        .unwrap_or_default();
+    refuse_with(
+        KmsException::NotFound,
+        format!("There is no {kind} '{name}'.{hint}{remedy}"),
+    )
+}
+
+fn is_on(switch: Option<Switch>) -> bool {
+    switch.is_some_and(|switch| switch.0)
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,157 @@
+//! Keeps an account from losing the last principal who can sign in and give permissions.
+
+use std::borrow::Cow;
+
+use strongroom_aws::error::KmsException;
+use strongroom_aws::strongroom::HolderType;
+use strongroom_core::access::authorize::{Requester, Thing, Verdict};
+use strongroom_core::failure::{Failure, refuse_with};
+use strongroom_core::identity::{self, Identity, documents_of, iam_arn, policies_of};
+use strongroom_core::storage::records::UserRecord;
+use strongroom_core::threads::aside::aside;
+use strongroom_policy::MapContext;
+use strongroom_service_iam::credential_report::Credentials;
+
+use super::holder::Holder;
+use super::iam::{Iam, PARTITION};
+use crate::access::directory::trusted_by_name;
+use crate::explain::caller_with_id;
+
+/// With these, a principal can make another administrator.
+const POWERS: [&str; 3] = [
+    "iam:CreateUser",
+    "iam:AttachUserPolicy",
+    "iam:CreateAccessKey",
+];
+
+/// A change that takes permissions away.
+#[derive(Clone, Copy)]
+pub(super) enum Change<'c> {
+    None,
+    Removal(&'c Holder),
+    Departure { user: &'c Holder, group: &'c Holder },
+}
+
+/// Refuses `change` if the account has an administrator before it, and none after it.
+pub(super) async fn require_one_left(iam: &Iam<'_>, change: Change<'_>) -> Result<(), Failure> {
+    if matches!(iam.call.caller.identity, Identity::Root)
+        || has_active_key(iam, None).await?
+        || has_administrator(iam, change).await?
+        || !has_administrator(iam, Change::None).await?
+    {
+        return Ok(());
+    }
+    let message = "This would remove the last administrator, so nothing was changed. \
+                   First add another: strongroom user add NAME --administrator";
+    Err(refuse_with(KmsException::Conflict, message))
+}
+
+async fn has_administrator(iam: &Iam<'_>, change: Change<'_>) -> Result<bool, Failure> {
+    let mut roles = Vec::new();
+    for holder in Holder::all(iam.call, HolderType::Role).await? {
+        aside().await;
+        if let Holder::Role(role) = &holder
+            && is_administrator(iam, &holder, change)?
+        {
+            let providers = trusted_by_name(iam.call, role)?.providers;
+            if providers
+                .iter()
+                .any(|name| name.contains(":oidc-provider/"))
+            {
+                return Ok(true);
+            }
+            roles.extend(
+                iam.call
+                    .kms
+                    .records
+                    .role_with_id(&role.entity.id)?
+                    .map(|role| (holder.arn(), role)),
+            );
+        }
+    }
+    for holder in Holder::all(iam.call, HolderType::User).await? {
+        aside().await;
+        let mut has_power = is_administrator(iam, &holder, change)?;
+        for (arn, role) in &roles {
+            let thing = Thing::Guarded(
+                arn,
+                role.record.entity.account,
+                &role.trust,
+                &role.record.tags,
+            );
+            has_power = has_power || may_all(iam, &holder, change, &["sts:AssumeRole"], &thing)?;
+        }
+        if let (true, Holder::User(user)) = (has_power, &holder)
+            && has_active_key(iam, Some(user)).await?
+        {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+fn is_administrator(iam: &Iam<'_>, holder: &Holder, change: Change<'_>) -> Result<bool, Failure> {
+    let any_user = iam_arn(PARTITION, &iam.call.caller.account, "user/*");
+    may_all(iam, holder, change, &POWERS, &Thing::Own(&any_user, &[]))
+}
+
+/// Returns whether `holder` has `actions` after `change`, with a second factor if it needs one.
+fn may_all(
+    iam: &Iam<'_>,
+    holder: &Holder,
+    change: Change<'_>,
+    actions: &[&str],
+    thing: &Thing<'_>,
+) -> Result<bool, Failure> {
+    let (home, id) = (&iam.home, &holder.entity().id);
+    let lost_group = match change {
+        Change::Removal(removed) if removed.entity().id == *id => return Ok(false),
+        Change::Removal(group @ Holder::Group(_)) => Some(group),
+        Change::Departure { user, group } if user.entity().id == *id => Some(group),
+        _ => None,
+    };
+    let Some(caller) = caller_with_id(home.kms, id, &home.region)? else {
+        return Ok(false);
+    };
+    let mut policies = policies_of(&home.kms.records, &caller)?;
+    if let Some(group) = lost_group {
+        let lost = identity::Holder::Group(group.entity().name.clone());
+        let mut documents = documents_of(&home.kms.records, &caller)?
+            .identity
+            .into_iter();
+        policies.own.identity.retain(|_| {
+            documents
+                .next()
+                .is_some_and(|document| document.holder != lost)
+        });
+    }
+    let mut stated = MapContext::new();
+    if !home.kms.records.list_held_mfa_devices(id, 1)?.is_empty() {
+        stated.set_one("aws:MultiFactorAuthPresent", "true");
+        stated.set_one("aws:MultiFactorAuthAge", "0");
+    }
+    let requester = Requester {
+        kms: home.kms,
+        caller: Cow::Owned(caller),
+        region: &home.region,
+        source: &home.source,
+        policies,
+        shown: &[],
+        stated: Some(&stated),
+    };
+    for action in actions {
+        if let Verdict::Denied(_) = requester.decide(action, thing, &|_| {})? {
+            return Ok(false);
+        }
+    }
+    Ok(true)
+}
+
+/// Looks at `user`, or else at the root.
+async fn has_active_key(iam: &Iam<'_>, user: Option<&UserRecord>) -> Result<bool, Failure> {
+    Ok(Credentials::read(iam.call, user)
+        .await?
+        .access_keys
+        .iter()
+        .any(|key| key.is_active))
+}

@@ -1,0 +1,368 @@
+//! Keys, secrets and parameters: from the names that people write to ARN patterns, and back.
+
+use std::sync::Arc;
+
+use strongroom_aws::strongroom::{AssetReference, AssetType, EventTime, HeldPermission};
+use strongroom_base::UnixMillis;
+use strongroom_core::access::authorize::Thing;
+use strongroom_core::access::authorize::secrets::{UNKNOWN_SUFFIX, look_up};
+use strongroom_core::access::resolve::{self, Naming, Reference};
+use strongroom_core::access::spelling::nearest;
+use strongroom_core::call::Call;
+use strongroom_core::failure::Failure;
+use strongroom_core::storage::key::KeyName;
+use strongroom_core::storage::records::Stored;
+use strongroom_core::storage::scan::{self, Listed};
+use strongroom_core::storage::secrets::{Place, Secret, SecretName};
+use strongroom_policy::matches_pattern;
+use strongroom_service_ssm::name::{ParameterName, relative};
+use strongroom_service_ssm::queries::{PARAMETERS, parameter};
+use strongroom_service_ssm::records::ParameterRecord;
+use strongroom_store::Cursor;
+
+use super::policy::Permission;
+use super::{invalid, not_found};
+use crate::access::actions::Actions;
+use crate::explain::Resource;
+use crate::permissions::may;
+
+/// A key, secret or parameter, which need not exist.
+pub(super) struct Asset {
+    pub kind: AssetType,
+    pub name: String,
+    pub resource: Resource,
+}
+
+/// What one name selects: a resource, or all below a prefix.
+pub(super) struct Scope {
+    pub kind: AssetType,
+    pub name: String,
+    /// Matches the ARNs of these resources, and no others.
+    pub pattern: String,
+    /// The existing resources, and a stand-in for those that are yet to be created.
+    pub assets: Vec<Asset>,
+    pub exists: bool,
+}
+
+impl Asset {
+    /// Reads a part of the Region's resources, without the AWS managed keys.
+    pub(super) fn list(
+        call: &Call<'_>,
+        kind: AssetType,
+        after: Option<&Cursor>,
+        limit: usize,
+    ) -> Result<Listed<Self>, Failure> {
+        let (records, account, region) = (&call.kms.records, &call.caller.account, &call.region);
+        let mut found = Vec::new();
+        let mut add = |name, resource| {
+            found.push(Self {
+                kind,
+                name,
+                resource,
+            })
+        };
+        let next = match kind {
+            AssetType::Key => {
+                let listed = records.list_keys(account, region, after, limit)?;
+                for record in listed
+                    .records
+                    .iter()
+                    .filter(|key| key.managed_for.is_none())
+                {
+                    if let Some(key) = records.key(&KeyName::of(record))? {
+                        add(key_name(call, &key.name)?, Resource::Key(key, None));
+                    }
+                }
+                listed.next
+            }
+            AssetType::Secret => {
+                let listed = records.list_secrets(&place(call), after, limit)?;
+                for record in listed.records {
+                    let secret = Secret::load(Stored { version: 0, record })?;
+                    add(
+                        secret.record.name.clone(),
+                        Resource::Secret(Arc::new(secret)),
+                    );
+                }
+                listed.next
+            }
+            AssetType::Parameter => {
+                let leading = [account.as_str().as_bytes(), region.as_str().as_bytes()];
+                let listed = records.list::<ParameterRecord>(PARAMETERS, &leading, after, limit)?;
+                for record in listed.records {
+                    add(
+                        format!("/{}", record.name.path),
+                        Resource::Own(record.name.arn(), record.tags),
+                    );
+                }
+                listed.next
+            }
+        };
+        Ok(Listed {
+            records: found,
+            next,
+        })
+    }
+
+    /// Returns false for a use that a key of this type does not have.
+    pub(super) fn supports(&self, action: &str) -> bool {
+        match &self.resource {
+            Resource::Key(key, _) => {
+                Actions::of_key(&key.record).intersects(Actions::named(action))
+            }
+            _ => true,
+        }
+    }
+}
+
+impl Scope {
+    /// Looks up `reference`. A prefix has only its stand-in if the caller may not list resources.
+    pub(super) async fn find(call: &Call<'_>, reference: &AssetReference) -> Result<Self, Failure> {
+        let (kind, text) = (reference.kind, reference.name.as_str());
+        let (pattern, resource) = match kind {
+            AssetType::Key => find_key(call, text)?,
+            AssetType::Secret => find_secret(call, text)?,
+            AssetType::Parameter => find_parameter(call, text)?,
+        };
+        let mut scope = Self {
+            kind,
+            name: text.to_owned(),
+            exists: resource.is_some(),
+            pattern,
+            assets: Vec::new(),
+        };
+        let stand_in = match kind {
+            AssetType::Key => None,
+            AssetType::Secret if scope.is_prefix() => {
+                Some(format!("{}-{UNKNOWN_SUFFIX}", scope.pattern))
+            }
+            _ => Some(scope.pattern.clone()),
+        };
+        let resource = resource.or(stand_in.map(|arn| Resource::Own(arn, Vec::new())));
+        scope.assets.extend(resource.map(|resource| Asset {
+            kind,
+            name: text.to_owned(),
+            resource,
+        }));
+        if scope.is_prefix() && may_list(call, kind)? {
+            let below = scan::all(|after, limit| {
+                let mut listed = Asset::list(call, kind, after, limit)?;
+                listed
+                    .records
+                    .retain(|asset| matches_pattern(&scope.pattern, asset.resource.arn()));
+                Ok(listed)
+            })
+            .await?;
+            scope.exists = !below.is_empty();
+            scope.assets.extend(below);
+        }
+        Ok(scope)
+    }
+
+    pub(super) fn is_prefix(&self) -> bool {
+        self.pattern.ends_with("/*")
+    }
+
+    /// Refuses an unknown name, and an empty prefix that resembles another.
+    pub(super) async fn require_known(&self, call: &Call<'_>, remedy: &str) -> Result<(), Failure> {
+        if self.exists {
+            return Ok(());
+        }
+        let mut names = self.names_of_kind(call).await?;
+        if !self.is_prefix() {
+            let name = self.name.trim_start_matches("alias/");
+            let folder = format!("{}/", name.trim_end_matches('/'));
+            let prefix = names
+                .iter()
+                .any(|name| name.starts_with(&folder))
+                .then(|| format!("{folder}*"));
+            return Err(not_found(
+                self.kind.as_str(),
+                &self.name,
+                prefix.or_else(|| nearest(name, names)),
+                remedy,
+            ));
+        }
+        let levels = self.name.matches('/').count();
+        names.retain(|name| name.matches('/').count() >= levels);
+        let prefixes = names
+            .iter()
+            .map(|name| String::from_iter(name.split_inclusive('/').take(levels)));
+        match nearest(self.name.trim_end_matches('*'), prefixes) {
+            None => Ok(()),
+            Some(prefix) => Err(not_found(
+                &format!("{} in", self.kind.as_str()),
+                &self.name,
+                Some(prefix + "*"),
+                remedy,
+            )),
+        }
+    }
+
+    /// Says why a prefix has no resources, if it has none.
+    pub(super) fn note(&self, call: &Call<'_>) -> Result<Option<String>, Failure> {
+        let (kind, name) = (self.kind.as_str(), &self.name);
+        Ok(match self.is_prefix() && !self.exists {
+            false => None,
+            true if may_list(call, self.kind)? => {
+                Some(format!("No {kind} in {} matches {name} yet.", call.region))
+            }
+            true => Some(format!(
+                "The {kind}s in {name} were not checked one by one: you lack {}.",
+                list_action(self.kind)
+            )),
+        })
+    }
+
+    async fn names_of_kind(&self, call: &Call<'_>) -> Result<Vec<String>, Failure> {
+        if !may_list(call, self.kind)? {
+            return Ok(Vec::new());
+        }
+        scan::all(|after, limit| {
+            let Listed { records, next } = Asset::list(call, self.kind, after, limit)?;
+            let names = records
+                .iter()
+                .map(|asset| asset.name.trim_start_matches("alias/").to_owned());
+            Ok(Listed {
+                records: names.collect(),
+                next,
+            })
+        })
+        .await
+    }
+}
+
+pub(super) fn list_action(kind: AssetType) -> &'static str {
+    match kind {
+        AssetType::Key => "kms:ListKeys",
+        AssetType::Secret => "secretsmanager:ListSecrets",
+        AssetType::Parameter => "ssm:DescribeParameters",
+    }
+}
+
+pub(super) fn may_list(call: &Call<'_>, kind: AssetType) -> Result<bool, Failure> {
+    may(call, list_action(kind), &Thing::Own("*", &[]))
+}
+
+/// Describes a permission with the name that selects it in its Region.
+pub(super) fn describe(
+    call: &Call<'_>,
+    (right, pattern): &Permission,
+    end: Option<UnixMillis>,
+) -> Result<HeldPermission, Failure> {
+    let name = match right.kind {
+        AssetType::Key => {
+            match Reference::parse(pattern, Naming::Key, &call.caller, &call.region) {
+                Ok(Reference::Key(key)) if key.account == call.caller.account => {
+                    Some(key_name(call, &key)?)
+                }
+                _ => None,
+            }
+        }
+        AssetType::Secret => pattern
+            .split_once(":secret:")
+            .map(|(_, name)| name.replace(&format!("-{UNKNOWN_SUFFIX}"), "")),
+        AssetType::Parameter => pattern
+            .split_once(":parameter")
+            .map(|(_, name)| name.to_owned()),
+    };
+    Ok(HeldPermission {
+        kind: right.kind,
+        name: name.as_deref().unwrap_or(pattern).into(),
+        pattern: pattern.as_str().into(),
+        level: right.level,
+        expires: end.map(EventTime),
+    })
+}
+
+fn key_name(call: &Call<'_>, key: &KeyName) -> Result<String, Failure> {
+    match call
+        .kms
+        .records
+        .list_key_aliases(key, None, 1)?
+        .records
+        .pop()
+    {
+        Some(alias) if may(call, "kms:ListAliases", &Thing::Own("*", &[]))? => Ok(alias.name),
+        _ => Ok(key.id.as_str().to_owned()),
+    }
+}
+
+/// The pattern of an unknown alias is empty.
+fn find_key(call: &Call<'_>, text: &str) -> Result<(String, Option<Resource>), Failure> {
+    let parse = |text: &str| Reference::parse(text, Naming::KeyOrAlias, &call.caller, &call.region);
+    let reference = match parse(text) {
+        Err(_) if !text.starts_with("arn:") => parse(&format!("alias/{text}"))?,
+        parsed => parsed?,
+    };
+    if reference.account() != call.caller.account {
+        return Err(elsewhere(call));
+    }
+    match (resolve::key(&call.kms.records, &reference), reference) {
+        (Ok(key), _) => Ok((key.arn.clone(), Some(Resource::Key(key, None)))),
+        (Err(Failure::Refused(_)), Reference::Key(name)) => Ok((name.arn(), None)),
+        (Err(Failure::Refused(_)), Reference::Alias(_)) => Ok((String::new(), None)),
+        (Err(failure), _) => Err(failure),
+    }
+}
+
+fn find_secret(call: &Call<'_>, text: &str) -> Result<(String, Option<Resource>), Failure> {
+    let mut name =
+        SecretName::of_partial_arn(text).unwrap_or_else(|| SecretName::at(&place(call), text));
+    if name.place() != place(call) {
+        return Err(elsewhere(call));
+    }
+    require_literal(&name.name, "/_+=.@-")?;
+    if name.name.ends_with("/*") {
+        return Ok((name.arn("").trim_end_matches('-').to_owned(), None));
+    }
+    let secret = look_up(call.kms, (call.caller.account, &call.region), text)?;
+    if let Some(secret) = &secret {
+        name = secret.record.full_name();
+    }
+    Ok((name.arn(UNKNOWN_SUFFIX), secret.map(Resource::Secret)))
+}
+
+fn find_parameter(call: &Call<'_>, text: &str) -> Result<(String, Option<Resource>), Failure> {
+    let name = ParameterName::of_arn(text)
+        .unwrap_or_else(|| ParameterName::at(&place(call), relative(text)));
+    if name.place() != place(call) {
+        return Err(elsewhere(call));
+    }
+    require_literal(
+        text.split_once(":parameter")
+            .filter(|_| ParameterName::of_arn(text).is_some())
+            .map_or(text, |(_, path)| path),
+        "/_.-",
+    )?;
+    let found = parameter(&call.kms.records, &name)?;
+    Ok((
+        name.arn(),
+        found.map(|found| Resource::Own(name.arn(), found.record.tags.clone())),
+    ))
+}
+
+/// No resource has a wildcard or a variable in its name, so none may reach a policy.
+fn require_literal(name: &str, punctuation: &str) -> Result<(), Failure> {
+    let stem = name.strip_suffix("/*").unwrap_or(name);
+    if stem
+        .chars()
+        .all(|letter| letter.is_ascii_alphanumeric() || punctuation.contains(letter))
+    {
+        return Ok(());
+    }
+    Err(invalid(format!(
+        "Nothing can have the name '{name}'. A name has letters, digits and {punctuation}, and a prefix ends with /*."
+    )))
+}
+
+fn elsewhere(call: &Call<'_>) -> Failure {
+    invalid(format!(
+        "The resource must belong to account {} and be in {}.",
+        call.caller.account, call.region
+    ))
+}
+
+fn place(call: &Call<'_>) -> Place {
+    (call.caller.account, call.region.clone())
+}

@@ -1,0 +1,269 @@
+//! A user, group or role of the caller's account.
+
+use strongroom_aws::strongroom::HolderType;
+use strongroom_core::access::authorize::Thing;
+use strongroom_core::access::spelling::nearest;
+use strongroom_core::call::Call;
+use strongroom_core::failure::Failure;
+use strongroom_core::identity::{iam_arn, reference_arn};
+use strongroom_core::storage::records::{
+    Entity, GroupRecord, PoliciesRecord, RoleRecord, TagRecord, UserRecord,
+};
+use strongroom_core::storage::repository::{EntityName, EntityRecord};
+use strongroom_core::storage::scan::{self, Listed};
+use strongroom_service_iam::ACCESS_POLICY;
+use strongroom_store::Cursor;
+
+use super::iam::{Iam, PARTITION, Step};
+use super::policy::AccessPolicy;
+use super::{invalid, not_found};
+
+pub(super) const SIMULATE: &str = "iam:SimulatePrincipalPolicy";
+
+#[derive(Clone)]
+pub(super) enum Holder {
+    User(UserRecord),
+    Group(GroupRecord),
+    Role(RoleRecord),
+}
+
+impl Holder {
+    /// Looks up `dave`, `user/dave` or an ARN among `kinds`.
+    pub(super) async fn find(
+        iam: &Iam<'_>,
+        kinds: &[HolderType],
+        text: &str,
+    ) -> Result<Self, Failure> {
+        let call = iam.call;
+        let own = iam_arn(PARTITION, &call.caller.account, "");
+        let path = text.strip_prefix(&own).unwrap_or(text);
+        let name = path.rsplit('/').next().unwrap_or_default();
+        let is_meant = |kind: &HolderType| {
+            path.split_once('/')
+                .is_none_or(|(named, _)| named == kind.as_str())
+        };
+        let kinds = Vec::from_iter(kinds.iter().copied().filter(is_meant));
+        let mut found = Vec::new();
+        for kind in &kinds {
+            found.extend(Self::read(call, *kind, name)?);
+        }
+        if found.len() > 1 {
+            let labels = Vec::from_iter(found.iter().map(Self::label)).join(" or ");
+            return Err(invalid(format!(
+                "The name '{name}' is ambiguous. Write {labels}."
+            )));
+        }
+        if let Some(holder) = found.pop() {
+            return Ok(holder);
+        }
+        let mut names = Vec::new();
+        for kind in &kinds {
+            if may_list(iam, *kind)? {
+                names.extend(
+                    Self::all(call, *kind)
+                        .await?
+                        .iter()
+                        .map(|holder| holder.entity().name.clone()),
+                );
+            }
+        }
+        Err(match kinds.as_slice() {
+            [kind] => not_found(kind.as_str(), name, nearest(name, names), ""),
+            _ => not_found("user, group or role", text, nearest(name, names), ""),
+        })
+    }
+
+    pub(super) fn read(
+        call: &Call<'_>,
+        kind: HolderType,
+        name: &str,
+    ) -> Result<Option<Self>, Failure> {
+        let (records, name) = (
+            &call.kms.records,
+            EntityName::new(call.caller.account, name),
+        );
+        Ok(match kind {
+            HolderType::User => records
+                .user(&name)?
+                .map(|user| Self::User(user.record.clone())),
+            HolderType::Group => records
+                .group(&name)?
+                .map(|group| Self::Group(group.record.clone())),
+            HolderType::Role => records
+                .role(&name)?
+                .map(|role| Self::Role(role.record.clone())),
+        })
+    }
+
+    pub(super) fn list(
+        call: &Call<'_>,
+        kind: HolderType,
+        after: Option<&Cursor>,
+        limit: usize,
+    ) -> Result<Listed<Self>, Failure> {
+        match kind {
+            HolderType::User => list_as(call, after, limit, Self::User),
+            HolderType::Group => list_as(call, after, limit, Self::Group),
+            HolderType::Role => list_as(call, after, limit, Self::Role),
+        }
+    }
+
+    pub(super) async fn all(call: &Call<'_>, kind: HolderType) -> Result<Vec<Self>, Failure> {
+        scan::all(|after, limit| Self::list(call, kind, after, limit)).await
+    }
+
+    /// Returns the members of a group, and any other holder itself.
+    pub(super) async fn members(&self, call: &Call<'_>) -> Result<Vec<Self>, Failure> {
+        let Self::Group(group) = self else {
+            return Ok(vec![self.clone()]);
+        };
+        let mut users = Self::all(call, HolderType::User).await?;
+        users.retain(
+            |user| matches!(user, Self::User(user) if user.group_ids.contains(&group.entity.id)),
+        );
+        Ok(users)
+    }
+
+    pub(super) fn kind(&self) -> HolderType {
+        match self {
+            Self::User(_) => HolderType::User,
+            Self::Group(_) => HolderType::Group,
+            Self::Role(_) => HolderType::Role,
+        }
+    }
+
+    pub(super) fn entity(&self) -> &Entity {
+        self.parts().0
+    }
+
+    pub(super) fn policies(&self) -> &PoliciesRecord {
+        self.parts().1
+    }
+
+    /// Returns a name such as `user/dave`.
+    pub(super) fn label(&self) -> String {
+        format!("{}/{}", self.kind().as_str(), self.entity().name)
+    }
+
+    pub(super) fn arn(&self) -> String {
+        let Entity {
+            account,
+            path,
+            name,
+            ..
+        } = self.entity();
+        iam_arn(
+            PARTITION,
+            account,
+            &format!("{}{path}{name}", self.kind().as_str()),
+        )
+    }
+
+    /// Returns the permissions in its generated policy, or `None` if somebody has edited that.
+    pub(super) fn access_policy(&self) -> Option<AccessPolicy> {
+        match self
+            .policies()
+            .inline
+            .iter()
+            .find(|policy| policy.name.eq_ignore_ascii_case(ACCESS_POLICY))
+        {
+            Some(policy) => AccessPolicy::parse(&policy.document),
+            None => Some(AccessPolicy::default()),
+        }
+    }
+
+    pub(super) fn attached_arns(&self, iam: &Iam<'_>) -> Result<Vec<String>, Failure> {
+        let attached = self.policies().attached.iter();
+        attached
+            .map(|policy| reference_arn(&iam.call.kms.records, &iam.home.caller, policy))
+            .collect()
+    }
+
+    pub(super) fn group_names(&self, call: &Call<'_>) -> Result<Vec<String>, Failure> {
+        let mut names = Vec::new();
+        if let Self::User(user) = self {
+            for id in &user.group_ids {
+                names.extend(
+                    call.kms
+                        .records
+                        .group_with_id(id)?
+                        .map(|group| group.record.entity.name.clone()),
+                );
+            }
+        }
+        Ok(names)
+    }
+
+    /// Returns whether the caller may learn what it has access to.
+    pub(super) fn is_visible(&self, iam: &Iam<'_>) -> Result<bool, Failure> {
+        iam.may(SIMULATE, &Thing::Own(&self.arn(), self.parts().2))
+    }
+
+    /// Requires `action` on it. `{}` stands for `User`, `Group` or `Role`.
+    pub(super) fn require(&self, iam: &Iam<'_>, action: &str) -> Result<(), Failure> {
+        let action = action.replace("{}", title(self.kind()));
+        iam.require(
+            &action,
+            &Thing::Own(&self.arn(), self.parts().2),
+            &self.label(),
+        )
+    }
+
+    pub(super) fn step(&self, action: &str, parameters: &[(&str, &str)]) -> Step {
+        step(self.kind(), &self.entity().name, action, parameters)
+    }
+
+    fn parts(&self) -> (&Entity, &PoliciesRecord, &[TagRecord]) {
+        match self {
+            Self::User(user) => (&user.entity, &user.policies, &user.tags),
+            Self::Group(group) => (&group.entity, &group.policies, &[]),
+            Self::Role(role) => (&role.entity, &role.policies, &role.tags),
+        }
+    }
+}
+
+/// Returns a call about the holder `name`. In `action`, `{}` stands for `User`, `Group` or `Role`.
+pub(super) fn step(
+    kind: HolderType,
+    name: &str,
+    action: &str,
+    parameters: &[(&str, &str)],
+) -> Step {
+    let member = format!("{}Name", title(kind));
+    let mut all = vec![(member.as_str(), name)];
+    all.extend_from_slice(parameters);
+    Step::new(&action.replace("{}", title(kind)), &all)
+}
+
+pub(super) fn may_list(iam: &Iam<'_>, kind: HolderType) -> Result<bool, Failure> {
+    let arn = iam_arn(
+        PARTITION,
+        &iam.call.caller.account,
+        &format!("{}/", kind.as_str()),
+    );
+    iam.may(&format!("iam:List{}s", title(kind)), &Thing::Own(&arn, &[]))
+}
+
+fn title(kind: HolderType) -> &'static str {
+    match kind {
+        HolderType::User => "User",
+        HolderType::Group => "Group",
+        HolderType::Role => "Role",
+    }
+}
+
+fn list_as<R: EntityRecord>(
+    call: &Call<'_>,
+    after: Option<&Cursor>,
+    limit: usize,
+    wrap: fn(R) -> Holder,
+) -> Result<Listed<Holder>, Failure> {
+    let Listed { records, next } =
+        call.kms
+            .records
+            .list_entities(&call.caller.account, after, limit)?;
+    Ok(Listed {
+        records: records.into_iter().map(wrap).collect(),
+        next,
+    })
+}

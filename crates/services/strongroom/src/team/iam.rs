@@ -1,0 +1,138 @@
+//! Calls IAM for the caller, exactly as if the caller had sent the request.
+
+use std::sync::Arc;
+
+use strongroom_aws::error::KmsException;
+use strongroom_aws::json::Json;
+use strongroom_aws::query::Form;
+use strongroom_aws::xml;
+use strongroom_base::id::{Region, uuid};
+use strongroom_core::access::authorize::Thing;
+use strongroom_core::call::Call;
+use strongroom_core::failure::{Cause, Failure, refuse};
+use strongroom_core::identity::{Caller, Identity};
+use strongroom_core::operation::Input;
+use strongroom_core::request;
+use strongroom_core::threads::locks::{LockClass, WriteGuard};
+use strongroom_service_iam::SERVICE;
+
+use crate::permissions;
+
+/// Users, groups and roles have ARNs only in this partition.
+pub(super) const PARTITION: &str = "aws";
+const REGION_IN_PARTITION: &str = "us-east-1";
+/// Serializes an account's changes from their first read to their last call of IAM.
+const LOCK: LockClass = LockClass("team");
+
+/// One call of IAM.
+pub(super) struct Step(Form);
+
+pub(super) struct Iam<'i> {
+    pub call: &'i Call<'i>,
+    /// The same call, with the caller and Region that IAM would see.
+    pub home: Call<'i>,
+}
+
+impl Step {
+    pub(super) fn new(action: &str, parameters: &[(&str, &str)]) -> Self {
+        Self(Form {
+            action: action.to_owned(),
+            version: xml::IAM.version.to_owned(),
+            parameters: parameters
+                .iter()
+                .map(|&(name, value)| (name.to_owned(), value.to_owned()))
+                .collect(),
+        })
+    }
+}
+
+impl<'i> Iam<'i> {
+    pub(super) fn new(call: &'i Call<'i>) -> Result<Self, Failure> {
+        let home: Region = REGION_IN_PARTITION
+            .parse()
+            .map_err(|_| Cause::Invariant("the home Region is invalid"))?;
+        let (own, key) = (&call.caller, call.caller.access_key_id.clone());
+        let caller = match (&own.session, &own.identity) {
+            (Some(session), _) => {
+                Caller::of_session(&call.kms.records, Arc::clone(session), &home)?
+            }
+            (None, Identity::User(user)) => Some(Caller::user(Arc::clone(user), key, &home)),
+            (None, Identity::Root) => Some(Caller::root(own.account, key, &home)),
+            (None, _) => None,
+        };
+        let home = Call::new(
+            call.kms,
+            call.op,
+            caller.ok_or_else(|| refuse(KmsException::AccessDenied))?,
+            SERVICE.place.called(call.region.clone()),
+            call.request_id,
+            call.source.clone(),
+            Input::Json(Json::Null),
+        );
+        Ok(Self { call, home })
+    }
+
+    pub(super) async fn lock(&self) -> WriteGuard {
+        self.call
+            .kms
+            .locks
+            .write(LOCK, &self.call.caller.account)
+            .await
+    }
+
+    pub(super) fn may(&self, action: &str, thing: &Thing<'_>) -> Result<bool, Failure> {
+        permissions::may(&self.home, action, thing)
+    }
+
+    /// Requires `action` on `thing`, which a denial calls `name`.
+    pub(super) fn require(
+        &self,
+        action: &str,
+        thing: &Thing<'_>,
+        name: &str,
+    ) -> Result<(), Failure> {
+        let result = permissions::require(&self.home, action, thing, name);
+        self.call.adopt_denial(&self.home);
+        result
+    }
+
+    pub(super) async fn run(&self, step: &Step) -> Result<(), Failure> {
+        self.send(step, false).await
+    }
+
+    /// Fails as [`Self::run`] would, but changes nothing.
+    pub(super) async fn rehearse(&self, step: &Step) -> Result<(), Failure> {
+        self.send(step, true).await
+    }
+
+    async fn send(&self, Step(form): &Step, is_dry_run: bool) -> Result<(), Failure> {
+        let (kms, home) = (self.call.kms, &self.home);
+        let row = kms
+            .catalog
+            .find(&SERVICE, &form.action)
+            .ok_or(Cause::Invariant("IAM lacks an operation"))?;
+        let request_id = uuid(&*kms.env.random);
+        let mut inner = Call::new(
+            kms,
+            &row.op,
+            home.caller.clone(),
+            home.region.clone(),
+            &request_id,
+            home.source.clone(),
+            Input::Form(form.clone()),
+        );
+        inner.is_dry_run = is_dry_run;
+        let result = Box::pin(request::answer(&inner, row.run)).await;
+        self.call.adopt_denial(&inner);
+        result.map(drop)
+    }
+}
+
+/// Adds `text` to the message of a refusal.
+pub(super) fn with_remark(mut failure: Failure, text: &str) -> Failure {
+    if let Failure::Refused(refusal) = &mut failure {
+        let message = refusal.message.take().unwrap_or_default();
+        refusal.message = Some(format!("{}. {text}", message.trim_end_matches('.')));
+    }
+    failure
+}

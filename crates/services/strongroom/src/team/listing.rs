@@ -1,0 +1,200 @@
+//! ListPrincipals: users, groups and roles, with what their own policies say.
+
+use strongroom_aws::strongroom::{
+    AccessKeySummary, AccessKeySummaryList, AssetType, EventTime, HeldPermissionList, HolderType,
+    LevelDefinition, LevelDefinitionList, ListPrincipalsRequest, ListPrincipalsResponse,
+    PrincipalSummary, PrincipalSummaryList, Switch, WrittenStatement, WrittenStatementList,
+};
+use strongroom_core::access::authorize::{Authorized, Operation, Target, Thing};
+use strongroom_core::failure::{Failure, Unreadable};
+use strongroom_core::identity::account_policy;
+use strongroom_core::storage::scan;
+use strongroom_core::threads::aside::aside;
+use strongroom_policy::{Effect, Grammar, Listed, Policy, Statement, matches_pattern};
+use strongroom_service_iam::ACCESS_POLICY;
+use strongroom_service_iam::credential_report::Credentials;
+
+use super::assets::describe;
+use super::holder::Holder;
+use super::iam::Iam;
+use super::paging::Position;
+use super::rights::{BY_PATH, RIGHTS, Right};
+use super::trust;
+use crate::question::text_list;
+
+const PAGE_SIZE: usize = 100;
+
+pub(crate) struct ListPrincipals;
+
+impl Operation for ListPrincipals {
+    type Input = ListPrincipalsRequest;
+    type Output = ListPrincipalsResponse;
+
+    fn targets(_: &ListPrincipalsRequest) -> Vec<Target<'_>> {
+        vec![Target::AccountUnnamed]
+    }
+
+    async fn run(request: Authorized<'_, Self>) -> Result<ListPrincipalsResponse, Failure> {
+        let (call, input) = (request.call(), request.input());
+        let iam = Iam::new(call)?;
+        iam.require(
+            "iam:GetAccountAuthorizationDetails",
+            &Thing::Own("*", &[]),
+            "*",
+        )?;
+        let kinds = input
+            .kind
+            .as_ref()
+            .map_or(HolderType::ALL, std::slice::from_ref);
+        let (holders, next_marker) = match &input.principal {
+            Some(name) => (vec![Holder::find(&iam, kinds, name.as_str()).await?], None),
+            None => {
+                let position = Position::parse(call, kinds, input.marker.as_ref())?;
+                let listed = scan::page(position.after.clone(), PAGE_SIZE, |after, limit| {
+                    Holder::list(call, position.list, after, limit)
+                })
+                .await?;
+                (listed.records, position.next(call, listed.next.as_ref()))
+            }
+        };
+        let mut principals = Vec::new();
+        for holder in &holders {
+            aside().await;
+            principals.push(summary(&iam, holder, access_keys(&iam, holder).await?)?);
+        }
+        Ok(ListPrincipalsResponse {
+            principals: PrincipalSummaryList(principals),
+            levels: LevelDefinitionList(RIGHTS.iter().map(definition).collect()),
+            next_marker,
+        })
+    }
+}
+
+fn definition(right: &Right) -> LevelDefinition {
+    let actions = right
+        .actions()
+        .chain((right.kind == AssetType::Parameter).then_some(BY_PATH));
+    LevelDefinition {
+        kind: right.kind,
+        level: right.level,
+        actions: text_list(actions.map(str::to_owned).collect()),
+    }
+}
+
+/// Returns a user's access keys in the order of their creation, if the caller may see them.
+async fn access_keys(
+    iam: &Iam<'_>,
+    holder: &Holder,
+) -> Result<Option<AccessKeySummaryList>, Failure> {
+    let Holder::User(user) = holder else {
+        return Ok(None);
+    };
+    for action in ["iam:ListAccessKeys", "iam:GetAccessKeyLastUsed"] {
+        if !iam.may(action, &Thing::Own(&holder.arn(), &user.tags))? {
+            return Ok(None);
+        }
+    }
+    let mut keys = Credentials::read(iam.call, Some(user)).await?.access_keys;
+    // Their dates depend on the clock.
+    keys.sort_by_key(|key| user.access_keys.iter().position(|id| *id == key.id));
+    let summaries = keys.into_iter().map(|key| AccessKeySummary {
+        id: key.id.into(),
+        is_active: Switch(key.is_active),
+        created: EventTime(key.created.into()),
+        last_used: key.last_use.map(|used| EventTime(used.time.into())),
+    });
+    Ok(Some(AccessKeySummaryList(summaries.collect())))
+}
+
+fn summary(
+    iam: &Iam<'_>,
+    holder: &Holder,
+    access_keys: Option<AccessKeySummaryList>,
+) -> Result<PrincipalSummary, Failure> {
+    let (call, entity) = (iam.call, holder.entity());
+    let generated = holder.access_policy();
+    let (mut policies, mut statements) = (Vec::new(), Vec::new());
+    let mut add = |name: &str, document: &str| -> Result<(), Unreadable> {
+        let policy = Policy::parse_kept(document, Grammar::Identity).map_err(|_| Unreadable)?;
+        for (index, statement) in policy.statements().iter().enumerate() {
+            statements.extend(written(
+                format!("statement {} of {name}", index + 1),
+                statement,
+            ));
+        }
+        policies.push(name.to_owned());
+        Ok(())
+    };
+    for policy in &holder.policies().inline {
+        if generated.is_none() || !policy.name.eq_ignore_ascii_case(ACCESS_POLICY) {
+            add(&policy.name, &policy.document)?;
+        }
+    }
+    for reference in &holder.policies().attached {
+        let policy = account_policy(&call.kms.records, &iam.home.caller, reference)?;
+        add(policy.name(), policy.document()?)?;
+    }
+    let mut generated = generated.unwrap_or_default();
+    generated.prune(call.kms.access_time());
+    let permissions = generated
+        .0
+        .iter()
+        .map(|(permission, end)| describe(call, permission, *end));
+    Ok(PrincipalSummary {
+        kind: holder.kind(),
+        name: entity.name.as_str().into(),
+        arn: holder.arn().into(),
+        id: entity.id.as_str().into(),
+        created: EventTime(entity.created.into()),
+        groups: text_list(holder.group_names(call)?),
+        trusts: text_list(trust::describe(call, holder)?),
+        access_keys,
+        policies: text_list(policies),
+        permissions: HeldPermissionList(permissions.collect::<Result<_, _>>()?),
+        statements: WrittenStatementList(statements),
+    })
+}
+
+/// Describes an Allow of some access to keys, secrets or parameters. The patterns may cover more
+/// than the statement does, so that it never looks unused by mistake.
+fn written(name: String, statement: &Statement) -> Option<WrittenStatement> {
+    let listed = statement
+        .actions
+        .as_ref()
+        .filter(|_| statement.effect == Effect::Allow)?;
+    let actions = Vec::from_iter(
+        listed
+            .values()
+            .iter()
+            .map(|action| action.to_ascii_lowercase()),
+    );
+    let is_positive = matches!(listed, Listed::These(_));
+    RIGHTS.iter().flat_map(Right::evidence).find(|action| {
+        let action = action.to_ascii_lowercase();
+        actions
+            .iter()
+            .any(|pattern| matches_pattern(pattern, &action))
+            == is_positive
+    })?;
+    let everything = || vec!["*".to_owned()];
+    let patterns = match statement.resources.as_ref()? {
+        Listed::These(patterns) => patterns.iter().map(|pattern| widened(pattern)).collect(),
+        Listed::AllBut(_) => everything(),
+    };
+    Some(WrittenStatement {
+        name: name.into(),
+        actions: text_list(if is_positive { actions } else { everything() }),
+        patterns: text_list(patterns),
+    })
+}
+
+/// Replaces a variable and all that follows it, or the missing parts of an ARN, with a wildcard.
+fn widened(pattern: &str) -> String {
+    match pattern.split_once("${") {
+        Some((start, _)) => format!("{start}*"),
+        None if pattern.matches(':').count() < 5 && !pattern.ends_with('*') => {
+            format!("{pattern}*")
+        }
+        None => pattern.to_owned(),
+    }
+}

@@ -1,0 +1,73 @@
+//! AddGroupMember and RemoveGroupMember.
+
+use strongroom_aws::strongroom::{GroupMemberRequest, GroupMemberResponse, HolderType};
+use strongroom_core::access::authorize::{Authorized, Operation, Target};
+use strongroom_core::failure::Failure;
+
+use super::administrators::{Change, require_one_left};
+use super::holder::Holder;
+use super::iam::Iam;
+use super::invalid;
+
+pub(crate) struct AddGroupMember;
+pub(crate) struct RemoveGroupMember;
+
+impl Operation for AddGroupMember {
+    type Input = GroupMemberRequest;
+    type Output = GroupMemberResponse;
+
+    fn targets(_: &GroupMemberRequest) -> Vec<Target<'_>> {
+        vec![Target::AccountUnnamed]
+    }
+
+    async fn run(request: Authorized<'_, Self>) -> Result<GroupMemberResponse, Failure> {
+        let iam = Iam::new(request.call())?;
+        let _guard = iam.lock().await;
+        let (group, user) = find(&iam, request.input()).await?;
+        iam.run(&group.step("AddUserToGroup", &[("UserName", &user.entity().name)]))
+            .await?;
+        Ok(GroupMemberResponse {})
+    }
+}
+
+impl Operation for RemoveGroupMember {
+    type Input = GroupMemberRequest;
+    type Output = GroupMemberResponse;
+
+    fn targets(_: &GroupMemberRequest) -> Vec<Target<'_>> {
+        vec![Target::AccountUnnamed]
+    }
+
+    async fn run(request: Authorized<'_, Self>) -> Result<GroupMemberResponse, Failure> {
+        let iam = Iam::new(request.call())?;
+        let _guard = iam.lock().await;
+        let (group, user) = find(&iam, request.input()).await?;
+        group.require(&iam, "iam:RemoveUserFromGroup")?;
+        if !user.group_names(iam.call)?.contains(&group.entity().name) {
+            return Err(invalid(format!(
+                "{} is not in {}.",
+                user.label(),
+                group.label()
+            )));
+        }
+        require_one_left(
+            &iam,
+            Change::Departure {
+                user: &user,
+                group: &group,
+            },
+        )
+        .await?;
+        iam.run(&group.step("RemoveUserFromGroup", &[("UserName", &user.entity().name)]))
+            .await?;
+        Ok(GroupMemberResponse {})
+    }
+}
+
+async fn find(iam: &Iam<'_>, input: &GroupMemberRequest) -> Result<(Holder, Holder), Failure> {
+    let group = Holder::find(iam, &[HolderType::Group], input.group.as_str()).await?;
+    Ok((
+        group,
+        Holder::find(iam, &[HolderType::User], input.user.as_str()).await?,
+    ))
+}

@@ -1,0 +1,280 @@
+//! RemovePrincipal: deletes a user, group or role with everything that it holds. The first step ends
+//! the access of a user or role, and a repeated call finishes an interrupted one.
+
+use std::collections::BTreeSet;
+
+use strongroom_aws::error::KmsException;
+use strongroom_aws::json::Json;
+use strongroom_aws::strongroom::{
+    EventTime, HolderType, RemovePrincipalRequest, RemovePrincipalResponse,
+};
+use strongroom_base::id::uuid;
+use strongroom_core::access::authorize::{Authorized, Operation, Target, Thing};
+use strongroom_core::access::grants;
+use strongroom_core::call::Call;
+use strongroom_core::failure::{Failure, refuse_with};
+use strongroom_core::request::{self, nested::Nested};
+use strongroom_core::storage::key::KeyName;
+use strongroom_core::storage::records::{GrantParty, GrantRecord, KeyRecord};
+use strongroom_core::storage::scan::{self, Listed};
+use strongroom_core::threads::aside::aside;
+use strongroom_service_iam::belongings::{self, Belonging};
+use strongroom_store::Table;
+
+use super::administrators::{Change, require_one_left};
+use super::assets::describe;
+use super::holder::Holder;
+use super::iam::{Iam, Step, with_remark};
+use super::is_on;
+use crate::permissions::may;
+use crate::question::text_list;
+
+const DENY_ALL: &str = "arn:aws:iam::aws:policy/AWSDenyAll";
+
+pub(crate) struct RemovePrincipal;
+
+#[derive(Default)]
+struct Plan {
+    holdings: Vec<String>,
+    steps: Vec<Step>,
+    grants: Vec<GrantRecord>,
+    /// The Regions in which the account has keys, and so can have secrets.
+    regions: BTreeSet<String>,
+}
+
+impl Operation for RemovePrincipal {
+    type Input = RemovePrincipalRequest;
+    type Output = RemovePrincipalResponse;
+
+    fn targets(_: &RemovePrincipalRequest) -> Vec<Target<'_>> {
+        vec![Target::AccountUnnamed]
+    }
+
+    async fn run(request: Authorized<'_, Self>) -> Result<RemovePrincipalResponse, Failure> {
+        let (call, input) = (request.call(), request.input());
+        let iam = Iam::new(call)?;
+        let _guard = iam.lock().await;
+        let holder = Holder::find(&iam, HolderType::ALL, input.principal.as_str()).await?;
+        holder.require(&iam, "iam:Delete{}")?;
+        holder.require(&iam, "iam:Get{}Policy")?;
+        let entity = holder.entity();
+        if input.id.as_ref().is_some_and(|id| id.as_str() != entity.id) {
+            let message = format!(
+                "{} was replaced meanwhile, so nothing was changed.",
+                holder.label()
+            );
+            return Err(refuse_with(KmsException::Conflict, message));
+        }
+        require_one_left(&iam, Change::Removal(&holder)).await?;
+        let members = holder.members(call).await?;
+        require_other(call, &holder, &members)?;
+        let mut plan = Plan::read(&iam, &holder, &members).await?;
+        plan.add_grants(call, &holder).await?;
+        for step in &plan.steps {
+            iam.rehearse(step)
+                .await
+                .map_err(|failure| with_remark(failure, "Nothing was changed."))?;
+        }
+        plan.steps.push(holder.step("Delete{}", &[]));
+        let notes = match is_on(input.is_dry_run) {
+            true => Vec::new(),
+            false => plan.run(&iam).await?,
+        };
+        Ok(RemovePrincipalResponse {
+            arn: holder.arn().into(),
+            id: entity.id.as_str().into(),
+            created: EventTime(entity.created.into()),
+            holdings: text_list(plan.holdings),
+            regions: text_list(Vec::from_iter(plan.regions)),
+            notes: text_list(notes),
+        })
+    }
+}
+
+impl Plan {
+    async fn read(iam: &Iam<'_>, holder: &Holder, members: &[Holder]) -> Result<Self, Failure> {
+        let (call, mut plan) = (iam.call, Self::default());
+        if holder.kind() != HolderType::Group {
+            // Removing a policy or a group can remove a Deny.
+            plan.steps.push(holder.step(
+                "Put{}PermissionsBoundary",
+                &[("PermissionsBoundary", DENY_ALL)],
+            ));
+        }
+        match holder {
+            Holder::User(user) => {
+                for belonging in belongings::of_user(call, user)? {
+                    plan.add_belonging(holder, &belonging);
+                }
+            }
+            Holder::Group(_) => {
+                for member in members {
+                    plan.add(
+                        holder,
+                        "member",
+                        "RemoveUserFromGroup",
+                        ("UserName", &member.entity().name),
+                    );
+                }
+            }
+            Holder::Role(role) => belongings::require_no_profile(call, role).await?,
+        }
+        for group in holder.group_names(call)? {
+            plan.add(
+                holder,
+                "membership in",
+                "RemoveUserFromGroup",
+                ("GroupName", &group),
+            );
+        }
+        for arn in holder.attached_arns(iam)? {
+            plan.add(
+                holder,
+                "attached policy",
+                "Detach{}Policy",
+                ("PolicyArn", &arn),
+            );
+        }
+        for policy in &holder.policies().inline {
+            plan.add(
+                holder,
+                "inline policy",
+                "Delete{}Policy",
+                ("PolicyName", &policy.name),
+            );
+        }
+        for (permission, end) in &holder.access_policy().unwrap_or_default().0 {
+            let held = describe(call, permission, *end)?;
+            plan.holdings.push(format!(
+                "'{}' on {} {}",
+                held.level.as_str(),
+                held.kind.as_str(),
+                held.name.as_str()
+            ));
+        }
+        Ok(plan)
+    }
+
+    fn add(
+        &mut self,
+        holder: &Holder,
+        title: &str,
+        action: &str,
+        (parameter, value): (&str, &str),
+    ) {
+        self.holdings.push(format!("{title} {value}"));
+        self.steps.push(holder.step(action, &[(parameter, value)]));
+    }
+
+    fn add_belonging(&mut self, user: &Holder, belonging: &Belonging) {
+        let (title, action, parameter, id) = match belonging {
+            Belonging::AccessKey(id) => ("access key", "DeleteAccessKey", "AccessKeyId", id),
+            Belonging::MfaDevice(id) => ("MFA device", "DeactivateMFADevice", "SerialNumber", id),
+            Belonging::Certificate(id) => (
+                "signing certificate",
+                "DeleteSigningCertificate",
+                "CertificateId",
+                id,
+            ),
+            Belonging::SshKey(id) => ("SSH key", "DeleteSSHPublicKey", "SSHPublicKeyId", id),
+            Belonging::Password => {
+                self.holdings.push("password".to_owned());
+                self.steps.push(user.step("DeleteLoginProfile", &[]));
+                return;
+            }
+        };
+        self.add(user, title, action, (parameter, id));
+    }
+
+    /// Adds its grants in all Regions, as far as the caller may list them.
+    async fn add_grants(&mut self, call: &Call<'_>, holder: &Holder) -> Result<(), Failure> {
+        let (records, account) = (&call.kms.records, call.caller.account);
+        let grantee = GrantParty::Identity(account, holder.entity().id.clone());
+        let keys = scan::all(|after, limit| {
+            let Listed { records, next } = records
+                .list_readable::<KeyRecord>(
+                    Table::Keys,
+                    &[account.as_str().as_bytes()],
+                    after,
+                    limit,
+                )?
+                .without_versions();
+            Ok(Listed {
+                records: records.iter().map(KeyName::of).collect(),
+                next,
+            })
+        });
+        for name in keys.await? {
+            aside().await;
+            self.regions.insert(name.region.to_string());
+            let found =
+                scan::all(|after, limit| records.list_grants_to(&name, &grantee, after, limit))
+                    .await?;
+            if !found.is_empty()
+                && let Some(key) = records.key(&name)?
+                && may(call, "kms:ListGrants", &Thing::Key(&key))?
+            {
+                self.holdings.extend(
+                    found.iter().map(|grant| {
+                        format!("grant {} on {}", grants::id_text(&grant.id), key.arn)
+                    }),
+                );
+                self.grants.extend(found);
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns a note for each grant that is left.
+    async fn run(&self, iam: &Iam<'_>) -> Result<Vec<String>, Failure> {
+        for step in &self.steps {
+            iam.run(step).await?;
+        }
+        let mut notes = Vec::new();
+        for grant in &self.grants {
+            if let Err(failure) = revoke(iam.call, grant).await {
+                notes.push(format!(
+                    "Grant {} gives nothing any more, but could not be revoked: {}.",
+                    grants::id_text(&grant.id),
+                    failure.refusal().exception.name()
+                ));
+            }
+        }
+        Ok(notes)
+    }
+}
+
+/// A caller who removed its own permissions could not finish.
+fn require_other(call: &Call<'_>, holder: &Holder, members: &[Holder]) -> Result<(), Failure> {
+    let own = call.caller.user_id.split(':').next();
+    let is_own = |holder: &Holder| own == Some(&holder.entity().id);
+    let message = match holder {
+        Holder::Group(_) if members.iter().any(is_own) => {
+            "You are in this group. Leave it first: strongroom group leave GROUP USER"
+        }
+        _ if is_own(holder) || call.caller.person_id() == Some(&holder.entity().id) => {
+            "You cannot remove yourself. Ask another administrator."
+        }
+        _ => return Ok(()),
+    };
+    Err(refuse_with(KmsException::Conflict, message))
+}
+
+async fn revoke(call: &Call<'_>, grant: &GrantRecord) -> Result<(), Failure> {
+    let request_id = uuid(&*call.kms.env.random);
+    let request = Nested {
+        service: "kms",
+        operation: "RevokeGrant",
+        region: Some(grant.region.clone()),
+        source: call.source.clone(),
+        input: Json::Object(vec![
+            ("KeyId".into(), Json::String(grant.key.as_str().into())),
+            (
+                "GrantId".into(),
+                Json::String(grants::id_text(&grant.id).into()),
+            ),
+        ]),
+    };
+    let (inner, run) = request.prepare(call, &request_id)?;
+    Box::pin(request::answer(&inner, run)).await.map(drop)
+}

@@ -1,0 +1,231 @@
+//! The levels of access, and the actions of each.
+//!
+//! Stored policies are recognized by their exact statements. To change the actions of a level, add
+//! a row with a new Sid before the old one.
+
+use strongroom_aws::strongroom::{AssetType, PermissionLevel};
+use strongroom_core::failure::Failure;
+
+use super::invalid;
+
+pub(super) const BY_PATH: &str = "ssm:GetParametersByPath";
+
+/// One level of access to one type of resource.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Right {
+    pub kind: AssetType,
+    pub level: PermissionLevel,
+    pub sid: &'static str,
+    /// The actions that it is given for.
+    pub main: &'static [&'static str],
+    /// The actions that come with them.
+    pub auxiliary: &'static [&'static str],
+    /// Actions that it does not give, but that amount to it if another policy does.
+    pub equivalent: &'static [&'static str],
+    /// The actions that the resource's service needs on its key.
+    pub on_key: &'static [&'static str],
+}
+
+const PUBLIC_PARTS: &[&str] = &["kms:DescribeKey", "kms:GetPublicKey"];
+
+/// A narrower right precedes those that include it.
+pub(super) static RIGHTS: [Right; 9] = [
+    key_use(
+        PermissionLevel::Verify,
+        "Verify",
+        &["kms:Verify", "kms:VerifyMac"],
+    ),
+    key_use(
+        PermissionLevel::Sign,
+        "Sign",
+        &["kms:Sign", "kms:GenerateMac"],
+    ),
+    key_use(
+        PermissionLevel::EncryptOnly,
+        "Encrypt",
+        &[
+            "kms:Encrypt",
+            "kms:GenerateDataKey",
+            "kms:GenerateDataKeyWithoutPlaintext",
+            "kms:ReEncryptTo",
+            "kms:Encapsulate",
+        ],
+    ),
+    key_use(
+        PermissionLevel::Use,
+        "UseKeys",
+        &[
+            "kms:Encrypt",
+            "kms:Decrypt",
+            "kms:ReEncryptFrom",
+            "kms:ReEncryptTo",
+            "kms:GenerateDataKey",
+            "kms:GenerateDataKeyWithoutPlaintext",
+            "kms:GenerateDataKeyPair",
+            "kms:GenerateDataKeyPairWithoutPlaintext",
+            "kms:Sign",
+            "kms:Verify",
+            "kms:GenerateMac",
+            "kms:VerifyMac",
+            "kms:DeriveSharedSecret",
+            "kms:Encapsulate",
+            "kms:Decapsulate",
+        ],
+    ),
+    Right {
+        kind: AssetType::Key,
+        level: PermissionLevel::Administer,
+        sid: "AdministerKeys",
+        main: &[
+            "kms:EnableKey",
+            "kms:DisableKey",
+            "kms:ScheduleKeyDeletion",
+            "kms:CancelKeyDeletion",
+            "kms:EnableKeyRotation",
+            "kms:DisableKeyRotation",
+            "kms:RotateKeyOnDemand",
+            "kms:UpdateKeyDescription",
+            "kms:RevokeGrant",
+        ],
+        auxiliary: &[
+            "kms:DescribeKey",
+            "kms:GetKeyLastUsage",
+            "kms:GetKeyPolicy",
+            "kms:GetKeyRotationStatus",
+            "kms:ListGrants",
+            "kms:ListKeyRotations",
+            "kms:ListResourceTags",
+        ],
+        // With most of these, an administrator could obtain the use of the key.
+        equivalent: &[
+            "kms:PutKeyPolicy",
+            "kms:CreateGrant",
+            "kms:ReplicateKey",
+            "kms:UpdatePrimaryRegion",
+            "kms:ImportKeyMaterial",
+            "kms:DeleteImportedKeyMaterial",
+            "kms:CreateAlias",
+            "kms:UpdateAlias",
+            "kms:DeleteAlias",
+            "kms:TagResource",
+            "kms:UntagResource",
+        ],
+        on_key: &[],
+    },
+    Right {
+        kind: AssetType::Secret,
+        level: PermissionLevel::Read,
+        sid: "ReadSecrets",
+        main: &["secretsmanager:GetSecretValue"],
+        auxiliary: &[
+            "secretsmanager:DescribeSecret",
+            "secretsmanager:ListSecretVersionIds",
+        ],
+        equivalent: &[],
+        on_key: &["kms:Decrypt"],
+    },
+    Right {
+        kind: AssetType::Secret,
+        level: PermissionLevel::Write,
+        sid: "WriteSecrets",
+        main: &[
+            "secretsmanager:PutSecretValue",
+            "secretsmanager:UpdateSecretVersionStage",
+            "secretsmanager:CreateSecret",
+        ],
+        auxiliary: &[
+            "secretsmanager:GetSecretValue",
+            "secretsmanager:DescribeSecret",
+            "secretsmanager:ListSecretVersionIds",
+        ],
+        equivalent: &[
+            "secretsmanager:UpdateSecret",
+            "secretsmanager:DeleteSecret",
+            "secretsmanager:PutResourcePolicy",
+        ],
+        on_key: &["kms:Decrypt", "kms:Encrypt", "kms:GenerateDataKey"],
+    },
+    Right {
+        kind: AssetType::Parameter,
+        level: PermissionLevel::Read,
+        sid: "ReadParameters",
+        main: &[
+            "ssm:GetParameter",
+            "ssm:GetParameters",
+            "ssm:GetParameterHistory",
+        ],
+        auxiliary: &[],
+        equivalent: &[BY_PATH],
+        on_key: &["kms:Decrypt"],
+    },
+    Right {
+        kind: AssetType::Parameter,
+        level: PermissionLevel::Write,
+        sid: "WriteParameters",
+        main: &["ssm:PutParameter"],
+        auxiliary: &[
+            "ssm:GetParameter",
+            "ssm:GetParameters",
+            "ssm:GetParameterHistory",
+        ],
+        equivalent: &["ssm:DeleteParameter", "ssm:DeleteParameters"],
+        on_key: &["kms:Decrypt", "kms:Encrypt", "kms:GenerateDataKey"],
+    },
+];
+
+impl Right {
+    /// Returns the right of `level`, which defaults to using a key and reading anything else.
+    pub(super) fn find(
+        kind: AssetType,
+        level: Option<PermissionLevel>,
+    ) -> Result<&'static Self, Failure> {
+        let level = level.unwrap_or(match kind {
+            AssetType::Key => PermissionLevel::Use,
+            AssetType::Secret | AssetType::Parameter => PermissionLevel::Read,
+        });
+        let found = RIGHTS
+            .iter()
+            .find(|right| (right.kind, right.level) == (kind, level));
+        found.ok_or_else(|| {
+            invalid(format!(
+                "The level '{}' does not apply to a {}.",
+                level.as_str(),
+                kind.as_str()
+            ))
+        })
+    }
+
+    /// Returns the rights that together cover all access to a resource, and do not overlap.
+    pub(super) fn broadest(kind: AssetType) -> impl Iterator<Item = &'static Self> {
+        use PermissionLevel::{EncryptOnly, Sign, Verify};
+        RIGHTS.iter().filter(move |right| {
+            right.kind == kind && !matches!(right.level, EncryptOnly | Sign | Verify)
+        })
+    }
+
+    /// Returns the actions of its statement.
+    pub(super) fn actions(&self) -> impl Iterator<Item = &'static str> + use<> {
+        self.main.iter().chain(self.auxiliary).copied()
+    }
+
+    /// Returns the actions of which any one means that a principal has some of this right.
+    pub(super) fn evidence(&self) -> impl Iterator<Item = &'static str> + use<> {
+        self.main.iter().chain(self.equivalent).copied()
+    }
+}
+
+const fn key_use(
+    level: PermissionLevel,
+    sid: &'static str,
+    main: &'static [&'static str],
+) -> Right {
+    Right {
+        kind: AssetType::Key,
+        level,
+        sid,
+        main,
+        auxiliary: PUBLIC_PARTS,
+        equivalent: &[],
+        on_key: &[],
+    }
+}

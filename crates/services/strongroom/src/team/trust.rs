@@ -1,0 +1,168 @@
+//! Trust policies that admit one workload or one group of an identity provider, and never all whom
+//! that provider knows.
+
+use serde_json::json;
+use strongroom_aws::strongroom::{ClaimValue, RoleTrust};
+use strongroom_core::access::spelling::nearest;
+use strongroom_core::call::Call;
+use strongroom_core::failure::{Failure, Unreadable};
+use strongroom_core::identity::oidc::host_of;
+use strongroom_core::identity::{iam_arn, show};
+use strongroom_policy::{Effect, Grammar, Listed, Policy, Principal};
+
+use super::holder::Holder;
+use super::iam::PARTITION;
+use super::{invalid, not_found};
+
+const GITHUB: &str = "token.actions.githubusercontent.com";
+const ADD_PROVIDER: &str =
+    " An operator adds a provider with an [[oidc]] table in the server's configuration.";
+
+/// Returns the trust policy for `trust`.
+pub(super) fn document(call: &Call<'_>, trust: &RoleTrust) -> Result<String, Failure> {
+    let (operator, claim, value) = match [
+        &trust.service_account,
+        &trust.repository,
+        &trust.branch,
+        &trust.group,
+    ]
+    .map(|value| value.as_ref().map(ClaimValue::as_str))
+    {
+        [Some(account), None, None, None] => {
+            require_pair(account, "NAMESPACE/NAME", ".-")?;
+            (
+                "StringEquals",
+                "sub",
+                format!("system:serviceaccount:{}", account.replace('/', ":")),
+            )
+        }
+        [None, Some(repository), Some(branch), None] => {
+            require_pair(repository, "OWNER/REPOSITORY", "._-@")?;
+            // git-check-ref-format(1).
+            if branch.contains(['*', '?', ':', '[', ' ']) {
+                return Err(invalid("Name one branch, without wildcards."));
+            }
+            let branch = branch.strip_prefix("refs/heads/").unwrap_or(branch);
+            (
+                "StringEquals",
+                "sub",
+                format!("repo:{repository}:ref:refs/heads/{branch}"),
+            )
+        }
+        [None, None, None, Some(group)] => ("ForAnyValue:StringEquals", "groups", group.to_owned()),
+        _ => {
+            return Err(invalid(
+                "A role trusts a ServiceAccount, a Repository with a Branch, or a Group.",
+            ));
+        }
+    };
+    let host = provider(call, trust)?;
+    let document = json!({"Version": "2012-10-17", "Statement": [{
+        "Effect": "Allow",
+        "Principal": {"Federated": iam_arn(PARTITION, &call.caller.account, &format!("oidc-provider/{host}"))},
+        "Action": "sts:AssumeRoleWithWebIdentity",
+        "Condition": {operator: {format!("{host}:{claim}"): value.replace("${", "${$}{")}},
+    }]});
+    // A policy can have characters beyond Latin-1 only as escapes.
+    let escaped = |unit: u16| match u8::try_from(unit) {
+        Ok(byte) => char::from(byte).to_string(),
+        Err(_) => format!("\\u{unit:04x}"),
+    };
+    Ok(document.to_string().encode_utf16().map(escaped).collect())
+}
+
+/// Describes whom the Allow statements of a role's trust policy name.
+pub(super) fn describe(call: &Call<'_>, holder: &Holder) -> Result<Vec<String>, Failure> {
+    let mut found = Vec::new();
+    let Holder::Role(role) = holder else {
+        return Ok(found);
+    };
+    let stored = Policy::parse_kept(&role.trust, Grammar::Trust).map_err(|_| Unreadable)?;
+    let policy = show(&call.kms.records, &stored, PARTITION)?;
+    for statement in policy
+        .statements()
+        .iter()
+        .filter(|statement| statement.effect == Effect::Allow)
+    {
+        let limits = String::from_iter(statement.conditions.iter().map(|condition| {
+            let claim = condition.key.rsplit(':').next().unwrap_or_default();
+            format!(
+                ", if {claim} {:?} {}",
+                condition.operator.comparison,
+                condition.values.join(" or ")
+            )
+        }));
+        let names = statement
+            .principals
+            .iter()
+            .flat_map(Listed::values)
+            .filter_map(principal_name);
+        found.extend(names.map(|name| name + &limits));
+    }
+    Ok(found)
+}
+
+/// Returns `None` for a principal that was deleted.
+pub(super) fn principal_name(principal: &Principal) -> Option<String> {
+    match principal {
+        Principal::Anyone => Some("everyone".to_owned()),
+        Principal::Account { account, .. } => Some(format!("account {account}")),
+        Principal::Identity { arn, .. } => Some(arn.to_string()),
+        Principal::Service(name) | Principal::Federated(name) => {
+            name.rsplit(":oidc-provider/").next().map(str::to_owned)
+        }
+        _ => None,
+    }
+}
+
+/// Returns the host of the named provider, or of the only one that can be meant.
+fn provider(call: &Call<'_>, trust: &RoleTrust) -> Result<String, Failure> {
+    let mut hosts = Vec::new();
+    for host in call.kms.settings.identity_providers.load().hosts() {
+        let registered = call.kms.records.oidc_provider(&call.caller.account, host)?;
+        if registered.is_none_or(|registered| !registered.record.is_deleted) {
+            hosts.push(host.to_owned());
+        }
+    }
+    let named = trust
+        .provider
+        .as_ref()
+        .map(|issuer| host_of(issuer.as_str()));
+    if let Some(named) = named.or(trust.repository.as_ref().map(|_| GITHUB)) {
+        return match hosts.iter().any(|host| host == named) {
+            true => Ok(named.to_owned()),
+            false => Err(not_found(
+                "identity provider",
+                named,
+                nearest(named, hosts),
+                ADD_PROVIDER,
+            )),
+        };
+    }
+    hosts.retain(|host| host != GITHUB);
+    match hosts.as_slice() {
+        [host] => Ok(host.clone()),
+        [] => Err(invalid(format!(
+            "The server has no identity provider for this role.{ADD_PROVIDER}"
+        ))),
+        _ => Err(invalid(format!(
+            "Choose the identity provider with --provider: {}.",
+            hosts.join(", ")
+        ))),
+    }
+}
+
+fn require_pair(text: &str, form: &str, punctuation: &str) -> Result<(), Failure> {
+    let is_name = |name: &str| {
+        !name.is_empty()
+            && name
+                .chars()
+                .all(|letter| letter.is_ascii_alphanumeric() || punctuation.contains(letter))
+    };
+    match text.split_once('/') {
+        Some((first, second)) if is_name(first) && is_name(second) => Ok(()),
+        _ => Err(invalid(format!(
+            "Expected {form} without wildcards, but got '{text}'."
+        ))),
+    }
+}

@@ -1,0 +1,165 @@
+//! Checks that a change of policy had the effect that its caller wanted.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use strongroom_aws::strongroom::{AssetType, HolderType, PermissionLevel};
+use strongroom_base::Instant;
+use strongroom_core::failure::Failure;
+use strongroom_core::threads::aside::aside;
+
+use super::assets::{Asset, Scope};
+use super::holder::{Holder, SIMULATE};
+use super::iam::Iam;
+use super::probe::{Actor, Certainty};
+use super::rights::{BY_PATH, Right};
+
+const PROBLEMS_MAX: usize = 20;
+/// Clients wait a minute for a response.
+const DURATION_MAX: Duration = Duration::from_secs(30);
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Goal {
+    Access,
+    NoAccess,
+}
+
+/// Resources, and the rights on them that a change is about.
+pub(super) type Selection = (Scope, Vec<&'static Right>);
+
+/// Returns what defeats `goal` for a holder or its members, and what could not be checked.
+pub(super) async fn problems(
+    iam: &Iam<'_>,
+    members: &[Holder],
+    selections: &[Selection],
+    goal: Goal,
+) -> Result<Vec<String>, Failure> {
+    let call = iam.call;
+    let mut check = Check {
+        iam,
+        selections,
+        goal,
+        start: call.kms.env.clock.monotonic(),
+        problems: BTreeSet::new(),
+    };
+    let roles = match goal {
+        Goal::Access => Vec::new(),
+        Goal::NoAccess => Holder::all(call, HolderType::Role).await?,
+    };
+    for member in members {
+        if check.must_stop() {
+            break;
+        }
+        if !member.is_visible(iam)? {
+            check.problems.insert(format!(
+                "A member was not checked: you lack {SIMULATE} on it."
+            ));
+        } else if let Some(actor) = Actor::of(call, member)? {
+            check.actor(&actor, &actor.label).await?;
+            for (role, session) in actor.assumable(&roles).await? {
+                if role.is_visible(iam)? {
+                    check
+                        .actor(
+                            &session,
+                            &format!("{}, by assuming {},", actor.label, session.label),
+                        )
+                        .await?;
+                } else {
+                    check.problems.insert(format!(
+                        "{} can assume a role that was not checked: you lack {SIMULATE} on it.",
+                        actor.label
+                    ));
+                }
+            }
+        }
+    }
+    Ok(Vec::from_iter(check.problems))
+}
+
+struct Check<'c> {
+    iam: &'c Iam<'c>,
+    selections: &'c [Selection],
+    goal: Goal,
+    start: Instant,
+    problems: BTreeSet<String>,
+}
+
+impl Check<'_> {
+    async fn actor(&mut self, actor: &Actor<'_>, label: &str) -> Result<(), Failure> {
+        for (scope, rights) in self.selections {
+            let actions = self.actions(scope, rights)?;
+            for (index, asset) in scope.assets.iter().enumerate() {
+                aside().await;
+                if self.must_stop() {
+                    return Ok(());
+                }
+                if let Some(problem) = self.asset(actor, asset, &actions)? {
+                    self.problems.insert(format!("{label} {problem}."));
+                    // The first stands for the whole prefix.
+                    if index == 0 {
+                        break;
+                    }
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn actions(
+        &self,
+        scope: &Scope,
+        rights: &[&'static Right],
+    ) -> Result<Vec<&'static str>, Failure> {
+        let mut actions = Vec::new();
+        for right in rights {
+            if self.goal == Goal::NoAccess {
+                actions.extend(right.evidence());
+                continue;
+            }
+            actions.extend(right.main);
+            if right.level == PermissionLevel::Write {
+                actions.extend(Right::find(right.kind, None)?.main);
+            }
+            if right.kind == AssetType::Parameter && scope.is_prefix() {
+                actions.push(BY_PATH);
+            }
+        }
+        Ok(actions)
+    }
+
+    fn asset(
+        &self,
+        actor: &Actor<'_>,
+        asset: &Asset,
+        actions: &[&str],
+    ) -> Result<Option<String>, Failure> {
+        for action in actions.iter().filter(|action| asset.supports(action)) {
+            let answer = actor.ask(action, &asset.resource)?;
+            let verb = match (self.goal, answer.certainty) {
+                (Goal::Access, Certainty::Allowed) | (Goal::NoAccess, Certainty::Denied) => {
+                    continue;
+                }
+                (Goal::Access, Certainty::Denied) => "cannot",
+                (Goal::Access, Certainty::Conditional) => "cannot always",
+                (Goal::NoAccess, Certainty::Conditional) => "may still",
+                (Goal::NoAccess, Certainty::Allowed) => "can still",
+            };
+            return Ok(Some(format!(
+                "{verb} call {action} on {}: {}",
+                asset.name, answer.reason
+            )));
+        }
+        Ok(None)
+    }
+
+    fn must_stop(&mut self) -> bool {
+        let is_late = self.iam.call.kms.env.clock.monotonic().since(self.start) > DURATION_MAX;
+        let must_stop = is_late || self.problems.len() >= PROBLEMS_MAX;
+        if must_stop {
+            self.problems.insert(
+                "Not everything was checked. `strongroom access` shows the rest.".to_owned(),
+            );
+        }
+        must_stop
+    }
+}
