@@ -236,6 +236,12 @@ fn guardrail(action: &GuardrailAction) -> Result<(), Failed> {
     let (of, question) = match action {
         GuardrailAction::Set { of, file } => {
             let (account, document) = (account_id(&of.account)?, file.document()?);
+            for warning in strongroom_core::access::spelling::unknown_actions(
+                &strongroom_server::services::CATALOG,
+                &document,
+            ) {
+                output::note(&format!("strongroom: warning: {warning}"));
+            }
             (of, Question::SetGuardrail { account, document })
         }
         GuardrailAction::Get { of, .. } => {

@@ -151,6 +151,7 @@ export const OPERATIONS = {
   "ssm:PutParameter": "change",
   "ssm:RemoveTagsFromResource": "change",
   "ssm:UnlabelParameterVersion": "change",
+  "strongroom:CheckPolicy": "read",
   "strongroom:DescribeHealth": "read",
   "strongroom:ExplainAccess": "read",
   "strongroom:ExplainDenial": "read",

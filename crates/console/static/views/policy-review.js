@@ -1,5 +1,6 @@
 // Shows the difference between an edited policy and the stored one, and saves it unless that has changed again.
 
+import { call } from "../api/client.js";
 import { navigate } from "../app/router.js";
 import { notice } from "../ui/content.js";
 import { confirmChange } from "../ui/dialog.js";
@@ -7,6 +8,12 @@ import { diff } from "../ui/diff.js";
 import { parseJsonInput } from "../ui/form.js";
 import { indentJson } from "../ui/format.js";
 import { InputError } from "../ui/problem.js";
+
+/** Warns of mistyped actions. A failed check must not keep a policy from being saved. @param {string} policy */
+export async function unknownActions(policy) {
+  const { Warnings } = await call("strongroom:CheckPolicy", { Policy: policy }).catch(() => ({ Warnings: [] }));
+  return Warnings.length > 0 && notice("warning", "This policy has unknown actions", Warnings.join(" · "));
+}
 
 /**
  * @param {object} options
@@ -30,6 +37,7 @@ export async function reviewPolicy({ subject, opened, edited, read, change, back
     content: [
       stored !== opened && notice("warning", conflict, "Saving replaces it, as shown below."),
       warning,
+      await unknownActions(edited),
       diff(indentJson(stored), indentJson(edited)),
     ],
     confirm: "Save changes",

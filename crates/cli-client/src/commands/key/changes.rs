@@ -96,7 +96,22 @@ pub(super) fn apply(
     let input: Map<_, _> = members
         .map(|(name, value)| (name.to_owned(), value))
         .collect();
+    let policy = input.get("Policy").cloned();
     customer.call(&Asked::about(operation, &key), &input.into())?;
+    // AWS and earlier versions cannot check a policy.
+    if let Some(policy) = policy
+        && customer
+            .switch_to(strongroom_client::Service::STRONGROOM)
+            .is_ok()
+        && let Ok(checked) = customer.try_call("CheckPolicy", &json!({ "Policy": policy }))
+    {
+        for warning in json::items(&checked, "Warnings")
+            .iter()
+            .filter_map(Value::as_str)
+        {
+            output::note(&printable(&format!("strongroom: warning: {warning}")));
+        }
+    }
     match target.json {
         true => json::print(&json!({ "KeyId": key }))?,
         false => output::note(&printable(&format!("{key} {outcome}"))),

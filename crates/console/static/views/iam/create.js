@@ -9,6 +9,7 @@ import { h } from "../../ui/dom.js";
 import { field, input, optionalLabel } from "../../ui/fields.js";
 import { form, protectInput } from "../../ui/form.js";
 import { indentJson } from "../../ui/format.js";
+import { unknownActions } from "../policy-review.js";
 import { breadthWarning, documentField, policyOf } from "./document.js";
 import { SECTIONS, nameField } from "./entity.js";
 
@@ -32,7 +33,7 @@ function creationPage(kind, policy, purpose) {
   const isRole = kind === "Role";
   const [title, list] = [`Create ${kind.toLowerCase()}`, href([SECTIONS[kind]])];
   const [name, description] = [nameField(`${kind} name`, isRole ? 64 : 128), input()];
-  function review() {
+  async function review() {
     const text = policy.value();
     const request = {
       [`${kind}Name`]: name.value(),
@@ -41,7 +42,7 @@ function creationPage(kind, policy, purpose) {
     };
     confirmChange({
       title: `${title} ${name.value()}`,
-      content: [breadthWarning(text), codeBlock("policy", indentJson(text))],
+      content: [breadthWarning(text), await unknownActions(text), codeBlock("policy", indentJson(text))],
       confirm: title,
       changes: () => [{ operation: `iam:Create${kind}`, input: request }],
       success: `Created ${name.value()}.`,
