@@ -1,6 +1,7 @@
 //! `cargo xtask bench`: every goal of performance is a row, measured against servers that run side by side, in turns, in this
 //! very run. Says medians and ratios, never a single run, and never hides a goal that is not met.
 
+mod access;
 mod audit;
 mod audit_search;
 mod before;
@@ -109,6 +110,7 @@ const ROWS: &[Row] = &[
     Row::asked("overload", overload::measure),
     Row::asked("before", before::measure),
     Row::asked("tenants", tenants::measure),
+    Row::asked("access", access::measure),
     Row::asked("audit-search", audit_search::measure),
     Row::asked("commands", commands::measure),
     Row::asked("inventory", inventory::measure),
