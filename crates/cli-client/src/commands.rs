@@ -17,6 +17,7 @@ mod report;
 mod run;
 mod secret;
 mod sign;
+mod team;
 mod vault_token;
 mod whoami;
 
@@ -114,6 +115,43 @@ pub enum Command {
     Login(login::Arguments),
     /// Delete the session that `strongroom login` saved
     Logout,
+    /// Add, list and remove users, and replace their access keys
+    #[command(after_help = help::examples(&[
+        "strongroom user add dave --group shop",
+        "strongroom user rotate-key dave",
+        "strongroom user remove dave",
+    ]))]
+    User(team::principals::User),
+    /// Add, list and remove groups of users
+    #[command(after_help = help::examples(&["strongroom group add shop", "strongroom group join shop dave"]))]
+    Group(team::principals::Group),
+    /// Add, list and remove roles for workloads and single sign-on
+    #[command(after_help = help::examples(&[
+        "strongroom role add orders --kubernetes shop/orders",
+        "strongroom role add deploy --github acme/shop --branch main",
+    ]))]
+    Role(team::principals::Role),
+    /// Give access to keys, secrets or parameters
+    ///
+    /// By default, it allows using keys, and reading secrets and parameters. It writes an IAM policy,
+    /// and fails if something still blocks the access.
+    #[command(after_help = help::examples(&[
+        "strongroom allow dave --key orders --secret shop/db",
+        "strongroom allow dave --secret 'shop/*' --write --for 8h",
+    ]))]
+    Allow(team::change::Allow),
+    /// Take back access that `allow` gave
+    ///
+    /// By default, it removes all levels of access. It fails if something else still gives any of them.
+    #[command(after_help = help::examples(&["strongroom revoke dave --secret shop/db"]))]
+    Revoke(team::change::Revoke),
+    /// Show who can use what, and find unused permissions
+    #[command(after_help = help::examples(&[
+        "strongroom access dave",
+        "strongroom access --secret shop/db",
+        "strongroom access --unused 90d",
+    ]))]
+    Access(team::access::Arguments),
     /// Manage certificate authorities, their certificates and ACME
     #[command(after_help = help::examples(&[
         r#"strongroom ca create "Example Root CA""#,
@@ -164,6 +202,12 @@ impl Command {
             Self::Whoami(arguments) => whoami::run(arguments),
             Self::Login(arguments) => login::run(arguments),
             Self::Logout => login::logout(),
+            Self::User(arguments) => team::principals::user(arguments),
+            Self::Group(arguments) => team::principals::group(arguments),
+            Self::Role(arguments) => team::principals::role(arguments),
+            Self::Allow(arguments) => team::change::allow(arguments),
+            Self::Revoke(arguments) => team::change::revoke(arguments),
+            Self::Access(arguments) => team::access::run(arguments),
             Self::Ca(arguments) => ca::run(arguments),
             Self::Report(arguments) => report::run(arguments),
             Self::VaultToken(arguments) => vault_token::run(arguments),

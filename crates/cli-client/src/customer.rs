@@ -274,7 +274,11 @@ impl Customer {
     /// As [`Customer::go_to`], but a name that is not an ARN returns to the default Region.
     pub fn go_to_own_region(&mut self, key: &str) -> Result<(), Failed> {
         let region = region_of(key).filter(|_| !self.settings.is_region_asked_for);
-        let region = region.as_ref().unwrap_or(&self.settings.region);
+        self.go_to_region(&region.unwrap_or_else(|| self.settings.region.clone()))
+    }
+
+    /// Directs the following calls to `region`.
+    pub(crate) fn go_to_region(&mut self, region: &Region) -> Result<(), Failed> {
         if region != self.client.region() {
             self.client = connect(&self.settings, region)?;
         }
@@ -300,6 +304,17 @@ impl Customer {
     pub fn url(&self) -> Result<String, Failed> {
         let url = self.settings.url(self.client.region())?;
         Ok(without_login(url.trim_end_matches('/')))
+    }
+
+    /// Returns the certificates that it trusts instead of the system's, in DER.
+    pub(crate) fn trusted_certificates(&self) -> Result<Vec<Vec<u8>>, Failed> {
+        let all = self
+            .settings
+            .ca
+            .as_deref()
+            .map(strongroom_client::certificates)
+            .transpose()?;
+        Ok(all.iter().flatten().map(|der| der.to_vec()).collect())
     }
 
     /// Returns where the credentials come from.

@@ -6,7 +6,7 @@ use clap::Command;
 use clap::builder::Styles;
 
 /// The headings of `strongroom --help`, each with its commands.
-pub const GROUPS: [(&str, &[&str]); 7] = [
+pub const GROUPS: [(&str, &[&str]); 8] = [
     (
         "Use keys and secrets",
         &[
@@ -24,6 +24,10 @@ pub const GROUPS: [(&str, &[&str]); 7] = [
             "login",
             "logout",
         ],
+    ),
+    (
+        "Give access",
+        &["user", "group", "role", "allow", "revoke", "access"],
     ),
     ("Certificates, disks and HSMs", &["ca", "disk", "cloudhsm"]),
     ("Audit", &["explain", "audit", "report", "usage"]),

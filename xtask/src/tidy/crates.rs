@@ -62,6 +62,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
         &[
             "base",
             "crypto",
+            "policy",
             "aws",
             "audit",
             "client",

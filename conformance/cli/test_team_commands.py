@@ -1,0 +1,183 @@
+"""The commands for users, groups, roles and their access, checked with real calls."""
+
+import json
+import re
+import subprocess
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import dev_server
+import identity_provider
+import pytest
+from botocore.exceptions import ClientError
+from dev_server import Client
+from pages import blocks
+from workstation import Workstation
+
+
+@pytest.fixture
+def me(tmp_path: Path) -> Workstation:
+    me = Workstation(tmp_path)
+    me.run("key create --alias orders")
+    for name in ("shop/db", "shop/db-admin"):
+        me.client("secretsmanager").create_secret(Name=name, SecretString=name, KmsKeyId="alias/orders")
+    me.run("user add dave")
+    return me
+
+
+def settings(me: Workstation, file: str = "dave.env") -> dict[str, str]:
+    return dict(re.findall(r"^export (\w+)=(.*)$", (me.folder / file).read_text(), re.MULTILINE))
+
+
+def as_dave(me: Workstation, service: str, region: str = "us-east-1") -> Client:
+    found = settings(me)
+    key = {"AccessKeyId": found["AWS_ACCESS_KEY_ID"], "SecretAccessKey": found["AWS_SECRET_ACCESS_KEY"]}
+    return dev_server.client(me.endpoint, service, key, region)
+
+
+def test_allow_writes_an_ordinary_policy_and_access_shows_its_use(me: Workstation) -> None:
+    assert (me.folder / "dave.env").stat().st_mode & 0o777 == 0o600
+    iam, dave, allow = me.client("iam"), settings(me), "allow dave --key orders --secret shop/db"
+    planned = json.loads(me.run(f"{allow} --dry-run"))
+    assert iam.list_user_policies(UserName="dave")["PolicyNames"] == []
+    me.run(allow)
+    assert iam.get_user_policy(UserName="dave", PolicyName="strongroom-access")["PolicyDocument"] == planned
+    assert me.run("secret get shop/db", **dave) == b"shop/db"
+    assert "AccessDenied" in me.refused("secret get shop/db-admin", **dave)
+    assert "AccessDenied" in me.refused("allow dave --secret shop/db-admin", **dave)
+    [row] = [row for row in me.json("access --secret shop/db")["Access"] if row["Principal"] != "root"]
+    assert (row["Principal"], row["Level"], row["Reason"]) == ("user/dave", "read", "`allow` for user dave")
+    assert row["LastUse"]
+    assert [row["Name"] for row in me.json("access dave")["Access"] if row["LastUse"]] == ["alias/orders", "shop/db"]
+    me.run("revoke dave --key orders --secret shop/db")
+    assert iam.list_user_policies(UserName="dave")["PolicyNames"] == []
+    assert me.json("access --secret shop/db")["OtherUses"][0]["Principal"].endswith(":user/dave")
+
+
+def test_revoke_fails_while_a_group_gives_the_access(me: Workstation) -> None:
+    for command in ("group add shop", "group join shop dave", "allow shop --secret shop/* --write --for 8h"):
+        me.run(command)
+    me.run("secret put shop/new", b"value", **settings(me))
+    status, _, notes = me.attempt("revoke dave --secret shop/db")
+    assert status == 1
+    assert "`allow` for group shop, until" in notes
+    me.run("group remove shop --yes")
+    me.run("revoke dave --secret shop/db")
+
+
+def test_administrators_at_once_lose_no_change(me: Workstation) -> None:
+    with ThreadPoolExecutor(8) as pool:
+        list(pool.map(me.run, (f"allow dave --secret new/{number} --future" for number in range(8))))
+    assert len(me.json("user list")[0]["Permissions"]) == 8
+
+
+def test_the_lines_of_unused_leave_exactly_what_was_used(me: Workstation) -> None:
+    me.run("key create --alias files")
+    me.client("ssm").put_parameter(Name="/shop/host", Value="h", Type="SecureString")
+    me.run("allow dave --key files --secret shop/* --secret other/* --parameter /shop/* --write")
+
+    def work() -> None:
+        me.run("encrypt - --key files", b"text", **settings(me))
+        me.run("run --secret shop/db --parameter-path /shop -- true", **settings(me))
+
+    work()
+    script = me.run("access --unused 90d").decode()
+    assert "The audit log reaches back only to" in script
+    subprocess.run(["sh", "-ec", script], env=me.environment, check=True)
+    work()
+    left = {(held["Name"], held["Level"]) for held in me.json("user list")[0]["Permissions"]}
+    assert left == {("alias/files", "encrypt-only"), ("shop/db", "read"), ("/shop/*", "read")}
+    assert me.json("access --unused 90d")["Findings"] == []
+
+
+def test_removing_a_user_ends_its_sessions_and_lists_what_it_read(me: Workstation) -> None:
+    iam, kms = me.client("iam"), me.client("kms")
+    trust = {"Effect": "Allow", "Principal": {"AWS": "*"}, "Action": "sts:AssumeRole"}
+    document = json.dumps({"Version": "2012-10-17", "Statement": trust})
+    role = iam.create_role(RoleName="reader", AssumeRolePolicyDocument=document)["Role"]["Arn"]
+    me.client("secretsmanager", "eu-west-1").create_secret(Name="far", SecretString="x")
+    for command in ("allow reader --secret shop/*", "allow dave --secret far --region eu-west-1", "group add shop"):
+        me.run(command)
+    me.run("group join shop dave")
+    key = kms.describe_key(KeyId="alias/orders")["KeyMetadata"]["Arn"]
+    kms.create_grant(KeyId=key, GranteePrincipal=iam.get_user(UserName="dave")["User"]["Arn"], Operations=["Encrypt"])
+    iam.create_login_profile(UserName="dave", Password="A long passw0rd!")
+
+    def assume(sts: Client, service: str) -> Client:
+        session = sts.assume_role(RoleArn=role, RoleSessionName="same")["Credentials"]
+        return dev_server.client(me.endpoint, service, session)
+
+    iam.create_user(UserName="erin")
+    erin = dev_server.client(me.endpoint, "sts", iam.create_access_key(UserName="erin")["AccessKey"])
+    chained, other = assume(assume(as_dave(me, "sts"), "sts"), "secretsmanager"), assume(erin, "secretsmanager")
+    chained.get_secret_value(SecretId="shop/db")
+    other.get_secret_value(SecretId="shop/db-admin")
+    as_dave(me, "secretsmanager", "eu-west-1").get_secret_value(SecretId="far")
+
+    assert re.search("access key.*membership in shop.*grant .*--yes", me.refused("user remove dave"), re.DOTALL)
+    me.run("whoami", **settings(me))
+    printed = me.run("user remove dave --yes").decode()
+    assert re.findall(r"^secret +(\S+)", printed, re.MULTILINE) == ["far", "shop/db"]
+    assert "incomplete" not in printed
+    with pytest.raises(ClientError, match="UnrecognizedClient"):
+        chained.get_secret_value(SecretId="shop/db")
+    other.get_secret_value(SecretId="shop/db")
+    assert kms.list_grants(KeyId=key)["Grants"] == []
+    assert [user["Name"] for user in me.json("user list")] == ["erin"]
+
+
+def test_an_access_key_is_replaced_without_an_outage(me: Workstation) -> None:
+    old = settings(me)
+    assert "--force" in me.refused("user rotate-key dave")
+    me.run("user rotate-key dave --force")
+    me.run("whoami", **old)
+    assert "has not been used" in me.refused("user rotate-key dave --finish")
+    new = settings(me)
+    me.run("whoami", **new)
+    me.run("user rotate-key dave --finish")
+    me.refused("whoami", **old)
+    me.run("whoami", **new)
+    me.run("user rotate-key dave --force --now")
+    me.refused("whoami", **new)
+    me.run("whoami", **settings(me))
+
+
+@pytest.mark.parametrize(
+    ("options", "claim", "trusted", "stranger"),
+    [
+        ("--kubernetes shop/orders", "subject", "system:serviceaccount:shop:orders", "system:serviceaccount:shop:web"),
+        ("--github a/b --branch main", "subject", "repo:a/b:ref:refs/heads/main", "repo:a/b:ref:refs/heads/main2"),
+        ("--group '*${x}é'", "groups", ["staff", "*${x}é"], ["staff"]),
+    ],
+)
+def test_a_role_trusts_only_whom_it_names(
+    me: Workstation, options: str, claim: str, trusted: object, stranger: object
+) -> None:
+    arn = me.run(f"role add orders {options} --provider {identity_provider.ISSUER}").decode().strip()
+
+    def assume(value: object) -> None:
+        token = identity_provider.token(**{claim: value})
+        me.client("sts").assume_role_with_web_identity(RoleArn=arn, RoleSessionName="pod", WebIdentityToken=token)
+
+    assume(trusted)
+    with pytest.raises(ClientError, match="AccessDenied"):
+        assume(stranger)
+    assert "without wildcards" in me.refused("role add all --kubernetes shop/*")
+    me.run("role remove orders --yes")
+    assert me.json("role list") == []
+
+
+def test_saving_a_key_policy_warns_of_an_unknown_action(me: Workstation) -> None:
+    policy = json.loads(me.run("key policy orders"))
+    policy["Statement"].append({"Effect": "Deny", "Principal": "*", "Action": "kms:Decrpyt", "Resource": "*"})
+    me.write("policy.json", json.dumps(policy))
+    assert "did you mean kms:Decrypt?" in me.notes("key policy orders --set policy.json")
+
+
+def test_the_guide(me: Workstation) -> None:
+    me.run("user remove dave --yes")
+    (me.folder / "dave.env").unlink()
+    script = "".join(blocks("docs/operations/access.md")).replace("user remove dave", "user remove dave --yes")
+    subprocess.run(["sh", "-ec", script], cwd=me.folder, env=me.environment, check=True)
+    assert [row["Name"] for row in me.json("access orders")["Access"]] == ["shop/db"]
+    assert me.json("user list") == []

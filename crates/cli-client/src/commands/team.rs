@@ -1,0 +1,101 @@
+//! The commands for users, groups, roles and their access. The server writes and checks the policies.
+
+pub(super) mod access;
+mod access_keys;
+pub(super) mod change;
+pub(super) mod principals;
+mod removal;
+mod unused;
+mod uses;
+
+use serde_json::Value;
+use strongroom_aws::shape::{self, Shape};
+use strongroom_aws::strongroom::{EventTime, HeldPermission, Marker, Text, TextList};
+use strongroom_aws::time::iso8601;
+use strongroom_client::NotDone;
+
+use crate::customer::{Asked, Customer, unexpected};
+use crate::table::printable;
+use crate::{Failed, output};
+
+const SECONDS_PER_DAY: u32 = 24 * 60 * 60;
+
+/// Calls Strongroom's own API.
+fn call<Response: Shape>(
+    customer: &mut Customer,
+    operation: &str,
+    input: &Value,
+) -> Result<Response, Failed> {
+    match customer.try_call(operation, input) {
+        Ok(output) => shape::decode(output.to_string().as_bytes()).map_err(|_| unexpected()),
+        // These messages include their remedy.
+        Err(NotDone::Refused { code, message })
+            if matches!(
+                code.trim_end_matches("Exception"),
+                "Conflict" | "LimitExceeded" | "NotFound" | "Validation"
+            ) =>
+        {
+            Err(printable(&message).into())
+        }
+        Err(error) => Err(customer.explained(&error, &Asked::of(operation))),
+    }
+}
+
+/// Passes each page to `take`, which returns the marker of the next.
+fn each_page<Response: Shape>(
+    customer: &mut Customer,
+    operation: &str,
+    mut input: Value,
+    mut take: impl FnMut(Response) -> Option<Marker>,
+) -> Result<(), Failed> {
+    while let Some(marker) = take(call(customer, operation, &input)?) {
+        input
+            .as_object_mut()
+            .ok_or_else(unexpected)?
+            .insert("Marker".to_owned(), marker.as_str().into());
+    }
+    Ok(())
+}
+
+fn to_json(shape: &impl Shape) -> Result<Value, Failed> {
+    Ok(serde_json::from_slice(&shape::encode(shape))?)
+}
+
+/// Parses a duration such as `8h` into seconds.
+fn duration(text: &str) -> Result<u32, &'static str> {
+    let units = [('s', 1), ('m', 60), ('h', 60 * 60), ('d', SECONDS_PER_DAY)];
+    let seconds = units.into_iter().find_map(|(unit, seconds)| {
+        text.strip_suffix(unit)?
+            .parse::<u32>()
+            .ok()?
+            .checked_mul(seconds)
+    });
+    seconds
+        .filter(|seconds| (1..=3650 * SECONDS_PER_DAY).contains(seconds))
+        .ok_or("expected a duration of up to ten years, such as 30m, 8h or 90d")
+}
+
+fn describe(permission: &HeldPermission) -> String {
+    let until = permission
+        .expires
+        .map(|EventTime(end)| format!(", until {}", iso8601(end)));
+    format!(
+        "{} {} ({}{})",
+        permission.kind.as_str(),
+        permission.name.as_str(),
+        permission.level.as_str(),
+        until.unwrap_or_default()
+    )
+}
+
+fn texts(list: &TextList) -> impl Iterator<Item = &str> + Clone {
+    list.0.iter().map(Text::as_str)
+}
+
+fn say(line: &str) -> Result<(), Failed> {
+    Ok(output::print(&(printable(line) + "\n"))?)
+}
+
+fn note(line: &str) {
+    output::note(&printable(line));
+}

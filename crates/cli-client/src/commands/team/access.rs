@@ -1,0 +1,247 @@
+//! `strongroom access`: what a principal can use, or who can use a resource.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::{Value, json};
+use strongroom_aws::strongroom::{EffectiveAccess, ListEffectiveAccessResponse, ResourceUse};
+use strongroom_aws::time::iso8601;
+use strongroom_base::UnixMillis;
+
+use super::uses::{Search, kind_and_name, seconds_ago};
+use super::{
+    SECONDS_PER_DAY, describe, duration, each_page, principals, say, texts, to_json, unused,
+};
+use crate::commands::audit::source;
+use crate::customer::{Api, Customer};
+use crate::input::identifier;
+use crate::table::table;
+use crate::{Failed, output};
+
+const HISTORY_DAYS: u32 = 90;
+/// The beginnings of the operations that neither use nor change a resource.
+const METADATA_READS: [&str; 4] = [":Describe", ":GetKey", ":GetResourcePolicy", ":List"];
+
+#[derive(clap::Args)]
+#[command(group(clap::ArgGroup::new("question").args(["name", "key", "secret", "parameter", "unused"]).required(true).multiple(true)))]
+#[command(group(clap::ArgGroup::new("resource").args(["key", "secret", "parameter"]).conflicts_with_all(["name", "unused"])))]
+pub struct Arguments {
+    /// Show what this user, group or role can use
+    #[arg(value_parser = identifier)]
+    name: Option<String>,
+    /// Show who can use this key
+    #[arg(long, value_parser = identifier)]
+    key: Option<String>,
+    /// Show who can use this secret or prefix
+    #[arg(long, value_name = "NAME", value_parser = identifier)]
+    secret: Option<String>,
+    /// Show who can use this parameter or prefix
+    #[arg(long, value_name = "NAME", value_parser = identifier)]
+    parameter: Option<String>,
+    /// List the permissions without a use in this time, such as 90d, and how to remove them
+    #[arg(long, value_name = "DURATION", value_parser = duration)]
+    unused: Option<u32>,
+    /// Print JSON
+    #[arg(long)]
+    json: bool,
+    #[command(flatten)]
+    api: Api,
+}
+
+#[derive(Default)]
+struct Report {
+    /// By the ID of the principal and the ARN of the resource, each with its last use.
+    rows: BTreeMap<(String, String), Vec<Row>>,
+    /// The resources that the question is about, unless it is about a principal.
+    arns: BTreeSet<String>,
+    /// The last use of each of those by each principal that has no row for it.
+    other_uses: BTreeMap<(String, String), UnixMillis>,
+    notes: BTreeSet<String>,
+    has_uses: bool,
+}
+
+struct Row {
+    access: EffectiveAccess,
+    last_use: Option<UnixMillis>,
+}
+
+pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
+    let named = [
+        ("key", &arguments.key),
+        ("secret", &arguments.secret),
+        ("parameter", &arguments.parameter),
+    ];
+    let resource = named
+        .into_iter()
+        .find_map(|(kind, name)| Some((kind, name.as_deref()?)));
+    let mut customer = source::open(&arguments.api, resource.map(|(_, name)| name))?;
+    let principal = arguments.name.as_deref();
+    if let Some(seconds) = arguments.unused {
+        let review = unused::review(&mut customer, principal, seconds_ago(seconds))?;
+        return match arguments.json {
+            true => Ok(crate::json::print(&serde_json::to_value(&review)?)?),
+            false => review.print(),
+        };
+    }
+    let input = json!({"Principal": principal, "Resource": resource.map(|(kind, name)| json!({"Type": kind, "Name": name}))});
+    let mut report = Report::default();
+    each_page(
+        &mut customer,
+        "ListEffectiveAccess",
+        input,
+        |page: ListEffectiveAccessResponse| {
+            report.notes.extend(texts(&page.notes).map(str::to_owned));
+            report
+                .arns
+                .extend(texts(&page.resource_arns).map(str::to_owned));
+            for access in page.access.0 {
+                let key = (
+                    access.principal_id.as_str().to_owned(),
+                    access.arn.as_str().to_owned(),
+                );
+                report.rows.entry(key).or_default().push(Row {
+                    access,
+                    last_use: None,
+                });
+            }
+            page.next_marker
+        },
+    )?;
+    if let Some(name) = principal {
+        report.add_permissions(&mut customer, name);
+    }
+    report.add_uses(&mut customer, principal);
+    match arguments.json {
+        true => Ok(crate::json::print(&report.to_json()?)?),
+        false => report.print(),
+    }
+}
+
+impl Report {
+    /// Notes the permissions that no row shows: prefixes, those of groups and other Regions, and
+    /// those without effect.
+    fn add_permissions(&mut self, customer: &mut Customer, name: &str) {
+        let holder = match principals::find(customer, None, name) {
+            Ok(holder) => holder,
+            Err(error) => {
+                self.notes
+                    .insert(format!("Its own policies are not shown: {error}"));
+                return;
+            }
+        };
+        for permission in &holder.permissions.0 {
+            let pattern = permission.pattern.as_str();
+            let is_shown = !pattern.ends_with('*')
+                && self
+                    .rows
+                    .keys()
+                    .any(|(_, arn)| strongroom_policy::matches_pattern(pattern, arn));
+            if !is_shown {
+                let region = pattern.split(':').nth(3).unwrap_or_default();
+                self.notes.insert(format!(
+                    "`allow` has given it {} in {region}.",
+                    describe(permission)
+                ));
+            }
+        }
+        self.notes
+            .extend(texts(&holder.policies).map(|policy| format!("It has the policy {policy}.")));
+    }
+
+    fn add_uses(&mut self, customer: &mut Customer, principal: Option<&str>) {
+        let resource = self
+            .arns
+            .first()
+            .filter(|arn| self.arns.len() == 1 && !arn.contains('*'))
+            .cloned();
+        let search = Search {
+            start: seconds_ago(HISTORY_DAYS * SECONDS_PER_DAY),
+            principal: principal.and_then(|name| name.rsplit('/').next()),
+            resource: resource.as_deref(),
+        };
+        let gaps = search.run(customer, |used| self.add_use(used));
+        self.has_uses = gaps.is_ok();
+        self.notes.extend(
+            gaps.unwrap_or_else(|error| [format!("The last uses are unknown: {error}")].into()),
+        );
+    }
+
+    fn add_use(&mut self, used: ResourceUse) {
+        let (time, resource) = (used.time.0, used.resource.into_string());
+        let rows = self
+            .rows
+            .get_mut(&(used.principal_id.into_string(), resource.clone()));
+        if let Some(row) = rows
+            .into_iter()
+            .flatten()
+            .find(|row| row.access.actions.0.contains(&used.action))
+        {
+            row.last_use = row.last_use.max(Some(time));
+        } else if self.arns.contains(&resource) && is_use(used.action.as_str()) {
+            let last = self
+                .other_uses
+                .entry((used.principal.into_string(), resource))
+                .or_insert(time);
+            *last = time.max(*last);
+        }
+    }
+
+    fn sorted(&self) -> Vec<&Row> {
+        let mut rows = Vec::from_iter(self.rows.values().flatten());
+        rows.sort_by_key(|Row { access, .. }| (access.kind, &access.name, &access.principal));
+        rows
+    }
+
+    fn to_json(&self) -> Result<Value, Failed> {
+        let mut rows = Vec::new();
+        for row in self.sorted() {
+            let mut value = to_json(&row.access)?;
+            if let Some(members) = value.as_object_mut().filter(|_| self.has_uses) {
+                members.insert("LastUse".to_owned(), row.last_use.map(iso8601).into());
+            }
+            rows.push(value);
+        }
+        let others = self.other_uses.iter().map(|((principal, arn), time)| json!({"Principal": principal, "Arn": arn, "LastUse": iso8601(*time)}));
+        Ok(json!({"Access": rows, "OtherUses": Vec::from_iter(others), "Notes": self.notes}))
+    }
+
+    fn print(&self) -> Result<(), Failed> {
+        let no_use = if self.has_uses { "-" } else { "unknown" };
+        let rows = Vec::from_iter(self.sorted().into_iter().map(|Row { access, last_use }| {
+            [
+                access.principal.as_str().to_owned(),
+                format!("{} {}", access.kind.as_str(), access.name.as_str()),
+                access.level.as_str().to_owned(),
+                last_use.map_or_else(|| no_use.to_owned(), iso8601),
+                access.reason.as_str().to_owned(),
+            ]
+        }));
+        output::print(&table(
+            [
+                "WHO",
+                "WHAT",
+                "ACCESS",
+                &format!("LAST USE ({HISTORY_DAYS} DAYS)"),
+                "WHY",
+            ],
+            &rows,
+        ))?;
+        if !self.other_uses.is_empty() {
+            say("")?;
+            say(
+                "Also used through a service, from another account, or with access that has ended:",
+            )?;
+        }
+        for ((principal, arn), time) in &self.other_uses {
+            let name = kind_and_name(arn).map_or(arn.as_str(), |(_, name)| name);
+            say(&format!("  {principal}  {name}  {}", iso8601(*time)))?;
+        }
+        if !self.notes.is_empty() {
+            say("")?;
+        }
+        self.notes.iter().try_for_each(|note| say(note))
+    }
+}
+
+fn is_use(action: &str) -> bool {
+    action != "kms:CreateKey" && !METADATA_READS.iter().any(|start| action.contains(start))
+}

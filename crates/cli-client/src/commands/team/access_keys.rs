@@ -1,0 +1,212 @@
+//! Writes a user's settings file, and replaces an access key in two steps.
+
+use std::io::Write;
+use std::path::PathBuf;
+
+use strongroom_aws::strongroom::{AccessKeySummary, HolderType};
+use strongroom_aws::time::iso8601;
+use strongroom_base::Secret;
+
+use super::{note, principals, say};
+use crate::Failed;
+use crate::commands::audit::source;
+use crate::customer::{Api, Customer, IAM, element};
+use crate::files::{self, Output, Readers};
+use crate::input::identifier;
+use crate::settings_file::{Ca, SettingsFile};
+
+#[derive(clap::Args)]
+pub(super) struct Destination {
+    /// The settings file to write, or - for standard output [default: NAME.env]
+    #[arg(long, value_name = "FILE")]
+    output: Option<PathBuf>,
+    /// Replace that file if it exists
+    #[arg(long)]
+    force: bool,
+    /// The server's URL as the user reaches it [default: the one that you use]
+    #[arg(long, value_name = "URL")]
+    url: Option<String>,
+}
+
+#[derive(clap::Args)]
+pub(super) struct Rotate {
+    /// The user
+    #[arg(value_parser = identifier)]
+    name: String,
+    /// Delete the earlier key, once the new one has been used
+    #[arg(long, conflicts_with_all = ["now", "output", "force", "url"])]
+    finish: bool,
+    /// Delete all earlier keys at once, because one is lost or has leaked
+    #[arg(long)]
+    now: bool,
+    #[command(flatten)]
+    destination: Destination,
+    #[command(flatten)]
+    api: Api,
+}
+
+/// A settings file that lacks only its access key.
+pub(super) struct Draft {
+    path: PathBuf,
+    file: Output,
+    endpoint: String,
+    certificates: Vec<Vec<u8>>,
+}
+
+impl Destination {
+    /// Does everything that can fail locally, so call it before anything is created.
+    pub(super) fn open(&self, customer: &Customer, user: &str) -> Result<Draft, Failed> {
+        if !user
+            .chars()
+            .all(|letter| letter.is_ascii_alphanumeric() || "_+=,.@-".contains(letter))
+        {
+            return Err("a name has only letters, digits and the characters _+=,.@-".into());
+        }
+        let endpoint = match &self.url {
+            Some(url) => crate::input::url(url)
+                .map_err(|reason| format!("--url: {reason}"))?
+                .to_string(),
+            None => customer.url()?,
+        };
+        let path = self
+            .output
+            .clone()
+            .unwrap_or_else(|| format!("{user}.env").into());
+        let file = if files::is_standard(&path) {
+            Output::standard()?
+        } else {
+            files::check(&path, self.force.into())?;
+            files::make(&path, Readers::Owner, self.force.into(), customer.runtime())?
+        };
+        Ok(Draft {
+            path,
+            file,
+            endpoint: endpoint.trim_end_matches('/').to_owned(),
+            certificates: customer.trusted_certificates()?,
+        })
+    }
+}
+
+impl Draft {
+    /// Creates an access key and writes the file. A key that could not be saved is deleted again.
+    pub(super) fn complete(mut self, customer: &mut Customer, user: &str) -> Result<(), Failed> {
+        customer.switch_to(IAM)?;
+        let created = Secret::new(customer.call_iam("CreateAccessKey", &[("UserName", user)])?);
+        let id = element(created.expose(), "AccessKeyId")?;
+        let secret = Secret::new(element(created.expose(), "SecretAccessKey")?);
+        let script = SettingsFile {
+            endpoint: &self.endpoint,
+            region: customer.current_region().as_str(),
+            ca: match self.certificates.as_slice() {
+                [] => Ca::System,
+                certificates => Ca::Embedded(certificates),
+            },
+            access_key_id: &id,
+            secret_access_key: secret.expose(),
+        }
+        .script();
+        let written = self
+            .file
+            .write_all(script.expose().as_bytes())
+            .map_err(Failed::from);
+        if let Err(error) = written.and_then(|()| self.file.finish()) {
+            delete(customer, user, &id).map_err(|other| {
+                format!("{error}\n  and access key {id} could not be deleted: {other}")
+            })?;
+            return Err(error);
+        }
+        if !files::is_standard(&self.path) {
+            note(&format!(
+                "Wrote {}, with access key {id}. Pass it on privately, and delete your copy.",
+                self.path.display()
+            ));
+        }
+        if ["//127.", "//localhost", "//[::1]"]
+            .iter()
+            .any(|host| self.endpoint.contains(host))
+        {
+            note(&format!(
+                "It names {}, which works only on this machine. For another, edit it or use --url.",
+                self.endpoint
+            ));
+        }
+        Ok(())
+    }
+}
+
+pub(super) fn rotate(arguments: &Rotate) -> Result<(), Failed> {
+    let mut customer = source::open(&arguments.api, None)?;
+    let user = principals::find(&mut customer, Some(HolderType::User), &arguments.name)?;
+    let name = user.name.as_str();
+    let mut keys = user
+        .access_keys
+        .ok_or("you need iam:ListAccessKeys and iam:GetAccessKeyLastUsed on this user")?
+        .0;
+    customer.switch_to(IAM)?;
+    if arguments.finish {
+        return finish(&mut customer, name, &keys);
+    }
+    if keys.len() > 1 && !arguments.now {
+        return Err(format!("{name} already has two access keys; complete that replacement with --finish, or replace both with --now").into());
+    }
+    let draft = arguments.destination.open(&customer, name)?;
+    if keys.len() > 1 {
+        // The key that was used last may be signing these calls.
+        keys.sort_by_key(|key| key.last_used.map(|time| time.0));
+        delete(&mut customer, name, keys.remove(0).id.as_str())?;
+    }
+    draft.complete(&mut customer, name)?;
+    match keys.first() {
+        Some(old) if arguments.now => {
+            delete(&mut customer, name, old.id.as_str())?;
+            note(
+                "Sessions that the earlier keys started stay valid. To end them too, remove the user and add it again.",
+            );
+        }
+        Some(_) => note(&format!(
+            "The earlier key still works. Once all clients have the new one, run: strongroom user rotate-key {name} --finish"
+        )),
+        None => {}
+    }
+    Ok(())
+}
+
+fn finish(customer: &mut Customer, user: &str, keys: &[AccessKeySummary]) -> Result<(), Failed> {
+    let [old, new] = keys else {
+        return Err(format!(
+            "{user} has no second access key; run this command without --finish first"
+        )
+        .into());
+    };
+    let Some(new_use) = new.last_used.filter(|_| new.is_active.0) else {
+        return Err(format!(
+            "the new key {} is inactive or has not been used, so nothing was deleted; load its file and run `strongroom whoami`",
+            new.id.as_str()
+        )
+        .into());
+    };
+    if let Some(old_use) = old
+        .last_used
+        .filter(|old_use| old.is_active.0 && old_use.0 > new_use.0)
+    {
+        return Err(format!(
+            "the earlier key was used after the new one, at {}, so nothing was deleted; move that client to the new key",
+            iso8601(old_use.0)
+        )
+        .into());
+    }
+    delete(customer, user, old.id.as_str())?;
+    say(&format!(
+        "{user} now has only access key {}.",
+        new.id.as_str()
+    ))
+}
+
+fn delete(customer: &mut Customer, user: &str, id: &str) -> Result<(), Failed> {
+    customer.call_iam(
+        "DeleteAccessKey",
+        &[("UserName", user), ("AccessKeyId", id)],
+    )?;
+    note(&format!("Deleted access key {id}."));
+    Ok(())
+}

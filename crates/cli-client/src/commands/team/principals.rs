@@ -1,0 +1,327 @@
+//! `strongroom user`, `strongroom group` and `strongroom role`.
+
+use serde_json::{Value, json};
+use strongroom_aws::strongroom::{
+    AddPrincipalResponse, GroupMemberResponse, HolderType, LevelDefinition, ListPrincipalsResponse,
+    PrincipalSummary, PrincipalSummaryList,
+};
+use strongroom_aws::time::iso8601;
+
+use super::access_keys::{self, Destination, Rotate};
+use super::removal::{self, Remove};
+use super::{call, describe, each_page, note, say, texts, to_json};
+use crate::commands::audit::source;
+use crate::customer::{Api, Customer, unexpected};
+use crate::input::identifier;
+use crate::table::table;
+use crate::{Failed, output};
+
+/// The most policies and permissions in one row.
+const SHOWN_MAX: usize = 3;
+
+#[derive(clap::Args)]
+pub struct User {
+    #[command(subcommand)]
+    action: UserAction,
+}
+
+#[derive(clap::Args)]
+pub struct Group {
+    #[command(subcommand)]
+    action: GroupAction,
+}
+
+#[derive(clap::Args)]
+pub struct Role {
+    #[command(subcommand)]
+    action: RoleAction,
+}
+
+#[derive(clap::Subcommand)]
+enum UserAction {
+    /// Create a user, and write its settings and access key to a private file
+    Add {
+        #[command(flatten)]
+        new: New,
+        /// Put it into this group; may be repeated
+        #[arg(long, value_name = "NAME", value_parser = identifier)]
+        group: Vec<String>,
+        #[command(flatten)]
+        destination: Destination,
+    },
+    /// List the users
+    List(List),
+    /// Replace a user's access key without an outage
+    RotateKey(Rotate),
+    /// Delete a user, end its sessions, and list the secrets to rotate
+    Remove(Remove),
+}
+
+#[derive(clap::Subcommand)]
+enum GroupAction {
+    /// Create a group
+    Add(New),
+    /// List the groups and their members
+    List(List),
+    /// Put a user into a group
+    Join(Member),
+    /// Take a user out of a group
+    Leave(Member),
+    /// Delete a group, but not its members
+    Remove(Remove),
+}
+
+#[derive(clap::Subcommand)]
+enum RoleAction {
+    /// Create a role for a workload or for people who sign in, and print its ARN
+    Add {
+        #[command(flatten)]
+        new: New,
+        #[command(flatten)]
+        trust: Trust,
+    },
+    /// List the roles, and whom they trust
+    List(List),
+    /// Delete a role, and end its sessions
+    Remove(Remove),
+}
+
+#[derive(clap::Args)]
+struct New {
+    /// Its name
+    #[arg(value_parser = identifier)]
+    name: String,
+    /// Allow it everything in the account
+    #[arg(long)]
+    administrator: bool,
+    #[command(flatten)]
+    api: Api,
+}
+
+#[derive(clap::Args)]
+#[command(group(clap::ArgGroup::new("trusted").args(["kubernetes", "github", "group"]).required(true)))]
+struct Trust {
+    /// Trust this Kubernetes service account
+    #[arg(long, value_name = "NAMESPACE/NAME", value_parser = identifier)]
+    kubernetes: Option<String>,
+    /// Trust the GitHub Actions of this repository
+    #[arg(long, value_name = "OWNER/REPOSITORY", value_parser = identifier, requires = "branch")]
+    github: Option<String>,
+    /// The branch whose workflows are trusted
+    #[arg(long, value_parser = identifier, conflicts_with_all = ["kubernetes", "group"])]
+    branch: Option<String>,
+    /// Trust the people who have this value in the provider's `groups` claim
+    #[arg(long, value_name = "NAME", value_parser = identifier)]
+    group: Option<String>,
+    /// The identity provider, if the server has several
+    #[arg(long, value_name = "ISSUER", value_parser = identifier)]
+    provider: Option<String>,
+}
+
+#[derive(clap::Args)]
+struct Member {
+    /// The group
+    #[arg(value_parser = identifier)]
+    group: String,
+    /// The user
+    #[arg(value_parser = identifier)]
+    user: String,
+    #[command(flatten)]
+    api: Api,
+}
+
+#[derive(clap::Args)]
+#[group(skip)]
+struct List {
+    /// Print JSON
+    #[arg(long)]
+    json: bool,
+    #[command(flatten)]
+    api: Api,
+}
+
+pub(crate) fn user(User { action }: &User) -> Result<(), Failed> {
+    match action {
+        UserAction::Add {
+            new,
+            group,
+            destination,
+        } => {
+            let (mut customer, name) = (source::open(&new.api, None)?, &new.name);
+            let draft = destination.open(&customer, name)?;
+            let added = new.add(&mut customer, HolderType::User, ("Groups", json!(group)))?;
+            note(&format!("Added {}.", added.arn.as_str()));
+            draft.complete(&mut customer, name).map_err(|error| {
+                format!("{error}\n  the user exists without a settings file; to write one: strongroom user rotate-key {name} --now").into()
+            })
+        }
+        UserAction::List(arguments) => arguments.print(HolderType::User),
+        UserAction::RotateKey(arguments) => access_keys::rotate(arguments),
+        UserAction::Remove(arguments) => removal::run(HolderType::User, arguments),
+    }
+}
+
+pub(crate) fn group(Group { action }: &Group) -> Result<(), Failed> {
+    match action {
+        GroupAction::Add(new) => {
+            let added = new.add(
+                &mut source::open(&new.api, None)?,
+                HolderType::Group,
+                ("Groups", Value::Null),
+            )?;
+            say(added.arn.as_str())
+        }
+        GroupAction::List(arguments) => arguments.print(HolderType::Group),
+        GroupAction::Join(member) => member.change("AddGroupMember", "is in"),
+        GroupAction::Leave(member) => member.change("RemoveGroupMember", "has left"),
+        GroupAction::Remove(arguments) => removal::run(HolderType::Group, arguments),
+    }
+}
+
+pub(crate) fn role(Role { action }: &Role) -> Result<(), Failed> {
+    match action {
+        RoleAction::Add { new, trust } => {
+            let trust = json!({
+                "ServiceAccount": trust.kubernetes, "Repository": trust.github, "Branch": trust.branch, "Group": trust.group, "Provider": trust.provider,
+            });
+            let added = new.add(
+                &mut source::open(&new.api, None)?,
+                HolderType::Role,
+                ("Trust", trust),
+            )?;
+            texts(&added.trusts).for_each(|trusted| note(&format!("The role trusts {trusted}.")));
+            say(added.arn.as_str())
+        }
+        RoleAction::List(arguments) => arguments.print(HolderType::Role),
+        RoleAction::Remove(arguments) => removal::run(HolderType::Role, arguments),
+    }
+}
+
+pub(super) fn find(
+    customer: &mut Customer,
+    kind: Option<HolderType>,
+    name: &str,
+) -> Result<PrincipalSummary, Failed> {
+    let input = json!({"Type": kind.map(HolderType::as_str), "Principal": name});
+    let mut page: ListPrincipalsResponse = call(customer, "ListPrincipals", &input)?;
+    page.principals.0.pop().ok_or_else(unexpected)
+}
+
+/// Returns the principals by type and name, and the levels that their permissions refer to.
+pub(super) fn list(
+    customer: &mut Customer,
+    kind: Option<HolderType>,
+) -> Result<(Vec<PrincipalSummary>, Vec<LevelDefinition>), Failed> {
+    let (mut all, mut levels) = (Vec::new(), Vec::new());
+    each_page(
+        customer,
+        "ListPrincipals",
+        json!({"Type": kind.map(HolderType::as_str)}),
+        |page: ListPrincipalsResponse| {
+            all.extend(page.principals.0);
+            levels = page.levels.0;
+            page.next_marker
+        },
+    )?;
+    all.sort_by(|one, other| (one.kind, &one.name).cmp(&(other.kind, &other.name)));
+    Ok((all, levels))
+}
+
+impl New {
+    fn add(
+        &self,
+        customer: &mut Customer,
+        kind: HolderType,
+        (member, value): (&str, Value),
+    ) -> Result<AddPrincipalResponse, Failed> {
+        let input = json!({"Type": kind.as_str(), "Name": self.name, "Administrator": self.administrator, member: value});
+        call(customer, "AddPrincipal", &input)
+    }
+}
+
+impl Member {
+    fn change(&self, operation: &str, result: &str) -> Result<(), Failed> {
+        let input = json!({"Group": self.group, "User": self.user});
+        let GroupMemberResponse {} = call(&mut source::open(&self.api, None)?, operation, &input)?;
+        say(&format!("{} {result} {}.", self.user, self.group))
+    }
+}
+
+impl List {
+    fn print(&self, kind: HolderType) -> Result<(), Failed> {
+        let mut customer = source::open(&self.api, None)?;
+        let (all, _) = list(&mut customer, Some(kind))?;
+        if self.json {
+            return Ok(crate::json::print(&to_json(&PrincipalSummaryList(all))?)?);
+        }
+        let name = |holder: &PrincipalSummary| holder.name.as_str().to_owned();
+        let text = match kind {
+            HolderType::User => {
+                let rows = all.iter().map(|user| {
+                    [
+                        name(user),
+                        joined(texts(&user.groups)),
+                        last_use(user),
+                        access(user),
+                    ]
+                });
+                table(
+                    ["USER", "GROUPS", "LAST USE OF EACH KEY", "ACCESS"],
+                    &Vec::from_iter(rows),
+                )
+            }
+            HolderType::Group => {
+                let (users, _) = list(&mut customer, Some(HolderType::User))?;
+                let rows = all.iter().map(|group| {
+                    let members = users
+                        .iter()
+                        .filter(|user| user.groups.0.contains(&group.name));
+                    [name(group), access(group), joined(members.map(name))]
+                });
+                table(["GROUP", "ACCESS", "MEMBERS"], &Vec::from_iter(rows))
+            }
+            HolderType::Role => {
+                let rows = all
+                    .iter()
+                    .map(|role| [name(role), access(role), joined(texts(&role.trusts))]);
+                table(["ROLE", "ACCESS", "TRUSTS"], &Vec::from_iter(rows))
+            }
+        };
+        Ok(output::print(&text)?)
+    }
+}
+
+fn access(holder: &PrincipalSummary) -> String {
+    let mut all = texts(&holder.policies)
+        .map(|name| format!("policy {name}"))
+        .chain(holder.permissions.0.iter().map(describe));
+    let shown = joined(all.by_ref().take(SHOWN_MAX));
+    match all.count() {
+        0 => shown,
+        more => format!("{shown}, and {more} more"),
+    }
+}
+
+fn last_use(user: &PrincipalSummary) -> String {
+    let Some(keys) = &user.access_keys else {
+        return "unknown".to_owned();
+    };
+    joined(
+        keys.0
+            .iter()
+            .map(|key| match (key.is_active.0, key.last_used) {
+                (false, _) => "inactive".to_owned(),
+                (true, None) => "never".to_owned(),
+                (true, Some(time)) => iso8601(time.0),
+            }),
+    )
+}
+
+fn joined(items: impl Iterator<Item = impl Into<String>>) -> String {
+    let items: Vec<String> = items.map(Into::into).collect();
+    if items.is_empty() {
+        "-".to_owned()
+    } else {
+        items.join(", ")
+    }
+}

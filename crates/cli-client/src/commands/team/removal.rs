@@ -1,0 +1,138 @@
+//! `user remove`, `group remove` and `role remove`.
+
+use std::collections::BTreeMap;
+
+use serde_json::json;
+use strongroom_aws::strongroom::{HolderType, RemovePrincipalResponse};
+use strongroom_aws::time::iso8601;
+
+use super::uses::{Search, kind_and_name};
+use super::{call, note, say, texts};
+use crate::commands::audit::source;
+use crate::confirmation::Confirmation;
+use crate::customer::{Api, Customer};
+use crate::input::identifier;
+use crate::table::table;
+use crate::{Failed, output};
+
+/// The beginnings of the actions after which a caller knows a value.
+const DISCLOSURES: [&str; 6] = [
+    "secretsmanager:CreateSecret",
+    "secretsmanager:GetSecretValue",
+    "secretsmanager:PutSecretValue",
+    "secretsmanager:UpdateSecret",
+    "ssm:GetParameter",
+    "ssm:PutParameter",
+];
+
+const CONFIRMATION: Confirmation = Confirmation {
+    warning: "This ends all access through it at once. Adding the name again restores nothing.",
+    question: "Remove it?",
+    declined: "nothing was removed",
+    action: "remove it",
+};
+
+#[derive(clap::Args)]
+pub(super) struct Remove {
+    /// Its name
+    #[arg(value_parser = identifier)]
+    name: String,
+    /// Do not ask for confirmation
+    #[arg(long)]
+    yes: bool,
+    #[command(flatten)]
+    api: Api,
+}
+
+pub(super) fn run(kind: HolderType, arguments: &Remove) -> Result<(), Failed> {
+    let mut customer = source::open(&arguments.api, None)?;
+    let name = arguments
+        .name
+        .strip_prefix(&format!("{}/", kind.as_str()))
+        .unwrap_or(&arguments.name);
+    if name.contains('/') {
+        return Err(format!("expected the name of a {}, without a path", kind.as_str()).into());
+    }
+    let principal = format!("{}/{name}", kind.as_str());
+    let plan: RemovePrincipalResponse = call(
+        &mut customer,
+        "RemovePrincipal",
+        &json!({"Principal": principal, "DryRun": true}),
+    )?;
+    note(&format!(
+        "{} holds{}",
+        plan.arn.as_str(),
+        if plan.holdings.0.is_empty() {
+            " nothing."
+        } else {
+            ":"
+        }
+    ));
+    texts(&plan.holdings).for_each(|holding| note(&format!("  {holding}")));
+    if !arguments.yes {
+        CONFIRMATION.require()?;
+    }
+    let input = json!({"Principal": principal, "Id": plan.id.as_str()});
+    let removed: RemovePrincipalResponse =
+        call(&mut customer, "RemovePrincipal", &input).map_err(|error| {
+            format!("{error}\n  the removal may be incomplete; run this command again")
+        })?;
+    texts(&removed.notes).for_each(note);
+    if kind == HolderType::Group {
+        return say(&format!("Removed {principal}."));
+    }
+    say(&format!("Removed {principal}, and ended its sessions."))?;
+    if kind == HolderType::Role {
+        return Ok(());
+    }
+    list_known_values(&mut customer, &removed).map_err(|error| {
+        let id = removed.id.as_str();
+        format!("the user is removed, but the secrets to rotate are unknown: {error}\n  search later: strongroom audit list --principal {id}").into()
+    })
+}
+
+fn list_known_values(
+    customer: &mut Customer,
+    user: &RemovePrincipalResponse,
+) -> Result<(), Failed> {
+    let search = Search {
+        start: user.created.0,
+        principal: Some(user.id.as_str()),
+        resource: None,
+    };
+    let mut known = BTreeMap::new();
+    for region in texts(&user.regions) {
+        customer.go_to_region(&strongroom_base::input::region(region)?)?;
+        let gaps = search.run(customer, |used| {
+            if DISCLOSURES
+                .iter()
+                .any(|start| used.action.as_str().starts_with(start))
+            {
+                let last = known
+                    .entry((region, used.resource.into_string()))
+                    .or_insert(used.time.0);
+                *last = used.time.0.max(*last);
+            }
+        })?;
+        for gap in gaps {
+            say(&format!("The list for {region} may be incomplete: {gap}"))?;
+        }
+    }
+    if known.is_empty() {
+        return say("The audit log shows no secret or parameter that this user read or wrote.");
+    }
+    let rows = Vec::from_iter(known.iter().map(|((region, arn), time)| {
+        let (kind, name) = kind_and_name(arn).unwrap_or(("", arn));
+        [
+            kind.to_owned(),
+            name.to_owned(),
+            (*region).to_owned(),
+            iso8601(*time),
+        ]
+    }));
+    say("Rotate these values, which the user has read or written:")?;
+    Ok(output::print(&table(
+        ["TYPE", "NAME", "REGION", "LAST TIME"],
+        &rows,
+    ))?)
+}

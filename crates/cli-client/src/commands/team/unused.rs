@@ -1,0 +1,349 @@
+//! `strongroom access --unused`: compares permissions with the audit log. Its memory depends on the
+//! number of permissions, and not on the length of the log.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::Serialize;
+use strongroom_aws::strongroom::{
+    HeldPermission, HolderType, LevelDefinition, PrincipalSummary, ResourceUse,
+};
+use strongroom_aws::time::iso8601;
+use strongroom_base::UnixMillis;
+use strongroom_policy::matches_pattern;
+
+use super::uses::{Search, kind_and_name};
+use super::{describe, principals, say, texts};
+use crate::Failed;
+use crate::customer::Customer;
+
+/// A prefix under which more resources were used is not replaced with their names.
+const NAMES_MAX: usize = 5;
+/// Whoever calls one of these needs the prefix itself.
+const PREFIX_ACTIONS: [&str; 3] = [
+    "secretsmanager:CreateSecret",
+    "ssm:GetParametersByPath",
+    "ssm:PutParameter",
+];
+
+#[derive(Serialize)]
+#[serde(rename_all = "PascalCase")]
+pub(super) struct Review {
+    region: String,
+    since: String,
+    /// Why a permission may be listed although it is needed, or be missing.
+    warnings: BTreeSet<String>,
+    findings: Vec<Finding>,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct Finding {
+    principal: String,
+    permission: String,
+    finding: &'static str,
+    commands: Vec<String>,
+}
+
+/// A permission from `allow` or a statement that somebody wrote, with its uses.
+struct Entry<'e> {
+    holder: &'e PrincipalSummary,
+    title: String,
+    generated: Option<&'e HeldPermission>,
+    /// Patterns of actions, in lower case.
+    actions: Vec<String>,
+    patterns: Vec<&'e str>,
+    used_actions: BTreeSet<String>,
+    /// The actions on each resource, for at most one more than [`NAMES_MAX`].
+    used: BTreeMap<String, BTreeSet<String>>,
+}
+
+/// Reviews the permissions of `principal` and its groups, or of everyone.
+pub(super) fn review(
+    customer: &mut Customer,
+    principal: Option<&str>,
+    start: UnixMillis,
+) -> Result<Review, Failed> {
+    let only = principal
+        .map(|name| principals::find(customer, None, name))
+        .transpose()?;
+    let (holders, levels) = principals::list(customer, None)?;
+    let region = customer.current_region().to_string();
+    let (mut entries, mut warnings) = (Vec::new(), BTreeSet::new());
+    let is_wanted = |holder: &&PrincipalSummary| {
+        only.as_ref().is_none_or(|only| {
+            only.id == holder.id
+                || (holder.kind == HolderType::Group && only.groups.0.contains(&holder.name))
+        })
+    };
+    for entry in holders
+        .iter()
+        .filter(is_wanted)
+        .flat_map(|holder| Entry::all(holder, &levels))
+    {
+        match entry.other_region(&region) {
+            Some(other) => warnings.extend([format!(
+                "Permissions in {other} were not reviewed; pass --region."
+            )]),
+            None => entries.push(entry),
+        }
+    }
+    let by_caller = index(&holders, &entries);
+    let search = Search {
+        start,
+        principal: None,
+        resource: None,
+    };
+    warnings.extend(search.run(customer, |used| {
+        for index in by_caller
+            .get(used.principal_id.as_str())
+            .into_iter()
+            .flatten()
+        {
+            if let Some(entry) = entries.get_mut(*index) {
+                entry.add(&used);
+            }
+        }
+    })?);
+    let findings = entries
+        .iter()
+        .filter_map(|entry| entry.finding(&levels, &region))
+        .collect();
+    Ok(Review {
+        region,
+        since: iso8601(start),
+        warnings,
+        findings,
+    })
+}
+
+/// Returns the entries of each user and role by its ID. Those of a group count for all its members.
+fn index<'h>(
+    holders: &'h [PrincipalSummary],
+    entries: &[Entry<'_>],
+) -> BTreeMap<&'h str, Vec<usize>> {
+    let mut by_holder: BTreeMap<_, Vec<usize>> = BTreeMap::new();
+    for (index, Entry { holder, .. }) in entries.iter().enumerate() {
+        by_holder
+            .entry((holder.kind, holder.name.as_str()))
+            .or_default()
+            .push(index);
+    }
+    let callers = holders.iter().map(|holder| {
+        let groups = texts(&holder.groups).map(|name| (HolderType::Group, name));
+        let sources = groups.chain([(holder.kind, holder.name.as_str())]);
+        (
+            holder.id.as_str(),
+            sources
+                .filter_map(|source| by_holder.get(&source))
+                .flatten()
+                .copied()
+                .collect(),
+        )
+    });
+    callers.collect()
+}
+
+impl Review {
+    /// Prints a shell script.
+    pub(super) fn print(&self) -> Result<(), Failed> {
+        say(&format!(
+            "# Uses of keys, secrets and parameters in {} since {}.",
+            self.region, self.since
+        ))?;
+        for warning in &self.warnings {
+            say(&format!("# Warning: {warning}"))?;
+        }
+        say(match self.findings.is_empty() {
+            true => "# No unused permission was found.",
+            false => {
+                "# Check each line: a permission may be new, or needed only for a restart or a recovery."
+            }
+        })?;
+        for Finding {
+            principal,
+            permission,
+            finding,
+            commands,
+        } in &self.findings
+        {
+            say("")?;
+            say(&format!("# {principal}: {permission}: {finding}"))?;
+            commands.iter().try_for_each(|command| say(command))?;
+        }
+        Ok(())
+    }
+}
+
+impl<'e> Entry<'e> {
+    fn all(holder: &'e PrincipalSummary, levels: &[LevelDefinition]) -> Vec<Self> {
+        let entry = |title, generated, actions, patterns| Self {
+            holder,
+            title,
+            generated,
+            actions,
+            patterns,
+            used_actions: BTreeSet::new(),
+            used: BTreeMap::new(),
+        };
+        let generated = holder.permissions.0.iter().map(|held| {
+            let level = levels
+                .iter()
+                .filter(|level| (level.kind, level.level) == (held.kind, held.level));
+            let actions = level
+                .flat_map(|level| texts(&level.actions))
+                .map(str::to_ascii_lowercase);
+            entry(
+                describe(held),
+                Some(held),
+                actions.collect(),
+                vec![held.pattern.as_str()],
+            )
+        });
+        let written = holder.statements.0.iter().map(|statement| {
+            entry(
+                statement.name.as_str().to_owned(),
+                None,
+                texts(&statement.actions).map(str::to_owned).collect(),
+                texts(&statement.patterns).collect(),
+            )
+        });
+        generated.chain(written).collect()
+    }
+
+    /// Returns a Region that it names, unless it applies to `own`.
+    fn other_region(&self, own: &str) -> Option<&'e str> {
+        let mut regions = self
+            .patterns
+            .iter()
+            .map(|pattern| pattern.split(':').nth(3).unwrap_or("*"));
+        let applies = regions.clone().any(|region| matches_pattern(region, own));
+        regions.next().filter(|_| !applies)
+    }
+
+    fn add(&mut self, used: &ResourceUse) {
+        let (action, resource) = (used.action.as_str(), used.resource.as_str());
+        // The read of an empty path names only that path.
+        let is_path_of = |pattern: &str| {
+            action == "ssm:GetParametersByPath" && pattern.strip_suffix("/*") == Some(resource)
+        };
+        let lower = action.to_ascii_lowercase();
+        if !self
+            .patterns
+            .iter()
+            .any(|pattern| matches_pattern(pattern, resource) || is_path_of(pattern))
+            || !self
+                .actions
+                .iter()
+                .any(|pattern| matches_pattern(pattern, &lower))
+        {
+            return;
+        }
+        self.used_actions.insert(action.to_owned());
+        if self.used.len() <= NAMES_MAX {
+            self.used
+                .entry(resource.to_owned())
+                .or_default()
+                .insert(action.to_owned());
+        }
+    }
+
+    fn finding(&self, levels: &[LevelDefinition], region: &str) -> Option<Finding> {
+        let principal = format!(
+            "{}/{}",
+            self.holder.kind.as_str(),
+            self.holder.name.as_str()
+        );
+        let command = |verb: &str, (kind, name, level): (&str, &str, &str)| {
+            let (principal, name) = (
+                shlex::try_quote(&principal).ok()?,
+                shlex::try_quote(name).ok()?,
+            );
+            let separator = if name.starts_with('-') { '=' } else { ' ' };
+            Some(format!(
+                "strongroom {verb} {principal} --{kind}{separator}{name} --{level} --region {region}"
+            ))
+        };
+        let mut commands = Vec::new();
+        if !self.used.is_empty() {
+            for permission in self.replacement(levels)? {
+                commands.push(command("allow", permission)?);
+            }
+        }
+        let finding = match (self.generated, commands.is_empty()) {
+            (Some(_), true) => "not used",
+            (Some(_), false) => "only partly used",
+            (None, true) => {
+                "not used for these resources; edit or detach that policy, unless it serves something else"
+            }
+            (None, false) => {
+                "only partly used; these commands cover its uses, but not its conditions"
+            }
+        };
+        match self.generated {
+            Some(held) => {
+                commands.push(
+                    command(
+                        "revoke",
+                        (held.kind.as_str(), held.name.as_str(), held.level.as_str()),
+                    )? + " --keep-others",
+                );
+                commands = vec![commands.join(" && ")];
+            }
+            // They could widen the access, so nobody must run them unread.
+            None => commands
+                .iter_mut()
+                .for_each(|command| command.insert_str(0, "#   ")),
+        }
+        Some(Finding {
+            principal,
+            permission: self.title.clone(),
+            finding,
+            commands,
+        })
+    }
+
+    /// Returns the type, name and level of narrower permissions that cover all its uses.
+    fn replacement(&self, levels: &[LevelDefinition]) -> Option<Vec<(&str, &str, &'static str)>> {
+        // Its replacement would not end.
+        if self.generated.is_some_and(|held| held.expires.is_some()) {
+            return None;
+        }
+        let is_wide = self.generated.is_none()
+            && self.actions.iter().any(|action| action.contains('*'))
+            || self.patterns.iter().any(|pattern| pattern.ends_with('*'));
+        if is_wide
+            && self.used.len() <= NAMES_MAX
+            && !PREFIX_ACTIONS
+                .iter()
+                .any(|action| self.used_actions.contains(*action))
+        {
+            let named = self.used.iter().map(|(arn, actions)| {
+                let (kind, name) = kind_and_name(arn)?;
+                Some((kind, name, narrowest(levels, actions)?.level.as_str()))
+            });
+            return named.collect();
+        }
+        let (held, level) = (
+            self.generated?,
+            narrowest(levels, &self.used_actions)?.level,
+        );
+        (level != held.level)
+            .then(|| vec![(held.kind.as_str(), held.name.as_str(), level.as_str())])
+    }
+}
+
+/// Returns the level that covers `actions` and is part of all others that do.
+fn narrowest<'l>(
+    levels: &'l [LevelDefinition],
+    actions: &BTreeSet<String>,
+) -> Option<&'l LevelDefinition> {
+    let has =
+        |level: &LevelDefinition, action: &str| texts(&level.actions).any(|own| own == action);
+    let mut covering = levels
+        .iter()
+        .filter(|level| actions.iter().all(|action| has(level, action)));
+    let first = covering.next()?;
+    covering
+        .all(|other| texts(&first.actions).all(|action| has(other, action)))
+        .then_some(first)
+}
