@@ -1,6 +1,7 @@
 """The commands of the README, as printed."""
 
 import pathlib
+import re
 
 from pages import Shell, blocks, development
 
@@ -18,8 +19,11 @@ def test_the_first_screen(tmp_path: pathlib.Path) -> None:
 
 
 def test_getting_started_needs_no_aws_cli(tmp_path: pathlib.Path) -> None:
-    start, *steps = (text.replace("key delete files", "key delete files --yes") for text in blocks("docs/start.md"))
+    start, *steps = (
+        re.sub("key delete files|user remove dave", r"\g<0> --yes", text) for text in blocks("docs/start.md")
+    )
     printed = Shell(tmp_path).run(HERE, "aws() { false; }", development(start), *steps)
     assert printed.count("\na secret\n") == 2
     assert "Verified OK" in printed
-    assert printed.count("correct horse") == 2
+    assert printed.count("correct horse") == 3
+    assert re.search("Rotate these values.*shop/api-key", printed, re.DOTALL)

@@ -40,7 +40,8 @@ def test_secrets_manager(server: SecretServer) -> None:
     shell = shell_of(server)
     store, versions, access, find, delete = blocks("docs/operations/secrets.md")
     assert shell.run(store).endswith("\nfirst value\n")
-    *_, access_key_id, secret = shell.run(versions, access).split()
+    credentials = '. ./shop.env && echo "$AWS_ACCESS_KEY_ID $AWS_SECRET_ACCESS_KEY"'
+    *_, access_key_id, secret = shell.run(versions, access, credentials).split()
     read = "aws secretsmanager get-secret-value --query SecretString --output text --secret-id"
     user = {"AWS_ACCESS_KEY_ID": access_key_id, "AWS_SECRET_ACCESS_KEY": secret}
     assert shell.run(f"{read} shop/payments", **user) == "second value\n"
@@ -56,7 +57,7 @@ class EncryptionGuide:
     def __init__(self, server: SecretServer) -> None:
         self.shell = shell_of(server)
         create, user, configure, rotate, self.disable, self.revoke = blocks(ENCRYPTION)
-        *_, self.key, self.access_key_id, token = self.shell.run(create, user, 'echo "$KEY $ID $TOKEN"').split()
+        *_, self.key, token = self.shell.run(create, user, 'echo "$KEY $TOKEN"').split()
         configure = configure.replace("https://127.0.0.1:8200", server.vault).replace("$TOKEN", token)
         settings = re.findall("^(.*) = (.*)$", configure, re.MULTILINE)
         self.options = [f"--{name}={value}" for name, value in settings if not name.endswith("-ca")]
@@ -94,7 +95,7 @@ def test_an_encrypted_mariadb_table_opens_only_with_its_key(server: SecretServer
         assert database.administer("SELECT number FROM plain") == [(number,)]
         guide.shell.run(guide.disable.replace("disable", "enable"), KEY=guide.key)
         assert read_after_restart() == [(number,)]
-        guide.shell.run(guide.revoke, ID=guide.access_key_id)
+        guide.shell.run(guide.revoke)
         assert read_after_restart() == "locked"
 
 

@@ -250,7 +250,7 @@ def assume(site: Site, account: str, audience: str = "sts.amazonaws.com") -> str
 def test_a_service_account_gets_its_role(site: Site) -> None:
     site.run("configure --wait")
     site.create_administrator()
-    site.follow(CLIENT, "jwks.json", "create-role")
+    site.follow(CLIENT, "jwks.json", "role add")
     site.run("kubectl create namespace shop", *(f"kubectl create sa {name} -n shop" for name in ("orders", "other")))
     assert "arn:aws:sts::111122223333:assumed-role/orders/" in assume(site, "orders")
     assert "AccessDenied" in assume(site, "other")

@@ -94,7 +94,7 @@ def test_mariadb_encryption(machine: Machine) -> None:
     machine.install("mariadb-server")
     create, user, plugin, rotate, disable, revoke = blocks(page)
     machine.run("systemctl restart strongroom\nmariadb -e 'CREATE DATABASE shop'")
-    machine.run(AS_ADMINISTRATOR + create + user + plugin + "(declare -p KEY ID; declare -f new_key) > shell")
+    machine.run(AS_ADMINISTRATOR + create + user + plugin + "(declare -p KEY; declare -f new_key) > shell")
     machine.run("mariadb shop", block(page, "ENCRYPTED", "sql") + "INSERT INTO cards VALUES ('4000-0566');")
     enable = disable.replace("disable", "enable")
     for commands, is_readable in [(rotate, True), (disable, False), (enable, True), (revoke, False)]:
