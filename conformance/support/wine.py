@@ -1,4 +1,4 @@
-"""A Wine installation that runs `windows/client.c` with the PKCS#11 DLL and the key storage provider."""
+"""A Wine installation that runs the client, or `windows/client.c` with the PKCS#11 DLL and the CNG provider."""
 
 import contextlib
 import os
@@ -43,16 +43,17 @@ class Wine:
         }
 
     def start(self) -> None:
-        shutil.copy(os.environ["STRONGROOM_DLL"], self.folder)
-        headers = ["-isystem", os.environ["PKCS11_HEADERS"], f"-I{ROOT}/crates/pkcs11/include"]
-        self._compile("client.exe", *headers, "client.c", "vendor_kdf.c", "-lncrypt")
         self.drive.parent.mkdir()
         subprocess.run(["wineserver", "--persistent"], env=self.environment, check=True)
         subprocess.run(["wine", "wineboot"], env=self.environment, check=True)
+        self._replace_library("bcryptprimitives")
+
+    def install_hsm_clients(self) -> None:
+        shutil.copy(os.environ["STRONGROOM_DLL"], self.folder)
+        headers = ["-isystem", os.environ["PKCS11_HEADERS"], f"-I{ROOT}/crates/pkcs11/include"]
+        self.compile("client.exe", *headers, "client.c", "vendor_kdf.c", "-lncrypt")
         shutil.copy(os.environ["STRONGROOM_CNG_DLL"], self.system)
-        for name in ("bcryptprimitives", "ncrypt"):
-            self._compile(f"{name}.dll", "-shared", f"{name}.c")
-            (self.folder / f"{name}.dll").replace(self.system / f"{name}.dll")
+        self._replace_library("ncrypt")
         # Wine cannot load a .NET assembly without mscoree.
         self.environment["WINEDLLOVERRIDES"] = "mshtml,winemenubuilder.exe,winedbg.exe=;ncrypt=n"
 
@@ -61,7 +62,11 @@ class Wine:
         for option in ("--kill", "--wait"):
             subprocess.run(["wineserver", option], env=self.environment, check=False)
 
-    def _compile(self, name: str, *arguments: str) -> None:
+    def _replace_library(self, name: str) -> None:
+        self.compile(f"{name}.dll", "-shared", f"{name}.c")
+        (self.folder / f"{name}.dll").replace(self.system / f"{name}.dll")
+
+    def compile(self, name: str, *arguments: str) -> None:
         command = ["x86_64-w64-mingw32-gcc", "-Wall", "-Wextra", "-Werror", "-o", str(self.folder / name)]
         subprocess.run([*command, *arguments], cwd=ROOT / "conformance" / "windows", check=True)
 

@@ -43,6 +43,7 @@ def wine(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Wine]:
     wine = Wine(tmp_path_factory.mktemp("wine"))
     try:
         wine.start()
+        wine.install_hsm_clients()
         yield wine
     finally:
         wine.stop()

@@ -163,7 +163,7 @@ def collect(artifact: Component, target: str, parts: list[str]) -> list[Componen
     artifact.depends_on = {component.ref for component in components if component.name in [*parts, "std"]}
     parents = dict.fromkeys([*parts, target], artifact) | {component.name: component for component in components}
     for name, entry in declared.items():
-        if parent := parents.get(entry["within"]):
+        if (parent := parents.get(entry["within"])) and entry.get("targets", "") in target:
             components.append(declared_component(name, entry, parent, target))
             parent.depends_on.add(components[-1].ref)
     return sorted(components, key=lambda component: component.ref.lower())

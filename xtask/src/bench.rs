@@ -112,6 +112,7 @@ const ROWS: &[Row] = &[
     Row::asked("tenants", tenants::measure),
     Row::asked("access", access::measure),
     Row::asked("audit-search", audit_search::measure),
+    Row::asked("client", commands::measure_client),
     Row::asked("commands", commands::measure),
     Row::asked("inventory", inventory::measure),
     Row::asked("kmip", kmip::measure),

@@ -37,6 +37,10 @@ pub(crate) const TOKEN_IMAGE: Artifact = Artifact {
     name: "strongroom-token-image",
     parts: &[TOKEN],
 };
+pub(crate) const CLIENT: Artifact = Artifact {
+    name: "strongroom-cli",
+    parts: &["strongroom-cli-client"],
+};
 pub(crate) const DLL: Artifact = Artifact {
     name: "strongroom-pkcs11-dll",
     parts: &["strongroom-pkcs11", "strongroom-cng"],

@@ -12,6 +12,7 @@ mod bench;
 mod bugs;
 mod campaign;
 mod ci;
+mod client;
 mod conform;
 mod console;
 mod count;
@@ -73,6 +74,8 @@ cargo xtask package [BINARY]
                             and the library and strongroom-token beside it
 cargo xtask arm64 [--profile NAME]
                             cross-compiles the package and the image for ARM64, and tests them in qemu
+cargo xtask client [--target TRIPLE]
+                            builds the client-only program, and prints its path
 cargo xtask windows         cross-compiles the PKCS#11 and CNG DLLs, and prints their paths
 cargo xtask previous        builds the previous release for the tests of upgrades, and prints its path
 cargo xtask conform SUITE [--profile dist]
@@ -112,6 +115,7 @@ fn main() -> ExitCode {
         ["package"] => package::package().map(drop),
         ["package", binary] => package::package_binary(Path::new(binary)).map(drop),
         ["arm64", options @ ..] => arm64::arm64(options),
+        ["client", options @ ..] => client::client(options),
         ["windows"] => windows::windows(),
         ["previous"] => previous::RELEASE
             .program()

@@ -19,7 +19,7 @@ use crate::run::{cargo, run_and_keep, target};
 use crate::suites::{self, Kind, SUITES, Tier};
 use crate::tools::{self, Tool, tool};
 use crate::{
-    Outcome, arm64, bench, bugs, campaign, fuzz, licenses, limit, manual, memcheck, queue,
+    Outcome, arm64, bench, bugs, campaign, client, fuzz, licenses, limit, manual, memcheck, queue,
     rust_tests, sim, windows,
 };
 
@@ -148,6 +148,7 @@ fn all_parts() -> Outcome<Vec<Part<'static>>> {
         compiling("release", move || packaged::check_image().map(no_tests)),
         compiling("package", move || packaged::build().map(drop).map(no_tests)),
         compiling("arm64", arm64::prove),
+        compiling("client", client::prove),
         compiling("windows", windows::prove),
         compiling("instructions", || bench::check_budget().map(Proof::from)),
         compiling("growth", move || packaged::measure_growth().map(no_tests)),

@@ -61,7 +61,8 @@ const FOREIGN: &[&str] = &[
 /// Runs every check and reports all that is wrong.
 pub(crate) fn tidy() -> Outcome<()> {
     let mut problems = crates::check()?;
-    problems.extend(check_fuzz_lock());
+    problems.extend(["client", "fuzz"].into_iter().filter_map(check_lock));
+    problems.extend(check_client_versions()?);
     problems.extend(check_files()?);
     problems.extend(modules::check()?);
     problems.extend(specification::check()?);
@@ -73,14 +74,27 @@ pub(crate) fn tidy() -> Outcome<()> {
     Err(problems.join("\n"))
 }
 
-/// The fuzz program is in a workspace of its own, so its lock file is not brought up to date with ours.
-fn check_fuzz_lock() -> Option<String> {
-    let mut metadata = cargo();
-    metadata.args(["metadata", "--locked", "--format-version", "1"]);
-    let read = output(metadata.args(["--manifest-path", "fuzz/Cargo.toml"]));
-    let next = "run `cargo metadata --manifest-path fuzz/Cargo.toml`";
+/// Cargo does not update the lock files of the other workspaces with ours.
+fn check_lock(folder: &str) -> Option<String> {
+    let manifest = format!("--manifest-path={folder}/Cargo.toml");
+    let read = output(cargo().args(["metadata", "--locked", "--format-version=1", &manifest]));
     read.err()
-        .map(|error| format!("fuzz/Cargo.lock: {next}: {error}"))
+        .map(|error| format!("{folder}/Cargo.lock: run `cargo metadata {manifest}`: {error}"))
+}
+
+/// The tests, the licence check and the notices cover only the crates of the main lock file.
+fn check_client_versions() -> Outcome<Option<String>> {
+    let read =
+        |name| fs::read_to_string(root().join(name)).map_err(|error| format!("{name}: {error}"));
+    let (main, client) = (read("Cargo.lock")?, read("client/Cargo.lock")?);
+    let differs = client
+        .lines()
+        .any(|line| line.starts_with("checksum") && !main.contains(line));
+    Ok(differs.then(|| {
+        "client/Cargo.lock has other versions; copy Cargo.lock there, and run \
+         `cargo metadata --manifest-path=client/Cargo.toml`"
+            .to_owned()
+    }))
 }
 
 fn check_files() -> Outcome<Vec<String>> {

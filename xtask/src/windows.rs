@@ -10,17 +10,17 @@ use crate::run::{cargo, output, root, run, run_and_keep, target};
 use crate::tools::{MICROMAMBA, PKCS11_ENGINE, PYTHON, Tool, install, tool};
 use crate::{Outcome, conform, cross, licenses};
 
-const TRIPLE: &str = "x86_64-pc-windows-gnu";
+pub(crate) const TRIPLE: &str = "x86_64-pc-windows-gnu";
 const LIBRARY: &str = "strongroom-pkcs11";
 const PROVIDER: &str = "strongroom-cng";
 const DOTNET_SDK_VERSION: &str = "8.0.423";
 
-const MINGW: Tool = tool(
+pub(crate) const MINGW: Tool = tool(
     &["x86_64-w64-mingw32-gcc", "--version"],
     "gcc-mingw-w64-x86-64-win32",
     "GCC of MinGW-w64",
 );
-const FOR_TESTS: &[Tool] = &[
+pub(crate) const FOR_TESTS: &[Tool] = &[
     PYTHON,
     MICROMAMBA,
     tool(&["wine", "--version"], "wine", "Wine 8 or newer"),

@@ -1,4 +1,4 @@
-//! The client-only program without a server. `conformance/cli/test_client.py` has the rest.
+//! The client-only program without a server.
 
 use std::process::Command;
 

@@ -11,8 +11,17 @@ use crate::conform::python_programs;
 use crate::run::{output, root};
 use crate::server::empty;
 
-/// Runs `conformance/secrets/command_benchmark.py` against a server of its own.
 pub(crate) fn measure(lab: &mut Lab) -> Outcome<Vec<Finding>> {
+    run_script(lab, "secrets/command_benchmark.py")
+}
+
+/// Installs the client and the server's program from nothing, and compares them.
+pub(crate) fn measure_client(lab: &mut Lab) -> Outcome<Vec<Finding>> {
+    run_script(lab, "secrets/client_benchmark.py")
+}
+
+/// Runs a script of `conformance/` against a server of its own.
+fn run_script(lab: &mut Lab, script: &str) -> Outcome<Vec<Finding>> {
     let server = lab.start("commands-server", &[])?;
     let folder = lab.folder().join("commands");
     empty(&folder)?;
@@ -21,7 +30,7 @@ pub(crate) fn measure(lab: &mut Lab) -> Outcome<Vec<Finding>> {
     command.env("PYTHONPATH", "support");
     command.env("STRONGROOM", lab.program("strongroom"));
     command.env("AWS_ENDPOINT_URL", &server.endpoint);
-    command.arg("secrets/command_benchmark.py").arg(&folder);
+    command.arg(script).arg(&folder);
     let printed = output(command.arg(lab.plan().rounds.to_string()))?;
     server.stop()?;
     findings(&printed)

@@ -2,9 +2,12 @@ use super::{Kind, SUITES, test_files};
 
 #[test]
 fn every_test_file_belongs_to_exactly_one_suite() {
-    // `prove windows` builds the DLL and runs that folder.
+    // `prove windows` and `prove client` build their programs, and run these folders.
     let files = test_files().unwrap();
-    for file in files.iter().filter(|file| !file.starts_with("windows/")) {
+    for file in files
+        .iter()
+        .filter(|file| !file.starts_with("windows/") && !file.starts_with("client/"))
+    {
         let owners = SUITES.iter().filter(|suite| suite.kind != Kind::Repetition);
         assert_eq!(
             owners.filter(|suite| suite.contains(file)).count(),

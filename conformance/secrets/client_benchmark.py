@@ -1,0 +1,45 @@
+"""Compares the client with the server's program for `cargo xtask bench client`. Both come from the last commit.
+
+Usage: client_benchmark.py FOLDER ROUNDS
+"""
+
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+from command_benchmark import READS_PER_ROUND, compare, report, seconds
+from pages import ROOT
+from workstation import Workstation
+
+
+def cpu_seconds() -> float:
+    times = os.times()
+    return times.children_user + times.children_system
+
+
+def install(folder: Path, package: str) -> tuple[str, float]:
+    """Returns the program, and the CPU time of its build."""
+    root, start = folder / package, cpu_seconds()
+    folders = [f"--root={root}", f"--target-dir={root}/target"]
+    subprocess.run(["cargo", "install", "--locked", "--git", ROOT.as_uri(), package, *folders], check=True)
+    return str(root / "bin/strongroom"), cpu_seconds() - start
+
+
+def measure_reading(me: Workstation, client: str, server: str, rounds: int) -> None:
+    me.run("secret put app", b"x" * 32)
+    get = "secret get app"
+    pairs = [(seconds(me, client, get), seconds(me, server, get)) for _ in range(rounds * READS_PER_ROUND)]
+    compare("time of secret get, client / server's program", pairs, 1)
+
+
+def main(folder: Path, rounds: int) -> None:
+    client, client_seconds = install(folder, "strongroom-cli")
+    server, server_seconds = install(folder, "strongroom")
+    compare("CPU time of cargo install, client / server's program", [(client_seconds, server_seconds)], 0.25)
+    report("size of the client, in MB", Path(client).stat().st_size / 1e6, 20, "cargo install")
+    measure_reading(Workstation(folder), client, server, rounds)
+
+
+if __name__ == "__main__":
+    main(Path(sys.argv[1]), int(sys.argv[2]))
