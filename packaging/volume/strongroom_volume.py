@@ -12,6 +12,7 @@ import ctypes
 import dataclasses
 import errno
 import fcntl
+import functools
 import getpass
 import json
 import os
@@ -60,6 +61,7 @@ CONTAINER_MAGICS = (b"QFI\xfb", b"QED\0", b"KDMV", b"# Disk DescriptorFile", b"c
 # struct flock: type, whence, start, length, process.
 FLOCK = struct.Struct("hhqqi4x")
 
+AWS_KMS = re.compile(r"[/.]kms(-fips)?\.[^/]*\.(amazonaws\.|api\.aws)")
 KMS_TIMEOUT_SECONDS = 10
 RETRY_SECONDS_MAX = 30
 # udev locks a disk briefly whenever it probes it.
@@ -352,7 +354,11 @@ def call_kms(region: str, operation: str, **parameters: object) -> dict[str, Any
     )
     errors = botocore.exceptions
     try:
-        client = botocore.session.get_session().create_client("kms", region, endpoint_url=endpoint, config=config)
+        session = botocore.session.get_session()
+        if not AWS_KMS.search(endpoint):
+            # botocore creates another client to assume a role, which would send the token to AWS.
+            session.create_client = functools.partial(session.create_client, endpoint_url=endpoint)
+        client = session.create_client("kms", region, endpoint_url=endpoint, config=config)
         return dict(getattr(client, operation)(**parameters))
     except (errors.ClientError, errors.ConnectionError, errors.HTTPClientError) as error:
         raise UnavailableError(error) from None

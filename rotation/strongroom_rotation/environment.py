@@ -94,6 +94,7 @@ def redirect_clients(endpoint: str) -> None:
     # For programs that the handler starts.
     os.environ.setdefault("AWS_ENDPOINT_URL_SECRETS_MANAGER", endpoint)
     create_client = botocore.session.Session.create_client
+    refuse_role_at_aws()
     own_key = access_key_of(botocore.session.Session())
 
     @functools.wraps(create_client)
@@ -110,6 +111,16 @@ def redirect_clients(endpoint: str) -> None:
         return create_client(*call.args, **call.kwargs)
 
     botocore.session.Session.create_client = create_redirected_client
+
+
+def refuse_role_at_aws() -> None:
+    """Fails if botocore would send the runner's token or signed request to AWS, whose session the server refuses."""
+    session = botocore.session.Session()
+    credentials = session.get_credentials()
+    if not credentials or not credentials.method.startswith("assume-role"):
+        return
+    if session.create_client("sts").meta.endpoint_url.endswith(AWS_DOMAINS):
+        raise RuntimeError("the runner has a role; set AWS_ENDPOINT_URL_STS, which needs botocore 1.31 or newer")
 
 
 def access_key_of(session: botocore.session.Session) -> str | None:
