@@ -22,7 +22,7 @@ class Pod:
         self.shell = Shell(folder)
         self.account = account = self.shell.environment["AWS_ACCESS_KEY_ID"]
         (folder / "programs/strongroom").unlink()
-        (folder / "programs/strongroom").symlink_to(CLIENT)
+        (folder / "programs/strongroom").symlink_to(CLIENT.resolve(strict=True))
         self.iam = clients.iam(account)
         self.role = f"arn:aws:iam::{account}:role/orders"
         self.create_role()
