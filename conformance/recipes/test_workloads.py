@@ -32,7 +32,7 @@ def test_the_container_recipe_needs_no_static_key(pod: Pod) -> None:
     _, *words = pod.recipe_command("env")
     printed = pod.run(shlex.join(["strongroom", *words]))
     assert "PASSWORD=correct horse" in printed.splitlines()
-    assert "AWS_SECRET_ACCESS_KEY" not in printed
+    assert "AWS_SECRET_ACCESS_KEY" not in printed and "AWS_WEB_IDENTITY_TOKEN_FILE" not in printed
 
 
 def test_only_the_selected_server_gets_the_token(pod: Pod) -> None:
