@@ -52,7 +52,7 @@ def test_another_name_of_the_same_folder_is_no_change(site: Site) -> None:
     link.symlink_to(site.target)
     restart_with(main, folder=str(link))
     main.kill()
-    assert not list(site.target.glob("journal-*/moved"))
+    assert not list(site.target.glob("live-*"))
     assert "the end of the journal" in site.restore(site.single("b"), "--until", "end")
 
 

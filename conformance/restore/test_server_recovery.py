@@ -4,7 +4,6 @@ import json
 import pathlib
 import shutil
 import socket
-import time
 
 import pytest
 from journal_site import Site, assert_decrypts, destroy, encrypt, journal, keys, new_key, wait, wait_for_copy
@@ -103,8 +102,10 @@ def test_a_recovery_of_the_past_lists_what_it_discards(site: Site) -> None:
 
 def test_histories_that_ran_side_by_side_need_a_choice(site: Site) -> None:
     main = site.begin(site.single("a"))
+    main.stop()
     recover(site.single("b"))
     known, node = site.files(), site.single("c")
+    main.start()
     new_key(main)
     main.kill()
     assert "--journal NAME" in recover(node, status=1)
@@ -232,9 +233,8 @@ def test_a_newest_history_without_a_journal_is_the_default_unless_the_original_w
     (main := site.begin(site.single("a"))).stop()
     recover(node := site.single("b", journal="off"))
     assert max(site.target.glob("*.backup"), key=lambda file: file.stat().st_mtime).name in recover(node, "--drill")
-    resumed = time.time()
     main.start()
-    wait(main, lambda: time.time() > resumed + 1 and new_key(main))
+    main.reports("history_forked")
     assert "--journal NAME" in recover(node, "--drill", status=1)
 
 

@@ -1,9 +1,11 @@
 """Snapshots of a server's machine, and the remedies that a reverted server prints."""
 
+import pathlib
 import re
 import shutil
+import tempfile
 
-from journal_site import destroy, wait_for_digest_key
+from journal_site import wait_for_digest_key
 from nodes import Node
 
 
@@ -16,9 +18,12 @@ def take_snapshot(node: Node) -> None:
 
 
 def revert(node: Node) -> None:
-    """Kills the server, and puts its snapshot back."""
-    destroy(node)
-    shutil.copytree(node.folder / "snapshot", node.data)
+    """Kills the server, and puts its snapshot back. As on a reverted disk, the folder keeps its inode."""
+    node.kill()
+    aside = pathlib.Path(tempfile.mkdtemp(dir=node.folder))
+    for entry in list(node.data.iterdir()):
+        entry.rename(aside / entry.name)
+    shutil.copytree(node.folder / "snapshot", node.data, dirs_exist_ok=True)
 
 
 def remedies(text: str) -> list[list[str]]:

@@ -65,7 +65,7 @@ def test_a_standby_catches_up_after_retention_removed_its_next_file(site: Site) 
     assert keys(standby) == created
 
 
-def test_a_standby_notices_that_the_main_server_was_restored(site: Site) -> None:
+def test_a_standby_follows_a_restored_server_until_the_original_contests_that(site: Site) -> None:
     main = site.begin(site.single("a"))
     standby = site.single("b")
     follow_guide(standby, "restore --standby")
@@ -74,11 +74,14 @@ def test_a_standby_notices_that_the_main_server_was_restored(site: Site) -> None
     successor.command("resume", "--yes")
     new_key(successor)
     start_standby(standby)
-    standby.reports("standby_behind", f"{journal(successor)['name']} is newer")
-    assert "--force" in standby.command("promote", "--yes", status=1)
+    wait(standby, lambda: journal(standby)["name"] == journal(successor)["name"])
     main.start()
     main.reports("history_forked")
-    new_key(main)
+    assert "--force" in standby.command("promote", "--yes", status=1)
+    key = new_key(main)
+    main.command("resume", "--keep", "store", "--yes")
+    promote(standby)
+    assert keys(standby) == {key}
 
 
 def test_a_planned_switch_delivers_all_events_and_outlasts_the_old_journal(site: Site) -> None:

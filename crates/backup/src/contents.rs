@@ -20,11 +20,13 @@ pub use checker::{Checker, Restorable};
 pub use survey::Scope;
 
 use crate::journal::archive::Archive;
-use crate::journal::choice::JournalEnd;
+use crate::journal::choice::{Candidates, JournalEnd, Undecided};
 use crate::journal::fault::Fault;
 use crate::journal::file::peek;
+use crate::journal::follower::Until;
 use crate::journal::relocation;
 use crate::journal::restoring::unreadable;
+use crate::link::Sharing;
 use crate::schedule::unreadable::Unreadable;
 use crate::schedule::{Name, Series, Target};
 use survey::Survey;
@@ -53,6 +55,12 @@ pub struct History {
     pub backups: Vec<StoredBackup>,
     /// The periods in which any second can be restored.
     pub restorable: Vec<Period>,
+    /// Whether a recovery takes its journal by default.
+    pub is_live: bool,
+    /// Whether a copy of the server wrote it.
+    pub is_copy: bool,
+    /// Whether its cluster had not proven that all nodes share the target.
+    pub is_unshared: bool,
     /// Whether a promotion has ended it.
     pub is_ended: bool,
     /// The target in which it continues.
@@ -200,7 +208,7 @@ impl Contents {
             histories: Vec::new(),
             faults: index.illegible,
         };
-        for series in index.series {
+        for &series in &index.series {
             // One history must not hide the others.
             let archive = Archive::new(target, series);
             if let Err(fault) = contents.add(&archive, scope) {
@@ -210,7 +218,33 @@ impl Contents {
                 ));
             }
         }
+        for domain in BTreeSet::from_iter(index.series.iter().map(|series| series.domain)) {
+            let first = Archive::new(
+                target,
+                Series {
+                    domain,
+                    history: None,
+                },
+            );
+            let candidates = Candidates::read(target, &first.name);
+            contents.add_roles(&candidates.map_err(|error| unreadable(&**target, &error))?);
+        }
         Ok(contents)
+    }
+
+    fn add_roles(&mut self, candidates: &Candidates) {
+        let (live, copies) = (candidates.choose(None, Until::End), candidates.copies());
+        for history in &mut self.histories {
+            if let Some(name) = &history.journal {
+                history.is_live |= matches!(&live, Ok(Some(live)) if live.name == *name);
+                history.is_copy |= copies.contains(name);
+            }
+        }
+        match live {
+            Err(Undecided::BadRecord(cause)) => self.faults.push(cause),
+            Err(Undecided::Lacks(name)) => self.faults.push(format!("{name} is missing")),
+            _ => {}
+        }
     }
 
     fn add(&mut self, archive: &Archive, scope: Scope) -> Result<(), Fault> {
@@ -234,8 +268,14 @@ impl Contents {
             journal: (survey.listed > 0).then(|| archive.name.clone()),
             backups: backups.collect(),
             restorable: periods.collect(),
+            is_live: false,
+            is_copy: false,
+            is_unshared: survey
+                .last
+                .as_ref()
+                .is_some_and(|file| file.link.sharing == Some(Sharing::Unproven)),
             is_ended: survey.is_ended,
-            moved_to: relocation::new_target(archive, survey.listed).map_err(Fault::Target)?,
+            moved_to: relocation::new_target(archive, survey.listed)?,
             reach: survey.reach(),
         });
         self.faults

@@ -6,6 +6,8 @@
 pub mod contents;
 mod detached;
 mod disk;
+mod history;
+mod identity;
 pub mod journal;
 mod link;
 mod local_store;

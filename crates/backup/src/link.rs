@@ -35,6 +35,17 @@ pub(super) enum Content {
     Backup,
 }
 
+/// Whether all nodes of a cluster use the target.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+pub(super) enum Sharing {
+    /// A later leader may have written elsewhere.
+    #[n(0)]
+    Unproven,
+    /// The members with this digest have each read a file of the journal.
+    #[n(1)]
+    Proven(#[n(0)] u32),
+}
+
 /// The place of a file in a journal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub(super) struct Link {
@@ -76,6 +87,12 @@ pub(super) struct Link {
     /// The last changes of the newest other histories that the store has adopted or discarded.
     #[n(14)]
     pub(super) settled: Option<[Option<Point>; SETTLED_MAX]>,
+    /// Present if the writer is a node. Versions up to 0.5.0 wrote none.
+    #[n(15)]
+    pub(super) sharing: Option<Sharing>,
+    /// The writer's [place](crate::identity::home). Versions that wrote none kept no live record either.
+    #[n(16)]
+    pub(super) home: Option<u64>,
 }
 
 impl Link {
@@ -180,6 +197,8 @@ mod tests {
             retaken_from: None,
             branch: None,
             settled: None,
+            sharing: None,
+            home: None,
             cluster: Some(([5; 16], Position { index: 6, term: 7 })),
         };
         let expected = format!(
@@ -199,5 +218,15 @@ mod tests {
             hex::encode(&minicbor::to_vec(link).unwrap()),
             format!("8e{}f6f68203830600020608f601", &expected[2..])
         );
+        for (sharing, end) in [
+            (Sharing::Unproven, "01f6820080"),
+            (Sharing::Proven(9), "01f682018109"),
+        ] {
+            let link = Link {
+                sharing: Some(sharing),
+                ..link
+            };
+            assert!(hex::encode(&minicbor::to_vec(link).unwrap()).ends_with(end));
+        }
     }
 }

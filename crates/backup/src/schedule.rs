@@ -41,12 +41,12 @@ pub use target::{Journals, Target};
 
 use super::detached::detach;
 use super::journal::archive::Archive;
-use super::journal::relocation;
 use super::link::SnapshotRequest;
 use super::making::{LogChoice, read_domain};
 use crate::Backups;
+use crate::history::own_history;
+use crate::identity::Provenance;
 use crate::schedule::status::{BackupRecord, Plan, read_clocks};
-use crate::takeover::own_history;
 use fault::Fault;
 
 /// The time between two rounds, and the first pause after a failure.
@@ -157,7 +157,22 @@ impl Scheduler {
     }
 
     async fn back_up_if_due(&mut self) -> Result<(), Fault> {
-        if let Some(due) = self.due()? {
+        let due = self.due()?;
+        if self.backups.provenance() >= Provenance::Moved
+            && self
+                .backups
+                .kms()
+                .is_some_and(|kms| kms.records.writes_journal())
+        {
+            // The series is still its original's. A journal's writer leaves it by itself.
+            if self.journal.is_none()
+                && let Err(fault) = self.backups.begin_moved_history().await
+            {
+                tracing::warn!(%fault, "cannot begin a new series of backups; retrying");
+            }
+            return Ok(());
+        }
+        if let Some(due) = due {
             let series = due.series;
             self.unpruned = match self.back_up(due).await {
                 // The next round backs up the history that has begun meanwhile.
@@ -204,7 +219,10 @@ impl Scheduler {
         let last_name =
             last_name.filter(|_| last.as_ref().is_some_and(|last| last.has_damage.is_none()));
         let last_target = last.as_ref().map(|last| last.target.clone());
-        let is_due = last.is_none_or(|last| self.plan.is_due(&last, node_name(&kms), now));
+        let lost = backups.report().lost_backup.clone();
+        let is_due = last.is_none_or(|last| {
+            lost.as_ref() == Some(&last.name) || self.plan.is_due(&last, node_name(&kms), now)
+        });
         backups
             .rounds
             .set_waiting(is_due.then_some(last_number), monotonic);
@@ -260,7 +278,9 @@ impl Scheduler {
         if let Some(former) = last_target.filter(|former| *former != self.plan.target)
             && self.note_new_target().await?
         {
-            relocation::mark(&Archive::new(&self.schedule.target, series), &former).await;
+            self.backups
+                .leave(&Archive::new(&self.schedule.target, series), &former)
+                .await;
         }
         if let Err(failure) = self.record(&name, now).await {
             // A full data disk refuses every record, and its reserve is for revocations. The backup

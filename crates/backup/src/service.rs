@@ -10,7 +10,7 @@ use strongroom_core::catalog::Catalog;
 use strongroom_core::catalog::Task;
 use strongroom_core::failure::Failure;
 use strongroom_core::key_process::KeyProcess;
-use strongroom_core::kms::Kms;
+use strongroom_core::kms::{Kms, Machine};
 use strongroom_core::restriction::Restriction;
 use strongroom_core::storage::journal::Journal;
 use strongroom_core::threads::sharded::locked;
@@ -19,6 +19,8 @@ use strongroom_health::Finding;
 use strongroom_hsm_api::command::GetStoreKeys;
 use strongroom_store::{Engine, SealedStore, StoreError};
 
+use crate::identity::{self, Provenance};
+use crate::journal::fault::Fault;
 use crate::journal::standby::Standby;
 use crate::journal::status::Report;
 use crate::link::SnapshotRequest;
@@ -52,6 +54,8 @@ pub struct Site {
     pub host: Weak<dyn Host>,
     /// Its clock and randomness.
     pub env: Env,
+    /// Its machine, unless it is a development server.
+    pub machine: Option<Machine>,
     /// Its data folder.
     pub data: PathBuf,
     /// The store in that folder.
@@ -74,6 +78,9 @@ pub struct Backups {
     pub(crate) standby: OnceLock<Arc<Standby>>,
     /// Held from a comparison until its result has been acted on.
     pub(crate) deciding: tokio::sync::Mutex<()>,
+    /// See [`identity::home`].
+    pub(crate) home: Option<u64>,
+    provenance: Mutex<Provenance>,
     report: Mutex<Report>,
 }
 
@@ -82,6 +89,10 @@ impl Backups {
     pub fn new(site: Site, schedule: Option<Schedule>, journal: Option<Arc<Journal>>) -> Self {
         crate::takeover::remove_copies(&site.data);
         Self {
+            home: site
+                .machine
+                .as_ref()
+                .and_then(|machine| identity::home(&site.data, machine)),
             site,
             schedule: schedule.map(Arc::new),
             journal,
@@ -89,6 +100,7 @@ impl Backups {
             snapshots: Arc::default(),
             standby: OnceLock::new(),
             deciding: tokio::sync::Mutex::default(),
+            provenance: Mutex::default(),
             report: Mutex::default(),
         }
     }
@@ -104,6 +116,7 @@ impl Backups {
         spawn(self.journal_worker());
         spawn(self.schedule_worker());
         spawn(self.probe_worker());
+        spawn(self.sharing_worker());
         spawn(self.check_worker());
     }
 
@@ -112,6 +125,7 @@ impl Backups {
         let mut findings = self.schedule_health();
         findings.extend(self.journal_health());
         findings.extend(self.branch_health());
+        findings.extend(self.sharing_health());
         let report = self.report();
         findings.extend(
             report
@@ -134,11 +148,25 @@ impl Backups {
         locked(&self.report)
     }
 
-    pub(crate) fn host(&self) -> Result<Arc<dyn Host>, String> {
+    pub(crate) fn provenance(&self) -> Provenance {
+        *locked(&self.provenance)
+    }
+
+    /// Also notes it in the data folder. If that fails, the next start finds the same difference.
+    pub(crate) fn set_provenance(&self, provenance: Provenance) {
+        *locked(&self.provenance) = provenance;
+        if let Some(machine) = &self.site.machine
+            && let Err(error) = identity::note(&self.site.data, machine, provenance)
+        {
+            tracing::warn!(%error, "cannot note the identity of the data folder");
+        }
+    }
+
+    pub(crate) fn host(&self) -> Result<Arc<dyn Host>, Fault> {
         self.site
             .host
             .upgrade()
-            .ok_or_else(|| "the server is stopping".to_owned())
+            .ok_or_else(|| Fault::local("the server is stopping"))
     }
 
     pub(crate) fn kms(&self) -> Option<Arc<Kms>> {

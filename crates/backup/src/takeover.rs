@@ -4,14 +4,16 @@
 mod catch_up;
 mod comparison;
 mod copy;
+pub(crate) mod decision;
 pub(crate) mod evidence;
 mod losses;
 mod plan;
 mod resume;
+mod standing;
 pub(crate) mod store_progress;
 mod subject;
 
-use std::time::Duration;
+use std::collections::BTreeMap;
 
 use strongroom_core::audit::server_events::put_hold;
 use strongroom_core::failure::{Cause, Failure};
@@ -29,26 +31,15 @@ pub(crate) use copy::remove_copies;
 pub use losses::{Listing, Losses};
 pub use resume::Review;
 pub use store_progress::note_move;
-pub(crate) use subject::{Subject, own_history, settled_changes};
+pub(crate) use subject::{Subject, settled_changes};
 
 use crate::Backups;
+use crate::identity::{self, Provenance};
 use crate::journal::fault::Fault;
 use crate::journal::replayed::apply_intents;
 use copy::JournalCopy;
-use evidence::Evidence;
-use subject::continues_all;
-
-/// How long the target may be silent during work that the server or an operator waits for.
-pub(crate) const SILENCE_MAX: Duration = Duration::from_secs(30);
-
-/// Whether the compared server has been writing the journal.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Role {
-    /// It has not, so later files may be its own future.
-    Newcomer,
-    /// It has, so they are those of a copy.
-    Writer,
-}
+use decision::{Facts, Outcome, Rival, Role, Rows};
+use evidence::{Evidence, History};
 
 /// The result of a comparison.
 pub(crate) enum Verdict {
@@ -85,10 +76,15 @@ impl Backups {
         let mut has_caught_up = self.finish_catch_up().await?;
         let site = &self.site;
         if is_node {
+            // The other nodes recognize the copy of a node.
+            self.set_provenance(Provenance::Same);
             return Ok(Opening {
                 has_caught_up,
                 pending_end: store_progress::noted(&site.data, &*site.engine)?,
             });
+        }
+        if let Some(machine) = &site.machine {
+            self.set_provenance(identity::examine(&site.data, machine));
         }
         match self.compare_closed_store().await {
             Ok(None) => {}
@@ -103,6 +99,13 @@ impl Backups {
             Err(fault) => {
                 tracing::warn!(%fault, "cannot compare the store with its journal; nothing is destroyed until that succeeds")
             }
+        }
+        if self.provenance() == Provenance::Copied {
+            tracing::warn!(
+                "the data folder is a copy of one that still exists; the server goes on hold"
+            );
+            hold::mark(&site.data).map_err(|error| Cause::File(hold::MARKER_FILE, error.kind()))?;
+            self.set_provenance(Provenance::Moved);
         }
         Ok(Opening {
             has_caught_up,
@@ -163,81 +166,78 @@ impl Backups {
         Ok(Some(step))
     }
 
-    /// Decides whether the server of `store` may continue its journal.
+    /// Gathers the facts for [`decision::compare`], and attaches what its outcome needs.
     pub(crate) async fn judge(&self, store: &Subject, evidence: &Evidence, role: Role) -> Verdict {
-        let own = evidence.own.tip.as_ref();
-        let is_established = store.is_established(&evidence.own);
-        // A resumed copy must not stop a server that is at the end of its own journal.
-        let may_be_behind = !evidence.own.ends_at_or_after(store.last_stored)
-            || evidence
-                .others
-                .iter()
-                .any(|other| store.may_continue_in(other));
-        if is_established && (role == Role::Writer || !may_be_behind) {
-            return Verdict::Current;
+        let mut histories = Vec::from_iter(
+            evidence
+                .all()
+                .filter(|history| store.must_answer_for(history)),
+        );
+        // A known copy is expected to lack the later changes of its original.
+        if !histories.is_empty() && self.is_copy(&store.archive).await {
+            histories.retain(|history| history.archive.id() == store.archive.id());
         }
-        if let Some(tip) = own.filter(|tip| !is_established && store.lacks_only_intents(tip)) {
-            return Verdict::CommitIntents(tip.intents.clone());
+        let rivals = histories.iter().map(|history| Rival {
+            kin: store.kin(&history.archive, history.tip.as_ref()),
+            rows: Rows::Unexamined,
+        });
+        let mut facts = Facts {
+            role,
+            provenance: self.provenance(),
+            last_file: store.last_file(&evidence.own),
+            has_end: evidence.own.ends_at_or_after(store.last_stored),
+            rivals: rivals.collect(),
+        };
+        let mut copies = BTreeMap::new();
+        if decision::compare(&facts) == Outcome::Examine {
+            copies = self.examine(store, &histories, &mut facts).await;
         }
-        let hold = |cause| Verdict::GiveWay(Step::Hold(cause));
-        let mut copies = Vec::new();
-        for history in evidence
-            .all()
-            .filter(|history| store.must_answer_for(history))
-        {
-            let is_own = history.archive.id() == store.archive.id();
-            if role == Role::Writer && !is_own {
+        let tip = evidence.own.tip.as_ref();
+        let verdict = match decision::compare(&facts) {
+            Outcome::Current => Some(Verdict::Current),
+            Outcome::Retake => tip.map(|tip| Verdict::Retake(tip.point.span)),
+            Outcome::CommitIntents => tip.map(|tip| Verdict::CommitIntents(tip.intents.clone())),
+            Outcome::Hold(cause) => Some(Verdict::GiveWay(Step::Hold(cause))),
+            Outcome::CatchUp(index, cause) => copies
+                .remove(&index)
+                .map(|copy| Verdict::GiveWay(Step::CatchUp(Box::new(copy), cause))),
+            Outcome::Examine => None,
+        };
+        verdict.unwrap_or(Verdict::GiveWay(Step::Hold(HoldCause::Forked)))
+    }
+
+    /// Restores the rivals in `facts`, and returns those that differ from the store by their index.
+    async fn examine(
+        &self,
+        store: &Subject,
+        histories: &[&History],
+        facts: &mut Facts,
+    ) -> BTreeMap<usize, JournalCopy> {
+        let (mut differing, mut copies) = (Vec::new(), Vec::new());
+        for (index, (rival, history)) in facts.rivals.iter_mut().zip(histories).enumerate() {
+            if !facts.role.is_concerned_by(rival.kin) {
                 continue;
             }
             match self.copy_journal(history).await {
-                Ok(copy) => copies.extend(copy.differs().then_some(copy)),
+                Ok(copy) if copy.differs() => {
+                    differing.push((index, rival));
+                    copies.push(copy);
+                }
+                Ok(_) => rival.rows = Rows::Equal,
                 Err(fault) => {
                     tracing::error!(%fault, journal = history.archive.name, "cannot read the changes that the store lacks");
-                    match role {
-                        Role::Newcomer if is_own => return hold(HoldCause::Behind),
-                        _ if own.is_none() || is_own || store.may_continue_in(history) => {
-                            return hold(HoldCause::Forked);
-                        }
-                        // `resume` reports it.
-                        _ => {}
-                    }
+                    rival.rows = Rows::Unreadable;
                 }
             }
         }
-        if !copies.is_empty() {
-            return match store
-                .choose_successor(&copies)
-                .filter(|_| role == Role::Newcomer)
-            {
-                Some(index) => {
-                    let copy = copies.swap_remove(index);
-                    let cause = if continues_all(&copy, &copies) {
-                        HoldCause::CaughtUp
-                    } else {
-                        HoldCause::Forked
-                    };
-                    Verdict::GiveWay(Step::CatchUp(Box::new(copy), cause))
-                }
-                None => hold(HoldCause::Forked),
-            };
+        for ((_, rival), copy) in differing.iter_mut().zip(&copies) {
+            rival.rows = store.rows(copy, &copies);
         }
-        let Some(tip) = own else {
-            return Verdict::Current;
-        };
-        let has_yielded = tip
-            .file
-            .link
-            .retaken_from
-            .is_some_and(|span| store.knows(span));
-        match role {
-            _ if store.has(tip.snapshot())
-                || store.is_held && store.cause == Some(HoldCause::CaughtUp) =>
-            {
-                Verdict::Current
-            }
-            Role::Writer if !has_yielded => Verdict::Retake(tip.point.span),
-            Role::Writer | Role::Newcomer => hold(HoldCause::CaughtUp),
-        }
+        differing
+            .into_iter()
+            .map(|(index, _)| index)
+            .zip(copies)
+            .collect()
     }
 
     /// Carries out `step` on a server whose records are open.

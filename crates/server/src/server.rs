@@ -371,6 +371,7 @@ impl Server {
                 Site {
                     catalog: &CATALOG,
                     host: itself.clone(),
+                    machine: parts.settings.machine.clone(),
                     audit: Arc::clone(&parts.audit),
                     env: parts.env.clone(),
                     data: parts.folder.path().to_owned(),

@@ -13,12 +13,12 @@ use strongroom_health::{Condition, Finding};
 use super::pace::Pace;
 use super::survey::{Scope, Survey};
 use crate::detached::detach;
+use crate::history::own_history;
 use crate::journal::archive::Archive;
 use crate::journal::fault::{Fault, Flaw};
 use crate::making::read_domain;
 use crate::schedule::Series;
 use crate::schedule::unreadable::Obstacle;
-use crate::takeover::own_history;
 use crate::{Backups, disk};
 
 const TICK: Duration = Duration::from_secs(1);
@@ -28,6 +28,8 @@ const PAUSE_MAX: Duration = Duration::from_hours(6);
 const BYTES_PER_SECOND: u64 = 100_000;
 /// How often a longer pause is interrupted to look for missing files.
 const LISTING_INTERVAL: Duration = Duration::from_mins(5);
+/// How often a folder is searched for the last backup.
+const FOLDER_INTERVAL: Duration = Duration::from_secs(5);
 /// Leaves the reading thread about 3 % of a busy processor.
 const NICENESS: i32 = 15;
 
@@ -93,6 +95,8 @@ pub struct Checker {
     has_doubt: bool,
     last: Option<Pass>,
     backoff: Backoff,
+    /// When the target was last searched for the last backup.
+    searched: Option<Moment>,
 }
 
 impl Backups {
@@ -105,6 +109,7 @@ impl Backups {
             has_doubt: false,
             last: None,
             backoff: Backoff::default(),
+            searched: None,
         })
     }
 
@@ -154,6 +159,7 @@ impl Worker for Checker {
         if std::mem::take(&mut self.is_new) {
             self.backups.locate_target().await;
         }
+        self.search_last_backup().await;
         match self.backups.last_stored() {
             None => (self.last, self.backups.report().read_back) = Default::default(),
             // The writer reports the outage, which a read-back follows.
@@ -173,6 +179,38 @@ impl Worker for Checker {
 }
 
 impl Checker {
+    /// Makes a backup due if the target has lost the last one.
+    async fn search_last_backup(&mut self) -> Option<()> {
+        let (backups, clock) = (&self.backups, &*self.backups.site.env.clock);
+        let folder = backups.schedule.as_ref()?.target.folder();
+        let interval = folder.map_or(PAUSE_MIN, |_| FOLDER_INTERVAL);
+        if self.searched.is_some_and(|time| time.age(clock) < interval) {
+            return None;
+        }
+        let kms = backups.kms().filter(|kms| kms.may(Activity::Lead))?;
+        let archive = backups.own_archive(kms.records.journal_keys()).ok()?;
+        drop(kms);
+        let last = backups.backup_status()?.last?.name;
+        self.searched = Some(Moment::now(clock));
+        let names = archive
+            .run(|archive| archive.backups().map_err(Fault::Target))
+            .await
+            .ok()?;
+        // The names of one series sort by their number.
+        let lost = names
+            .iter()
+            .all(|name| name.as_str() < last.as_str())
+            .then_some(last);
+        if lost.is_some() && lost != backups.report().lost_backup {
+            tracing::warn!(
+                backup = lost,
+                "the target lacks the last backup; making another"
+            );
+        }
+        backups.report().lost_backup = lost;
+        Some(())
+    }
+
     async fn occasion(&mut self, stored: &Stored) -> Option<Occasion> {
         let clock = &*self.backups.site.env.clock;
         let is_current = |last: &&mut Pass| {

@@ -18,6 +18,9 @@ use crate::schedule::name::{Name, Series};
 use crate::schedule::target::{JOURNAL_PREFIX, Target, journal_file};
 use crate::schedule::unreadable::Unreadable;
 
+/// How long the target may be silent during work that the server or an operator waits for.
+pub(crate) const SILENCE_MAX: Duration = Duration::from_secs(30);
+
 /// The journal and the backups of one series.
 #[derive(Clone)]
 pub(crate) struct Archive {
@@ -67,6 +70,42 @@ impl Archive {
                 history.unwrap_or_default()
             ),
         }
+    }
+
+    /// Returns another history of the same domain.
+    pub(crate) fn of_history(&self, history: Option<HistoryId>) -> Self {
+        Self {
+            pulse: self.pulse.clone(),
+            ..Self::new(
+                &self.target,
+                Series {
+                    history,
+                    ..self.series
+                },
+            )
+        }
+    }
+
+    /// As [`Self::of_history`], for the result of [`Self::id`].
+    pub(crate) fn of_id(&self, id: [u8; 8]) -> Self {
+        self.of_history((id != [0; 8]).then_some(HistoryId(id)))
+    }
+
+    /// Returns the domain's folder `KIND-DOMAIN`, whose files are numbered like a journal's.
+    pub(crate) fn beside(&self, kind: &str) -> Self {
+        let [a, b, c, d, ..] = self.series.domain;
+        Self {
+            name: format!("{kind}-{}", hex::encode(&[a, b, c, d])),
+            ..self.clone()
+        }
+    }
+
+    /// Makes the folder ready for [`Self::create`].
+    pub(crate) fn prepare(&self) -> Result<(), Fault> {
+        self.target
+            .journals()
+            .prepare(&self.name)
+            .map_err(Fault::Target)
     }
 
     /// Runs `work` where nothing else waits for it.
@@ -232,27 +271,9 @@ impl Archive {
         }
     }
 
-    /// Returns the later histories of the domain that have a journal or a backup, the oldest first.
-    pub(crate) fn successors(&self) -> io::Result<Vec<Self>> {
-        // This also creates a folder that was never used.
-        self.backups()?;
-        let mut others = self.others()?;
-        others.retain(|other| other.series.history > self.series.history);
-        Ok(others)
-    }
-
     /// Returns the other histories of the domain that may have a journal or a backup, the oldest first.
     pub(crate) fn others(&self) -> io::Result<Vec<Self>> {
-        let of = |history| Self {
-            pulse: self.pulse.clone(),
-            ..Self::new(
-                &self.target,
-                Series {
-                    history,
-                    ..self.series
-                },
-            )
-        };
+        let of = |history| self.of_history(history);
         let (first, mut histories) = (of(None), BTreeSet::from([None]));
         for start in [format!("{}-", first.name), Name::prefix(&first.series)] {
             let names = self.target.journals().names(&start)?;

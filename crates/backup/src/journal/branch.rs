@@ -1,13 +1,12 @@
-//! A server continues a journal only from its end. Without that end it begins a new history, so that
-//! the missing files compete with its own if they return (docs/design/takeover.md).
-
-use std::path::Path;
-use std::sync::Arc;
+//! Only the data folder that wrote a journal continues it, and only from its end. Any other start
+//! begins a new history, which competes with the former one (docs/design/takeover.md).
 
 use strongroom_base::UnixMillis;
 use strongroom_base::history::HistoryId;
 use strongroom_core::restriction::{Activity, Restriction};
 use strongroom_core::resumption::next_history;
+use strongroom_core::storage::records::lineage::{Branch, BranchState};
+use strongroom_core::storage::records::restores::JournalRecord;
 use strongroom_core::storage::repository::Changes;
 use strongroom_health::{Condition, Finding};
 
@@ -15,68 +14,138 @@ use super::archive::Archive;
 use super::fault::Fault;
 use super::relocation;
 use crate::Backups;
-use crate::schedule::{FolderTarget, Target};
-use crate::takeover::Subject;
+use crate::identity::Provenance;
+use crate::takeover::decision::{self, End, Original, Start};
 use crate::takeover::evidence::{Evidence, History};
+use crate::takeover::{Step, Subject};
 
 impl Backups {
-    /// Returns whether the store was compared with the end of its journal, here or in its former folder.
-    pub(super) async fn has_seen_end(&self, store: &Subject, own: &History) -> Result<bool, Fault> {
-        let Some(former) = store
-            .lineage
-            .as_ref()
-            .and_then(|lineage| lineage.target.as_ref())
-        else {
-            // It has never written one, unless it is a snapshot from before that.
-            return Ok(own.tip.is_some() || !self.has_lost_backups(&own.archive).await?);
+    /// Carries out [`decision::start`], and returns false if the server has gone on hold. Fails with
+    /// [`Fault::Overtaken`] if it has begun another history.
+    pub(super) async fn choose_history(
+        &self,
+        store: &Subject,
+        evidence: &Evidence,
+        has_seen_end: bool,
+    ) -> Result<bool, Fault> {
+        let (end, former) = match has_seen_end {
+            true => (End::Settled, None),
+            false => self.find_end(store, &evidence.own).await?,
         };
-        if own.ends_at_or_after(store.last_stored)
-            || *former == own.archive.target.to_string()
-            || !Path::new(former).is_absolute()
-        {
-            return Ok(own.ends_at_or_after(store.last_stored));
-        }
-        let folder: Arc<dyn Target> = Arc::new(FolderTarget::new(former.into()));
-        let archive = Archive::new(&folder, own.archive.series);
-        let reading = self.read_own(&archive);
-        match archive.unless_stalled(relocation::WAIT_MAX, reading).await {
-            Ok(history) if !store.is_established(&history) => {
-                Err(Fault::FormerAhead(former.clone()))
+        let (history, mut original) = (former.as_ref().unwrap_or(&evidence.own), Original::Unasked);
+        loop {
+            match decision::start(self.provenance(), end, original) {
+                Start::Ask => {
+                    original = match self.ask(history).await {
+                        // No server could write its journal there either.
+                        Err(_) if former.is_some() => Original::Silent,
+                        answer => answer?,
+                    };
+                }
+                Start::Continue => {
+                    self.set_provenance(Provenance::Same);
+                    return Ok(true);
+                }
+                Start::Return => {
+                    return Err(Fault::FormerAhead(history.archive.target.to_string()));
+                }
+                Start::Hold(cause) => {
+                    return self
+                        .give_way(store, Step::Hold(cause))
+                        .await
+                        .map(|()| false);
+                }
+                start @ (Start::Move | Start::Branch) => {
+                    self.begin_history(store, &evidence.others, start).await?;
+                    return Err(Fault::Overtaken);
+                }
             }
-            Ok(history) => Ok(history.ends_at_or_after(store.last_stored)),
-            Err(_) => Ok(false),
         }
     }
 
-    pub(super) async fn begin_branch(
+    /// Also returns the journal in the former folder, if that was read.
+    async fn find_end(
         &self,
-        term: u64,
         store: &Subject,
-        evidence: &Evidence,
+        own: &History,
+    ) -> Result<(End, Option<History>), Fault> {
+        let Some(former) = store.last_target() else {
+            // It has never written one, unless it is a snapshot from before that.
+            let is_lost = own.tip.is_none() && self.has_lost_backups(&own.archive).await?;
+            return Ok((if is_lost { End::Missing } else { End::Settled }, None));
+        };
+        if own.ends_at_or_after(store.last_stored) {
+            return Ok((End::Found, None));
+        }
+        let Some(archive) = relocation::in_former_folder(&own.archive, former) else {
+            return Ok((End::Missing, None));
+        };
+        let reading = self.read_own(&archive);
+        let history = archive
+            .unless_stalled(relocation::WAIT_MAX, reading)
+            .await
+            .ok();
+        let end = match &history {
+            Some(history) if !store.is_established(history) => End::FormerAhead,
+            Some(history) if history.ends_at_or_after(store.last_stored) => End::Found,
+            _ => End::Missing,
+        };
+        Ok((end, history))
+    }
+
+    /// Gives a moved server without a journal its own series of backups.
+    pub(crate) async fn begin_moved_history(&self) -> Result<(), Fault> {
+        self.begin_history(&self.describe_open_store().await?, &[], Start::Move)
+            .await
+    }
+
+    async fn begin_history(
+        &self,
+        store: &Subject,
+        others: &[History],
+        start: Start,
     ) -> Result<(), Fault> {
         let settled = store
             .lineage
             .iter()
             .flat_map(|lineage| lineage.settled.iter().flatten());
-        let known = evidence
-            .all()
-            .map(|history| history.archive.id())
+        let known = others
+            .iter()
+            .map(|other| other.archive.id())
+            .chain([store.archive.id()])
             .chain(settled.map(|known| known.history));
         let history @ HistoryId(id) = next_history(&self.site.env, known);
-        self.records_in(term)?
-            .records
-            .commit_with_journal_record(Changes::default().using_reserve(), |record| {
-                record.begin_branch(store.archive.id(), id)
-            })
-            .await?;
-        tracing::warn!(journal = store.archive.name, %history, "the target lacks the end of the journal; a new history begins");
-        if let Some(former) = store
-            .lineage
-            .as_ref()
-            .and_then(|lineage| lineage.target.as_ref())
-        {
-            relocation::mark(&store.archive, former).await;
+        if self.journal.is_some() {
+            self.pass_on_standing(&store.archive, id).await?;
         }
+        let begin = |record: &mut JournalRecord| {
+            record.begin_branch(store.archive.id(), id);
+            if start == Start::Move && !store.is_unconfirmed() {
+                // It may be a copy, so its retention must not remove the former history.
+                record.branch = Some(Branch {
+                    history: id,
+                    left: Vec::new(),
+                    state: BranchState::Confirmed,
+                });
+            }
+        };
+        let kms = self.last_kms().ok_or(Fault::Overtaken)?;
+        kms.records
+            .commit_with_journal_record(Changes::default().using_reserve(), begin)
+            .await?;
+        drop(kms);
+        let cause = match start {
+            Start::Move => "the data folder was moved or copied",
+            _ => "the target lacks the end of the journal",
+        };
+        tracing::warn!(journal = store.archive.name, %history, "{cause}; a new history begins");
+        if let Some(former) = store
+            .last_target()
+            .filter(|_| self.provenance() < Provenance::Moved)
+        {
+            self.leave(&store.archive, former).await;
+        }
+        self.set_provenance(Provenance::Same);
         Ok(())
     }
 

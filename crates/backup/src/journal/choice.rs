@@ -1,8 +1,8 @@
 //! Chooses the journal that a restore reads. Nothing here is authenticated, so `resume` compares the
 //! restored store with all the others.
 
-use std::io;
 use std::sync::Arc;
+use std::{fmt, io};
 
 use strongroom_aws::time::iso8601;
 use strongroom_base::UnixMillis;
@@ -11,9 +11,10 @@ use strongroom_core::storage::records::lineage::Point;
 use strongroom_store::BackupFault;
 
 use super::archive::Archive;
+use super::fault::Fault;
 use super::file::peek;
 use super::follower::Until;
-use super::restoring::{Request, unreadable};
+use super::live::{self, LiveRecord};
 use crate::link::{Content, Link};
 use crate::schedule::name::Series;
 use crate::schedule::target::{JOURNAL_PREFIX, Target};
@@ -88,7 +89,7 @@ impl JournalEnd {
 
     /// Returns whether it has adopted or discarded the last change of each other journal, itself or
     /// through one that it succeeds.
-    fn succeeds_all(&self, journals: &[Listed]) -> bool {
+    fn succeeds_all(&self, journals: &[&Listed], is_live: bool) -> bool {
         let mut settled = Vec::from_iter(self.link.settled_changes());
         let mut others = journals
             .iter()
@@ -98,7 +99,7 @@ impl JournalEnd {
             let earlier = other
                 .as_ref()
                 .ok()
-                .filter(|other| self.succeeds(other, &settled));
+                .filter(|other| self.succeeds(other, &settled, is_live));
             settled.extend(
                 earlier
                     .iter()
@@ -108,13 +109,16 @@ impl JournalEnd {
         })
     }
 
-    fn succeeds(&self, other: &Self, settled: &[Point]) -> bool {
-        let is_settled = match self.link.change.and(other.link.change) {
+    fn succeeds(&self, other: &Self, settled: &[Point], is_live: bool) -> bool {
+        let is_settled = match other.link.change {
             Some(change) => settled
                 .iter()
                 .any(|point| point.span == change.span && point.progress.reaches(change.progress)),
-            // The files of earlier programs name no change, which leaves only their times.
-            None => other.time.seconds() <= self.start().seconds(),
+            // The files of version 0.4.0 name no change.
+            None => {
+                other.archive.id() < self.archive.id()
+                    && (is_live || settled.iter().any(|point| point.span == other.link.writer))
+            }
         };
         other.link.content == Content::End
             || (other.archive.series.domain == self.archive.series.domain
@@ -123,77 +127,186 @@ impl JournalEnd {
     }
 }
 
-/// Returns the named journal. By default, that is the newest if it succeeds all others, or the one
-/// before it that was written at the requested time. Returns `None` if the newest history has none.
-pub(crate) fn choose(request: &Request<'_>) -> Result<Option<Archive>, String> {
-    let target = &request.target;
-    let failed = |error| unreadable(&**target, &error);
-    let journals = JournalEnd::read_all(target).map_err(failed)?;
-    if journals.is_empty() {
-        return Ok(None);
+/// The journals of a target, with the record of their domain.
+pub(crate) struct Candidates {
+    journals: Vec<Listed>,
+    record: Result<Option<LiveRecord>, Fault>,
+}
+
+/// Why no journal was chosen.
+pub(crate) enum Undecided {
+    Target(Fault),
+    /// No journal has a legible file.
+    Illegible,
+    /// The named journal is absent or illegible.
+    Unknown,
+    /// The record cannot be read, for this cause.
+    BadRecord(String),
+    /// The target lacks the journal with this name, which is live or later.
+    Lacks(String),
+    /// Two servers went on side by side, or that cannot be ruled out.
+    Contested,
+    /// A file's number does not say which journal is meant.
+    AmbiguousNumber,
+}
+
+impl Candidates {
+    /// Reads the journals whose names begin with `prefix`.
+    pub(crate) fn read(target: &Arc<dyn Target>, prefix: &str) -> io::Result<Self> {
+        let mut journals = JournalEnd::read_all(target)?;
+        journals.retain(|(name, _)| name.starts_with(prefix));
+        let newest = journals
+            .iter()
+            .flat_map(|(_, end)| end)
+            .max_by_key(|end| end.link.content != Content::End);
+        let record = newest.map_or(Ok(None), |end| LiveRecord::read(&end.archive, None));
+        Ok(Self { journals, record })
     }
-    let listing = String::from_iter(journals.iter().map(|(name, end)| describe(name, end)));
-    let undecided = || {
-        format!(
-            "choose a usable journal of {target} with --journal NAME, or restore one backup file:{listing}"
-        )
-    };
-    let mut legible = journals.iter().filter_map(|(_, end)| end.as_ref().ok());
-    if let Some(wanted) = request.journal {
-        let named = legible.find(|end| end.archive.name == wanted.trim_end_matches('/'));
-        return named
-            .map(|end| Some(end.archive.clone()))
-            .ok_or_else(undecided);
+
+    /// Returns the names of the journals that copies have written.
+    pub(crate) fn copies(&self) -> Vec<String> {
+        let Some((Ok(Some(record)), end)) = Some(&self.record).zip(self.legible().next()) else {
+            return Vec::new();
+        };
+        let names = record.copies.iter().map(|id| end.archive.of_id(*id).name);
+        names
+            .filter(|name| self.journals.iter().any(|(listed, _)| listed == name))
+            .collect()
     }
-    if legible.clone().next().is_none() {
-        return Err(format!(
-            "no journal of {target} can be read:{listing}\n  only if that cannot be repaired, \
-             restore one backup file, which lacks all later keys"
-        ));
+
+    /// Returns the journal of a copy that was still written at `time`.
+    pub(crate) fn copy_after(&self, time: UnixMillis) -> Option<String> {
+        let copies = self.copies();
+        let end = self
+            .legible()
+            .rfind(|end| end.time > time && copies.contains(&end.archive.name))?;
+        Some(end.archive.name.clone())
     }
-    let newest = legible
-        .clone()
-        .rfind(|end| end.link.content != Content::End)
-        .filter(|newest| newest.succeeds_all(&journals))
-        .ok_or_else(|| {
-            format!(
-                "no journal is known to continue all others\n  {}",
-                undecided()
-            )
+
+    /// Returns an earlier journal that went on beside `archive`, in a version that cannot contest it.
+    pub(crate) fn overlap_with(&self, archive: &Archive) -> Option<String> {
+        let end = self.legible().rfind(|end| {
+            end.link.home.is_none()
+                && end.link.content != Content::End
+                && end.archive.id() < archive.id()
+                && end.time.seconds() > HistoryId(archive.id()).start().seconds()
         })?;
-    let later = newest.archive.successors().map_err(failed)?.pop();
-    if let Some(later) = &later
-        && request.until == Until::End
-        && newest.time.seconds() <= HistoryId(later.id()).start().seconds()
-        && !later.backups().map_err(failed)?.is_empty()
-        && later.newest_base().map_err(failed)?.is_none()
-    {
-        return Ok(None);
+        Some(end.archive.name.clone())
     }
-    if let Some(history) = later.and_then(|later| later.series.history) {
-        return Err(format!(
-            "{target} also has the later history {history}, but not its journal; finish the copy \
-             if it had one, restore one of its backup files, or choose with --journal \
-             NAME:{listing}"
-        ));
-    }
-    let in_force = match request.until {
-        Until::Time(time) => legible.rfind(|end| {
-            end.archive.series.domain == newest.archive.series.domain && end.start() <= time
-        }),
-        Until::File(_)
-            if legible
-                .filter(|end| end.link.content != Content::End)
-                .count()
-                > 1 =>
-        {
-            return Err(format!(
-                "each journal of {target} has its own numbers; add --journal NAME:{listing}"
-            ));
+
+    /// Returns the `named` journal. By default, that is the live one, or the one before it that was
+    /// written at the requested time. Returns `None` if the live history has only backups.
+    pub(crate) fn choose(
+        &self,
+        named: Option<&str>,
+        until: Until,
+    ) -> Result<Option<Archive>, Undecided> {
+        if self.journals.is_empty() {
+            return Ok(None);
         }
-        Until::End | Until::File(_) => None,
-    };
-    Ok(Some(in_force.unwrap_or(newest).archive.clone()))
+        if let Some(name) = named {
+            let end = self
+                .legible()
+                .find(|end| end.archive.name == name.trim_end_matches('/'));
+            return Ok(Some(end.ok_or(Undecided::Unknown)?.archive.clone()));
+        }
+        let Some(live) = self.live()? else {
+            return Ok(None);
+        };
+        let copies = self.copies();
+        let mut earlier = self.legible().filter(|end| {
+            end.archive.series.domain == live.archive.series.domain
+                && end.archive.id() < live.archive.id()
+                && !copies.contains(&end.archive.name)
+        });
+        let in_force = match until {
+            Until::Time(time) if time < live.start() => earlier.rfind(|end| end.start() <= time),
+            Until::File(_) if earlier.any(|end| end.link.content != Content::End) => {
+                return Err(Undecided::AmbiguousNumber);
+            }
+            _ => None,
+        };
+        Ok(Some(in_force.unwrap_or(live).archive.clone()))
+    }
+
+    fn live(&self) -> Result<Option<&JournalEnd>, Undecided> {
+        let any = &self
+            .legible()
+            .next_back()
+            .ok_or(Undecided::Illegible)?
+            .archive;
+        let record = self
+            .record
+            .as_ref()
+            .map_err(|fault| Undecided::BadRecord(fault.to_string()))?;
+        let has_journal =
+            |archive: &Archive| self.journals.iter().any(|(name, _)| *name == archive.name);
+        if record
+            .as_ref()
+            .is_some_and(|record| record.contested_by.is_some())
+        {
+            return Err(Undecided::Contested);
+        }
+        if record.is_none()
+            && self.journals.len() > 1
+            && self
+                .legible()
+                .any(|end| end.link.history.and(end.link.home).is_some())
+        {
+            return Err(Undecided::BadRecord(format!(
+                "{} is missing",
+                any.beside("live").name
+            )));
+        }
+        let recorded = record.as_ref().map(|record| any.of_id(record.live));
+        if let Some(live) = recorded.as_ref().filter(|live| !has_journal(live)) {
+            let is_off = || Ok(!live.backups()?.is_empty() && live.newest_base()?.is_none());
+            return match is_off().map_err(|error| Undecided::Target(Fault::Target(error)))? {
+                true => Ok(None),
+                false => Err(Undecided::Lacks(live.name.clone())),
+            };
+        }
+        let copies = self.copies();
+        let rivals = Vec::from_iter(
+            self.journals
+                .iter()
+                .filter(|(name, _)| !copies.contains(name)),
+        );
+        let mut complete = self.legible().filter(|end| {
+            end.link.content != Content::End
+                && recorded
+                    .as_ref()
+                    .is_none_or(|live| live.name == end.archive.name)
+                && end.succeeds_all(&rivals, recorded.is_some())
+        });
+        let (Some(live), None) = (complete.next(), complete.next()) else {
+            return Err(Undecided::Contested);
+        };
+        let later = live::successors(&live.archive).map_err(Undecided::Target)?;
+        match later.into_iter().rfind(|later| !has_journal(later)) {
+            Some(later) => Err(Undecided::Lacks(later.name)),
+            None => Ok(Some(live)),
+        }
+    }
+
+    fn legible(&self) -> impl DoubleEndedIterator<Item = &JournalEnd> {
+        self.journals.iter().flat_map(|(_, end)| end)
+    }
+}
+
+/// One line for each journal.
+impl fmt::Display for Candidates {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let copies = self.copies();
+        self.journals.iter().try_for_each(|(name, end)| {
+            let role = if copies.contains(name) {
+                ", written by a copy"
+            } else {
+                ""
+            };
+            write!(out, "{}{role}", describe(name, end))
+        })
+    }
 }
 
 fn describe(name: &str, end: &Result<JournalEnd, String>) -> String {

@@ -15,10 +15,12 @@ use super::archive::Archive;
 use super::fault::{Fault, Flaw};
 use super::file::JournalFile;
 use super::replayed::apply_intents;
-use super::{numbering, probe, relocation};
+use super::{numbering, probe};
 use crate::Backups;
+use crate::link::Sharing;
+use crate::takeover::Verdict;
+use crate::takeover::decision::Role;
 use crate::takeover::evidence::{Evidence, History};
-use crate::takeover::{Role, Verdict};
 
 /// The right to write a journal, for one span.
 pub(super) struct Claim {
@@ -50,6 +52,10 @@ pub(super) struct Interrupted {
 }
 
 impl Claim {
+    pub(super) fn last_sharing(&self) -> Option<Sharing> {
+        self.last.as_ref()?.link.sharing
+    }
+
     /// Returns the file that the next changes apply to.
     pub(super) fn base(&self) -> Option<&JournalFile> {
         self.last.as_ref().filter(|_| !self.has_gap)
@@ -113,27 +119,18 @@ impl Backups {
             }
         };
 
+        let has_seen_end =
+            probe::has_confirmed_leader(&*self.records_in(term)?) || interrupted.is_some();
+        if !self.choose_history(&store, &evidence, has_seen_end).await? {
+            return Ok(None);
+        }
         drop(deciding);
-        if let Some(target) = store.unknown_move(&evidence.own) {
-            return Err(Fault::Left(target));
-        }
-
-        let is_confirmed =
-            interrupted.is_some() || probe::has_confirmed_leader(&*self.records_in(term)?);
-        if !is_confirmed && !self.has_seen_end(&store, &evidence.own).await? {
-            self.begin_branch(term, &store, &evidence).await?;
-            return Err(Fault::Overtaken);
-        }
         self.snapshots.set_refused(false);
         let lineage = store.lineage.unwrap_or_default();
         let full = lineage.first_file.unwrap_or(1);
         let extent = archive
             .run(move |archive| {
-                archive
-                    .target
-                    .journals()
-                    .prepare(&archive.name)
-                    .map_err(Fault::Target)?;
+                archive.prepare()?;
                 archive.extent(full)
             })
             .await?;
@@ -167,7 +164,7 @@ impl Backups {
             .begin_span(needed, register)
             .await?;
         if let Some(former) = &lineage.target {
-            relocation::mark(&archive, former).await;
+            self.leave(&archive, former).await;
         }
         let is_connected = last
             .as_ref()

@@ -17,8 +17,10 @@ pub(crate) enum Fault {
     Target(io::Error),
     /// The file with this name cannot be used.
     File(String, Flaw),
-    /// The journal says that it continues in this target, which the store has never used.
-    Left(String),
+    /// The standby follows a history that is not live, or that is contested.
+    NotLive,
+    /// Not every node of the cluster has proven that it uses the target.
+    Unshared,
     /// The journal in this former target has files that the store lacks.
     FormerAhead(String),
     /// The main server has gone on in the journal or backup with this name.
@@ -86,10 +88,10 @@ impl Fault {
                  copies its whole store; if the journal was begun again, create the standby again"
             }
             Self::Overtaken => "stop the copy of this server that uses the same target",
-            Self::Left(_) => {
-                "name that target in [backup], and restart; if it is gone for good, remove the \
-                 folder `moved` from the journal"
+            Self::NotLive => {
+                "resolve history_forked on the main server; `strongroom backup list` shows the histories"
             }
+            Self::Unshared => "start all nodes, and resolve backup_target_unshared there",
             Self::FormerAhead(_) => {
                 "name that folder in [backup] and restart, so that the server catches up"
             }
@@ -119,9 +121,10 @@ impl fmt::Display for Fault {
         match self {
             Self::Target(error) => error.fmt(out),
             Self::File(name, flaw) => write!(out, "{name} {flaw}"),
-            Self::Left(target) => write!(
-                out,
-                "it continues in {target}, which this store has never used"
+            Self::NotLive => out.write_str("the standby's history is not known to be the live one"),
+            Self::Unshared => out.write_str(
+                "not all nodes of the cluster have proven that they share the target, so later keys \
+                 may be in another node's",
             ),
             Self::Overtaken => out.write_str("another server keeps writing to it"),
             Self::Branched => out.write_str(

@@ -1,9 +1,9 @@
 //! Applies a journal to a restored store. Everything here blocks.
 
+use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, BufReader, ErrorKind, Read, Seek, Write};
 use std::path::PathBuf;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use strongroom_base::UnixMillis;
@@ -60,14 +60,15 @@ pub(crate) enum Stop {
 
 /// A store that follows a journal. Several threads may advance it, because any of them can hang.
 pub(crate) struct Follower {
-    pub(crate) archive: Archive,
+    /// The journal that it began with.
+    archive: Archive,
     data: PathBuf,
     store: Destination,
     position: Mutex<Option<Replayed>>,
     /// Held while the data folder changes. If it is true, no file is applied.
     is_frozen: Mutex<bool>,
-    /// No file up to this one is a usable full one.
-    searched: AtomicU64,
+    /// For each history, a file up to which none is a usable full one.
+    searched: Mutex<BTreeMap<[u8; 8], u64>>,
 }
 
 /// Where a follower puts the rows.
@@ -81,6 +82,10 @@ enum Destination {
 /// One pass over the journal.
 pub(crate) struct Pass<'p> {
     pub(crate) follower: &'p Follower,
+    /// If it is another than the follower's, the pass replaces the whole store.
+    pub(crate) archive: Archive,
+    /// The follower's history when the pass began.
+    origin: [u8; 8],
     pub(crate) until: Until,
     /// Present on a standby, which authenticates each file and must survive a crash.
     pub(crate) keys: Option<&'p SealedStore>,
@@ -134,19 +139,30 @@ impl Follower {
             store,
             position: Mutex::new(position),
             is_frozen: Mutex::new(false),
-            searched: AtomicU64::new(0),
+            searched: Mutex::default(),
         }
     }
 
     pub(crate) fn pass<'p>(&'p self, until: Until, keys: Option<&'p SealedStore>) -> Pass<'p> {
+        let archive = self.archive();
         Pass {
             follower: self,
+            origin: archive.id(),
+            archive,
             until,
             keys,
             applied: None,
             base: None,
             wants_local_store: false,
             lacks_local_store: false,
+        }
+    }
+
+    /// Returns the journal of the last applied file.
+    pub(crate) fn archive(&self) -> Archive {
+        match &*locked(&self.position) {
+            Some(file) => self.archive.of_id(file.history.unwrap_or_default()),
+            None => self.archive.clone(),
         }
     }
 
@@ -200,7 +216,8 @@ impl Follower {
         file: &JournalFile,
         content: impl Read + Seek + Send + 'static,
     ) -> Result<(), Fault> {
-        let mismatch = self.archive.flawed(file.link.number, Flaw::Disconnected);
+        let archive = self.archive.of_id(file.link.history.unwrap_or_default());
+        let mismatch = archive.flawed(file.link.number, Flaw::Disconnected);
         self.replay(
             content,
             file.link.content == Content::Full,
@@ -253,18 +270,26 @@ impl Follower {
 }
 
 impl Pass<'_> {
+    /// As [`Follower::position`], in the journal of this pass.
+    fn position(&self) -> (u64, UnixMillis) {
+        match self.follower.archive().id() == self.archive.id() {
+            true => self.follower.position(),
+            false => (0, UnixMillis(0)),
+        }
+    }
+
     /// Applies all files that it can reach, and fails if there are others.
     pub(crate) fn run(&mut self) -> Result<Stop, Fault> {
-        let archive = &self.follower.archive;
-        if self.follower.position().0 == 0 && !self.rebase()? {
+        let archive = &self.archive.clone();
+        if self.position().0 == 0 && !self.rebase()? {
             return Ok(Stop::Limit);
         }
         loop {
             // First, so that a file that arrives meanwhile does not look like one after a gap.
-            let listed = archive.extent(self.follower.position().0)?;
+            let listed = archive.extent(self.position().0)?;
             let newest = listed.numbers.last().copied().unwrap_or(listed.base);
             let stop = self.advance();
-            let (position, _) = self.follower.position();
+            let (position, _) = self.position();
             let fault = match stop {
                 Ok(Stop::Exhausted) if newest > position => {
                     archive.flawed(position + 1, Flaw::Missing)
@@ -291,15 +316,16 @@ impl Pass<'_> {
 
     /// Returns whether a journal that was begun again has another file at the position.
     fn is_position_reused(&self) -> bool {
-        let (number, time) = self.follower.position();
-        matches!(self.follower.archive.open(number).map(peek), Ok(Ok((summary, _))) if summary.made != time)
+        let (number, time) = self.position();
+        matches!(self.archive.open(number).map(peek), Ok(Ok((summary, _))) if summary.made != time)
     }
 
     /// Applies the files that follow without a gap. It lists nothing.
     pub(crate) fn advance(&mut self) -> Result<Stop, Fault> {
-        let mut open = self.follower.archive.reader();
+        let archive = self.archive.clone();
+        let mut open = archive.reader();
         loop {
-            let (position, _) = self.follower.position();
+            let (position, _) = self.position();
             if self.until == Until::File(position) {
                 return Ok(Stop::Limit);
             }
@@ -321,7 +347,7 @@ impl Pass<'_> {
     /// false if there is neither.
     fn rebase(&mut self) -> Result<bool, Fault> {
         let follower = self.follower;
-        let (archive, (position, _)) = (&follower.archive, follower.position());
+        let (archive, (position, _)) = (&self.archive.clone(), self.position());
         let mut first_fault = None;
         let mut is_done = |attempt: Result<bool, Fault>| match attempt {
             Err(fault) if fault.is_of_one_file() => {
@@ -340,9 +366,11 @@ impl Pass<'_> {
             }
         }
         let (mut is_all_legible, mut open) = (true, archive.reader());
-        for number in
-            archive.numbers(position.max(follower.searched.load(Ordering::Relaxed)) + 1)?
-        {
+        let searched = locked(&follower.searched)
+            .get(&archive.id())
+            .copied()
+            .filter(|_| position > 0);
+        for number in archive.numbers(position.max(searched.unwrap_or(0)) + 1)? {
             let attempt = match peek(open(number)?) {
                 Ok((summary, _)) if !self.until.admits(number, summary.made) => break,
                 Ok((_, Some(link))) if link.content == Content::Full => {
@@ -352,7 +380,9 @@ impl Pass<'_> {
                 Err(fault) => Err(Fault::of_file(&archive.path(number), fault)),
             };
             match attempt {
-                Ok(false) if is_all_legible => follower.searched.store(number, Ordering::Relaxed),
+                Ok(false) if is_all_legible => {
+                    locked(&follower.searched).insert(archive.id(), number);
+                }
                 attempt => {
                     is_all_legible = false;
                     if is_done(attempt)? {
@@ -365,14 +395,14 @@ impl Pass<'_> {
     }
 
     fn apply_base(&mut self, number: u64, backup: Option<&Name>) -> Result<bool, Fault> {
-        let (file, content) = self.fetch(number, self.follower.archive.open(number)?)?;
+        let (file, content) = self.fetch(number, self.archive.open(number)?)?;
         if !self.until.admits(number, file.summary.made) || file.link.content == Content::End {
             return Ok(false);
         }
-        let follower = self.follower;
+        let (follower, archive) = (self.follower, self.archive.clone());
         let open = |name| {
-            let source = follower.archive.target.open(name).map_err(Fault::Target)?;
-            Ok::<_, Fault>(follower.archive.pulse.watch(source))
+            let source = archive.target.open(name).map_err(Fault::Target)?;
+            Ok::<_, Fault>(archive.pulse.watch(source))
         };
         let backup = match backup {
             Some(name) if file.link.content != Content::Full => {
@@ -407,7 +437,7 @@ impl Pass<'_> {
         number: u64,
         source: impl Read,
     ) -> Result<(JournalFile, SpooledTempFile), Fault> {
-        let archive = &self.follower.archive;
+        let archive = &self.archive;
         let mut content = self.follower.download(source)?;
         let _local = archive.pulse.local_step();
         let file = archive.check(number, &mut content)?;
@@ -424,20 +454,20 @@ impl Pass<'_> {
         backup: Option<(&Name, SpooledTempFile)>,
     ) -> Result<(), Fault> {
         let (follower, link) = (self.follower, file.link);
-        let _local = follower.archive.pulse.local_step();
+        let _local = self.archive.pulse.local_step();
         let is_frozen = locked(&follower.is_frozen);
-        if *is_frozen {
+        if *is_frozen || ![self.origin, self.archive.id()].contains(&follower.archive().id()) {
             return Err(Fault::Overtaken);
         }
-        if link.number <= follower.position().0 {
+        if link.number <= self.position().0 {
             return Ok(());
         }
         let digest = locked(&follower.position).as_ref().map(|it| it.digest);
         let base = match (&backup, link.content) {
             (Some((name, _)), _) => Some(name.as_str().to_owned()),
-            (None, Content::Full) => Some(follower.archive.path(link.number)),
+            (None, Content::Full) => Some(self.archive.path(link.number)),
             (None, Content::Changes) if digest.is_some() && link.previous == digest => None,
-            (None, _) => return Err(follower.archive.flawed(link.number, Flaw::Disconnected)),
+            (None, _) => return Err(self.archive.flawed(link.number, Flaw::Disconnected)),
         };
         if self.keys.is_some() {
             follower.stage(&mut content).map_err(Fault::local)?;

@@ -9,8 +9,8 @@ use strongroom_base::UnixMillis;
 use strongroom_store::read_file;
 
 /// Holds the history and number of the last file that this data folder has stored.
-const FILE: &str = "journal-last";
-/// 2025-01-01, from which [`after_loss`] counts hundredths of a second.
+pub(crate) const FILE: &str = "journal-last";
+/// 2025-01-01, from which [`by_clock`] counts hundredths of a second.
 const EPOCH_MILLIS: i64 = 1_735_689_600_000;
 /// No claim begins above this, so that its files stay within the twelve digits of a name.
 pub(super) const NUMBER_MAX: u64 = 900_000_000_000;
@@ -21,11 +21,16 @@ const MARGIN: u64 = 1_000_000;
 
 /// Returns the number at which a journal continues if files up to at least `known` are lost.
 pub(super) fn after_loss(known: u64, now: UnixMillis) -> u64 {
-    let by_clock = u64::try_from(now.0.saturating_sub(EPOCH_MILLIS) / 10).unwrap_or(0);
-    match by_clock.min(CLOCK_NUMBER_MAX) {
+    match by_clock(now) {
         number if number > known => number,
         _ => known.saturating_add(MARGIN),
     }
+}
+
+/// Returns a number that grows with the time.
+pub(super) fn by_clock(now: UnixMillis) -> u64 {
+    let hundredths = now.0.saturating_sub(EPOCH_MILLIS) / 10;
+    u64::try_from(hundredths).unwrap_or(0).min(CLOCK_NUMBER_MAX)
 }
 
 /// Returns the number of the last file that the folder `data` is known to have stored, or 0.

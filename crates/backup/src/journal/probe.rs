@@ -54,6 +54,7 @@ pub(crate) struct Prober {
 impl Backups {
     /// Answers the other nodes for as long as `kms` is open.
     pub fn serve_nodes(self: &Arc<Self>, kms: &Arc<Kms>) {
+        self.answer_examiner(kms);
         kms.handle(|kms, IsConfirmed| async move {
             Some(
                 kms.settings.journal.is_some()

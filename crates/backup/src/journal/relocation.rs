@@ -1,78 +1,92 @@
-//! Marks a journal whose server has changed its backup target, because it would still look complete.
+//! Records in a former folder that its journal continues elsewhere, because it would look complete.
 //!
-//! The mark has the number of the journal's last file, and names the new target. It concerns only a
-//! reader that stops at that file, so a journal that is continued needs no clean-up.
+//! The entry concerns only a reader that stops at the file that it names, so a journal that is
+//! continued needs no clean-up.
 
-use std::io::{self, ErrorKind, Read, Write};
+use std::io::Read;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
+use std::sync::Arc;
 use std::time::Duration;
 
-use tempfile::spooled_tempfile;
-use tokio::time::timeout;
-
 use super::archive::Archive;
-use crate::detached::detach;
+use super::fault::Fault;
+use super::live::LiveRecord;
+use crate::Backups;
 use crate::schedule::folder::FolderTarget;
-use crate::schedule::target::Journals;
+use crate::schedule::target::Target;
 
 /// How long the former folder may delay the use of the new target.
 pub(super) const WAIT_MAX: Duration = Duration::from_secs(2);
 /// More than the longest path or bucket address.
-const MARK_BYTES_MAX: u16 = 8192;
+const MARK_BYTES_MAX: u64 = 8192;
 
-/// Marks the journal that `archive` had in the target `former`, if that is another one.
-pub(crate) async fn mark(archive: &Archive, former: &str) {
-    let current = archive.target.to_string();
-    if former == current {
-        return;
+impl Backups {
+    /// Records that the history of `archive` has left the target `former`, if that is another folder.
+    pub(crate) async fn leave(&self, archive: &Archive, former: &str) {
+        let Some(left) = in_former_folder(archive, former) else {
+            return;
+        };
+        let recording = self.record_move(&left, archive.target.to_string());
+        if let Err(fault) = left.unless_stalled(WAIT_MAX, recording).await {
+            tracing::warn!(%fault, former, "cannot mark the former backup target as outdated; restore only from the current one");
+        }
     }
-    let (folder, journal) = (former.to_owned(), archive.name.clone());
-    let writing = detach(move || write_mark(Path::new(&folder), &journal, &current));
-    let written = timeout(WAIT_MAX, writing).await.map_err(io::Error::from);
-    if let Err(error) = written.flatten().flatten() {
-        tracing::warn!(
-            %error,
-            former,
-            "cannot mark the former backup target as outdated; restore only from the current one"
-        );
+
+    async fn record_move(&self, left: &Archive, target: String) -> Result<(), Fault> {
+        let current = target.clone();
+        let find_last = move |left: &Archive| {
+            let identity = |folder: &Path| {
+                folder
+                    .metadata()
+                    .map(|found| (found.dev(), found.ino()))
+                    .ok()
+            };
+            let is_other = left.target.folder().and_then(identity) != identity(Path::new(&current));
+            Ok(left.numbers(1)?.pop().filter(|_| is_other))
+        };
+        let Some(last) = left.run(find_last).await? else {
+            return Ok(());
+        };
+        let mut record = self.sound_record(left).await?.unwrap_or(LiveRecord {
+            live: left.id(),
+            ..LiveRecord::default()
+        });
+        let entry = (left.id(), last, target);
+        if record.moves.contains(&entry) {
+            return Ok(());
+        }
+        record.moves.retain(|(id, ..)| *id != left.id());
+        record.moves.push(entry);
+        self.write_record(left, record).await
     }
+}
+
+/// Returns the same history in the target `former`, unless that is the present one or a bucket.
+pub(super) fn in_former_folder(archive: &Archive, former: &str) -> Option<Archive> {
+    let folder: Arc<dyn Target> = Arc::new(FolderTarget::new(former.into()));
+    (former != archive.target.to_string() && Path::new(former).is_absolute())
+        .then(|| Archive::new(&folder, archive.series))
 }
 
 /// Returns the target to which the server changed after file `number`, as printable text.
-pub(crate) fn new_target(archive: &Archive, number: u64) -> io::Result<Option<String>> {
-    let journals = archive.target.journals();
-    let Some(mark) = journals.read(&marks_of(&archive.name), number)? else {
+pub(crate) fn new_target(archive: &Archive, number: u64) -> Result<Option<String>, Fault> {
+    let record = LiveRecord::read_if_sound(archive, None)?.unwrap_or_default();
+    let mut moves = record.moves.into_iter();
+    let target = match moves.find(|(id, last, _)| (*id, *last) == (archive.id(), number)) {
+        Some((.., target)) => Some(target),
+        None => read_mark(archive, number).map_err(Fault::Target)?,
+    };
+    Ok(target.map(|target| target.replace(char::is_control, "?")))
+}
+
+/// Versions up to 0.5.0 left a mark in the journal's folder instead.
+fn read_mark(archive: &Archive, number: u64) -> std::io::Result<Option<String>> {
+    let marks = format!("{}/moved", archive.name);
+    let Some(mark) = archive.target.journals().read(&marks, number)? else {
         return Ok(None);
     };
     let mut address = Vec::new();
-    mark.take(MARK_BYTES_MAX.into()).read_to_end(&mut address)?;
-    Ok(Some(
-        String::from_utf8_lossy(&address).replace(char::is_control, "?"),
-    ))
-}
-
-fn write_mark(former: &Path, journal: &str, current: &str) -> io::Result<()> {
-    if !former.is_absolute() {
-        return Err(io::Error::other("the bucket is no longer configured"));
-    }
-    let identity = |folder: &Path| folder.metadata().map(|found| (found.dev(), found.ino()));
-    if Some(identity(former)?) == identity(Path::new(current)).ok() {
-        return Ok(());
-    }
-    let (folder, marks) = (FolderTarget::new(former.to_owned()), marks_of(journal));
-    let last = folder.numbers(journal, 1)?.pop();
-    let last = last.ok_or_else(|| io::Error::other("the folder has no journal"))?;
-    let mut content = spooled_tempfile(MARK_BYTES_MAX.into());
-    content.write_all(current.as_bytes())?;
-    folder.prepare(&marks)?;
-    match folder.create(&marks, last, content) {
-        Err(error) if error.kind() == ErrorKind::AlreadyExists => Ok(()),
-        created => created,
-    }
-}
-
-/// The folder is inside the journal's, so that it is copied and removed with it.
-fn marks_of(journal: &str) -> String {
-    format!("{journal}/moved")
+    mark.take(MARK_BYTES_MAX).read_to_end(&mut address)?;
+    Ok(Some(String::from_utf8_lossy(&address).into_owned()))
 }

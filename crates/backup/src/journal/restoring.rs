@@ -1,8 +1,8 @@
 //! Creates a data folder from a backup and the journal after it.
 
-use std::io;
 use std::path::Path;
 use std::sync::Arc;
+use std::{fmt, io};
 
 use strongroom_aws::time::iso8601;
 use strongroom_base::{Env, UnixMillis};
@@ -14,16 +14,20 @@ use strongroom_core::storage::records::restores::HoldCause;
 use strongroom_store::{FolderDraft, make_folder, replace_file};
 
 use super::archive::Archive;
-use super::choice::{self, JournalEnd};
+use super::choice::{Candidates, JournalEnd, Undecided};
 use super::clock;
 use super::fault::{Fault, Flaw};
 use super::file::JournalFile;
 use super::follower::{Follower, Stop, Until};
-use super::relocation;
+use super::{live, relocation};
 use crate::STANDBY_FILE;
+use crate::link::{Link, Sharing};
 use crate::schedule::name::Series;
 use crate::schedule::target::Target;
 use crate::{OmittedLog, Origin, Summary};
+
+/// A running server writes a file every minute.
+const SILENT_MILLIS_MAX: i64 = 120_000;
 
 /// What to restore.
 pub struct Request<'r> {
@@ -49,10 +53,60 @@ pub struct Restored {
     pub file: u64,
     /// Whether the journal is known to have no later change.
     pub is_at_end: bool,
-    /// Whether its server started without the end of an earlier journal, and nobody has vouched for it.
-    pub is_unconfirmed: bool,
-    /// The journal of the newest history, if that is another.
-    pub successor: Option<String>,
+    /// Why the store may lack keys that nobody chose to omit.
+    pub doubts: Vec<Doubt>,
+    /// The other journals that copies of the server have written.
+    pub copies: Vec<String>,
+}
+
+/// A reason why a restored store may lack keys.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Doubt {
+    /// Only a backup was restored.
+    NoJournal,
+    /// The cluster's nodes had not all proven that they share the target.
+    Unshared,
+    /// A cluster of an earlier version wrote to this folder, and did not check that.
+    Unchecked,
+    /// The server started without the end of an earlier journal, and nobody has vouched for it.
+    Unconfirmed,
+    /// The target has this journal of a later history.
+    Successor(String),
+    /// The server of this other journal may be the one that clients used.
+    Rival(String),
+    /// The journal is that of a copy.
+    Copy,
+}
+
+impl Doubt {
+    /// Returns the doubt about a cluster's journal that ends with the file `link`.
+    fn of_cluster(link: &Link, target: &dyn Target) -> Option<Self> {
+        match link.sharing {
+            Some(Sharing::Proven(_)) => None,
+            Some(Sharing::Unproven) => Some(Self::Unshared),
+            None => link.cluster.and(target.folder()).map(|_| Self::Unchecked),
+        }
+    }
+}
+
+impl fmt::Display for Doubt {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::NoJournal => out.write_str("only a backup was read, so any later keys and revocations are omitted"),
+            Self::Unshared => Fault::Unshared.fmt(out),
+            Self::Unchecked => out.write_str(
+                "a cluster of an earlier version wrote this folder; if its nodes had separate \
+                 folders, later keys are in the others, so copy them all into one",
+            ),
+            Self::Unconfirmed => out.write_str(
+                "the server of this journal started without the end of an earlier one, and may lack \
+                 its keys and revocations; copy any earlier files back before you resume",
+            ),
+            Self::Successor(name) => write!(out, "the target also has the later history {name}, whose keys are omitted"),
+            Self::Rival(name) => write!(out, "another server went on in {name}; if clients used that one, name it with --journal"),
+            Self::Copy => out.write_str("a copy wrote this journal, so the keys of the live history are omitted"),
+        }
+    }
 }
 
 /// Fills `draft`, which the caller finishes. Returns `None` if the newest history has no journal. An
@@ -62,7 +116,11 @@ pub fn fill(
     request: &Request<'_>,
     draft: &FolderDraft,
 ) -> Result<Option<Restored>, String> {
-    let Some(archive) = choice::choose(request)? else {
+    let target = &*request.target;
+    let candidates =
+        Candidates::read(&request.target, "").map_err(|error| unreadable(target, &error))?;
+    let chosen = candidates.choose(request.journal, request.until);
+    let Some(archive) = chosen.map_err(|cause| explain_choice(target, &candidates, &cause))? else {
         return Ok(None);
     };
     if let Until::Time(time) = request.until {
@@ -82,9 +140,7 @@ pub fn fill(
     file.summary.lacks_local_store = pass.lacks_local_store;
     follower.finish().map_err(unwritten)?;
     check_complete(&archive, request, &file, stop)?;
-    let later = archive
-        .successors()
-        .map_err(|error| unreadable(&*archive.target, &error))?;
+    let later = live::successors(&archive).map_err(|fault| unusable(target, &fault))?;
     let cause = match stop {
         Stop::Limit => HoldCause::Chosen {
             is_end: false,
@@ -95,23 +151,41 @@ pub fn fill(
     write_files(env, draft.content(), &file, request.is_standby)
         .and_then(|()| hold::mark_as(draft.content(), cause))
         .map_err(unwritten)?;
+    let (own, copies): (Vec<_>, _) = candidates
+        .copies()
+        .into_iter()
+        .partition(|name| *name == archive.name);
+    // A time can lie in a period in which another node led.
+    let is_exact = matches!(request.until, Until::File(_));
+    let doubts = [
+        Doubt::of_cluster(&file.link, target).filter(|_| !is_exact),
+        (file.link.branch == Some(BranchState::Unconfirmed)).then_some(Doubt::Unconfirmed),
+        later
+            .last()
+            .map(|later| Doubt::Successor(later.name.clone())),
+        candidates
+            .copy_after(UnixMillis(
+                file.summary.made.0.saturating_add(SILENT_MILLIS_MAX),
+            ))
+            .filter(|_| stop != Stop::Limit)
+            .or_else(|| candidates.overlap_with(&archive))
+            .map(Doubt::Rival),
+        own.first().map(|_| Doubt::Copy),
+    ];
     Ok(Some(Restored {
         summary: file.summary,
         base,
         journal: archive.name,
         file: file.link.number,
         is_at_end: stop != Stop::Limit,
-        is_unconfirmed: file.link.branch == Some(BranchState::Unconfirmed),
-        successor: later.last().map(|archive| archive.name.clone()),
+        doubts: doubts.into_iter().flatten().collect(),
+        copies,
     }))
 }
 
 /// Returns a journal of `target` that goes on after `backup`, with the time of its last file. Nothing is
 /// authenticated, so the result serves only for a warning.
-pub fn newer_than(
-    target: &Arc<dyn Target>,
-    backup: &Summary,
-) -> io::Result<Option<(String, UnixMillis)>> {
+pub fn newer_than(target: &Arc<dyn Target>, backup: &Summary) -> Option<(String, UnixMillis)> {
     let first = Archive::new(
         target,
         Series {
@@ -119,14 +193,19 @@ pub fn newer_than(
             history: None,
         },
     );
-    for archive in first.others()?.iter().rev().chain([&first]) {
+    for archive in live::successors(&first)
+        .unwrap_or_default()
+        .iter()
+        .rev()
+        .chain([&first])
+    {
         if let Ok(Some(found)) = JournalEnd::read(target, &archive.name)
             && found.time > backup.made
         {
-            return Ok(Some((found.archive.name, found.time)));
+            return Some((found.archive.name, found.time));
         }
     }
-    Ok(None)
+    None
 }
 
 fn check_unambiguous(archive: &Archive, time: UnixMillis) -> Result<(), String> {
@@ -188,7 +267,9 @@ fn check_complete(
         Until::End => UnixMillis(i64::MAX),
     };
     let failed = |error| unreadable(&*archive.target, &error);
-    if let Some(target) = relocation::new_target(archive, number).map_err(failed)? {
+    if let Some(target) = relocation::new_target(archive, number)
+        .map_err(|fault| unusable(&*archive.target, &fault))?
+    {
         let alternative = match request.is_standby {
             true => String::new(),
             false => format!(", or pass --until {number} --journal {name} to omit those changes"),
@@ -217,6 +298,35 @@ pub(crate) fn unreadable(target: &dyn Target, error: &io::Error) -> String {
         "{target} cannot be read: {error}\n  {}",
         target.remedy(error)
     )
+}
+
+fn unusable(target: &dyn Target, fault: &Fault) -> String {
+    format!(
+        "{target} cannot be read: {fault}\n  {}",
+        fault.remedy(target)
+    )
+}
+
+fn explain_choice(target: &dyn Target, listing: &Candidates, cause: &Undecided) -> String {
+    let choose = format!(
+        "choose a usable journal of {target} with --journal NAME, or restore one backup file:{listing}"
+    );
+    match cause {
+        Undecided::Target(fault) => unusable(target, fault),
+        Undecided::Illegible => format!(
+            "no journal of {target} can be read:{listing}\n  only if that cannot be repaired, \
+             restore one backup file, which lacks all later keys"
+        ),
+        Undecided::Unknown => choose,
+        Undecided::BadRecord(cause) => format!("the live history is unknown: {cause}\n  {choose}"),
+        Undecided::Lacks(name) => format!(
+            "{target} lacks {name}, in which the server went on\n  finish the copy, or {choose}"
+        ),
+        Undecided::Contested => format!("no journal is known to continue all others\n  {choose}"),
+        Undecided::AmbiguousNumber => {
+            format!("each journal of {target} has its own numbers; add --journal NAME:{listing}")
+        }
+    }
 }
 
 fn explain(archive: &Archive, fault: &Fault, (number, time): (u64, UnixMillis)) -> String {

@@ -22,20 +22,21 @@ use strongroom_store::StoreError;
 use tokio::sync::{Mutex, MutexGuard};
 use tokio::time::timeout;
 
-use super::archive::Archive;
-use super::choice::JournalEnd;
+use super::archive::{Archive, SILENCE_MAX};
+use super::choice::{Candidates, JournalEnd};
 use super::draft::Draft;
 use super::fault::Fault;
-use super::follower::{Follower, Stop, Until};
+use super::file::peek;
+use super::follower::{Follower, Pass, Stop, Until};
+use super::live::{self, LiveRecord};
 use super::relocation;
 use crate::Backups;
 use crate::STANDBY_FILE;
 use crate::journal::replayed::Replayed;
-use crate::link::{Content, Link};
+use crate::link::{Content, Link, Sharing};
 use crate::making::read_domain;
 use crate::schedule::name::Series;
 use crate::schedule::target::Target;
-use crate::takeover::SILENCE_MAX;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// How often the target is listed, which reveals gaps.
@@ -101,9 +102,10 @@ impl Worker for StandbyWorker {
                 "run `strongroom promote` again",
             )),
             Ok(_) | Err(Fault::Overtaken) => None,
-            Err(fault) => {
-                Some(fault.finding(Condition::StandbyBehind, &*standby.follower.archive.target))
-            }
+            Err(fault) => Some(fault.finding(
+                Condition::StandbyBehind,
+                &*standby.follower.archive().target,
+            )),
         };
         let has_failed = failure.is_some();
         standby.report(backups, failure);
@@ -218,7 +220,7 @@ impl Standby {
         let (number, time) = self.follower.position();
         let mut progress = backups.report();
         if backups.is_standby() {
-            progress.last = Some((self.follower.archive.name.clone(), number, time));
+            progress.last = Some((self.follower.archive().name, number, time));
             (progress.behind_since, progress.failure) = (None, failure);
         }
     }
@@ -226,7 +228,7 @@ impl Standby {
     fn lag(&self, backups: &Backups, problem: Option<String>, not_ended: Option<String>) -> Lag {
         let (file, time) = self.follower.position();
         Lag {
-            journal: self.follower.archive.name.clone(),
+            journal: self.follower.archive().name,
             file,
             time: iso8601(time),
             seconds: backups.site.env.clock.now().since(time).as_secs(),
@@ -237,31 +239,27 @@ impl Standby {
 
     /// Applies new files. Unless it `lists` the target, a gap looks like the end.
     async fn update(&self, backups: &Backups, lists: bool) -> Result<Stop, Fault> {
-        let local = self.follower.archive.pulse.local_step();
+        let local = self.follower.archive().pulse.local_step();
         backups.site.measure(&backups.site.engine).await?;
         drop(local);
         let (follower, keys) = (Arc::clone(&self.follower), backups.site.store().await?);
-        let update = move |archive: &Archive| {
+        let id = self.id;
+        let update = move |_: &Archive| {
             follower.recover(&keys)?;
             let mut pass = follower.pass(Until::End, Some(&keys));
-            let stop = if lists { pass.run() } else { pass.advance() };
-            if lists && matches!(stop, Ok(Stop::Exhausted) | Err(Fault::File(..))) {
-                check_not_branched(archive)?;
-            }
-            let stop = stop?;
-            if lists && stop == Stop::Exhausted {
-                check_not_abandoned(archive, follower.position())?;
-            }
-            Ok(stop)
+            let stop = if lists {
+                follow_live(&mut pass, id)
+            } else {
+                pass.advance()
+            };
+            Ok((stop, pass.applied))
         };
-        let stop = self.follower.archive.run(update).await;
+        let (stop, applied) = self.follower.archive().run(update).await?;
+        if let Some(file) = applied {
+            backups.keep_audit_log_after(file.link).await?;
+        }
         if backups.is_unsealed_standby() {
-            backups
-                .host()
-                .map_err(Fault::Local)?
-                .adopt_seal()
-                .await
-                .map_err(Fault::Local)?;
+            backups.host()?.adopt_seal().await.map_err(Fault::Local)?;
         }
         stop
     }
@@ -294,12 +292,12 @@ impl Standby {
             }
         };
         self.freeze_and_check(backups).await?;
-        let host = backups.host()?;
+        let host = backups.host().map_err(|fault| fault.to_string())?;
         host.adopt_seal().await?;
         if problem.is_some() {
             let newest = HistoryId::new(backups.site.env.clock.now(), [u8::MAX; 4])
                 .0
-                .max(self.follower.archive.id());
+                .max(self.follower.archive().id());
             hold::mark_as(
                 &backups.site.data,
                 HoldCause::Chosen {
@@ -333,7 +331,7 @@ impl Standby {
                 "the promotion is incomplete: {error}; fix that, and follow `strongroom status`"
             )
         })?;
-        let replaced = self.follower.archive.history().unwrap_or_default();
+        let replaced = self.follower.archive().history().unwrap_or_default();
         if let Err(failure) = record_replaced(backups, replaced).await {
             tracing::warn!(%failure, "only the end of its journal can stop the former main server");
         }
@@ -377,13 +375,13 @@ impl Standby {
         // The main server would never find an end in a folder that it has left.
         let (number, _) = self.follower.position();
         self.follower
-            .archive
+            .archive()
             .run(move |it| check_not_relocated(it, number))
             .await?;
         for _ in 0..ATTEMPTS_MAX {
             let extent = self
                 .follower
-                .archive
+                .archive()
                 .run(|archive| archive.extent(1))
                 .await?;
             if extent.numbers.is_empty() {
@@ -398,7 +396,7 @@ impl Standby {
 
     /// Returns false if `number` is taken.
     async fn write_end(&self, backups: &Backups, number: u64) -> Result<bool, Fault> {
-        let archive = &self.follower.archive;
+        let archive = &self.follower.archive();
         let link = Link {
             content: Content::End,
             history: archive.history(),
@@ -414,6 +412,8 @@ impl Standby {
             retaken_from: None,
             settled: None,
             branch: None,
+            sharing: None,
+            home: None,
         };
         let (env, data, keys) = (
             backups.site.env.clone(),
@@ -433,7 +433,7 @@ impl Standby {
     }
 
     async fn limit<T>(&self, step: impl Future<Output = Result<T, Fault>>) -> Result<T, String> {
-        let archive = &self.follower.archive;
+        let archive = &self.follower.archive();
         let result = archive.unless_stalled(SILENCE_MAX, step).await;
         result.map_err(|fault| {
             let cause = format!("the journal in {}: {fault}", archive.target);
@@ -454,24 +454,55 @@ async fn record_replaced(backups: &Backups, history: [u8; 8]) -> Result<(), Fail
         .await
 }
 
+/// Applies all files of the live history, for the standby with the writer ID `id`.
+fn follow_live(pass: &mut Pass<'_>, id: u64) -> Result<Stop, Fault> {
+    let (mut stop, own) = (pass.run(), pass.archive.clone());
+    if matches!(stop, Ok(Stop::Ended(writer)) if writer == id) {
+        return stop;
+    }
+    let record = LiveRecord::read_if_sound(&own, pass.keys)?;
+    // If the target has lost files of its journal, the standby may have their only copy.
+    if let Some(record) = record.as_ref().filter(|record| record.live != own.id())
+        && (stop.is_ok() || record.copies.contains(&own.id()))
+        && let Ok(Some(live)) = Candidates::read(&own.target, &own.of_history(None).name)
+            .map_err(Fault::Target)?
+            .choose(None, Until::End)
+    {
+        tracing::info!(journal = live.name, "following the live history");
+        pass.archive = own.of_id(record.live);
+        stop = pass.run();
+    }
+    let (archive, position @ (number, _)) = (&pass.follower.archive(), pass.follower.position());
+    if matches!(stop, Ok(Stop::Exhausted) | Err(Fault::File(..))) {
+        check_not_branched(archive)?;
+    }
+    if let ended @ Stop::Ended(_) = stop? {
+        return Ok(ended);
+    }
+    check_not_abandoned(archive, position)?;
+    if record.is_some_and(|record| record.live != archive.id() || record.contested_by.is_some()) {
+        return Err(Fault::NotLive);
+    }
+    match peek(archive.open(number)?) {
+        Ok((_, Some(link))) if link.sharing == Some(Sharing::Unproven) => Err(Fault::Unshared),
+        _ => Ok(Stop::Exhausted),
+    }
+}
+
 /// Fails if the main server was restored, or has gone on elsewhere or without a journal after this file.
 fn check_not_abandoned(archive: &Archive, (number, time): (u64, UnixMillis)) -> Result<(), Fault> {
     check_not_relocated(archive, number)?;
     let backup = archive
         .backup_after(time, UnixMillis(i64::MAX))
         .map_err(Fault::Target)?;
-    let journal = archive
-        .successors()
-        .map_err(Fault::Target)?
-        .pop()
-        .map(|it| it.name);
+    let journal = live::successors(archive)?.pop().map(|it| it.name);
     let newer = journal.or(backup.map(|name| name.as_str().to_owned()));
     newer.map_or(Ok(()), |name| Err(Fault::Abandoned(name)))
 }
 
 /// Fails if the main server has started without this journal, of which the standby may have the only copy.
 fn check_not_branched(archive: &Archive) -> Result<(), Fault> {
-    for later in archive.successors().map_err(Fault::Target)? {
+    for later in live::successors(archive)? {
         let end = JournalEnd::read(&later.target, &later.name).map_err(Fault::Target)?;
         if end.is_some_and(|end| end.link.branch.is_some()) {
             return Err(Fault::Branched);
@@ -481,6 +512,6 @@ fn check_not_branched(archive: &Archive) -> Result<(), Fault> {
 }
 
 fn check_not_relocated(archive: &Archive, number: u64) -> Result<(), Fault> {
-    let target = relocation::new_target(archive, number).map_err(Fault::Target)?;
+    let target = relocation::new_target(archive, number)?;
     target.map_or(Ok(()), |target| Err(Fault::Relocated(target)))
 }

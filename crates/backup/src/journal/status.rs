@@ -51,6 +51,10 @@ pub(crate) struct Report {
     /// Reports that a node which does not lead cannot use the target.
     pub(crate) probe: Option<Finding>,
     pub(crate) read_back: ReadBack,
+    /// Asks the writer for a file that names the histories that an operator has just settled.
+    pub(crate) has_settled: bool,
+    /// The last backup, if the target has lost it.
+    pub(crate) lost_backup: Option<String>,
     /// Whether one disk has both the data folder and the target.
     pub(crate) shares_disk: bool,
 }

@@ -20,12 +20,13 @@ use super::claim::{Claim, Interrupted};
 use super::draft::Draft;
 use super::fault::Fault;
 use super::file::SideFiles;
-use super::numbering;
 use super::replayed::has_writes;
+use super::{numbering, question, sharing};
 use crate::Backups;
 use crate::contents::Advice;
-use crate::link::{Content, Link, SharedSnapshot};
+use crate::link::{Content, Link, SharedSnapshot, Sharing};
 use crate::schedule::target::Target;
+use crate::takeover::decision::Standing;
 use crate::takeover::evidence::History;
 use crate::takeover::{Step, settled_changes};
 
@@ -72,6 +73,7 @@ struct Session {
     /// When its last file was stored.
     stored: Option<Moment>,
     end_checked: Moment,
+    question_checked: Moment,
     others_checked: Moment,
 }
 
@@ -206,6 +208,7 @@ impl Writer {
             is_over: false,
             stored: None,
             end_checked: start,
+            question_checked: start,
             others_checked: start,
         };
         self.confirm(start);
@@ -241,7 +244,11 @@ impl Writer {
     }
 
     async fn advance(&self, session: &mut Session) -> Result<(), Fault> {
-        if self.journal.is_down() || self.age(session.others_checked) >= HISTORY_CHECK_INTERVAL {
+        let has_settled = std::mem::take(&mut self.backups.report().has_settled);
+        if has_settled
+            || self.journal.is_down()
+            || self.age(session.others_checked) >= HISTORY_CHECK_INTERVAL
+        {
             self.check_others(session).await?;
         }
         session.follow(self.backups.report().read_back.advice.take())?;
@@ -255,10 +262,13 @@ impl Writer {
             .map_or(Duration::MAX, |stored| self.age(stored));
         let has_changes = self.has_changes(&session.claim)?;
         if backup.is_some()
+            || has_settled
+            || self.sharing(&session.claim)? != session.claim.last_sharing()
             || self.journal.is_awaited()
             || self.journal.is_down()
             || age >= IDLE_INTERVAL
             || (has_changes && age >= CHANGES_INTERVAL)
+            || self.is_asked(session).await
         {
             self.write_file(session, backup).await?;
         } else if has_changes {
@@ -266,6 +276,19 @@ impl Writer {
         }
         self.backups.report().behind_since = None;
         Ok(())
+    }
+
+    async fn is_asked(&self, session: &mut Session) -> bool {
+        if self.age(session.question_checked) < self.target.answer_time() / 3 {
+            return false;
+        }
+        session.question_checked = self.now();
+        question::is_asked(&session.claim.archive, session.claim.next).await
+    }
+
+    fn sharing(&self, claim: &Claim) -> Result<Option<Sharing>, Fault> {
+        let kms = self.backups.records_in(claim.term)?;
+        Ok(sharing::of_next_file(&kms, claim.last_sharing()))
     }
 
     /// Checks that the journal still ends where the claim expects it to.
@@ -327,7 +350,16 @@ impl Writer {
                 .await?;
             return Err(Fault::Overtaken);
         }
-        backups.report().comparison = store.other_history(others);
+        if deciding.is_ok() {
+            let finding = match backups.enter(&store, others).await {
+                Ok(standing) => store.other_history(standing, others),
+                // The journal goes on, so that the target has the keys in any case.
+                Err(fault) => Some(fault.finding(Condition::JournalFailing, &*self.target)),
+            };
+            backups.report().comparison = finding;
+        } else if let Some(finding) = store.other_history(Standing::Live, others) {
+            backups.report().comparison = Some(finding);
+        }
         Ok(())
     }
 
@@ -432,7 +464,14 @@ impl Writer {
             change: None,
             index: None,
             retaken_from: claim.retaken_from,
-            branch: lineage.branch.as_ref().map(|branch| branch.state),
+            // The history of a moved server has left none behind.
+            branch: lineage
+                .branch
+                .as_ref()
+                .filter(|branch| !branch.left.is_empty())
+                .map(|branch| branch.state),
+            sharing: self.sharing(claim)?,
+            home: self.backups.home,
             settled: (!others.is_empty()).then(|| {
                 let mut changes = settled_changes(&lineage, others);
                 std::array::from_fn(|_| changes.next())

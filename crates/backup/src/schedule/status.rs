@@ -24,7 +24,7 @@ use strongroom_store::{Name, Table};
 use tokio::sync::{mpsc, oneshot};
 
 use crate::Backups;
-use crate::takeover::own_history;
+use crate::history::own_history;
 
 /// A backup is overdue when it is late by its interval, or by this much.
 const LATENESS_MAX: Duration = Duration::from_secs(60 * 60);

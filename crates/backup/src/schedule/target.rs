@@ -3,6 +3,7 @@
 use std::fmt::Display;
 use std::io::{self, Read};
 use std::path::Path;
+use std::time::Duration;
 
 use tempfile::SpooledTempFile;
 
@@ -43,6 +44,12 @@ pub trait Target: Display + Send + Sync {
     /// Returns its path, unless it is a bucket.
     fn folder(&self) -> Option<&Path> {
         None
+    }
+
+    /// Returns the time in which a running server answers a question. It looks less often in a
+    /// bucket, which charges for requests.
+    fn answer_time(&self) -> Duration {
+        Duration::from_secs(if self.folder().is_some() { 2 } else { 4 })
     }
 
     /// Returns the journals beside the backups.

@@ -63,7 +63,7 @@ impl Backups {
         &self,
         work: impl Future<Output = Result<(), Fault>> + Send,
     ) -> Result<(), Fault> {
-        let (host, mut outcome) = (self.host().map_err(Fault::Local)?, Ok(()));
+        let (host, mut outcome) = (self.host()?, Ok(()));
         let reopened = host.reopen(Box::pin(async { outcome = work.await })).await;
         outcome.and(reopened.map_err(Fault::Local))
     }
@@ -83,16 +83,11 @@ impl Backups {
         };
         let rows = copy.archive.run(find).await?;
         let file = copy.tip.file;
-        let must_replace = match self.describe_closed_store().await?.cause {
-            Some(HoldCause::Behind | HoldCause::Forked) => true,
-            // The journal's delivery positions must all precede this log.
-            _ => segments(site.audit.folder())
-                .map_err(Fault::local)?
-                .first()
-                .is_some_and(|(first, _)| *first <= file.link.log_segment),
-        };
-        if must_replace {
-            self.replace_audit_log(file.link).await?;
+        match self.describe_closed_store().await?.cause {
+            Some(HoldCause::Behind | HoldCause::Forked) => {
+                self.replace_audit_log(file.link).await?
+            }
+            _ => self.keep_audit_log_after(file.link).await?,
         }
         tracing::warn!(
             file = copy.archive.path(file.link.number),
@@ -110,6 +105,15 @@ impl Backups {
             .overwrite(Box::new(rows.into_iter().map(Ok)))
             .await?;
         Ok(())
+    }
+
+    /// The delivery positions in the file `link` must all precede this server's log.
+    pub(crate) async fn keep_audit_log_after(&self, link: Link) -> Result<(), Fault> {
+        let segments = segments(self.site.audit.folder()).map_err(Fault::local)?;
+        match segments.first() {
+            Some((first, _)) if *first <= link.log_segment => self.replace_audit_log(link).await,
+            _ => Ok(()),
+        }
     }
 
     /// Begins a new audit log, because the writer of the file `link` has continued this one. The log of a

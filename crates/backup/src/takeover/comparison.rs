@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::losses::Losses;
+use super::losses::{Listing, Losses};
 
 /// The side that an operator keeps.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -65,4 +65,7 @@ pub struct Difference {
     pub if_store_is_kept: Losses,
     /// The cost of keeping the journal; absent if that has all changes of the store.
     pub if_journal_is_kept: Option<Losses>,
+    /// The store's keys and secrets that such a journal has deleted, or is deleting.
+    #[serde(default)]
+    pub deleted_in_journal: Listing,
 }

@@ -15,9 +15,9 @@ use tempfile::TempDir;
 
 use super::evidence::{History, Tip};
 use super::losses::{self, Losses};
-use super::{SILENCE_MAX, subject};
 use crate::Backups;
-use crate::journal::archive::Archive;
+use crate::history;
+use crate::journal::archive::{Archive, SILENCE_MAX};
 use crate::journal::fault::{Fault, Flaw};
 use crate::journal::file::{JournalFile, SideFiles};
 use crate::journal::follower::{Follower, Until};
@@ -32,6 +32,8 @@ pub(crate) struct JournalCopy {
     pub(super) tip: Tip,
     /// With all spans closed.
     pub(super) lineage: JournalRecord,
+    /// Whether a server on another machine, or in another folder, wrote it.
+    pub(super) is_from_elsewhere: bool,
     /// The cost of keeping the store.
     pub(super) only_in_journal: Losses,
     /// The cost of keeping the journal.
@@ -68,7 +70,7 @@ impl Backups {
         let tip =
             Tip::verify(file, &keys, &root).ok_or_else(|| archive.flawed(number, Flaw::Forged))?;
         let mut lineage: JournalRecord =
-            subject::read(&keys, &JournalRecord::name())?.unwrap_or_default();
+            history::read(&keys, &JournalRecord::name())?.unwrap_or_default();
         lineage.close(tip.point.progress);
 
         let has_other_seal = SideFiles::read(&site.data)?.seal() != tip.file.side_files.seal();
@@ -91,6 +93,11 @@ impl Backups {
         };
         let (only_in_journal, only_in_store) = archive.run(describe).await?;
         Ok(JournalCopy {
+            is_from_elsewhere: tip
+                .file
+                .link
+                .home
+                .is_some_and(|home| Some(home) != self.home),
             archive: archive.clone(),
             tip,
             lineage,

@@ -13,7 +13,7 @@ use crate::journal::file::JournalFile;
 use crate::journal::replayed::has_writes;
 use crate::journal::{numbering, relocation};
 use crate::link::Content;
-use crate::schedule::Name;
+use crate::schedule::name::Name;
 use crate::schedule::unreadable::SKIPPED_MAX;
 
 /// How long another journal counts as unchanged if its last file has no direct successor.
@@ -160,14 +160,20 @@ impl Backups {
         numbering::last_stored(&self.site.data, archive.id())
     }
 
-    /// Reads the histories other than `own`, and reuses those of `known` that have not grown.
+    /// Reads the histories other than `own` and known copies, and reuses those of `known` that have not grown.
     pub(crate) async fn read_others(
         &self,
         own: &Archive,
         known: &[History],
     ) -> Result<Vec<History>, Fault> {
         let (clock, mut others) = (&*self.site.env.clock, Vec::new());
-        for archive in own.run(|own| own.others().map_err(Fault::Target)).await? {
+        let mut archives = own.run(|own| own.others().map_err(Fault::Target)).await?;
+        if !archives.is_empty()
+            && let Some(record) = self.sound_record(own).await?
+        {
+            archives.retain(|archive| !record.copies.contains(&archive.id()));
+        }
+        for archive in archives {
             let known = known
                 .iter()
                 .find(|known| known.archive.id() == archive.id());
@@ -252,9 +258,8 @@ impl Backups {
                     }
                     Ok(tip @ Some(_)) => {
                         let listed = history.listed;
-                        let mark = archive.run(move |archive| {
-                            relocation::new_target(archive, listed).map_err(Fault::Target)
-                        });
+                        let mark =
+                            archive.run(move |archive| relocation::new_target(archive, listed));
                         history.tip = tip;
                         history.moved_to = mark.await?;
                         return Ok(());

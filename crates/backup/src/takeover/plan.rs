@@ -10,8 +10,10 @@ use strongroom_core::storage::records::restores::HoldCause;
 use super::comparison::{Comparison, Difference, Side};
 use super::copy::JournalCopy;
 use super::evidence::{Evidence, History};
-use super::subject::{Subject, continues_all, own_history};
+use super::losses::Listing;
+use super::subject::{Subject, continues_all};
 use crate::Backups;
+use crate::history::own_history;
 use crate::journal::fault::Fault;
 use crate::link::Link;
 
@@ -118,11 +120,13 @@ impl Backups {
             ));
         }
         comparison.has_other_history = !store.is_held
-            && evidence
+            && (evidence
                 .others
                 .iter()
-                .any(|other| store.competes_with(other));
-
+                .any(|other| store.competes_with(other))
+                || archive
+                    .unless_stalled(WAIT_MAX, self.is_passed_over(archive))
+                    .await?);
         comparison.needs_settling |= comparison.has_other_history;
         plan.last_file = evidence.own.tip.as_ref().map(|tip| tip.file.link);
         let mut undecided = Vec::new();
@@ -288,6 +292,10 @@ fn difference(store: &Subject, copy: &JournalCopy, kept: Option<Side>) -> Differ
         kept,
         if_store_is_kept: copy.only_in_journal.clone(),
         if_journal_is_kept: (!store.is_behind(copy)).then(|| copy.only_in_store.clone()),
+        deleted_in_journal: match store.is_behind(copy) {
+            true => copy.only_in_store.keys.clone(),
+            false => Listing::default(),
+        },
     }
 }
 
@@ -298,9 +306,10 @@ fn describe_doubt(store: &Subject, evidence: &Evidence) -> String {
             .others
             .iter()
             .find(|other| other.archive.id() == left.id())
-            .and_then(|other| other.tip.as_ref())
+            .and_then(|other| Some((other.tip.as_ref()?, &other.moved_to)))
         {
-            Some(tip) => format!(
+            Some((_, Some(target))) => format!("{} was continued in {target}", left.name),
+            Some((tip, None)) => format!(
                 "{} now ends at {}",
                 left.name,
                 iso8601(tip.file.summary.made)

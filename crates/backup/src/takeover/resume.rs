@@ -17,13 +17,19 @@ use strongroom_core::{domain, resumption};
 
 use super::catch_up::OwnChanges;
 use super::comparison::{Comparison, Side};
+use super::decision::Standing;
 use super::plan::Plan;
 use crate::Backups;
+use crate::identity::Provenance;
 use crate::link::Link;
 
 const STILL_RUNNING: &str = "the server has caught up, but stays on hold, because a journal has \
                              further changes; stop any server that writes it, and run `strongroom \
                              resume` again";
+
+const IS_COPY: &str = "the original server is running, so this one is a copy, and a recovery omits \
+                       its changes; to replace the original, stop it, and run `strongroom resume \
+                       --keep store`";
 
 /// The result of [`Backups::resume`].
 pub struct Review {
@@ -71,6 +77,18 @@ impl Backups {
                      and repeat the command",
                 ));
             }
+            if comparison.has_other_history && source.is_none() {
+                match self.take_over().await {
+                    Ok(Standing::Live) => {}
+                    Ok(_) => return Err(refused(IS_COPY)),
+                    Err(fault) => {
+                        return Err(refused(&format!(
+                            "the choice cannot be recorded in the backup target: {fault}; fix that, \
+                         and run `strongroom resume` again"
+                        )));
+                    }
+                }
+            }
             self.audit_choice(&comparison).await?;
             if let Some((copy, cause)) = source {
                 let own_changes = if keep.is_some() {
@@ -102,11 +120,20 @@ impl Backups {
             self.keep_store(last_file).await?;
         }
         let mut work = resumption::review(&*self.unsealed()?, intent, &settled).await?;
+        if intent == Intent::Resume && work.is_some() {
+            // It has begun a history of its own.
+            self.set_provenance(Provenance::Same);
+        }
         if work.is_none() && comparison.needs_settling {
             work = Some(self.settle(intent, &settled).await?);
         }
         if intent == Intent::Resume && work.is_some() {
             self.report().comparison = None;
+            self.report().has_settled = true;
+            // After a failure, the journal's writer tries again.
+            if let Ok(Standing::Copy) = self.enter_resumed().await {
+                comparison.warnings.push(IS_COPY.to_owned());
+            }
         }
         Ok(Review { comparison, work })
     }

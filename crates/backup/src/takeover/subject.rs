@@ -1,28 +1,29 @@
 //! The store's side of a comparison, and the rules that relate it to a journal.
 
+use std::cmp::Ordering;
 use std::sync::Arc;
 
-use strongroom_base::history::HistoryId;
-use strongroom_core::failure::{Cause, Failure, skip_damage};
+use strongroom_core::failure::skip_damage;
 use strongroom_core::state::hold;
-use strongroom_core::storage::records::Record;
 use strongroom_core::storage::records::lineage::{Branch, BranchState, Point};
 use strongroom_core::storage::records::restores::{HoldCause, JournalRecord, RestoreRecord};
 use strongroom_health::{Condition, Finding};
 use strongroom_store::replica::{Relation, Replica};
-use strongroom_store::{Change, Commit, Engine, Name, SealedStore, Table, Write};
+use strongroom_store::{Change, Commit, Engine, SealedStore, Table, Write};
 
 use super::copy::JournalCopy;
+use super::decision::{self, Kin, LastFile, Rival, Rows, Standing};
 use super::evidence::{History, Tip};
 use super::store_progress;
 use crate::Backups;
+use crate::history::{own_history, read};
 use crate::journal::archive::Archive;
 use crate::journal::fault::Fault;
 use crate::journal::file::JournalFile;
 use crate::journal::numbering;
 use crate::journal::replayed::{has_writes, rows_of_intents};
 use crate::making::read_domain;
-use crate::schedule::Series;
+use crate::schedule::name::Series;
 
 /// A store at one moment.
 pub(crate) struct Subject {
@@ -126,6 +127,11 @@ impl Subject {
         self.replica.is_some()
     }
 
+    /// Returns the target of its journal, unless it has not written one in this history.
+    pub(crate) fn last_target(&self) -> Option<&str> {
+        self.lineage.as_ref()?.target.as_deref()
+    }
+
     pub(super) fn has(&self, point: Point) -> bool {
         self.lineage
             .as_ref()
@@ -184,7 +190,7 @@ impl Subject {
     }
 
     /// Returns whether it has started without the end of a journal, and nobody has vouched for it.
-    pub(super) fn is_unconfirmed(&self) -> bool {
+    pub(crate) fn is_unconfirmed(&self) -> bool {
         self.branch()
             .is_some_and(|branch| branch.state == BranchState::Unconfirmed)
     }
@@ -194,16 +200,7 @@ impl Subject {
         self.branch()
             .into_iter()
             .flat_map(|branch| &branch.left)
-            .map(|id| {
-                let history = (*id != [0; 8]).then_some(HistoryId(*id));
-                Archive::new(
-                    &self.archive.target,
-                    Series {
-                        history,
-                        ..self.archive.series
-                    },
-                )
-            })
+            .map(|id| self.archive.of_id(*id))
     }
 
     fn has_left(&self, id: [u8; 8]) -> bool {
@@ -226,13 +223,41 @@ impl Subject {
         (self.has_left(id) || is_unknown) && self.must_answer_for(other)
     }
 
-    /// Returns whether `other` is a later branch with further changes.
-    pub(super) fn may_continue_in(&self, other: &History) -> bool {
-        let is_branch = other
-            .tip
-            .as_ref()
-            .is_some_and(|tip| tip.file.link.branch.is_some());
-        is_branch && other.archive.id() > self.archive.id() && self.must_answer_for(other)
+    pub(super) fn kin(&self, archive: &Archive, tip: Option<&Tip>) -> Kin {
+        let is_branch = tip.is_some_and(|tip| tip.file.link.branch.is_some());
+        match archive.id().cmp(&self.archive.id()) {
+            Ordering::Equal => Kin::Own,
+            Ordering::Greater if is_branch => Kin::LaterBranch,
+            _ => Kin::Other,
+        }
+    }
+
+    pub(super) fn last_file(&self, own: &History) -> LastFile {
+        let has_caught_up = self.is_held && self.cause == Some(HoldCause::CaughtUp);
+        match (&own.tip, self.is_established(own)) {
+            (None, false) => LastFile::Absent,
+            (None, true) => LastFile::Lost,
+            (Some(_), true) => LastFile::Known,
+            (Some(tip), _) if self.lacks_only_intents(tip) => LastFile::Uncommitted,
+            (Some(tip), _) if has_caught_up || self.has(tip.snapshot()) => LastFile::Matched,
+            (Some(tip), _) => match tip.file.link.retaken_from {
+                Some(span) if self.knows(span) => LastFile::Retaken,
+                _ => LastFile::Foreign,
+            },
+        }
+    }
+
+    /// Describes one of the `copies` that differ from the store.
+    pub(super) fn rows(&self, copy: &JournalCopy, copies: &[JournalCopy]) -> Rows {
+        let may_be_copy = copy.is_from_elsewhere && copy.archive.id() != self.archive.id();
+        match (
+            self.is_behind(copy) && !may_be_copy,
+            continues_all(copy, copies),
+        ) {
+            (false, _) => Rows::Diverged,
+            (true, false) => Rows::Ahead,
+            (true, true) => Rows::AheadOfAll,
+        }
     }
 
     /// Returns whether `history` may have changes that the store lacks, and that nobody has discarded.
@@ -259,7 +284,7 @@ impl Subject {
         })
     }
 
-    fn is_settled(&self, id: [u8; 8]) -> bool {
+    pub(super) fn is_settled(&self, id: [u8; 8]) -> bool {
         self.lineage
             .as_ref()
             .is_some_and(|lineage| lineage.settlement(id).is_some())
@@ -307,29 +332,35 @@ impl Subject {
     /// Returns the copy to catch up with: one that continues the store and all other copies, or else
     /// that of its own journal.
     pub(super) fn choose_successor(&self, copies: &[JournalCopy]) -> Option<usize> {
-        let is_own = |copy: &JournalCopy| copy.archive.id() == self.archive.id();
-        let best = copies
-            .iter()
-            .rposition(|copy| self.is_behind(copy) && continues_all(copy, copies));
-        best.or_else(|| {
-            copies
-                .iter()
-                .position(|copy| self.is_behind(copy) && is_own(copy))
-        })
+        let rivals = copies.iter().map(|copy| Rival {
+            kin: self.kin(&copy.archive, Some(&copy.tip)),
+            rows: self.rows(copy, copies),
+        });
+        decision::successor(&Vec::from_iter(rivals)).map(|(index, _)| index)
     }
 
-    /// Reports a history that competes with that of this server.
-    pub(crate) fn other_history(&self, others: &[History]) -> Option<Finding> {
-        let other = others.iter().rfind(|other| self.competes_with(other))?;
-        let (target, name) = (&self.archive.target, &other.archive.name);
-        let cause = match other
-            .archive
-            .series
-            .history
-            .filter(|_| other.archive.id() > self.archive.id())
-        {
-            Some(history) => format!("{target} has files of the later history {history}"),
-            None => format!("{name} in {target} has changes that this store lacks"),
+    /// Reports why a recovery would not take the history of this server.
+    pub(crate) fn other_history(&self, standing: Standing, others: &[History]) -> Option<Finding> {
+        let target = &self.archive.target;
+        let other = others.iter().rfind(|other| self.competes_with(other));
+        let cause = match (standing, other.map(|other| &other.archive)) {
+            (Standing::Copy, _) => return Some(Condition::HistoryForked.found(
+                format!("this server is a copy, so a recovery from {target} omits its changes"),
+                "give a test copy its own [backup] target; if it replaces the original, stop that, \
+                 run `strongroom resume --dry-run`, and choose with --keep",
+            )),
+            (_, Some(other)) if other.id() > self.archive.id() => {
+                format!(
+                    "{target} has files of the later history {}",
+                    other.series.history?
+                )
+            }
+            (_, Some(other)) => format!(
+                "{} in {target} has changes that this store lacks",
+                other.name
+            ),
+            (Standing::Contested, None) => format!("two copies of this server have used {target}"),
+            (Standing::Live, None) => return None,
         };
         Some(Condition::HistoryForked.found(
             cause,
@@ -344,7 +375,7 @@ impl Subject {
     }
 
     /// Returns the target in which `own` says that it continues, unless the store has been there.
-    pub(crate) fn unknown_move(&self, own: &History) -> Option<String> {
+    pub(super) fn unknown_move(&self, own: &History) -> Option<String> {
         let lineage = self.lineage.as_ref()?;
         let has_left = lineage.target != Some(self.archive.target.to_string());
         let has_returned = lineage.first_file > Some(own.listed);
@@ -407,19 +438,4 @@ fn accounts_for(lineage: &JournalRecord, history: [u8; 8], tip: &Tip) -> bool {
         || discarded.is_some_and(|last| {
             last.span == tip.change().span && last.progress.reaches(tip.change().progress)
         })
-}
-
-/// Returns the history whose journal and backups `store` writes, or wrote before its hold.
-pub(crate) fn own_history(store: &SealedStore) -> Result<Option<HistoryId>, Failure> {
-    let lineage = skip_damage(read::<JournalRecord>(store, &JournalRecord::name()))?.flatten();
-    let restore = read::<RestoreRecord>(store, &RestoreRecord::name())?;
-    let branch = lineage.and_then(|lineage| Some(lineage.branch?.history));
-    let resumed = restore.and_then(|restore| restore.history.or(restore.previous));
-    Ok(branch.or(resumed).map(HistoryId))
-}
-
-/// Reads a record without the server's caches.
-pub(super) fn read<R: Record>(store: &SealedStore, name: &Name) -> Result<Option<R>, Failure> {
-    let record = store.get(name)?.map(|record| R::from_bytes(&record.bytes));
-    record.transpose().map_err(|_| Cause::Unreadable.into())
 }

@@ -4,10 +4,11 @@
 //! same command continue after an interruption.
 
 mod process;
+mod report;
 mod source;
 mod takeover;
 
-use std::io::{self, IsTerminal, Write};
+use std::io::{self, IsTerminal};
 use std::path::{Path, PathBuf};
 
 use strongroom_base::Secret;
@@ -21,13 +22,12 @@ use crate::config::Config;
 use crate::confirmation::Confirmation;
 use crate::findings::Findings;
 use crate::operator::Server;
-use crate::output::Standard;
 use crate::owner::Owner;
 use crate::{Failed, config, data_folder, files, ownership, server, terminal};
 use process::Process;
 use source::Source;
 
-/// Marks a data folder whose recovery is incomplete, and describes what was asked for.
+/// Marks a data folder whose recovery is incomplete, with a line for the request and one for each doubt.
 const PROGRESS_FILE: &str = "recovering";
 const PROGRESS_BYTES_MAX: u64 = 64 << 10;
 
@@ -40,6 +40,7 @@ const CONFIRMATION: Confirmation = Confirmation {
 };
 
 #[derive(clap::Args)]
+#[command(group(clap::ArgGroup::new("unasked").args(["drill", "yes"]).multiple(true)))]
 pub(crate) struct Arguments {
     /// A copy of the backup target, or one backup [default: the configuration's backup target]
     source: Option<PathBuf>,
@@ -57,11 +58,35 @@ pub(crate) struct Arguments {
     /// Recover without asking
     #[arg(long)]
     yes: bool,
+    /// Go on although other nodes of the cluster may have written later keys to other folders
+    #[arg(long)]
+    accept_risk: bool,
+    /// Print JSON; requires --drill or --yes
+    #[arg(long, requires = "unasked")]
+    json: bool,
     #[command(flatten)]
     server: Server,
 }
 
+/// A data folder that awaits its first start.
+struct Restored {
+    /// The passphrase or shares that open it.
+    secrets: Vec<Secret<Vec<u8>>>,
+    /// Why it may lack keys.
+    doubts: Vec<String>,
+}
+
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
+    let mut out = Findings::new(arguments.json, keys::LABEL_COLUMNS);
+    let result = recover(&mut out, arguments);
+    if let Err(error) = &result {
+        out.set("error", error.to_string());
+    }
+    out.finish()?;
+    result
+}
+
+fn recover(out: &mut Findings, arguments: &Arguments) -> Result<(), Failed> {
     let (server, secret_file) = (&arguments.server, arguments.secret_file.as_deref());
     server::forbid_dumps()?;
     terminal::check_secret_file(secret_file)?;
@@ -69,11 +94,17 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
         return Err("a recovery cannot read its backup from standard input\n  name a file".into());
     }
     if arguments.drill {
-        let out = &mut Findings::new(false, keys::LABEL_COLUMNS);
-        drill(out, arguments.find_source()?, secret_file)?;
-        return Ok(writeln!(
-            Standard,
-            "The drill succeeded, and its temporary folder is removed."
+        let doubts = drill(
+            out,
+            arguments.find_source()?,
+            secret_file,
+            arguments.accept_risk,
+        )?;
+        report::list_omissions(out, server)?;
+        return Ok(report::conclude(
+            out,
+            &doubts,
+            "The drill succeeded, and its temporary folder is removed.",
         )?);
     }
     let path = server
@@ -95,27 +126,26 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
         );
     }
     let owner = Owner::of_new(&config.data);
-    let secrets = arguments.restore(&config, owner)?;
+    let mut restored = arguments.restore(out, &config, owner)?;
     let incomplete = |error| {
         format!(
             "{error}\n  the data folder is restored; once that is resolved, repeat this command"
         )
     };
     let mut process = Process::start(server, path, owner).map_err(incomplete)?;
-    takeover::run(arguments, &mut process, &secrets).map_err(incomplete)?;
+    takeover::run(out, arguments, &mut process, &mut restored).map_err(incomplete)?;
     remove_file(&config.data, PROGRESS_FILE)?;
-    if process.is_temporary() {
-        drop(process);
-        return Ok(writeln!(
-            Standard,
+    let success = match process.is_temporary() {
+        true => format!(
             "The server is recovered. Start it with this command, and unseal it as usual:\n{}",
             server.command("serve")
-        )?);
-    }
-    Ok(writeln!(
-        Standard,
-        "The server is recovered, and serves calls."
-    )?)
+        ),
+        false => "The server is recovered, and serves calls.".to_owned(),
+    };
+    out.set("is_running", !process.is_temporary());
+    drop(process);
+    report::list_omissions(out, server)?;
+    Ok(report::conclude(out, &restored.doubts, &success)?)
 }
 
 /// Rehearses the recovery of the newest state in `folder`, or else in the configured target.
@@ -129,16 +159,23 @@ pub(super) fn drill_end(
         out,
         Source::find(server, folder, &JournalPoint::default())?,
         secret_file,
+        false,
     )
+    .map(drop)
 }
 
-/// No server starts, so no job runs, and nothing but the target is contacted.
-fn drill(out: &mut Findings, source: Source<'_>, secret_file: Option<&Path>) -> Result<(), Failed> {
+/// No server starts, so no job runs, and nothing but the target is contacted. Returns the doubts.
+fn drill(
+    out: &mut Findings,
+    source: Source<'_>,
+    secret_file: Option<&Path>,
+    accepts_risk: bool,
+) -> Result<Vec<String>, Failed> {
     let scratch = Scratch::new()?;
     let draft = FolderDraft::begin(&scratch.data())?;
-    let summary = source.fill(out, &draft)?;
+    let (summary, doubts) = source.fill(out, &draft, accepts_risk)?;
     draft.finish(summary.kind)?;
-    keys::check(out, &scratch, &summary, secret_file)
+    keys::check(out, &scratch, &summary, secret_file).map(|()| doubts)
 }
 
 impl Arguments {
@@ -146,26 +183,38 @@ impl Arguments {
         Source::find(&self.server, self.source.as_deref(), &self.point)
     }
 
-    /// Creates the data folder, unless an earlier run has, and returns the secrets that open it.
-    fn restore(&self, config: &Config, owner: Owner) -> Result<Vec<Secret<Vec<u8>>>, Failed> {
+    /// Creates the data folder, unless an earlier run has.
+    fn restore(
+        &self,
+        out: &mut Findings,
+        config: &Config,
+        owner: Owner,
+    ) -> Result<Restored, Failed> {
         let (data, request) = (&config.data, format!("{:?} {:?}", self.source, self.point));
         let explain = |error| data_folder::explain(data, &error);
         if !owner.run(|| FolderDraft::can_begin(data).map_err(explain))? {
-            check_interrupted(data, &request)?;
-            writeln!(Standard, "Continuing the recovery in {}.", data.display())?;
-            return self.confirm(data);
+            let doubts = check_interrupted(data, &request)?;
+            out.add(
+                "Continuing",
+                format_args!("the recovery in {}.", data.display()),
+            )?;
+            return Ok(Restored {
+                secrets: self.confirm(data)?,
+                doubts,
+            });
         }
         ownership::note_if_foreign(data);
         let source = self.find_source()?;
-        let (summary, draft) = owner.run(|| {
+        let (summary, doubts, draft) = owner.run(|| {
             let draft = FolderDraft::begin(data).map_err(explain)?;
-            replace_file(draft.content(), PROGRESS_FILE, request.as_bytes())?;
-            let out = &mut Findings::new(false, keys::LABEL_COLUMNS);
-            Ok((source.fill(out, &draft)?, draft))
+            let (summary, doubts) = source.fill(out, &draft, self.accept_risk)?;
+            let progress = format!("{request}\n{}", doubts.join("\n"));
+            replace_file(draft.content(), PROGRESS_FILE, progress.as_bytes())?;
+            Ok((summary, doubts, draft))
         })?;
         let secrets = self.confirm(draft.content())?;
         owner.run(|| draft.finish(summary.kind).map_err(explain))?;
-        Ok(secrets)
+        Ok(Restored { secrets, doubts })
     }
 
     /// Asks for the secret of the seal in `folder`, and then for the operator's agreement.
@@ -179,10 +228,13 @@ impl Arguments {
     }
 }
 
-/// Fails unless `data` is the result of an incomplete recovery with the same `request`.
-fn check_interrupted(data: &Path, request: &str) -> Result<(), Failed> {
-    let problem = match read_file(&data.join(PROGRESS_FILE), PROGRESS_BYTES_MAX)? {
-        Some(earlier) if earlier == request.as_bytes() => return Ok(()),
+/// Fails unless `data` is the result of an incomplete recovery with the same `request`, whose doubts it returns.
+fn check_interrupted(data: &Path, request: &str) -> Result<Vec<String>, Failed> {
+    let progress = read_file(&data.join(PROGRESS_FILE), PROGRESS_BYTES_MAX)?.unwrap_or_default();
+    let progress = String::from_utf8_lossy(&progress);
+    let mut lines = progress.lines();
+    let problem = match lines.next() {
+        Some(earlier) if earlier == request => return Ok(lines.map(str::to_owned).collect()),
         Some(_) => "was restored with other options",
         None => "is not empty",
     };

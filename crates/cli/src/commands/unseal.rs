@@ -58,7 +58,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
         }
         "open" | "standby" => {
             let secret = Secrets::ask(arguments, &status)?;
-            return hsms::unseal(&arguments.server, &secret.parts);
+            return hsms::unseal(&mut Standard, &arguments.server, &secret.parts);
         }
         "unanchored" => {
             let show = arguments.server.command("anchor show");
@@ -93,22 +93,22 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
                 Standard,
                 "The standby is unsealed, and follows the journal."
             )?;
-            hsms::unseal(&arguments.server, &secret.parts)
+            hsms::unseal(&mut Standard, &arguments.server, &secret.parts)
         }
         Ok(Progress::Opened) => {
             writeln!(Standard, "The server is open.")?;
             tell_clients(&arguments.server)?;
             report_hold(&arguments.server)?;
-            hsms::unseal(&arguments.server, &secret.parts)
+            hsms::unseal(&mut Standard, &arguments.server, &secret.parts)
         }
         Ok(Progress::AlreadyOpen) => {
             writeln!(Standard, "{ALREADY_OPEN}")?;
-            hsms::unseal(&arguments.server, &secret.parts)
+            hsms::unseal(&mut Standard, &arguments.server, &secret.parts)
         }
-        Ok(Progress::Sealed) => hsms::unseal(&arguments.server, &secret.parts),
+        Ok(Progress::Sealed) => hsms::unseal(&mut Standard, &arguments.server, &secret.parts),
         Err(error) => {
             if has_accepted_a_secret(&arguments.server, &status)
-                && let Err(of_hsms) = hsms::unseal(&arguments.server, &secret.parts)
+                && let Err(of_hsms) = hsms::unseal(&mut Standard, &arguments.server, &secret.parts)
             {
                 output::note(&format!("strongroom: {of_hsms}"));
             }

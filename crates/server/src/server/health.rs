@@ -230,7 +230,7 @@ fn of_hold(kms: &Kms) -> Option<Finding> {
                 (_, Some(HoldCause::CaughtUp)) => "the server is a copy or a reverted snapshot, \
                                                    and has caught up with its journal"
                     .to_owned(),
-                _ => "the server was restored".to_owned(),
+                _ => "the server was restored or is a copy".to_owned(),
             };
             Condition::RestoreHold.found(
                 format!(

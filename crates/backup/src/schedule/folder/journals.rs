@@ -76,6 +76,8 @@ impl Journals for FolderTarget {
     }
 
     fn read(&self, journal: &str, number: u64) -> io::Result<Option<Box<dyn Read>>> {
+        // NFS remembers that a name was absent until it revalidates the folder, as it does here.
+        drop(fs::read_dir(self.path.join(journal)));
         match StoredFile::open(&self.path, format!("{journal}/{}", journal_file(number))) {
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
             opened => Ok(Some(Box::new(opened?))),

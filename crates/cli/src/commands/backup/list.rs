@@ -4,6 +4,7 @@ use std::io::{self, Write};
 use std::path::PathBuf;
 
 use strongroom_backup::contents::{Contents, History, Scope};
+use strongroom_backup::journal::Doubt;
 use strongroom_base::Env;
 
 use crate::Failed;
@@ -58,7 +59,19 @@ pub(super) fn show(contents: &Contents) -> io::Result<()> {
 
 fn show_history(history: &History) -> io::Result<()> {
     let id = history.id.as_deref().unwrap_or("the first");
-    writeln!(Standard, "history      {id}, of domain {}", history.domain)?;
+    let role = match (history.is_live, history.is_copy) {
+        (true, _) => ", live",
+        (_, true) => ", of a copy",
+        _ => "",
+    };
+    writeln!(
+        Standard,
+        "history      {id}, of domain {}{role}",
+        history.domain
+    )?;
+    if history.is_unshared {
+        writeln!(Standard, "  caution    {}", Doubt::Unshared)?;
+    }
     for backup in &history.backups {
         writeln!(Standard, "  backup     {}  {}", backup.time, backup.name)?;
     }

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use strongroom_audit::{Begins, CheckpointKeyId, Fault, Report, Stop, Verifier};
 use strongroom_aws::time::iso8601;
 use strongroom_backup::contents::{Contents, Scope};
+use strongroom_backup::journal::Doubt;
 use strongroom_backup::{self as backup, Part, Summary};
 use strongroom_base::{Env, hex};
 use strongroom_store::BackupFile;
@@ -98,7 +99,7 @@ fn verify_target(
         .histories
         .iter()
         .map(|it| (it, it.reach))
-        .max_by_key(|(_, reach)| *reach)
+        .max_by_key(|(history, reach)| (history.is_live, *reach))
     else {
         return Err(format!("{target} has no scheduled backup and no journal\n  name the folder that holds them, or one \
              backup file").into());
@@ -106,6 +107,13 @@ fn verify_target(
     if let Some(new) = &newest.moved_to {
         return Err(format!(
             "the server has changed its backup target to {new}\n  verify that one"
+        )
+        .into());
+    }
+    if newest.is_unshared {
+        return Err(format!(
+            "{}\n  start all nodes, and follow `strongroom status`",
+            Doubt::Unshared
         )
         .into());
     }

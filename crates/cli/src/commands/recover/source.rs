@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use strongroom_aws::time::iso8601;
 use strongroom_backup::contents::Index;
+use strongroom_backup::journal::Doubt;
 use strongroom_backup::schedule::Target;
 use strongroom_backup::{self as backup, Summary};
 use strongroom_base::{Env, hex};
@@ -20,6 +21,10 @@ use crate::findings::Findings;
 use crate::operator::Server;
 use crate::table::printable;
 use crate::{Failed, config, files, object_backup};
+
+const UNSHARED_REMEDY: &str = "if the cluster still runs, start all nodes, and follow `strongroom \
+                               status`; otherwise copy any separate backup folders of its nodes into \
+                               one, and run `strongroom recover` on that with --accept-risk";
 
 /// It is opened as the caller, and read as the server's user.
 pub(super) struct Source<'s> {
@@ -64,9 +69,16 @@ impl<'s> Source<'s> {
         })
     }
 
-    pub(super) fn fill(self, out: &mut Findings, draft: &FolderDraft) -> Result<Summary, Failed> {
+    /// Also returns why the state may lack keys.
+    pub(super) fn fill(
+        self,
+        out: &mut Findings,
+        draft: &FolderDraft,
+        accepts_risk: bool,
+    ) -> Result<(Summary, Vec<String>), Failed> {
+        let mut doubts = vec![Doubt::NoJournal];
         let summary = match self.place {
-            Place::Target(target, point) => from_target(out, &target, point, draft)?,
+            Place::Target(target, point) => from_target(out, &target, point, draft, &mut doubts)?,
             Place::Scheduled((target, name), server) => {
                 from_backup(out, name.as_str(), target.open(&name)?, draft)
                     .inspect(|summary| warn_if_newer(server, summary))?
@@ -90,7 +102,14 @@ impl<'s> Source<'s> {
         out.add("domain", hex::encode(&summary.domain))?;
         out.add("store", format_args!("{} records", summary.records))?;
         out.add("state of", iso8601(summary.made))?;
-        Ok(summary)
+        out.set("state_of", iso8601(summary.made));
+        if doubts.contains(&Doubt::Unshared) && !accepts_risk {
+            return Err(format!("{}\n  {UNSHARED_REMEDY}", Doubt::Unshared).into());
+        }
+        doubts
+            .iter()
+            .try_for_each(|doubt| out.add("caution", doubt))?;
+        Ok((summary, doubts.iter().map(Doubt::to_string).collect()))
     }
 }
 
@@ -113,6 +132,7 @@ fn from_target(
     target: &Arc<dyn Target>,
     point: &JournalPoint,
     draft: &FolderDraft,
+    doubts: &mut Vec<Doubt>,
 ) -> Result<Summary, Failed> {
     out.add("target", target)?;
     let restored = match point.is_given() {
@@ -133,6 +153,7 @@ fn from_target(
                 restored.journal, restored.file
             ),
         )?;
+        *doubts = restored.doubts;
         return Ok(restored.summary);
     }
     let index = Index::of(target)?;
@@ -155,9 +176,6 @@ fn from_backup(
     let summary = backup::fill(&Env::system(), BufReader::new(source), draft)
         .map_err(|error| format!("{name}: {error}"))?;
     out.add("backup", name)?;
-    out.add(
-        "journal",
-        "none, so any later keys and revocations are omitted",
-    )?;
+    out.add("journal", "none")?;
     Ok(summary)
 }

@@ -1,17 +1,22 @@
 //! Unseals, accepts and resumes a restored server. Each step is skipped if it has happened.
 
-use std::io::Write;
+use std::io;
 use std::time::Duration;
 
+use serde_json::json;
 use strongroom_backup::Origin;
+use strongroom_backup::journal::Doubt;
+use strongroom_backup::takeover::Side;
 use strongroom_base::{Env, Secret};
+use strongroom_core::restriction::Activity;
 use strongroom_server::operators::admin::{Question, StatusAnswer};
 
-use super::Arguments;
 use super::process::Process;
+use super::{Arguments, Restored};
 use crate::commands::resume::{self, comparison};
 use crate::commands::unseal::{boxed, exchange_key, hsms};
 use crate::confirmation::Confirmation;
+use crate::findings::Findings;
 use crate::operator::Server;
 use crate::output::{self, Standard};
 use crate::table::printable;
@@ -28,9 +33,10 @@ const DISCARD: Confirmation = Confirmation {
 };
 
 pub(super) fn run(
+    out: &mut Findings,
     arguments: &Arguments,
     process: &mut Process,
-    secrets: &[Secret<Vec<u8>>],
+    Restored { secrets, doubts }: &mut Restored,
 ) -> Result<(), Failed> {
     let server = &arguments.server;
     if unseal(server, process, secrets)?.state == "unanchored" {
@@ -41,11 +47,14 @@ pub(super) fn run(
         })?;
     }
     admin_env::point_at(server);
-    end_hold(arguments)?;
+    end_hold(out, arguments, doubts)?;
     if !process.is_temporary() {
-        hsms::unseal(server, secrets)?;
+        match out.is_json() {
+            true => hsms::unseal(&mut io::stderr(), server, secrets)?,
+            false => hsms::unseal(&mut Standard, server, secrets)?,
+        }
     }
-    report_health(server, process)
+    report_health(out, server, process)
 }
 
 fn unseal(
@@ -72,16 +81,23 @@ fn unseal(
     }
 }
 
-fn end_hold(arguments: &Arguments) -> Result<(), Failed> {
+fn end_hold(
+    out: &mut Findings,
+    arguments: &Arguments,
+    doubts: &mut Vec<String>,
+) -> Result<(), Failed> {
     let (server, keep) = (&arguments.server, arguments.keep);
     let (work, listed) = resume::ask(server, &resume::question(keep, true, None))?;
     if work.is_none() || listed.needs_settling {
-        return Ok(writeln!(
-            Standard,
-            "It had already been resumed, so nothing was restored again."
+        return Ok(out.add(
+            "caution",
+            "it had already been resumed, so nothing was restored again",
         )?);
     }
-    comparison::show(&listed)?;
+    match out.is_json() {
+        true => out.set("comparison", json!(listed)),
+        false => comparison::show(&listed)?,
+    }
     if let Some(refusal) = listed.refusal {
         return Err(format!(
             "{refusal}\n  instead of `resume`, you can add --keep to this command"
@@ -101,12 +117,28 @@ fn end_hold(arguments: &Arguments) -> Result<(), Failed> {
         server,
         &resume::question(keep, false, Some(listed.lost_keys())),
     )?;
+    if applied
+        .differences
+        .iter()
+        .any(|found| found.kept == Some(Side::Journal))
+    {
+        doubts.retain(|doubt| *doubt != Doubt::NoJournal.to_string());
+    }
+    doubts.extend(applied.warnings.iter().map(|warning| printable(warning)));
+    if applied.lost_keys() > 0 {
+        doubts.push("the listed keys and secrets were discarded".to_owned());
+    }
+    if out.is_json() {
+        out.set("comparison", json!(applied));
+        out.set("work", json!(work.unwrap_or_default()));
+        return Ok(());
+    }
     comparison::show_if_changed(&listed, &applied)?;
     Ok(resume::show(&work.unwrap_or_default())?)
 }
 
 /// Waits until the new history has a backup or a failure, and prints the health conditions.
-fn report_health(server: &Server, process: &mut Process) -> Result<(), Failed> {
+fn report_health(out: &mut Findings, server: &Server, process: &mut Process) -> Result<(), Failed> {
     let clock = Env::system().clock;
     let start = clock.monotonic();
     let status = process.wait_for(server, |status| {
@@ -122,8 +154,9 @@ fn report_health(server: &Server, process: &mut Process) -> Result<(), Failed> {
             || clock.monotonic().since(start) >= BACKUP_WAIT_MAX
     })?;
     if let Some(last) = status.backup.and_then(|backup| backup.last) {
-        writeln!(Standard, "The first new backup is {}.", last.name)?;
+        out.add("new backup", last.name)?;
     }
+    out.set("conditions", json!(status.conditions));
     for found in status.conditions.iter().flatten() {
         output::note(&format!(
             "strongroom: warning: {}: {}\n  {}",
@@ -132,5 +165,13 @@ fn report_health(server: &Server, process: &mut Process) -> Result<(), Failed> {
             printable(&found.next_step)
         ));
     }
-    Ok(())
+    match status
+        .restrictions
+        .contains_key(Activity::RunSchedules.name())
+    {
+        true => Err(
+            "the server is on hold again; stop any other server that writes to the target".into(),
+        ),
+        false => Ok(()),
+    }
 }

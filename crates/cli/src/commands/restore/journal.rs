@@ -29,7 +29,7 @@ pub(crate) struct JournalPoint {
     /// number of a journal file
     #[arg(long, value_name = "POINT", value_parser = parse_until)]
     until: Option<Until>,
-    /// The journal to read [default: the newest, if it descends from all others]
+    /// The journal to read [default: the live one]
     #[arg(long, value_name = "NAME")]
     journal: Option<String>,
 }
@@ -61,12 +61,15 @@ impl JournalPoint {
             let explain = |error| data_folder::explain(data, &error);
             let draft = FolderDraft::begin(data).map_err(explain)?;
             let restored = self.fill(&target, &draft, is_standby)?;
+            for doubt in &restored.doubts {
+                output::note(&format!("strongroom: warning: {doubt}"));
+            }
             draft.finish(Kind::Server).map_err(explain)?;
             Ok(restored)
         })
     }
 
-    /// Restores this point of `target` into `draft`, and warns of what it may lack.
+    /// Restores this point of `target` into `draft`. The caller reports its doubts.
     pub(crate) fn fill(
         &self,
         target: &Arc<dyn Target>,
@@ -99,17 +102,10 @@ impl JournalPoint {
         let Some(restored) = journal::fill(&env, &request, draft)? else {
             return Ok(None);
         };
-        if let Some(newer) = &restored.successor {
+        for name in &restored.copies {
             output::note(&format!(
-                "strongroom: warning: the target also has the later history {newer}, whose keys are omitted"
+                "strongroom: warning: a copy of this server wrote {name}, whose changes are omitted"
             ));
-        }
-        if restored.is_unconfirmed {
-            output::note(
-                "strongroom: warning: the server of this journal started without the end of an \
-                 earlier one, and may lack its keys and revocations\n  copy any earlier files back \
-                 before you resume",
-            );
         }
         if restored.is_at_end {
             warn_if_old(start.since(restored.summary.made));
@@ -139,9 +135,9 @@ pub(crate) fn warn_if_old(age: Duration) {
 /// reports a target that cannot be read.
 pub(crate) fn warn_if_newer(server: &Server, backup: &Summary) {
     let backup = backup.clone();
-    if let Some((name, time)) = ask_target(server, move |target| {
-        journal::newer_than(target, &backup).ok()?
-    }) {
+    if let Some((name, time)) =
+        ask_target(server, move |target| journal::newer_than(target, &backup))
+    {
         output::note(&format!(
             "strongroom: warning: {name} is newer than this backup, and reaches {}\n  to get its keys and revocations, restore with --until end, or resume with --keep journal",
             iso8601(time)

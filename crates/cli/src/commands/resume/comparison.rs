@@ -49,6 +49,12 @@ pub(in crate::commands) fn show(comparison: &Comparison) -> io::Result<()> {
                 show_losses(losses)?;
             }
         }
+        if *kept != Some(Side::Store) {
+            show_listing(
+                "Keys and secrets that the journal deletes",
+                &difference.deleted_in_journal,
+            )?;
+        }
     }
     Ok(())
 }
@@ -61,7 +67,9 @@ pub(in crate::commands) fn show_if_changed(
     if is_same(listed, applied) || *applied == Comparison::default() {
         return Ok(());
     }
-    writeln!(Standard, "The final comparison was:")?;
+    if !applied.differences.is_empty() {
+        writeln!(Standard, "The final comparison was:")?;
+    }
     show(applied)
 }
 

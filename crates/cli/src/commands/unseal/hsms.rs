@@ -36,7 +36,11 @@ pub(crate) fn report_sealed(server: &Server) -> Result<(), Failed> {
 
 /// Offers `parts` to every HSM that waits, and prints the results. Fails if an HSM rejects them,
 /// but only after all have been tried.
-pub(crate) fn unseal(server: &Server, parts: &[Secret<Vec<u8>>]) -> Result<(), Failed> {
+pub(crate) fn unseal(
+    out: &mut dyn Write,
+    server: &Server,
+    parts: &[Secret<Vec<u8>>],
+) -> Result<(), Failed> {
     let mut results = BTreeMap::new();
     poll(server, |hsm| {
         if let Some(key) = &hsm.exchange_key {
@@ -63,7 +67,7 @@ pub(crate) fn unseal(server: &Server, parts: &[Secret<Vec<u8>>]) -> Result<(), F
             }
             (None, _) => continue,
         };
-        writeln!(Standard, "{id} {text}.")?;
+        writeln!(out, "{id} {text}.")?;
     }
     match errors.is_empty() {
         true => Ok(()),

@@ -1,0 +1,138 @@
+//! The target's record of which history is live (docs/design/takeover.md). Everything here blocks.
+
+use std::io::{Read, Write};
+
+use minicbor::bytes::ByteVec;
+use minicbor::{Decode, Encode};
+use strongroom_base::UnixMillis;
+use strongroom_crypto::digest::sha256;
+use strongroom_store::SealedStore;
+use tempfile::spooled_tempfile;
+
+use super::archive::Archive;
+use super::fault::{Fault, Flaw};
+use super::numbering;
+
+const TITLE: &[u8] = b"strongroom-live 1\n";
+const FILE_BYTES_MAX: u32 = 1 << 20;
+
+/// The roles of a domain's histories. Zeros stand for the first one.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+pub(crate) struct LiveRecord {
+    #[n(0)]
+    pub(crate) live: [u8; 8],
+    /// Those that began beside a running original, or that an operator has discarded.
+    #[n(1)]
+    pub(crate) copies: Vec<[u8; 8]>,
+    /// One that the live history has replaced, and whose server has run since.
+    #[n(2)]
+    pub(crate) contested_by: Option<[u8; 8]>,
+    /// Each history that has left, with its last file here and its new target.
+    #[n(3)]
+    pub(crate) moves: Vec<([u8; 8], u64, String)>,
+}
+
+impl LiveRecord {
+    /// Returns the record in force for the domain of `archive`. Only `keys` can authenticate it.
+    pub(crate) fn read(
+        archive: &Archive,
+        keys: Option<&SealedStore>,
+    ) -> Result<Option<Self>, Fault> {
+        let folder = archive.beside("live");
+        let Some(number) = folder.numbers(1)?.pop() else {
+            return Ok(None);
+        };
+        let mut bytes = Vec::new();
+        let mut source = folder.open(number)?.take(FILE_BYTES_MAX.into());
+        source.read_to_end(&mut bytes).map_err(Fault::of_read)?;
+        let record = Self::parse(&bytes, number, keys);
+        record
+            .map(Some)
+            .ok_or_else(|| folder.flawed(number, Flaw::Damaged))
+    }
+
+    /// As [`Self::read`], but a bad file counts as no record.
+    pub(crate) fn read_if_sound(
+        archive: &Archive,
+        keys: Option<&SealedStore>,
+    ) -> Result<Option<Self>, Fault> {
+        match Self::read(archive, keys) {
+            Err(fault) if fault.is_of_one_file() => Ok(None),
+            read => read,
+        }
+    }
+
+    /// Puts it in force. If two servers do so at once, the loser enters itself again at its next check.
+    pub(crate) fn write(
+        &self,
+        archive: &Archive,
+        keys: &SealedStore,
+        now: UnixMillis,
+    ) -> Result<(), Fault> {
+        let folder = archive.beside("live");
+        folder.prepare()?;
+        // A copy of the target may have records that the target has lost.
+        let last = folder.numbers(1)?.pop().unwrap_or(0);
+        let number = numbering::by_clock(now).max(last + 1);
+        let body = minicbor::to_vec(self).map_err(Fault::local)?;
+        let digest = sha256(&[TITLE, &number.to_be_bytes(), &body]);
+        let proof = keys.seal_value(&[TITLE, &digest].concat(), &[]);
+        let parts = [body, digest.to_vec(), proof].map(ByteVec::from);
+        let parts = minicbor::to_vec(parts).map_err(Fault::local)?;
+        let mut content = spooled_tempfile(FILE_BYTES_MAX as usize);
+        content
+            .write_all(&[TITLE, &parts].concat())
+            .map_err(Fault::local)?;
+        folder.create(number, content)
+    }
+
+    fn parse(bytes: &[u8], number: u64, keys: Option<&SealedStore>) -> Option<Self> {
+        let [body, stated, proof]: [ByteVec; 3] =
+            minicbor::decode(bytes.strip_prefix(TITLE)?).ok()?;
+        let digest = sha256(&[TITLE, &number.to_be_bytes(), &body]);
+        if let Some(keys) = keys {
+            keys.open_value(&[TITLE, &digest].concat(), &proof)?;
+        }
+        minicbor::decode(&body).ok().filter(|_| *stated == digest)
+    }
+}
+
+/// Returns the later histories that have a journal or a backup and are no copies, the oldest first.
+pub(crate) fn successors(archive: &Archive) -> Result<Vec<Archive>, Fault> {
+    let record = LiveRecord::read_if_sound(archive, None)?.unwrap_or_default();
+    let mut others = archive.others().map_err(Fault::Target)?;
+    others.retain(|other| other.id() > archive.id() && !record.copies.contains(&other.id()));
+    Ok(others)
+}
+
+#[cfg(test)]
+mod tests {
+    use strongroom_base::hex;
+
+    use super::*;
+
+    #[test]
+    fn a_record_has_fixed_bytes_and_is_bound_to_its_number() {
+        let body =
+            hex::decode("8488010101010101010181880202020202020202880000000000000000818388000000000000000007622f62")
+                .unwrap();
+        let digest = sha256(&[b"strongroom-live 1\n\0\0\0\0\0\0\0\x09", &body]);
+        let file = [
+            TITLE,
+            &[0x83, 0x58, 44],
+            &body,
+            &[0x58, 32],
+            &digest,
+            &[0x40],
+        ]
+        .concat();
+        let record = LiveRecord {
+            live: [1; 8],
+            copies: vec![[2; 8]],
+            contested_by: Some([0; 8]),
+            moves: vec![([0; 8], 7, "/b".to_owned())],
+        };
+        assert_eq!(LiveRecord::parse(&file, 9, None), Some(record));
+        assert_eq!(LiveRecord::parse(&file, 10, None), None);
+    }
+}

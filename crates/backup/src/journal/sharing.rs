@@ -1,0 +1,235 @@
+//! Has every node prove that it sees the leader's files (docs/design/takeover.md).
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use minicbor::{Decode, Encode};
+use strongroom_core::kms::Kms;
+use strongroom_core::nodes::{Message, NodeId};
+use strongroom_core::restriction::Activity;
+use strongroom_core::runner::{Next, Worker};
+use strongroom_core::storage::journal::WAIT_MAX;
+use strongroom_core::threads::sharded::locked;
+use strongroom_crypto::digest::sha256;
+use strongroom_health::{Condition, Finding};
+use tokio::time::Instant;
+
+use super::archive::Archive;
+use super::fault::Fault;
+use crate::Backups;
+use crate::link::Sharing;
+
+const TICK: Duration = Duration::from_millis(200);
+/// The time between two rounds once the answers no longer change.
+const INTERVAL: Duration = Duration::from_secs(10);
+/// How many rounds in a row must give the same answers for that.
+const STEADY_ROUNDS: u32 = 10;
+
+/// The last file that the leader has stored.
+#[derive(Clone, Encode, Decode)]
+enum LastFile {
+    #[n(0)]
+    Journal(#[n(0)] u64),
+    #[n(1)]
+    Backup(#[n(0)] String),
+}
+
+/// Asks a node whether its target has a file. There is no reply if the target cannot be read.
+#[derive(Encode, Decode)]
+struct Sees {
+    #[n(0)]
+    file: LastFile,
+    /// The nodes that have failed, so that every node reports them. A pass holds only for the leader
+    /// that saw it.
+    #[n(1)]
+    failed: Vec<NodeId>,
+}
+
+impl Message for Sees {
+    const KIND: &'static str = "sees-backup-file";
+    type Reply = Option<bool>;
+}
+
+type Answers = BTreeMap<NodeId, bool>;
+
+#[derive(Default)]
+struct State {
+    answers: Mutex<Answers>,
+    /// Owned by the reading thread, so that a target that hangs costs only one.
+    turn: Arc<tokio::sync::Mutex<()>>,
+}
+
+/// Questions the nodes while this one leads.
+pub(crate) struct Examiner {
+    backups: Arc<Backups>,
+    /// The term and the present nodes of the last round, with its time.
+    last: Option<((u64, Vec<NodeId>), Instant)>,
+    steady_rounds: u32,
+}
+
+impl Backups {
+    pub(crate) fn sharing_worker(self: &Arc<Self>) -> Option<Examiner> {
+        self.schedule.as_ref()?;
+        Some(Examiner {
+            backups: Arc::clone(self),
+            last: None,
+            steady_rounds: 0,
+        })
+    }
+
+    pub(super) fn answer_examiner(self: &Arc<Self>, kms: &Arc<Kms>) {
+        let backups = Arc::clone(self);
+        kms.handle(move |kms, Sees { file, failed }| {
+            *locked(&kms.extensions.get::<State>().answers) =
+                failed.into_iter().map(|id| (id, false)).collect();
+            let backups = Arc::clone(&backups);
+            async move { backups.sees(file).await }
+        });
+    }
+
+    pub(crate) fn sharing_health(&self) -> Option<Finding> {
+        let kms = self.kms()?;
+        let (mut members, answers) = (kms.nodes()?.members(), answers_of(&kms));
+        members.retain(|member| answers.get(&member.id) == Some(&false));
+        let names = Vec::from_iter(members.into_iter().map(|member| member.name));
+        (!names.is_empty()).then(|| Condition::BackupTargetUnshared.found(
+            format!("the leader's backup files are not in the target of node {}, so a recovery from one target can lack keys", names.join(", ")),
+            "give all nodes the same [backup] table, with a bucket or a shared folder, and restart \
+             them one by one",
+        ))
+    }
+
+    async fn sees(&self, file: LastFile) -> Option<bool> {
+        if self.schedule.is_none()
+            || (matches!(file, LastFile::Journal(_)) && self.journal.is_none())
+        {
+            return Some(false);
+        }
+        let kms = self.kms().filter(|kms| kms.is_current())?;
+        let archive = self.own_archive(kms.records.journal_keys()).ok()?;
+        let turn = Arc::clone(&kms.extensions.get::<State>().turn)
+            .try_lock_owned()
+            .ok()?;
+        drop(kms);
+        let look = move |archive: &Archive| {
+            let _turn = turn;
+            // A listing tells a missing disk from a missing file.
+            let backups = || archive.backups().map_err(Fault::Target);
+            match file {
+                LastFile::Journal(number) if archive.has(number)? => Ok(true),
+                LastFile::Journal(_) => backups().map(|_| false),
+                LastFile::Backup(name) => Ok(backups()?.iter().any(|found| found.as_str() == name)),
+            }
+        };
+        archive
+            .unless_stalled(WAIT_MAX, archive.run(look))
+            .await
+            .ok()
+    }
+}
+
+impl Worker for Examiner {
+    async fn round(&mut self) -> Next {
+        self.examine().await;
+        Next::After(TICK)
+    }
+}
+
+impl Examiner {
+    async fn examine(&mut self) -> Option<()> {
+        let backups = &self.backups;
+        let kms = backups
+            .kms()
+            .filter(|kms| kms.nodes().is_some() && kms.may(Activity::Lead))?;
+        let (nodes, before) = (Arc::clone(kms.nodes()?), answers_of(&kms));
+        drop(kms);
+        let cluster = (nodes.term(), nodes.present());
+        match self.last.as_ref().filter(|(last, _)| *last == cluster) {
+            None => self.steady_rounds = 0,
+            Some((_, time)) if self.steady_rounds >= STEADY_ROUNDS && time.elapsed() < INTERVAL => {
+                return None;
+            }
+            Some(_) => {}
+        }
+        let file = match backups.journal {
+            Some(_) => LastFile::Journal(backups.report().last.as_ref()?.1),
+            None => LastFile::Backup(backups.backup_status()?.last?.name),
+        };
+        self.last = Some((cluster, Instant::now()));
+        self.steady_rounds = self.steady_rounds.saturating_add(1);
+        let question = Sees {
+            file,
+            failed: before
+                .iter()
+                .filter(|(_, sees)| !**sees)
+                .map(|(id, _)| *id)
+                .collect(),
+        };
+        let replies = nodes.ask_others(&question, WAIT_MAX).await;
+        // The file may be gone for all nodes.
+        backups.sees(question.file).await.filter(|sees| *sees)?;
+        let mut answers = before.clone();
+        // The nodes that shared a former leader's target do not share this one.
+        if answers.get(&nodes.id()) == Some(&false) {
+            answers.extend(nodes.members().iter().map(|member| (member.id, false)));
+        }
+        answers.insert(nodes.id(), true);
+        answers.extend(
+            replies
+                .into_iter()
+                .filter_map(|(id, reply)| Some((id, reply.ok()??))),
+        );
+        if answers != before {
+            self.steady_rounds = 0;
+            *locked(&backups.kms()?.extensions.get::<State>().answers) = answers;
+        }
+        Some(())
+    }
+}
+
+/// Returns what a journal file of this cluster says, after one that said `last`.
+pub(super) fn of_next_file(kms: &Kms, last: Option<Sharing>) -> Option<Sharing> {
+    let nodes = kms.nodes()?;
+    let mut answers = answers_of(kms);
+    answers.entry(nodes.id()).or_insert(true);
+    let members = nodes
+        .members()
+        .into_iter()
+        .map(|member| (member.id, answers.get(&member.id).copied()));
+    Some(conclude(&members.collect(), last))
+}
+
+/// A node that is down cannot answer, so the last proof holds for the same members.
+fn conclude(members: &BTreeMap<NodeId, Option<bool>>, last: Option<Sharing>) -> Sharing {
+    let ids = Vec::from_iter(members.keys().flat_map(|id| id.to_be_bytes()));
+    let [a, b, c, d, ..] = sha256(&[&ids]);
+    let proven = Sharing::Proven(u32::from_be_bytes([a, b, c, d]));
+    match members
+        .values()
+        .all(|answer| answer.unwrap_or(last == Some(proven)))
+    {
+        true => proven,
+        false => Sharing::Unproven,
+    }
+}
+
+fn answers_of(kms: &Kms) -> Answers {
+    locked(&kms.extensions.get::<State>().answers).clone()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_proof_outlasts_a_silent_node_but_not_a_new_or_failing_one() {
+        let with = |other, last| conclude(&[(1, Some(true)), other].into(), last);
+        let proven = with((2, Some(true)), None);
+        assert_ne!(proven, Sharing::Unproven);
+        assert_eq!(with((2, None), Some(proven)), proven);
+        assert_eq!(with((2, None), None), Sharing::Unproven);
+        assert_eq!(with((3, None), Some(proven)), Sharing::Unproven);
+        assert_eq!(with((2, Some(false)), Some(proven)), Sharing::Unproven);
+    }
+}

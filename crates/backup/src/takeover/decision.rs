@@ -1,0 +1,230 @@
+//! The rules of a takeover, as pure functions (docs/design/takeover.md).
+//!
+//! Some facts are costly. A function returns `Examine` or `Ask` when it needs one, and the caller
+//! then calls it again.
+
+use strongroom_core::storage::records::restores::HoldCause;
+
+use crate::identity::Provenance;
+
+/// Whether the compared server has been writing the journal.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Role {
+    /// It has not, so later files may be its own future.
+    Newcomer,
+    /// It has, so they are those of a copy.
+    Writer,
+}
+
+/// The last authentic file of the store's own journal.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum LastFile {
+    /// There is none, and the store is on hold or has never written one.
+    Absent,
+    /// There is none, although the store has written some.
+    Lost,
+    /// The store has it, and is not on hold.
+    Known,
+    /// The store lacks only its intents.
+    Uncommitted,
+    /// The store has its rows, or has caught up with an earlier file.
+    Matched,
+    /// Another server, or a later state of this one, wrote it.
+    Foreign,
+    /// Another server wrote it to take the journal back from this one.
+    Retaken,
+}
+
+/// A history that may have changes which the store has neither adopted nor discarded.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Rival {
+    pub(super) kin: Kin,
+    pub(super) rows: Rows,
+}
+
+/// How a rival relates to the store's history.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Kin {
+    Own,
+    LaterBranch,
+    Other,
+}
+
+/// The result of restoring a rival.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Rows {
+    Unexamined,
+    Unreadable,
+    /// They differ from the store's only in bookkeeping.
+    Equal,
+    /// They lack a change of the store, or another server wrote them in a history of its own.
+    Diverged,
+    /// They have every change of the store, but lack one of another rival.
+    Ahead,
+    /// They account for every change of the store and of the other rivals.
+    AheadOfAll,
+}
+
+/// The input of [`compare`].
+#[derive(Clone, Debug)]
+pub(super) struct Facts {
+    pub(super) role: Role,
+    pub(super) provenance: Provenance,
+    pub(super) last_file: LastFile,
+    /// Whether nothing shows that later files are missing.
+    pub(super) has_end: bool,
+    /// The store's own journal first, and then the oldest.
+    pub(super) rivals: Vec<Rival>,
+}
+
+/// The result of [`compare`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Outcome {
+    /// Restore the rivals that [concern](Role::is_concerned_by) the role.
+    Examine,
+    Current,
+    Retake,
+    CommitIntents,
+    Hold(HoldCause),
+    /// Take the rows of the rival with this index, and go on hold.
+    CatchUp(usize, HoldCause),
+}
+
+impl Role {
+    /// No other history stops a running writer.
+    pub(super) fn is_concerned_by(self, kin: Kin) -> bool {
+        self == Self::Newcomer || kin == Kin::Own
+    }
+}
+
+/// Decides whether a store is current.
+pub(super) fn compare(facts: &Facts) -> Outcome {
+    let &Facts {
+        role, last_file, ..
+    } = facts;
+    let rivals = || {
+        facts
+            .rivals
+            .iter()
+            .filter(|rival| role.is_concerned_by(rival.kin))
+    };
+    let is_original = facts.provenance < Provenance::Moved
+        && facts.has_end
+        && rivals().all(|rival| rival.kin != Kin::LaterBranch);
+    match last_file {
+        LastFile::Known | LastFile::Lost if role == Role::Writer || is_original => {
+            return Outcome::Current;
+        }
+        LastFile::Uncommitted => return Outcome::CommitIntents,
+        _ => {}
+    }
+    let has_file = !matches!(last_file, LastFile::Absent | LastFile::Lost);
+    let mut differs = false;
+    for rival in rivals() {
+        match (rival.rows, rival.kin) {
+            (Rows::Unexamined, _) => return Outcome::Examine,
+            (Rows::Unreadable, Kin::Own) if role == Role::Newcomer => {
+                return Outcome::Hold(HoldCause::Behind);
+            }
+            // `resume` reports it.
+            (Rows::Unreadable, Kin::Other) if has_file => {}
+            (Rows::Unreadable, _) => return Outcome::Hold(HoldCause::Forked),
+            (Rows::Equal, _) => {}
+            (Rows::Diverged | Rows::Ahead | Rows::AheadOfAll, _) => differs = true,
+        }
+    }
+    if differs {
+        return match successor(&facts.rivals).filter(|_| role == Role::Newcomer) {
+            Some((index, cause)) => Outcome::CatchUp(index, cause),
+            None => Outcome::Hold(HoldCause::Forked),
+        };
+    }
+    match last_file {
+        LastFile::Foreign if role == Role::Writer => Outcome::Retake,
+        LastFile::Foreign | LastFile::Retaken => Outcome::Hold(HoldCause::CaughtUp),
+        _ => Outcome::Current,
+    }
+}
+
+/// Returns the index of the rival to catch up with, and the hold after that.
+pub(super) fn successor(rivals: &[Rival]) -> Option<(usize, HoldCause)> {
+    if let Some(index) = rivals
+        .iter()
+        .rposition(|rival| rival.rows == Rows::AheadOfAll)
+    {
+        return Some((index, HoldCause::CaughtUp));
+    }
+    let is_own = |rival: &Rival| (rival.kin, rival.rows) == (Kin::Own, Rows::Ahead);
+    Some((rivals.iter().position(is_own)?, HoldCause::Forked))
+}
+
+/// What a current store knows of its journal's end.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum End {
+    /// It has no journal yet, or this process or an earlier leader has seen the end.
+    Settled,
+    /// The store has it, and it is in the target or the former folder.
+    Found,
+    /// The former folder has files that the store lacks.
+    FormerAhead,
+    Missing,
+}
+
+/// Whether another server writes a journal.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Original {
+    Unasked,
+    Silent,
+    Running,
+}
+
+/// The result of [`start`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Start {
+    Ask,
+    Continue,
+    /// Begin a history that needs no operator.
+    Move,
+    /// Begin a history that an operator must confirm.
+    Branch,
+    Hold(HoldCause),
+    /// Write nothing until an operator names the former folder again.
+    Return,
+}
+
+/// Decides which history a current store writes.
+pub(crate) fn start(provenance: Provenance, end: End, original: Original) -> Start {
+    use Provenance::*;
+    match (end, provenance, original) {
+        (End::Settled, ..) | (End::Found, Same, _) => Start::Continue,
+        (End::Found, _, Original::Unasked) => Start::Ask,
+        (End::Found, _, Original::Running) => Start::Hold(HoldCause::CaughtUp),
+        (End::Found, Rebooted, Original::Silent) => Start::Continue,
+        (End::Found, Moved | Copied, Original::Silent) => Start::Move,
+        (End::FormerAhead, Same | Rebooted, _) => Start::Return,
+        (End::FormerAhead, Moved | Copied, _) => Start::Hold(HoldCause::Forked),
+        (End::Missing, ..) => Start::Branch,
+    }
+}
+
+/// What the target's record says of a history.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Standing {
+    Live,
+    Copy,
+    /// It competes with another, and an operator must choose.
+    Contested,
+}
+
+/// Returns the standing of a history that the record does not describe, or `None` to ask first.
+pub(super) fn enter(is_replaced: bool, original: Original) -> Option<Standing> {
+    match original {
+        _ if is_replaced => Some(Standing::Contested),
+        Original::Unasked => None,
+        Original::Silent => Some(Standing::Live),
+        Original::Running => Some(Standing::Copy),
+    }
+}
+
+#[cfg(test)]
+mod tests;

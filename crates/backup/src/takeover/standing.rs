@@ -1,0 +1,199 @@
+//! Keeps the target's record of the live history true for this server.
+
+use strongroom_core::storage::journal::WAIT_MAX;
+
+use super::decision::{self, Original, Standing};
+use super::evidence::History;
+use super::subject::Subject;
+use crate::Backups;
+use crate::journal::archive::Archive;
+use crate::journal::fault::Fault;
+use crate::journal::live::LiveRecord;
+
+impl Backups {
+    /// Returns the standing of a store that is not on hold, and first records it if necessary.
+    pub(crate) async fn enter(
+        &self,
+        store: &Subject,
+        others: &[History],
+    ) -> Result<Standing, Fault> {
+        let own = store.archive.id();
+        let record = match self.read_record(&store.archive).await {
+            Ok(None) if own == [0; 8] && others.is_empty() => return Ok(Standing::Live),
+            Err(fault) if fault.is_of_one_file() => None,
+            read => read?,
+        };
+        if let Some(standing) = record.as_ref().and_then(|record| standing_in(record, own)) {
+            return Ok(standing);
+        }
+        let ids = others.iter().map(|other| other.archive.id());
+        let live = match &record {
+            Some(record) => Some(record.live),
+            None => ids.filter(|id| *id < own || !store.is_settled(*id)).max(),
+        };
+        let seniors = [live, record.as_ref().and_then(|record| record.contested_by)];
+        let mut original = Original::Unasked;
+        let standing = loop {
+            match decision::enter(live > Some(own), original) {
+                Some(standing) => break standing,
+                None => original = self.ask_any(store, others, seniors).await?,
+            }
+        };
+        let mut record = LiveRecord {
+            live: live.unwrap_or(own),
+            ..record.unwrap_or_default()
+        };
+        match standing {
+            Standing::Live => make_live(
+                &mut record,
+                own,
+                others
+                    .iter()
+                    .filter(|other| store.is_settled(other.archive.id())),
+            ),
+            Standing::Copy => record.copies.push(own),
+            Standing::Contested => record.contested_by = Some(own),
+        }
+        self.write_record(&store.archive, record).await?;
+        tracing::info!(
+            journal = store.archive.name,
+            ?standing,
+            "recorded this history in the target"
+        );
+        Ok(standing)
+    }
+
+    /// Enters the history that a resumed server has just begun.
+    pub(super) async fn enter_resumed(&self) -> Result<Standing, Fault> {
+        let store = self.describe_open_store().await?;
+        let entering = async {
+            let others = self.read_others(&store.archive, &[]).await?;
+            match others.iter().any(|other| other.tip.is_some()) {
+                true => self.enter(&store, &others).await,
+                // A target without journals may lack conditional writes.
+                false => Ok(Standing::Live),
+            }
+        };
+        store.archive.unless_stalled(WAIT_MAX, entering).await
+    }
+
+    /// Makes this history live for an operator, unless its original is running.
+    pub(super) async fn take_over(&self) -> Result<Standing, Fault> {
+        let store = self.describe_open_store().await?;
+        let (archive, own) = (&store.archive, store.archive.id());
+        let taking = async {
+            let others = self.read_others(archive, &[]).await?;
+            let mut record = self.sound_record(archive).await?.unwrap_or_default();
+            let seniors = [
+                record.copies.contains(&own).then_some(record.live),
+                record.contested_by,
+            ];
+            if self.ask_any(&store, &others, seniors).await? == Original::Running {
+                return Ok(Standing::Copy);
+            }
+            make_live(&mut record, own, others.iter());
+            self.write_record(archive, record).await?;
+            Ok(Standing::Live)
+        };
+        archive.unless_stalled(2 * WAIT_MAX, taking).await
+    }
+
+    /// Returns whether the record keeps a recovery from taking the history of `archive`.
+    pub(super) async fn is_passed_over(&self, archive: &Archive) -> Result<bool, Fault> {
+        let (record, own) = (self.sound_record(archive).await?, archive.id());
+        Ok(record.is_some_and(|record| {
+            standing_in(&record, own).map_or(record.live > own, |found| found != Standing::Live)
+        }))
+    }
+
+    pub(super) async fn is_copy(&self, archive: &Archive) -> bool {
+        let record = archive
+            .unless_stalled(WAIT_MAX, self.sound_record(archive))
+            .await;
+        matches!(record, Ok(Some(record)) if record.copies.contains(&archive.id()))
+    }
+
+    /// Returns the authentic record, if there is one.
+    pub(crate) async fn sound_record(
+        &self,
+        archive: &Archive,
+    ) -> Result<Option<LiveRecord>, Fault> {
+        let keys = self.site.store().await?;
+        archive
+            .run(move |archive| LiveRecord::read_if_sound(archive, Some(&keys)))
+            .await
+    }
+
+    async fn read_record(&self, archive: &Archive) -> Result<Option<LiveRecord>, Fault> {
+        let keys = self.site.store().await?;
+        archive
+            .run(move |archive| LiveRecord::read(archive, Some(&keys)))
+            .await
+    }
+
+    pub(crate) async fn write_record(
+        &self,
+        archive: &Archive,
+        record: LiveRecord,
+    ) -> Result<(), Fault> {
+        let (keys, now) = (self.site.store().await?, self.site.env.clock.now());
+        archive
+            .run(move |archive| record.write(archive, &keys, now))
+            .await
+    }
+
+    /// Records the history `id`, which follows that of `archive`, as a copy if that is one.
+    pub(crate) async fn pass_on_standing(
+        &self,
+        archive: &Archive,
+        id: [u8; 8],
+    ) -> Result<(), Fault> {
+        match self.sound_record(archive).await? {
+            Some(mut record) if record.copies.contains(&archive.id()) => {
+                record.copies.push(id);
+                self.write_record(archive, record).await
+            }
+            _ => Ok(()),
+        }
+    }
+
+    async fn ask_any(
+        &self,
+        store: &Subject,
+        others: &[History],
+        ids: [Option<[u8; 8]>; 2],
+    ) -> Result<Original, Fault> {
+        let replaced = store.lineage.as_ref().and_then(|lineage| lineage.replaced);
+        for other in others {
+            let id = Some(other.archive.id());
+            // A promotion supersedes a server, whether or not that runs.
+            let is_open = other.tip.is_some() && other.end.is_none() && id != replaced;
+            if ids.contains(&id) && is_open && self.ask(other).await? == Original::Running {
+                return Ok(Original::Running);
+            }
+        }
+        Ok(Original::Silent)
+    }
+}
+
+fn standing_in(record: &LiveRecord, own: [u8; 8]) -> Option<Standing> {
+    if record.copies.contains(&own) {
+        Some(Standing::Copy)
+    } else if record.contested_by.is_some() && own <= record.live {
+        Some(Standing::Contested)
+    } else {
+        (own == record.live).then_some(Standing::Live)
+    }
+}
+
+/// An earlier history stays evidence even if it is `discarded`, because it may be the original's.
+fn make_live<'h>(
+    record: &mut LiveRecord,
+    own: [u8; 8],
+    discarded: impl Iterator<Item = &'h History>,
+) {
+    let ids = discarded.map(|history| history.archive.id());
+    record.copies.retain(|id| *id != own);
+    record.copies.extend(ids.filter(|id| *id > own));
+    (record.live, record.contested_by) = (own, None);
+}
