@@ -53,7 +53,7 @@ pub(super) fn request(call: &Call, seconds: i64) -> Request {
 pub(super) fn signed(
     signer: &Signer,
     scope: (&str, &str),
-    kms_operation: Option<&str>,
+    json_operation: Option<&str>,
     content_type: &'static str,
     body: String,
     seconds: i64,
@@ -61,8 +61,11 @@ pub(super) fn signed(
     let mut headers = HeaderMap::new();
     headers.insert("host", HeaderValue::from_static("strongroom.test"));
     headers.insert("content-type", HeaderValue::from_static(content_type));
-    if let Some(operation) = kms_operation {
-        let target = format!("TrentService.{operation}");
+    if let Some(operation) = json_operation {
+        let target = match scope {
+            (_, "kms") => format!("TrentService.{operation}"),
+            (_, service) => format!("{service}.{operation}"),
+        };
         headers.insert("x-amz-target", target.parse().expect("a header value"));
     }
     let (method, uri) = (Method::POST, Uri::from_static("/"));
@@ -87,7 +90,7 @@ pub(super) fn signed(
     }
 }
 
-fn form_body(action: &str, form: &[(&str, String)]) -> String {
+pub(super) fn form_body(action: &str, form: &[(&str, String)]) -> String {
     let mut body = format!("Action={action}&Version={IAM_VERSION}");
     for (name, value) in form {
         body.push_str(&format!("&{name}={}", uri_encode(value)));

@@ -5,9 +5,11 @@
 //! server prints, and a ledger holds the server to all that it has acknowledged.
 
 mod calls;
+mod copies;
 mod events;
 mod ledger;
 mod operator;
+mod revocations;
 mod server;
 mod target;
 mod world;
@@ -16,6 +18,7 @@ use std::panic::catch_unwind;
 
 use super::chance::Chance;
 use super::{Failure, History};
+pub use revocations::tables_whose_deletions_a_revert_undoes;
 pub use target::TargetState;
 use world::World;
 
@@ -28,6 +31,8 @@ pub enum Step {
     RotateKey,
     /// A client disables a key.
     DisableKey,
+    /// A client gives some access, a snapshot is taken, and the client revokes that access.
+    Revoke,
     /// A client creates a key, and schedules its deletion.
     ScheduleDeletion,
     /// A client cancels a deletion.
@@ -56,8 +61,14 @@ pub enum Step {
     LosePower,
     /// A copy of the data folder runs beside the server for a while.
     Clone,
+    /// A copied or recovered server is resumed beside it, and makes changes of its own.
+    Stage,
     /// The disk is lost, and the journal is restored to its end.
     LoseDisk,
+    /// A healthy server is lost, and the steps of `strongroom recover` need no choice.
+    RecoverLost,
+    /// The server restarts with another backup folder.
+    ChangeTarget,
     /// The journal is restored on another machine, while the original still takes calls.
     Move,
     /// An earlier journal file is restored.
@@ -84,7 +95,11 @@ pub enum Step {
     Recover,
 }
 
-const WEIGHTS: [(Step, usize); 33] = [
+const WEIGHTS: [(Step, usize); 37] = [
+    (Step::Revoke, 5),
+    (Step::Stage, 2),
+    (Step::RecoverLost, 1),
+    (Step::ChangeTarget, 1),
     (Step::CreateKey, 10),
     (Step::RotateKey, 4),
     (Step::DisableKey, 7),

@@ -5,7 +5,7 @@ use std::thread;
 
 use strongroom_testkit::sim::disasters::Step::{self, *};
 use strongroom_testkit::sim::disasters::TargetState::{Down, Working};
-use strongroom_testkit::sim::disasters::{history, run};
+use strongroom_testkit::sim::disasters::{history, run, tables_whose_deletions_a_revert_undoes};
 use strongroom_testkit::sim::{History, shrink};
 
 use crate::histories::{HISTORIES_VARIABLE, SEED_VARIABLE, STEPS_VARIABLE, number};
@@ -89,6 +89,15 @@ fn fresh_seeds_lose_nothing_unannounced() {
             "promoted",
             "restored",
             "slot replaced",
+            "staged",
+            "target changed",
+            "took the target back",
+            "DeleteAccessKey",
+            "DeleteSecret",
+            "DeleteUserPolicy",
+            "PutKeyPolicy",
+            "RevokeGrant",
+            "UpdateAccessKey",
         ] {
             assert!(
                 reached.contains_key(outcome),
@@ -191,4 +200,59 @@ fn a_crash_needs_no_operator_even_if_the_target_returns_late() {
 #[test]
 fn the_keys_after_a_damaged_file_can_be_restored() {
     check_script(&[BackUp, DamageFile, LoseDisk], &["bridged", "restored"]);
+}
+
+#[test]
+fn a_staging_copy_never_takes_the_place_of_its_original() {
+    check_script(&[Stage, Clone, Stage, RecoverLost], &[]);
+}
+
+#[test]
+fn a_standby_follows_a_server_that_was_reverted_and_resumed() {
+    check_script(
+        &[CreateStandby, DisableKey, Copy, Revert, Recover, Promote],
+        &["caught up to start", "promoted in another history"],
+    );
+}
+
+/// The exceptions repeat the server's own lists on purpose: a table that joins those must be
+/// named here too, as one that gives and ends no access.
+#[test]
+fn a_deletion_in_any_table_survives_a_revert() {
+    use strongroom_store::Table::*;
+    let without_access = [
+        AlarmHistory,
+        AlarmNotifications,
+        AlarmProgress,
+        AuditKeys,
+        AuditLogs,
+        Backups,
+        Clock,
+        CredentialUsage,
+        DeferredUses,
+        Head,
+        Journal,
+        KeyUsage,
+        NeededKeys,
+        Nodes,
+        ObjectStore,
+        OidcKeySets,
+        Outbox,
+        Restores,
+        Samples,
+        Series,
+        SpaceShares,
+        Stream,
+        Terms,
+        TrailDeliveries,
+        Uncopied,
+        UsedKeys,
+        Version,
+    ];
+    // One of them shows that the test can find a table.
+    let is_tested = |table| table == UsedKeys || !without_access.contains(&table);
+    assert_eq!(
+        tables_whose_deletions_a_revert_undoes(is_tested),
+        [UsedKeys]
+    );
 }

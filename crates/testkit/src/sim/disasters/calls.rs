@@ -154,7 +154,7 @@ impl World {
         answer.ok()
     }
 
-    fn new_key(&mut self) -> Option<String> {
+    pub(super) fn new_key(&mut self) -> Option<String> {
         Some(
             self.call("CreateKey", &json!({}))?["KeyMetadata"]["Arn"]
                 .as_str()?

@@ -10,10 +10,10 @@ use std::time::Duration;
 
 use strongroom_backup::journal::Until;
 use strongroom_backup::takeover::note_move;
+use strongroom_core::domain::SEAL_FILE;
 use strongroom_core::nodes::files::NodeFile;
 use strongroom_core::nodes::{Handlers, NodeOptions};
 use strongroom_core::restriction::Activity;
-use strongroom_core::state::hold;
 use strongroom_core::storage::records::restores::HoldCause;
 use strongroom_health::Condition;
 use strongroom_server::operators::admin::Question;
@@ -31,6 +31,9 @@ impl World {
         let main = self.main.take().unwrap();
         let data = main.data();
         end(main, self);
+        if self.chance.one_in(2) {
+            self.setup.machine.boot_id = Some(self.setup.env.random_bytes::<16>().into());
+        }
         self.start(&data);
         assert!(
             !was_healthy || self.is_healthy(),
@@ -55,6 +58,7 @@ impl World {
             main.stop();
             let copy = world.duplicate(&data);
             world.snapshots.push(copy);
+            world.originals.push(data);
         });
     }
 
@@ -126,35 +130,6 @@ impl World {
         self.set_target(TargetState::Working);
         self.copy();
         assert!(self.is_healthy(), "a crash has restricted the server");
-    }
-
-    /// The copy serves, and does not stop its original, whether or not it was marked.
-    pub(super) fn run_clone(&mut self) {
-        self.copy();
-        if !self.is_healthy() {
-            return;
-        }
-        let data = self.duplicate_main();
-        match self.chance.below(3) {
-            0 => hold::mark(&data).unwrap(),
-            1 => self.ordinary_calls(),
-            _ => {}
-        }
-        let mut clone = self.setup.start(&data, None);
-        for _ in 0..3 {
-            clone.copy();
-            self.copy();
-        }
-        assert_eq!(clone.server.restriction(Activity::Serve), None);
-        assert!(
-            clone.server.restriction(Activity::Lead).is_some(),
-            "two servers write the journal"
-        );
-        assert!(
-            self.is_healthy() && self.create_key(),
-            "a clone has stopped its original"
-        );
-        self.outcomes.push("cloned");
     }
 
     pub(super) fn lose_disk(&mut self) {
@@ -251,6 +226,8 @@ impl World {
         } else if is_following {
             assert!(!self.create_key(), "the former main server accepts a key");
             self.outcomes.push("promoted");
+        } else {
+            self.outcomes.push("promoted in another history");
         }
         self.ledger.lose_disk();
         self.main = Some(standby);
@@ -358,14 +335,14 @@ impl World {
         file
     }
 
-    fn is_healthy(&mut self) -> bool {
+    pub(super) fn is_healthy(&mut self) -> bool {
         self.target() == TargetState::Working
             && self.may(Activity::Destroy)
             && !self.main().reports(Condition::JournalFailing)
     }
 
     /// Ends with a new key, which only an intent of the last file may have.
-    fn ordinary_calls(&mut self) {
+    pub(super) fn ordinary_calls(&mut self) {
         if self.chance.one_in(2) {
             self.disable_key();
             self.copy();
@@ -384,14 +361,30 @@ impl World {
 
     fn replace_main(&mut self, data: &Path) {
         self.ledger.lose_disk();
-        self.start(data);
+        let home = self.main.take().map(|main| main.data());
+        for original in self.originals.drain(..) {
+            let _gone = fs::remove_file(original.join(SEAL_FILE));
+        }
+        // The snapshot of a disk keeps the folder's identity, and a copy of its files does not.
+        let Some(home) = home.filter(|_| self.chance.one_in(2)) else {
+            return self.start(data);
+        };
+        let aside = self.new_folder();
+        fs::create_dir(&aside).unwrap();
+        for (from, to) in [(&*home, &*aside), (data, &*home)] {
+            for entry in Vec::from_iter(fs::read_dir(from).unwrap().map(Result::unwrap)) {
+                fs::rename(entry.path(), to.join(entry.file_name())).unwrap();
+            }
+        }
+        self.start(&home);
     }
 
-    fn duplicate_main(&mut self) -> PathBuf {
+    pub(super) fn duplicate_main(&mut self) -> PathBuf {
         let main = self.main();
         let (data, kms) = (main.data(), main.server.kms().unwrap());
         // A real snapshot is atomic. This one waits until the store's thread rests.
         main.run(kms.records.progress()).unwrap();
+        self.originals.push(data.clone());
         self.duplicate(&data)
     }
 

@@ -9,6 +9,26 @@ use crate::model::Signer;
 /// "kept" in Base64.
 pub(super) const PLAINTEXT: &str = "a2VwdA==";
 
+/// Something that gives access, with the call that shows it.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct Access {
+    pub(super) service: &'static str,
+    pub(super) probe: (&'static str, Value),
+    /// The answer contains this text while the access exists.
+    pub(super) sign: String,
+    /// A list of undone revocations contains this text.
+    pub(super) name: String,
+}
+
+impl Access {
+    pub(super) fn exists(&self, server: &mut Running, signer: &Signer) -> bool {
+        let (operation, input) = &self.probe;
+        let reply = server.send(signer, self.service, operation, input);
+        assert!(!reply.status.is_server_error(), "{operation} fails");
+        reply.status.is_success() && String::from_utf8_lossy(&reply.body).contains(&self.sign)
+    }
+}
+
 /// No step reverses a promise, so each can be checked alone.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Promise {
@@ -20,6 +40,8 @@ pub(super) enum Promise {
     Disabled(String),
     /// The slot does not unseal.
     SlotRemoved(String),
+    /// The access is gone.
+    Revoked(Access),
 }
 
 /// Each promise, with whether the server has said that the journal has it.
@@ -53,6 +75,13 @@ impl Ledger {
                 Promise::Decrypts(key, _) | Promise::Survives(key) => (&losses.keys, key.as_str()),
                 Promise::Disabled(key) => (&losses.revocations, key.as_str()),
                 Promise::SlotRemoved(_) => (&losses.revocations, "hsm.seal"),
+                Promise::Revoked(access) => {
+                    return !losses
+                        .revocations
+                        .items
+                        .iter()
+                        .any(|item| item.contains(&access.name));
+                }
             };
             !listing.items.iter().any(|item| item.starts_with(name))
         });
@@ -83,6 +112,7 @@ impl Promise {
             Self::Disabled(key) => {
                 state_of(server, signer, key).is_none_or(|state| state != "Enabled")
             }
+            Self::Revoked(access) => !access.exists(server, signer),
             Self::SlotRemoved(name) => server
                 .status()
                 .slots

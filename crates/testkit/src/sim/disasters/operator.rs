@@ -1,6 +1,6 @@
 //! An operator who does what the server's messages say, and accepts only the losses that they list.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -24,8 +24,7 @@ impl World {
     pub(super) fn recover(&mut self) {
         self.set_target(TargetState::Working);
         for _ in 0..REMEDIES_MAX {
-            self.clock.run(CHECK_TIME);
-            self.copy();
+            self.look_around();
             let findings = self.main().server.health();
             let says = |text| {
                 findings
@@ -55,6 +54,12 @@ impl World {
             "the remedies do not help: {:?}",
             self.main().server.health()
         );
+    }
+
+    /// Lets the server notice other histories.
+    pub(super) fn look_around(&mut self) {
+        self.clock.run(CHECK_TIME);
+        self.copy();
     }
 
     pub(super) fn resume(&mut self) {
@@ -109,32 +114,49 @@ impl World {
         self.unseal_if_needed();
     }
 
-    /// Restores the newest journal into a new folder.
+    /// Returns the journal that a recovery takes by default.
+    pub(super) fn live_journal(&mut self) -> Result<String, String> {
+        let data = self.new_folder();
+        self.fill(&data, None, Until::End, false)
+    }
+
+    /// Restores the live journal, or else the newest, into a new folder.
     pub(super) fn restore(&mut self, until: Until, is_standby: bool) -> Result<PathBuf, String> {
         let data = self.new_folder();
-        let attempt = |journal: Option<&str>| {
-            let target = Arc::new(FolderTarget::new(self.setup.target.clone()));
-            let request = Request {
-                target,
-                journal,
-                until,
-                is_standby,
-            };
-            let draft = FolderDraft::begin(&data).unwrap();
-            journal::fill(&self.setup.env, &request, &draft)?
-                .map(|_| draft.finish(Kind::Server).unwrap())
-                .ok_or_else(|| "the target has no journal".to_owned())
-        };
+        let attempt = |journal: Option<&str>| self.fill(&data, journal, until, is_standby);
         attempt(None).or_else(|refusal| {
             let mut listed = refusal
                 .lines()
                 .filter_map(|line| line.trim().split_once("  "));
-            match listed.rfind(|(_, state)| !state.contains("no legible file")) {
+            match listed.rfind(|(_, state)| {
+                !state.contains("no legible file") && !state.contains("by a copy")
+            }) {
                 Some((name, _)) => attempt(Some(name)),
                 None => Err(refusal),
             }
         })?;
         Ok(data)
+    }
+
+    fn fill(
+        &self,
+        data: &Path,
+        journal: Option<&str>,
+        until: Until,
+        is_standby: bool,
+    ) -> Result<String, String> {
+        let target = Arc::new(FolderTarget::new(self.setup.target.clone()));
+        let request = Request {
+            target,
+            journal,
+            until,
+            is_standby,
+        };
+        let draft = FolderDraft::begin(data).unwrap();
+        let restored =
+            journal::fill(&self.setup.env, &request, &draft)?.ok_or("the target has no journal")?;
+        draft.finish(Kind::Server).unwrap();
+        Ok(restored.journal)
     }
 
     fn compare(&mut self, question: Question) -> Comparison {

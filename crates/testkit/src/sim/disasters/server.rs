@@ -17,7 +17,7 @@ use strongroom_core::audit::log::AuditLog;
 use strongroom_core::domain::{self, NewSeal};
 use strongroom_core::key_process::anchor::ANCHOR_FILE;
 use strongroom_core::key_process::{Client, KeyProcesses};
-use strongroom_core::kms::Settings;
+use strongroom_core::kms::{Machine, Settings};
 use strongroom_core::nodes::NodeOptions;
 use strongroom_core::runner::Worker;
 use strongroom_core::state::AccountRule;
@@ -26,7 +26,7 @@ use strongroom_core::threads::workers::Workers;
 use strongroom_health::Condition;
 use strongroom_hsm_api::status::Status;
 use strongroom_server::operators::admin::{self, Answer, Question};
-use strongroom_server::protocol::{self, Request};
+use strongroom_server::protocol::{self, Reply, Request};
 use strongroom_server::server::tamper::TamperOptions;
 use strongroom_server::server::{Parts, Server, Unsealing};
 use strongroom_store::{Folder, Kind, Sqlite, SqliteOptions};
@@ -46,6 +46,10 @@ const POLL_INTERVAL: Duration = Duration::from_millis(5);
 pub(super) struct Setup {
     pub(super) env: Env,
     pub(super) mode: Mode,
+    /// The machine of the next server.
+    pub(super) machine: Machine,
+    /// A server that runs only to answer questions.
+    pub(super) bystander: Arc<Mutex<Option<Running>>>,
     pub(super) target: PathBuf,
     pub(super) target_state: Arc<Mutex<TargetState>>,
     /// The shares of every slot that has ever existed.
@@ -126,7 +130,15 @@ impl Setup {
     fn start_sealed(&self, data: &Path, node: Option<NodeOptions>) -> Running {
         let (runtime, journal) = (runtime(), Arc::new(Journal::new(self.mode)));
         let folder = Folder::open(data, Kind::Server).unwrap();
+        let bystander = Arc::downgrade(&self.bystander);
         let target = SimTarget {
+            answer: Box::new(move || {
+                if let Some(bystander) = bystander.upgrade()
+                    && let Ok(mut running) = bystander.try_lock()
+                {
+                    running.iter_mut().for_each(Running::copy);
+                }
+            }),
             folder: FolderTarget::new(self.target.clone()),
             state: Arc::clone(&self.target_state),
             runtime: runtime.handle().clone(),
@@ -135,6 +147,7 @@ impl Setup {
             env: self.env.clone(),
             settings: Settings {
                 journal: Some(Arc::clone(&journal)),
+                machine: Some(self.machine.clone()),
                 ..Settings::new(AccountRule::Created)
             },
             engine: Arc::new(Sqlite::open(&folder, SqliteOptions::default()).unwrap()),
@@ -233,11 +246,7 @@ impl Running {
         operation: &str,
         input: &Value,
     ) -> Result<Value, Value> {
-        let (server, request) = (
-            Arc::clone(&self.server),
-            self.request(signer, operation, input),
-        );
-        let reply = self.run(protocol::answer(&server, request));
+        let reply = self.send(signer, "kms", operation, input);
         let body = serde_json::from_slice(&reply.body).unwrap_or_default();
         if reply.status.is_success() {
             Ok(body)
@@ -246,9 +255,23 @@ impl Running {
         }
     }
 
+    pub(super) fn send(
+        &mut self,
+        signer: &Signer,
+        service: &str,
+        operation: &str,
+        input: &Value,
+    ) -> Reply {
+        let (server, request) = (
+            Arc::clone(&self.server),
+            self.request(signer, service, operation, input),
+        );
+        self.run(protocol::answer(&server, request))
+    }
+
     /// Crashes when the journal has a new key, and the store does not.
     pub(super) fn crash_while_creating(mut self, signer: &Signer) {
-        let request = self.request(signer, "CreateKey", &serde_json::json!({}));
+        let request = self.request(signer, "kms", "CreateKey", &serde_json::json!({}));
         self.runtime.block_on(async {
             let mut call = pin!(protocol::answer(&self.server, request));
             tokio::select! {
@@ -291,11 +314,22 @@ impl Running {
         self.run(server.close());
     }
 
-    fn request(&self, signer: &Signer, operation: &str, input: &Value) -> Request {
+    fn request(&self, signer: &Signer, service: &str, operation: &str, input: &Value) -> Request {
         let seconds = self.server.env.clock.now().seconds();
+        if service == "iam" {
+            let members = input.as_object().unwrap().iter();
+            let form = Vec::from_iter(
+                members.map(|(name, value)| (name.as_str(), value.as_str().unwrap().to_owned())),
+            );
+            let (kind, body) = (
+                "application/x-www-form-urlencoded",
+                client::form_body(operation, &form),
+            );
+            return client::signed(signer, ("us-east-1", service), None, kind, body, seconds);
+        }
         client::signed(
             signer,
-            ("us-east-1", "kms"),
+            ("us-east-1", service),
             Some(operation),
             "application/x-amz-json-1.1",
             input.to_string(),

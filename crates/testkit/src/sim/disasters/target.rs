@@ -31,6 +31,8 @@ pub enum TargetState {
 pub(super) struct SimTarget {
     pub(super) folder: FolderTarget,
     pub(super) state: Arc<Mutex<TargetState>>,
+    /// Lets any other running server answer a question.
+    pub(super) answer: Box<dyn Fn() + Send + Sync>,
     /// The runtime whose clock a slow read advances.
     pub(super) runtime: Handle,
 }
@@ -86,6 +88,10 @@ impl Target for SimTarget {
     /// No crash interrupts a backup here, so there is nothing to remove.
     fn sweep(&self, _: &Series) {}
 
+    fn answer_time(&self) -> Duration {
+        Duration::ZERO
+    }
+
     fn journals(&self) -> &dyn Journals {
         self
     }
@@ -110,6 +116,9 @@ impl Journals for SimTarget {
 
     fn create(&self, journal: &str, number: u64, content: SpooledTempFile) -> io::Result<()> {
         self.writable()?.create(journal, number, content)?;
+        if journal.starts_with("questions-") {
+            (self.answer)();
+        }
         match self.state() {
             TargetState::LosesReplies => Err(ErrorKind::ConnectionReset.into()),
             _ => Ok(()),

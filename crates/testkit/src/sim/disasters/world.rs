@@ -7,6 +7,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use strongroom_base::Env;
+use strongroom_core::kms::Machine;
 use strongroom_core::restriction::Activity;
 use strongroom_core::storage::journal::Mode;
 use strongroom_core::storage::records::restores::HoldCause;
@@ -42,6 +43,8 @@ pub(super) struct World {
     /// The keys whose deletion was scheduled.
     pub(super) doomed: Vec<String>,
     pub(super) snapshots: Vec<PathBuf>,
+    /// The data folders of the main server that were copied, and still exist.
+    pub(super) originals: Vec<PathBuf>,
     pub(super) outcomes: Vec<&'static str>,
     seed: Chance,
     folders: usize,
@@ -62,6 +65,11 @@ impl World {
             } else {
                 Mode::Preferred
             },
+            machine: Machine {
+                id: Some(vec![1]),
+                boot_id: Some(vec![1]),
+            },
+            bystander: Arc::default(),
             target: root.path().join("target"),
             target_state: Arc::new(Mutex::new(TargetState::Working)),
             shares: BTreeMap::new(),
@@ -91,6 +99,7 @@ impl World {
             keys: Vec::new(),
             doomed: Vec::new(),
             snapshots: Vec::new(),
+            originals: Vec::new(),
             outcomes: Vec::new(),
             seed: chance.apart(4),
             folders: 0,
@@ -129,6 +138,10 @@ impl World {
             Step::RevertWithoutEvidence => self.revert_without_evidence(),
             Step::LosePower => self.lose_power(),
             Step::Clone => self.run_clone(),
+            Step::Revoke => self.revoke(number),
+            Step::Stage => self.stage(),
+            Step::RecoverLost => self.recover_lost(),
+            Step::ChangeTarget => self.change_target(),
             Step::LoseDisk => self.lose_disk(),
             Step::Move => self.move_machine(),
             Step::RestorePoint => self.restore_point(),
