@@ -165,3 +165,12 @@ def test_the_server_and_the_gateway_get_the_proxy() -> None:
     for container in pod["initContainers"] + pod["containers"]:
         assert {"name": "proxy", "mountPath": "/secrets/proxy", "readOnly": True} in container["volumeMounts"]
     assert [volume["secret"]["secretName"] for volume in pod["volumes"] if volume["name"] == "proxy"] == ["login"]
+
+
+def test_three_replicas_keep_their_journal_on_a_shared_claim() -> None:
+    objects = render(THREE | {"backup": {"sharedClaim": "nfs"}})
+    pod, [settings] = pod_of(objects), of_kind(objects, "ConfigMap")
+    backup = tomllib.loads(settings["data"]["strongroom.toml"])["backup"]
+    [name] = [mount["name"] for mount in pod["containers"][0]["volumeMounts"] if mount["mountPath"] == backup["folder"]]
+    assert {"name": name, "persistentVolumeClaim": {"claimName": "nfs"}} in pod["volumes"]
+    assert backup["journal"] == "preferred"

@@ -75,9 +75,11 @@ backup:
   # The journal copies each change to the backup target. While the target is unusable, "preferred"
   # goes on with a critical condition, and "required" refuses new keys and secret values.
   # Empty means "preferred", but "off" in the upgrade of an installation without a journal, and for
-  # three replicas without a bucket. A bucket must honor If-None-Match.
+  # three replicas without `bucket` or `sharedClaim`. A bucket must honor If-None-Match.
   journal: ""
-  # Each pod's second volume, at /backups. With `bucket.name`, it serves only for manual backups.
+  # Three replicas need one target: `bucket`, or this existing claim with the mode ReadWriteMany.
+  sharedClaim: ""
+  # Each pod's second volume, at /backups. With another target, it serves only for manual backups.
   storage:
     size: 10Gi
     className: ""

@@ -65,8 +65,11 @@
 {{- if and (or .unseal.kms.key .unseal.kms.endpoint .unseal.kms.ca) (not (and .unseal.kms.key .unseal.kms.endpoint)) -}}
 {{- fail "set both unseal.kms.key and unseal.kms.endpoint" -}}
 {{- end -}}
-{{- if and $clustered (not .backup.bucket.name) (include "strongroom.journal" $) -}}
-{{- fail "three replicas cannot share a volume for the journal; set backup.bucket, or set backup.journal to off" -}}
+{{- if and .backup.bucket.name .backup.sharedClaim -}}
+{{- fail "set only one of backup.bucket and backup.sharedClaim" -}}
+{{- end -}}
+{{- if and $clustered (not .backup.bucket.name) (not .backup.sharedClaim) (include "strongroom.journal" $) -}}
+{{- fail "three replicas cannot share a volume for the journal by themselves; set backup.bucket or backup.sharedClaim, or set backup.journal to off" -}}
 {{- end -}}
 {{- with .backup.bucket -}}
 {{- if and (or .name .endpoint .prefix .ca) (not (and .name .endpoint)) -}}

@@ -4,7 +4,7 @@
 {{- $mode := dig "journal" "" .Values.backup | toString -}}
 {{- if has $mode (list "required" "preferred") -}}
 {{- $mode -}}
-{{- else if and (not $mode) (or .Values.backup.bucket.name (not (include "strongroom.clustered" .))) -}}
+{{- else if and (not $mode) (or .Values.backup.bucket.name .Values.backup.sharedClaim (not (include "strongroom.clustered" .))) -}}
 {{- $installed := lookup "v1" "ConfigMap" (include "strongroom.namespace" .) (include "strongroom.name" .) -}}
 {{- if or (not $installed) (contains "\njournal = " (dig "data" "strongroom.toml" "" $installed)) -}}
 preferred
@@ -102,7 +102,7 @@ secret_access_key_file = "/secrets/backup/secret-access-key"
 ca = "backup-ca.pem"
 {{- end }}
 {{- else }}
-folder = "/backups"
+folder = "{{ if $.Values.backup.sharedClaim }}/shared-backups{{ else }}/backups{{ end }}"
 {{- end }}
 {{- end }}
 {{- if .Values.oidc.issuer }}

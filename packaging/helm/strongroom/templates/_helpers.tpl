@@ -155,6 +155,9 @@ backup: {{ quote .Values.backup.bucket.secretName }}
 - {name: data, mountPath: /data}
 - {name: tmp, mountPath: /tmp}
 - {name: backups, mountPath: /backups}
+{{- if .Values.backup.sharedClaim }}
+- {name: backup, mountPath: /shared-backups}
+{{- end }}
 {{- if .Values.s3.enabled }}
 - {name: sockets, mountPath: /run/strongroom}
 {{- end }}

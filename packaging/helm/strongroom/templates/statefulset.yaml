@@ -193,6 +193,10 @@ spec:
           configMap: {name: {{ $name }}}
         - name: tmp
           emptyDir: {}
+        {{- with .Values.backup.sharedClaim }}
+        - name: backup
+          persistentVolumeClaim: {claimName: {{ quote . }}}
+        {{- end }}
         {{- range $folder, $secret := include "strongroom.secrets" . | fromYaml }}
         - name: {{ $folder }}
           secret: {secretName: {{ quote $secret }}, defaultMode: 288}
