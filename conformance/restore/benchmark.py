@@ -2,9 +2,11 @@
 
 Usage: benchmark.py size FOLDER KEYS MINUTES
        benchmark.py latency FOLDER FILES ROUNDS
+       benchmark.py crash FOLDER KEYS ROUNDS, with the earlier program in STRONGROOM_BEFORE
 """
 
 import json
+import os
 import shutil
 import sys
 import time
@@ -12,7 +14,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from deployment import STORE_KEYS, Deployment, client
-from journal_site import BUCKET, Site, assert_decrypts, journal, wait_for_copy, wait_for_digest_key
+from journal_site import BUCKET, Site, assert_decrypts, encrypt, journal, new_key, wait_for_copy, wait_for_digest_key
 from slow_relay import SlowRelay
 
 LATENCY_SECONDS = 0.02
@@ -71,7 +73,36 @@ def latency(folder: Path, files: int, rounds: int) -> Iterator[dict[str, float]]
             yield figures
 
 
+def crash(folder: Path, keys: int, rounds: int) -> Iterator[dict[str, float]]:
+    """The seconds from a start after a power failure to the first Decrypt and CreateKey, for two programs."""
+    with new_site(folder / "before") as before, new_site(folder / "after") as after:
+        servers = [before.single("before"), after.single("after")]
+        servers[0].program = os.environ["STRONGROOM_BEFORE"]
+        ciphertexts = {}
+        for site, server in zip((before, after), servers, strict=True):
+            kms = site.begin(server).connect("kms")
+            for _ in range(keys):
+                kms.create_key()
+            ciphertexts[server] = encrypt(server, new_key(server))
+        for _ in range(rounds):
+            figures = {}
+            for server in servers:
+                server.kill()
+                # Without this file, the server asks for an original as it does after a reboot.
+                (server.data / "identity").unlink(missing_ok=True)
+                kms, start = server.connect("kms"), time.monotonic()
+                server.spawn()
+                while server.process.poll() is None and not server.is_ready():
+                    time.sleep(0.002)
+                kms.decrypt(CiphertextBlob=ciphertexts[server])
+                figures[f"decrypt_{server.name}"] = time.monotonic() - start
+                kms.create_key()
+                figures[f"create_{server.name}"] = time.monotonic() - start
+            servers.reverse()
+            yield figures
+
+
 if __name__ == "__main__":
-    measure = {"size": size, "latency": latency}[sys.argv[1]]
+    measure = {"size": size, "latency": latency, "crash": crash}[sys.argv[1]]
     for line in measure(Path(sys.argv[2]), int(sys.argv[3]), int(sys.argv[4])):
         print(json.dumps(line, separators=(",", ":")))

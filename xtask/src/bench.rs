@@ -125,6 +125,7 @@ const ROWS: &[Row] = &[
     Row::asked("restore", journal::measure_restores),
     Row::asked("restore-before", journal::compare_restores),
     Row::asked("restore-latency", journal::traffic::measure_latency),
+    Row::asked("crash-before", journal::traffic::compare_crashes),
     Row::asked("journal-size", journal::traffic::measure_size),
     Row::asked("key-stores", key_stores::measure),
     Row::asked("token-keys", token_keys::measure),

@@ -1,4 +1,4 @@
-//! The bytes that a journal writes, and what latency adds to reading it from a bucket.
+//! The bytes that a journal writes, and the time to read it from a bucket or continue it after a crash.
 
 use std::env;
 use std::process::Command;
@@ -37,6 +37,51 @@ pub(crate) fn measure_latency(lab: &mut Lab) -> Outcome<Vec<Finding>> {
     Ok(vec![Finding::new(what, ratio, Goal::AtMost(2.0), basis)])
 }
 
+/// Times the first calls after a power failure, beside an earlier build.
+pub(crate) fn compare_crashes(lab: &mut Lab) -> Outcome<Vec<Finding>> {
+    let earlier = lab
+        .before
+        .as_ref()
+        .ok_or("name the folder of an earlier build with --before")?;
+    let earlier =
+        std::path::absolute(earlier.join("strongroom")).map_err(|error| error.to_string())?;
+    let mut command = script(
+        lab,
+        "crash",
+        [lab.plan().keys.min(BUSY_KEYS_MAX), lab.plan().rounds],
+    )?;
+    let runs = rounds(lab, command.env("STRONGROOM_BEFORE", earlier), "crash")?;
+    let times = |call: &str| -> Outcome<_> {
+        let (after, before) = (
+            middle(&runs, &format!("{call}_after"))?,
+            middle(&runs, &format!("{call}_before"))?,
+        );
+        Ok((
+            after,
+            before,
+            format!("{} and {} seconds", shown(after), shown(before)),
+        ))
+    };
+    let (after, before, basis) = times("decrypt")?;
+    let what = "first Decrypt after a crash: time / that of the earlier build".to_owned();
+    let decrypt = Finding::new(what, after / before, Goal::AtMost(1.0), basis);
+    let (after, before, basis) = times("create")?;
+    let what = "first CreateKey after a crash: seconds after the earlier build".to_owned();
+    Ok(vec![
+        decrypt,
+        Finding::new(what, after - before, Goal::AtMost(5.0), basis),
+    ])
+}
+
+fn rounds(lab: &mut Lab, command: &mut Command, name: &str) -> Outcome<Vec<Run>> {
+    let mut runs = Vec::new();
+    for (round, line) in (0..).zip(output(command)?.lines()) {
+        lab.keep(name, round, line);
+        runs.push(Run::new(line));
+    }
+    Ok(runs)
+}
+
 fn script(lab: &Lab, name: &str, numbers: [u64; 2]) -> Outcome<Command> {
     let folder = lab.folder().join(name);
     empty(&folder)?;
@@ -58,11 +103,7 @@ fn compare(
     [figure, base]: [&str; 2],
     unit: &str,
 ) -> Outcome<(f64, String)> {
-    let mut runs = Vec::new();
-    for (round, line) in (0..).zip(output(command)?.lines()) {
-        lab.keep(figure, round, line);
-        runs.push(Run::new(line));
-    }
+    let runs = rounds(lab, command, figure)?;
     let (figure, base) = (middle(&runs, figure)?, middle(&runs, base)?);
     Ok((
         figure / base,
