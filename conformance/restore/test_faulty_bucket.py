@@ -65,9 +65,8 @@ def test_an_unreadable_object_is_bridged(site: Site, proxy: FaultyProxy, suffix:
     proxy.choose = lambda line: status if line.startswith("GET") and f"{name} " in line and "?" not in line else None
     if suffix == ".journal":
         assert f"{name} cannot be read" in site.single("b").command("restore", "--until", "end", status=1)
-    logged = len(main.log())
     main.start()
-    wait(main, lambda: "copied the whole store" in main.log()[logged:])
+    main.reports("backup_damaged", "the present state can be restored")
     created.add(new_key(main))
     destroy(main)
     assert keys(site.restored("c")) == created
