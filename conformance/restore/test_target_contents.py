@@ -104,3 +104,10 @@ def test_a_scheduled_backup_is_verified_by_its_name(site: Site) -> None:
     node = site.begin(site.single("a"))
     printed = node.command("backup", "verify", node.status()["backup"]["last"]["name"], "--secret-file", "../secret")
     assert "opens the backup" in printed and "intact" in printed
+
+
+def test_a_deleted_backup_is_replaced(site: Site) -> None:
+    node = site.begin(site.single("a"))
+    [backup] = site.target.glob("*.backup")
+    backup.unlink()
+    wait(node, lambda: (site.target / node.status()["backup"]["last"]["name"]).exists())

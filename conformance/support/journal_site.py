@@ -2,6 +2,7 @@
 
 import contextlib
 import errno
+import json
 import pathlib
 import shutil
 import time
@@ -176,3 +177,9 @@ def clone(site: Site, main: Node) -> Node:
     new_key(main)
     copy.start()
     return copy
+
+
+def recovery(node: Node, *options: str, status: int = 0) -> dict[str, Any]:
+    """Runs `recover`, and returns its JSON."""
+    printed = node.command("recover", *options, "--secret-file", "../secret", "--yes", "--json", status=status)
+    return dict(json.JSONDecoder().raw_decode(printed)[0])

@@ -1,0 +1,93 @@
+"""A cluster has one backup target, or says that it has not."""
+
+import pathlib
+import shutil
+import threading
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+from journal_site import Site, assert_decrypts, destroy, encrypt, new_key, recovery, wait_for_copy
+from node_cli import Cli
+
+UNSHARED = "backup_target_unshared"
+
+
+@pytest.fixture
+def site(folder: pathlib.Path) -> Iterator[Site]:
+    with Site(folder) as site:
+        site.etcd.start()
+        yield site
+
+
+def test_one_of_several_folders_is_not_recovered_as_if_it_had_all_keys(site: Site) -> None:
+    # As on separate machines, one path leads to a different folder on each node.
+    first, second = (site.node(name, folder="/proc/self/cwd/backups") for name in "ab")
+    site.begin(first)
+    site.admit(second)
+    for node in site:
+        node.reports(UNSHARED, "node b", "shared folder")
+    ciphertexts = [encrypt(first, new_key(first))]
+    assert "share the target" in recovery(first, "--drill", status=1)["error"]
+    first.stop()
+    second.reports(UNSHARED, "node a")
+    ciphertexts.append(encrypt(second, new_key(second)))
+    destroy(second)
+
+    new = site.single("new")
+    for node in (first, second):
+        shutil.copytree(node.folder / "backups", site.target, dirs_exist_ok=True)
+        assert "--accept-risk" in recovery(new, status=1)["error"]
+    assert recovery(new, "--accept-risk")["may_lack_keys"]
+    new.start()
+    assert_decrypts(new, *ciphertexts)
+
+
+@pytest.mark.parametrize("mode", ["required", "off"])
+def test_the_condition_ends_when_the_nodes_share_a_folder(site: Site, mode: str) -> None:
+    first = site.begin(site.node("a", journal=mode))
+    site.admit(second := site.node("b", journal=mode, folder="own"))
+    first.reports(UNSHARED)
+    second.stop()
+    second.settings["backup"] = first.settings["backup"]
+    second.configure()
+    second.start()
+    for node in site:
+        node.ends(UNSHARED)
+    new_key(first)
+    assert recovery(first, "--drill")["may_lack_keys"] == (mode == "off")
+
+
+def test_everything_decrypts_after_two_staging_copies_and_the_loss_of_all_nodes(site: Site) -> None:
+    first = site.begin(site.node("a"))
+    site.admit(second := site.node("b"))
+    site.admit(third := site.node("c"))
+    cli, staging, is_done = Cli(third), site.single("staging"), threading.Event()
+    made = [cli.encrypt_under_new_key()]
+
+    def load() -> None:
+        while not is_done.wait(1):
+            made.append(cli.encrypt_under_new_key())
+
+    with ThreadPoolExecutor() as pool:
+        loading = pool.submit(load)
+        try:
+            for _ in range(2):
+                recovery(staging, "--keep", "store")
+                staging.start()
+                staging.connect("kms").schedule_key_deletion(KeyId=made[0][0])
+                wait_for_copy(staging)
+                destroy(staging)
+        finally:
+            is_done.set()
+        loading.result()
+    first.stop()
+    made.append(Cli(site.leader()).encrypt_under_new_key())
+    destroy(first, second, third)
+    site.etcd.kill()
+
+    new = site.single("new")
+    assert not recovery(new)["may_lack_keys"]
+    new.start()
+    cli = Cli(new)
+    assert [cli.decrypt(blob) for _, blob in made] == [key for key, _ in made]

@@ -1,0 +1,140 @@
+"""A copy is never taken for its original, and a move needs no operator."""
+
+import json
+import shutil
+
+import pytest
+from copies import contents
+from journal_site import Site, assert_decrypts, destroy, encrypt, journal, keys, new_key, recovery, wait, wait_for_copy
+from nodes import Node
+from snapshots import revert, take_snapshot
+from standbys import create_standby, promote
+
+
+def copy_of(site: Site, main: Node, **backup: str) -> Node:
+    copy = site.single("copy", **backup)
+    shutil.copytree(main.data, copy.data, ignore=shutil.ignore_patterns("*.sock"))
+    return copy
+
+
+def live_journals(node: Node) -> list[str]:
+    histories = json.loads(node.command("backup", "list", "--json"))["histories"]
+    return [history["journal"] for history in histories if history["is_live"]]
+
+
+@pytest.mark.parametrize(("site", "is_running"), [("bucket", True), ("folder", False)], indirect=["site"])
+def test_staging_with_the_settings_of_production_is_not_recovered(site: Site, is_running: bool) -> None:
+    main, staging = site.begin(site.single("a")), site.single("staging")
+    secret = main.connect("secretsmanager").create_secret(Name="db", SecretString="kept")["ARN"]
+    if not is_running:
+        main.stop()
+    assert ("this one is a copy" in str(recovery(staging)["doubts"])) == is_running
+    staging.start()
+    staging.connect("secretsmanager").delete_secret(SecretId=secret, ForceDeleteWithoutRecovery=True)
+    wait_for_copy(staging)
+    if not is_running:
+        main.start()
+        main.reports("history_forked")
+        assert secret in main.command("resume", "--dry-run")
+        assert "--journal NAME" in recovery(main, "--drill", status=1)["error"]
+        main.command("resume", "--keep", "store", "--yes")
+    assert "original server is running" in staging.command("resume", "--keep", "store", "--yes", status=1)
+    new_key(staging)
+    wait(main, lambda: not main.status()["restrictions"])
+    assert live_journals(main) == [journal(main)["name"]]
+
+    destroy(main)
+    assert not recovery(main)["may_lack_keys"]
+    main.start()
+    assert main.connect("secretsmanager").get_secret_value(SecretId=secret)["SecretString"] == "kept"
+
+
+def test_a_reverted_server_does_not_adopt_the_history_of_another_machine(site: Site) -> None:
+    take_snapshot(main := site.begin(site.single("a")))
+    key = new_key(main)
+    revert(main)
+    recovery(staging := site.single("staging"))
+    staging.start()
+    new_key(staging)
+    main.start()
+    main.reports("store_forked")
+    assert keys(main) == {key}
+
+
+def test_a_copy_that_moves_remains_a_copy(site: Site) -> None:
+    main = site.begin(site.single("a"))
+    recovery(staging := site.single("staging"))
+    live = live_journals(main)
+    destroy(main)
+    moved = copy_of(site, staging)
+    shutil.rmtree(staging.data)
+    moved.start()
+    moved.reports("history_forked", "is a copy")
+    assert live_journals(moved) == live
+
+
+def test_a_file_copy_with_its_own_folder_leaves_the_original_target_alone(site: Site) -> None:
+    (main := site.begin(site.single("a"))).stop()
+    copy, before = copy_of(site, main, folder=str(site.folder / "own")), contents(site.target)
+    copy.start()
+    copy.reports("restore_hold", "copy")
+    shown = copy.command("status")
+    assert "journal_failing" in shown and "resolve restore_hold" not in shown
+    copy.command("resume", "--yes")
+    new_key(copy)
+    wait(copy, lambda: copy.status()["backup"]["last"])
+    assert contents(site.target) == before
+    main.start()
+    assert {new_key(main)} == keys(main)
+
+
+def test_a_clone_that_looks_like_a_reboot_is_stopped_by_the_answer_of_its_original(site: Site) -> None:
+    main = site.begin(site.single("a"))
+    with main.paused():
+        copy = copy_of(site, main, journal="preferred")
+    (copy.data / "identity").unlink()
+    (copy.data / "journal-last").touch()
+    copy.start()
+    new_key(copy)
+    assert "lead" in copy.status()["restrictions"]
+    assert {new_key(main)} == keys(site.restored("b"))
+
+
+@pytest.mark.parametrize("mode", ["required", "off"])
+def test_a_move_needs_no_operator_and_writes_a_history_of_its_own(site: Site, mode: str) -> None:
+    (main := site.begin(site.single("a", journal=mode))).stop()
+    moved, before = copy_of(site, main, journal=mode), contents(site.target)
+    shutil.rmtree(main.data)
+    moved.start()
+    new_key(moved)
+    wait(moved, lambda: list(site.target.glob("*-r*.backup")) and not moved.status()["restrictions"])
+    moved.stop()
+    assert before.items() <= contents(site.target).items()
+    assert recovery(moved, "--drill")["may_lack_keys"] == (mode == "off")
+
+
+def test_a_standby_has_the_keys_of_a_server_that_was_reverted_and_resumed(site: Site) -> None:
+    main = site.begin(site.single("a"))
+    standby = create_standby(site.single("b"))
+    take_snapshot(main)
+    ciphertexts = [encrypt(main, new_key(main))]
+    revert(main)
+    main.start()
+    main.command("resume", "--yes")
+    ciphertexts.append(encrypt(main, new_key(main)))
+    destroy(main)
+    promote(standby)
+    assert_decrypts(standby, *ciphertexts)
+
+
+def test_a_bad_record_leaves_no_default_until_the_server_has_replaced_it(site: Site) -> None:
+    destroy(main := site.begin(site.single("a")))
+    assert "S3 objects" in {omitted["data"] for omitted in recovery(main)["not_restored"]}
+    [record] = site.target.glob("live-*/*")
+    record.write_bytes(record.read_bytes()[:-1])
+    assert "is damaged" in recovery(main, "--drill", status=1)["error"]
+    record.unlink()
+    assert "is missing" in recovery(main, "--drill", status=1)["error"]
+    main.start()
+    new_key(main)
+    assert live_journals(main) == [journal(main)["name"]]
