@@ -7,6 +7,7 @@ from machines import Machine, Network
 from pages import block
 
 PAGE = "docs/operations/high-availability.md"
+BACKUPS = "/var/backups/strongroom"
 PASSPHRASE = "correct horse battery\n"
 # So that a few writes raise etcd's space alarm.
 SMALL_QUOTA = f"ETCD_QUOTA_BACKEND_BYTES={8 << 20}"
@@ -24,6 +25,10 @@ class Site:
         machine = self.network.add(name, "abc".index(name) + 1)
         machine.allow_ssh()
         self.follow(machine, "apt install")
+        # A bind mount stands for the network folder.
+        machine.run(
+            f"install -d -o strongroom -m 700 /shared/backups {BACKUPS}\nmount --bind /shared/backups {BACKUPS}"
+        )
         return machine
 
     def __iter__(self) -> Iterator[Machine]:

@@ -22,9 +22,9 @@ def test_rotation_backup_and_restore(machine: Machine) -> None:
     machine.run(as_server, step("backup", "backup create /backup/strongroom"))
     machine.run(IN_FOLDER + step("backup", "ssh "))
     machine.run(f"{AS_ADMINISTRATOR}strongroom key create --alias later\nsystemctl stop strongroom\nmv {DATA} old-data")
-    [made] = re.findall(r"--backup (\S+)", machine.run(as_server, step("restore", "restore /backup")))
+    [made] = re.findall(r"--backup (\S+)", machine.run(as_server, step("recovery", "restore /backup")))
     assert "anchor" in machine.attempt("systemctl start strongroom\nstrongroom unseal", TYPED).stderr
-    machine.run(IN_FOLDER + step("restore", "anchor accept").replace("2026-12-01T02:00:00Z", made) + READ_BACK)
+    machine.run(IN_FOLDER + step("recovery", "--backup").replace("2026-12-01T02:00:00Z", made) + READ_BACK)
     aliases = machine.run(f"{READ_BACK}\naws kms list-aliases --query 'Aliases[].AliasName' --output text").split()
     assert {"alias/first", "alias/later"} & set(aliases) == {"alias/first"}
     # The gateway has kept running while the data folder was replaced.

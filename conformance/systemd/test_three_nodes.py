@@ -14,6 +14,11 @@ def test_ten_commands_set_up_three_nodes_whose_keys_outlive_etcd(network: Networ
     site.verify()
     commands = [command for text in site.followed - {site.etcdctl()} for command in commands_in(text)]
     assert len(commands) <= COMMANDS_MAX, commands
+    for machine in site:
+        before = machine.path("/etc/strongroom/server.pem").read_text()
+        machine.run("strongroom tls renew")
+        assert machine.path("/etc/strongroom/server.pem").read_text() != before
+    site.c.run("strongroom recover --drill --secret-file /etc/strongroom/unseal")
 
     replace_etcd(site)
     site.verify()

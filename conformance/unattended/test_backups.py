@@ -326,7 +326,7 @@ def test_a_bucket_is_pruned_and_restores_as_the_guide_says(server: Node, clock: 
 
         set_aside(server)
         clock.set_ahead(0)
-        commands = block("docs/operations/restore.md", "aws s3 ls").replace("strongroom.toml", "server.toml")
+        commands = block("docs/operations/recovery.md", "aws s3 ls").replace("strongroom.toml", "server.toml")
         server.endpoint, own = endpoint, server.endpoint
         path = f"{clock.file.parent}:{AWS.parent}:{os.environ['PATH']}"
         printed = server.run("bash", "-e", "-o", "pipefail", "-c", commands.replace("NAME", second), PATH=path)
@@ -345,7 +345,7 @@ def test_a_bucket_is_pruned_and_restores_as_the_guide_says(server: Node, clock: 
 def test_only_the_leader_makes_backups(nodes: Nodes) -> None:
     for name in "ab":
         node = nodes.add(name)
-        schedule(node, folder="backups")
+        schedule(node, folder="../backups")
         nodes.admit(node)
     first = wait_for_backup(nodes.leader(), 1)
     maker, other = sorted(nodes, key=lambda node: node.name != first["node"])
@@ -356,7 +356,7 @@ def test_only_the_leader_makes_backups(nodes: Nodes) -> None:
     assert nodes.leader() is other
     other.connect("kms").create_key()
     assert wait_for_backup(other, 1) == first
-    assert not (other.folder / "backups").exists()
+    assert stored(nodes.folder / "backups") == [1]
 
     other.stop()
     schedule(other, folder="backups", interval="1s", keep=1000)
@@ -367,7 +367,7 @@ def test_only_the_leader_makes_backups(nodes: Nodes) -> None:
     if nodes.leader() is maker:
         maker.stop()
     eventually(lambda: stored(other.folder / "backups")[:1] == [2])
-    assert stored(maker.folder / "backups") == [1]
+    assert stored(nodes.folder / "backups") == [1]
 
 
 @pytest.mark.long

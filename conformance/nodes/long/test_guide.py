@@ -167,19 +167,13 @@ def restore_a_backup(site: Site) -> None:
     a, *others = site
     backup = "/var/lib/strongroom/backup"
     a.run(f"{AS_SERVER} backup {backup} --config {CONFIG}")
-    has_written_journal = '.node.role == "leader" and .journal.lag_seconds == 0'
     for machine in site:
-        if machine is site.c:
-            # Its folder gets journal files that are newer than the backup, and that `a` cannot see.
-            machine.wait(f"(strongroom status --json --config {CONFIG} || true) | jq -e '{has_written_journal}'")
         machine.run("systemctl stop strongroom\nmv /var/lib/strongroom/data /var/lib/strongroom/data.old")
     remove_cluster_tables(a)
     [accept] = re.findall("strongroom (anchor accept .*)", a.run(f"{AS_SERVER} restore {backup} --config {CONFIG}"))
     a.run("systemctl start strongroom")
     assert "anchor" in a.attempt(f"{AS_SERVER} unseal --config {CONFIG}", PASSPHRASE).stderr
     a.run(f"{AS_SERVER} {accept}\nstrongroom resume --yes\nsystemctl stop strongroom")
-    for machine in others:
-        site.follow(machine, "mv /var/lib/strongroom/backups")
     site.follow(a, "[cluster]")
     for machine in others:
         site.follow(machine, "enable --now")

@@ -161,7 +161,8 @@ def test_recovery(machine: Machine) -> None:
     reader.follow("settings.tar", enough)
     machine.run(READ_BACK)
     at_terminal(machine, "strongroom slot add another --shares 3 --threshold 2", enough)
-    assert not reader.unfollowed
+    tested_elsewhere = ("restore /backup", "aws s3 ls", "--backup", "backup recover")
+    assert reader.unfollowed == {block(reader.page, text) for text in tested_elsewhere}
 
 
 def lock_out_a_key(machine: Machine) -> str:
