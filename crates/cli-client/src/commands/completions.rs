@@ -25,6 +25,15 @@ const ZSH_HOOK: &str = r#"    local -a names
         return
     fi
 "#;
+const POWERSHELL_FUNCTION: &str = "$commandAst, $cursorPosition)\n";
+const POWERSHELL_HOOK: &str = r#"
+    $length = $cursorPosition - $commandAst.Extent.StartOffset
+    $typed = $commandAst.Extent.Text.PadRight($length).Substring(0, $length)
+    $names = try { $typed | strongroom completions powershell --names 2>$null } catch {}
+    if ($names) {
+        return $names | ForEach-Object { ($wordToComplete -replace '[^=]*$') + $_ }
+    }
+"#;
 const FISH_HOOK: &str = "-a '(commandline -cp | strongroom completions fish --names 2>/dev/null)'";
 
 #[derive(clap::Args)]
@@ -44,9 +53,11 @@ pub(crate) fn run(arguments: &Arguments, mut program: clap::Command) -> Result<(
     let mut script = Vec::new();
     clap_complete::generate(arguments.shell, &mut program, "strongroom", &mut script);
     let script = String::from_utf8(script)?;
+    let insert = |after: &str, hook: &str| script.replacen(after, &format!("{after}{hook}"), 1);
     let script = match arguments.shell {
-        Shell::Bash => script.replacen(FUNCTION, &format!("{FUNCTION}{BASH_HOOK}"), 1),
-        Shell::Zsh => script.replacen(FUNCTION, &format!("{FUNCTION}{ZSH_HOOK}"), 1),
+        Shell::Bash => insert(FUNCTION, BASH_HOOK),
+        Shell::Zsh => insert(FUNCTION, ZSH_HOOK),
+        Shell::PowerShell => insert(POWERSHELL_FUNCTION, POWERSHELL_HOOK),
         Shell::Fish => {
             // Fish completes the value of an option only from that option's own rule.
             let rule = |line: &str| match line.contains(" -l key ") || line.contains(" -l secret ")

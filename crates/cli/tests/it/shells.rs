@@ -52,6 +52,8 @@ fn every_shell_has_a_script() {
     for shell in ["bash", "elvish", "fish", "powershell", "zsh"] {
         let script = program().run(["completions", shell]).succeeded();
         assert!(script.contains("ephemeral"), "{shell}");
+        let has_hook = script.contains(&format!("completions {shell} --names"));
+        assert_eq!(has_hook, shell != "elvish", "{shell}");
     }
     assert!(
         program()

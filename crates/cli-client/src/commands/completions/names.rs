@@ -28,7 +28,7 @@ enum Kind {
 
 pub(super) fn print(program: clap::Command) -> Result<(), Failed> {
     let line = io::read_to_string(io::stdin().take(LINE_BYTES_MAX))?;
-    let Some((kind, start, api)) = parse(program, line.trim_end_matches('\n')) else {
+    let Some((kind, start, api)) = parse(program, line.trim_end_matches(['\r', '\n'])) else {
         return Ok(());
     };
     let (sender, receiver) = mpsc::channel();
