@@ -73,13 +73,15 @@ def test_edit_stores_only_a_finished_change_and_leaves_no_plaintext(me: Workstat
         status, _, notes = me.attempt("secret edit db", EDITOR=editor(script))
         assert status == expected and "hunter2" not in notes, notes
         assert len(me.json("secret versions db")) == 1
-    me.run("secret edit db", EDITOR=editor('sed -i s/shop/other/ "$0"'))
+    assert me.attempt("secret edit db", EDITOR=editor("kill -KILL $PPID"))[0] == -9
+    me.run("secret edit db", EDITOR=editor('kill -INT $PPID; kill -QUIT $PPID; sed -i s/shop/other/ "$0"'))
     assert [me.run(f"secret get db --field {field}") for field in ["user", "rate"]] == [b"other", b"1.10"]
     assert list(me.folder.rglob("*")) == [me.folder / "runtime"]
 
 
 def test_edit_loses_neither_of_two_changes(me: Workstation) -> None:
-    script = 'printf theirs | strongroom secret put db --field user && sed -i s/shop/mine/ "$0"'
+    script = 'EDITOR=true strongroom secret edit db && '
+    script += 'printf theirs | strongroom secret put db --field user && sed -i s/shop/mine/ "$0"'
     refusal = me.refused("secret edit db", EDITOR=editor(script))
     assert me.run("secret get db --field user") == b"theirs"
     me.run(refusal.rpartition("strongroom ")[2])

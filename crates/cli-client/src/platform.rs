@@ -14,5 +14,6 @@ pub(crate) use files::{
 };
 pub use process::forbid_dumps;
 pub(crate) use process::{
-    BROWSER, command, hand_over, hide_memory, is_terminating, on_termination, split_command_line,
+    BROWSER, command, hand_over, hide_memory, is_terminating, on_termination, run_in_foreground,
+    split_command_line,
 };

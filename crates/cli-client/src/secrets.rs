@@ -233,12 +233,21 @@ impl Secrets {
     /// Returns the descriptions of all versions, oldest first.
     pub(crate) fn versions(&mut self, name: &str) -> Result<Vec<Value>, Failed> {
         let input = json!({ "SecretId": name, "IncludeDeprecated": true, "MaxResults": 100 });
-        let mut versions = self.0.list_pages(
-            &Asked::of("ListSecretVersionIds"),
-            "Versions",
-            input,
-            TOKENS,
-        )?;
+        let mut versions = self
+            .0
+            .list_pages(
+                &Asked::of("ListSecretVersionIds"),
+                "Versions",
+                input,
+                TOKENS,
+            )
+            .map_err(|error| {
+                format!(
+                    "{} in {}: {error}",
+                    printable(name),
+                    self.0.current_region()
+                )
+            })?;
         // Strongroom lists the newest first, which orders those of the same millisecond.
         versions.reverse();
         let created = |version: &Value| member(version, "CreatedDate").as_f64().unwrap_or_default();

@@ -122,7 +122,8 @@ impl Customer {
         };
         let replica = arn.replacen(&format!(":kms:{own}:"), &format!(":kms:{selected}:"), 1);
         match self.settings.is_region_asked_for {
-            true => vec![replica],
+            // Without a replica, the refusal of the original advises removing --region.
+            true => vec![replica, arn.to_owned()],
             false => vec![arn.to_owned(), replica],
         }
     }

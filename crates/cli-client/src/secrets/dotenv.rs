@@ -14,7 +14,7 @@ pub(crate) struct Entry {
     pub(crate) value: Secret<String>,
     /// The position of the entry in the text.
     pub(crate) offset: usize,
-    /// The position in the value of each `$` that is neither escaped nor in single quotes.
+    /// The position in the value of each `$` that is unquoted, or unescaped in double quotes.
     pub(super) dollars: Vec<usize>,
 }
 

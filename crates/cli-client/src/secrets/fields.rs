@@ -1,5 +1,7 @@
 //! Splits a JSON object into the text of its members, so that numbers keep all their digits.
 
+use std::mem;
+
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::{Deserializer, Value};
 use strongroom_base::Secret;
@@ -36,9 +38,22 @@ pub(crate) fn find<'a>(text: &'a str, name: &str) -> Option<&'a str> {
     )
 }
 
-/// Returns the object `text` with the string `value` in the member `name`. All else stays as written.
+/// Returns the object `text` with `value` in the member `name`. All else stays as written. The value
+/// is a string, unless it is JSON of the type that it replaces, such as a number.
 pub(crate) fn set(text: &str, name: &str, value: &str) -> Option<String> {
-    let (fields, value) = (split(text).ok()?, Value::from(value).to_string());
+    let fields = split(text).ok()?;
+    let type_of = |json: &str| {
+        let parsed = serde_json::from_str::<Value>(json).ok()?;
+        (!parsed.is_string()).then(|| mem::discriminant(&parsed))
+    };
+    let old = fields
+        .iter()
+        .rfind(|field| field.name == name)
+        .and_then(|field| type_of(field.json));
+    let value = match old.is_some() && old == type_of(value) {
+        true => value.to_owned(),
+        false => Value::from(value).to_string(),
+    };
     let mut changed = text.to_owned();
     for field in fields.iter().rev().filter(|field| field.name == name) {
         changed.replace_range(field.offset..field.offset + field.json.len(), &value);

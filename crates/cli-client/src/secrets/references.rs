@@ -12,6 +12,8 @@ use super::environment::is_variable;
 const INSERTED_BYTES_MAX: usize = 16 << 20;
 const UNSUPPORTED: &str = "only $NAME, ${NAME} and ${NAME:-default} can be expanded; write the \
     value out, or put it in single quotes";
+const ESCAPED: &str =
+    "programs disagree on whether this $ is escaped; write the value out in single quotes";
 const UNDEFINED: &str =
     "no earlier line defines this reference; define it, or put the value in single quotes";
 
@@ -29,8 +31,13 @@ pub(crate) fn expand(entries: &mut [Entry]) -> Result<(), (usize, &'static str)>
     let (names, mut earlier, mut inserted) = (names(entries), BTreeMap::new(), 0);
     for entry in entries {
         let (text, mut expanded, mut done) = (entry.value.expose(), String::new(), 0);
+        let is_other = |name: &str| name != entry.name && names.contains(name);
         for start in starts(entry, &names) {
-            let (value, rest) = resolve(text.split_at(start + 1).1, &earlier)
+            // A shell reads `\$` as an escape, and Compose `$$`, but other readers do not.
+            if text.split_at(start).0.ends_with(['\\', '$']) {
+                return Err((entry.offset, ESCAPED));
+            }
+            let (value, rest) = resolve(text.split_at(start + 1).1, is_other, &earlier)
                 .map_err(|reason| (entry.offset, reason))?;
             inserted += value.len();
             if inserted > INSERTED_BYTES_MAX {
@@ -65,6 +72,7 @@ fn starts(entry: &Entry, names: &BTreeSet<String>) -> impl Iterator<Item = usize
 /// Returns the value of the reference that follows a `$`, and the text after it.
 fn resolve<'a>(
     text: &'a str,
+    is_other_entry: impl Fn(&str) -> bool,
     earlier: &BTreeMap<&str, &'a str>,
 ) -> Result<(&'a str, &'a str), &'static str> {
     let (inside, rest) = match text.strip_prefix('{') {
@@ -77,6 +85,7 @@ fn resolve<'a>(
     }
     let value = earlier.get(name).copied();
     let value = match modifier.split_once('-') {
+        _ if value.is_none() && is_other_entry(name) => return Err(UNDEFINED),
         Some((":", default)) => value.filter(|value| !value.is_empty()).unwrap_or(default),
         None if modifier.is_empty() => value.ok_or(UNDEFINED)?,
         _ => return Err(UNSUPPORTED),

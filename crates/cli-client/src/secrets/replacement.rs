@@ -33,7 +33,10 @@ impl Secrets {
         };
         let id = text(&response, "VersionId");
         // The label goes first, so that no failure follows the change. Another writer may have taken it.
-        self.move_label(name, TEMPORARY_LABEL, id, None)?;
+        self.move_label(name, TEMPORARY_LABEL, id, None)
+            .map_err(|error| {
+                format!("{error}\n  your change is stored as version {id}, but may not be current")
+            })?;
         let is_current = match expected {
             Some(expected) => self.move_label(name, CURRENT, expected, Some(id))?,
             None => has_label(&response, CURRENT),

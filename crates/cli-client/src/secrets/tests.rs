@@ -105,6 +105,11 @@ fn a_secret_sets_a_protected_variable_only_with_consent() {
         "GIT_SSH_COMMAND",
         "GIT_CONFIG_KEY_0",
         "GIT_DIR",
+        "JDK_JAVAC_OPTIONS",
+        "JAVA_HOME",
+        "RUBYOPT",
+        "PERL5OPT",
+        "LD_AUDIT",
         "JAVA_TOOL_OPTIONS",
         "_JAVA_OPTIONS",
         "XDG_CONFIG_HOME",
@@ -132,7 +137,8 @@ fn a_secret_sets_a_protected_variable_only_with_consent() {
 #[test]
 fn ordinary_variables_need_no_consent() {
     let names = "GIT_SHA GIT_BRANCH GIT_SSH_KEY LANG LC_ALL UID PYTHONUNBUFFERED JAVA_VERSION \
-                 DB_OPTIONS HSTS_PRELOAD LD_SDK_KEY DOTNET_ENVIRONMENT MALLOC_ARENA_MAX";
+                 DB_OPTIONS HSTS_PRELOAD LD_SDK_KEY DOTNET_ENVIRONMENT MALLOC_ARENA_MAX \
+                 JAVA_SERVICE_URL PYTHON_API_URL RUBY_ENV GIT_REPO_DIR URL_HOME ONCALL_PAGER";
     for name in names.split(' ') {
         assert_eq!(variables(name, "1", &[]), Some(vec![name.to_owned()]));
     }
@@ -146,6 +152,10 @@ fn references_are_found_and_expanded_alike() {
         ("${E:-d-1}${U:-}${a:-d}${E}", true, Some("d-1é")),
         ("'${A}'", false, Some("${A}")),
         ("pa$$A$word$1$", false, Some("pa$$A$word$1$")),
+        ("${B:-d}", true, Some("d")),
+        (r"x\$A", true, None),
+        ("$${A}", true, None),
+        ("${later:-d}", true, None),
         ("$HOME", true, None),
         ("${B}", true, None),
         ("$later", true, None),
@@ -182,6 +192,15 @@ fn setting_a_field_changes_nothing_else() {
         ("[]", None),
     ] {
         assert_eq!(fields::set(object, "a", "\"").as_deref(), expected);
+    }
+    for (old, value, new) in [
+        ("1", "2.50", "2.50"),
+        ("true", "false", "false"),
+        ("1", "007", r#""007""#),
+        (r#""1""#, "2", r#""2""#),
+    ] {
+        let object = |json| format!(r#"{{"a":{json}}}"#);
+        assert_eq!(fields::set(&object(old), "a", value), Some(object(new)));
     }
 }
 

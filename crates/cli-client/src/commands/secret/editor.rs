@@ -1,8 +1,9 @@
 //! Runs the user's editor on a secret. The file has a folder of its own, so that the editor's swap
 //! and backup files are removed with it.
 
+use std::fs::File;
 use std::path::{Path, PathBuf};
-use std::{env, fs};
+use std::{env, fs, io};
 
 use strongroom_base::{Env, hex};
 use tokio::runtime::Handle;
@@ -10,6 +11,8 @@ use tokio::runtime::Handle;
 use crate::secrets::{Content, VALUE_BYTES_MAX};
 use crate::{Failed, files, output, platform};
 
+const FOLDER_PREFIX: &str = "strongroom-edit-";
+const LOCK: &str = "lock";
 const DEFAULT_EDITOR: &str = if cfg!(windows) { "notepad" } else { "vi" };
 /// Vim would keep deleted and copied text in the home folder.
 const VIM_OPTIONS: [&str; 5] = [
@@ -24,16 +27,21 @@ const VIM_OPTIONS: [&str; 5] = [
 pub(super) struct Editor {
     folder: PathBuf,
     file: PathBuf,
+    /// Shows other processes that the folder is in use.
+    lock: Option<File>,
 }
 
 impl Editor {
     pub(super) fn prepare(runtime: &Handle, file_name: &str, text: &str) -> Result<Self, Failed> {
         let random = hex::encode(&Env::system().id::<16>());
-        let folder = parent_folder()?.join(format!("strongroom-edit-{random}"));
+        let parent = parent_folder()?;
+        remove_abandoned(&parent);
+        let folder = parent.join(format!("{FOLDER_PREFIX}{random}"));
         files::remove_when_ended(runtime, &folder)?;
         platform::create_private_folder(&folder)
             .map_err(|error| files::not_created(&folder, &error))?;
         let editor = Self {
+            lock: lock(&folder).ok(),
             file: folder.join(file_name),
             folder,
         };
@@ -56,10 +64,7 @@ impl Editor {
         if is_vim(program) {
             command.args(VIM_OPTIONS);
         }
-        let status = command
-            .args(options)
-            .arg(&self.file)
-            .status()
+        let status = platform::run_in_foreground(command.args(options).arg(&self.file))
             .map_err(|error| format!("cannot run {program}: {error}; set VISUAL to your editor"))?;
         match status.success() {
             true => Ok(()),
@@ -74,11 +79,40 @@ impl Editor {
 
 impl Drop for Editor {
     fn drop(&mut self) {
-        if let Err(error) = fs::remove_dir_all(&self.folder) {
+        // Windows removes no folder with an open file.
+        drop(self.lock.take());
+        if let Err(error) = fs::remove_dir_all(&self.folder)
+            && self.folder.exists()
+        {
             output::note(&format!(
                 "strongroom: warning: delete {}, which has the secret in plaintext: {error}",
                 self.folder.display()
             ));
+        }
+    }
+}
+
+/// The file gets its name only when it is locked.
+fn lock(folder: &Path) -> io::Result<File> {
+    let draft = folder.join("new");
+    let file = File::create(&draft)?;
+    file.lock()?;
+    fs::rename(draft, folder.join(LOCK))?;
+    Ok(file)
+}
+
+/// Removes the folders of commands that were killed. Those of other users cannot be opened.
+fn remove_abandoned(parent: &Path) {
+    for entry in fs::read_dir(parent).into_iter().flatten().flatten() {
+        let lock = entry.path().join(LOCK);
+        let is_abandoned = entry
+            .file_name()
+            .to_string_lossy()
+            .starts_with(FOLDER_PREFIX)
+            && lock.is_file()
+            && File::open(lock).is_ok_and(|file| file.try_lock().is_ok());
+        if is_abandoned && fs::remove_dir_all(entry.path()).is_ok() {
+            output::note("strongroom: removed the file of an interrupted edit");
         }
     }
 }

@@ -92,17 +92,22 @@ impl Arguments {
     fn put_whole(&self, secrets: &mut Secrets, content: &Content) -> Attempt {
         let name = &self.target.name;
         // A writer need not be allowed to read.
-        if !self.yes
-            && let Ok(Some(current)) = secrets.find_version(name, None)
-        {
+        let current = (!self.yes).then(|| secrets.find_version(name, None));
+        if let Some(Ok(Some(current))) = &current {
             self.warn_of_dropped(&current.fields_missing_in(content))?;
         }
+        let outcome = match current {
+            Some(Err(_)) => {
+                "could not read the old value to compare its fields; stored a new version"
+            }
+            _ => "stored a new version",
+        };
         match secrets.find(
             "PutSecretValue",
             name,
             with_version(json!({}), None, content),
         )? {
-            Some(response) => Ok(Some((response, "stored a new version"))),
+            Some(response) => Ok(Some((response, outcome))),
             None => self.create(secrets, content),
         }
     }

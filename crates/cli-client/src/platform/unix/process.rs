@@ -2,7 +2,7 @@
 
 use std::ffi::OsStr;
 use std::os::unix::process::CommandExt;
-use std::process::Command;
+use std::process::{Command, ExitStatus};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, LazyLock};
 use std::{io, mem, ptr};
@@ -55,6 +55,27 @@ pub(crate) fn hand_over(command: &mut Command) -> io::Error {
     command.exec()
 }
 
+/// Waits for a program that uses the terminal. Meanwhile, Ctrl-C and Ctrl-\ concern only that program.
+pub(crate) fn run_in_foreground(command: &mut Command) -> io::Result<ExitStatus> {
+    // Unlike SIG_IGN, a handler does not pass on to the program.
+    extern "C" fn ignore(_signal: libc::c_int) {}
+    let swap = |signal, new: libc::sigaction| {
+        let mut old = new;
+        // SAFETY: both actions are valid, and the new one is `ignore` or was installed before.
+        unsafe { libc::sigaction(signal, &raw const new, &raw mut old) };
+        (signal, old)
+    };
+    // SAFETY: zero is a valid value for each member.
+    let mut ignoring: libc::sigaction = unsafe { mem::zeroed() };
+    ignoring.sa_sigaction = ignore as *const () as libc::sighandler_t;
+    let saved = [libc::SIGINT, libc::SIGQUIT].map(|signal| swap(signal, ignoring));
+    let status = command.status();
+    for (signal, action) in saved {
+        swap(signal, action);
+    }
+    status
+}
+
 /// Calls `exit` on the signals that would have ended the program.
 pub(crate) fn on_termination(runtime: &Handle, exit: fn() -> !) -> io::Result<()> {
     let _within = runtime.enter();
@@ -64,6 +85,7 @@ pub(crate) fn on_termination(runtime: &Handle, exit: fn() -> !) -> io::Result<()
             .map(|_| stream)
     };
     let mut interrupt = signal(SignalKind::interrupt())?;
+    let mut quit = signal(SignalKind::quit())?;
     let mut terminate = signal(SignalKind::terminate())?;
     let mut hangup = (!is_hangup_ignored())
         .then(|| signal(SignalKind::hangup()))
@@ -71,6 +93,7 @@ pub(crate) fn on_termination(runtime: &Handle, exit: fn() -> !) -> io::Result<()
     runtime.spawn(async move {
         tokio::select! {
             _ = interrupt.recv() => {}
+            _ = quit.recv() => {}
             _ = terminate.recv() => {}
             Some(()) = async { hangup.as_mut()?.recv().await } => {}
         }

@@ -80,6 +80,11 @@ pub(crate) fn hand_over(command: &mut Command) -> io::Error {
     }
 }
 
+/// Waits for a program that uses the console. Editors there read Ctrl-C as a key.
+pub(crate) fn run_in_foreground(command: &mut Command) -> io::Result<std::process::ExitStatus> {
+    command.status()
+}
+
 /// Calls `exit` on Ctrl-C, and when the console closes.
 pub(crate) fn on_termination(_runtime: &Handle, exit: fn() -> !) -> io::Result<()> {
     extern "system" fn terminate(_event: u32) -> BOOL {

@@ -71,7 +71,7 @@ pub(super) fn read(
         batch.add("", &name, |item| {
             item.origin = format!("{}, line {line}", path.display());
             if content.bytes().is_empty() {
-                item.note = Some(format!("line {line} has no value"));
+                item.note = Some(format!("line {line} is empty; any stored value stays"));
                 if !is_json(text) && may_end_base64(&name) {
                     "(name not shown)".clone_into(&mut item.name);
                 }
