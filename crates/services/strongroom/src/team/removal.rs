@@ -18,7 +18,7 @@ use strongroom_core::storage::key::KeyName;
 use strongroom_core::storage::records::{GrantParty, GrantRecord, KeyRecord};
 use strongroom_core::storage::scan::{self, Listed};
 use strongroom_core::threads::aside::aside;
-use strongroom_service_iam::belongings::{self, Belonging};
+use strongroom_service_iam::holdings::{self, Belonging};
 use strongroom_store::Table;
 
 use super::administrators::{Change, require_one_left};
@@ -38,7 +38,7 @@ struct Plan {
     holdings: Vec<String>,
     steps: Vec<Step>,
     grants: Vec<GrantRecord>,
-    /// The Regions in which the account has keys, and so can have secrets.
+    /// The Regions to search for what it has read. They include each that has a key, and so a secret.
     regions: BTreeSet<String>,
 }
 
@@ -94,6 +94,7 @@ impl Operation for RemovePrincipal {
 impl Plan {
     async fn read(iam: &Iam<'_>, holder: &Holder, members: &[Holder]) -> Result<Self, Failure> {
         let (call, mut plan) = (iam.call, Self::default());
+        plan.regions.insert(call.region.to_string());
         if holder.kind() != HolderType::Group {
             // Removing a policy or a group can remove a Deny.
             plan.steps.push(holder.step(
@@ -103,7 +104,7 @@ impl Plan {
         }
         match holder {
             Holder::User(user) => {
-                for belonging in belongings::of_user(call, user)? {
+                for belonging in holdings::of_user(call, user)? {
                     plan.add_belonging(holder, &belonging);
                 }
             }
@@ -117,7 +118,7 @@ impl Plan {
                     );
                 }
             }
-            Holder::Role(role) => belongings::require_no_profile(call, role).await?,
+            Holder::Role(role) => holdings::require_no_profile(call, role).await?,
         }
         for group in holder.group_names(call)? {
             plan.add(
@@ -144,9 +145,11 @@ impl Plan {
             );
         }
         for (permission, end) in &holder.access_policy().unwrap_or_default().0 {
+            let region = permission.1.split(':').nth(3).unwrap_or_default();
+            plan.regions.insert(region.to_owned());
             let held = describe(call, permission, *end)?;
             plan.holdings.push(format!(
-                "'{}' on {} {}",
+                "'{}' on {} {} in {region}",
                 held.level.as_str(),
                 held.kind.as_str(),
                 held.name.as_str()
