@@ -48,7 +48,8 @@ def test_allow_writes_an_ordinary_policy_and_access_shows_its_use(me: Workstatio
     [row] = [row for row in me.json("access --secret shop/db")["Access"] if row["Principal"] != "root"]
     assert (row["Principal"], row["Level"], row["Reason"]) == ("user/dave", "read", "`allow` for user dave")
     assert row["LastUse"]
-    assert [row["Name"] for row in me.json("access dave")["Access"] if row["LastUse"]] == ["alias/orders", "shop/db"]
+    used = {row["Name"]: bool(row["LastUse"]) for row in me.json("access dave")["Access"]}
+    assert used == {"alias/orders": False, "shop/db": True}
     me.run("revoke dave --key orders --secret shop/db")
     assert iam.list_user_policies(UserName="dave")["PolicyNames"] == []
     assert me.json("access --secret shop/db")["OtherUses"][0]["Principal"].endswith(":user/dave")
@@ -65,6 +66,41 @@ def test_revoke_fails_while_a_group_gives_the_access(me: Workstation) -> None:
     me.run("revoke dave --secret shop/db")
 
 
+def test_revoke_fails_for_future_secrets_named_sessions_and_what_it_cannot_check(me: Workstation) -> None:
+    def check(command: str, expected: str, **variables: str) -> None:
+        status, _, notes = me.attempt(command, **variables)
+        assert (status, expected in notes) == (1, True), notes
+
+    me.run("allow dave --secret billing/* --secret billing/eu/* --secret shop/*")
+    check("allow dave --secret shop/* --for 1h", "without an end")
+    check("revoke dave --secret billing/*", "on billing/eu/*")
+    check("revoke dave --secret shop/*", "you lack secretsmanager:ListSecrets", **me.user("strongroom:*", "iam:*"))
+    me.run("role add job --kubernetes shop/job")
+    session, kms = f"arn:aws:sts::{me.account}:assumed-role/job/nightly", me.client("kms")
+    key = kms.describe_key(KeyId="alias/orders")["KeyMetadata"]["Arn"]
+    kms.create_grant(KeyId=key, GranteePrincipal=session, Operations=["Decrypt"])
+    check("revoke job --key orders", session)
+    statement = {"Effect": "Allow", "Principal": {"AWS": session}, "Action": "secretsmanager:Get*", "Resource": "*"}
+    policy = json.dumps({"Version": "2012-10-17", "Statement": [statement]})
+    me.client("secretsmanager").put_resource_policy(SecretId="shop/db", ResourcePolicy=policy)
+    check("revoke job --secret shop/db", session)
+
+
+def test_a_prefix_serves_batches_and_on_request_lists(me: Workstation) -> None:
+    me.run("secret put other", b"x")
+    me.run("allow dave --secret shop/* --write")
+    secrets = as_dave(me, "secretsmanager")
+    batch = secrets.batch_get_secret_value(SecretIdList=["shop/db", "other"])
+    assert [value["Name"] for value in batch["SecretValues"]] == ["shop/db"]
+    keep = {"Key": "strongroom:keep-versions", "Value": "true"}
+    secrets.create_secret(Name="shop/new", SecretString="x", Tags=[keep])
+    with pytest.raises(ClientError, match="AccessDenied"):
+        secrets.tag_resource(SecretId="shop/new", Tags=[keep, {"Key": "team", "Value": "all"}])
+    assert "ListSecrets" in me.refused("run --prefix shop/ -- true", **settings(me))
+    me.run("allow dave --secret shop/* --list")
+    assert me.run("run --prefix shop/ -- printenv DB", **settings(me)) == b"shop/db\n"
+
+
 def test_administrators_at_once_lose_no_change(me: Workstation) -> None:
     with ThreadPoolExecutor(8) as pool:
         list(pool.map(me.run, (f"allow dave --secret new/{number} --future" for number in range(8))))
@@ -74,9 +110,10 @@ def test_administrators_at_once_lose_no_change(me: Workstation) -> None:
 def test_the_lines_of_unused_leave_exactly_what_was_used(me: Workstation) -> None:
     me.run("key create --alias files")
     me.client("ssm").put_parameter(Name="/shop/host", Value="h", Type="SecureString")
-    me.run("allow dave --key files --secret shop/* --secret other/* --parameter /shop/* --write")
+    me.run("allow dave --key files --key orders --secret shop/* --secret other/* --parameter /shop/* --write")
 
     def work() -> None:
+        assert "ResourceNotFound" in me.refused("secret get shop/optional", **settings(me))
         me.run("encrypt - --key files", b"text", **settings(me))
         me.run("run --secret shop/db --parameter-path /shop -- true", **settings(me))
 
@@ -86,7 +123,12 @@ def test_the_lines_of_unused_leave_exactly_what_was_used(me: Workstation) -> Non
     subprocess.run(["sh", "-ec", script], env=me.environment, check=True)
     work()
     left = {(held["Name"], held["Level"]) for held in me.json("user list")[0]["Permissions"]}
-    assert left == {("alias/files", "encrypt-only"), ("shop/db", "read"), ("/shop/*", "read")}
+    assert left == {
+        ("alias/files", "encrypt-only"),
+        ("shop/db", "read"),
+        ("shop/optional", "read"),
+        ("/shop/*", "read"),
+    }
     assert me.json("access --unused 90d")["Findings"] == []
 
 

@@ -3,10 +3,11 @@
 use minicbor::{Decode, Encode};
 use strongroom_aws::ssm::BATCH_MEMBER;
 
-use super::Event;
+use super::{Event, is_denial};
+use crate::record::Outcome;
 use crate::synonyms::texts;
 
-/// A successful call on a resource, apart from its time.
+/// An authorized call on a resource, apart from its time.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
 pub struct Use {
     /// The unique ID of the user or role whose permissions it used, or else the caller's account.
@@ -21,13 +22,17 @@ pub struct Use {
     /// The ARN of the resource.
     #[n(3)]
     pub resource: String,
+    /// The ARN of the secret or parameter for which its service used a key.
+    #[n(4)]
+    pub through: Option<String>,
 }
 
 impl Event<'_> {
-    /// Returns one use for each key, secret or parameter of a successful call.
+    /// Returns one use for each key, secret or parameter of a call that was not denied. A program
+    /// needs its permission even to learn that an optional value is missing.
     pub fn uses(&self) -> Vec<Use> {
         let record = self.record;
-        if !self.is_success()
+        if matches!(&record.outcome, Outcome::Exception { code, .. } if is_denial(code))
             || !matches!(record.service.as_str(), "kms" | "secretsmanager" | "ssm")
         {
             return Vec::new();
@@ -38,7 +43,7 @@ impl Event<'_> {
             .resources()
             .map(|(index, resource)| (index, resource.arn.clone()));
         resources
-            .chain(batch.into_iter().enumerate())
+            .chain(batch.into_iter().chain(self.missing_secret()).enumerate())
             .map(|(index, resource)| {
                 let operation = match (record.operation.as_str(), index) {
                     ("ReEncrypt", 0) => "ReEncryptFrom",
@@ -50,9 +55,36 @@ impl Event<'_> {
                     principal: principal.to_owned(),
                     action: format!("{}:{operation}", record.service),
                     resource,
+                    through: self.served_resource().map(str::to_owned),
                 }
             })
             .collect()
+    }
+
+    /// Returns the ARN on which the call for a secret that does not exist was authorized.
+    fn missing_secret(&self) -> Option<String> {
+        let record = Some(self.record).filter(|record| record.resources.is_empty())?;
+        let name = record.parameters.as_ref()?.get("secretId")?.as_text()?;
+        let (region, account) = (&record.region, record.account);
+        let name = name.split_once(":secret:").map_or(name, |(_, name)| name);
+        Some(format!(
+            "arn:{}:secretsmanager:{region}:{account}:secret:{name}-??????",
+            region.partition()
+        ))
+    }
+
+    fn served_resource(&self) -> Option<&str> {
+        let name = match self.identity().and(self.invoked_by())? {
+            "secretsmanager.amazonaws.com" => "SecretARN",
+            "ssm.amazonaws.com" => "PARAMETER_ARN",
+            _ => return None,
+        };
+        self.record
+            .parameters
+            .as_ref()?
+            .get("encryptionContext")?
+            .get(name)?
+            .as_text()
     }
 
     fn holder(&self) -> (&str, &str) {

@@ -13,6 +13,7 @@ enumeration!(HolderType { User = "user", Group = "group", Role = "role" });
 enumeration!(PermissionLevel {
     Read = "read",
     Write = "write",
+    List = "list",
     Use = "use",
     EncryptOnly = "encrypt-only",
     Sign = "sign",
@@ -263,6 +264,7 @@ structure! {
         principal_id: Text = "PrincipalId", required;
         action: Text = "Action", required;
         resource: Text = "Resource", required;
+        through: Text = "Through";
         time: EventTime = "Time", required;
     }
 }

@@ -328,6 +328,7 @@ impl Search<'_> {
             principal_id: used.principal_id.into(),
             action: used.action.into(),
             resource: used.resource.into(),
+            through: used.through.map(Into::into),
             time: EventTime(time.into()),
         });
         SearchEventsResponse {

@@ -154,6 +154,7 @@ impl Report {
             .filter(|arn| self.arns.len() == 1 && !arn.contains('*'))
             .cloned();
         let search = Search {
+            outcome: Some("success"),
             start: seconds_ago(HISTORY_DAYS * SECONDS_PER_DAY),
             principal: principal.and_then(|name| name.rsplit('/').next()),
             resource: resource.as_deref(),
@@ -173,7 +174,7 @@ impl Report {
         if let Some(row) = rows
             .into_iter()
             .flatten()
-            .find(|row| row.access.actions.0.contains(&used.action))
+            .find(|row| used.through.is_none() && row.access.actions.0.contains(&used.action))
         {
             row.last_use = row.last_use.max(Some(time));
         } else if self.arns.contains(&resource) && is_use(used.action.as_str()) {

@@ -53,6 +53,9 @@ struct Selection {
     /// Read, create and change them
     #[arg(long, requires = "values")]
     write: bool,
+    /// Read them, and list the names of all in the Region, as `run --prefix` must
+    #[arg(long, requires = "values")]
+    list: bool,
     /// Use the keys for all cryptographic operations
     #[arg(long = "use", requires = "key", conflicts_with = "encrypt_only")]
     full_use: bool,
@@ -91,7 +94,7 @@ pub(crate) fn allow(
     });
     match selection.send("AllowAccess", &input)?.problems.0.is_empty() {
         true => Ok(()),
-        false => Err("the permission is saved, but does not take full effect; remove the obstacle, or undo it with `strongroom revoke`".into()),
+        false => Err("the permission is saved, but may not take full effect; remove the obstacle, or undo it with `strongroom revoke`".into()),
     }
 }
 
@@ -111,7 +114,7 @@ pub(crate) fn revoke(
     {
         true => Ok(()),
         false => Err(
-            "access remains; remove the permissions above too, or accept them with --keep-others"
+            "access may remain; remove the permissions above too, or accept them with --keep-others"
                 .into(),
         ),
     }
@@ -119,7 +122,11 @@ pub(crate) fn revoke(
 
 impl Selection {
     fn resources(&self) -> Vec<Value> {
-        let of_values = [(self.read, "read"), (self.write, "write")];
+        let of_values = [
+            (self.read, "read"),
+            (self.write, "write"),
+            (self.list, "list"),
+        ];
         let of_keys = [
             (self.full_use, "use"),
             (self.encrypt_only, "encrypt-only"),

@@ -83,7 +83,7 @@ pub(super) fn run(kind: HolderType, arguments: &Remove) -> Result<(), Failed> {
     }
     say(&format!("Removed {principal}, and ended its sessions."))?;
     if kind == HolderType::Role {
-        return Ok(());
+        return say("Sessions of other roles that it has assumed stay valid.");
     }
     list_known_values(&mut customer, &removed).map_err(|error| {
         let id = removed.id.as_str();
@@ -96,6 +96,7 @@ fn list_known_values(
     user: &RemovePrincipalResponse,
 ) -> Result<(), Failed> {
     let search = Search {
+        outcome: Some("success"),
         start: user.created.0,
         principal: Some(user.id.as_str()),
         resource: None,
@@ -104,9 +105,12 @@ fn list_known_values(
     for region in texts(&user.regions) {
         customer.go_to_region(&strongroom_base::input::region(region)?)?;
         let gaps = search.run(customer, |used| {
-            if DISCLOSURES
-                .iter()
-                .any(|start| used.action.as_str().starts_with(start))
+            let arn = used.resource.as_str();
+            let is_value = !arn.ends_with('/') && !arn.contains(":parameter/aws/reference/");
+            if is_value
+                && DISCLOSURES
+                    .iter()
+                    .any(|start| used.action.as_str().starts_with(start))
             {
                 let last = known
                     .entry((region, used.resource.into_string()))

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 use strongroom_aws::strongroom::{
-    HeldPermission, HolderType, LevelDefinition, PrincipalSummary, ResourceUse,
+    HeldPermission, HolderType, LevelDefinition, PermissionLevel, PrincipalSummary, ResourceUse,
 };
 use strongroom_aws::time::iso8601;
 use strongroom_base::UnixMillis;
@@ -89,16 +89,24 @@ pub(super) fn review(
     }
     let by_caller = index(&holders, &entries);
     let search = Search {
+        outcome: None,
         start,
         principal: None,
         resource: None,
     };
     warnings.extend(search.run(customer, |used| {
-        for index in by_caller
+        let own = by_caller
             .get(used.principal_id.as_str())
             .into_iter()
-            .flatten()
+            .flatten();
+        if own
+            .clone()
+            .filter_map(|index| entries.get(*index))
+            .any(|entry| entry.brings_key(&used))
         {
+            return;
+        }
+        for index in own {
             if let Some(entry) = entries.get_mut(*index) {
                 entry.add(&used);
             }
@@ -220,6 +228,18 @@ impl<'e> Entry<'e> {
         regions.next().filter(|_| !applies)
     }
 
+    /// Returns whether it covers this use of a key for a secret or parameter, and will go on to.
+    fn brings_key(&self, used: &ResourceUse) -> bool {
+        self.generated
+            .zip(used.through.as_ref())
+            .is_some_and(|(held, arn)| {
+                held.expires.is_none()
+                    && matches_pattern(held.pattern.as_str(), arn.as_str())
+                    && (held.level == PermissionLevel::Write
+                        || used.action.as_str() == "kms:Decrypt")
+            })
+    }
+
     fn add(&mut self, used: &ResourceUse) {
         let (action, resource) = (used.action.as_str(), used.resource.as_str());
         // The read of an empty path names only that path.
@@ -263,17 +283,37 @@ impl<'e> Entry<'e> {
                 "strongroom {verb} {principal} --{kind}{separator}{name} --{level} --region {region}"
             ))
         };
+        // The log does not tie a listing to a prefix, which may be empty.
+        if self
+            .generated
+            .is_some_and(|held| held.level == PermissionLevel::List)
+            && self.used.is_empty()
+        {
+            let finding = "nothing was read; revoke it unless a program lists these names";
+            return Some(Finding {
+                principal,
+                permission: self.title.clone(),
+                finding,
+                commands: Vec::new(),
+            });
+        }
         let mut commands = Vec::new();
         if !self.used.is_empty() {
             for permission in self.replacement(levels)? {
-                commands.push(command("allow", permission)?);
+                // It may have been looked up in vain, or deleted since.
+                let future = if permission.0 == "key" {
+                    ""
+                } else {
+                    " --future"
+                };
+                commands.push(command("allow", permission)? + future);
             }
         }
         let finding = match (self.generated, commands.is_empty()) {
             (Some(_), true) => "not used",
             (Some(_), false) => "only partly used",
             (None, true) => {
-                "not used for these resources; edit or detach that policy, unless it serves something else"
+                "not used for keys, secrets or parameters; other calls were not reviewed"
             }
             (None, false) => {
                 "only partly used; these commands cover its uses, but not its conditions"
@@ -304,8 +344,11 @@ impl<'e> Entry<'e> {
 
     /// Returns the type, name and level of narrower permissions that cover all its uses.
     fn replacement(&self, levels: &[LevelDefinition]) -> Option<Vec<(&str, &str, &'static str)>> {
-        // Its replacement would not end.
-        if self.generated.is_some_and(|held| held.expires.is_some()) {
+        // Its replacement would not end, or would not list.
+        if self
+            .generated
+            .is_some_and(|held| held.expires.is_some() || held.level == PermissionLevel::List)
+        {
             return None;
         }
         let is_wide = self.generated.is_none()
@@ -318,7 +361,8 @@ impl<'e> Entry<'e> {
                 .any(|action| self.used_actions.contains(*action))
         {
             let named = self.used.iter().map(|(arn, actions)| {
-                let (kind, name) = kind_and_name(arn)?;
+                // The caller chose the name of a missing secret, which may look like a prefix.
+                let (kind, name) = kind_and_name(arn).filter(|(_, name)| !name.contains('*'))?;
                 Some((kind, name, narrowest(levels, actions)?.level.as_str()))
             });
             return named.collect();

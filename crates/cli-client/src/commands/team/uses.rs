@@ -14,6 +14,8 @@ use crate::progress::Meter;
 
 pub(super) struct Search<'s> {
     pub start: UnixMillis,
+    /// Without one, it includes calls that were authorized and then failed.
+    pub outcome: Option<&'s str>,
     /// It includes the sessions that this principal started.
     pub principal: Option<&'s str>,
     pub resource: Option<&'s str>,
@@ -27,7 +29,7 @@ impl Search<'_> {
         mut take: impl FnMut(ResourceUse),
     ) -> Result<BTreeSet<String>, Failed> {
         let input = json!({
-            "Summarize": true, "Outcome": "success", "StartTime": self.start.seconds(), "Principal": self.principal, "Resource": self.resource,
+            "Summarize": true, "Outcome": self.outcome, "StartTime": self.start.seconds(), "Principal": self.principal, "Resource": self.resource,
         });
         let mut meter = Meter::counting("audit events", None, &Env::system());
         let (mut gaps, mut history_start) = (BTreeSet::new(), None);

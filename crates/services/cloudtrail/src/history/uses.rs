@@ -50,7 +50,9 @@ impl Uses {
 
     fn insert(&mut self, used: Use, time: Millis) {
         let last = self.last.entry(used).or_insert_with_key(|used| {
-            self.name_bytes += used.principal.len() + used.resource.len();
+            self.name_bytes += used.principal.len()
+                + used.resource.len()
+                + used.through.as_ref().map_or(0, String::len);
             time
         });
         *last = time.max(*last);

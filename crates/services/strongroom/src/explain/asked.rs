@@ -346,7 +346,12 @@ impl Posed {
                     "the key is {state:?}, so an allowed call may still fail"
                 ))
             }
-            (Resource::Secret(secret), "secretsmanager:UpdateSecret") => {
+            (
+                Resource::Secret(secret),
+                "secretsmanager:GetSecretValue"
+                | "secretsmanager:PutSecretValue"
+                | "secretsmanager:UpdateSecret",
+            ) => {
                 let key = secret.record.kms_key_id.as_ref()?;
                 Some(format!(
                     "the call also needs permission to use the secret's KMS key {key}"

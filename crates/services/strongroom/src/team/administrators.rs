@@ -14,7 +14,6 @@ use strongroom_service_iam::credential_report::Credentials;
 
 use super::holder::Holder;
 use super::iam::{Iam, PARTITION};
-use crate::access::directory::trusted_by_name;
 use crate::explain::caller_with_id;
 
 /// With these, a principal can make another administrator.
@@ -32,13 +31,21 @@ pub(super) enum Change<'c> {
     Departure { user: &'c Holder, group: &'c Holder },
 }
 
-/// Refuses `change` if the account has an administrator before it, and none after it.
+#[derive(PartialEq, Eq)]
+enum Administrators {
+    /// One is calling, or has an active access key.
+    CanSignIn,
+    /// Only this many roles, whose identity provider may be gone or may admit no person.
+    Roles(usize),
+}
+
+/// Refuses `change` if it removes an administrator, and no other is known to be able to sign in.
 pub(super) async fn require_one_left(iam: &Iam<'_>, change: Change<'_>) -> Result<(), Failure> {
-    if matches!(iam.call.caller.identity, Identity::Root)
-        || has_active_key(iam, None).await?
-        || has_administrator(iam, change).await?
-        || !has_administrator(iam, Change::None).await?
-    {
+    if matches!(iam.call.caller.identity, Identity::Root) || has_active_key(iam, None).await? {
+        return Ok(());
+    }
+    let after = administrators(iam, change).await?;
+    if after == Administrators::CanSignIn || after == administrators(iam, Change::None).await? {
         return Ok(());
     }
     let message = "This would remove the last administrator, so nothing was changed. \
@@ -46,19 +53,16 @@ pub(super) async fn require_one_left(iam: &Iam<'_>, change: Change<'_>) -> Resul
     Err(refuse_with(KmsException::Conflict, message))
 }
 
-async fn has_administrator(iam: &Iam<'_>, change: Change<'_>) -> Result<bool, Failure> {
+async fn administrators(iam: &Iam<'_>, change: Change<'_>) -> Result<Administrators, Failure> {
     let mut roles = Vec::new();
     for holder in Holder::all(iam.call, HolderType::Role).await? {
         aside().await;
         if let Holder::Role(role) = &holder
             && is_administrator(iam, &holder, change)?
         {
-            let providers = trusted_by_name(iam.call, role)?.providers;
-            if providers
-                .iter()
-                .any(|name| name.contains(":oidc-provider/"))
-            {
-                return Ok(true);
+            let caller = &iam.call.caller;
+            if caller.person_id().is_none() && caller.user_id.starts_with(&role.entity.id) {
+                return Ok(Administrators::CanSignIn);
             }
             roles.extend(
                 iam.call
@@ -84,10 +88,10 @@ async fn has_administrator(iam: &Iam<'_>, change: Change<'_>) -> Result<bool, Fa
         if let (true, Holder::User(user)) = (has_power, &holder)
             && has_active_key(iam, Some(user)).await?
         {
-            return Ok(true);
+            return Ok(Administrators::CanSignIn);
         }
     }
-    Ok(false)
+    Ok(Administrators::Roles(roles.len()))
 }
 
 fn is_administrator(iam: &Iam<'_>, holder: &Holder, change: Change<'_>) -> Result<bool, Failure> {

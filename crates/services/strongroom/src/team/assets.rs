@@ -11,7 +11,7 @@ use strongroom_core::access::spelling::nearest;
 use strongroom_core::call::Call;
 use strongroom_core::failure::Failure;
 use strongroom_core::storage::key::KeyName;
-use strongroom_core::storage::records::Stored;
+use strongroom_core::storage::records::{KeyState, Stored};
 use strongroom_core::storage::scan::{self, Listed};
 use strongroom_core::storage::secrets::{Place, Secret, SecretName};
 use strongroom_policy::matches_pattern;
@@ -21,6 +21,7 @@ use strongroom_service_ssm::records::ParameterRecord;
 use strongroom_store::Cursor;
 
 use super::policy::Permission;
+use super::rights::list_action;
 use super::{invalid, not_found};
 use crate::access::actions::Actions;
 use crate::explain::Resource;
@@ -199,18 +200,64 @@ impl Scope {
         }
     }
 
-    /// Says why a prefix has no resources, if it has none.
-    pub(super) fn note(&self, call: &Call<'_>) -> Result<Option<String>, Failure> {
-        let (kind, name) = (self.kind.as_str(), &self.name);
-        Ok(match self.is_prefix() && !self.exists {
-            false => None,
-            true if may_list(call, self.kind)? => {
-                Some(format!("No {kind} in {} matches {name} yet.", call.region))
-            }
-            true => Some(format!(
-                "The {kind}s in {name} were not checked one by one: you lack {}.",
+    /// Says that the resources below a prefix are unknown, if they are.
+    pub(super) fn gap(&self, call: &Call<'_>) -> Result<Option<String>, Failure> {
+        Ok((self.is_prefix() && !may_list(call, self.kind)?).then(|| {
+            format!(
+                "The {}s in {} were not checked: you lack {}.",
+                self.kind.as_str(),
+                self.name,
                 list_action(self.kind)
-            )),
+            )
+        }))
+    }
+
+    /// Returns what affects the use of these resources, apart from permissions in this Region.
+    pub(super) fn notes(&self, call: &Call<'_>) -> Result<Vec<String>, Failure> {
+        let (name, mut notes) = (&self.name, Vec::new());
+        if self.is_prefix() && !self.exists && may_list(call, self.kind)? {
+            notes.push(format!(
+                "No {} in {} matches {name} yet.",
+                self.kind.as_str(),
+                call.region
+            ));
+        }
+        let mut is_replicated = false;
+        for asset in &self.assets {
+            match &asset.resource {
+                Resource::Key(key, _) => {
+                    is_replicated |= key.record.multi_region.is_some();
+                    notes.extend(
+                        (key.state() != KeyState::Enabled)
+                            .then(|| format!("{name} is {:?}.", key.state())),
+                    );
+                }
+                Resource::Secret(secret) => {
+                    is_replicated |=
+                        secret.record.primary.is_some() || !secret.record.replicas.is_empty()
+                }
+                _ => {}
+            }
+        }
+        notes.extend(is_replicated.then(|| format!("The replicas of {name} have permissions of their own. Repeat this with each --region.")));
+        Ok(notes)
+    }
+
+    /// Returns a stand-in for the future resources below this prefix that `pattern` could match.
+    pub(super) fn stand_in(&self, pattern: &str) -> Option<Asset> {
+        let stem = self.pattern.strip_suffix('*')?;
+        let (own, other) = (stem.splitn(6, ':').nth(5)?, pattern.splitn(6, ':').nth(5)?);
+        let rest = other
+            .strip_prefix(own)
+            .or_else(|| other.get(other.find('*')?..))?;
+        (rest != "*").then(|| Asset {
+            kind: self.kind,
+            name: format!(
+                "{}{}",
+                self.name.trim_end_matches('*'),
+                rest.replace(&format!("-{UNKNOWN_SUFFIX}"), "")
+            ),
+            resource: Resource::Own(format!("{stem}{rest}"), Vec::new()),
         })
     }
 
@@ -229,14 +276,6 @@ impl Scope {
             })
         })
         .await
-    }
-}
-
-pub(super) fn list_action(kind: AssetType) -> &'static str {
-    match kind {
-        AssetType::Key => "kms:ListKeys",
-        AssetType::Secret => "secretsmanager:ListSecrets",
-        AssetType::Parameter => "ssm:DescribeParameters",
     }
 }
 

@@ -69,7 +69,15 @@ impl Operation for AllowAccess {
             .map(|seconds| UnixMillis((now + i64::from(seconds.0)) * 1000));
         for (scope, rights) in &selections {
             for right in rights {
-                change.new.0.insert((*right, scope.pattern.clone()), end);
+                let earlier = change.new.0.insert((*right, scope.pattern.clone()), end);
+                if earlier == Some(None) && end.is_some() {
+                    let message = format!(
+                        "{} already has this access to {} without an end. To limit it, revoke it first.",
+                        change.holder.label(),
+                        scope.name
+                    );
+                    return Err(refuse_with(KmsException::Conflict, message));
+                }
             }
         }
         change.note_overlaps(&selections)?;
@@ -179,8 +187,9 @@ impl<'c> Change<'c> {
         }
         drop(self.guard);
         for (scope, _) in selections {
-            self.notes.extend(scope.note(call)?);
+            self.notes.extend(scope.notes(call)?);
         }
+        self.notes.dedup();
         let mut problems = Vec::new();
         if !self.is_dry_run {
             let members = self.holder.members(call).await?;

@@ -16,7 +16,7 @@ use super::holder::{self, Holder, SIMULATE};
 use super::iam::Iam;
 use super::paging::Position;
 use super::probe::Actor;
-use super::rights::{RIGHTS, Right};
+use super::rights::{RIGHTS, Right, list_action};
 use super::{invalid, outsiders, trust};
 use crate::permissions::may_evaluate;
 use crate::question::text_list;
@@ -110,7 +110,7 @@ impl Page<'_> {
             self.notes.insert(format!(
                 "The list omits all {}s: you lack {}.",
                 kind.as_str(),
-                assets::list_action(kind)
+                list_action(kind)
             ));
             return Ok(position.next(call, None));
         }
@@ -125,7 +125,8 @@ impl Page<'_> {
     async fn add_resources(&mut self, scope: &Scope) -> Result<Option<Marker>, Failure> {
         let (iam, call) = (self.iam, self.iam.call);
         if self.marker.is_none() {
-            self.notes.extend(scope.note(call)?);
+            self.notes.extend(scope.gap(call)?);
+            self.notes.extend(scope.notes(call)?);
             for asset in &scope.assets {
                 aside().await;
                 self.notes.extend(outsiders::notes(call, asset).await?);

@@ -1,13 +1,13 @@
 //! Converts between permissions and the inline policy that is their only record.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Map, Value, json};
 use strongroom_aws::strongroom::{AssetType, PermissionLevel};
 use strongroom_aws::time::{iso8601, parse_iso8601};
 use strongroom_base::UnixMillis;
 
-use super::rights::{BY_PATH, RIGHTS, Right};
+use super::rights::{BY_PATH, RIGHTS, Right, list_action};
 
 /// A right on the resources whose ARNs match a pattern.
 pub(super) type Permission = (&'static Right, String);
@@ -61,9 +61,12 @@ pub(super) fn end_in_sid(sid: &str) -> Option<UnixMillis> {
 }
 
 fn statements(right: &Right, end: Option<UnixMillis>, patterns: &[&str]) -> Vec<Value> {
-    let statement = |part: &str, actions: &[&str], resources: &[&str], like: Option<Value>| {
+    let statement = |part: &str, actions: &[&str], resources: &[&str], tests: Option<Value>| {
         let until = end.map(|end| json!({"aws:CurrentTime": iso8601(end)}));
-        let conditions = object([("StringLike", like), ("DateLessThan", until)]);
+        let mut conditions = object([("DateLessThan", until)]);
+        if let Some(Value::Object(tests)) = tests {
+            conditions.extend(tests);
+        }
         Value::from(object([
             ("Sid", Some(sid(right, part, end).into())),
             ("Effect", Some("Allow".into())),
@@ -91,14 +94,49 @@ fn statements(right: &Right, end: Option<UnixMillis>, patterns: &[&str]) -> Vec<
         }
     };
     // No key is named, so that neither a change of key nor a new secret causes an outage.
-    all.push(statement("Key", right.on_key, &["*"], Some(route)));
-    if (right.kind, right.level) == (AssetType::Secret, PermissionLevel::Write) {
-        // Rotation functions need it, and it has no resource.
+    all.push(statement(
+        "Key",
+        right.on_key,
+        &["*"],
+        Some(json!({"StringLike": route})),
+    ));
+    if right.kind == AssetType::Secret {
+        // Neither has a resource. A batch also needs GetSecretValue on each secret.
         all.push(statement(
-            "Password",
-            &["secretsmanager:GetRandomPassword"],
+            "Tools",
+            &[
+                "secretsmanager:BatchGetSecretValue",
+                "secretsmanager:GetRandomPassword",
+            ],
             &["*"],
             None,
+        ));
+    }
+    if (right.kind, right.level) == (AssetType::Secret, PermissionLevel::Write) {
+        // The Vault port sets this tag on a new secret. Any other could change who has access.
+        let only = json!({
+            "ForAllValues:StringEquals": {"aws:TagKeys": "strongroom:keep-versions"},
+            "StringEquals": {"aws:RequestTag/strongroom:keep-versions": "true"},
+        });
+        all.push(statement(
+            "Tag",
+            &["secretsmanager:TagResource"],
+            patterns,
+            Some(only),
+        ));
+    }
+    if right.level == PermissionLevel::List {
+        let regions = BTreeSet::from_iter(
+            patterns
+                .iter()
+                .filter_map(|pattern| pattern.split(':').nth(3)),
+        );
+        let here = json!({"StringEquals": {"aws:RequestedRegion": regions}});
+        all.push(statement(
+            "Names",
+            &[list_action(right.kind)],
+            &["*"],
+            Some(here),
         ));
     }
     // The path /shop has the ARN of the parameter /shop, which is not below it.

@@ -2,6 +2,7 @@
 //! denied, it also finds out whether a different request could be allowed.
 
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
@@ -10,13 +11,15 @@ use strongroom_aws::time::iso8601;
 use strongroom_core::access::authorize::{Denied, Keys, Requester, Thing, Verdict, secrets};
 use strongroom_core::access::grants;
 use strongroom_core::call::{Call, Source};
-use strongroom_core::failure::Failure;
+use strongroom_core::failure::{Failure, Unreadable};
 use strongroom_core::identity::{Caller, policies_of, role_arn};
 use strongroom_core::storage::key::Key;
+use strongroom_core::storage::records::GrantParty;
+use strongroom_core::storage::scan;
 use strongroom_core::threads::aside::aside;
 use strongroom_policy::{
-    self as policy, At, Case, Context, Decision, Denial, GrantMatch, Outcome, PolicyType,
-    ResourcePolicy,
+    self as policy, At, Case, Context, Decision, Denial, Grammar, GrantMatch, Listed, Outcome,
+    Policy, PolicyType, Principal, ResourcePolicy,
 };
 use strongroom_service_iam::ACCESS_POLICY;
 use strongroom_service_ssm::hiding::is_hidden;
@@ -122,6 +125,63 @@ impl<'a> Actor<'a> {
             caller,
             subject: member.subject,
         }))
+    }
+
+    /// Returns the resources of the statements in its identity-based policies.
+    pub(super) fn patterns(&self) -> Result<BTreeSet<String>, Failure> {
+        let mut patterns = BTreeSet::new();
+        for document in self
+            .requester(&self.call.source)?
+            .documents(&Thing::Own("*", &[]), PolicyType::Identity)?
+        {
+            let policy = document.parse()?;
+            let listed = policy
+                .statements()
+                .iter()
+                .flat_map(|statement| &statement.resources);
+            patterns.extend(listed.flat_map(Listed::values).cloned());
+        }
+        Ok(patterns)
+    }
+
+    /// Returns those of its sessions that the policy or a grant of `resource` names. Whoever assumes
+    /// a role chooses that name.
+    pub(super) async fn named_sessions(&self, resource: &Resource) -> Result<Vec<Self>, Failure> {
+        let (call, records) = (self.call, &self.call.kms.records);
+        let (mut ids, mut sessions) = (BTreeSet::new(), Vec::new());
+        let document = match (&self.caller.session, resource) {
+            (Some(_), Resource::Key(key, _)) => {
+                for grant in
+                    scan::all(|after, limit| records.list_grants(&key.name, after, limit)).await?
+                {
+                    if let GrantParty::Identity(_, id) = grant.terms.grantee {
+                        ids.insert(id);
+                    }
+                }
+                records
+                    .policy(&key.name)?
+                    .map(|stored| stored.record.document)
+            }
+            (Some(_), Resource::Secret(secret)) => secret.record.policy.clone(),
+            _ => None,
+        };
+        if let Some(document) = document {
+            let policy = Policy::parse_kept(&document, Grammar::Key).map_err(|_| Unreadable)?;
+            for principal in policy.principals() {
+                if let Principal::UniqueId(id) = principal {
+                    ids.insert(id.to_string());
+                }
+            }
+        }
+        for id in ids
+            .iter()
+            .filter(|id| id.split_once(':').is_some_and(|(role, _)| role == self.id))
+        {
+            if let Some(caller) = caller_with_id(call.kms, id, &call.region)? {
+                sessions.extend(Self::new(call, caller.arn.clone(), &self.id, caller)?);
+            }
+        }
+        Ok(sessions)
     }
 
     /// Judges `action` together with the use of KMS that it needs.

@@ -27,9 +27,34 @@ pub(super) struct Right {
 }
 
 const PUBLIC_PARTS: &[&str] = &["kms:DescribeKey", "kms:GetPublicKey"];
+const READ_SECRETS: Right = Right {
+    kind: AssetType::Secret,
+    level: PermissionLevel::Read,
+    sid: "ReadSecrets",
+    main: &["secretsmanager:GetSecretValue"],
+    auxiliary: &[
+        "secretsmanager:DescribeSecret",
+        "secretsmanager:ListSecretVersionIds",
+    ],
+    equivalent: &[],
+    on_key: &["kms:Decrypt"],
+};
+const READ_PARAMETERS: Right = Right {
+    kind: AssetType::Parameter,
+    level: PermissionLevel::Read,
+    sid: "ReadParameters",
+    main: &[
+        "ssm:GetParameter",
+        "ssm:GetParameters",
+        "ssm:GetParameterHistory",
+    ],
+    auxiliary: &[],
+    equivalent: &[BY_PATH],
+    on_key: &["kms:Decrypt"],
+};
 
 /// A narrower right precedes those that include it.
-pub(super) static RIGHTS: [Right; 9] = [
+pub(super) static RIGHTS: [Right; 11] = [
     key_use(
         PermissionLevel::Verify,
         "Verify",
@@ -112,17 +137,11 @@ pub(super) static RIGHTS: [Right; 9] = [
         ],
         on_key: &[],
     },
+    READ_SECRETS,
     Right {
-        kind: AssetType::Secret,
-        level: PermissionLevel::Read,
-        sid: "ReadSecrets",
-        main: &["secretsmanager:GetSecretValue"],
-        auxiliary: &[
-            "secretsmanager:DescribeSecret",
-            "secretsmanager:ListSecretVersionIds",
-        ],
-        equivalent: &[],
-        on_key: &["kms:Decrypt"],
+        level: PermissionLevel::List,
+        sid: "ListSecrets",
+        ..READ_SECRETS
     },
     Right {
         kind: AssetType::Secret,
@@ -145,18 +164,11 @@ pub(super) static RIGHTS: [Right; 9] = [
         ],
         on_key: &["kms:Decrypt", "kms:Encrypt", "kms:GenerateDataKey"],
     },
+    READ_PARAMETERS,
     Right {
-        kind: AssetType::Parameter,
-        level: PermissionLevel::Read,
-        sid: "ReadParameters",
-        main: &[
-            "ssm:GetParameter",
-            "ssm:GetParameters",
-            "ssm:GetParameterHistory",
-        ],
-        auxiliary: &[],
-        equivalent: &[BY_PATH],
-        on_key: &["kms:Decrypt"],
+        level: PermissionLevel::List,
+        sid: "ListParameters",
+        ..READ_PARAMETERS
     },
     Right {
         kind: AssetType::Parameter,
@@ -197,9 +209,9 @@ impl Right {
 
     /// Returns the rights that together cover all access to a resource, and do not overlap.
     pub(super) fn broadest(kind: AssetType) -> impl Iterator<Item = &'static Self> {
-        use PermissionLevel::{EncryptOnly, Sign, Verify};
+        use PermissionLevel::{EncryptOnly, List, Sign, Verify};
         RIGHTS.iter().filter(move |right| {
-            right.kind == kind && !matches!(right.level, EncryptOnly | Sign | Verify)
+            right.kind == kind && !matches!(right.level, EncryptOnly | List | Sign | Verify)
         })
     }
 
@@ -211,6 +223,14 @@ impl Right {
     /// Returns the actions of which any one means that a principal has some of this right.
     pub(super) fn evidence(&self) -> impl Iterator<Item = &'static str> + use<> {
         self.main.iter().chain(self.equivalent).copied()
+    }
+}
+
+pub(super) fn list_action(kind: AssetType) -> &'static str {
+    match kind {
+        AssetType::Key => "kms:ListKeys",
+        AssetType::Secret => "secretsmanager:ListSecrets",
+        AssetType::Parameter => "ssm:DescribeParameters",
     }
 }
 

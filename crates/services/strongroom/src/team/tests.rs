@@ -150,7 +150,7 @@ async fn real_calls_succeed_for_exactly_what_is_allowed() {
         let mut input = change(kind, name);
         input["Resources"][0]["Level"] = level.into();
         if random(2) == 0 {
-            let is_temporary = random(3) == 0;
+            let is_temporary = random(3) == 0 && model.get(&choice) != Some(&false);
             input["DurationSeconds"] = is_temporary.then_some(60).into();
             assert_eq!(team.root("AllowAccess", input).await["Problems"], json!([]));
             model.insert(choice, is_temporary);
@@ -475,7 +475,23 @@ async fn the_last_administrator_stays() {
         team.bench.user("ann"),
         json!({"Group": "admins", "User": "ann"}),
     );
-    // Bob has no access key yet.
+    let provider = json!({"Federated": "arn:aws:iam::000000000000:oidc-provider/gone.invalid"});
+    let trust = json!({"Version": "2012-10-17", "Statement": {"Effect": "Allow", "Principal": provider, "Action": "sts:AssumeRoleWithWebIdentity"}});
+    let role = ("RoleName", "retired");
+    team.iam(
+        "CreateRole",
+        &[role, ("AssumeRolePolicyDocument", &trust.to_string())],
+    )
+    .await;
+    team.iam(
+        "AttachRolePolicy",
+        &[
+            role,
+            ("PolicyArn", "arn:aws:iam::aws:policy/AdministratorAccess"),
+        ],
+    )
+    .await;
+    // Nobody can assume that role, and Bob has no access key yet.
     for (operation, input) in [
         ("RemovePrincipal", json!({"Principal": "ann"})),
         ("RemovePrincipal", json!({"Principal": "admins"})),

@@ -56,6 +56,11 @@ pub(super) fn document(call: &Call<'_>, trust: &RoleTrust) -> Result<String, Fai
             ));
         }
     };
+    if value.chars().any(|letter| u8::try_from(letter).is_err()) {
+        return Err(invalid(
+            "A trust policy can have only Latin-1 characters. Have the provider send another name, or an ID.",
+        ));
+    }
     let host = provider(call, trust)?;
     let document = json!({"Version": "2012-10-17", "Statement": [{
         "Effect": "Allow",
@@ -63,12 +68,7 @@ pub(super) fn document(call: &Call<'_>, trust: &RoleTrust) -> Result<String, Fai
         "Action": "sts:AssumeRoleWithWebIdentity",
         "Condition": {operator: {format!("{host}:{claim}"): value.replace("${", "${$}{")}},
     }]});
-    // A policy can have characters beyond Latin-1 only as escapes.
-    let escaped = |unit: u16| match u8::try_from(unit) {
-        Ok(byte) => char::from(byte).to_string(),
-        Err(_) => format!("\\u{unit:04x}"),
-    };
-    Ok(document.to_string().encode_utf16().map(escaped).collect())
+    Ok(document.to_string())
 }
 
 /// Describes whom the Allow statements of a role's trust policy name.

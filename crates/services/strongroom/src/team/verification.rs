@@ -12,7 +12,8 @@ use super::assets::{Asset, Scope};
 use super::holder::{Holder, SIMULATE};
 use super::iam::Iam;
 use super::probe::{Actor, Certainty};
-use super::rights::{BY_PATH, Right};
+use super::rights::{BY_PATH, Right, list_action};
+use crate::explain::Resource;
 
 const PROBLEMS_MAX: usize = 20;
 /// Clients wait a minute for a response.
@@ -42,6 +43,9 @@ pub(super) async fn problems(
         start: call.kms.env.clock.monotonic(),
         problems: BTreeSet::new(),
     };
+    for (scope, _) in selections {
+        check.problems.extend(scope.gap(call)?);
+    }
     let roles = match goal {
         Goal::Access => Vec::new(),
         Goal::NoAccess => Holder::all(call, HolderType::Role).await?,
@@ -88,7 +92,27 @@ impl Check<'_> {
     async fn actor(&mut self, actor: &Actor<'_>, label: &str) -> Result<(), Failure> {
         for (scope, rights) in self.selections {
             let actions = self.actions(scope, rights)?;
-            for (index, asset) in scope.assets.iter().enumerate() {
+            let mut future = Vec::new();
+            if self.goal == Goal::NoAccess && scope.is_prefix() {
+                future.extend(
+                    actor
+                        .patterns()?
+                        .iter()
+                        .filter_map(|pattern| scope.stand_in(pattern)),
+                );
+            }
+            if self.goal == Goal::Access
+                && rights
+                    .iter()
+                    .any(|right| right.level == PermissionLevel::List)
+            {
+                let answer = actor.ask(list_action(scope.kind), &Resource::Nothing)?;
+                if answer.certainty != Certainty::Allowed {
+                    self.problems
+                        .insert(format!("{label} cannot list: {}.", answer.reason));
+                }
+            }
+            for (index, asset) in scope.assets.iter().chain(&future).enumerate() {
                 aside().await;
                 if self.must_stop() {
                     return Ok(());
@@ -98,6 +122,14 @@ impl Check<'_> {
                     // The first stands for the whole prefix.
                     if index == 0 {
                         break;
+                    }
+                } else if self.goal == Goal::NoAccess {
+                    for session in actor.named_sessions(&asset.resource).await? {
+                        let problem = self.asset(&session, asset, &actions)?;
+                        self.problems.extend(
+                            problem
+                                .map(|problem| format!("{label} as {} {problem}.", session.label)),
+                        );
                     }
                 }
             }
