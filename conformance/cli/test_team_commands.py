@@ -98,7 +98,7 @@ def test_a_prefix_serves_batches_and_on_request_lists(me: Workstation) -> None:
         secrets.tag_resource(SecretId="shop/new", Tags=[keep, {"Key": "team", "Value": "all"}])
     assert "ListSecrets" in me.refused("run --prefix shop/ -- true", **settings(me))
     me.run("allow dave --secret shop/* --list")
-    assert me.run("run --prefix shop/ -- printenv DB", **settings(me)) == b"shop/db\n"
+    assert me.run("run --prefix shop/ -- printenv db", **settings(me)) == b"shop/db\n"
 
 
 def test_administrators_at_once_lose_no_change(me: Workstation) -> None:
@@ -113,7 +113,7 @@ def test_the_lines_of_unused_leave_exactly_what_was_used(me: Workstation) -> Non
     me.run("allow dave --key files --key orders --secret shop/* --secret other/* --parameter /shop/* --write")
 
     def work() -> None:
-        assert "ResourceNotFound" in me.refused("secret get shop/optional", **settings(me))
+        assert "no such secret" in me.refused("secret get shop/optional", **settings(me))
         me.run("encrypt - --key files", b"text", **settings(me))
         me.run("run --secret shop/db --parameter-path /shop -- true", **settings(me))
 
