@@ -19,10 +19,13 @@ class Site:
     def __init__(self, network: Network) -> None:
         self.network = network
         self.followed: set[str] = set()
+        # A network folder needs the same user ID on every machine.
+        self.user: int | None = None
         self.a, self.b, self.c = (self.install(name) for name in "abc")
 
     def install(self, name: str) -> Machine:
-        machine = self.network.add(name, "abc".index(name) + 1)
+        machine = self.network.add(name, "abc".index(name) + 1, user=self.user)
+        self.user = int(machine.run("id -u strongroom"))
         machine.allow_ssh()
         self.follow(machine, "apt install")
         # A bind mount stands for the network folder.

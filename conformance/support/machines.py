@@ -177,11 +177,11 @@ class Network(contextlib.ExitStack):
     def ip(self, words: str) -> None:
         subprocess.run(["nsenter", f"--target={self.hub.pid}", "--net", "ip", *words.split()], check=True)
 
-    def add(self, name: str, number: int, package: str = "strongroom_*.deb") -> Machine:
+    def add(self, name: str, number: int, package: str = "strongroom_*.deb", user: int | None = None) -> Machine:
         machine = Machine(self, name, number)
         machine.run(f"dpkg --install {package}")
         # The kernel sums secret memory by user ID, over all machines.
-        user = random.randrange(100_000, 1_000_000)
+        user = user or random.randrange(100_000, 1_000_000)
         machine.run(f"usermod --uid {user} strongroom\nsystemd-tmpfiles --create strongroom.conf")
         return machine
 
