@@ -21,15 +21,16 @@ impl Context for AnyTags<'_> {
 }
 
 /// Returns whether a policy denies reading the parameter of `case`. A Deny does not count if its
-/// NotAction exempts reading the path, and it covers that path and all parameters below it alike.
-pub fn is_hidden(case: &Case<'_>, path_arn: &str) -> Result<bool, Undetermined> {
-    // A Deny on `a/*` names the children of `a`, even if the request spells the path `a/`.
-    let bare = path_arn.trim_end_matches('/');
-    let prefix = format!("{bare}/");
-    let path = Case {
+/// NotAction exempts reading by path, and it covers all parameters alike.
+pub fn is_hidden(case: &Case<'_>) -> Result<bool, Undetermined> {
+    // INVARIANT: the requested path has no say, or a longer one would reveal a denied subtree.
+    let root = Case {
         action: BY_PATH,
         resource: Resource {
-            arn: Some(if bare.contains('/') { bare } else { &prefix }),
+            arn: case
+                .resource
+                .arn
+                .and_then(|arn| arn.split_inclusive('/').next()),
             ..case.resource
         },
         context: &AnyTags(case.context),
@@ -38,7 +39,11 @@ pub fn is_hidden(case: &Case<'_>, path_arn: &str) -> Result<bool, Undetermined> 
     let mut result = Ok(false);
     for policy in policies(case) {
         for action in ACTIONS {
-            match policy.denies_member(&Case { action, ..*case }, &path, &prefix) {
+            match policy.denies_member(
+                &Case { action, ..*case },
+                &root,
+                root.resource.arn.unwrap_or_default(),
+            ) {
                 Ok(true) => return Ok(true),
                 Ok(false) => {}
                 Err(undetermined) => result = Err(undetermined),

@@ -81,18 +81,17 @@ impl Operation for GetParametersByPath {
     async fn run(request: Authorized<'_, Self>) -> Result<Self::Output, Failure> {
         let (call, input) = (request.call(), request.input());
         let requester = Requester::of_call(call)?;
-        let evaluate = |thing: &Thing<'_>, test: &dyn Fn(&Case<'_>) -> bool| {
+        let evaluate = |thing: &Thing<'_>, test: fn(&Case<'_>) -> bool| {
             let fill = |keys: &mut Keys<'_>| path_keys(input, keys);
             let context = requester.context(BY_PATH, thing, &fill);
             requester.evaluate(BY_PATH, thing, &context, ResourcePolicy::None, &[], test)
         };
-        let may_hide = evaluate(&Thing::Own("*", &[]), &hiding::is_possible);
-        let path = ParameterName::parse_path(&name::place(call), input.path.as_str())?;
+        let may_hide = evaluate(&Thing::Own("*", &[]), hiding::is_possible);
         let is_hidden = |parameter: &ParameterRecord| {
             may_hide
                 && evaluate(
                     &Thing::Own(&parameter.name.arn(), &parameter.tags),
-                    &|case| hiding::is_hidden(case, &path.arn()).unwrap_or(true),
+                    |case| hiding::is_hidden(case).unwrap_or(true),
                 )
         };
         let query = Query {

@@ -139,15 +139,12 @@ async fn not_action_hides_only_the_children_that_it_singles_out() {
     };
     for (scope, count) in [
         (json!({"Resource": arn("/*")}), 2),
-        (json!({"Resource": [arn("/a"), arn("/a/*")]}), 2),
-        (json!({"Resource": arn("/a*")}), 2),
-        (json!({"NotResource": ["arn:aws:s3:::*", arn("/b/*")]}), 2),
+        (json!({"Resource": [arn("/a"), arn("/a/*")]}), 0),
+        (json!({"Resource": arn("/a*")}), 0),
+        (json!({"NotResource": "arn:aws:s3:::*"}), 2),
         (json!({"NotResource": arn("/*n")}), 1),
         (when("StringEquals", "aws:RequestedRegion", "us-east-1"), 2),
-        (
-            json!({"Resource": [arn("/a"), arn("/a/"), arn("/a/shut")]}),
-            1,
-        ),
+        (json!({"Resource": [arn("/"), arn("/a/shut")]}), 1),
         (json!({"NotResource": arn("/a/open")}), 1),
         (when("StringEquals", "ssm:resourceTag/door", "shut"), 1),
         (when("StringNotEquals", "aws:ResourceTag/door", "open"), 1),

@@ -198,17 +198,16 @@ impl Request<'_> {
             };
             let slashes = self.arn.rmatch_indices('/').take(height);
             let paths = slashes.flat_map(|(at, _)| [self.arn.get(..at), self.arn.get(..=at)]);
+            let mut allowed = Level::Never;
             for arn in paths.flatten().filter(|arn| arn.contains('/')) {
                 let path = Self {
                     arn,
                     tags: Some(&[]),
                     ..request
                 };
-                let allowed = path.permission(subject, BY_PATH)?;
-                if !matches!(allowed, Level::Never) {
-                    level = level.or(allowed.and(request.absence_of_deny(subject, arn)?));
-                }
+                allowed = allowed.or(path.permission(subject, BY_PATH)?);
             }
+            level = level.or(allowed.and(request.absence_of_deny(subject)?));
         }
         Ok(level)
     }
@@ -220,15 +219,14 @@ impl Request<'_> {
         })
     }
 
-    fn absence_of_deny(self, subject: &Subject, path_arn: &str) -> Result<Level, Failure> {
+    fn absence_of_deny(self, subject: &Subject) -> Result<Level, Failure> {
         subject.with_case(self.resource(), ResourcePolicy::None, |case| {
             let fixed = |key: &str| self.fixed(key);
             let context = FixedKeys::new(&fixed, subject);
-            let case = Case {
+            match hiding::is_hidden(&Case {
                 context: &context,
                 ..case
-            };
-            match hiding::is_hidden(&case, path_arn) {
+            }) {
                 Ok(false) => Level::Always,
                 Ok(true) => Level::Never,
                 Err(_) => context.conditional(),

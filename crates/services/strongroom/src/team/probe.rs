@@ -290,17 +290,19 @@ impl<'a> Actor<'a> {
             arn: Some(arn),
             owner: self.caller.account,
         };
-        let paths = arn
-            .match_indices('/')
-            .flat_map(|(at, _)| [arn.get(..at), arn.get(..=at)]);
-        for path in paths.flatten().filter(|path| path.contains('/')) {
-            let hidden = self
-                .subject
-                .with_case(resource, ResourcePolicy::None, |case| {
-                    let context = &context;
-                    is_hidden(&Case { context, ..case }, path)
-                })?;
-            if hidden == Ok(false) {
+        let hidden = self
+            .subject
+            .with_case(resource, ResourcePolicy::None, |case| {
+                is_hidden(&Case {
+                    context: &context,
+                    ..case
+                })
+            })?;
+        if hidden == Ok(false) {
+            let paths = arn
+                .match_indices('/')
+                .flat_map(|(at, _)| [arn.get(..at), arn.get(..=at)]);
+            for path in paths.flatten().filter(|path| path.contains('/')) {
                 answers
                     .push(self.ask_directly(BY_PATH, &Resource::Own(path.to_owned(), Vec::new()))?);
             }
