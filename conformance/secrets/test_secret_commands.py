@@ -156,6 +156,8 @@ def test_a_clean_environment_has_none_of_our_settings(me: Workstation) -> None:
     _, output, notes = me.attempt("run -s aws --clean-env -- env", AWS_BUCKET="b", AWS_ROLE_SESSION_NAME="me", **ours)
     kept = {name: me.environment[name] for name in ["HOME", "PATH"]} | {"AWS_BUCKET": "b"}
     assert (dict(line.split("=", 1) for line in output.decode().splitlines()), notes) == (own | kept, "")
+    me.write(".aws/config", me.profile("default"))
+    assert "default profile" in me.notes("run -s aws --clean-env -- true")
 
 
 def test_bash_completes_names(me: Workstation) -> None:

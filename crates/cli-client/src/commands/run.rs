@@ -91,10 +91,10 @@ fn prepare(arguments: &Arguments) -> Result<Command, Failed> {
     let mut command = platform::command(program);
     command.args(words);
     let mut removed = Vec::new();
-    match arguments.clean_env {
-        true => removed.extend(inherited::settings()),
-        false => inherited::warn_of_mixed_credentials(&variables),
+    if arguments.clean_env {
+        removed.extend(inherited::settings());
     }
+    inherited::warn_of_mixed_credentials(&variables, &removed);
     for name in &removed {
         command.env_remove(name);
     }

@@ -105,6 +105,8 @@ fn a_secret_sets_a_protected_variable_only_with_consent() {
         "GIT_SSH_COMMAND",
         "GIT_CONFIG_KEY_0",
         "GIT_DIR",
+        "QT_PLUGIN_PATH",
+        "JAVA_OPTS_APPEND",
         "JDK_JAVAC_OPTIONS",
         "JAVA_HOME",
         "RUBYOPT",

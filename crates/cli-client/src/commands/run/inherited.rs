@@ -2,6 +2,7 @@
 
 use std::env;
 
+use crate::customer::has_default_endpoint;
 use crate::output;
 use crate::secrets::environment::Variables;
 use crate::secrets::protected::is_listed;
@@ -27,7 +28,7 @@ pub(super) fn settings() -> impl Iterator<Item = String> {
 }
 
 /// Warns if the program would combine credentials from its secrets with inherited settings.
-pub(super) fn warn_of_mixed_credentials(variables: &Variables) {
+pub(super) fn warn_of_mixed_credentials(variables: &Variables, removed: &[String]) {
     // Programs also pass credentials such as S3_SECRET_ACCESS_KEY to their SDK.
     let is_credential = |name: &&String| {
         is_listed(CREDENTIALS, name)
@@ -36,8 +37,16 @@ pub(super) fn warn_of_mixed_credentials(variables: &Variables) {
     let Some(credential) = variables.keys().find(is_credential) else {
         return;
     };
+    if has_default_endpoint() {
+        output::note(&format!(
+            "strongroom: warning: a secret sets {credential}, but the program's calls to AWS may go \
+             to the endpoint_url of your default profile\n  move that setting to a named profile"
+        ));
+    }
     let inherited: Vec<_> = settings()
-        .filter(|name| !variables.contains_key(name) && !is_listed(REGION, name))
+        .filter(|name| {
+            !variables.contains_key(name) && !removed.contains(name) && !is_listed(REGION, name)
+        })
         .collect();
     if !inherited.is_empty() {
         output::note(&format!(

@@ -61,6 +61,16 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
     }
     let mut secrets = target.open()?;
     let content = read_value(arguments.file.as_deref())?;
+    if field.is_none()
+        && let Some(text) = content
+            .text()
+            .filter(|text| text.trim_start().starts_with('{') && text.contains("\":"))
+        && let Err(line) = fields::split(text)
+    {
+        output::note(&format!(
+            "strongroom: warning: line {line} is not valid JSON, so the secret will have no fields"
+        ));
+    }
     for attempt in 1..=ATTEMPTS_MAX {
         if key.is_some()
             && let Some(described) = secrets.find("DescribeSecret", name, json!({}))?
