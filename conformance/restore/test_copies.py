@@ -28,7 +28,7 @@ def test_staging_with_the_settings_of_production_is_not_recovered(site: Site, is
     secret = main.connect("secretsmanager").create_secret(Name="db", SecretString="kept")["ARN"]
     if not is_running:
         main.stop()
-    assert ("this one is a copy" in str(recovery(staging)["doubts"])) == is_running
+    assert ("this server is a copy" in str(recovery(staging)["doubts"])) == is_running
     staging.start()
     staging.connect("secretsmanager").delete_secret(SecretId=secret, ForceDeleteWithoutRecovery=True)
     wait_for_copy(staging)
@@ -59,9 +59,14 @@ def test_a_reverted_server_does_not_adopt_the_history_of_another_machine(site: S
     main.start()
     main.reports("store_forked")
     assert keys(main) == {key}
+    assert "--keep store` again" in main.command("resume", "--keep", "store", "--yes")
+    new_key(main)
+    assert not live_journals(main)
+    main.command("resume", "--keep", "store", "--yes")
+    assert live_journals(main) == [journal(main)["name"]]
 
 
-def test_a_copy_that_moves_remains_a_copy(site: Site) -> None:
+def test_a_copy_that_is_moved_or_resumed_remains_a_copy(site: Site) -> None:
     main = site.begin(site.single("a"))
     recovery(staging := site.single("staging"))
     live = live_journals(main)
@@ -70,7 +75,23 @@ def test_a_copy_that_moves_remains_a_copy(site: Site) -> None:
     shutil.rmtree(staging.data)
     moved.start()
     moved.reports("history_forked", "is a copy")
+    moved.stop()
+    (moved.data / "restore-hold").touch()
+    moved.start()
+    assert "is a copy" in moved.command("resume", "--yes")
     assert live_journals(moved) == live
+
+
+def test_a_move_to_another_target_stops_a_recovery_but_not_a_returning_original(site: Site) -> None:
+    (main := site.begin(site.single("a"))).stop()
+    moved, aside = copy_of(site, main, folder="own"), main.data.rename(main.folder / "aside")
+    moved.start()
+    new_key(moved)
+    assert "changed its backup target" in recovery(main, "--drill", status=1)["error"]
+    aside.rename(main.data)
+    main.start()
+    new_key(main)
+    assert not main.status()["restrictions"] and not recovery(main, "--drill")["may_lack_keys"]
 
 
 def test_a_file_copy_with_its_own_folder_leaves_the_original_target_alone(site: Site) -> None:

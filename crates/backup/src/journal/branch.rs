@@ -115,9 +115,7 @@ impl Backups {
             .chain([store.archive.id()])
             .chain(settled.map(|known| known.history));
         let history @ HistoryId(id) = next_history(&self.site.env, known);
-        if self.journal.is_some() {
-            self.pass_on_standing(&store.archive, id).await?;
-        }
+        self.report().left_history = Some(store.archive.id());
         let begin = |record: &mut JournalRecord| {
             record.begin_branch(store.archive.id(), id);
             if start == Start::Move && !store.is_unconfirmed() {
@@ -139,10 +137,7 @@ impl Backups {
             _ => "the target lacks the end of the journal",
         };
         tracing::warn!(journal = store.archive.name, %history, "{cause}; a new history begins");
-        if let Some(former) = store
-            .last_target()
-            .filter(|_| self.provenance() < Provenance::Moved)
-        {
+        if let Some(former) = store.last_target() {
             self.leave(&store.archive, former).await;
         }
         self.set_provenance(Provenance::Same);

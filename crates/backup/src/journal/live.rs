@@ -27,9 +27,25 @@ pub(crate) struct LiveRecord {
     /// One that the live history has replaced, and whose server has run since.
     #[n(2)]
     pub(crate) contested_by: Option<[u8; 8]>,
-    /// Each history that has left, with its last file here and its new target.
+    /// The histories that have left for another target.
     #[n(3)]
-    pub(crate) moves: Vec<([u8; 8], u64, String)>,
+    pub(crate) moves: Vec<Move>,
+}
+
+/// A change of target.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub(crate) struct Move {
+    #[n(0)]
+    pub(crate) history: [u8; 8],
+    /// Its last file in this target.
+    #[n(1)]
+    pub(crate) last: u64,
+    #[n(2)]
+    pub(crate) target: String,
+    /// Whether the data folder had moved too. A copy must not stop its original, so only restores
+    /// and standbys heed such an entry.
+    #[n(3)]
+    pub(crate) may_be_copy: bool,
 }
 
 impl LiveRecord {
@@ -114,12 +130,12 @@ mod tests {
     #[test]
     fn a_record_has_fixed_bytes_and_is_bound_to_its_number() {
         let body =
-            hex::decode("8488010101010101010181880202020202020202880000000000000000818388000000000000000007622f62")
+            hex::decode("8488010101010101010181880202020202020202880000000000000000818488000000000000000007622f62f5")
                 .unwrap();
         let digest = sha256(&[b"strongroom-live 1\n\0\0\0\0\0\0\0\x09", &body]);
         let file = [
             TITLE,
-            &[0x83, 0x58, 44],
+            &[0x83, 0x58, 45],
             &body,
             &[0x58, 32],
             &digest,
@@ -130,7 +146,12 @@ mod tests {
             live: [1; 8],
             copies: vec![[2; 8]],
             contested_by: Some([0; 8]),
-            moves: vec![([0; 8], 7, "/b".to_owned())],
+            moves: vec![Move {
+                history: [0; 8],
+                last: 7,
+                target: "/b".to_owned(),
+                may_be_copy: true,
+            }],
         };
         assert_eq!(LiveRecord::parse(&file, 9, None), Some(record));
         assert_eq!(LiveRecord::parse(&file, 10, None), None);

@@ -11,8 +11,9 @@ use std::time::Duration;
 
 use super::archive::Archive;
 use super::fault::Fault;
-use super::live::LiveRecord;
+use super::live::{LiveRecord, Move};
 use crate::Backups;
+use crate::identity::Provenance;
 use crate::schedule::folder::FolderTarget;
 use crate::schedule::target::Target;
 
@@ -52,11 +53,16 @@ impl Backups {
             live: left.id(),
             ..LiveRecord::default()
         });
-        let entry = (left.id(), last, target);
+        let entry = Move {
+            history: left.id(),
+            last,
+            target,
+            may_be_copy: self.provenance() >= Provenance::Moved,
+        };
         if record.moves.contains(&entry) {
             return Ok(());
         }
-        record.moves.retain(|(id, ..)| *id != left.id());
+        record.moves.retain(|known| known.history != left.id());
         record.moves.push(entry);
         self.write_record(left, record).await
     }
@@ -71,10 +77,23 @@ pub(super) fn in_former_folder(archive: &Archive, former: &str) -> Option<Archiv
 
 /// Returns the target to which the server changed after file `number`, as printable text.
 pub(crate) fn new_target(archive: &Archive, number: u64) -> Result<Option<String>, Fault> {
+    find(archive, number, |_| true)
+}
+
+/// As [`new_target`], unless a copy may have made the change.
+pub(crate) fn certain_target(archive: &Archive, number: u64) -> Result<Option<String>, Fault> {
+    find(archive, number, |entry| !entry.may_be_copy)
+}
+
+fn find(
+    archive: &Archive,
+    number: u64,
+    counts: fn(&Move) -> bool,
+) -> Result<Option<String>, Fault> {
     let record = LiveRecord::read_if_sound(archive, None)?.unwrap_or_default();
-    let mut moves = record.moves.into_iter();
-    let target = match moves.find(|(id, last, _)| (*id, *last) == (archive.id(), number)) {
-        Some((.., target)) => Some(target),
+    let mut moves = record.moves.into_iter().filter(counts);
+    let target = match moves.find(|entry| (entry.history, entry.last) == (archive.id(), number)) {
+        Some(entry) => Some(entry.target),
         None => read_mark(archive, number).map_err(Fault::Target)?,
     };
     Ok(target.map(|target| target.replace(char::is_control, "?")))

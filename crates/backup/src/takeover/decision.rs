@@ -216,13 +216,25 @@ pub(crate) enum Standing {
     Contested,
 }
 
+/// The history from which a new one has begun.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Parent {
+    /// The live one, or an unknown one.
+    Live,
+    Copy,
+    /// One that the live history has replaced.
+    Former,
+}
+
 /// Returns the standing of a history that the record does not describe, or `None` to ask first.
-pub(super) fn enter(is_replaced: bool, original: Original) -> Option<Standing> {
-    match original {
+pub(super) fn enter(parent: Parent, is_replaced: bool, original: Original) -> Option<Standing> {
+    match (parent, original) {
+        (Parent::Copy, _) => Some(Standing::Copy),
         _ if is_replaced => Some(Standing::Contested),
-        Original::Unasked => None,
-        Original::Silent => Some(Standing::Live),
-        Original::Running => Some(Standing::Copy),
+        (_, Original::Unasked) => None,
+        (_, Original::Silent) => Some(Standing::Live),
+        (Parent::Live, Original::Running) => Some(Standing::Copy),
+        (Parent::Former, Original::Running) => Some(Standing::Contested),
     }
 }
 

@@ -259,7 +259,7 @@ impl Backups {
                     Ok(tip @ Some(_)) => {
                         let listed = history.listed;
                         let mark =
-                            archive.run(move |archive| relocation::new_target(archive, listed));
+                            archive.run(move |archive| relocation::certain_target(archive, listed));
                         history.tip = tip;
                         history.moved_to = mark.await?;
                         return Ok(());

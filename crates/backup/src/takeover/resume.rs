@@ -27,9 +27,12 @@ const STILL_RUNNING: &str = "the server has caught up, but stays on hold, becaus
                              further changes; stop any server that writes it, and run `strongroom \
                              resume` again";
 
-const IS_COPY: &str = "the original server is running, so this one is a copy, and a recovery omits \
-                       its changes; to replace the original, stop it, and run `strongroom resume \
-                       --keep store`";
+const IS_COPY: &str = "this server is a copy, so a recovery omits its changes; to replace the \
+                       original, stop that, and run `strongroom resume --keep store`";
+const IS_CONTESTED: &str = "another server still writes the live history; if this one should go on, \
+                            stop that, and run `strongroom resume --keep store` again";
+const ORIGINAL_RUNS: &str = "the original server is running; to replace it, stop it, and run \
+                             `strongroom resume --keep store`";
 
 /// The result of [`Backups::resume`].
 pub struct Review {
@@ -80,7 +83,7 @@ impl Backups {
             if comparison.has_other_history && source.is_none() {
                 match self.take_over().await {
                     Ok(Standing::Live) => {}
-                    Ok(_) => return Err(refused(IS_COPY)),
+                    Ok(_) => return Err(refused(ORIGINAL_RUNS)),
                     Err(fault) => {
                         return Err(refused(&format!(
                             "the choice cannot be recorded in the backup target: {fault}; fix that, \
@@ -118,6 +121,8 @@ impl Backups {
                 settled = next.settled;
             }
             self.keep_store(last_file).await?;
+            let former = self.own_archive(self.unsealed()?.records.journal_keys());
+            self.report().left_history = former.ok().map(|archive| archive.id());
         }
         let mut work = resumption::review(&*self.unsealed()?, intent, &settled).await?;
         if intent == Intent::Resume && work.is_some() {
@@ -131,8 +136,10 @@ impl Backups {
             self.report().comparison = None;
             self.report().has_settled = true;
             // After a failure, the journal's writer tries again.
-            if let Ok(Standing::Copy) = self.enter_resumed().await {
-                comparison.warnings.push(IS_COPY.to_owned());
+            match self.enter_resumed().await {
+                Ok(Standing::Copy) => comparison.warnings.push(IS_COPY.to_owned()),
+                Ok(Standing::Contested) => comparison.warnings.push(IS_CONTESTED.to_owned()),
+                Ok(Standing::Live) | Err(_) => {}
             }
         }
         Ok(Review { comparison, work })

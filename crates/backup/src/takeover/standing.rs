@@ -2,7 +2,7 @@
 
 use strongroom_core::storage::journal::WAIT_MAX;
 
-use super::decision::{self, Original, Standing};
+use super::decision::{self, Original, Parent, Standing};
 use super::evidence::History;
 use super::subject::Subject;
 use crate::Backups;
@@ -32,9 +32,20 @@ impl Backups {
             None => ids.filter(|id| *id < own || !store.is_settled(*id)).max(),
         };
         let seniors = [live, record.as_ref().and_then(|record| record.contested_by)];
+        let parent = match self.parent_of(own) {
+            Some(id)
+                if record
+                    .as_ref()
+                    .is_some_and(|record| record.copies.contains(&id)) =>
+            {
+                Parent::Copy
+            }
+            Some(id) if Some(id) != live => Parent::Former,
+            _ => Parent::Live,
+        };
         let mut original = Original::Unasked;
         let standing = loop {
-            match decision::enter(live > Some(own), original) {
+            match decision::enter(parent, live > Some(own), original) {
                 Some(standing) => break standing,
                 None => original = self.ask_any(store, others, seniors).await?,
             }
@@ -110,7 +121,13 @@ impl Backups {
         let record = archive
             .unless_stalled(WAIT_MAX, self.sound_record(archive))
             .await;
-        matches!(record, Ok(Some(record)) if record.copies.contains(&archive.id()))
+        let mut ids = self
+            .parent_of(archive.id())
+            .into_iter()
+            .chain([archive.id()]);
+        record.ok().flatten().is_some_and(|record| {
+            record.live != archive.id() && ids.any(|id| record.copies.contains(&id))
+        })
     }
 
     /// Returns the authentic record, if there is one.
@@ -142,19 +159,8 @@ impl Backups {
             .await
     }
 
-    /// Records the history `id`, which follows that of `archive`, as a copy if that is one.
-    pub(crate) async fn pass_on_standing(
-        &self,
-        archive: &Archive,
-        id: [u8; 8],
-    ) -> Result<(), Fault> {
-        match self.sound_record(archive).await? {
-            Some(mut record) if record.copies.contains(&archive.id()) => {
-                record.copies.push(id);
-                self.write_record(archive, record).await
-            }
-            _ => Ok(()),
-        }
+    fn parent_of(&self, history: [u8; 8]) -> Option<[u8; 8]> {
+        self.report().left_history.filter(|id| *id != history)
     }
 
     async fn ask_any(
@@ -179,7 +185,10 @@ impl Backups {
 fn standing_in(record: &LiveRecord, own: [u8; 8]) -> Option<Standing> {
     if record.copies.contains(&own) {
         Some(Standing::Copy)
-    } else if record.contested_by.is_some() && own <= record.live {
+    } else if record
+        .contested_by
+        .is_some_and(|id| own <= record.live.max(id))
+    {
         Some(Standing::Contested)
     } else {
         (own == record.live).then_some(Standing::Live)

@@ -104,7 +104,8 @@ impl JournalPoint {
         };
         for name in &restored.copies {
             output::note(&format!(
-                "strongroom: warning: a copy of this server wrote {name}, whose changes are omitted"
+                "strongroom: warning: a copy of this server wrote {name}, whose changes are omitted; \
+                 if clients used it, name it with --journal"
             ));
         }
         if restored.is_at_end {
