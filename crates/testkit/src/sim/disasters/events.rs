@@ -362,7 +362,7 @@ impl World {
     fn replace_main(&mut self, data: &Path) {
         self.ledger.lose_disk();
         let home = self.main.take().map(|main| main.data());
-        for original in self.originals.drain(..) {
+        for original in &self.originals {
             let _gone = fs::remove_file(original.join(SEAL_FILE));
         }
         // The snapshot of a disk keeps the folder's identity, and a copy of its files does not.

@@ -43,7 +43,7 @@ pub(super) struct World {
     /// The keys whose deletion was scheduled.
     pub(super) doomed: Vec<String>,
     pub(super) snapshots: Vec<PathBuf>,
-    /// The data folders of the main server that were copied, and still exist.
+    /// The data folders of the main server that were copied.
     pub(super) originals: Vec<PathBuf>,
     pub(super) outcomes: Vec<&'static str>,
     seed: Chance,
