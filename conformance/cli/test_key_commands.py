@@ -281,6 +281,7 @@ def test_a_replica_opens_the_files_of_a_disabled_key(me: Workstation) -> None:
     kms.disable_key(KeyId=primary)
     assert "disabled" in me.refused("decrypt file")
     assert me.json("decrypt file --region eu-west-1")["keyArn"] == replica
+    assert me.run(f"decrypt file -o - -k {primary} --region eu-west-1") == b"text"
     assert me.run("decrypt file -o -", AWS_REGION="eu-west-1") == b"text"
     assert me.json(f"reencrypt file -k {replica} --region eu-west-1")[0]["keyArn"] == replica
 
@@ -306,4 +307,5 @@ def test_a_public_key_verifies_without_a_server(me: Workstation, spec: str, leng
         me.write("key", key)
         assert me.json(f"verify file --public-key key {options}")["valid"]
     assert "not a valid" in me.refused(f"verify - -s file.sig --public-key key {options}", CONTENT[1:length])
+    assert "standard input" in me.refused("verify - -s file.sig --public-key -", der)
     assert "expected a public key" in me.refused("verify file --public-key file")

@@ -155,9 +155,8 @@ def test_a_clean_environment_has_none_of_our_settings(me: Workstation) -> None:
     ours = {"AWS_ENDPOINT_URL_STS": me.endpoint, "AWS_CA_BUNDLE": ca, "NODE_EXTRA_CA_CERTS": ca}
     _, output, notes = me.attempt("run -s aws --clean-env -- env", AWS_BUCKET="b", AWS_ROLE_SESSION_NAME="me", **ours)
     kept = {name: me.environment[name] for name in ["HOME", "PATH"]} | {"AWS_BUCKET": "b"}
-    assert (dict(line.split("=", 1) for line in output.decode().splitlines()), notes) == (own | kept, "")
-    me.write(".aws/config", me.profile("default"))
-    assert "default profile" in me.notes("run -s aws --clean-env -- true")
+    assert dict(line.split("=", 1) for line in output.decode().splitlines()) == own | kept
+    assert "default profile" in notes and "warning" not in notes
 
 
 def test_bash_completes_names(me: Workstation) -> None:

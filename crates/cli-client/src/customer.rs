@@ -27,7 +27,6 @@ use tokio::runtime::{Builder, Handle, Runtime};
 
 use crate::{Failed, output};
 pub use advice::Asked;
-pub(crate) use profile::has_default_endpoint;
 use selection::Context;
 pub use settings::{Destination, Selected, development_endpoint, without_login};
 use settings::{PROCESS, Settings};

@@ -116,6 +116,9 @@ pub(crate) fn verify(arguments: &Verify) -> Result<(), Failed> {
     let signature = read_signature(arguments)?;
     let (prepared, is_valid) = match (&arguments.key, &arguments.public_key) {
         (Some(key), _) => signer.verify_at_server(key, input, &signature)?,
+        (None, Some(file)) if files::is_standard(file) && files::is_standard(&arguments.file) => {
+            return Err("the file and the key cannot both come from standard input".into());
+        }
         (None, Some(file)) => signer.verify_locally(file, input, &signature)?,
         (None, None) => return Err("pass --key or --public-key".into()),
     };

@@ -92,11 +92,15 @@ impl Customer {
         keys: &[String],
         context: &Context,
     ) -> Result<OpenedDataKey, Failed> {
+        let keys: Vec<String> = match self.settings.is_region_asked_for {
+            true => keys.iter().flat_map(|key| self.with_replica(key)).collect(),
+            false => keys.to_vec(),
+        };
         let of_kms = data_keys.iter().filter(|one| one.provider_id == PROVIDER);
         let mut refusals = Vec::new();
         for encrypted in of_kms.take(TRIED_MAX) {
             let named = self.with_replica(&String::from_utf8_lossy(&encrypted.provider_info));
-            for key in if keys.is_empty() { &named } else { keys } {
+            for key in if keys.is_empty() { &named } else { &keys } {
                 match self.try_data_key(encrypted, key, context) {
                     Ok(opened) => return Ok(opened),
                     Err(refusal) => refusals.push(refusal.to_string()),

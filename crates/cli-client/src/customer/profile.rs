@@ -45,11 +45,6 @@ struct ProcessOutput {
     expiration: Option<String>,
 }
 
-/// Returns whether the default profile redirects all calls of an SDK.
-pub(crate) fn has_default_endpoint() -> bool {
-    Profile::load("default").is_ok_and(|profile| profile.get("endpoint_url").is_some())
-}
-
 impl Profile {
     pub(super) fn load(name: &str) -> Result<Self, Failed> {
         let mut config = read("AWS_CONFIG_FILE", "~/.aws/config")?;

@@ -2,7 +2,6 @@
 
 use std::env;
 
-use crate::customer::has_default_endpoint;
 use crate::output;
 use crate::secrets::environment::Variables;
 use crate::secrets::protected::is_listed;
@@ -27,7 +26,7 @@ pub(super) fn settings() -> impl Iterator<Item = String> {
     })
 }
 
-/// Warns if the program would combine credentials from its secrets with inherited settings.
+/// If a secret sets AWS credentials, says which other settings the program will combine them with.
 pub(super) fn warn_of_mixed_credentials(variables: &Variables, removed: &[String]) {
     // Programs also pass credentials such as S3_SECRET_ACCESS_KEY to their SDK.
     let is_credential = |name: &&String| {
@@ -37,18 +36,17 @@ pub(super) fn warn_of_mixed_credentials(variables: &Variables, removed: &[String
     let Some(credential) = variables.keys().find(is_credential) else {
         return;
     };
-    if has_default_endpoint() {
-        output::note(&format!(
-            "strongroom: warning: a secret sets {credential}, but the program's calls to AWS may go \
-             to the endpoint_url of your default profile\n  move that setting to a named profile"
-        ));
-    }
     let inherited: Vec<_> = settings()
         .filter(|name| {
             !variables.contains_key(name) && !removed.contains(name) && !is_listed(REGION, name)
         })
         .collect();
-    if !inherited.is_empty() {
+    if inherited.is_empty() {
+        output::note(&format!(
+            "strongroom: a secret sets {credential}; any endpoint in the default profile of \
+             ~/.aws/config still applies to the program"
+        ));
+    } else {
         output::note(&format!(
             "strongroom: warning: a secret sets {credential}, but the program also inherits {}\n  \
              its calls to AWS may go to this server, or fail; to prevent that, pass --clean-env",
