@@ -81,7 +81,8 @@ def measure_unused(folder: Path, filler: str, events: int) -> None:
             while command.poll() is None:
                 client = max(client, peak_mib(command.pid))
                 time.sleep(0.05)
-            assert b"strongroom revoke user/dave" in command.communicate()[0]
+            script, notes = command.communicate()
+            assert b"strongroom revoke user/dave" in script, notes
         basis = f"{events} events in {time.monotonic() - start:.0f} s; the command has {client:.0f} MiB"
         report("access --unused: peak MiB of the command and the server", client + peak_mib(server), 256, basis)
 

@@ -9,6 +9,8 @@ use strongroom_core::storage::records::Millis;
 
 /// A page ends once the names in its uses have this size.
 const NAME_BYTES_MAX: usize = 1 << 20;
+/// Or with this many events, so that a slow machine answers before the client gives up.
+const EVENTS_MAX: usize = 16_384;
 
 /// The uses in one part of a log.
 #[derive(Debug, Default, PartialEq, Eq, Encode, Decode)]
@@ -29,7 +31,7 @@ pub struct Uses {
 impl Uses {
     /// Adds the uses of `event`, or returns false if the page is full.
     pub(super) fn add(&mut self, event: &Event<'_>) -> bool {
-        if self.name_bytes >= NAME_BYTES_MAX {
+        if self.name_bytes >= NAME_BYTES_MAX || self.events >= EVENTS_MAX {
             return false;
         }
         self.events += 1;

@@ -73,7 +73,9 @@ impl KeyUse {
 
     fn of_secret(kms: &Kms, secret: &Secret, action: &str) -> Result<Option<Self>, Failure> {
         let current = secret.record.labelled("AWSCURRENT").unwrap_or_default();
+        let next_key = secret.record.kms_key_id.as_deref().unwrap_or(DEFAULT_KEY);
         let (action, keys) = match action {
+"secretsmanager:GetSecretValue" if current.is_empty() => ("kms:Decrypt", vec![next_key.to_owned()]),
             "secretsmanager:GetSecretValue" => {
                 let mut record = secret.record.clone();
                 record.versions.retain(|version| version.id == current);
@@ -82,10 +84,7 @@ impl KeyUse {
                     .unwrap_or_default();
                 ("kms:Decrypt", keys)
             }
-            "secretsmanager:PutSecretValue" => {
-                let key = secret.record.kms_key_id.as_deref().unwrap_or(DEFAULT_KEY);
-                ("kms:GenerateDataKey", vec![key.to_owned()])
-            }
+"secretsmanager:PutSecretValue" => ("kms:GenerateDataKey", vec![next_key.to_owned()]),
             _ => return Ok(None),
         };
         let keys = existing(kms, &secret.record.full_name().place(), &keys)?;
