@@ -72,7 +72,10 @@ def test_revoke_fails_for_future_secrets_named_sessions_and_what_it_cannot_check
         assert (status, expected in notes) == (1, True), notes
 
     me.run("allow dave --secret billing/* --secret billing/eu/* --secret shop/*")
-    check("allow dave --secret shop/* --for 1h", "without an end")
+    check("allow dave --secret shop/* --for 1h", "for longer")
+    me.run("allow dave --key orders --for 30d")
+    check("allow dave --key orders --for 1h", "for longer")
+    me.run("revoke dave --key orders")
     check("revoke dave --secret billing/*", "on billing/eu/*")
     check("revoke dave --secret shop/*", "you lack secretsmanager:ListSecrets", **me.user("strongroom:*", "iam:*"))
     me.run("role add job --kubernetes shop/job")
@@ -99,6 +102,9 @@ def test_a_prefix_serves_batches_and_on_request_lists(me: Workstation) -> None:
     assert "ListSecrets" in me.refused("run --prefix shop/ -- true", **settings(me))
     me.run("allow dave --secret shop/* --list")
     assert me.run("run --prefix shop/ -- printenv db", **settings(me)) == b"shop/db\n"
+    status, _, notes = me.attempt("revoke dave --secret other --list")
+    assert (status, "can still list" in notes) == (1, True), notes
+    me.run("revoke dave --secret shop/* --list")
 
 
 def test_administrators_at_once_lose_no_change(me: Workstation) -> None:
@@ -181,6 +187,17 @@ def test_an_access_key_is_replaced_without_an_outage(me: Workstation) -> None:
     me.run("whoami", **new)
     me.run("user rotate-key dave --force --now")
     me.refused("whoami", **new)
+    me.run("whoami", **settings(me))
+
+
+@pytest.mark.parametrize("own", [0, 1])
+def test_replacing_both_of_your_own_keys_does_not_lock_you_out(me: Workstation, own: int) -> None:
+    me.client("iam").attach_user_policy(UserName="dave", PolicyArn="arn:aws:iam::aws:policy/AdministratorAccess")
+    me.run("user rotate-key dave --output second.env")
+    keys = [settings(me), settings(me, "second.env")]
+    me.run("user rotate-key dave --force --now", **keys[own])
+    for key in keys:
+        me.refused("whoami", **key)
     me.run("whoami", **settings(me))
 
 

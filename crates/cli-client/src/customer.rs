@@ -317,6 +317,12 @@ impl Customer {
         Ok(all.iter().flatten().map(|der| der.to_vec()).collect())
     }
 
+    /// Returns whether this access key signs the calls.
+    pub(crate) fn signs_with(&self, access_key_id: &str) -> bool {
+        let own = self.settings.access_key.as_ref();
+        own.is_some_and(|own| own.access_key_id == access_key_id)
+    }
+
     /// Returns where the credentials come from.
     pub fn source(&self) -> &str {
         &self.settings.source

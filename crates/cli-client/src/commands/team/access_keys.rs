@@ -151,8 +151,8 @@ pub(super) fn rotate(arguments: &Rotate) -> Result<(), Failed> {
     }
     let draft = arguments.destination.open(&customer, name)?;
     if keys.len() > 1 {
-        // The key that was used last may be signing these calls.
-        keys.sort_by_key(|key| key.last_used.map(|time| time.0));
+        // The caller's own key must last until its replacement is saved.
+        keys.sort_by_key(|key| customer.signs_with(key.id.as_str()));
         delete(&mut customer, name, keys.remove(0).id.as_str())?;
     }
     draft.complete(&mut customer, name)?;

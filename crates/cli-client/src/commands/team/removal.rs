@@ -72,10 +72,16 @@ pub(super) fn run(kind: HolderType, arguments: &Remove) -> Result<(), Failed> {
     if !arguments.yes {
         CONFIRMATION.require()?;
     }
+    if kind == HolderType::User {
+        note(&format!(
+            "To see this user's calls later: strongroom audit list --principal {}",
+            plan.id.as_str()
+        ));
+    }
     let input = json!({"Principal": principal, "Id": plan.id.as_str()});
     let removed: RemovePrincipalResponse =
         call(&mut customer, "RemovePrincipal", &input).map_err(|error| {
-            format!("{error}\n  the removal may be incomplete; run this command again")
+            format!("{error}\n  the removal may be incomplete, and role sessions may still work; run this command again")
         })?;
     texts(&removed.notes).for_each(note);
     if kind == HolderType::Group {
@@ -86,8 +92,7 @@ pub(super) fn run(kind: HolderType, arguments: &Remove) -> Result<(), Failed> {
         return say("Sessions of other roles that it has assumed stay valid.");
     }
     list_known_values(&mut customer, &removed).map_err(|error| {
-        let id = removed.id.as_str();
-        format!("the user is removed, but the secrets to rotate are unknown: {error}\n  search later: strongroom audit list --principal {id}").into()
+        format!("the user is removed, but the secrets to rotate are unknown: {error}").into()
     })
 }
 

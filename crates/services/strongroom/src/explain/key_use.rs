@@ -75,7 +75,9 @@ impl KeyUse {
         let current = secret.record.labelled("AWSCURRENT").unwrap_or_default();
         let next_key = secret.record.kms_key_id.as_deref().unwrap_or(DEFAULT_KEY);
         let (action, keys) = match action {
-"secretsmanager:GetSecretValue" if current.is_empty() => ("kms:Decrypt", vec![next_key.to_owned()]),
+            "secretsmanager:GetSecretValue" if current.is_empty() => {
+                ("kms:Decrypt", vec![next_key.to_owned()])
+            }
             "secretsmanager:GetSecretValue" => {
                 let mut record = secret.record.clone();
                 record.versions.retain(|version| version.id == current);
@@ -84,7 +86,7 @@ impl KeyUse {
                     .unwrap_or_default();
                 ("kms:Decrypt", keys)
             }
-"secretsmanager:PutSecretValue" => ("kms:GenerateDataKey", vec![next_key.to_owned()]),
+            "secretsmanager:PutSecretValue" => ("kms:GenerateDataKey", vec![next_key.to_owned()]),
             _ => return Ok(None),
         };
         let keys = existing(kms, &secret.record.full_name().place(), &keys)?;

@@ -70,9 +70,11 @@ impl Operation for AllowAccess {
         for (scope, rights) in &selections {
             for right in rights {
                 let earlier = change.new.0.insert((*right, scope.pattern.clone()), end);
-                if earlier == Some(None) && end.is_some() {
+                if let (Some(earlier), Some(end)) = (earlier, end)
+                    && earlier.is_none_or(|earlier| earlier > end)
+                {
                     let message = format!(
-                        "{} already has this access to {} without an end. To limit it, revoke it first.",
+                        "{} already has this access to {} for longer. To shorten it, revoke it first.",
                         change.holder.label(),
                         scope.name
                     );

@@ -1,5 +1,6 @@
 //! RemovePrincipal: deletes a user, group or role with everything that it holds. The first step ends
-//! the access of a user or role, and a repeated call finishes an interrupted one.
+//! the direct access of a user or role; a user's role sessions end when the user is deleted. A repeated
+//! call finishes an interrupted one.
 
 use std::collections::BTreeSet;
 

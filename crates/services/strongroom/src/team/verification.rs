@@ -25,6 +25,19 @@ pub(super) enum Goal {
     NoAccess,
 }
 
+impl Goal {
+    /// Returns the verb for a decision that defeats this goal.
+    fn defeat(self, certainty: Certainty) -> Option<&'static str> {
+        match (self, certainty) {
+            (Self::Access, Certainty::Allowed) | (Self::NoAccess, Certainty::Denied) => None,
+            (Self::Access, Certainty::Denied) => Some("cannot"),
+            (Self::Access, Certainty::Conditional) => Some("cannot always"),
+            (Self::NoAccess, Certainty::Conditional) => Some("may still"),
+            (Self::NoAccess, Certainty::Allowed) => Some("can still"),
+        }
+    }
+}
+
 /// Resources, and the rights on them that a change is about.
 pub(super) type Selection = (Scope, Vec<&'static Right>);
 
@@ -101,15 +114,17 @@ impl Check<'_> {
                         .filter_map(|pattern| scope.stand_in(pattern)),
                 );
             }
-            if self.goal == Goal::Access
-                && rights
-                    .iter()
-                    .any(|right| right.level == PermissionLevel::List)
+            if rights
+                .iter()
+                .any(|right| right.level == PermissionLevel::List)
             {
                 let answer = actor.ask(list_action(scope.kind), &Resource::Nothing)?;
-                if answer.certainty != Certainty::Allowed {
+                if let Some(verb) = self.goal.defeat(answer.certainty) {
                     self.problems
-                        .insert(format!("{label} cannot list: {}.", answer.reason));
+                        .insert(format!("{label} {verb} list: {}.", answer.reason));
+                }
+                if self.goal == Goal::NoAccess {
+                    continue;
                 }
             }
             for (index, asset) in scope.assets.iter().chain(&future).enumerate() {
@@ -167,14 +182,8 @@ impl Check<'_> {
     ) -> Result<Option<String>, Failure> {
         for action in actions.iter().filter(|action| asset.supports(action)) {
             let answer = actor.ask(action, &asset.resource)?;
-            let verb = match (self.goal, answer.certainty) {
-                (Goal::Access, Certainty::Allowed) | (Goal::NoAccess, Certainty::Denied) => {
-                    continue;
-                }
-                (Goal::Access, Certainty::Denied) => "cannot",
-                (Goal::Access, Certainty::Conditional) => "cannot always",
-                (Goal::NoAccess, Certainty::Conditional) => "may still",
-                (Goal::NoAccess, Certainty::Allowed) => "can still",
+            let Some(verb) = self.goal.defeat(answer.certainty) else {
+                continue;
             };
             return Ok(Some(format!(
                 "{verb} call {action} on {}: {}",
