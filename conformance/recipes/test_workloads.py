@@ -131,14 +131,20 @@ def test_the_volume_helper_presents_the_token_to_strongroom(pod: Pod) -> None:
     assert pod.run(f"python -c '{call}'", **variables) == "[]\n"
 
 
-def test_the_rotation_runner_refuses_a_role_at_aws(pod: Pod) -> None:
-    call = f'from strongroom_rotation.environment import *; redirect_clients("{pod.variables["AWS_ENDPOINT_URL"]}")'
-    variables = {"AWS_ENDPOINT_URL": "", "PYTHONPATH": str(ROOT / "rotation")}
-    assert pod.run(f"python -c '{call}'", **variables) == ""
-    assert "set AWS_ENDPOINT_URL_STS" in pod.run(f"! python -c '{call}'", AWS_ENDPOINT_URL_STS="", **variables)
+def test_the_rotation_runner_uses_its_role_only_at_strongroom(pod: Pod) -> None:
+    call = f"""import boto3, strongroom_rotation.environment as runner
+runner.redirect_clients("{pod.variables["AWS_ENDPOINT_URL"]}")
+print(boto3.client("kms").list_keys()["Keys"])"""
+    variables = {"AWS_ENDPOINT_URL": "", "AWS_ENDPOINT_URL_STS": "", "PYTHONPATH": str(ROOT / "rotation")}
+    assert pod.run(f"python -c '{call}'", **variables) == "[]\n"
 
 
-def test_written_settings_serve_node_and_go(tmp_path: pathlib.Path) -> None:
+def test_written_settings_serve_node_and_keep_its_other_cas(tmp_path: pathlib.Path) -> None:
     start = development("strongroom dev ").replace("--json", "--json --tls")
-    fetch = """node -e 'fetch(process.env.AWS_ENDPOINT_URL_STS).then(() => console.log("trusted"))'"""
-    assert "trusted" in Shell(tmp_path).run(start, ". strongroom-data/aws.env", fetch)
+    load = """. strongroom-data/aws.env
+        node -e 'fetch(process.env.AWS_ENDPOINT_URL_STS).then(() => console.log("trusted"))'"""
+    company = "openssl req -x509 -newkey ed25519 -nodes -keyout company.key -out company.pem -subj /CN=Company"
+    steps = ["unset NODE_EXTRA_CA_CERTS", load, company, "NODE_EXTRA_CA_CERTS=company.pem", load]
+    printed = Shell(tmp_path).run(start, *steps, 'cat "$NODE_EXTRA_CA_CERTS"', TMPDIR=str(tmp_path))
+    assert printed.splitlines().count("trusted") == 2
+    assert (tmp_path / "company.pem").read_text() in printed

@@ -94,7 +94,7 @@ def redirect_clients(endpoint: str) -> None:
     # For programs that the handler starts.
     os.environ.setdefault("AWS_ENDPOINT_URL_SECRETS_MANAGER", endpoint)
     create_client = botocore.session.Session.create_client
-    refuse_role_at_aws()
+    export_role_session(endpoint)
     own_key = access_key_of(botocore.session.Session())
 
     @functools.wraps(create_client)
@@ -113,14 +113,18 @@ def redirect_clients(endpoint: str) -> None:
     botocore.session.Session.create_client = create_redirected_client
 
 
-def refuse_role_at_aws() -> None:
-    """Fails if botocore would send the runner's token or signed request to AWS, whose session the server refuses."""
+def export_role_session(endpoint: str) -> None:
+    """Assumes the runner's role, if it has one, at `endpoint`. As on Lambda, all clients then share one access key."""
     session = botocore.session.Session()
+    session.create_client = functools.partial(session.create_client, endpoint_url=endpoint)
     credentials = session.get_credentials()
-    if not credentials or not credentials.method.startswith("assume-role"):
-        return
-    if session.create_client("sts").meta.endpoint_url.endswith(AWS_DOMAINS):
-        raise RuntimeError("the runner has a role; set AWS_ENDPOINT_URL_STS, which needs botocore 1.31 or newer")
+    if credentials and credentials.method.startswith("assume-role"):
+        frozen = credentials.get_frozen_credentials()
+        os.environ |= {
+            "AWS_ACCESS_KEY_ID": frozen.access_key,
+            "AWS_SECRET_ACCESS_KEY": frozen.secret_key,
+            "AWS_SESSION_TOKEN": frozen.token,
+        }
 
 
 def access_key_of(session: botocore.session.Session) -> str | None:
