@@ -3,6 +3,7 @@
 import os
 import pty
 import random
+import re
 import shutil
 import subprocess
 from collections.abc import Iterator
@@ -65,11 +66,13 @@ def converse(shell: Shell, command: str, prompt: bytes, keys: bytes) -> tuple[in
 
 
 def test_getting_started(shell: Shell) -> None:
-    start, *steps = (text.replace("key delete files", "key delete files --yes") for text in blocks("docs/start.md"))
+    start, *steps = (
+        re.sub("key delete files|user remove dave", r"\g<0> --yes", text) for text in blocks("docs/start.md")
+    )
     printed = shell.run(development(start).replace("strongroom dev", "$STRONGROOM dev --tls"), *steps)
     assert printed.count("\na secret\n") == 2
     assert "Verified OK" in printed
-    assert printed.count("correct horse") == 2
+    assert printed.count("correct horse") == 3
     assert "GetPublicKey" in printed
 
 
@@ -104,7 +107,7 @@ def test_run_passes_on_the_exit_status_and_ctrl_c(shell: Shell, wine: Wine) -> N
 
 def test_the_program_ends_when_run_is_killed(shell: Shell) -> None:
     shell.run("printf value | strongroom secret put api-key")
-    words = ["strongroom", "run", "--secret", "api-key", "--", "printenv"]
+    words = ["strongroom", "run", "--secret", "api-key", "--", "cmd", "/c", "printenv"]
     with subprocess.Popen(words, env=shell.environment, stdout=subprocess.PIPE) as process:
         assert process.stdout and b"waiting" in process.stdout.readline()
         shell.run("wine taskkill /f /im strongroom.exe")
@@ -112,9 +115,10 @@ def test_the_program_ends_when_run_is_killed(shell: Shell) -> None:
 
 
 def test_a_typed_secret_is_hidden(shell: Shell) -> None:
-    status, screen = converse(shell, "secret put typed", b"Value", b"hunter2\r")
+    status, screen = converse(shell, "secret put typed", b"Value", "hunter2ä\r".encode())
     assert status == 0 and b"hunter2" not in screen
-    assert shell.run("strongroom secret get typed") == "hunter2"
+    assert shell.run("strongroom secret get typed") == "hunter2ä"
+    assert "hunter2ä".encode() in converse(shell, "secret get typed", b"hunter2", b"")[1]
 
 
 def test_a_token_that_powershell_saved_is_accepted(pod: Pod) -> None:

@@ -97,11 +97,11 @@ fn server_only(error: &clap::Error, words: &[OsString]) -> Option<String> {
         _ => return None,
     };
     let command = words.iter().skip(1).find(|word| *word != "help")?;
-    let is_known = if command == "audit" || command == "explain" {
-        LOCAL_FORMS.contains(&refused.as_str())
-    } else {
-        Arguments::command().find_subcommand(command).is_none()
-            && help::all_commands().any(|name| name == refused)
-    };
-    is_known.then_some(refused)
+    if command == "audit" || command == "explain" {
+        return LOCAL_FORMS
+            .contains(&refused.as_str())
+            .then(|| format!("{} {refused}", command.display()));
+    }
+    let is_missing = Arguments::command().find_subcommand(command).is_none();
+    (is_missing && help::all_commands().any(|name| name == refused)).then_some(refused)
 }

@@ -9,10 +9,23 @@ use strongroom_crypto::digest::sha256;
 /// Variables that would send a call to another server, or make it as another principal.
 const OVERRIDES: &str = "AWS_SESSION_TOKEN AWS_PROFILE AWS_IGNORE_CONFIGURED_ENDPOINT_URLS \
     AWS_ENDPOINT_URL_KMS AWS_ENDPOINT_URL_SECRETS_MANAGER AWS_ENDPOINT_URL_SSM";
-/// Node.js ignores the first.
-pub(crate) const CA_VARIABLES: [&str; 2] = ["AWS_CA_BUNDLE", "NODE_EXTRA_CA_CERTS"];
-/// The lines around embedded certificates.
-pub(crate) const CA_START: &str = r#"[ -s "$AWS_CA_BUNDLE" ] || cat > "$AWS_CA_BUNDLE" << 'END'"#;
+/// Node.js ignores `AWS_CA_BUNDLE`.
+pub(crate) const NODE_CA: &str = "NODE_EXTRA_CA_CERTS";
+pub(crate) const CA_VARIABLES: [&str; 2] = ["AWS_CA_BUNDLE", NODE_CA];
+/// The lines around the CA's variables. Node.js reads one file for all its connections, so they
+/// combine ours with one that the user has set.
+pub(crate) const KEEP_NODE_CA: [&str; 2] = [
+    "earlier_ca=${NODE_EXTRA_CA_CERTS-}",
+    concat!(
+        r#"if test -r "$earlier_ca" && test "$earlier_ca" != "$AWS_CA_BUNDLE"; then "#,
+        r#"NODE_EXTRA_CA_CERTS=$(mktemp) && "#,
+        r#"{ cat "$earlier_ca"; echo; cat "$AWS_CA_BUNDLE"; } >| "$NODE_EXTRA_CA_CERTS" || :; fi"#,
+    ),
+];
+/// The lines around embedded certificates. None begins with `[`, which readers of credentials files
+/// take for a section.
+pub(crate) const CA_START: &str =
+    r#"grep -qs END "$AWS_CA_BUNDLE" || cat >| "$AWS_CA_BUNDLE" << 'END'"#;
 pub(crate) const CA_END: &str = "END";
 
 /// The settings of one client.
@@ -38,10 +51,11 @@ pub enum Ca<'a> {
 impl SettingsFile<'_> {
     /// Returns the script for a POSIX shell.
     pub fn script(&self) -> Secret<String> {
+        let trusting = |lines: String| KEEP_NODE_CA.join(&format!("\n{lines}")) + "\n";
         let ca = match self.ca {
             Ca::System => String::new(),
-            Ca::File(path) => export(&CA_VARIABLES, &path.to_string_lossy()),
-            Ca::Embedded(certificates) => embed(certificates),
+            Ca::File(path) => trusting(export(&CA_VARIABLES, &path.to_string_lossy())),
+            Ca::Embedded(certificates) => trusting(embed(certificates)),
         };
         let parts = [
             format!("unset {OVERRIDES}\n"),

@@ -7,7 +7,7 @@ mod once;
 use std::error::Error;
 use std::fmt;
 use std::fs::File;
-use std::io::{self, ErrorKind, Write};
+use std::io::{self, ErrorKind, IsTerminal, Write};
 use std::process::ExitCode;
 
 #[cfg(unix)]
@@ -60,6 +60,12 @@ impl Binary {
 
 impl Write for Binary {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        // A console of Windows would decode the bytes with its code page.
+        if cfg!(windows) && self.0.is_terminal() {
+            return Standard
+                .write(bytes)
+                .and_then(|count| Standard.flush().map(|()| count));
+        }
         written(self.0.write(bytes))
     }
 

@@ -10,10 +10,10 @@ use std::path::{self, Path, PathBuf};
 use strongroom_base::durable::{Draft, PRIVATE_MODE};
 use strongroom_base::{FileFault, Secret};
 
-use crate::settings_file::{CA_END, CA_START, CA_VARIABLES, ca_file_name};
+use crate::settings_file::{CA_END, CA_START, CA_VARIABLES, KEEP_NODE_CA, NODE_CA, ca_file_name};
 use crate::{Failed, documents, files, output, platform};
 
-const FILE_BYTES_MAX: u64 = 1 << 20;
+const FILE_BYTES_MAX: u64 = 8 << 20;
 
 #[derive(clap::Args)]
 pub struct Arguments {
@@ -54,6 +54,11 @@ pub(crate) fn run(Arguments { file }: &Arguments) -> Result<(), Failed> {
                 let ca = embedded
                     .clone()
                     .map_or_else(|| find_ca(Path::new(named), file), Ok)?;
+                let ca = if name == NODE_CA {
+                    with_earlier_node_ca(ca)?
+                } else {
+                    ca
+                };
                 literal(ca.to_str().ok_or("the path of the CA is not Unicode")?)
             }
             Some(value) => literal(value),
@@ -71,6 +76,10 @@ fn parse(text: &str) -> Result<Script, usize> {
     let mut script = Script::default();
     let mut lines = (1_usize..).zip(text.lines().map(str::trim));
     while let Some((number, line)) = lines.next() {
+        // `dev` unsets the CA of its earlier start, which plain HTTP does not use.
+        if KEEP_NODE_CA.contains(&line) || line.ends_with("] || unset AWS_CA_BUNDLE") {
+            continue;
+        }
         if line != CA_START {
             script.variables.extend(assignments(line).ok_or(number)?);
             continue;
@@ -117,6 +126,20 @@ fn assignments(line: &str) -> Option<Vec<(String, Option<String>)>> {
         .map(assignment)
         .collect::<Option<_>>()
         .filter(|_| !operands.is_empty())
+}
+
+/// Does the work of [`KEEP_NODE_CA`].
+fn with_earlier_node_ca(ca: PathBuf) -> Result<PathBuf, Failed> {
+    let earlier = std::env::var_os(NODE_CA).map(PathBuf::from);
+    let Some(earlier) = earlier.filter(|file| file.is_file()) else {
+        return Ok(ca);
+    };
+    let trusted = documents::read_text(&earlier, FILE_BYTES_MAX)?;
+    let ours = documents::read_text(&ca, FILE_BYTES_MAX)?;
+    match trusted.contains(&ours) {
+        true => Ok(earlier),
+        false => save_ca(&format!("{trusted}\n{ours}")),
+    }
 }
 
 fn save_ca(pem: &str) -> Result<PathBuf, Failed> {

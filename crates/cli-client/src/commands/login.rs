@@ -76,10 +76,15 @@ pub fn run_with_fallback(
         ca.unwrap_or_default()
     ));
     if credentials_of_environment().is_some() {
-        output::note(
-            "strongroom: the credentials in your environment override this login; \
-             run: unset AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY AWS_SESSION_TOKEN",
-        );
+        let unset = match cfg!(windows) {
+            true => {
+                "$env:AWS_ACCESS_KEY_ID = $env:AWS_SECRET_ACCESS_KEY = $env:AWS_SESSION_TOKEN = $null"
+            }
+            false => "unset AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY AWS_SESSION_TOKEN",
+        };
+        output::note(&format!(
+            "strongroom: the credentials in your environment override this login; run: {unset}"
+        ));
     }
     if variable("AWS_WEB_IDENTITY_TOKEN_FILE").is_some() {
         output::note(

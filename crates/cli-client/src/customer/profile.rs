@@ -16,7 +16,7 @@ use strongroom_client::Credentials;
 use super::role::{Identity, Proof, Role, RoleRequest, role_arn};
 use super::selection::Context;
 use super::token::TokenFile;
-use super::variables::{ENDPOINT, PROFILE, credentials, variable};
+use super::variables::{ENDPOINT, PROFILE, STS_ENDPOINT, credentials, variable};
 use crate::{Failed, documents, platform};
 
 const FILE_BYTES_MAX: u64 = 4 << 20;
@@ -222,7 +222,10 @@ fn run_process(line: &str, other_endpoint: Option<&str>) -> Result<Credentials, 
     command.env_remove(PROFILE);
     // `strongroom credentials` compares these variables with the endpoint of its login.
     let [of_kms, of_all] = ENDPOINT;
-    command.env_remove(of_kms).env_remove(of_all);
+    command
+        .env_remove(of_kms)
+        .env_remove(of_all)
+        .env_remove(STS_ENDPOINT);
     command.envs(other_endpoint.map(|url| (of_kms, url)));
     // Piped input belongs to this command.
     if !io::stdin().is_terminal() {

@@ -12,6 +12,7 @@ use super::variables::{
 };
 use crate::Failed;
 use crate::login::Login;
+use crate::settings_file::load_command;
 
 /// The chosen server and caller.
 pub(super) struct Selection {
@@ -104,7 +105,8 @@ impl Selection {
                 if self.endpoint.is_none() && Path::new(DEVELOPMENT).exists() {
                     return Err(format!(
                         "{PROFILE} selects AWS, but this folder has a development server\n  \
-                         for that server, run `. {DEVELOPMENT}`; for AWS, pass --profile"
+                         for that server, run `{}`; for AWS, pass --profile",
+                        load_command(DEVELOPMENT)
                     )
                     .into());
                 }

@@ -196,6 +196,13 @@ fn authenticate(
     context: &Context<'_>,
 ) -> Result<(Identity, String), Failed> {
     let missing = || no_credentials(endpoint, context);
+    if matches!(source, Source::Login(_) | Source::Development(_))
+        && (context.variable)(TOKEN_FILE).is_some()
+    {
+        output::note(&format!(
+            "strongroom: {TOKEN_FILE} is not used, because AWS_ENDPOINT_URL is not set"
+        ));
+    }
     match source {
         Source::Environment => {
             if let Ok(Some(login)) = (context.load_login)()
@@ -300,7 +307,10 @@ fn no_credentials(endpoint: Option<&str>, context: &Context<'_>) -> Failed {
     // A development server has no TLS by default.
     let is_production = endpoint.is_some_and(|url| url.starts_with("https:"));
     let next = if !is_production && Path::new(DEVELOPMENT).exists() {
-        format!("use those of the development server in this folder: . {DEVELOPMENT}")
+        format!(
+            "use those of the development server in this folder: {}",
+            load_command(DEVELOPMENT)
+        )
     } else if is_production {
         load
     } else {

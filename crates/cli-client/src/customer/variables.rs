@@ -17,6 +17,7 @@ pub(super) const DEVELOPMENT: &str = "strongroom-data/aws.env";
 const DEVELOPMENT_BYTES_MAX: u64 = 4096;
 
 pub(super) const ENDPOINT: [&str; 2] = ["AWS_ENDPOINT_URL_KMS", "AWS_ENDPOINT_URL"];
+pub(super) const STS_ENDPOINT: &str = "AWS_ENDPOINT_URL_STS";
 const IGNORE_ENDPOINTS: &str = "AWS_IGNORE_CONFIGURED_ENDPOINT_URLS";
 pub(super) const REGION: [&str; 2] = ["AWS_REGION", "AWS_DEFAULT_REGION"];
 pub(super) const ACCESS_KEY_ID: &str = "AWS_ACCESS_KEY_ID";
@@ -38,6 +39,7 @@ pub(crate) fn redirecting_variable(login: &Login) -> Option<&'static str> {
     }
     ENDPOINT
         .into_iter()
+        .chain([STS_ENDPOINT])
         .find(|name| variable(name).is_some_and(|url| !login.is_for(&url)))
 }
 

@@ -5,6 +5,7 @@ use std::env;
 use crate::output;
 use crate::secrets::environment::Variables;
 use crate::secrets::protected::is_listed;
+use crate::settings_file::NODE_CA;
 
 const CREDENTIALS: &str = "AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY AWS_SESSION_TOKEN \
     AWS_SECURITY_TOKEN AWS_CREDENTIAL_EXPIRATION AWS_WEB_IDENTITY_TOKEN_FILE AWS_ROLE_ARN \
@@ -12,7 +13,6 @@ const CREDENTIALS: &str = "AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY AWS_SESSION_T
 const SERVER: &str = "AWS_ENDPOINT_URL* AWS_CA_BUNDLE AWS_PROFILE AWS_DEFAULT_PROFILE \
     AWS_CONFIG_FILE AWS_SHARED_CREDENTIALS_FILE";
 const REGION: &str = "AWS_REGION AWS_DEFAULT_REGION";
-const NODE_CA: &str = "NODE_EXTRA_CA_CERTS";
 
 /// Returns those that are set. Others, such as `AWS_BUCKET`, belong to the program.
 pub(super) fn settings() -> impl Iterator<Item = String> {

@@ -3,7 +3,7 @@
 use std::ffi::OsStr;
 use std::os::windows::io::{AsRawHandle, FromRawHandle, OwnedHandle};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, ExitStatus};
+use std::process::{Command, ExitStatus};
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::{env, io, ptr};
@@ -14,13 +14,14 @@ use windows_sys::Win32::Foundation::{FALSE, TRUE};
 use windows_sys::Win32::System::Console::{CTRL_BREAK_EVENT, CTRL_C_EVENT, SetConsoleCtrlHandler};
 use windows_sys::Win32::System::ErrorReporting::{WER_FAULT_REPORTING_FLAG_NOHEAP, WerSetFlags};
 use windows_sys::Win32::System::JobObjects::{
-    AssignProcessToJobObject, CreateJobObjectW, JOB_OBJECT_LIMIT_KILL_ON_JOB_CLOSE,
-    JOB_OBJECT_LIMIT_SILENT_BREAKAWAY_OK, JOBOBJECT_EXTENDED_LIMIT_INFORMATION,
+    AssignProcessToJobObject, CreateJobObjectW, JOB_OBJECT_LIMIT_BREAKAWAY_OK,
+    JOB_OBJECT_LIMIT_KILL_ON_JOB_CLOSE, JOBOBJECT_EXTENDED_LIMIT_INFORMATION,
     JobObjectExtendedLimitInformation, SetInformationJobObject,
 };
+use windows_sys::Win32::System::Threading::GetCurrentProcess;
 use windows_sys::core::BOOL;
 
-use crate::{Failed, output};
+use crate::Failed;
 
 /// The program that opens a URL, and its arguments before the URL. No shell sees the URL.
 pub(crate) const BROWSER: (&str, &[&str]) = ("rundll32", &["url.dll,FileProtocolHandler"]);
@@ -114,43 +115,45 @@ fn supervise(command: &mut Command) -> io::Result<ExitStatus> {
         TRUE
     }
     add_handler(keep_waiting)?;
-    let mut child = command.spawn()?;
-    // This frees the secrets, which wipes them.
-    command.env_clear();
-    let job = bind_to_job(&child);
-    if let Err(error) = &job
-        && child.try_wait()?.is_none()
-    {
-        output::note(&format!(
-            "strongroom: warning: ending this command will not end the program: {error}"
-        ));
-    }
-    child.wait()
+    let job = enter_job()?;
+    // If this process is killed, so are the program and its children, such as the `node` of `npm`.
+    set_limits(&job, JOB_OBJECT_LIMIT_KILL_ON_JOB_CLOSE)?;
+    let status = command.spawn().and_then(|mut child| {
+        // This frees the secrets, which wipes them.
+        command.env_clear();
+        child.wait()
+    });
+    set_limits(&job, 0)?;
+    status
 }
 
-/// Returns a job that ends `child` if this process is killed. The child's own children stay free.
-fn bind_to_job(child: &Child) -> io::Result<OwnedHandle> {
+/// Puts this process, and all that it starts, into a new job.
+fn enter_job() -> io::Result<OwnedHandle> {
     // SAFETY: the attributes and the name are optional.
     let handle = unsafe { CreateJobObjectW(ptr::null(), ptr::null()) };
     check((!handle.is_null()).into())?;
     // SAFETY: the handle is open, and has no other owner.
     let job = unsafe { OwnedHandle::from_raw_handle(handle) };
+    // SAFETY: the call has no preconditions.
+    let process = unsafe { GetCurrentProcess() };
+    // SAFETY: both handles are open.
+    check(unsafe { AssignProcessToJobObject(handle, process) })?;
+    Ok(job)
+}
+
+fn set_limits(job: &OwnedHandle, flags: u32) -> io::Result<()> {
     let mut limits = JOBOBJECT_EXTENDED_LIMIT_INFORMATION::default();
-    limits.BasicLimitInformation.LimitFlags =
-        JOB_OBJECT_LIMIT_KILL_ON_JOB_CLOSE | JOB_OBJECT_LIMIT_SILENT_BREAKAWAY_OK;
+    limits.BasicLimitInformation.LimitFlags = flags | JOB_OBJECT_LIMIT_BREAKAWAY_OK;
     let length = length_of::<JOBOBJECT_EXTENDED_LIMIT_INFORMATION>()?;
     // SAFETY: `limits` has the type and the length of this class.
     check(unsafe {
         SetInformationJobObject(
-            handle,
+            job.as_raw_handle(),
             JobObjectExtendedLimitInformation,
             (&raw const limits).cast(),
             length,
         )
-    })?;
-    // SAFETY: both handles are open.
-    check(unsafe { AssignProcessToJobObject(handle, child.as_raw_handle()) })?;
-    Ok(job)
+    })
 }
 
 fn add_handler(handler: extern "system" fn(u32) -> BOOL) -> io::Result<()> {
