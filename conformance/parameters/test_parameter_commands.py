@@ -126,6 +126,7 @@ def test_put_encrypts_a_new_parameter_and_keeps_the_type_of_another(tmp_path: pa
         me.run(f"parameter put {options}", value)
     for bad in [b"\n", b"hunter2\xff", b"hunter2" + value]:
         assert "hunter2" not in me.refused("parameter put /a/new", bad)
+    assert "hunter2" not in me.refused("parameter put /a/new hunter2")
     assert "--yes" in me.refused("parameter delete /a/new")
     listed = [(entry["Type"], entry["Version"]) for entry in me.json("parameter list /a")]
     assert listed == [("SecureString", 1), ("String", 2)]

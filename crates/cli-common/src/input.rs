@@ -105,7 +105,9 @@ fn redact(mut error: clap::Error) -> clap::Error {
 fn redact_stray_secret(mut error: clap::Error, subcommand: &OsStr) -> clap::Error {
     let argument = error.get(ContextKind::InvalidArg).map(ToString::to_string);
     if error.kind() == ErrorKind::UnknownArgument
-        && (subcommand == "secret" || SECRET_COMMANDS.iter().any(|name| subcommand == *name))
+        && (subcommand == "secret"
+            || subcommand == "parameter"
+            || SECRET_COMMANDS.iter().any(|name| subcommand == *name))
         && argument.is_some_and(|argument| !argument.starts_with('-'))
     {
         let tip = "secrets are never arguments; enter them at the prompt, or pass a file";
