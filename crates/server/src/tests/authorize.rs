@@ -122,7 +122,6 @@ impl Bench {
             guardrail: Some(policy(statements)),
             strict_audit: None,
             root_resets: None,
-            started_by: None,
         };
         let changes = Changes::default().put_account(strongroom_store::Expect::Absent, &record);
         self.kms.records.commit(changes).await.unwrap();
