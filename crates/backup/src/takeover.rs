@@ -174,7 +174,7 @@ impl Backups {
                 .filter(|history| store.must_answer_for(history)),
         );
         // A known copy is expected to lack the later changes of its original.
-        if !histories.is_empty() && self.is_copy(&store.archive).await {
+        if !histories.is_empty() && self.is_copy(store).await {
             histories.retain(|history| history.archive.id() == store.archive.id());
         }
         let rivals = histories.iter().map(|history| Rival {

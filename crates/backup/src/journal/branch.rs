@@ -115,7 +115,6 @@ impl Backups {
             .chain([store.archive.id()])
             .chain(settled.map(|known| known.history));
         let history @ HistoryId(id) = next_history(&self.site.env, known);
-        self.report().left_history = Some(store.archive.id());
         let begin = |record: &mut JournalRecord| {
             record.begin_branch(store.archive.id(), id);
             if start == Start::Move && !store.is_unconfirmed() {

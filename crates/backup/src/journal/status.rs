@@ -53,8 +53,6 @@ pub(crate) struct Report {
     pub(crate) read_back: ReadBack,
     /// Asks the writer for a file that names the histories that an operator has just settled.
     pub(crate) has_settled: bool,
-    /// The history that this process has last left for a new one.
-    pub(crate) left_history: Option<[u8; 8]>,
     /// The last backup, if the target has lost it.
     pub(crate) lost_backup: Option<String>,
     /// Whether one disk has both the data folder and the target.

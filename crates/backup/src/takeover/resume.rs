@@ -121,8 +121,6 @@ impl Backups {
                 settled = next.settled;
             }
             self.keep_store(last_file).await?;
-            let former = self.own_archive(self.unsealed()?.records.journal_keys());
-            self.report().left_history = former.ok().map(|archive| archive.id());
         }
         let mut work = resumption::review(&*self.unsealed()?, intent, &settled).await?;
         if intent == Intent::Resume && work.is_some() {

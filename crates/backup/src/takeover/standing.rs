@@ -32,7 +32,7 @@ impl Backups {
             None => ids.filter(|id| *id < own || !store.is_settled(*id)).max(),
         };
         let seniors = [live, record.as_ref().and_then(|record| record.contested_by)];
-        let parent = match self.parent_of(own) {
+        let parent = match store.parent() {
             Some(id)
                 if record
                     .as_ref()
@@ -117,17 +117,18 @@ impl Backups {
         }))
     }
 
-    pub(super) async fn is_copy(&self, archive: &Archive) -> bool {
-        let record = archive
-            .unless_stalled(WAIT_MAX, self.sound_record(archive))
-            .await;
-        let mut ids = self
-            .parent_of(archive.id())
-            .into_iter()
-            .chain([archive.id()]);
-        record.ok().flatten().is_some_and(|record| {
-            record.live != archive.id() && ids.any(|id| record.copies.contains(&id))
-        })
+    /// Returns whether `store` is a known copy, or is about to be entered as one.
+    pub(super) async fn is_copy(&self, store: &Subject) -> bool {
+        let (archive, own) = (&store.archive, store.archive.id());
+        let reading = archive.unless_stalled(WAIT_MAX, self.sound_record(archive));
+        let Ok(Some(record)) = reading.await else {
+            return false;
+        };
+        let parent = store.parent().filter(|_| record.live < own);
+        record
+            .copies
+            .iter()
+            .any(|id| *id == own || Some(*id) == parent)
     }
 
     /// Returns the authentic record, if there is one.
@@ -157,10 +158,6 @@ impl Backups {
         archive
             .run(move |archive| record.write(archive, &keys, now))
             .await
-    }
-
-    fn parent_of(&self, history: [u8; 8]) -> Option<[u8; 8]> {
-        self.report().left_history.filter(|id| *id != history)
     }
 
     async fn ask_any(

@@ -132,6 +132,11 @@ impl Subject {
         self.lineage.as_ref()?.target.as_deref()
     }
 
+    /// Returns the history from which its own began, if that is known.
+    pub(super) fn parent(&self) -> Option<[u8; 8]> {
+        self.lineage.as_ref()?.parent
+    }
+
     pub(super) fn has(&self, point: Point) -> bool {
         self.lineage
             .as_ref()

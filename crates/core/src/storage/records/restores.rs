@@ -85,6 +85,9 @@ pub struct JournalRecord {
     /// If present, its history replaces that of the [`RestoreRecord`] for the journal and backups.
     #[n(8)]
     pub branch: Option<Branch>,
+    /// The history from which the present one began; zeros for the first one.
+    #[cbor(n(9), with = "minicbor::bytes")]
+    pub parent: Option<[u8; 8]>,
 }
 
 impl JournalRecord {
@@ -115,6 +118,14 @@ mod tests {
         assert_eq!(
             hex::encode(&record.to_bytes()),
             "0184828201038202f607480909090909090909622f62"
+        );
+        let child = JournalRecord {
+            parent: Some([9; 8]),
+            ..JournalRecord::default()
+        };
+        assert_eq!(
+            hex::encode(&child.to_bytes()),
+            "018a80f6f6f6f6f6f6f6f6480909090909090909"
         );
     }
 
