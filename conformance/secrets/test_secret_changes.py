@@ -80,7 +80,7 @@ def test_edit_stores_only_a_finished_change_and_leaves_no_plaintext(me: Workstat
 
 
 def test_edit_loses_neither_of_two_changes(me: Workstation) -> None:
-    script = 'EDITOR=true strongroom secret edit db && '
+    script = "EDITOR=true strongroom secret edit db && "
     script += 'printf theirs | strongroom secret put db --field user && sed -i s/shop/mine/ "$0"'
     refusal = me.refused("secret edit db", EDITOR=editor(script))
     assert me.run("secret get db --field user") == b"theirs"
