@@ -577,6 +577,7 @@ interface Responses {
   "ssm:PutParameter": object;
   "ssm:RemoveTagsFromResource": object;
   "ssm:UnlabelParameterVersion": object;
+  "strongroom:CheckPolicy": { Warnings: string[] };
   "strongroom:DescribeHealth": { Conditions: HealthCondition[] };
   "strongroom:ExplainAccess": Explanation;
   "strongroom:ExplainDenial": { EventName: string; Message?: string; Denial?: RecordedDenial };
