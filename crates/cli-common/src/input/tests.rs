@@ -2,7 +2,6 @@ use proptest::prelude::*;
 use strongroom_aws::time::typed;
 
 use super::*;
-use crate::unseal_secret::shares;
 
 #[test]
 fn base64_may_be_wrapped_unpadded_or_url_safe() {
@@ -48,9 +47,9 @@ fn booleans_are_case_insensitive() {
 
 proptest! {
     #[test]
-    fn no_input_causes_a_panic(text in r#"(srshare1-|2030-01-31)?([0-9a-fTZ:/@\[\]"~ \n+-]|\PC){0,99}"#) {
+    fn no_input_causes_a_panic(text in r#"(2030-01-31)?([0-9a-fTZ:/@\[\]"~ \n+-]|\PC){0,99}"#) {
         let _addresses = (listen(&text), address::remote(&text, None), url(&text));
-        let _bytes = (base64(&text), input::hex(&text), shares::parse(&text));
+        let _bytes = (base64(&text), input::hex(&text));
         let _times = (typed::time(&text), typed::duration(&text));
     }
 }

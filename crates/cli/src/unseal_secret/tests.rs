@@ -1,5 +1,6 @@
 use std::path::Path;
 
+use proptest::prelude::*;
 use strongroom_base::Secret;
 use strongroom_hsm::share::UnsealShare;
 
@@ -121,5 +122,12 @@ fn a_passphrase_is_tried_as_given_and_then_without_stray_white_space() {
         let parts = Kind::Passphrase.parts(text, None).unwrap();
         assert_eq!(parts[0].expose(), text.as_bytes());
         assert!(parts.iter().any(|part| part.expose() == b"ab cd"), "{text}");
+    }
+}
+
+proptest! {
+    #[test]
+    fn random_text_is_no_share(text in r"srshare1-([0-9a-f \n-]|\PC){0,99}") {
+        prop_assert!(super::shares::parse(&text).is_err());
     }
 }
