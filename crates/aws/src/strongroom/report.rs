@@ -7,7 +7,7 @@ integer!(ReportCount);
 integer!(ReportDays, 1..=36500);
 integer!(ReportPageSize, 1..=1000);
 text!(ReportMarker, 1..=65536);
-enumeration!(ReportFormat { Csv = "csv", Json = "json", Html = "html" });
+enumeration!(ReportFormat { Csv = "csv", Json = "json", Html = "html", Executive = "executive" });
 list!(ReportFindingList of ReportFinding);
 
 structure! {

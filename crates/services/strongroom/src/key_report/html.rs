@@ -17,6 +17,9 @@ const STYLE: &str = include_str!("report.css");
 
 pub(super) struct Html;
 
+/// The same page with only the summary and the notes.
+pub(super) struct Executive;
+
 impl Format for Html {
     fn begin(&self, scope: &Scope) -> String {
         let title = escape(&format!(
@@ -157,6 +160,34 @@ impl Format for Html {
 <footer>End of report.</footer></main></body></html>
 "#
         )
+    }
+}
+
+impl Format for Executive {
+    fn begin(&self, scope: &Scope) -> String {
+        // `end` closes this section.
+        Html.begin(scope)
+            + r#"<section id="executive"><p>This form omits the list of resources and of who can use them. The full report has it.</p>"#
+    }
+
+    fn key(&self, _: usize, _: &KeyEntry) -> String {
+        String::new()
+    }
+
+    fn section(&self, _: Section) -> &'static str {
+        ""
+    }
+
+    fn credential(&self, _: usize, _: &CredentialEntry) -> String {
+        String::new()
+    }
+
+    fn resource(&self, _: Section, _: usize, _: &ResourceEntry) -> String {
+        String::new()
+    }
+
+    fn end(&self, scope: &Scope, summary: &Summary, gaps: &[Finding]) -> String {
+        Html.end(scope, summary, gaps)
     }
 }
 

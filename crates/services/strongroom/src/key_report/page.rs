@@ -12,7 +12,7 @@ use strongroom_core::failure::Failure;
 
 use super::csv::Csv;
 use super::findings::Finding;
-use super::html::Html;
+use super::html::{Executive, Html};
 use super::json::Json;
 use super::model::{CredentialEntry, Format, KeyEntry, ResourceEntry, Scope, Section, Summary};
 use super::overview;
@@ -50,12 +50,16 @@ impl<'p> Page<'p> {
                 ReportFormat::Csv => &Csv,
                 ReportFormat::Json => &Json,
                 ReportFormat::Html => &Html,
+                ReportFormat::Executive => &Executive,
             }
         });
         Self {
             scope,
             summary,
-            is_printable: input.format == Some(ReportFormat::Html),
+            is_printable: matches!(
+                input.format,
+                Some(ReportFormat::Html | ReportFormat::Executive)
+            ),
             env,
             format,
             content: String::new(),
