@@ -6,11 +6,13 @@ pub mod explanation;
 mod keys;
 mod report;
 pub mod sign_in;
+mod status;
 mod team;
 
 pub use dependents::*;
 pub use keys::*;
 pub use report::*;
+pub use status::*;
 pub use team::*;
 
 use crate::cloudtrail::{EventsList, LookupAttribute};
@@ -328,6 +330,9 @@ pub const TARGET_PREFIX: &str = "Strongroom";
 
 /// The operations that are served.
 pub const OPERATIONS: &[OperationModel] = &[
+    OperationModel::new::<DescribeClusterStatusRequest, DescribeClusterStatusResponse>(
+        "DescribeClusterStatus",
+    ),
     OperationModel::new::<DescribeDiskListenerRequest, DescribeDiskListenerResponse>(
         "DescribeDiskListener",
     ),
@@ -349,6 +354,8 @@ pub const OPERATIONS: &[OperationModel] = &[
     OperationModel::new::<AddPrincipalRequest, AddPrincipalResponse>("AddPrincipal"),
     OperationModel::new::<AllowAccessRequest, ChangeAccessResponse>("AllowAccess"),
     OperationModel::new::<CheckPolicyRequest, CheckPolicyResponse>("CheckPolicy"),
+    OperationModel::new::<DescribeOwnAccessRequest, DescribeOwnAccessResponse>("DescribeOwnAccess"),
+    OperationModel::new::<ListOwnNamesRequest, ListOwnNamesResponse>("ListOwnNames"),
     OperationModel::new::<ListEffectiveAccessRequest, ListEffectiveAccessResponse>(
         "ListEffectiveAccess",
     ),

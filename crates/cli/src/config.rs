@@ -189,6 +189,9 @@ pub(crate) struct Console {
     /// The address. It uses TLS if the API does.
     #[serde(deserialize_with = "fields::listen")]
     pub(crate) listen: SocketAddr,
+    /// The accounts that may read the status of the server.
+    #[serde(default)]
+    pub(crate) status_accounts: Vec<String>,
 }
 
 /// The log on standard error.

@@ -7,11 +7,16 @@ use std::sync::Arc;
 use bytes::Bytes;
 use strongroom_console::content_type;
 use strongroom_server::http::console::{Console, File, Files};
+use strongroom_server::http::root_of;
+use strongroom_server::http::tls::Certificate;
 
+use crate::settings_file::{Ca, SettingsFile};
 use crate::{Failed, input};
 
 /// The kernel chooses the port. Any fixed port could be the one that another server needs.
 pub(crate) const DEFAULT_ADDRESS: (Ipv4Addr, u16) = (Ipv4Addr::LOCALHOST, 0);
+
+const SETTINGS_PATH: &str = "/settings-template.txt";
 
 /// A console and its address.
 pub(crate) struct Listen {
@@ -35,10 +40,10 @@ pub(crate) struct ConsoleArguments {
 
 impl Listen {
     /// Returns the console of a production server.
-    pub(crate) fn new(address: SocketAddr) -> Self {
+    pub(crate) fn new(address: SocketAddr, certificate: Option<Arc<Certificate>>) -> Self {
         Self {
             address: Some(address),
-            console: Console::new(Arc::new(embedded)),
+            console: Console::new(with_settings(Arc::new(embedded), certificate)),
         }
     }
 }
@@ -62,9 +67,34 @@ impl ConsoleArguments {
         };
         Ok(Some(Listen {
             address: self.console,
-            console: Console::for_development(files, "test", "test"),
+            console: Console::for_development(with_settings(files, None), "test", "test"),
         }))
     }
+}
+
+/// Adds the settings file of a new user, in which the page replaces the words between `@` signs.
+/// The CA's certificate is public: every TLS handshake shows it.
+fn with_settings(files: Files, certificate: Option<Arc<Certificate>>) -> Files {
+    Arc::new(move |path: &str| {
+        if path != SETTINGS_PATH {
+            return files(path);
+        }
+        let root = certificate.as_deref().and_then(root_of);
+        let template = SettingsFile {
+            endpoint: "@ENDPOINT@",
+            region: "@REGION@",
+            ca: match root.as_slice() {
+                [] => Ca::System,
+                roots => Ca::Embedded(roots),
+            },
+            access_key_id: "@ACCESS_KEY_ID@",
+            secret_access_key: "@SECRET_ACCESS_KEY@",
+        };
+        Some(File {
+            content_type: "text/plain; charset=utf-8",
+            content: template.script().expose().clone().into(),
+        })
+    })
 }
 
 fn embedded(path: &str) -> Option<File> {

@@ -186,6 +186,7 @@ pub(crate) async fn run(
                 console = console
                     .with_sign_in(Arc::clone(sign_in), is_relayed.then_some(origin.as_str()))?;
             }
+            let console = console.with_api_port(listener.local_addr()?.port());
             bind_console(address).await?.map(|bound| (bound, console))
         }
         None => None,

@@ -83,6 +83,8 @@ pub struct Settings {
     pub acme_url: Option<Arc<str>>,
     /// The same for the listener that unlocks disks.
     pub disks_url: Option<Arc<str>>,
+    /// The accounts that may read the status of the server, which describes the operator's hosts.
+    pub status_accounts: Arc<[AccountId]>,
     /// The proxies that external key stores may use.
     pub xks_endpoints: Arc<XksEndpoints>,
     /// The PKCS#11 tokens that custom key stores may use.
@@ -119,6 +121,7 @@ impl Settings {
             webhooks: Arc::default(),
             acme_url: None,
             disks_url: None,
+            status_accounts: Arc::default(),
             xks_endpoints: Arc::default(),
             tokens: Arc::default(),
             enforces_fips_mode: false,

@@ -56,7 +56,7 @@ use crate::protocol::{self, Channel, Peer, Request};
 use crate::server::Server;
 use crate::server::gateway_health::GatewayState;
 
-pub use for_clients::for_clients;
+pub use for_clients::{for_clients, root_of};
 pub use gateway::Gateway;
 
 /// The longest request body: a policy of 131,072 characters, escaped, fits.

@@ -2,6 +2,7 @@
 //! only while the domain is unsealed.
 
 mod backup_host;
+mod cluster_status;
 pub mod erasure;
 pub mod expiry;
 pub mod gateway_health;
@@ -885,6 +886,7 @@ impl Server {
             hsm_hosting::start(&kms, self.itself.clone(), hosting, standby);
         }
         self.share_health(&kms);
+        self.share_status(&kms);
         *self.previous() = Arc::downgrade(&kms);
         self.open.store(Some(kms));
     }

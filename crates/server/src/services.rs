@@ -10,8 +10,8 @@ pub mod quotas;
 pub mod reference;
 mod tagging;
 
-pub(crate) use strongroom_service_strongroom::HealthSource;
 pub use strongroom_service_strongroom::explain;
+pub(crate) use strongroom_service_strongroom::{HealthSource, StatusSource};
 
 /// Every service, in the order of the reference.
 static SERVICES: &[&Definition] = &[

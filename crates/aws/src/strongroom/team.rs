@@ -1,6 +1,6 @@
 //! The shapes of the operations that manage users, groups, roles and their access.
 
-use super::{EventTime, Marker, PrincipalName, ResourceName, Text, TextList};
+use super::{EventTime, Marker, PageSize, PrincipalName, ResourceName, Text, TextList};
 use crate::{boolean, enumeration, integer, list, structure, text};
 
 boolean!(Switch);
@@ -80,6 +80,7 @@ structure! {
         pattern: Text = "Pattern", required;
         level: PermissionLevel = "Level", required;
         expires: EventTime = "Expires";
+        holder: Text = "Holder";
     }
 }
 
@@ -88,6 +89,8 @@ structure! {
     ListEffectiveAccessRequest {
         principal: PrincipalName = "Principal";
         resource: AssetReference = "Resource";
+        is_prefix_only: Switch = "PrefixOnly";
+        limit: PageSize = "Limit";
         marker: Marker = "Marker";
     }
 }
@@ -113,6 +116,38 @@ structure! {
         level: PermissionLevel = "Level", required;
         actions: TextList = "Actions", required;
         reason: Text = "Reason", required;
+        permissions: HeldPermissionList = "Permissions";
+    }
+}
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    DescribeOwnAccessRequest {}
+}
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    DescribeOwnAccessResponse {
+        permissions: HeldPermissionList = "Permissions", required;
+        other_regions: TextList = "OtherRegions", required;
+        denied_actions: TextList = "DeniedActions", required;
+    }
+}
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    ListOwnNamesRequest {
+        kind: AssetType = "Type", required;
+        prefix: ResourceName = "Prefix", required;
+        marker: Marker = "Marker";
+    }
+}
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    ListOwnNamesResponse {
+        names: TextList = "Names", required;
+        next_marker: Marker = "NextMarker";
     }
 }
 

@@ -240,6 +240,7 @@ async fn start(arguments: &Arguments, env: Env, data: &Path) -> Result<(), Faile
             webhooks,
             acme_url: None,
             disks_url: None,
+            status_accounts: Arc::default(),
             xks_endpoints,
             tokens,
             enforces_fips_mode: false,

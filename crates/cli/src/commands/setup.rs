@@ -71,7 +71,8 @@ fn draft(arguments: &Arguments, plan: &Plan, staging: &mut Staging) -> Result<St
     let account = layout.owner.run(create)?;
     let settings = texts::admin_env(plan, &account, has_ca);
     staging.write(ADMIN_FILE, settings.expose(), Access::Caller)?;
-    staging.write(CONFIG_FILE, &texts::configuration(plan), Access::Public)?;
+    let configuration = texts::configuration(plan, &account);
+    staging.write(CONFIG_FILE, &configuration, Access::Public)?;
     Ok(texts::summary(plan, &account))
 }
 

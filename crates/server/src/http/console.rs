@@ -114,6 +114,15 @@ impl Console {
         Ok(self)
     }
 
+    /// Publishes the port of the server's endpoint, for the settings of new users.
+    #[must_use]
+    pub fn with_api_port(mut self, port: u16) -> Self {
+        if let Some(config) = self.config.as_object_mut() {
+            config.insert("apiPort".to_owned(), port.into());
+        }
+        self
+    }
+
     fn with(files: Files, development: Value) -> Self {
         let has_credentials = !development.is_null();
         let config = json!({

@@ -32,6 +32,12 @@ pub fn for_clients(address: SocketAddr, certificate: Option<&Certificate>) -> Fo
     }
 }
 
+/// Returns the root of the chain that is shown now, in DER, if the chain includes it.
+pub fn root_of(certificate: &Certificate) -> Option<Vec<u8>> {
+    let root = certificate.shown().pop().filter(is_root)?;
+    Some(root.to_vec())
+}
+
 /// The first name of the certificate, unless it is right for the address itself.
 fn name_in(certificate: &CertificateDer<'_>, address: IpAddr) -> Option<String> {
     let certificate = EndEntityCert::try_from(certificate).ok()?;

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use rustls::pki_types::CertificateDer;
 use serde::{Deserialize, Serialize};
+use strongroom_aws::strongroom::{CertificateFile, EventTime};
 use strongroom_aws::time::iso8601;
 use strongroom_base::UnixMillis;
 use strongroom_crypto::certificate::Certificate;
@@ -71,12 +72,30 @@ impl Expiry {
         matches!(self.role, Role::Listener) && self.ends.iter().any(|end| *end < now.0)
     }
 
-    /// Reports a certificate that has expired or soon will.
-    fn finding(&self, now: UnixMillis) -> Option<Finding> {
-        let end = UnixMillis(match self.role {
+    /// Describes the file for DescribeClusterStatus, unless it has no certificate.
+    pub(super) fn describe(&self, now: UnixMillis) -> Option<CertificateFile> {
+        let usage = match self.role {
+            Role::Listener => "listener",
+            Role::Client => "client",
+            Role::Trusted => "trusted",
+        };
+        Some(CertificateFile {
+            file: self.file.as_str().into(),
+            usage: usage.into(),
+            expires: EventTime(self.end(now)?),
+        })
+    }
+
+    fn end(&self, now: UnixMillis) -> Option<UnixMillis> {
+        Some(UnixMillis(match self.role {
             Role::Listener | Role::Client => self.ends.iter().copied().min()?,
             Role::Trusted => next_expiry(&self.ends, now.0)?,
-        });
+        }))
+    }
+
+    /// Reports a certificate that has expired or soon will.
+    fn finding(&self, now: UnixMillis) -> Option<Finding> {
+        let end = self.end(now)?;
         let (condition, verb) = match end.since(now) {
             _ if end < now => (Condition::TlsCertificateExpired, "expired"),
             left if left <= self.notice => (Condition::TlsCertificateExpiring, "expires"),

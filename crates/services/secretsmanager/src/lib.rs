@@ -46,6 +46,7 @@ mod versions;
 mod views;
 mod writing;
 
+pub use listing::names_with_prefix;
 pub use rules::is_valid_name;
 pub use versions::KEEP_VERSIONS_TAG;
 pub use writing::{CheckAndSet, EXPECTED_NUMBER};

@@ -19,7 +19,7 @@ use strongroom_core::threads::aside::aside;
 
 use super::filters::Filter;
 use super::rules::invalid_next_token;
-use super::views::catalog::{Catalog, Entry, Position};
+use super::views::catalog::{Catalog, Entry, Field, Position};
 use super::{accesses, description};
 
 const PAGE_SIZE: i32 = 100;
@@ -61,6 +61,22 @@ impl Operation for ListSecrets {
             next_token,
         })
     }
+}
+
+/// Returns the first `limit` names after `after` that begin with `prefix`, without deleted secrets.
+/// It checks no permission.
+pub async fn names_with_prefix(
+    records: &Repository,
+    place: &Place,
+    (prefix, after): (&str, &str),
+    limit: usize,
+) -> Result<Vec<String>, Failure> {
+    let catalog = records.view::<Catalog>(place).await?;
+    let entries = catalog
+        .with_prefix(Field::Name, prefix)
+        .filter(|entry| &*entry.name > after && !entry.is_deleted);
+    let names = entries.take(limit).map(|entry| entry.name.to_string());
+    Ok(names.collect())
 }
 
 /// Selects and orders the caller's secrets in the Region called.

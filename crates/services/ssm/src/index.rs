@@ -73,6 +73,11 @@ impl NameIndex {
         found.into_iter().take(limit).map(str::to_owned).collect()
     }
 
+    /// Returns the first `limit` names after `after` that begin with `prefix`.
+    pub fn with_prefix(&self, prefix: &str, after: &str, limit: usize) -> Vec<String> {
+        self.find(&[Names::Prefixed(prefix.to_owned())], after, limit)
+    }
+
     fn level(&mut self, name: &str) -> Option<&mut BTreeSet<Box<str>>> {
         self.levels.get_mut(name.matches('/').count())
     }

@@ -15,6 +15,7 @@ use strongroom_service_disks::dependents as disks;
 
 mod access;
 mod check_policy;
+mod describe_cluster_status;
 mod describe_disk_listener;
 mod describe_health;
 pub mod explain;
@@ -32,6 +33,7 @@ mod search_events;
 mod search_keys;
 mod team;
 
+pub use describe_cluster_status::StatusSource;
 pub use describe_health::HealthSource;
 
 const USED_KEYS_JOB: &str = "the keys that buckets and trails have used";
@@ -81,8 +83,10 @@ table! {
     "AddPrincipal" json::<team::creation::AddPrincipal>, Account ["strongroom:AddPrincipal"], Mutation;
     "AllowAccess" json::<team::change::AllowAccess>, Account ["strongroom:AllowAccess"], Mutation;
     "CheckPolicy" json::<check_policy::CheckPolicy>, Nothing [], Read;
+    "DescribeClusterStatus" json::<describe_cluster_status::DescribeClusterStatus>, Account ["strongroom:DescribeClusterStatus"], Read;
     "DescribeDiskListener" json::<describe_disk_listener::DescribeDiskListener>, Account ["strongroom:DescribeDiskListener"], Read;
     "DescribeHealth" json::<describe_health::DescribeHealth>, Account ["strongroom:DescribeHealth"], Read;
+    "DescribeOwnAccess" json::<team::own::DescribeOwnAccess>, Nothing [], Read;
     "ExplainAccess" json::<explain_access::ExplainAccess>, Named("the resource; the principal") ["strongroom:ExplainAccess", "iam:SimulatePrincipalPolicy"], Read;
     "ExplainDenial" json::<explain_denial::ExplainDenial>, Named("the event history; the resource; the principal") ["cloudtrail:LookupEvents", "strongroom:ExplainAccess", "iam:SimulatePrincipalPolicy"], Read;
     "GetKeyReport" json::<key_report::GetKeyReport>, Account ["kms:ListKeys"], Read;
@@ -90,6 +94,7 @@ table! {
     "ListEffectiveAccess" json::<team::effective::ListEffectiveAccess>, Account ["strongroom:ListEffectiveAccess"], Read;
     "ListIssuedCertificates" json::<inventory::ListIssuedCertificates>, Named("the certificate authority") ["strongroom:ListIssuedCertificates"], Read;
     "ListKeyDependents" json::<list_key_dependents::ListKeyDependents>, Named("the key") ["kms:DescribeKey"], Read;
+    "ListOwnNames" json::<team::own::ListOwnNames>, Nothing [], Read;
     "ListPrincipals" json::<team::listing::ListPrincipals>, Account ["strongroom:ListPrincipals"], Read;
     "RemoveGroupMember" json::<team::membership::RemoveGroupMember>, Account ["strongroom:RemoveGroupMember"], Mutation;
     "RemoveKeyDependent" json::<remove_key_dependent::RemoveKeyDependent>, Account ["strongroom:RemoveKeyDependent"], Mutation;
@@ -109,6 +114,10 @@ const DIFFERENCES: &[(&str, &str)] = &[
     ("AllowAccess", OF_TEAMS),
     ("CheckPolicy", OF_TEAMS),
     (
+        "DescribeClusterStatus",
+        "AWS has no such operation. See [Web console](../../operations/console.md#check-the-server).",
+    ),
+    (
         "DescribeDiskListener",
         "AWS has no such operation. See [Root disks](../../operations/disks.md).",
     ),
@@ -116,6 +125,7 @@ const DIFFERENCES: &[(&str, &str)] = &[
         "DescribeHealth",
         "AWS has no such operation. See [Monitoring](../../operations/monitoring.md#conditions).",
     ),
+    ("DescribeOwnAccess", OF_TEAMS),
     ("ExplainAccess", NOT_IN_AWS),
     ("ExplainDenial", NOT_IN_AWS),
     (
@@ -132,6 +142,7 @@ const DIFFERENCES: &[(&str, &str)] = &[
         "ListKeyDependents",
         "AWS has no such operation. See [Dependents](../../operations/key-inventory.md#find-what-depends-on-a-key).",
     ),
+    ("ListOwnNames", OF_TEAMS),
     ("ListPrincipals", OF_TEAMS),
     ("RemoveGroupMember", OF_TEAMS),
     (

@@ -7,6 +7,8 @@ use strongroom_audit::retention::Retention;
 use strongroom_backup::STANDBY_FILE;
 use strongroom_backup::schedule::Schedule;
 use strongroom_base::Env;
+use strongroom_base::id::AccountId;
+use strongroom_base::input::account_id;
 use strongroom_core::kms::{Machine, Settings};
 use strongroom_core::state::AccountRule;
 use strongroom_health::EXPIRY_NOTICE;
@@ -58,7 +60,7 @@ pub(crate) fn load(env: &Env, config: &Config) -> Result<Loaded, Failed> {
 
     let xks_proxy = config.xks_proxy.clone().map(xks_proxy::Configured::open);
     let (xks_proxy, xks_renewals) = xks_proxy.transpose()?.unzip();
-    let listen = listen(config, certificate.as_deref(), xks_proxy)?;
+    let listen = listen(config, certificate.as_ref(), xks_proxy)?;
     let key_sets = KeySets::read(config.oidc.clone())?;
     let settings = settings(config, &key_sets)?;
     if settings.journal.is_none() && config.data.join(STANDBY_FILE).exists() {
@@ -89,13 +91,13 @@ pub(crate) fn load(env: &Env, config: &Config) -> Result<Loaded, Failed> {
 
 fn listen(
     config: &Config,
-    certificate: Option<&Certificate>,
+    certificate: Option<&Arc<Certificate>>,
     xks_proxy: Option<XksProxy>,
 ) -> Result<Listen, Failed> {
     let services = config.service.iter();
     Ok(Listen {
         address: config.listen,
-        tls: certificate.map(Certificate::acceptor).transpose()?,
+        tls: certificate.map(|own| own.acceptor()).transpose()?,
         services: services
             .map(|one| (one.principal.clone(), one.socket.clone()))
             .collect(),
@@ -107,7 +109,7 @@ fn listen(
         console: config
             .console
             .as_ref()
-            .map(|table| console::Listen::new(table.listen)),
+            .map(|table| console::Listen::new(table.listen, certificate.cloned())),
         sign_in: sign_in_of(&config.oidc)?,
         xks_proxy,
         connections_max: config.connections_max,
@@ -129,6 +131,7 @@ fn settings(config: &Config, key_sets: &KeySets) -> Result<Settings, Failed> {
         webhooks: webhooks::open(&config.webhook)?,
         acme_url: None,
         disks_url: None,
+        status_accounts: status_accounts(config)?,
         xks_endpoints: xks_endpoints::open(&config.xks_endpoint)?,
         tokens: tokens::open(&config.token)?,
         journal: config
@@ -142,6 +145,15 @@ fn settings(config: &Config, key_sets: &KeySets) -> Result<Settings, Failed> {
         enforces_fips_mode: config.enforce_fips_mode,
         development: None,
     })
+}
+
+fn status_accounts(config: &Config) -> Result<Arc<[AccountId]>, Failed> {
+    let listed = config
+        .console
+        .iter()
+        .flat_map(|table| &table.status_accounts);
+    let accounts: Result<_, _> = listed.map(|text| account_id(text)).collect();
+    accounts.map_err(|reason| format!("[console] status_accounts: {reason}").into())
 }
 
 /// Returns what reloads the keys of identity providers, if there are any.

@@ -1,6 +1,6 @@
 //! What `serve` needs when its data folder is a node of a cluster.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::TcpListener;
 use std::path::Path;
 use std::sync::Arc;
@@ -149,6 +149,9 @@ fn settings(config: &Config) -> impl Fn() -> BTreeMap<String, String> + use<> {
         .collect();
     // Left out if there are none, so that nodes of earlier versions do not seem to differ.
     let tokens = (!tokens.is_empty()).then(|| ("[[token]]", json!(tokens)));
+    let console = config.console.iter();
+    let readers = BTreeSet::from_iter(console.flat_map(|table| &table.status_accounts));
+    let readers = (!readers.is_empty()).then(|| ("[console] status_accounts", json!(readers)));
     let backup = config.backup.as_ref().map(|_| ("[backup]", json!(true)));
     let providers = config.oidc.iter();
     let providers =
@@ -171,6 +174,7 @@ fn settings(config: &Config) -> impl Fn() -> BTreeMap<String, String> + use<> {
         let all = fixed
             .iter()
             .chain(&tokens)
+            .chain(&readers)
             .chain(&backup)
             .chain(&credential)
             .chain(&from_files);

@@ -18,7 +18,7 @@ use crate::secret_source::UNSEAL_FILE;
 use crate::settings_file::{Ca, SettingsFile};
 
 /// Returns the configuration. It has only complete tables, so that more can be appended.
-pub(super) fn configuration(plan: &Plan) -> String {
+pub(super) fn configuration(plan: &Plan, account: &Account) -> String {
     let path = |path: &Path| {
         let relative = path.strip_prefix(&plan.layout.folder).ok();
         let relative = relative.filter(|it| it.file_name().is_some());
@@ -26,6 +26,7 @@ pub(super) fn configuration(plan: &Plan) -> String {
     };
     let (data, backups) = (path(&plan.layout.data), path(&plan.backups));
     let (listen, console, metrics) = (plan.listen, plan.console, plan.metrics);
+    let account = account.id;
     let mut text = format!(
         r#"# Written by `strongroom setup`. docs/reference/configuration.md lists every setting.
 data = {data}
@@ -40,6 +41,8 @@ key = "{KEY_FILE}"
 
 [console]
 listen = "{console}"
+# The accounts that may open the page Status.
+status_accounts = ["{account}"]
 
 # Plain HTTP without authentication.
 [metrics]

@@ -119,7 +119,25 @@ impl Asset {
 impl Scope {
     /// Looks up `reference`. A prefix has only its stand-in if the caller may not list resources.
     pub(super) async fn find(call: &Call<'_>, reference: &AssetReference) -> Result<Self, Failure> {
-        let (kind, text) = (reference.kind, reference.name.as_str());
+        let kind = reference.kind;
+        let mut scope = Self::named(call, kind, reference.name.as_str())?;
+        if scope.is_prefix() && may_list(call, kind)? {
+            let below = scan::all(|after, limit| {
+                let mut listed = Asset::list(call, kind, after, limit)?;
+                listed
+                    .records
+                    .retain(|asset| matches_pattern(&scope.pattern, asset.resource.arn()));
+                Ok(listed)
+            })
+            .await?;
+            scope.exists = !below.is_empty();
+            scope.assets.extend(below);
+        }
+        Ok(scope)
+    }
+
+    /// Like [`Self::find`], but a prefix has only its stand-in.
+    pub(super) fn named(call: &Call<'_>, kind: AssetType, text: &str) -> Result<Self, Failure> {
         let (pattern, resource) = match kind {
             AssetType::Key => find_key(call, text)?,
             AssetType::Secret => find_secret(call, text)?,
@@ -145,18 +163,6 @@ impl Scope {
             name: text.to_owned(),
             resource,
         }));
-        if scope.is_prefix() && may_list(call, kind)? {
-            let below = scan::all(|after, limit| {
-                let mut listed = Asset::list(call, kind, after, limit)?;
-                listed
-                    .records
-                    .retain(|asset| matches_pattern(&scope.pattern, asset.resource.arn()));
-                Ok(listed)
-            })
-            .await?;
-            scope.exists = !below.is_empty();
-            scope.assets.extend(below);
-        }
         Ok(scope)
     }
 
@@ -311,6 +317,7 @@ pub(super) fn describe(
         pattern: pattern.as_str().into(),
         level: right.level,
         expires: end.map(EventTime),
+        holder: None,
     })
 }
 

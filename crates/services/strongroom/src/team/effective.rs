@@ -3,21 +3,23 @@
 use std::collections::BTreeSet;
 
 use strongroom_aws::strongroom::{
-    AssetType, EffectiveAccess, EffectiveAccessList, HolderType, ListEffectiveAccessRequest,
-    ListEffectiveAccessResponse, Marker,
+    AssetReference, AssetType, EffectiveAccess, EffectiveAccessList, HeldPermissionList,
+    HolderType, ListEffectiveAccessRequest, ListEffectiveAccessResponse, Marker,
 };
 use strongroom_core::access::authorize::{Authorized, Operation, Target};
 use strongroom_core::failure::Failure;
 use strongroom_core::storage::scan;
 use strongroom_core::threads::aside::aside;
+use strongroom_policy::matches_pattern;
 
 use super::assets::{self, Asset, Scope};
+use super::given::Given;
 use super::holder::{self, Holder, SIMULATE};
 use super::iam::Iam;
 use super::paging::Position;
 use super::probe::Actor;
 use super::rights::{RIGHTS, Right, list_action};
-use super::{invalid, outsiders, trust};
+use super::{invalid, is_on, outsiders, trust};
 use crate::permissions::may_evaluate;
 use crate::question::text_list;
 
@@ -29,6 +31,7 @@ pub(crate) struct ListEffectiveAccess;
 struct Page<'p> {
     iam: &'p Iam<'p>,
     marker: Option<&'p Marker>,
+    pairs_max: usize,
     rows: Vec<EffectiveAccess>,
     notes: BTreeSet<String>,
 }
@@ -44,9 +47,16 @@ impl Operation for ListEffectiveAccess {
     async fn run(request: Authorized<'_, Self>) -> Result<ListEffectiveAccessResponse, Failure> {
         let (call, input) = (request.call(), request.input());
         let iam = Iam::new(call)?;
+        let limit = input.limit.and_then(|limit| usize::try_from(limit.0).ok());
+        let is_prefix_only = is_on(input.is_prefix_only);
+        let reference = input.resource.as_ref();
+        if is_prefix_only && !reference.is_some_and(|named| named.name.as_str().ends_with("/*")) {
+            return Err(invalid("PrefixOnly needs a Resource that ends with /*."));
+        }
         let mut page = Page {
             iam: &iam,
             marker: input.marker.as_ref(),
+            pairs_max: limit.unwrap_or(PAIRS_PER_PAGE),
             rows: Vec::new(),
             notes: BTreeSet::new(),
         };
@@ -54,8 +64,10 @@ impl Operation for ListEffectiveAccess {
         let next_marker = match (&input.principal, &input.resource) {
             (Some(name), None) => page.add_principal(name.as_str()).await?,
             (None, Some(reference)) if reference.level.is_none() => {
-                let scope = Scope::find(call, reference).await?;
-                scope.require_known(call, "").await?;
+                let scope = match is_prefix_only {
+                    true => Scope::named(call, reference.kind, reference.name.as_str())?,
+                    false => page.find(reference).await?,
+                };
                 arns.extend(
                     scope
                         .assets
@@ -114,7 +126,7 @@ impl Page<'_> {
             ));
             return Ok(position.next(call, None));
         }
-        let listed = scan::page(position.after.clone(), PAIRS_PER_PAGE, |after, limit| {
+        let listed = scan::page(position.after.clone(), self.pairs_max, |after, limit| {
             Asset::list(call, kind, after, limit)
         })
         .await?;
@@ -122,11 +134,20 @@ impl Page<'_> {
         Ok(position.next(call, listed.next.as_ref()))
     }
 
-    async fn add_resources(&mut self, scope: &Scope) -> Result<Option<Marker>, Failure> {
-        let (iam, call) = (self.iam, self.iam.call);
+    async fn find(&mut self, reference: &AssetReference) -> Result<Scope, Failure> {
+        let call = self.iam.call;
+        let scope = Scope::find(call, reference).await?;
+        scope.require_known(call, "").await?;
         if self.marker.is_none() {
             self.notes.extend(scope.gap(call)?);
             self.notes.extend(scope.notes(call)?);
+        }
+        Ok(scope)
+    }
+
+    async fn add_resources(&mut self, scope: &Scope) -> Result<Option<Marker>, Failure> {
+        let (iam, call) = (self.iam, self.iam.call);
+        if self.marker.is_none() {
             for asset in &scope.assets {
                 aside().await;
                 self.notes.extend(outsiders::notes(call, asset).await?);
@@ -144,7 +165,7 @@ impl Page<'_> {
             self.note_omission();
             return Ok(position.next(call, None));
         }
-        let count = PAIRS_PER_PAGE.div_ceil(scope.assets.len().max(1));
+        let count = self.pairs_max.div_ceil(scope.assets.len().max(1));
         let listed = scan::page(position.after.clone(), count, |after, limit| {
             Holder::list(call, kind, after, limit)
         })
@@ -167,11 +188,25 @@ impl Page<'_> {
     }
 
     async fn add(&mut self, actor: &Actor<'_>, assets: &[Asset]) -> Result<(), Failure> {
+        let mut rows = Vec::new();
         for asset in assets {
             aside().await;
             for right in Right::broadest(asset.kind) {
-                self.rows.extend(row(actor, asset, right)?);
+                rows.extend(row(actor, asset, right)?);
             }
+        }
+        if rows.is_empty() {
+            return Ok(());
+        }
+        let given = actor.given()?;
+        for mut row in rows {
+            aside().await;
+            let sources = given.iter().filter(|given| is_source(given, &row));
+            let sources: Vec<_> = sources
+                .map(|given| given.describe(self.iam.call))
+                .collect::<Result<_, _>>()?;
+            row.permissions = (!sources.is_empty()).then_some(HeldPermissionList(sources));
+            self.rows.push(row);
         }
         Ok(())
     }
@@ -221,5 +256,13 @@ fn row(
         level: right.level,
         actions: text_list(actions.into_iter().map(str::to_owned).collect()),
         reason: reason.into(),
+        permissions: None,
     }))
+}
+
+/// Returns whether `given` allows some of the actions of `row` on its resource.
+fn is_source(given: &Given, row: &EffectiveAccess) -> bool {
+    let (right, pattern) = &given.permission;
+    let is_in_row = |action: &str| row.actions.0.iter().any(|own| own.as_str() == action);
+    matches_pattern(pattern, row.arn.as_str()) && right.actions().any(is_in_row)
 }

@@ -241,7 +241,11 @@ pub(super) fn may_list(iam: &Iam<'_>, kind: HolderType) -> Result<bool, Failure>
         &iam.call.caller.account,
         &format!("{}/", kind.as_str()),
     );
-    iam.may(&format!("iam:List{}s", title(kind)), &Thing::Own(&arn, &[]))
+    iam.may(&list_action(kind), &Thing::Own(&arn, &[]))
+}
+
+pub(super) fn list_action(kind: HolderType) -> String {
+    format!("iam:List{}s", title(kind))
 }
 
 fn title(kind: HolderType) -> &'static str {

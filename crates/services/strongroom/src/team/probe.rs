@@ -24,6 +24,7 @@ use strongroom_policy::{
 use strongroom_service_iam::ACCESS_POLICY;
 use strongroom_service_ssm::hiding::is_hidden;
 
+use super::given::Given;
 use super::holder::Holder;
 use super::policy::end_in_sid;
 use super::rights::BY_PATH;
@@ -125,6 +126,11 @@ impl<'a> Actor<'a> {
             caller,
             subject: member.subject,
         }))
+    }
+
+    /// Returns the permissions that `allow` gave it or its groups.
+    pub(super) fn given(&self) -> Result<Vec<Given>, Failure> {
+        Given::to(self.call, &self.caller)
     }
 
     /// Returns the resources of the statements in its identity-based policies.

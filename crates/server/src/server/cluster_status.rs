@@ -1,0 +1,148 @@
+//! Gathers the status of every node for DescribeClusterStatus. Each node describes itself, so the
+//! result does not depend on the node that is asked.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use minicbor::{Decode, Encode};
+use strongroom_aws::shape;
+use strongroom_aws::strongroom::{
+    BackupSummary, CertificateFileList, EventTime, HealthCondition, HealthConditionList,
+    JournalSummary, NodeDescription, NodeReport, StatusCount, Switch,
+};
+use strongroom_aws::time::parse_iso8601;
+use strongroom_backup::journal::JournalStatus;
+use strongroom_backup::schedule::BackupStatus;
+use strongroom_core::kms::Kms;
+use strongroom_core::nodes::{Message, NodeStatus};
+use strongroom_health::Condition;
+
+use super::Server;
+use super::health::{self, ListedFinding};
+use crate::services::StatusSource;
+
+const REPLY_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// Asks a node for its [`NodeReport`], in JSON.
+#[derive(Encode, Decode)]
+struct ReportStatus;
+
+impl Message for ReportStatus {
+    const KIND: &'static str = "report-status";
+    type Reply = Option<String>;
+}
+
+impl Server {
+    /// Lets the operation DescribeClusterStatus of `kms`, and of the other nodes, read the status.
+    pub(super) fn share_status(&self, kms: &Kms) {
+        self.handle(|server, _, ReportStatus| async move {
+            String::from_utf8(shape::encode(&report(server).await?)).ok()
+        });
+        let server = self.itself.clone();
+        kms.extensions.get_or_insert_with(|| {
+            StatusSource(Box::new(move || {
+                let server = server.upgrade();
+                Box::pin(async move { Some(describe_all(server?).await) })
+            }))
+        });
+    }
+}
+
+async fn describe_all(server: Arc<Server>) -> Vec<NodeDescription> {
+    let Some(nodes) = server.nodes() else {
+        return vec![NodeDescription {
+            name: None,
+            address: None,
+            zone: None,
+            role: None,
+            state: "serving".into(),
+            version: Some(env!("CARGO_PKG_VERSION").into()),
+            report: report(server).await,
+        }];
+    };
+    let ids = nodes.members().iter().map(|member| member.id).collect();
+    let (cluster, replies) = tokio::join!(
+        nodes.cluster_status(),
+        nodes.ask_each(ids, &ReportStatus, REPLY_TIMEOUT)
+    );
+    let describe = |node: NodeStatus| {
+        let reply = replies.iter().find(|(id, _)| *id == node.id);
+        let json = reply.and_then(|(_, reply)| reply.as_ref().ok()?.as_ref());
+        NodeDescription {
+            report: json.and_then(|json| shape::decode(json.as_bytes()).ok()),
+            // The role of a node that does not answer is unknown.
+            role: node.version.is_some().then(|| node.role.as_str().into()),
+            name: Some(node.name.into()),
+            address: Some(node.address.into()),
+            zone: node.zone.map(Into::into),
+            state: node.state.into(),
+            version: node.version.map(Into::into),
+        }
+    };
+    cluster.nodes.into_iter().map(describe).collect()
+}
+
+/// The first read of a large store can block.
+async fn report(server: Arc<Server>) -> Option<NodeReport> {
+    let reported = tokio::task::spawn_blocking(move || read_report(&server)).await;
+    reported
+        .inspect_err(|error| tracing::error!(%error, "cannot collect the status"))
+        .ok()
+}
+
+fn read_report(server: &Server) -> NodeReport {
+    let mut findings = server.health();
+    // The others name the resources of tenants.
+    findings.retain(|finding| finding.account.is_none());
+    let conditions = health::list(&findings).into_iter().map(condition);
+    let (now, files) = (server.env.clock.now(), server.notices.noted().files);
+    let gateway = server.gateway_health.files().unwrap_or_default();
+    let certificates = files.certificates.iter().chain(&gateway.certificates);
+    let certificates = certificates.filter_map(|expiry| expiry.describe(now));
+    NodeReport {
+        conditions: HealthConditionList(conditions.collect()),
+        backup: server.backups.backup_status().map(backup),
+        journal: server.backups.journal_status().map(journal),
+        certificates: CertificateFileList(certificates.collect()),
+    }
+}
+
+fn condition(finding: ListedFinding) -> HealthCondition {
+    let known = Condition::ALL
+        .iter()
+        .find(|condition| condition.name() == finding.name);
+    HealthCondition {
+        summary: known.map_or("", |known| known.summary()).into(),
+        name: finding.name.into(),
+        severity: finding.severity.name().into(),
+        cause: Some(finding.cause.into()),
+        next_step: finding.next_step.into(),
+    }
+}
+
+fn backup(status: BackupStatus) -> BackupSummary {
+    BackupSummary {
+        target: status.target.into(),
+        last: time(status.last.map(|last| last.time)),
+        checked: time(status.checked),
+        restorable_until: time(status.restorable_until),
+        shares_disk: Switch(status.shares_disk),
+    }
+}
+
+fn journal(status: JournalStatus) -> JournalSummary {
+    let count = |count: u128| StatusCount(i32::try_from(count).unwrap_or(i32::MAX));
+    let lag = status
+        .lag_seconds
+        .and_then(|seconds| Duration::try_from_secs_f64(seconds).ok());
+    JournalSummary {
+        mode: status.mode.into(),
+        last_file: time(status.time),
+        lag_milliseconds: lag.map(|lag| count(lag.as_millis())),
+        uncopied_keys: status.uncopied_keys.map(|keys| count(keys.into())),
+    }
+}
+
+fn time(text: Option<String>) -> Option<EventTime> {
+    parse_iso8601(&text?).map(EventTime)
+}

@@ -1,0 +1,250 @@
+//! DescribeOwnAccess and ListOwnNames: what `allow` gave the caller.
+//!
+//! INVARIANT: they need no permission, so they name a resource only if `allow` gave it to the
+//! caller and the authorizer now lets the caller use it.
+
+use std::collections::BTreeSet;
+
+use strongroom_aws::error::KmsException;
+use strongroom_aws::strongroom::{
+    AssetType, DescribeOwnAccessRequest, DescribeOwnAccessResponse, HeldPermission,
+    HeldPermissionList, HolderType, ListOwnNamesRequest, ListOwnNamesResponse, Marker,
+};
+use strongroom_core::access::authorize::{Authorized, Operation, Requester, Target, Thing};
+use strongroom_core::call::Call;
+use strongroom_core::failure::{Failure, refuse_with};
+use strongroom_core::threads::aside::aside;
+use strongroom_service_secretsmanager::names_with_prefix;
+use strongroom_service_ssm::index::NameIndex;
+use strongroom_service_ssm::name::relative;
+
+use super::assets::Scope;
+use super::given::Given;
+use super::holder;
+use super::iam::Iam;
+use super::rights::Right;
+use crate::describe_cluster_status::is_account_listed;
+use crate::explain::Resource;
+use crate::permissions::{may, may_on_secret};
+use crate::question::text_list;
+
+const NAMES_PER_PAGE: usize = 100;
+const LIST_ALARMS: &str = "cloudwatch:DescribeAlarms";
+const READ_STATUS: &str = "strongroom:DescribeClusterStatus";
+/// The actions on the whole account with which a client begins to explore it.
+const ACCOUNT_ACTIONS: [&str; 21] = [
+    "acm-pca:ListCertificateAuthorities",
+    "acm:ListCertificates",
+    "cloudhsm:DescribeClusters",
+    "cloudtrail:DescribeTrails",
+    "cloudtrail:LookupEvents",
+    "cloudwatch:ListDashboards",
+    "cloudwatch:ListMetrics",
+    "iam:ListOpenIDConnectProviders",
+    "iam:ListPolicies",
+    "kmip:ListObjects",
+    "kms:DescribeCustomKeyStores",
+    "kms:ListKeys",
+    "s3:ListAllMyBuckets",
+    "secretsmanager:ListSecrets",
+    "ssm:DescribeParameters",
+    "strongroom:AllowAccess",
+    READ_STATUS,
+    "strongroom:DescribeHealth",
+    "strongroom:ExplainAccess",
+    "strongroom:ListEffectiveAccess",
+    "strongroom:ListPrincipals",
+];
+
+pub(crate) struct DescribeOwnAccess;
+pub(crate) struct ListOwnNames;
+
+impl Operation for DescribeOwnAccess {
+    type Input = DescribeOwnAccessRequest;
+    type Output = DescribeOwnAccessResponse;
+
+    fn targets(_: &DescribeOwnAccessRequest) -> Vec<Target<'_>> {
+        Vec::new()
+    }
+
+    async fn run(request: Authorized<'_, Self>) -> Result<DescribeOwnAccessResponse, Failure> {
+        let call = request.call();
+        aside().await;
+        let (mut permissions, mut regions) = (Vec::new(), BTreeSet::new());
+        for given in given_to_caller(call)? {
+            aside().await;
+            let (_, pattern) = &given.permission;
+            match pattern.split(':').nth(3) {
+                Some(region) if region != call.region.as_str() => {
+                    regions.insert(region.to_owned());
+                }
+                _ => permissions.extend(in_effect(call, &given)?),
+            }
+        }
+        Ok(DescribeOwnAccessResponse {
+            permissions: HeldPermissionList(permissions),
+            other_regions: text_list(Vec::from_iter(regions)),
+            denied_actions: text_list(denied_actions(call)?),
+        })
+    }
+}
+
+impl Operation for ListOwnNames {
+    type Input = ListOwnNamesRequest;
+    type Output = ListOwnNamesResponse;
+
+    fn targets(_: &ListOwnNamesRequest) -> Vec<Target<'_>> {
+        Vec::new()
+    }
+
+    async fn run(request: Authorized<'_, Self>) -> Result<ListOwnNamesResponse, Failure> {
+        let (call, input) = (request.call(), request.input());
+        let (kind, prefix) = (input.kind, input.prefix.as_str());
+        aside().await;
+        let rights = rights_on_prefix(call, kind, prefix)?;
+        // The marker is the last name that was returned, so it reveals no other.
+        let mut after = input.marker.as_ref().map_or("", Marker::as_str).to_owned();
+        let mut names = Vec::new();
+        while names.len() < NAMES_PER_PAGE {
+            let candidates = names_after(call, kind, prefix, &after).await?;
+            let Some(last) = candidates.last() else {
+                break;
+            };
+            after.clone_from(last);
+            for name in candidates {
+                aside().await;
+                if is_usable(call, &Scope::named(call, kind, &name)?, &rights)? {
+                    names.push(name);
+                }
+            }
+        }
+        names.truncate(NAMES_PER_PAGE);
+        let last = names.get(NAMES_PER_PAGE - 1);
+        Ok(ListOwnNamesResponse {
+            next_marker: last.map(|name| name.as_str().into()),
+            names: text_list(names),
+        })
+    }
+}
+
+fn given_to_caller(call: &Call<'_>) -> Result<Vec<Given>, Failure> {
+    Given::to(call, &Requester::of_call(call)?.caller)
+}
+
+/// Describes a permission, unless its resource is gone or another policy takes it away.
+fn in_effect(call: &Call<'_>, given: &Given) -> Result<Option<HeldPermission>, Failure> {
+    let (right, pattern) = &given.permission;
+    let mut held = given.describe(call)?;
+    let name = match right.kind {
+        AssetType::Key => pattern.as_str(),
+        AssetType::Secret | AssetType::Parameter => held.name.as_str(),
+    };
+    let scope = match Scope::named(call, right.kind, name) {
+        Ok(scope) => scope,
+        // Somebody has written a pattern of their own into the generated policy.
+        Err(Failure::Refused(_)) => return Ok(None),
+        Err(failure) => return Err(failure),
+    };
+    let is_present = scope.pattern == *pattern && (scope.exists || scope.is_prefix());
+    if !is_present || !is_usable(call, &scope, &[*right])? {
+        return Ok(None);
+    }
+    if let Some(Resource::Key(key, _)) = scope.assets.first().map(|asset| &asset.resource)
+        && let Some(alias) = call
+            .kms
+            .records
+            .list_key_aliases(&key.name, None, 1)?
+            .records
+            .pop()
+    {
+        held.name = alias.name.into();
+    }
+    Ok(Some(held))
+}
+
+/// Returns the caller's rights on exactly this prefix. The denial is the same whether or not
+/// anything is below it.
+fn rights_on_prefix(
+    call: &Call<'_>,
+    kind: AssetType,
+    prefix: &str,
+) -> Result<Vec<&'static Right>, Failure> {
+    let mut rights = Vec::new();
+    if kind != AssetType::Key && prefix.ends_with("/*") && !prefix.starts_with("arn:") {
+        let scope = Scope::named(call, kind, prefix)?;
+        for Given {
+            permission: (right, pattern),
+            ..
+        } in given_to_caller(call)?
+        {
+            if right.kind == kind && pattern == scope.pattern {
+                rights.push(right);
+            }
+        }
+        if is_usable(call, &scope, &rights)? {
+            return Ok(rights);
+        }
+    }
+    Err(refuse_with(
+        KmsException::AccessDenied,
+        "You have no access to this prefix. DescribeOwnAccess lists those that you were given.",
+    ))
+}
+
+async fn names_after(
+    call: &Call<'_>,
+    kind: AssetType,
+    prefix: &str,
+    after: &str,
+) -> Result<Vec<String>, Failure> {
+    let (records, stem) = (&call.kms.records, prefix.trim_end_matches('*'));
+    let place = (call.caller.account, call.region.clone());
+    if kind == AssetType::Secret {
+        return names_with_prefix(records, &place, (stem, after), NAMES_PER_PAGE).await;
+    }
+    let index = records.view::<NameIndex>(&place).await?;
+    let paths = index.with_prefix(relative(stem), relative(after), NAMES_PER_PAGE);
+    Ok(paths.iter().map(|path| format!("/{path}")).collect())
+}
+
+/// Returns whether the caller has some of `rights` on the resource, or on a prefix's stand-in.
+fn is_usable(call: &Call<'_>, scope: &Scope, rights: &[&'static Right]) -> Result<bool, Failure> {
+    let Some(asset) = scope.assets.first() else {
+        return Ok(false);
+    };
+    for action in rights.iter().flat_map(|right| right.main) {
+        let is_allowed = match &asset.resource {
+            Resource::Secret(secret) => may_on_secret(call, action, secret)?,
+            other => asset.supports(action) && may(call, action, &other.thing())?,
+        };
+        if is_allowed {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+fn denied_actions(call: &Call<'_>) -> Result<Vec<String>, Failure> {
+    let mut denied = Vec::new();
+    for action in ACCOUNT_ACTIONS {
+        let is_withheld = action == READ_STATUS && !is_account_listed(call);
+        if is_withheld || !may(call, action, &Thing::Own("*", &[]))? {
+            denied.push(action.to_owned());
+        }
+    }
+    let (region, account) = (&call.region, call.caller.account);
+    let alarms = format!(
+        "arn:{}:cloudwatch:{region}:{account}:alarm:*",
+        region.partition()
+    );
+    if !may(call, LIST_ALARMS, &Thing::Own(&alarms, &[]))? {
+        denied.push(LIST_ALARMS.to_owned());
+    }
+    let iam = Iam::new(call)?;
+    for kind in HolderType::ALL {
+        if !holder::may_list(&iam, *kind)? {
+            denied.push(holder::list_action(*kind));
+        }
+    }
+    Ok(denied)
+}
