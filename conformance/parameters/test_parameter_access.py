@@ -5,6 +5,7 @@ import json
 import clients
 import pytest
 import secret_clients
+from access_api import AccessApi
 from botocore import xform_name
 from botocore.exceptions import ClientError
 from clients import refused
@@ -126,6 +127,37 @@ def test_a_deny_of_all_other_resources_leaves_a_deep_child_in_its_path(ssm: Clie
         put(ssm, name)
     others = {"Effect": "Deny", "Action": "ssm:*", "NotResource": [arn_of("*", "/a"), arn_of("*", "/a/b/c")]}
     assert below(user(iam, allow("ssm:*"), others), "/a", Recursive=True) == {"/a/b/c": "first"}
+
+
+@pytest.mark.parametrize(
+    ("allowed", "denied", "names"),
+    [
+        (["/a"], ["/a/*"], ["/a/b", "/a/db/c"]),
+        (["/a", "/a/*"], ["/a*"], ["/a/b", "/a/db/c"]),
+        (["/*"], ["/*"], ["/a/b", "/a/db/c"]),
+        (["/a", "/a/*"], ["/a/db/*"], ["/a/b"]),
+        (["/a"], ["/a/b"], ["/a/db/c"]),
+        (["/a"], ["/other/*"], ["/a/b", "/a/db/c"]),
+        (["/*"], ["/a/*"], []),
+    ],
+)
+def test_a_not_action_spares_the_path_of_its_policy_as_explain_says(
+    ssm: Client, iam: Client, account: str, allowed: list[str], denied: list[str], names: list[str]
+) -> None:
+    for name in ["/a/b", "/a/db/c"]:
+        put(ssm, name)
+    action = "ssm:GetParametersByPath"
+    others = {"Effect": "Deny", "NotAction": action, "Resource": [arn_of(account, path) for path in denied]}
+    created = create_user(iam, allow(action, Resource=[arn_of(account, path) for path in allowed]), others)
+    assert list(below(client(created), "/a", Recursive=True)) == names
+    explained = AccessApi(clients.ENDPOINT, account).explain(Principal=created["Arn"], Action=action, Resource="/a")
+    assert explained["Allowed"] == bool(names)
+    assert any("can hide" in note for note in explained["Notes"]) == (len(names) == 1)
+
+    # Neither a longer path nor a narrower Allow in another policy reveals more.
+    narrow = secret_clients.policy(allow(action, Resource=arn_of(account, "/a/db/")))
+    iam.put_user_policy(UserName=created["UserName"], PolicyName="narrow", PolicyDocument=narrow)
+    assert list(below(client(created), "/a/db/")) == [name for name in names if name == "/a/db/c"]
 
 
 def test_the_condition_keys_of_a_request(ssm: Client, iam: Client) -> None:

@@ -1,6 +1,6 @@
 //! Policies made ready for evaluation: nothing is parsed when a request is decided.
 
-mod collections;
+pub(crate) mod collections;
 pub(crate) mod excerpt;
 
 use crate::answers::Answers;

@@ -34,6 +34,7 @@ pub use arn::{Arn, ArnParts, InvalidArn};
 pub use aws_service::is_aws_service;
 pub use case::{Caller, CallerKind, Case, GrantMatch, Resource, ResourcePolicy, Word};
 pub use compiled::CompiledPolicy;
+pub use compiled::collections::Coverage;
 pub use compiled::excerpt::{Classifier, Excerpt, Signature, StatementPool};
 pub use context::{Context, MapContext, Undetermined, Values, folded, folds_to};
 pub use decide::{decide, is_always_allowed, is_possibly_allowed};

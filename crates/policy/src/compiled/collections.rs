@@ -1,12 +1,24 @@
-//! Tells a Deny of one member of a collection from a Deny that only lists the permitted actions.
+//! Tells a Deny of some members of a collection from a Deny that only lists the permitted actions.
+//! A collection is the set of ARNs that have one prefix, which ends with a slash.
 
 use super::{CompiledPolicy, CompiledStatement, Question, Resources};
 use crate::case::Case;
-use crate::context::Undetermined;
+use crate::context::{Context, Undetermined};
 use crate::document::{Effect, Listed};
 use crate::pattern::matches_ignoring_case;
 use crate::resource::{Cut, ResourcePattern, cut};
-use crate::template::Template;
+use crate::template::{Piece, Template};
+
+/// How many members of a collection a statement can match.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Coverage {
+    /// None of them.
+    Nothing,
+    /// It depends on the member.
+    Part,
+    /// Every one.
+    Whole,
+}
 
 impl CompiledPolicy {
     /// Returns whether a Deny covers `action`, whatever its other elements say.
@@ -15,21 +27,59 @@ impl CompiledPolicy {
             .any(|(_, statement)| statement.has_action(action))
     }
 
-    /// Returns whether a Deny matches `member`. It ignores one whose NotAction exempts the request
-    /// `collection`, if it covers that resource and all ARNs that begin with `prefix` alike.
+    /// Returns whether a Deny matches `member`, and does not spare `listing`. That case has the
+    /// same resource, the action that reads collections, and no facts about a single member.
     pub fn denies_member(
         &self,
         member: &Case<'_>,
-        collection: &Case<'_>,
-        prefix: &str,
+        listing: &Case<'_>,
     ) -> Result<bool, Undetermined> {
-        let (member, collection) = (Question::of(member), Question::of(collection));
+        let member = Question::of(member);
         for (_, statement) in self.of(Effect::Deny) {
-            if statement.matches(&member)?.is_some()
-                && !cut(prefix)
-                    .is_some_and(|prefix| statement.exempts(&member, &collection, &prefix))
-            {
+            if statement.matches(&member)?.is_some() && !self.spares(statement, listing)? {
                 return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Returns the index and coverage of each Deny of one of `actions` for which
+    /// [`Self::denies_member`] can hold. The resource of `listing` is the collection's prefix.
+    pub fn member_denials(&self, actions: &[&str], listing: &Case<'_>) -> Vec<(usize, Coverage)> {
+        let prefix = listing.resource.arn.unwrap_or_default();
+        self.of(Effect::Deny)
+            .filter(|(_, statement)| {
+                actions.iter().any(|action| statement.has_action(action))
+                    && self.spares(statement, listing) != Ok(true)
+            })
+            .map(|(index, statement)| (index, statement.coverage(listing, prefix)))
+            .filter(|(_, coverage)| *coverage != Coverage::Nothing)
+            .collect()
+    }
+
+    /// A Deny spares a listing that its NotAction names, if it singles out no member: it covers the
+    /// outermost collection whole, or else the widest one that this policy allows listing.
+    // INVARIANT: neither the requested collection nor another policy has a say, or a longer path or
+    // a narrow session would reveal a denied subtree.
+    fn spares(&self, deny: &CompiledStatement, listing: &Case<'_>) -> Result<bool, Undetermined> {
+        if !matches!(deny.actions, Some(Listed::AllBut(_))) || deny.has_action(listing.action) {
+            return Ok(false);
+        }
+        let arn = listing.resource.arn.unwrap_or_default();
+        let prefixes = arn.match_indices('/').filter_map(|(at, _)| arn.get(..=at));
+        let is_covered = |prefix: &str| deny.coverage(listing, prefix) == Coverage::Whole;
+        if prefixes.clone().next().is_some_and(is_covered) {
+            return Ok(true);
+        }
+        for prefix in prefixes {
+            for path in [prefix, prefix.trim_end_matches('/')] {
+                let question = Question {
+                    resource: cut(path),
+                    ..Question::of(listing)
+                };
+                if self.first_matching(Effect::Allow, &question)?.is_some() {
+                    return Ok(is_covered(prefix));
+                }
             }
         }
         Ok(false)
@@ -37,47 +87,60 @@ impl CompiledPolicy {
 }
 
 impl CompiledStatement {
-    fn exempts<'q>(
-        &'q self,
-        member: &Question<'_>,
-        collection: &Question<'q>,
-        prefix: &Cut<'_>,
-    ) -> bool {
-        let covers_all = match &self.resources {
-            Resources::Listed(Listed::These(patterns)) => patterns.iter().any(|pattern| {
-                [member.resource.as_ref(), Some(prefix)]
-                    .into_iter()
-                    .all(|arn| {
-                        pattern
-                            .fits(arn, collection.answers.context())
-                            .unwrap_or(false)
-                    })
-            }),
-            Resources::Listed(Listed::AllBut(patterns)) => !patterns
-                .iter()
-                .any(|pattern| may_fit_below(pattern, prefix)),
-            Resources::Implied | Resources::Nothing => false,
+    /// Ignores the actions.
+    fn coverage(&self, listing: &Case<'_>, prefix: &str) -> Coverage {
+        let question = Question::of(listing);
+        let (Some(prefix), Some(_), Resources::Listed(listed)) =
+            (cut(prefix), self.names(&question), &self.resources)
+        else {
+            return Coverage::Nothing;
         };
-        covers_all
-            && matches!(self.actions, Some(Listed::AllBut(_)))
-            && !self.has_action(collection.action)
-            && self.has_resource(collection).unwrap_or(false)
-            && self.holds(&collection.answers).unwrap_or(false)
+        let of_patterns = listed
+            .values()
+            .iter()
+            .map(|pattern| coverage(pattern, &prefix, listing.context))
+            .max()
+            .unwrap_or(Coverage::Nothing);
+        let of_resources = match (listed, of_patterns) {
+            (Listed::AllBut(_), Coverage::Nothing) => Coverage::Whole,
+            (Listed::AllBut(_), Coverage::Whole) => Coverage::Nothing,
+            _ => of_patterns,
+        };
+        match self.holds(&question.answers) {
+            Ok(true) => of_resources,
+            Ok(false) => Coverage::Nothing,
+            Err(Undetermined) => of_resources.min(Coverage::Part),
+        }
     }
 }
 
-/// Returns false only if `pattern` fits no ARN that begins with the given one.
-fn may_fit_below(pattern: &ResourcePattern, [parts @ .., prefix]: &Cut<'_>) -> bool {
-    let ResourcePattern::Arn { heads, last } = pattern else {
-        return true;
+/// Returns [`Coverage::Part`] unless one of the others is certain.
+fn coverage(pattern: &ResourcePattern, prefix: &Cut<'_>, context: &dyn Context) -> Coverage {
+    let (heads, last) = match pattern {
+        ResourcePattern::Everything => return Coverage::Whole,
+        ResourcePattern::Nothing => return Coverage::Nothing,
+        ResourcePattern::Arn { heads, last } => (heads, last),
     };
-    let fixed = match last {
-        Template::Plain(text) => text.split(['*', '?']).next().unwrap_or_default(),
-        Template::Pieces(_) => "",
+    let [parts @ .., start] = prefix;
+    let (is_open_ended, can_fit) = match last {
+        Template::Plain(text) => (
+            text.ends_with('*'),
+            match text.split_once(['*', '?']) {
+                Some((fixed, _)) => fixed.starts_with(start) || start.starts_with(fixed),
+                None => text.starts_with(start) && text.len() > start.len(),
+            },
+        ),
+        Template::Pieces(pieces) => (
+            matches!(pieces.last(), Some(Piece::Text(text)) if text.ends_with('*')),
+            true,
+        ),
     };
-    heads
-        .iter()
-        .zip(parts)
-        .all(|(head, part)| matches_ignoring_case(head, part))
-        && (fixed.starts_with(prefix) || prefix.starts_with(fixed))
+    let mut pairs = heads.iter().zip(parts);
+    if is_open_ended && pattern.fits(Some(prefix), context) == Ok(true) {
+        Coverage::Whole
+    } else if can_fit && pairs.all(|(head, part)| matches_ignoring_case(head, part)) {
+        Coverage::Part
+    } else {
+        Coverage::Nothing
+    }
 }

@@ -1,6 +1,8 @@
 //! Decides which parameters GetParametersByPath omits (docs/design/parameters.md, "Authorization").
 
-use strongroom_policy::{Case, CompiledPolicy, Context, Resource, Undetermined, Values};
+use strongroom_policy::{
+    At, Case, CompiledPolicy, Context, Coverage, PolicyType, Resource, Undetermined, Values,
+};
 
 /// The action that reads a path.
 pub const BY_PATH: &str = "ssm:GetParametersByPath";
@@ -20,30 +22,17 @@ impl Context for AnyTags<'_> {
     }
 }
 
-/// Returns whether a policy denies reading the parameter of `case`. A Deny does not count if its
-/// NotAction exempts reading by path, and it covers all parameters alike.
+/// Returns whether a policy denies reading the parameter of `case`, and does not spare its path.
 pub fn is_hidden(case: &Case<'_>) -> Result<bool, Undetermined> {
-    // INVARIANT: the requested path has no say, or a longer one would reveal a denied subtree.
-    let root = Case {
+    let listing = Case {
         action: BY_PATH,
-        resource: Resource {
-            arn: case
-                .resource
-                .arn
-                .and_then(|arn| arn.split_inclusive('/').next()),
-            ..case.resource
-        },
         context: &AnyTags(case.context),
         ..*case
     };
     let mut result = Ok(false);
-    for policy in policies(case) {
+    for (_, _, policy) in policies(case) {
         for action in ACTIONS {
-            match policy.denies_member(
-                &Case { action, ..*case },
-                &root,
-                root.resource.arn.unwrap_or_default(),
-            ) {
+            match policy.denies_member(&Case { action, ..*case }, &listing) {
                 Ok(true) => return Ok(true),
                 Ok(false) => {}
                 Err(undetermined) => result = Err(undetermined),
@@ -53,16 +42,51 @@ pub fn is_hidden(case: &Case<'_>) -> Result<bool, Undetermined> {
     result
 }
 
-/// Returns false if no parameter can be hidden from the caller of `case`.
-pub(crate) fn is_possible(case: &Case<'_>) -> bool {
-    policies(case).any(|policy| ACTIONS.iter().any(|action| policy.could_deny(action)))
+/// Returns the statements that can hide parameters below the path of `case`.
+pub fn denials_below(case: &Case<'_>) -> Vec<(At, Coverage)> {
+    let path = case.resource.arn.unwrap_or_default();
+    let prefix = format!("{}/", path.trim_end_matches('/'));
+    let listing = Case {
+        action: BY_PATH,
+        resource: Resource {
+            arn: Some(&prefix),
+            ..case.resource
+        },
+        context: &AnyTags(case.context),
+        ..*case
+    };
+    let mut found = Vec::new();
+    for (policy_type, index, policy) in policies(case) {
+        for (statement, coverage) in policy.member_denials(&ACTIONS, &listing) {
+            let at = At {
+                policy_type,
+                policy: index,
+                statement,
+            };
+            found.push((at, coverage));
+        }
+    }
+    found
 }
 
-fn policies<'c>(case: &Case<'c>) -> impl Iterator<Item = &'c CompiledPolicy> {
+/// Returns false if no parameter can be hidden from the caller of `case`.
+pub(crate) fn is_possible(case: &Case<'_>) -> bool {
+    policies(case).any(|(_, _, policy)| ACTIONS.iter().any(|action| policy.could_deny(action)))
+}
+
+/// Returns each policy with its type, and its index among those of that type.
+fn policies<'c>(case: &Case<'c>) -> impl Iterator<Item = (PolicyType, usize, &'c CompiledPolicy)> {
     let lists = [
-        case.guardrails,
-        case.identity,
-        case.session.unwrap_or_default(),
+        (PolicyType::Guardrail, case.guardrails),
+        (PolicyType::Identity, case.identity),
+        (PolicyType::Session, case.session.unwrap_or_default()),
     ];
-    lists.into_iter().flatten().copied().chain(case.boundary)
+    let listed = lists.into_iter().flat_map(|(policy_type, list)| {
+        let numbered = list.iter().enumerate();
+        numbered.map(move |(index, policy)| (policy_type, index, *policy))
+    });
+    listed.chain(
+        case.boundary
+            .map(|policy| (PolicyType::Boundary, 0, policy)),
+    )
 }

@@ -3,6 +3,7 @@
 
 mod asked;
 mod dependence;
+mod hidden;
 mod key_use;
 mod near_miss;
 mod repeated;
@@ -161,6 +162,7 @@ impl Explainer {
             keys_without_value: dependence.keys.into_iter().collect(),
             notes,
         };
+        hidden::add(posed, &requester, &weighed, &mut explanation)?;
         if !posed.is_in_reach(kms) {
             out_of_reach(&mut explanation, posed, &requester);
         }

@@ -130,7 +130,7 @@ impl Weighed {
         ats.into_iter().map(|at| self.at(at)).collect()
     }
 
-    fn at(&self, at: At) -> Result<MatchedStatement, Failure> {
+    pub(super) fn at(&self, at: At) -> Result<MatchedStatement, Failure> {
         let found = self.policy(at).and_then(|one| one.statement(at.statement));
         found.ok_or(Failure::Conflict)
     }

@@ -1,0 +1,50 @@
+//! Adds to the explanation of an allowed GetParametersByPath the parameters that it omits.
+
+use strongroom_core::access::authorize::Requester;
+use strongroom_core::failure::Failure;
+use strongroom_policy::{Coverage, ResourcePolicy};
+use strongroom_service_ssm::hiding;
+
+use super::Explanation;
+use super::asked::Posed;
+use super::weighed::Weighed;
+
+const NOTES_MAX: usize = 5;
+
+/// Decides by the policies alone, so that it reveals no parameter.
+pub(super) fn add(
+    posed: &Posed,
+    requester: &Requester<'_>,
+    weighed: &Weighed,
+    explanation: &mut Explanation,
+) -> Result<(), Failure> {
+    if !explanation.allowed || posed.action != hiding::BY_PATH {
+        return Ok(());
+    }
+    let (thing, fill) = (posed.resource.thing(), posed.fill());
+    let context = requester.context(&posed.action, &thing, &fill);
+    let denials = requester.evaluate(
+        &posed.action,
+        &thing,
+        &context,
+        ResourcePolicy::None,
+        &[],
+        hiding::denials_below,
+    );
+    if let Some((at, _)) = denials.iter().find(|(_, all)| *all == Coverage::Whole) {
+        explanation.allowed = false;
+        "explicit-deny".clone_into(&mut explanation.decision);
+        "the call itself is allowed, but a Deny hides every parameter of this path"
+            .clone_into(&mut explanation.reason);
+        explanation.statements = vec![weighed.at(*at)?];
+        return Ok(());
+    }
+    for (at, _) in denials.into_iter().take(NOTES_MAX) {
+        let statement = weighed.at(at)?;
+        explanation.notes.push(format!(
+            "statement {} of {} can hide some parameters of this path",
+            statement.number, statement.policy
+        ));
+    }
+    Ok(())
+}
