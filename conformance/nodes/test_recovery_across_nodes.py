@@ -6,6 +6,7 @@ import pathlib
 import nodes
 from authorities import events
 from clients import refused
+from parameter_clients import history, put
 
 AUTHORITY = ("--reason", "drill", "--secret-file", "../secret")
 DENY_ALL = {"Statement": [{"Effect": "Deny", "Principal": "*", "Action": "*", "Resource": "*"}]}
@@ -32,3 +33,17 @@ def test_a_follower_recovers_the_root_and_a_key_on_all_nodes(folder: pathlib.Pat
             kms.encrypt(KeyId=key, Plaintext=b"data")
         [event] = events(follower.connect("cloudtrail"), "RecoverPolicy", 1)
         assert json.loads(event["responseElements"]["oldPolicy"]) == DENY_ALL
+
+
+def test_a_parameter_that_exceeds_one_commit_is_recovered(folder: pathlib.Path) -> None:
+    with nodes.running(folder) as cluster:
+        follower = cluster.followers()[0]
+        ssm, values = follower.connect("ssm"), [f"{number}{'€' * 8000}" for number in range(60)]
+        for text in values:
+            put(ssm, "/large", text, Type="String")
+        backup = str(folder / "large.backup")
+        follower.command("backup", backup)
+        ssm.delete_parameter(Name="/large")
+        follower.command("backup", "recover", "/large", "--from", backup, *AUTHORITY)
+        for node in cluster:
+            assert [version["Value"] for version in history(node.connect("ssm"), "/large")] == values

@@ -2,13 +2,16 @@
 
 use minicbor::{Decode, Encode};
 use strongroom_core::access::guardrails::Unchanged;
-use strongroom_core::failure::Failure;
+use strongroom_core::failure::{Cause, Failure};
 use strongroom_core::kms::Kms;
 use strongroom_core::storage::repository::{Changes, Repository};
 
 use crate::index::NameIndex;
 use crate::queries::{self, LOCK};
 use crate::records::{ParameterRecord, Version};
+
+/// So much of a history fits in one commit of a cluster, beside the largest row of a parameter.
+const HISTORY_BYTES_PER_COMMIT: usize = 768 * 1024;
 
 /// A parameter as a backup has it.
 #[derive(Clone, Encode, Decode)]
@@ -49,11 +52,34 @@ impl SavedParameter {
                 "its Region is full; delete another parameter, or raise the quota `parameters`";
             return Err(Unchanged::Refused(reason.to_owned()));
         }
-        let changes = queries::create(audit, &self.record, &self.earlier)?;
+        // The parameter appears with the last commit, so no reader sees a part of its history.
+        let (record, mut rest) = (self.with_own_pages(), self.earlier.as_slice());
+        while encoded_size(rest)? > HISTORY_BYTES_PER_COMMIT {
+            let (changes, later) = queries::prepare(records, &record, rest)?;
+            records.commit_scheduled(name.account, changes).await?;
+            rest = later;
+        }
+        let changes = queries::create(audit, &record, rest)?;
         records.commit_scheduled(name.account, changes).await?;
         Ok(format!(
             "The parameter is back with the backup's versions ({}), labels and tags.",
             self.earlier.len() + 1
         ))
     }
+
+    /// Derives the ID from the latest version. A second attempt thus replaces the pages of an
+    /// interrupted one, but the state of another backup never meets them.
+    fn with_own_pages(&self) -> ParameterRecord {
+        let mut record = self.record.clone();
+        let mark = record.marks.last().copied().unwrap_or_default();
+        for (byte, new) in record.id.iter_mut().zip(mark.to_be_bytes()) {
+            *byte = new;
+        }
+        record
+    }
+}
+
+fn encoded_size(versions: &[Version]) -> Result<usize, Failure> {
+    let encoded = minicbor::to_vec(versions).map_err(|_| Cause::Encoding("a parameter"))?;
+    Ok(encoded.len())
 }

@@ -99,6 +99,25 @@ pub(crate) fn create(
     put(changes.with_key_material(), Expect::Absent, new)
 }
 
+/// Returns the changes that store the first page of `earlier` before the parameter `new` exists, and
+/// the remaining versions.
+pub(crate) fn prepare<'v>(
+    records: &Repository,
+    new: &ParameterRecord,
+    earlier: &'v [Version],
+) -> Result<(Changes, &'v [Version]), Failure> {
+    let page = page_of(earlier.first().ok_or(MISSING_VERSION)?.number);
+    let (first, rest) =
+        earlier.split_at(earlier.partition_point(|version| page_of(version.number) == page));
+    let changes = edit_page(
+        records,
+        Changes::default().with_key_material(),
+        page_row(new, page),
+        |versions| *versions = first.to_vec(),
+    )?;
+    Ok((changes, rest))
+}
+
 /// Returns the changes that replace `old` with `new`, which has the same version or the next.
 pub(crate) fn update(
     records: &Repository,

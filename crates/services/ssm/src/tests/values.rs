@@ -2,6 +2,7 @@ use serde_json::json;
 use strongroom_base::hex;
 use strongroom_core::storage::records::{Record, TagRecord};
 use strongroom_core::storage::repository::Changes;
+use strongroom_store::Name;
 
 use super::Bench;
 use crate::comparison::compare;
@@ -101,6 +102,50 @@ async fn one_call_deletes_ten_full_histories() {
         .ssm("DeleteParameters", json!({"Names": ["9", "/9", "9"]}))
         .await;
     assert_eq!(output.unwrap()["DeletedParameters"], json!(["/9", "9"]));
+}
+
+#[tokio::test]
+async fn a_large_history_is_recovered_whole_after_an_interruption() {
+    let bench = Bench::new().await;
+    let value = |number: usize| format!("{number}{}", "€".repeat(8000));
+    let mut saved = Vec::new();
+    for number in 1..=59 {
+        let input = json!({"Type": "String", "Value": value(number)});
+        bench.put("a", input).await.unwrap();
+        saved.extend([5, 59].contains(&number).then(|| bench.saved("a")));
+    }
+    let delete = async || bench.ssm("DeleteParameter", json!({"Name": "a"})).await;
+    let values = async || {
+        let input = json!({"Name": "a"});
+        bench
+            .walk(&bench.root(), "GetParameterHistory", input, "Value")
+            .await
+    };
+    delete().await.unwrap();
+    let conflicting = Changes::default().relying_on(Name::new(HISTORY, &[b"absent"]), 1);
+    assert!(saved[1].recover(&bench.kms, conflicting).await.is_err());
+    assert!(bench.kms.records.has_any(HISTORY, &[]).unwrap());
+    assert_eq!(bench.get("a").await, Err("ParameterNotFound"));
+
+    // The pages that are left do not enter the history from an earlier backup.
+    saved[0]
+        .recover(&bench.kms, Changes::default())
+        .await
+        .unwrap();
+    for number in 6..=12 {
+        let input = json!({"Type": "String", "Value": value(number)});
+        bench.put("a", input).await.unwrap();
+    }
+    assert!(values().await == json!(Vec::from_iter((1..=12).map(value))));
+    delete().await.unwrap();
+
+    saved[1]
+        .recover(&bench.kms, Changes::default())
+        .await
+        .unwrap();
+    assert!(values().await == json!(Vec::from_iter((1..=59).map(value))));
+    delete().await.unwrap();
+    assert!(!bench.kms.records.has_any(HISTORY, &[]).unwrap());
 }
 
 #[tokio::test]
