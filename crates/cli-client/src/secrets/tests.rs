@@ -115,6 +115,14 @@ fn a_secret_sets_a_protected_variable_only_with_consent() {
         "JAVA_TOOL_OPTIONS",
         "_JAVA_OPTIONS",
         "XDG_CONFIG_HOME",
+        "grpc_proxy",
+        "NO_GRPC_PROXY",
+        "SOCKS5_PROXY",
+        "GLOBAL_AGENT_HTTPS_PROXY",
+        "ES_JAVA_OPTS",
+        "KAFKA_OPTS",
+        "AWS_DEFAULT_PROFILE",
+        "AWS_CONTAINER_CREDENTIALS_FULL_URI",
     ] {
         let object = format!(r#"{{"{name}": "x"}}"#);
         assert_eq!(variables("app", &object, &[]), None, "{name}");
@@ -140,9 +148,31 @@ fn a_secret_sets_a_protected_variable_only_with_consent() {
 fn ordinary_variables_need_no_consent() {
     let names = "GIT_SHA GIT_BRANCH GIT_SSH_KEY LANG LC_ALL UID PYTHONUNBUFFERED JAVA_VERSION \
                  DB_OPTIONS HSTS_PRELOAD LD_SDK_KEY DOTNET_ENVIRONMENT MALLOC_ARENA_MAX \
-                 JAVA_SERVICE_URL PYTHON_API_URL RUBY_ENV GIT_REPO_DIR URL_HOME ONCALL_PAGER";
+                 JAVA_SERVICE_URL PYTHON_API_URL RUBY_ENV GIT_REPO_DIR URL_HOME ONCALL_PAGER \
+                 TRUST_PROXY BEHIND_PROXY";
     for name in names.split(' ') {
         assert_eq!(variables(name, "1", &[]), Some(vec![name.to_owned()]));
+    }
+}
+
+#[test]
+fn an_ambiguous_name_needs_consent_only_for_a_dangerous_value() {
+    for (name, value, is_accepted) in [
+        ("ENV", "eu-production", true),
+        ("ENV", "/tmp/script", false),
+        ("ENV", "$(id)", false),
+        ("REDIS_OPTS", r#"{"tls": true, "key-prefix": "a"}"#, true),
+        ("REDIS_OPTS", "ssl=true&timeout=5", true),
+        ("SHOP_OPTS", "a -javaagent:b.jar", false),
+        ("SHOP_OPTS", r#""-javaagent:b.jar""#, false),
+        ("SHOP_OPTS", "@options", false),
+        ("SHOP_OPTS", "`id`", false),
+    ] {
+        assert_eq!(
+            variables(name, value, &[]).is_some(),
+            is_accepted,
+            "{value}"
+        );
     }
 }
 
