@@ -1,8 +1,10 @@
 """`strongroom secret` and `strongroom run`."""
 
 import json
+import shlex
 import signal
 import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -155,8 +157,21 @@ def test_a_clean_environment_has_none_of_our_settings(me: Workstation) -> None:
     ours = {"AWS_ENDPOINT_URL_STS": me.endpoint, "AWS_CA_BUNDLE": ca, "NODE_EXTRA_CA_CERTS": ca}
     _, output, notes = me.attempt("run -s aws --clean-env -- env", AWS_BUCKET="b", AWS_ROLE_SESSION_NAME="me", **ours)
     kept = {name: me.environment[name] for name in ["HOME", "PATH"]} | {"AWS_BUCKET": "b"}
+    kept |= dict.fromkeys(["AWS_CONFIG_FILE", "AWS_SHARED_CREDENTIALS_FILE"], "/dev/null")
     assert dict(line.split("=", 1) for line in output.decode().splitlines()) == own | kept
-    assert "default profile" in notes and "warning" not in notes
+    assert notes == ""
+
+
+def test_a_programs_own_aws_key_does_not_reach_this_server(me: Workstation) -> None:
+    me.write(".aws/config", me.profile("default").replace("profile default", "default"))
+    me.run("secret put store", b"s3://AKIA%s:hunter2@bucket" % (b"A" * 16))
+    # Creating a client sends nothing.
+    script = "import boto3; print(boto3.client('s3', 'eu-west-1', aws_access_key_id='a', aws_secret_access_key='b')"
+    program = shlex.join([sys.executable, "-c", f"{script}.meta.endpoint_url)"])
+    _, output, notes = me.attempt(f"run -s store -- {program}")
+    assert output.decode().strip() == me.endpoint
+    assert "STORE" in notes and "--clean-env" in notes and "AKIA" not in notes
+    assert me.run(f"run -s store --clean-env -- {program}") == b"https://s3.eu-west-1.amazonaws.com\n"
 
 
 def test_bash_completes_names(me: Workstation) -> None:

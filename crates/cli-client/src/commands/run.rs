@@ -34,7 +34,7 @@ pub struct Arguments {
     /// Start the program even if a policy denies some parameters below a path
     #[arg(long, requires = "parameter_path")]
     allow_partial: bool,
-    /// Do not pass on your AWS credentials, profile, endpoints, Region and CA
+    /// Do not pass on your AWS credentials, endpoints, Region and CA, or the profiles in ~/.aws
     #[arg(long)]
     clean_env: bool,
     #[command(flatten)]
@@ -90,16 +90,13 @@ fn prepare(arguments: &Arguments) -> Result<Command, Failed> {
     let (program, words) = arguments.program.split_first().ok_or("name a program")?;
     let mut command = platform::command(program);
     command.args(words);
-    let mut removed = Vec::new();
-    if arguments.clean_env {
-        removed.extend(inherited::settings());
-    }
-    inherited::warn_of_mixed_credentials(&variables, &removed);
-    for name in &removed {
-        command.env_remove(name);
+    match arguments.clean_env {
+        true => inherited::withhold(&mut command),
+        false => inherited::warn_of_credentials(&variables),
     }
     for (name, value) in &variables {
-        if std::env::var_os(name).is_some() && !removed.contains(name) {
+        let is_withheld = arguments.clean_env && inherited::is_setting(name);
+        if std::env::var_os(name).is_some() && !is_withheld {
             output::note(&format!(
                 "strongroom: a secret replaces the variable {name}"
             ));

@@ -1,6 +1,7 @@
-//! The variables that selected this server and identity, which a program would otherwise inherit.
+//! The settings that selected this server and identity, which a program would otherwise inherit.
 
 use std::env;
+use std::process::Command;
 
 use crate::output;
 use crate::secrets::environment::Variables;
@@ -10,47 +11,54 @@ use crate::settings_file::NODE_CA;
 const CREDENTIALS: &str = "AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY AWS_SESSION_TOKEN \
     AWS_SECURITY_TOKEN AWS_CREDENTIAL_EXPIRATION AWS_WEB_IDENTITY_TOKEN_FILE AWS_ROLE_ARN \
     AWS_ROLE_SESSION_NAME";
-const SERVER: &str = "AWS_ENDPOINT_URL* AWS_CA_BUNDLE AWS_PROFILE AWS_DEFAULT_PROFILE \
-    AWS_CONFIG_FILE AWS_SHARED_CREDENTIALS_FILE";
-const REGION: &str = "AWS_REGION AWS_DEFAULT_REGION";
+const SERVER: &str = "AWS_ENDPOINT_URL* AWS_IGNORE_CONFIGURED_ENDPOINT_URLS AWS_CA_BUNDLE \
+    AWS_PROFILE AWS_DEFAULT_PROFILE AWS_REGION AWS_DEFAULT_REGION";
+/// Without these, an SDK reads `~/.aws`, whose default profile may name this server.
+const FILES: [&str; 2] = ["AWS_CONFIG_FILE", "AWS_SHARED_CREDENTIALS_FILE"];
+const EMPTY_FILE: &str = if cfg!(windows) { "NUL" } else { "/dev/null" };
+const ACCESS_KEY_ID_LENGTH: usize = 20;
 
-/// Returns those that are set. Others, such as `AWS_BUCKET`, belong to the program.
-pub(super) fn settings() -> impl Iterator<Item = String> {
-    env::vars_os().filter_map(|(name, value)| {
-        let name = name.into_string().ok()?;
-        let is_ours = [CREDENTIALS, SERVER, REGION]
-            .iter()
-            .any(|list| is_listed(list, &name))
-            || name == NODE_CA && env::var_os("AWS_CA_BUNDLE") == Some(value);
-        is_ours.then_some(name)
-    })
+/// Leaves an SDK no source of such settings but the secrets.
+pub(super) fn withhold(command: &mut Command) {
+    for (name, _) in env::vars_os() {
+        if name.to_str().is_some_and(is_setting) {
+            command.env_remove(name);
+        }
+    }
+    command.envs(FILES.map(|name| (name, EMPTY_FILE)));
 }
 
-/// If a secret sets AWS credentials, says which other settings the program will combine them with.
-pub(super) fn warn_of_mixed_credentials(variables: &Variables, removed: &[String]) {
-    // Programs also pass credentials such as S3_SECRET_ACCESS_KEY to their SDK.
-    let is_credential = |name: &&String| {
+/// Other variables, such as `AWS_BUCKET`, belong to the program.
+pub(super) fn is_setting(name: &str) -> bool {
+    is_listed(CREDENTIALS, name)
+        || is_listed(SERVER, name)
+        || FILES.contains(&name)
+        || name == NODE_CA && env::var_os(NODE_CA) == env::var_os("AWS_CA_BUNDLE")
+}
+
+/// Warns if a secret has AWS credentials. Only the program's SDK knows where it will send them.
+pub(super) fn warn_of_credentials(variables: &Variables) {
+    // Programs also pass credentials under names of their own to their SDK.
+    let found = variables.iter().find(|(name, value)| {
         is_listed(CREDENTIALS, name)
             || is_listed("*ACCESS_KEY_ID *SECRET_ACCESS_KEY AWS_*_KEY", name)
-    };
-    let Some(credential) = variables.keys().find(is_credential) else {
-        return;
-    };
-    let inherited: Vec<_> = settings()
-        .filter(|name| {
-            !variables.contains_key(name) && !removed.contains(name) && !is_listed(REGION, name)
-        })
-        .collect();
-    if inherited.is_empty() {
+            || has_access_key_id(value.expose())
+    });
+    if let Some((name, _)) = found {
         output::note(&format!(
-            "strongroom: a secret sets {credential}; any endpoint in the default profile of \
-             ~/.aws/config still applies to the program"
-        ));
-    } else {
-        output::note(&format!(
-            "strongroom: warning: a secret sets {credential}, but the program also inherits {}\n  \
-             its calls to AWS may go to this server, or fail; to prevent that, pass --clean-env",
-            inherited.join(", ")
+            "strongroom: warning: {name} has AWS credentials, but the program inherits your AWS \
+             settings, such as AWS_ENDPOINT_URL\n  \
+             its calls to AWS may go to this server, or fail; to prevent that, pass --clean-env"
         ));
     }
+}
+
+/// IAM User Guide, "Understanding unique ID prefixes".
+fn has_access_key_id(value: &str) -> bool {
+    value
+        .split(|letter: char| !letter.is_ascii_alphanumeric())
+        .any(|word| {
+            word.len() == ACCESS_KEY_ID_LENGTH
+                && (word.starts_with("AKIA") || word.starts_with("ASIA"))
+        })
 }
