@@ -35,6 +35,9 @@ def test_values_keep_their_bytes_and_empty_input_replaces_none(me: Workstation) 
         assert "nothing was changed" in me.refused("secret put s", value)
     for command in ["secret put s hunter2", "secret put s --file hunter2", "secret put s --key other"]:
         assert "hunter2" not in me.refused(command, b"hunter2")
+    for stray in ["'-----BEGIN KEY-----\nhunter2'", "-- -hunter2", "--hunter2"]:
+        assert "hunter2" not in me.refused(f"secret put s {stray}")
+    assert "'--value'" in me.refused("secret put s --value=hunter2")
     assert me.run("secret get s --field n") == b"1.10"
     assert me.run("secret get s --version-stage AWSPREVIOUS").endswith(b"line\r\n")
     assert "not a format" in me.refused("secret get s --output json")

@@ -108,7 +108,7 @@ fn redact_stray_secret(mut error: clap::Error, subcommand: &OsStr) -> clap::Erro
         && (subcommand == "secret"
             || subcommand == "parameter"
             || SECRET_COMMANDS.iter().any(|name| subcommand == *name))
-        && argument.is_some_and(|argument| !argument.starts_with('-'))
+        && argument.is_some_and(|argument| !is_option_name(&argument))
     {
         let tip = "secrets are never arguments; enter them at the prompt, or pass a file";
         error.insert(
@@ -121,6 +121,17 @@ fn redact_stray_secret(mut error: clap::Error, subcommand: &OsStr) -> clap::Erro
         );
     }
     error
+}
+
+/// A value can begin with a hyphen too, as PEM does.
+fn is_option_name(argument: &str) -> bool {
+    match argument.as_bytes() {
+        [b'-', _] => true,
+        [b'-', b'-', b'a'..=b'z', rest @ ..] => {
+            rest.iter().all(|byte| matches!(byte, b'a'..=b'z' | b'-'))
+        }
+        _ => false,
+    }
 }
 
 pub fn relax_command(command: Command) -> Command {
