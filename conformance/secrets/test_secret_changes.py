@@ -46,6 +46,12 @@ def test_put_warns_before_it_drops_fields(me: Workstation) -> None:
     assert me.run("secret get db") == b"plain"
 
 
+def test_put_warns_of_json_that_will_have_no_fields(me: Workstation) -> None:
+    for value, cause in [(b"\xef\xbb\xbf" + FIELDS, "byte-order mark"), (FIELDS + b"\n,", "line 2")]:
+        status, _, notes = me.attempt("secret put new", value)
+        assert status == 0 and cause in notes and "hunter2" not in notes
+
+
 def test_rollback_returns_only_to_a_readable_version(me: Workstation) -> None:
     assert "no such earlier version" in me.refused("secret rollback db")
     for value in [b"second", b"third"]:
@@ -65,6 +71,7 @@ def test_rollback_returns_only_to_a_readable_version(me: Workstation) -> None:
 def test_edit_stores_only_a_finished_change_and_leaves_no_plaintext(me: Workstation) -> None:
     for script, expected in [
         ('echo >> "$0"', 0),
+        (r'sed -i "1s/^/\xef\xbb\xbf/" "$0"', 0),
         ('echo {} > "$0"; exit 1', 1),
         ('echo > "$0"', 1),
         ('echo hunter2 >> "$0"', 1),

@@ -31,6 +31,7 @@ pub(crate) const NAME_RULE: &str =
 pub(crate) const PLACEHOLDER: &str = "This version was deleted before the import.";
 pub(crate) const CURRENT: &str = "AWSCURRENT";
 pub(crate) const PREVIOUS: &str = "AWSPREVIOUS";
+pub(crate) const BYTE_ORDER_MARK: char = '\u{feff}';
 pub(crate) const TOKENS: [&str; 2] = ["NextToken"; 2];
 
 /// The value of one version.

@@ -1,12 +1,12 @@
 //! Writes variables for the programs that read environment files. Their rules for quotes differ, so
 //! each function returns a line that its reader takes for exactly the value, or why there is none.
 
+use super::BYTE_ORDER_MARK;
 use super::environment::Variables;
 use crate::Failed;
 
 /// Docker reads lines with Go's default buffer.
 const DOCKER_LINE_BYTES_MAX: usize = 65_535;
-const BYTE_ORDER_MARK: char = '\u{feff}';
 
 type Line = Result<String, &'static str>;
 

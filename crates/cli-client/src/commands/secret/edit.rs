@@ -9,7 +9,7 @@ use super::editor::Editor;
 use crate::confirmation::Confirmation;
 use crate::json::{member, text};
 use crate::secrets::replacement::Stored;
-use crate::secrets::{Content, Secrets, fields};
+use crate::secrets::{BYTE_ORDER_MARK, Content, Secrets, fields};
 use crate::{Failed, output};
 
 const RETRY: Confirmation = Confirmation {
@@ -69,7 +69,11 @@ fn save(
     edited: &Content,
 ) -> Result<Option<Stored>, Failed> {
     let edited = edited.text().ok_or("save the file in UTF-8")?;
-    // Editors end the last line.
+    // Editors may add a byte-order mark, and end the last line.
+    let edited = match original.starts_with(BYTE_ORDER_MARK) {
+        true => edited,
+        false => edited.trim_start_matches(BYTE_ORDER_MARK),
+    };
     let edited = match edited
         .strip_suffix('\n')
         .filter(|_| !original.ends_with('\n'))

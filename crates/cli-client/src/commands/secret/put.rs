@@ -11,7 +11,9 @@ use super::Target;
 use crate::confirmation::Confirmation;
 use crate::json::text;
 use crate::secrets::transfer::{describe_size, read_value};
-use crate::secrets::{self, Content, NAME_RULE, Secrets, check_key, fields, with_version};
+use crate::secrets::{
+    self, BYTE_ORDER_MARK, Content, NAME_RULE, Secrets, check_key, fields, with_version,
+};
 use crate::table::printable;
 use crate::{Failed, input, output};
 
@@ -61,15 +63,8 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
     }
     let mut secrets = target.open()?;
     let content = read_value(arguments.file.as_deref())?;
-    if field.is_none()
-        && let Some(text) = content
-            .text()
-            .filter(|text| text.trim_start().starts_with('{') && text.contains("\":"))
-        && let Err(line) = fields::split(text)
-    {
-        output::note(&format!(
-            "strongroom: warning: line {line} is not valid JSON, so the secret will have no fields"
-        ));
+    if let (None, Some(text)) = (field, content.text()) {
+        warn_of_invalid_json(text);
     }
     for attempt in 1..=ATTEMPTS_MAX {
         if key.is_some()
@@ -167,4 +162,21 @@ impl Arguments {
             false => Ok(()),
         }
     }
+}
+
+/// `run` would pass such a value whole, instead of its fields.
+fn warn_of_invalid_json(text: &str) {
+    let unmarked = text.trim_start_matches(BYTE_ORDER_MARK);
+    let is_like_object = unmarked.trim_start().starts_with('{') && text.contains("\":");
+    let cause = match fields::split(text) {
+        Err(_) if is_like_object && unmarked != text => {
+            "a byte-order mark precedes the JSON".into()
+        }
+        Err(line) if is_like_object => format!("line {line} is not valid JSON"),
+        _ => return,
+    };
+    output::note(&format!(
+        "strongroom: warning: {cause}, so the secret will have no fields\n  \
+         correct the value, or use `strongroom secret import FILE --name NAME`"
+    ));
 }
