@@ -27,7 +27,7 @@ export default [
   { files: ["static/worker/**"], languageOptions: { globals: globals.worker } },
   {
     // Only the worker talks to the API. The page fetches nothing but its configuration.
-    ignores: ["static/worker/request.js", "static/main.js"],
+    ignores: ["static/worker/request.js", "static/api/configuration.js"],
     rules: { "no-restricted-globals": ["error", ...STORAGE, "fetch", "XMLHttpRequest"] },
   },
   { files: ["static/worker/sso.js"], rules: { "no-restricted-globals": ["error", ...STORAGE] } },

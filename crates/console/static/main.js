@@ -1,5 +1,6 @@
 // Starts the console, and switches between the sign-in page and the views as the session changes.
 
+import { readConfig } from "./api/configuration.js";
 import { connect, disconnect } from "./api/worker.js";
 import { setDefaultRegion } from "./app/router.js";
 import { createShell } from "./app/shell.js";
@@ -16,8 +17,7 @@ async function start() {
   if (!("SharedWorker" in window)) {
     throw new Error("This browser has no shared workers. Use a current desktop browser.");
   }
-  /** @type {Config} */
-  const config = await (await fetch("/config.json")).json();
+  const config = await readConfig();
   setDefaultRegion(config.region);
   window.addEventListener("hashchange", (event) => mayLeave(event) && shell?.render());
   window.addEventListener("beforeunload", confirmUnload);

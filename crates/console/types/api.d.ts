@@ -71,6 +71,89 @@ interface RotationStatus {
   NextRotationDate?: number;
 }
 
+type AssetType = "key" | "secret" | "parameter";
+
+/** A permission from `allow`. */
+interface HeldPermission {
+  Type: AssetType;
+  Name: string;
+  Pattern: string;
+  Level: string;
+  Expires?: number;
+  /** Such as `group/shop`. ListPrincipals omits it. */
+  Holder?: string;
+}
+
+interface OwnAccess {
+  Permissions: HeldPermission[];
+  OtherRegions: string[];
+  DeniedActions: string[];
+}
+
+interface EffectiveAccess {
+  Principal: string;
+  Type: AssetType;
+  Name: string;
+  Arn: string;
+  Level: string;
+  Reason: string;
+  Permissions?: HeldPermission[];
+}
+
+interface AccessChange {
+  Principal: string;
+  PolicyName: string;
+  Policy?: string;
+  Added: HeldPermission[];
+  Removed: HeldPermission[];
+  Problems: string[];
+  Notes: string[];
+}
+
+interface PrincipalSummary {
+  Type: "user" | "group" | "role";
+  Name: string;
+  Id: string;
+  Groups: string[];
+  Permissions: HeldPermission[];
+  Statements: { Name: string; Actions: string[]; Patterns: string[] }[];
+}
+
+interface ResourceUse {
+  Principal: string;
+  PrincipalId: string;
+  Action: string;
+  Resource: string;
+  Through?: string;
+  Time: number;
+}
+
+interface ClusterNode {
+  /** Absent on a single server. */
+  Name?: string;
+  Address?: string;
+  Zone?: string;
+  Role?: string;
+  State: string;
+  Version?: string;
+  /** Absent if the node did not answer. */
+  Report?: {
+    Conditions: HealthCondition[];
+    Backup?: { Target: string; LastBackup?: number; Checked?: number; RestorableUntil?: number; SharesDisk: boolean };
+    Journal?: { Mode: string; LastFile?: number; LagMilliseconds?: number; UncopiedKeys?: number };
+    Certificates: { File: string; Usage: string; Expires: number }[];
+  };
+}
+
+interface Trail {
+  Name: string;
+  TrailARN: string;
+  HomeRegion: string;
+  S3BucketName: string;
+  S3KeyPrefix?: string;
+  IsMultiRegionTrail: boolean;
+}
+
 interface HealthCondition {
   Name: string;
   Severity: "critical" | "warning";
@@ -78,6 +161,8 @@ interface HealthCondition {
   /** Absent if the condition concerns the server. */
   Cause?: string;
   NextStep: string;
+  /** The nodes that report it. The console adds this member. */
+  Nodes?: string[];
 }
 
 interface LastUsage {
@@ -135,7 +220,11 @@ interface AuditRecord {
     accountId?: string;
     accessKeyId?: string;
     invokedBy?: string;
-    sessionContext?: { attributes?: { mfaAuthenticated?: string } };
+    sessionContext?: {
+      startedBy?: string;
+      sessionIssuer?: { arn?: string };
+      attributes?: { mfaAuthenticated?: string };
+    };
   };
 }
 
@@ -412,6 +501,8 @@ interface Responses {
     Backups: { BackupId: string; BackupState: string; CreateTimestamp: number; NeverExpires?: boolean }[];
   };
   "cloudhsm:DescribeClusters": { Clusters: Cluster[] };
+  "cloudtrail:DescribeTrails": { trailList: Trail[] };
+  "cloudtrail:GetTrailStatus": { IsLogging: boolean; LatestDeliveryTime?: number; LatestDeliveryError?: string };
   "cloudwatch:DeleteAlarms": object;
   "cloudwatch:DeleteDashboards": object;
   "cloudwatch:DescribeAlarmHistory": {
@@ -463,6 +554,7 @@ interface Responses {
   "iam:GetGroup": { Group: Group; Users: User[] };
   "iam:GetGroupPolicy": { PolicyDocument: string };
   "iam:GetLoginProfile": object;
+  "iam:GetOpenIDConnectProvider": { ClientIDList?: string[]; CreateDate?: string };
   "iam:GetPolicy": { Policy: ManagedPolicy };
   "iam:GetPolicyVersion": { PolicyVersion: { Document: string } };
   "iam:GetRole": { Role: Role };
@@ -483,6 +575,7 @@ interface Responses {
   "iam:ListGroupsForUser": { Groups: { GroupName: string }[] };
   "iam:ListInstanceProfilesForRole": { InstanceProfiles: { InstanceProfileName: string }[] };
   "iam:ListMFADevices": { MFADevices: { SerialNumber: string; EnableDate: string }[] };
+  "iam:ListOpenIDConnectProviders": { OpenIDConnectProviderList?: { Arn: string }[] };
   "iam:ListPolicies": { Policies: ManagedPolicy[] };
   "iam:ListPolicyVersions": { Versions: PolicyVersion[] };
   "iam:ListRolePolicies": { PolicyNames: string[] };
@@ -500,6 +593,7 @@ interface Responses {
   "iam:RemoveUserFromGroup": object;
   "iam:UpdateAccessKey": object;
   "iam:UpdateAssumeRolePolicy": object;
+  "kmip:DescribeSpace": { ObjectKeyArns: string[]; Clients: { UserName: string }[] };
   "kmip:ListObjects": { Objects: { UniqueIdentifier: string; Space: string; Names: string[] }[]; NextMarker?: string };
   "kms:CancelKeyDeletion": object;
   "kms:CreateAlias": object;
@@ -513,6 +607,7 @@ interface Responses {
   "kms:DisableKeyRotation": object;
   "kms:EnableKey": object;
   "kms:EnableKeyRotation": object;
+  "kms:Encrypt": { CiphertextBlob: string };
   "kms:GetKeyLastUsage": LastUsage;
   "kms:GetKeyPolicy": { Policy: string };
   "kms:GetKeyRotationStatus": RotationStatus;
@@ -529,6 +624,7 @@ interface Responses {
   "kms:RevokeGrant": object;
   "kms:RotateKeyOnDemand": object;
   "kms:ScheduleKeyDeletion": { DeletionDate?: number };
+  "kms:Sign": { Signature: string };
   "kms:TagResource": object;
   "kms:UntagResource": object;
   "kms:UpdateAlias": object;
@@ -577,8 +673,11 @@ interface Responses {
   "ssm:PutParameter": object;
   "ssm:RemoveTagsFromResource": object;
   "ssm:UnlabelParameterVersion": object;
+  "strongroom:AllowAccess": AccessChange;
   "strongroom:CheckPolicy": { Warnings: string[] };
-  "strongroom:DescribeHealth": { Conditions: HealthCondition[] };
+  "strongroom:DescribeClusterStatus": { Nodes: ClusterNode[] };
+  "strongroom:DescribeHealth": { Conditions: HealthCondition[]; Backups?: "scheduled" | "none" | "development" };
+  "strongroom:DescribeOwnAccess": OwnAccess;
   "strongroom:ExplainAccess": Explanation;
   "strongroom:ExplainDenial": { EventName: string; Message?: string; Denial?: RecordedDenial };
   "strongroom:GetKeyReport": {
@@ -592,9 +691,17 @@ interface Responses {
     Principals: PrincipalAccess[];
     Others?: { Principal: string; Type: string; Actions: string[]; DependsOn: string[] }[];
   };
+  "strongroom:ListEffectiveAccess": { Access: EffectiveAccess[]; Notes: string[]; NextMarker?: string };
   "strongroom:ListIssuedCertificates": { Certificates: IssuedCertificate[]; NextMarker?: string };
   "strongroom:ListKeyDependents": { Dependents: DependentGroup[]; IncompleteReasons: string[]; NotChecked: string };
+  "strongroom:ListOwnNames": { Names: string[] };
+  "strongroom:ListPrincipals": {
+    Principals: PrincipalSummary[];
+    Levels: { Type: AssetType; Level: string; Actions: string[] }[];
+  };
+  "strongroom:RevokeAccess": AccessChange;
   "strongroom:SearchEvents": {
+    Uses?: ResourceUse[];
     Events: AuditEvent[];
     NextMarker?: string;
     IncompleteReasons?: string[];

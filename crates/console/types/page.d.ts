@@ -9,6 +9,7 @@ type Tone = "success" | "warning" | "danger" | "info" | "neutral";
 interface Config {
   version: string;
   region: string;
+  apiPort: number;
   development: { accessKeyId: string; secretAccessKey: string } | null;
   signIn?: SignInSettings;
 }

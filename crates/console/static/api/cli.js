@@ -44,8 +44,8 @@ function option(name, value) {
   return `--${name} ${quote(typeof value === "object" ? JSON.stringify(value) : String(value))}`;
 }
 
-/** @param {string} text */
-function quote(text) {
+/** Quotes one word for a POSIX shell. @param {string} text */
+export function quote(text) {
   return /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", `'\\''`)}'`;
 }
 

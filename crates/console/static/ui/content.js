@@ -88,6 +88,9 @@ export const note = (...content) => h("p", { class: "description" }, content);
 /** @param {Child} text */
 export const mono = (text) => h("span", { class: "mono" }, text);
 
+/** Formats the commands between backticks. @param {string} text */
+export const withCode = (text) => text.split("`").map((part, index) => (index % 2 ? h("code", {}, part) : part));
+
 /** @param {Child} value Absent values are shown as a dash. */
 export const orDash = (value) =>
   value === 0 || (value && !(Array.isArray(value) && value.length === 0))

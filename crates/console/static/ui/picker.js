@@ -17,8 +17,9 @@ const REQUESTS_MAX = 10;
  * @param {string} hint
  * @param {(text: string) => AsyncGenerator<Suggestion[], Suggestion[]>} suggest
  * @param {import("./dom.js").Attributes} [attributes]
+ * @param {() => void} [onChoose] Called after a suggestion has filled the field.
  */
-export function picker(label, hint, suggest, attributes = {}) {
+export function picker(label, hint, suggest, attributes = {}, onChoose) {
   const control = input({ required: true, ...attributes });
   const value = () => control.value.trim();
   let timer = 0;
@@ -28,6 +29,7 @@ export function picker(label, hint, suggest, attributes = {}) {
     control.dispatchEvent(new Event("input", { bubbles: true }));
     clearTimeout(timer);
     control.focus();
+    onChoose?.();
   }
   const list = pagedTable({
     label: "Suggestions",

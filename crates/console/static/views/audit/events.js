@@ -40,11 +40,18 @@ export const isDeniedEvent = ({ record }) => /AccessDenied|^PermissionDenied$/.t
 /** @param {ParsedEvent} event */
 export function callerOf({ record }) {
   const [name, { type, userName, invokedBy }] = [principalOf(record), record.userIdentity];
+  const person = personOf(record);
   return [
+    person && [resourceLink(person), " as "],
     resourceLink(name),
     invokedBy && name !== invokedBy && h("small", {}, `through ${invokedBy}`),
     type === "WebIdentityUser" && name !== userName && h("small", {}, `subject ${userName}`),
   ];
+}
+
+/** Returns the ARN of whoever started the caller's session, if the record has it. @param {AuditRecord} record */
+export function personOf({ userIdentity: { type, sessionContext } }) {
+  return type === "FederatedUser" ? sessionContext?.sessionIssuer?.arn : sessionContext?.startedBy;
 }
 
 /** A sign-in belongs to the session that it began or requested. @param {AuditRecord} record */

@@ -3,7 +3,7 @@
 import { csvRow, exportFile } from "../../ui/export.js";
 import { flash } from "../../ui/flash.js";
 import { gapsOf } from "./coverage.js";
-import { principalOf } from "./events.js";
+import { personOf, principalOf } from "./events.js";
 import { eventPages } from "./lookup.js";
 
 /** @typedef {import("./lookup.js").Search} Search */
@@ -16,7 +16,7 @@ const COLUMNS = [
   ["operation", (record) => record.eventName],
   ["region", (record) => record.awsRegion],
   ["account", (record) => record.recipientAccountId],
-  ["principal", principalOf],
+  ["principal", (record) => [personOf(record), principalOf(record)].filter(Boolean).join(" as ")],
   ["access_key_id", (record) => record.userIdentity.accessKeyId],
   ["source_address", (record) => record.sourceIPAddress],
   ["result", (record) => record.errorCode ?? "Success"],

@@ -6,7 +6,7 @@ import { h } from "../../ui/dom.js";
 import { DAY_SECONDS, count, date, dateTime, nowSeconds, relativeTime } from "../../ui/format.js";
 import { lazy, loaded, shared } from "../../ui/loading.js";
 import { table } from "../../ui/table.js";
-import { callerOf, isDeniedEvent } from "../audit/events.js";
+import { callerOf, isDeniedEvent, personOf } from "../audit/events.js";
 import { eventPages, findEvent } from "../audit/lookup.js";
 import { grandTotal, timeRange } from "../monitoring/metrics.js";
 import { callsChart, keyCalls } from "./activity.js";
@@ -111,7 +111,10 @@ function callerTable(events, isComplete, isUnused) {
       : emptyState("Unknown", "No caller was found, but the key might have callers.");
   }
   /** @param {ParsedEvent} event */
-  const caller = ({ record: { userIdentity } }) => userIdentity.arn ?? userIdentity.invokedBy ?? userIdentity.accountId;
+  const caller = ({ record }) => {
+    const { arn, invokedBy, accountId } = record.userIdentity;
+    return `${personOf(record)} ${arn ?? invokedBy ?? accountId}`;
+  };
   const callers = [
     ...Map.groupBy(
       events.toSorted((a, b) => b.EventTime - a.EventTime),
