@@ -1,4 +1,4 @@
-// "Who can use this key": the access list of the key report, with the authorizer's decision for one request.
+// The rest of a key's Access tab: the access list of the key report, with the authorizer's decision for one request.
 
 import { call } from "../../api/client.js";
 import { isDenied } from "../../api/error.js";
@@ -18,6 +18,8 @@ import { cryptographicOperations } from "../keys/key.js";
 import { contextEditor, decisionBadge, explanation, toContext } from "./explanation.js";
 
 const COLUMNS_MAX = 4;
+/** Each covers 100 principals. */
+const REQUESTS_MAX = 12;
 const ADMINISTRATION = ["PutKeyPolicy", "CreateGrant", "DisableKey", "ScheduleKeyDeletion"];
 
 /** @param {Key} key */
@@ -69,7 +71,7 @@ export function whoCanUse(key) {
       ),
     panel(
       {
-        title: "Principals in this account",
+        title: "Decisions by operation",
         description,
         actions: linkButton("Explain another call", href(["explain"], { resource: key.Arn })),
       },
@@ -145,6 +147,7 @@ function accessTable(key, operations, Context, toolbar) {
     text: (principal) => principal.Arn,
     empty: () => emptyState("No principal has access", "No user or role in this account is allowed these actions."),
     toolbar,
+    requestsMax: REQUESTS_MAX,
   }).element;
 }
 

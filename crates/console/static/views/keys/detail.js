@@ -1,7 +1,10 @@
 // The page of one key.
 
+import { parseArn } from "../../api/arn.js";
 import { isDenied } from "../../api/error.js";
+import { session } from "../../api/worker.js";
 import { KEY_ID, resourceHref } from "../../app/links.js";
+import { isOnlyShared, ownAccess } from "../../app/own-access.js";
 import { href } from "../../app/router.js";
 import { link } from "../../ui/buttons.js";
 import { chips, copyable, lines, mono, notice, page, panel, properties, stateBadge } from "../../ui/content.js";
@@ -9,22 +12,37 @@ import { dateTime, relativeTime } from "../../ui/format.js";
 import { lazy } from "../../ui/loading.js";
 import { problem } from "../../ui/problem.js";
 import { tabs } from "../../ui/tabs.js";
+import { shareButton } from "../access/change.js";
+import { accessPanels, mayReviewAccess } from "../access/resource.js";
+import { homeCrumbs } from "../access/shared.js";
 import { whoCanUse } from "../access/who-can-use.js";
 import { keyActions } from "./actions.js";
 import { activityTab } from "./activity.js";
 import { aliasesTab } from "./aliases.js";
 import { dependentsWarning } from "./dependents.js";
 import { grantsTab } from "./grants.js";
-import { ORIGIN_LABELS, USAGE_LABELS, isAsymmetric, lastUsed, loadKey } from "./key.js";
+import { ORIGIN_LABELS, USAGE_LABELS, isAsymmetric, lastUsed, loadKey, shortAlias } from "./key.js";
 import { policyTab } from "./policy-tab.js";
 import { publicKeyTab } from "./public-key.js";
 import { rotationTab } from "./rotation.js";
 import { tagsTab } from "./tags.js";
+import { useTab } from "./use.js";
+
+/** The levels of access that mean something for each key usage. @type {Record<string, string[]>} */
+const USAGE_LEVELS = {
+  ENCRYPT_DECRYPT: ["encrypt-only"],
+  SIGN_VERIFY: ["sign", "verify"],
+  GENERATE_VERIFY_MAC: ["sign", "verify"],
+  ENCAPSULATE_DECAPSULATE: ["encrypt-only"],
+};
 
 /** @param {string} reference A key ID, ARN or alias. */
 export async function keyPage(reference) {
   try {
-    return describedKeyPage(await loadKey(reference));
+    const named = await loadKey(reference);
+    const shared = ownAccess().Permissions.filter(({ Pattern }) => Pattern === named.key.Arn);
+    const isUser = isOnlyShared("key", named.key.Arn) && shared.every(({ Level }) => Level !== "administer");
+    return isUser ? sharedKeyPage(named.key, shared[0].Name) : describedKeyPage(named);
   } catch (error) {
     if (!isDenied(error) || !KEY_ID.test(reference)) throw error;
     return undescribedKeyPage(reference, error);
@@ -35,26 +53,55 @@ export async function keyPage(reference) {
 function describedKeyPage(named) {
   const { key, name } = named;
   const isManaged = key.KeyManager === "AWS";
+  const isOwn = parseArn(key.Arn)?.account === session().account;
+  const levels = ["use", ...(USAGE_LEVELS[key.KeyUsage] ?? []), "administer"];
+  /** @type {import("../access/change.js").Asset} */
+  const asset = { Type: "key", Name: key.Arn, label: name, levels };
+  const reference = name === key.KeyId ? name : `alias/${name}`;
   return page(
     {
       title: name,
       parents: [isManaged ? ["AWS managed keys", href(["managed-keys"])] : ["Customer managed keys", href(["keys"])]],
       badge: stateBadge(key.KeyState),
       description: key.Description,
-      actions: !isManaged && keyActions(named),
+      actions: !isManaged && [keyActions(named), isOwn && shareButton(asset)],
     },
     stateNotice(key),
     key.KeyState.endsWith("Deletion") && dependentsWarning(key),
-    generalConfiguration(key),
+    generalConfiguration(key, lazy(lastUsed(key.Arn))),
     tabs(
       ["policy", "Key policy", () => policyTab(key.Arn, key)],
-      ["access", "Who can use this key", () => whoCanUse(key)],
+      ["access", "Access", () => [isOwn && mayReviewAccess() && accessPanels(asset, key.Arn), whoCanUse(key)]],
       ["grants", "Grants", () => grantsTab(key.Arn, key)],
       ["activity", "Activity", () => activityTab(key)],
       ["rotation", "Key material and rotations", () => rotationTab(key)],
       isAsymmetric(key) && ["public-key", "Public key", () => publicKeyTab(key)],
       ["aliases", "Aliases", () => aliasesTab(key)],
       !isManaged && ["tags", "Tags", () => tagsTab(key.Arn, key)],
+      !isManaged && ["use", "How to use", () => useTab(key, isOwn ? reference : key.Arn)],
+    ),
+  );
+}
+
+/**
+ * The page for a person who was given the use of the key. It makes no call that they did not ask for.
+ * @param {Key} key
+ * @param {string} reference An alias or the ID.
+ */
+function sharedKeyPage(key, reference) {
+  return page(
+    {
+      title: shortAlias(reference),
+      parents: homeCrumbs(),
+      badge: stateBadge(key.KeyState),
+      description: key.Description,
+    },
+    stateNotice(key),
+    generalConfiguration(key),
+    tabs(
+      ["use", "How to use", () => useTab(key, reference)],
+      isAsymmetric(key) && ["public-key", "Public key", () => publicKeyTab(key)],
+      ["policy", "Key policy", () => policyTab(key.Arn, key)],
     ),
   );
 }
@@ -112,8 +159,11 @@ function stateNotice({ KeyId, KeyState, DeletionDate }) {
   }
 }
 
-/** @param {Key} key */
-function generalConfiguration(key) {
+/**
+ * @param {Key} key
+ * @param {HTMLElement} [lastUse]
+ */
+function generalConfiguration(key, lastUse) {
   const algorithms =
     key.EncryptionAlgorithms ??
     key.SigningAlgorithms ??
@@ -126,7 +176,7 @@ function generalConfiguration(key) {
     properties(
       ["Key ID", copyable("key ID", key.KeyId)],
       ["Creation date", dateTime(key.CreationDate)],
-      ["Last used", lazy(lastUsed(key.Arn))],
+      lastUse && ["Last used", lastUse],
       ["Key spec", key.KeySpec],
       ["Key usage", USAGE_LABELS[key.KeyUsage] ?? key.KeyUsage],
       ["Origin", ORIGIN_LABELS[key.Origin] ?? key.Origin],

@@ -3,11 +3,16 @@
 import { call } from "../../api/client.js";
 import { isDenied, isNotFound } from "../../api/error.js";
 import { pathHref, resourceLink } from "../../app/links.js";
+import { isOnlyShared } from "../../app/own-access.js";
 import { linkButton } from "../../ui/buttons.js";
 import { copyable, mono, notice, page, panel, properties } from "../../ui/content.js";
 import { dateTime } from "../../ui/format.js";
 import { problem } from "../../ui/problem.js";
 import { tabs } from "../../ui/tabs.js";
+import { shareButton } from "../access/change.js";
+import { accessPanels, mayReviewAccess } from "../access/resource.js";
+import { homeCrumbs } from "../access/shared.js";
+import { parameterUsage } from "../how-to-use.js";
 import { folderCrumbs, pathOf } from "../secrets/folders.js";
 import { valuePanel } from "../secrets/value.js";
 import { editTagsButton, tagsPanel } from "../tags.js";
@@ -19,14 +24,24 @@ import { versionsTab } from "./versions.js";
 export async function parameterPage(name) {
   const parents = folderCrumbs(pathOf(name));
   const value = valuePanel("Parameter", () => readParameter(name));
+  // Describing one parameter needs the permission to list all of them.
+  if (isOnlyShared("parameter", name)) return page({ title: name, parents: homeCrumbs() }, value, parameterUsage(name));
   try {
     const parameter = await describeParameter(name);
+    /** @type {import("../access/change.js").Asset} */
+    const asset = { Type: "parameter", Name: parameter.Name, label: parameter.Name };
+    const actions = [parameterActions(parameter), shareButton(asset)];
     return page(
-      { title: parameter.Name, parents, description: parameter.Description, actions: parameterActions(parameter) },
+      { title: parameter.Name, parents, description: parameter.Description, actions },
       details(parameter),
       value,
       // The history contains values, so it is read only on request.
-      tabs(["tags", "Tags", () => tagsTab(parameter)], ["versions", "Versions", () => versionsTab(parameter)]),
+      tabs(
+        ["tags", "Tags", () => tagsTab(parameter)],
+        ["versions", "Versions", () => versionsTab(parameter)],
+        mayReviewAccess() && ["access", "Access", () => accessPanels(asset, parameter.ARN)],
+        ["use", "How to use", () => parameterUsage(parameter.Name)],
+      ),
     );
   } catch (error) {
     // The ARN in an event of GetParametersByPath names a folder.
@@ -36,7 +51,7 @@ export async function parameterPage(name) {
     }
     // Permission to read one parameter does not imply permission to list all of them.
     if (!isDenied(error)) throw error;
-    return page({ title: name, parents }, problem(error), value);
+    return page({ title: name, parents }, problem(error), value, parameterUsage(name));
   }
 }
 

@@ -1,11 +1,18 @@
 // The page of one secret.
 
+import { parseArn } from "../../api/arn.js";
 import { call } from "../../api/client.js";
 import { isDenied } from "../../api/error.js";
+import { session } from "../../api/worker.js";
+import { isOnlyShared } from "../../app/own-access.js";
 import { codeBlock, copyable, emptyState, notice, page, panel, properties, stateBadge } from "../../ui/content.js";
 import { dateTime, indentJson, utcDate } from "../../ui/format.js";
 import { problem } from "../../ui/problem.js";
 import { tabs } from "../../ui/tabs.js";
+import { shareButton } from "../access/change.js";
+import { accessPanels, mayReviewAccess } from "../access/resource.js";
+import { homeCrumbs } from "../access/shared.js";
+import { secretUsage } from "../how-to-use.js";
 import { editTagsButton, tagsPanel } from "../tags.js";
 import { secretActions } from "./actions.js";
 import { folderCrumbs, pathOf } from "./folders.js";
@@ -19,15 +26,16 @@ import { versionsTab } from "./versions.js";
 export async function secretPage(SecretId) {
   try {
     const secret = await describeSecret(SecretId);
+    const asset = assetOf(secret);
     return page(
       {
         title: secret.Name,
-        parents: folderCrumbs(pathOf(secret.Name)),
+        parents: isOnlyShared("secret", secret.Name) ? homeCrumbs() : folderCrumbs(pathOf(secret.Name)),
         description: secret.Description,
         badge: secret.DeletedDate && stateBadge("PendingDeletion"),
-        actions: secretActions(secret),
+        actions: [secretActions(secret), asset && !secret.DeletedDate && shareButton(asset)],
       },
-      details(secret),
+      details(secret, asset),
     );
   } catch (error) {
     // Permission to read a value does not imply permission to describe the secret.
@@ -36,12 +44,28 @@ export async function secretPage(SecretId) {
       { title: SecretId, parents: folderCrumbs("") },
       problem(error),
       valuePanel("Secret", () => readSecret(SecretId)),
+      secretUsage(SecretId),
     );
   }
 }
 
-/** @param {Secret} secret */
-function details(secret) {
+/**
+ * Returns undefined for the secret of another account.
+ * @param {Secret} secret
+ * @returns {import("../access/change.js").Asset | undefined}
+ */
+function assetOf({ ARN, Name }) {
+  return parseArn(ARN)?.account === session().account ? { Type: "secret", Name: ARN, label: Name } : undefined;
+}
+
+/**
+ * @param {Secret} secret
+ * @param {ReturnType<typeof assetOf>} asset
+ */
+function details(secret, asset) {
+  const isShared = isOnlyShared("secret", secret.Name);
+  /** @type {import("../../ui/tabs.js").Tab} */
+  const usage = ["use", "How to use", () => secretUsage(asset ? secret.Name : secret.ARN)];
   return [
     secret.DeletedDate &&
       notice("danger", "This secret is scheduled for deletion", [
@@ -61,10 +85,13 @@ function details(secret) {
     ),
     !secret.DeletedDate && valuePanel("Secret", () => readSecret(secret.ARN)),
     tabs(
+      isShared && usage,
       ["versions", "Versions", () => versionsTab(secret)],
+      asset && mayReviewAccess() && ["access", "Access", () => accessPanels(asset, secret.ARN)],
       ["rotation", "Rotation", () => rotationTab(secret)],
       ["policy", "Resource permissions", () => resourcePolicy(secret.ARN)],
       ["tags", "Tags", () => tagsTab(secret)],
+      !isShared && usage,
     ),
   ];
 }

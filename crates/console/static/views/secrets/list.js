@@ -11,6 +11,8 @@ import { date, nowSeconds, utcDate } from "../../ui/format.js";
 import { icon } from "../../ui/icons.js";
 import { problem } from "../../ui/problem.js";
 import { pagedTable } from "../../ui/table.js";
+import { tabs } from "../../ui/tabs.js";
+import { folderAccess, mayReviewAccess } from "../access/resource.js";
 import { parameterHref, parameterKey } from "../parameters/parameter.js";
 import { childrenOf, folderCrumbs, merge, parametersIn, secretsIn, TITLE } from "./folders.js";
 import { DEFAULT_KEY, secretHref } from "./secret.js";
@@ -37,6 +39,27 @@ export function rotationBadge({ RotationEnabled, NextRotationDate = Infinity }) 
 
 export function secretList() {
   const folder = query("folder").replace(/[^/]$/, "$&/");
+  /** @type {import("../../ui/tabs.js").Tab[]} */
+  const views = [
+    ["contents", "Contents", () => contents(folder)],
+    ["access", "Access", () => folderAccess(folder)],
+  ];
+  return page(
+    {
+      title: /[^/]*\/$/.exec(folder)?.[0] ?? TITLE,
+      parents: folder ? folderCrumbs(folder, { kind: query("kind") }) : undefined,
+      description: !folder && "Passwords, tokens and settings in Secrets Manager and Parameter Store.",
+      actions: [
+        linkButton("Create parameter", href(["parameters"], { create: "1", folder })),
+        linkButton("Create secret", href(["secrets"], { create: "1", folder }), "primary"),
+      ],
+    },
+    folder && mayReviewAccess() ? tabs(...views) : contents(folder),
+  );
+}
+
+/** @param {string} folder */
+function contents(folder) {
   const refresh = () => list.refresh();
   const kind = selectFilter("Show", "kind", KINDS, refresh);
   const notes = h("div", { class: "table-warning" });
@@ -88,18 +111,7 @@ export function secretList() {
     toolbar: [searchFilter("Search by name, description or tag=value", refresh), kind, refreshButton(refresh), notes],
     requestsMax: BATCHES_MAX,
   });
-  return page(
-    {
-      title: /[^/]*\/$/.exec(folder)?.[0] ?? TITLE,
-      parents: folder ? folderCrumbs(folder, { kind: kind.value }) : undefined,
-      description: !folder && "Passwords, tokens and settings in Secrets Manager and Parameter Store.",
-      actions: [
-        linkButton("Create parameter", href(["parameters"], { create: "1", folder })),
-        linkButton("Create secret", href(["secrets"], { create: "1", folder }), "primary"),
-      ],
-    },
-    card(list.element),
-  );
+  return card(list.element);
 }
 
 /**

@@ -1,0 +1,85 @@
+// The Access tab of a key, secret, parameter or folder: who can use it and why, and who did.
+
+import { localArn } from "../../api/arn.js";
+import { onePage } from "../../api/pages.js";
+import { resourceLink } from "../../app/links.js";
+import { may } from "../../app/own-access.js";
+import { chips, lines, note, notice, panel, withCode } from "../../ui/content.js";
+import { selectFilter } from "../../ui/filters.js";
+import { date, dateTime } from "../../ui/format.js";
+import { loaded, slot } from "../../ui/loading.js";
+import { pagedTable } from "../../ui/table.js";
+import { shareButton } from "./change.js";
+import { effectiveTable } from "./effective.js";
+import { holderLink, isPrefix } from "./permission.js";
+import { HISTORY_DAYS, readUses } from "./uses.js";
+
+/** The operations that neither use nor change a resource. */
+const METADATA_READS = /:(Describe|GetKey|GetResourcePolicy|List|CreateKey)/;
+
+export const mayReviewAccess = () => may("strongroom:ListEffectiveAccess");
+
+/**
+ * @param {import("./change.js").Asset} asset
+ * @param {string} arn Of a prefix, the beginning that all its ARNs share.
+ * @param {Child} [actions]
+ */
+export function accessPanels({ Type, Name }, arn, actions) {
+  const PrefixOnly = isPrefix({ Name });
+  const description = PrefixOnly
+    ? `Access to all ${Type}s in ${Name}, also future ones. The page of each ${Type} shows who else has access to it.`
+    : "By any policy or grant, as the authorizer decides now.";
+  return [
+    panel({ title: "Who has access", description, actions }, effectiveTable({ Resource: { Type, Name }, PrefixOnly })),
+    may("cloudtrail:LookupEvents") &&
+      panel(
+        { title: "Who used it", description: `From the audit log of the last ${HISTORY_DAYS} days.` },
+        loaded(() => useTable(arn, PrefixOnly)),
+      ),
+  ];
+}
+
+/** A folder shows several prefixes together, and each has permissions of its own. @param {string} folder */
+export function folderAccess(folder) {
+  /** @type {[AssetType, string, string][]} */
+  const prefixes = [
+    ["secret", `${folder}*`, localArn("secretsmanager", `secret:${folder}`)],
+    ["parameter", `/${folder}*`, localArn("ssm", `parameter/${folder}`)],
+    ["secret", `/${folder}*`, localArn("secretsmanager", `secret:/${folder}`)],
+  ];
+  /** @type {[string, string][]} */
+  const options = prefixes.map(([type, name], index) => [String(index), `The ${type}s in ${name}`]);
+  const { element, show } = slot();
+  const choice = selectFilter("Prefix", "prefix", options, () => draw().then(() => choice.focus()));
+  function draw() {
+    const [Type, Name, arn] = prefixes[Number(choice.value)];
+    const asset = { Type, Name, label: `the ${Type}s in ${Name}` };
+    return show(() => accessPanels(asset, arn, [choice, shareButton(asset)]));
+  }
+  draw();
+  return element;
+}
+
+/**
+ * @param {string} arn
+ * @param {boolean} isStart Whether `arn` is only the beginning of the ARNs.
+ */
+async function useTable(arn, isStart) {
+  const { uses, start, gaps } = await readUses({ Resource: isStart ? undefined : arn, Outcome: "success" });
+  const wanted = uses
+    .filter(({ Resource }) => (isStart ? Resource.startsWith(arn) : Resource === arn))
+    .filter(({ Action }) => !METADATA_READS.test(Action))
+    .sort((a, b) => b.Time - a.Time);
+  const rows = [...Map.groupBy(wanted, (use) => use.Principal).values()];
+  const list = pagedTable({
+    label: "Who used it",
+    columns: [
+      ["Who", ([{ Principal }]) => (Principal.startsWith("arn:") ? resourceLink(Principal) : holderLink(Principal))],
+      ["Operations", (own) => chips([...new Set(own.map(({ Action }) => Action.replace(/.*:/, "")))].sort())],
+      ["Last use", ([latest]) => dateTime(latest.Time)],
+    ],
+    source: () => onePage(rows),
+    empty: () => gaps.length === 0 && note("No use since ", date(start), "."),
+  });
+  return [gaps.length > 0 && notice("warning", "Uses may be missing", lines(gaps.map(withCode))), list.element];
+}

@@ -1,0 +1,63 @@
+// The keys, secrets, parameters and folders that `allow` gave the signed-in person, who need not be able to list.
+
+import { onePage, pages } from "../../api/pages.js";
+import { ownAccess } from "../../app/own-access.js";
+import { href, parameter } from "../../app/router.js";
+import { link } from "../../ui/buttons.js";
+import { card, chips, emptyState, note, page, panel } from "../../ui/content.js";
+import { h } from "../../ui/dom.js";
+import { searchableTable } from "../../ui/filters.js";
+import { dateTime, humanize } from "../../ui/format.js";
+import { pagedTable } from "../../ui/table.js";
+import { isPrefix, levelLabel } from "./permission.js";
+
+const REQUESTS_MAX = 10;
+
+/** @returns {[string, string][]} */
+export const homeCrumbs = () => [["Home", href(["home"])]];
+
+/** @param {HeldPermission} permission */
+export function sharedHref(permission) {
+  const { Type, Name, Pattern } = permission;
+  if (isPrefix(permission)) return href(["shared", Name], { type: Type });
+  return href([`${Type}s`, Type === "key" && !Name.startsWith("alias/") ? Pattern : Name]);
+}
+
+/** Returns false if nothing is shared. */
+export function sharedPanel() {
+  const { Permissions, OtherRegions } = ownAccess();
+  const rows = Permissions.toSorted((a, b) => a.Name.localeCompare(b.Name));
+  const regions = OtherRegions.map((region) => link(region, href(["home"], {}, region)));
+  const list = pagedTable({
+    label: "Shared with you",
+    columns: [
+      ["Name", (row) => [link(row.Name, sharedHref(row)), h("small", {}, typeLabel(row))]],
+      ["Access", levelLabel],
+      ["Given to", (row) => row.Holder],
+      ["Ends", (row) => dateTime(row.Expires)],
+    ],
+    source: () => onePage(rows),
+    empty: () => note("Nothing in this Region."),
+  });
+  const description = regions.length > 0 && ["More is in ", chips(regions)];
+  return rows.length + regions.length > 0 && panel({ title: "Shared with you", description }, list.element);
+}
+
+/** @param {string} Prefix Such as `shop/*`. */
+export function sharedFolderPage(Prefix) {
+  const Type = parameter("type") === "parameter" ? "parameter" : "secret";
+  const list = searchableTable({
+    label: "Names",
+    searchLabel: "Search names",
+    columns: [["Name", (name) => link(name, href([`${Type}s`, name]))]],
+    source: () => pages("strongroom:ListOwnNames", { Type, Prefix }, (response) => response.Names),
+    text: (name) => name,
+    empty: () => emptyState(`No ${Type}s`),
+    requestsMax: REQUESTS_MAX,
+  });
+  const description = `The ${Type}s in this folder that you may use.`;
+  return page({ title: Prefix, parents: homeCrumbs(), description }, card(list.element));
+}
+
+/** @param {HeldPermission} permission */
+const typeLabel = (permission) => (isPrefix(permission) ? `Folder of ${permission.Type}s` : humanize(permission.Type));
