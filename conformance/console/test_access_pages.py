@@ -17,7 +17,8 @@ from playwright.sync_api import expect
 def test_a_new_user_gets_a_key_with_the_keyboard_and_loses_it(console: Console, account: Account) -> None:
     console.sign_in(account.root, "users")
     tab_to(console, console.button("Create user"), "Enter")
-    console.page.keyboard.type("bob\n")
+    console.page.keyboard.type("bob")
+    tab_to(console, console.dialog.get_by_role("checkbox"), "Space", "Enter")
     expect(console.heading).to_have_text("bob")
     console.settle()
     tab_to(console, console.button("Attach policy"), "Enter")

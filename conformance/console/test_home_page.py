@@ -71,13 +71,12 @@ def test_an_unreadable_section_is_never_all_clear(console: Console, account: Acc
     Authority.root(account.client("acm-pca"))
     console.sign_in(account.user("bob", allow("kms:ListKeys", "acm-pca:ListCertificateAuthorities")), "home")
     for title, permission in {
-        "Health conditions": "strongroom:DescribeHealth",
-        "Alarms": "cloudwatch:DescribeAlarms",
         "Keys pending deletion": "kms:DescribeKey",
-        "Overdue rotations": "strongroom:DescribeHealth",
         "Expiring certificates": "strongroom:ListIssuedCertificates",
     }.items():
         expect(section(console, title)).to_contain_text(permission)
+    # The sections that the user may not open are absent.
+    expect(console.main.get_by_role("heading", level=2)).to_have_count(2)
     assert all_clear(console) == []
     check_accessible(console)
 

@@ -53,6 +53,13 @@ class AccessApi:
     def describe_health(self) -> list[dict[str, str]]:
         return list(self._call("DescribeHealth", {})["Conditions"])
 
+    def allow(self, principal: str, kind: str, name: str, level: str | None = None) -> dict[str, Any]:
+        resource = {"Type": kind, "Name": name, "Level": level}
+        return self._call("AllowAccess", {"Principal": principal, "Resources": [resource]})
+
+    def describe_cluster_status(self) -> list[dict[str, Any]]:
+        return list(self._call("DescribeClusterStatus", {})["Nodes"])
+
     def _call(self, operation: str, request: dict[str, object]) -> dict[str, Any]:
         headers = {"Content-Type": "application/x-amz-json-1.1", "X-Amz-Target": f"Strongroom.{operation}"}
         body = json.dumps(request).encode()

@@ -31,6 +31,9 @@ class Example(Account):
         self.create_authority()
         self.import_certificate()
         self.create_monitoring()
+        self.client("cloudtrail").create_trail(Name="evidence", S3BucketName="invoices")
+        self.iam.create_open_id_connect_provider(Url="https://login.example.com", ClientIDList=["shop-clients"])
+        self.access.allow("alice", "secret", "orders/*")
 
     def create_identities(self) -> None:
         self.administrator = self.user("alice", allow("*"))

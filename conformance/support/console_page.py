@@ -74,6 +74,7 @@ class Console:
         self.main, self.dialog = page.get_by_role("main"), page.get_by_role("dialog")
         self.heading = page.get_by_role("heading", level=1)
         self.alert = page.get_by_role("alert").filter(visible=True)
+        self.navigation = page.get_by_role("navigation", name="Main", include_hidden=True)
         self.flash = page.locator(".flash")
         if url:
             page.goto(url)
@@ -122,6 +123,10 @@ class Console:
     def rows(self, table: str) -> Locator:
         return self.page.get_by_role("table", name=table, exact=True).locator("tbody tr")
 
+    def go_to(self, text: str) -> None:
+        self.field("Go to").fill(text)
+        self.page.keyboard.press("Enter")
+
     def click(self, *buttons: str) -> None:
         for name in buttons:
             self.button(name).click()
@@ -156,6 +161,46 @@ class Console:
         while not replies:
             self.page.wait_for_timeout(10)
         devtools.detach()
+
+
+class Visitor:
+    """Follows a story by keyboard alone, or with a pointer in a phone's window. It counts its activations."""
+
+    WAYS = ("keyboard", "phone")
+
+    def __init__(self, console: Console, way: str) -> None:
+        self.console, self.has_pointer, self.clicks = console, way == "phone", 0
+        if self.has_pointer:
+            console.page.set_viewport_size({"width": 390, "height": 844})
+
+    def sign_in(self, credentials: Json) -> None:
+        self.type(self.console.field("Access key ID"), credentials["AccessKeyId"])
+        self.type(self.console.field("Secret access key"), credentials["SecretAccessKey"] + "\n")
+        expect(self.console.heading).to_have_text("Home")
+        self.console.settle()
+
+    def choose(self, target: Locator) -> None:
+        target.wait_for()
+        self.clicks += 1
+        if self.has_pointer:
+            target.click()
+        else:
+            tab_to(self.console, target, "Enter")
+        self.console.settle()
+        assert self.console.page.evaluate(OVERFLOW) == 0
+
+    def navigate(self, name: str) -> None:
+        """Opening the navigation of a phone does not count."""
+        if self.has_pointer:
+            self.console.button("Navigation").click()
+        self.choose(self.console.navigation.get_by_role("link", name=name, exact=True))
+
+    def type(self, target: Locator, text: str) -> None:
+        if self.has_pointer:
+            target.click()
+        else:
+            tab_to(self.console, target)
+        self.console.page.keyboard.type(text)
 
 
 def tab_to(console: Console, target: Locator, *keys: str) -> None:

@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from typing import Any
 
 import dev_server
+from access_api import AccessApi
 from botocore.auth import SigV4Auth
 from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
@@ -59,6 +60,7 @@ class Account:
         self.server, self.id = server, account or str(next(_accounts))
         self.root = {"AccessKeyId": self.id, "SecretAccessKey": "test"}
         self.kms, self.iam = self.client("kms"), self.client("iam")
+        self.access = AccessApi(server.endpoint, self.id)
 
     def client(self, service: str, caller: Json | None = None, region: str = "us-east-1") -> Client:
         return dev_server.client(self.server.endpoint, service, caller or self.root, region)

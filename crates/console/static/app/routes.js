@@ -3,52 +3,73 @@
 /**
  * @typedef {object} Section
  * @property {string} name The first path segment.
- * @property {string} [also] Another first segment of its pages.
+ * @property {string[]} [also] Other first segments of its pages.
  * @property {string} label
  * @property {import("../ui/icons.js").IconName} icon
+ * @property {string[]} [needs] The navigation omits it if all of these actions are denied.
  */
 
 /** @type {[group: string, sections: Section[]][]} */
 export const NAVIGATION = [
-  ["Overview", [{ name: "home", label: "Home", icon: "home" }]],
+  ["Overview", [{ name: "home", also: ["find", "shared"], label: "Home", icon: "home" }]],
   [
     "Key management",
     [
-      { name: "keys", label: "Customer managed keys", icon: "key" },
-      { name: "managed-keys", label: "AWS managed keys", icon: "layers" },
-      { name: "key-stores", label: "Custom key stores", icon: "server" },
-      { name: "clusters", label: "HSM clusters", icon: "chip" },
+      { name: "keys", label: "Customer managed keys", icon: "key", needs: ["kms:ListKeys"] },
+      { name: "managed-keys", label: "AWS managed keys", icon: "layers", needs: ["kms:ListKeys"] },
+      { name: "key-stores", label: "Custom key stores", icon: "server", needs: ["kms:DescribeCustomKeyStores"] },
+      { name: "clusters", label: "HSM clusters", icon: "chip", needs: ["cloudhsm:DescribeClusters"] },
     ],
   ],
   [
     "Resources",
     [
-      { name: "secrets", also: "parameters", label: "Secrets and parameters", icon: "lock" },
-      { name: "buckets", label: "Buckets", icon: "bucket" },
-      { name: "disks", label: "Disks", icon: "server" },
-      { name: "certificates", label: "Certificates", icon: "policy" },
-      { name: "authorities", label: "Certificate authorities", icon: "certificate" },
+      {
+        name: "secrets",
+        also: ["parameters"],
+        label: "Secrets and parameters",
+        icon: "lock",
+        needs: ["secretsmanager:ListSecrets", "ssm:DescribeParameters"],
+      },
+      { name: "buckets", label: "Buckets", icon: "bucket", needs: ["s3:ListAllMyBuckets"] },
+      { name: "disks", label: "Disks", icon: "server", needs: ["kms:ListKeys"] },
+      { name: "kmip-spaces", label: "KMIP spaces", icon: "layers", needs: ["kmip:ListObjects"] },
+      { name: "certificates", label: "Certificates", icon: "policy", needs: ["acm:ListCertificates"] },
+      {
+        name: "authorities",
+        label: "Certificate authorities",
+        icon: "certificate",
+        needs: ["acm-pca:ListCertificateAuthorities"],
+      },
     ],
   ],
   [
     "Access",
     [
-      { name: "users", label: "Users", icon: "user" },
-      { name: "groups", label: "Groups", icon: "group" },
-      { name: "roles", label: "Roles", icon: "role" },
-      { name: "policies", label: "Policies", icon: "policy" },
-      { name: "explain", label: "Explain access", icon: "shield" },
-      { name: "report", label: "Key report", icon: "policy" },
+      { name: "users", label: "Users", icon: "user", needs: ["iam:ListUsers"] },
+      { name: "groups", label: "Groups", icon: "group", needs: ["iam:ListGroups"] },
+      { name: "roles", label: "Roles", icon: "role", needs: ["iam:ListRoles"] },
+      { name: "policies", label: "Policies", icon: "policy", needs: ["iam:ListPolicies"] },
+      { name: "providers", label: "Identity providers", icon: "globe", needs: ["iam:ListOpenIDConnectProviders"] },
+      {
+        name: "explain",
+        label: "Explain access",
+        icon: "shield",
+        needs: ["strongroom:ExplainAccess", "iam:ListUsers"],
+      },
+      { name: "report", label: "Key report", icon: "policy", needs: ["kms:ListKeys"] },
     ],
   ],
   [
     "Monitoring",
     [
-      { name: "health", label: "Health", icon: "success" },
-      { name: "audit", label: "Event history", icon: "audit" },
-      { name: "usage", label: "Usage", icon: "chart" },
-      { name: "dashboards", label: "Dashboards", icon: "dashboard" },
-      { name: "alarms", label: "Alarms", icon: "alarm" },
+      { name: "health", label: "Health", icon: "success", needs: ["strongroom:DescribeHealth"] },
+      { name: "status", label: "Status", icon: "server", needs: ["strongroom:DescribeClusterStatus"] },
+      { name: "audit", label: "Event history", icon: "audit", needs: ["cloudtrail:LookupEvents"] },
+      { name: "trails", label: "Trails", icon: "audit", needs: ["cloudtrail:DescribeTrails"] },
+      { name: "usage", label: "Usage", icon: "chart", needs: ["cloudwatch:ListMetrics"] },
+      { name: "dashboards", label: "Dashboards", icon: "dashboard", needs: ["cloudwatch:ListDashboards"] },
+      { name: "alarms", label: "Alarms", icon: "alarm", needs: ["cloudwatch:DescribeAlarms"] },
     ],
   ],
 ];
@@ -60,6 +81,8 @@ export const NAVIGATION = [
  */
 const VIEWS = {
   home: async () => (await import("../views/home.js")).homePage(),
+  "find/*": async (id) => (await import("../views/find.js")).findPage(id),
+  "shared/*": async (id) => (await import("../views/access/shared.js")).sharedFolderPage(id),
   keys: async () => (await import("../views/keys/list.js")).customerKeys(),
   "keys?create": async () => (await import("../views/keys/wizard.js")).createKeyWizard(),
   "keys/*": async (id) => (await import("../views/keys/detail.js")).keyPage(id),
@@ -82,6 +105,7 @@ const VIEWS = {
   buckets: async () => (await import("../views/buckets.js")).bucketList(),
   "buckets/*": async (id) => (await import("../views/buckets.js")).bucketPage(id),
   disks: async () => (await import("../views/disks.js")).diskList(),
+  "kmip-spaces": async () => (await import("../views/kmip-spaces.js")).spaceList(),
   certificates: async () => (await import("../views/certificates.js")).certificateList(),
   authorities: async () => (await import("../views/authorities.js")).authorityList(),
   "authorities/*": async (id) => (await import("../views/authorities.js")).authorityPage(id),
@@ -100,10 +124,13 @@ const VIEWS = {
   "policies?create": async () => (await import("../views/iam/create.js")).createPolicyPage(),
   "policies/*": async (id) => (await import("../views/iam/managed-policies.js")).policyPage(id),
   "policies/*/edit": async (id) => (await import("../views/iam/edit-policy.js")).managedPolicyEditor(id),
+  providers: async () => (await import("../views/iam/providers.js")).providerList(),
   report: async () => (await import("../views/report.js")).reportPage(),
   explain: async () => (await import("../views/access/explain.js")).explainPage(),
   "explain/*": async (id) => (await import("../views/access/denial.js")).denialPage(id),
   health: async () => (await import("../views/monitoring/health.js")).healthPage(),
+  status: async () => (await import("../views/monitoring/status.js")).statusPage(),
+  trails: async () => (await import("../views/audit/trails.js")).trailList(),
   audit: async () => (await import("../views/audit/history.js")).historyPage(),
   "audit/*": async (id) => (await import("../views/audit/event.js")).eventPage(id),
   usage: async () => (await import("../views/monitoring/usage.js")).usagePage(),
@@ -123,6 +150,8 @@ export function resolve({ path, query }) {
   // Bookmarks of key searches can have a query but no path.
   const [name = query.size > 0 ? "keys" : "home", id, ...rest] = path;
   const pattern = id ? [name, "*", ...rest].join("/") : name + (query.has("create") ? "?create" : "");
-  const section = NAVIGATION.flatMap(([, sections]) => sections).find((each) => [each.name, each.also].includes(name));
+  const section = NAVIGATION.flatMap(([, sections]) => sections).find((each) =>
+    [each.name, ...(each.also ?? [])].includes(name),
+  );
   return { section, id, view: Object.hasOwn(VIEWS, pattern) ? () => VIEWS[pattern](id) : undefined };
 }

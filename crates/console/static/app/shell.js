@@ -10,6 +10,7 @@ import { skeleton } from "../ui/loading.js";
 import { problem } from "../ui/problem.js";
 import { accountMenu } from "./account-menu.js";
 import { goTo } from "./go-to.js";
+import { may, readOwnAccess } from "./own-access.js";
 import { regionMenu } from "./region-menu.js";
 import { href, reload, route } from "./router.js";
 import { NAVIGATION, resolve } from "./routes.js";
@@ -40,11 +41,13 @@ export function createShell(config) {
     toggle.ariaExpanded = "false";
     home.href = href(["home"]);
     fill(region, regionMenu());
-    fill(sidebar, navigation(target.section), h("p", { class: "version" }, `Version ${config.version}`));
     fill(flashArea);
     const outlet = h("div", { "aria-busy": "true" }, h("div", { class: "page" }, card(skeleton())));
     fill(main, flashArea, outlet);
     window.scrollTo(0, 0);
+    await readOwnAccess();
+    if (mine !== generation) return;
+    fill(sidebar, navigation(target.section), h("p", { class: "version" }, `Version ${config.version}`));
     const content = await open(target);
     if (mine !== generation) return;
     outlet.ariaBusy = null;
@@ -86,7 +89,7 @@ function reloadOnCurrentLink({ target, ctrlKey, metaKey, shiftKey }) {
 /** @param {ReturnType<typeof resolve>} target */
 async function open({ section, id, view }) {
   if (!section || !view) {
-    const start = linkButton("Go to keys", href(["keys"]));
+    const start = linkButton("Go to Home", href(["home"]));
     return page({ title: "Page not found" }, card(emptyState("There is no page at this address", undefined, start)));
   }
   try {
@@ -102,7 +105,9 @@ async function open({ section, id, view }) {
 
 /** @param {import("./routes.js").Section | undefined} current */
 function navigation(current) {
-  return NAVIGATION.map(([group, sections]) => {
+  return NAVIGATION.map(([group, all]) => {
+    const sections = all.filter(({ needs }) => !needs || may(...needs));
+    if (sections.length === 0) return undefined;
     const id = uniqueId();
     const links = sections.map((section) =>
       h(

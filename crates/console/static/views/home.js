@@ -1,24 +1,27 @@
-// The home page: health conditions, alarms, pending deletions, overdue rotations and expiring certificates.
+// The home page: what is shared with the person, and whichever they may see of health conditions, alarms, pending
+// deletions, overdue rotations and expiring certificates.
 // Each section makes a bounded number of calls, and is empty only after a complete search.
 
 import { call } from "../api/client.js";
 import { isNotFound } from "../api/error.js";
 import { mapPages, onePage, splitPages } from "../api/pages.js";
+import { may } from "../app/own-access.js";
 import { href, reload } from "../app/router.js";
 import { link } from "../ui/buttons.js";
-import { mono, note, notice, page, panel, stateBadge, status } from "../ui/content.js";
+import { card, emptyState, mono, note, notice, page, panel, stateBadge, status } from "../ui/content.js";
 import { h } from "../ui/dom.js";
 import { refreshButton } from "../ui/filters.js";
 import { DAY_SECONDS, dateTime, nowSeconds, number, relativeTime } from "../ui/format.js";
 import { lazy, loaded, shared } from "../ui/loading.js";
 import { unknown } from "../ui/problem.js";
 import { pagedTable } from "../ui/table.js";
+import { sharedPanel } from "./access/shared.js";
 import { resourcesOf } from "./audit/events.js";
 import { eventPages } from "./audit/lookup.js";
 import { authorityHref, authorityName, authorityPages } from "./authorities.js";
 import { isPendingDeletion, listAliases, shortAlias } from "./keys/key.js";
 import { alarmBadge, alarmPages, describeCondition } from "./monitoring/alarms.js";
-import { CONDITION_COLUMNS, omissionNotice } from "./monitoring/health.js";
+import { CONDITION_COLUMNS, noBackupsNotice, omissionNotice, readHealth } from "./monitoring/health.js";
 
 /** @typedef {{ id: string, key?: Key, error?: unknown }} KeyRow */
 /** @typedef {{ ca: CertificateAuthority, found?: Responses["strongroom:ListIssuedCertificates"], error?: unknown }} AuthorityRow */
@@ -33,29 +36,40 @@ const AUTHORITIES_PER_STEP = 10;
 const EXPIRY_DAYS = 30;
 
 export function homePage() {
-  const health = shared(async () => (await call("strongroom:DescribeHealth")).Conditions);
+  const health = shared(readHealth);
+  const seesHealth = may("strongroom:DescribeHealth");
+  const checks = [
+    seesHealth &&
+      panel(
+        {
+          title: "Health conditions",
+          description: "Of the server, and of this account in all Regions. Rotations are listed below.",
+        },
+        loaded(() => health().then(otherConditions)),
+      ),
+    may("cloudwatch:DescribeAlarms") && panel({ title: "Alarms", description: "In this Region." }, alarms()),
+    may("kms:ListKeys") &&
+      panel({ title: "Keys pending deletion", description: "In this Region." }, loaded(pendingKeys)),
+    seesHealth &&
+      panel(
+        { title: "Overdue rotations", description: "Of keys and secrets in all Regions." },
+        loaded(() => health().then(({ conditions }) => overdueRotations(conditions))),
+      ),
+    may("acm-pca:ListCertificateAuthorities") &&
+      panel(
+        {
+          title: "Expiring certificates",
+          description: "Issued by this Region's general-purpose CAs, even if already replaced.",
+        },
+        expiringCertificates(),
+      ),
+  ].filter(Boolean);
+  const given = sharedPanel();
+  const advice = "Ask for access to what you need. If a policy already lets you use it, enter its name in Go to.";
   return page(
-    { title: "Home", description: "What needs attention.", actions: refreshButton(reload) },
-    panel(
-      {
-        title: "Health conditions",
-        description: "Of the server, and of this account in all Regions. Rotations are listed below.",
-      },
-      loaded(() => health().then(otherConditions)),
-    ),
-    panel({ title: "Alarms", description: "In this Region." }, alarms()),
-    panel({ title: "Keys pending deletion", description: "In this Region." }, loaded(pendingKeys)),
-    panel(
-      { title: "Overdue rotations", description: "Of keys and secrets in all Regions." },
-      loaded(() => health().then(overdueRotations)),
-    ),
-    panel(
-      {
-        title: "Expiring certificates",
-        description: "Issued by this Region's general-purpose CAs, even if already replaced.",
-      },
-      expiringCertificates(),
-    ),
+    { title: "Home", description: checks.length > 0 && "What needs attention.", actions: refreshButton(reload) },
+    given || (checks.length === 0 && card(emptyState("Nothing is shared with you", advice))),
+    checks,
   );
 }
 
@@ -77,19 +91,21 @@ const allClear = (text) => status("success", text);
 /** @param {HealthCondition} condition */
 const isRotation = ({ Name }) => Name.endsWith("_rotation_overdue");
 
-/** @param {HealthCondition[]} conditions */
-function otherConditions(conditions) {
-  return conditionList(
-    "Health conditions",
-    conditions.filter((condition) => !isRotation(condition)),
-    allClear("No health conditions"),
-  );
+/** @param {Awaited<ReturnType<typeof readHealth>>} health */
+function otherConditions({ conditions, lacksBackups }) {
+  const others = conditions.filter((condition) => !isRotation(condition));
+  return [
+    lacksBackups && noBackupsNotice(),
+    conditionList("Health conditions", others, !lacksBackups && allClear("No health conditions")),
+  ];
 }
 
 /** @param {HealthCondition[]} conditions */
 function overdueRotations(conditions) {
   // The server reports these conditions if it cannot check a service, or cannot read the timers of keys.
-  const obstacle = conditions.find(({ Name, Cause }) => !Cause && ["job_failing", "deletion_held"].includes(Name));
+  const obstacle = conditions.find(
+    ({ Name, Cause, Nodes }) => (!Cause || Nodes) && ["job_failing", "deletion_held"].includes(Name),
+  );
   return [
     obstacle && notice("warning", "This list may be incomplete", `The server reports ${obstacle.Name}.`),
     conditionList("Overdue rotations", conditions.filter(isRotation), !obstacle && allClear("No overdue rotations")),

@@ -12,7 +12,7 @@ import { exportFile } from "../ui/export.js";
 import { searchableTable, selectFilter } from "../ui/filters.js";
 import { humanize } from "../ui/format.js";
 
-const FORMATS = { html: "Printable page (HTML)", csv: "CSV", json: "JSON" };
+const FORMATS = { executive: "Executive summary (HTML)", html: "Printable page (HTML)", csv: "CSV", json: "JSON" };
 const TONES = /** @type {const} */ ({ high: "danger", medium: "warning", low: "info", unknown: "neutral" });
 const SEVERITIES = Object.keys(TONES);
 /** The responses that are sorted together. Each covers up to 1,000 keys or users. */
@@ -138,5 +138,6 @@ function save(Format, thresholds) {
       Marker = response.NextMarker;
     } while (Marker);
   }
-  return exportFile(`key-report-${session().account}-${region}.${Format}`, "keys", chunks());
+  const ending = Format === "executive" ? "-executive.html" : `.${Format}`;
+  return exportFile(`key-report-${session().account}-${region}${ending}`, "keys", chunks());
 }

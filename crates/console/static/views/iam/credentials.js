@@ -3,10 +3,9 @@
 import { call } from "../../api/client.js";
 import { collect, pages } from "../../api/pages.js";
 import { session } from "../../api/worker.js";
-import { reload } from "../../app/router.js";
 import { button, rowButton } from "../../ui/buttons.js";
 import { copyable, emptyState, mono, muted, note, notice, panel, properties, stateBadge } from "../../ui/content.js";
-import { confirmChange, openDialog } from "../../ui/dialog.js";
+import { confirmChange } from "../../ui/dialog.js";
 import { h } from "../../ui/dom.js";
 import { checkbox, field, input } from "../../ui/fields.js";
 import { dateTime, relativeTime } from "../../ui/format.js";
@@ -14,6 +13,7 @@ import { lazy, loaded } from "../../ui/loading.js";
 import { rowActions, table } from "../../ui/table.js";
 import { confirmRemoval, nameField } from "./entity.js";
 import { certificatesPanel } from "./kmip.js";
+import { showKey } from "./new-user.js";
 
 /** @param {string} UserName */
 export const accessKeys = (UserName) =>
@@ -104,23 +104,8 @@ function createKey({ UserName }) {
     confirm: "Create access key",
     changes: () => [{ operation: "iam:CreateAccessKey", input: { UserName } }],
     success: "Created the access key.",
-    then: ({ AccessKey }) => showKey(AccessKey),
+    then: ({ AccessKey }) => showKey(UserName, AccessKey),
   });
-}
-
-/** @param {Responses["iam:CreateAccessKey"]["AccessKey"]} key */
-function showKey({ AccessKeyId, SecretAccessKey }) {
-  const dialog = openDialog("Your new access key", (close) =>
-    h(
-      "div",
-      { class: "form" },
-      notice("warning", "Copy the secret access key now", "You cannot see it again after you close this dialog."),
-      properties(["Access key ID", copyable("access key ID", AccessKeyId)]),
-      properties(["Secret access key", copyable("secret access key", SecretAccessKey)]),
-      h("div", { class: "form-actions" }, button("Done", close, "primary")),
-    ),
-  );
-  dialog.addEventListener("close", reload);
 }
 
 /** @param {User} user */

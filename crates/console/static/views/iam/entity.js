@@ -24,21 +24,16 @@ export function nameField(label, lengthMax, value = "") {
   return { element: field(label, control), value: () => control.value };
 }
 
-/** @param {"User" | "Group"} kind */
-export function createButton(kind) {
-  const noun = kind.toLowerCase();
-  function create() {
-    const name = nameField(`${kind} name`, kind === "User" ? 64 : 128);
-    confirmChange({
-      title: `Create ${noun}`,
-      content: [name.element, note(`A new ${noun} has no permissions. You add them on its page.`)],
-      confirm: `Create ${noun}`,
-      changes: () => [{ operation: `iam:Create${kind}`, input: { [`${kind}Name`]: name.value() } }],
-      success: `Created the ${noun}.`,
-      then: () => navigate(href([SECTIONS[kind], name.value()])),
-    });
-  }
-  return button(`Create ${noun}`, create, "primary");
+export function createGroup() {
+  const name = nameField("Group name", 128);
+  confirmChange({
+    title: "Create group",
+    content: [name.element, note("A new group has no permissions. You add them on its page.")],
+    confirm: "Create group",
+    changes: () => [{ operation: "iam:CreateGroup", input: { GroupName: name.value() } }],
+    success: "Created the group.",
+    then: () => navigate(href([SECTIONS.Group, name.value()])),
+  });
 }
 
 /**

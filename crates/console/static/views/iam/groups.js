@@ -12,7 +12,7 @@ import { picker } from "../../ui/picker.js";
 import { table } from "../../ui/table.js";
 import { tabs } from "../../ui/tabs.js";
 import { groupPages, suggestions, userPages } from "./directory.js";
-import { SECTIONS, confirmRemoval, createButton, deleteButton } from "./entity.js";
+import { SECTIONS, confirmRemoval, createGroup, deleteButton } from "./entity.js";
 import { policiesOf, policiesPanel } from "./policies.js";
 
 export function groupList() {
@@ -29,7 +29,11 @@ export function groupList() {
     empty: () => emptyState("No groups"),
   });
   return page(
-    { title: "Groups", description: "The policies of a group apply to its users.", actions: createButton("Group") },
+    {
+      title: "Groups",
+      description: "The policies of a group apply to its users.",
+      actions: button("Create group", createGroup, "primary"),
+    },
     card(list.element),
   );
 }

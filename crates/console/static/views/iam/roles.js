@@ -10,6 +10,7 @@ import { h } from "../../ui/dom.js";
 import { searchableTable } from "../../ui/filters.js";
 import { date, dateTime, duration, indentJson } from "../../ui/format.js";
 import { tabs } from "../../ui/tabs.js";
+import { principalAccessTab } from "../access/principal.js";
 import { allowedPrincipals } from "../access/statements.js";
 import { tagsPanel } from "../tags.js";
 import { deleteRole } from "./deletion.js";
@@ -68,6 +69,7 @@ export async function rolePage(RoleName) {
         () => policiesPanel("Role", RoleName, () => policiesOf("Role", RoleName), role.PermissionsBoundary),
       ],
       ["trust", "Trust relationships", () => trustPanel(role)],
+      principalAccessTab(`role/${role.RoleName}`),
       ["tags", "Tags", () => tagsPanel(role.Tags)],
     ),
   );

@@ -9,12 +9,13 @@ import { searchableTable } from "../../ui/filters.js";
 import { date, dateTime } from "../../ui/format.js";
 import { lazy, shared } from "../../ui/loading.js";
 import { tabs } from "../../ui/tabs.js";
+import { principalAccessTab } from "../access/principal.js";
 import { tagsPanel } from "../tags.js";
 import { accessKeys, credentialsTab, mfaDevices } from "./credentials.js";
 import { deleteUser } from "./deletion.js";
 import { userPages } from "./directory.js";
-import { createButton } from "./entity.js";
 import { membershipPanel } from "./groups.js";
+import { addUser } from "./new-user.js";
 import { policiesOf, policiesPanel } from "./policies.js";
 
 export function userList() {
@@ -36,7 +37,7 @@ export function userList() {
     empty: () => emptyState("No users"),
   });
   return page(
-    { title: "Users", description: "IAM users of this account.", actions: createButton("User") },
+    { title: "Users", description: "IAM users of this account.", actions: button("Create user", addUser, "primary") },
     card(list.element),
   );
 }
@@ -73,6 +74,7 @@ export async function userPage(UserName) {
       ["permissions", "Permissions", () => policiesPanel("User", UserName, policies, user.PermissionsBoundary)],
       ["groups", "Groups", async () => membershipPanel("Group", await groups(), { UserName })],
       ["credentials", "Security credentials", () => credentialsTab(user)],
+      principalAccessTab(`user/${user.UserName}`),
       ["tags", "Tags", () => tagsPanel(user.Tags)],
     ),
   );

@@ -1,13 +1,16 @@
 // The health conditions of the server and of this account's resources.
 
 import { call } from "../../api/client.js";
+import { optional } from "../../api/error.js";
 import { resourceHref } from "../../app/links.js";
+import { may } from "../../app/own-access.js";
 import { href } from "../../app/router.js";
 import { link } from "../../ui/buttons.js";
-import { card, emptyState, muted, notice, page, status } from "../../ui/content.js";
+import { card, emptyState, muted, note, notice, page, status, withCode } from "../../ui/content.js";
 import { h } from "../../ui/dom.js";
 import { loaded } from "../../ui/loading.js";
 import { table } from "../../ui/table.js";
+import { clusterConditions, readNodes } from "./cluster.js";
 
 /** DescribeHealth returns at most this many resources for each condition. */
 const RESOURCES_MAX = 100;
@@ -19,7 +22,7 @@ export const CONDITION_COLUMNS = [
     ({ Severity }) => (Severity === "critical" ? status("danger", "Critical") : status("warning", "Warning")),
   ],
   ["Condition", ({ Name, Summary }) => [h("strong", {}, Summary), h("small", { class: "mono" }, Name)]],
-  ["Cause", causeCell],
+  ["Cause", (condition) => [causeCell(condition), reporters(condition)]],
   ["Next step", ({ NextStep }) => withCode(NextStep)],
 ];
 
@@ -31,11 +34,35 @@ export function healthPage() {
 }
 
 async function conditionTable() {
-  const { Conditions } = await call("strongroom:DescribeHealth");
+  const { conditions, lacksBackups } = await readHealth();
+  const allClear = lacksBackups ? note("No conditions.") : emptyState("Nothing needs attention");
   return [
-    omissionNotice(Conditions),
-    table("Health conditions", CONDITION_COLUMNS, Conditions, emptyState("Nothing needs attention")),
+    lacksBackups && noBackupsNotice(),
+    omissionNotice(conditions),
+    table("Health conditions", CONDITION_COLUMNS, conditions, allClear),
   ];
+}
+
+/** DescribeHealth covers only the node that answers, so an operator gets the server's conditions from all nodes. */
+export async function readHealth() {
+  const [{ Conditions, Backups }, nodes] = await Promise.all([
+    call("strongroom:DescribeHealth"),
+    may("strongroom:DescribeClusterStatus") ? optional(readNodes(), /^AccessDenied|^UnknownOperation/) : undefined,
+  ]);
+  const ofAccount = Conditions.filter(({ Cause }) => Cause);
+  const conditions = nodes ? [...clusterConditions(nodes), ...ofAccount] : Conditions;
+  return {
+    conditions: conditions.toSorted((a, b) => a.Severity.localeCompare(b.Severity)),
+    lacksBackups: Backups === "none",
+  };
+}
+
+export function noBackupsNotice() {
+  return notice(
+    "warning",
+    "No backups are scheduled",
+    "If this server's disk is lost, all keys are lost. Its operator can add a [backup] table to the configuration.",
+  );
 }
 
 /** Names the conditions whose resources the server may have cut off. @param {HealthCondition[]} conditions */
@@ -45,6 +72,11 @@ export function omissionNotice(conditions) {
   );
   const text = `The server lists only the first ${RESOURCES_MAX} resources of ${names.join(", ")}.`;
   return names.length > 0 && notice("info", "This list may be incomplete", text);
+}
+
+/** @param {HealthCondition} condition */
+function reporters({ Nodes = [] }) {
+  return Nodes.length > 0 && h("small", {}, `Reported by ${Nodes.length > 1 ? "nodes" : "node"} ${Nodes.join(", ")}`);
 }
 
 /** @param {HealthCondition} condition */
@@ -67,9 +99,4 @@ function remedyHref(name, cause) {
   const cluster = name.startsWith("hsm_") && /\bcluster-\w+/.exec(cause)?.[0];
   if (cluster) return href(["clusters", cluster]);
   return resourceHref(/arn:[^\s,]*[^\s,:]/.exec(cause)?.[0] ?? "", query);
-}
-
-/** Formats the commands between backticks. @param {string} text */
-function withCode(text) {
-  return text.split("`").map((part, index) => (index % 2 ? h("code", {}, part) : part));
 }

@@ -1,0 +1,157 @@
+// Finds the resources that have a name or ID, for Go to. It asks first where the person may look, so that a search
+// causes no denial unless it would otherwise find nothing.
+
+import { call } from "../api/client.js";
+import { hasCode, isDenied } from "../api/error.js";
+import { collect, pages } from "../api/pages.js";
+import { session } from "../api/worker.js";
+import { KEY_ID, pathHref } from "../app/links.js";
+import { isOnlyShared, may, ownAccess } from "../app/own-access.js";
+import { href } from "../app/router.js";
+import { link, linkButton } from "../ui/buttons.js";
+import { card, emptyState, page } from "../ui/content.js";
+import { h } from "../ui/dom.js";
+import { humanize } from "../ui/format.js";
+import { skeleton } from "../ui/loading.js";
+import { problem } from "../ui/problem.js";
+import { table } from "../ui/table.js";
+import { isPrefix } from "./access/permission.js";
+import { sharedHref } from "./access/shared.js";
+import { describeParameter } from "./parameters/parameter.js";
+
+/** @typedef {{ kind: string, address: string }} Match */
+/** @typedef {Match & { isLikely: boolean, exists: () => Promise<unknown> }} Lookup */
+
+/** A name that a service does not accept belongs to none of its resources. */
+const ABSENT = /NotFound|^NoSuch|^Validation|^Invalid(Arn|AliasName|Filter|Input|Parameter|Field)/;
+
+/** @param {string} name */
+export async function findPage(name) {
+  const here = location.hash;
+  const { matches, errors } = await search(name);
+  if (matches.length === 1 && errors.length === 0) {
+    if (location.hash === here) location.replace(matches[0].address);
+    return page({ title: name }, h("div", { "aria-busy": "true" }, card(skeleton())));
+  }
+  const guesses = [
+    linkButton("Open as a secret", href(["secrets", name])),
+    linkButton("Open as a parameter", href(["parameters", name])),
+  ];
+  const nothing = emptyState(
+    "Nothing was found",
+    "Enter the whole name, and check the Region. You may be allowed to read a value that you cannot look up.",
+    h("div", { class: "actions" }, guesses),
+  );
+  /** @type {import("../ui/table.js").Column<Match>[]} */
+  const columns = [["Resource", ({ kind, address }) => link(`${kind} ${name}`, address)]];
+  return page(
+    { title: name, description: "The resources with this name." },
+    errors.map((error) => problem(error)),
+    card(table("Matches", columns, matches, nothing)),
+  );
+}
+
+/** @param {string} name */
+async function search(name) {
+  /** @type {unknown[]} */
+  const errors = [];
+  if (/\/\*?$/.test(name)) return { matches: folders(name.replace(/^\/|\*$/g, "")), errors };
+  /** @param {Lookup[]} chosen */
+  async function check(chosen) {
+    /** @param {unknown} error */
+    const note = (error) => void (isDenied(error) || hasCode(error, ABSENT) || errors.push(error));
+    const found = await Promise.all(chosen.map(({ exists }) => exists().catch(note)));
+    return chosen.filter((_, index) => found[index]);
+  }
+  const all = lookups(name);
+  const likely = await check(all.filter((lookup) => lookup.isLikely));
+  const others = all.filter(({ isLikely, kind }) => !isLikely && ["Key", "Secret"].includes(kind));
+  return { matches: likely.length > 0 ? likely : await check(others), errors };
+}
+
+/**
+ * @param {string} folder Without a leading slash.
+ * @returns {Match[]}
+ */
+function folders(folder) {
+  const shared = ownAccess()
+    .Permissions.filter((held) => isPrefix(held) && isOnlyShared(held.Type, held.Name))
+    .filter((held) => held.Name.replace(/^\//, "") === `${folder}*`)
+    .map((held) => ({ kind: `${humanize(held.Type)}s in`, address: sharedHref(held) }));
+  const distinct = [...new Map(shared.map((match) => [match.address, match])).values()];
+  return distinct.length > 0 ? distinct : [{ kind: "Folder", address: pathHref(`/${folder}`) }];
+}
+
+/**
+ * @param {string} name
+ * @returns {Lookup[]}
+ */
+function lookups(name) {
+  /** @type {(kind: string, address: string, isLikely: boolean, exists: Lookup["exists"]) => Lookup} */
+  const lookup = (kind, address, isLikely, exists) => ({ kind, address, isLikely, exists });
+  const KeyId = KEY_ID.test(name) || name.startsWith("alias/") ? name : `alias/${name}`;
+  const isKeyLikely = may("kms:ListKeys") || isOnlyShared("key", KeyId);
+  const isSecretLikely = may("secretsmanager:ListSecrets") || isOnlyShared("secret", name);
+  const isSharedParameter = isOnlyShared("parameter", name);
+  const PolicyArn = `arn:${session().partition}:iam::${session().account}:policy/${name}`;
+  const filter = { search: name };
+  return [
+    lookup("Key", href(["keys", KeyId]), isKeyLikely, () => call("kms:DescribeKey", { KeyId })),
+    lookup("Secret", href(["secrets", name]), isSecretLikely, () =>
+      call("secretsmanager:DescribeSecret", { SecretId: name }),
+    ),
+    lookup(
+      "Parameter",
+      href(["parameters", name]),
+      may("ssm:DescribeParameters") || isSharedParameter,
+      async () => isSharedParameter || describeParameter(name),
+    ),
+    lookup("User", href(["users", name]), may("iam:ListUsers"), () => call("iam:GetUser", { UserName: name })),
+    lookup("Role", href(["roles", name]), may("iam:ListRoles"), () => call("iam:GetRole", { RoleName: name })),
+    lookup("Group", href(["groups", name]), may("iam:ListGroups"), () =>
+      call("iam:GetGroup", { GroupName: name, MaxItems: 1 }),
+    ),
+    lookup("Policy", href(["policies", PolicyArn]), may("iam:ListPolicies"), () =>
+      call("iam:GetPolicy", { PolicyArn }),
+    ),
+    lookup("Bucket", href(["buckets", name]), may("s3:ListAllMyBuckets"), () =>
+      isAmong(name, "s3:ListBuckets", (list) => list.Buckets.map((bucket) => bucket.Name)),
+    ),
+    lookup("Key store", href(["key-stores"], filter), may("kms:DescribeCustomKeyStores"), () =>
+      isAmong(name, "kms:DescribeCustomKeyStores", (list) =>
+        list.CustomKeyStores.flatMap((store) => [store.CustomKeyStoreName, store.CustomKeyStoreId]),
+      ),
+    ),
+    lookup("HSM cluster", href(["clusters", name]), may("cloudhsm:DescribeClusters"), () =>
+      isAmong(name, "cloudhsm:DescribeClusters", (list) => list.Clusters.map((cluster) => cluster.ClusterId)),
+    ),
+    lookup("Certificate authority", href(["authorities", name]), may("acm-pca:ListCertificateAuthorities"), () =>
+      isAmong(name, "acm-pca:ListCertificateAuthorities", (list) =>
+        list.CertificateAuthorities.map((ca) => ca.Arn.replace(/.*\//, "")),
+      ),
+    ),
+    lookup("KMIP space", href(["kmip-spaces"], filter), may("kmip:ListObjects"), async () =>
+      (await call("kmip:ListObjects", { Space: name })).Objects.at(0),
+    ),
+    lookup("Trail", href(["trails"], filter), may("cloudtrail:DescribeTrails"), () =>
+      isAmong(name, "cloudtrail:DescribeTrails", (list) => list.trailList.map((trail) => trail.Name)),
+    ),
+    lookup("Alarm", href(["alarms", name]), may("cloudwatch:DescribeAlarms"), async () =>
+      (await call("cloudwatch:DescribeAlarms", { AlarmNames: [name] })).MetricAlarms?.at(0),
+    ),
+    lookup("Dashboard", href(["dashboards", name]), may("cloudwatch:ListDashboards"), () =>
+      isAmong(name, "cloudwatch:ListDashboards", (list) => list.DashboardEntries.map((each) => each.DashboardName)),
+    ),
+  ];
+}
+
+/**
+ * Searches a list that a quota keeps short.
+ * @template {Operation} O
+ * @param {string} name
+ * @param {O} operation
+ * @param {(response: Responses[O]) => string[]} names
+ */
+async function isAmong(name, operation, names) {
+  return (await collect(pages(operation, {}, names))).includes(name);
+}
