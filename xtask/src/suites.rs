@@ -46,7 +46,7 @@ pub(crate) const SUITES: &[Suite] = &[
     ci("terraform", "terraform", "OpenTofu with the AWS provider")
         .needs(&[Programs(FOR_OPENTOFU), OPENTOFU]),
     ci("console", "console", "the web console in Chromium")
-        .needs(&[Programs(&[CHROMIUM]), CONSOLE_PACKAGES]),
+        .needs(&[Programs(&[CHROMIUM]), Programs(FOR_NODES), CONSOLE_PACKAGES]),
     ci("s3", "s3", "the S3 gateway"),
     ci("certificates", "certificates", "private CAs, ACM and ACME clients")
         .needs(&[Programs(CERTIFICATE_CLIENTS)]),

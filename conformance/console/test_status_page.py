@@ -1,0 +1,113 @@
+"""An operator checks a single server, and a cluster through each of its nodes."""
+
+import contextlib
+import re
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+from access_api import AccessApi
+from clients import refused
+from console_page import Console, Visitor, opened
+from console_page import check_accessible_in_light_and_dark_and_narrow as check_accessible
+from etcd import Authority
+from journal_site import Site, wait
+from nodes import ACCOUNT, Node, credentials_in
+from pages import free_ports
+from playwright.sync_api import Browser, expect
+
+# The parts that change from one second to the next.
+AGES = re.compile(r"just now|\d+ \w+ ago|[\d.,]+ s$", re.MULTILINE)
+
+
+@pytest.fixture
+def site(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
+    with Site(tmp_path_factory.mktemp("s")) as started:
+        yield started
+
+
+def add_console(node: Node) -> Node:
+    [port] = free_ports(1)
+    node.settings["console"] = {"listen": f"127.0.0.1:{port}", "status_accounts": [ACCOUNT]}
+    node.configure()
+    return node
+
+
+@contextlib.contextmanager
+def console_of(browser: Browser, node: Node) -> Iterator[Console]:
+    with opened(browser, f"http://{node.settings['console']['listen']}") as console:
+        yield console
+
+
+def status_text(console: Console) -> str:
+    console.open("status")
+    return AGES.sub("", console.main.inner_text())
+
+
+def test_a_broken_or_stopped_node_looks_the_same_through_the_others(
+    browser: Browser, site: Site, tmp_path: Path
+) -> None:
+    site.etcd.start()
+    first, second, third = (add_console(site.node(name, folder="mount/target")) for name in "abc")
+    for node in site:
+        (node.folder / "mount").symlink_to(site.target.parent)
+    site.begin(first)
+    site.admit(second)
+    site.admit(third)
+    leader, (other, broken) = site.leader(), site.followers()
+    (broken.folder / "mount").unlink()
+    broken.reports("backup_target_unusable")
+    wait(leader, lambda: leader.status()["backup"]["restorable_until"])
+
+    with console_of(browser, leader) as one, console_of(browser, other) as two:
+        for console, way in zip((one, two), Visitor.WAYS, strict=True):
+            operator = Visitor(console, way)
+            operator.sign_in(site.root)
+            expect(console.rows("Health conditions").filter(has_text="backup_target_unusable")).to_have_count(1)
+            operator.navigate("Status")
+            row = console.rows("Conditions").filter(has_text="backup_target_unusable")
+            expect(row).to_contain_text(f"Reported by node {broken.name}")
+            expect(row.locator("td").last).not_to_be_empty()
+            expect(console.rows("Nodes").filter(has_text="Serving")).to_have_count(3)
+            expect(console.rows("Nodes").filter(has_text="Leader").locator("strong")).to_have_text([leader.name])
+            for label in ("Last backup", "Restorable up to"):
+                expect(console.value(label).locator("time").first).to_be_visible()
+            console.page.screenshot(path=tmp_path / f"status-{way}.png", full_page=True)
+        check_accessible(one)
+        two.page.set_viewport_size({"width": 1360, "height": 900})
+        assert status_text(one) == status_text(two)
+
+        broken.kill()
+        for node in (leader, other):
+            node.reports("node_unreachable")
+        assert status_text(one) == status_text(two)
+        expect(one.rows("Nodes").filter(has_text="Unreachable").locator("strong")).to_have_text([broken.name])
+        expect(one.rows("Conditions").filter(has_text="node_unreachable")).to_contain_text("node remove")
+
+
+def test_a_tenant_learns_nothing_and_the_operator_misses_no_backup(browser: Browser, site: Site) -> None:
+    server = site.single("a")
+    del server.settings["backup"]
+    Authority(server.folder)
+    server.settings[""]["attestation_roots"] = "ca.pem"
+    site.admit(add_console(server))
+    tenant = credentials_in(server.command("account", "create"))
+    remedy = re.compile(".*status_accounts.*")
+    refused(AccessApi(server.endpoint, tenant).describe_cluster_status, "AccessDeniedException", remedy)
+    iam = server.connect("iam")
+    iam.create_user(UserName="erin")
+    erin = iam.create_access_key(UserName="erin")["AccessKey"]
+    refused(AccessApi(server.endpoint, erin).describe_cluster_status, "AccessDeniedException")
+
+    with console_of(browser, server) as console:
+        console.sign_in(tenant, "home")
+        expect(console.navigation).to_contain_text("Health")
+        expect(console.navigation).not_to_contain_text("Status")
+        assert console.alert.count() == 0
+    with console_of(browser, server) as console:
+        console.sign_in(site.root)
+        for view in ("home", "health", "status"):
+            console.open(view)
+            expect(console.main).to_contain_text(re.compile("No backups are scheduled|No node reports scheduled"))
+            expect(console.main).not_to_contain_text(re.compile("Nothing needs attention|No health conditions"))
+        expect(console.rows("Certificates")).to_contain_text(["ca.pem"])
