@@ -114,6 +114,7 @@ const ROWS: &[Row] = &[
     Row::asked("audit-search", audit_search::measure),
     Row::asked("client", commands::measure_client),
     Row::asked("commands", commands::measure),
+    Row::asked("console-access", console::measure_access),
     Row::asked("inventory", inventory::measure),
     Row::asked("kmip", kmip::measure),
     Row::asked("java", java::measure),

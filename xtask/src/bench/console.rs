@@ -1,9 +1,10 @@
-//! The time that the web console takes to list and search keys in Chromium, in a large account and
-//! in a small one on the same server.
+//! The time that the web console takes to list and search keys, and to open its pages about access,
+//! in Chromium, in a large account and in a small one on the same server.
 
 use std::process::Command;
 
 use super::finding::{Finding, Goal, shown};
+use super::inventory::finding;
 use super::lab::Lab;
 use super::load::{Run, middle};
 use crate::Outcome;
@@ -14,6 +15,9 @@ use crate::tools::install_browser;
 
 const NAME: &str = "console";
 const KEYS_MAX: u64 = 10_000;
+const SECRETS: u64 = 10_000;
+/// A first screen takes milliseconds, so each round opens it several times.
+const OPENINGS_PER_ROUND: u64 = 5;
 const SECONDS_MAX: f64 = 1.0;
 /// The members of each line that the script prints, with their descriptions.
 const FIGURES: [(&str, &str); 3] = [
@@ -24,16 +28,8 @@ const FIGURES: [(&str, &str); 3] = [
 
 /// Runs `conformance/console/benchmark.py`, which prints a line for each account in each round.
 pub(crate) fn measure(lab: &mut Lab) -> Outcome<Vec<Finding>> {
-    install_browser()?;
-    let folder = lab.folder().join(NAME);
-    empty(&folder)?;
     let (keys, rounds) = (lab.plan().keys.min(KEYS_MAX), lab.plan().rounds);
-    let mut command = Command::new(python_programs()?.join("python"));
-    command.current_dir(root().join("conformance"));
-    command.env("PYTHONPATH", "support");
-    command.env("STRONGROOM", lab.program("strongroom"));
-    command.arg("console/benchmark.py").arg(&folder);
-    let printed = output(command.args([keys.to_string(), rounds.to_string()]))?;
+    let printed = run_script(lab, "console/benchmark.py", keys, rounds)?;
     let lines: Vec<&str> = printed.lines().collect();
     let (mut small, mut large) = (Vec::new(), Vec::new());
     for (round, pair) in (0..).zip(lines.chunks(2)) {
@@ -56,4 +52,26 @@ pub(crate) fn measure(lab: &mut Lab) -> Outcome<Vec<Finding>> {
         ))
     });
     findings.collect()
+}
+
+/// Runs `conformance/console/access_benchmark.py`, which prints a finding for each page.
+pub(crate) fn measure_access(lab: &mut Lab) -> Outcome<Vec<Finding>> {
+    let rounds = lab.plan().rounds * OPENINGS_PER_ROUND;
+    let printed = run_script(lab, "console/access_benchmark.py", SECRETS, rounds)?;
+    printed
+        .lines()
+        .map(|line| finding(line).ok_or_else(|| format!("not a finding: {line}")))
+        .collect()
+}
+
+fn run_script(lab: &Lab, script: &str, size: u64, rounds: u64) -> Outcome<String> {
+    install_browser()?;
+    let folder = lab.folder().join(NAME);
+    empty(&folder)?;
+    let mut command = Command::new(python_programs()?.join("python"));
+    command.current_dir(root().join("conformance"));
+    command.env("PYTHONPATH", "support");
+    command.env("STRONGROOM", lab.program("strongroom"));
+    command.arg(script).arg(&folder);
+    output(command.args([size.to_string(), rounds.to_string()]))
 }

@@ -41,7 +41,7 @@ pub(super) fn findings(printed: &str) -> Outcome<Vec<Finding>> {
         .collect()
 }
 
-fn finding(line: &str) -> Option<Finding> {
+pub(super) fn finding(line: &str) -> Option<Finding> {
     let goal = number(line, "at_most").map_or(Goal::Nothing, Goal::AtMost);
     Some(Finding::new(
         member(line, "what")?,
