@@ -10,6 +10,7 @@ from access_api import AccessApi
 from clients import refused
 from console_page import Console, Visitor, opened
 from console_page import check_accessible_in_light_and_dark_and_narrow as check_accessible
+from deployment import eventually
 from etcd import Authority
 from journal_site import Site, wait
 from nodes import ACCOUNT, Node, credentials_in
@@ -75,12 +76,13 @@ def test_a_broken_or_stopped_node_looks_the_same_through_the_others(
             console.page.screenshot(path=tmp_path / f"status-{way}.png", full_page=True)
         check_accessible(one)
         two.page.set_viewport_size({"width": 1360, "height": 900})
-        assert status_text(one) == status_text(two)
+        # A condition can begin between the two reads.
+        eventually(lambda: status_text(one) == status_text(two))
 
         broken.kill()
         for node in (leader, other):
             node.reports("node_unreachable")
-        assert status_text(one) == status_text(two)
+        eventually(lambda: status_text(one) == status_text(two))
         expect(one.rows("Nodes").filter(has_text="Unreachable").locator("strong")).to_have_text([broken.name])
         expect(one.rows("Conditions").filter(has_text="node_unreachable")).to_contain_text("node remove")
 

@@ -221,12 +221,16 @@ def test_production_uses_tls_and_offers_no_credentials(tmp_path: Path) -> None:
     server, [port] = Production(tmp_path), free_ports(1)
     Authority(tmp_path).issue("tls")
     (tmp_path / "tls.key").chmod(0o600)
+    root = (tmp_path / "ca.pem").read_bytes()
+    (tmp_path / "tls.pem").write_bytes((tmp_path / "tls.pem").read_bytes() + root)
     server.configure(f'[tls]\ncertificate = "tls.pem"\nkey = "tls.key"\n[console]\nlisten = "127.0.0.1:{port}"\n')
     console, ca = f"https://127.0.0.1:{port}", tmp_path / "ca.pem"
     server.start()
     try:
         config = send(console, "/config.json", headers={"Host": "kms.example.test"}, ca=ca)[2]
         assert json.loads(config)["development"] is None
+        template = send(console, "/settings-template.txt", ca=ca)[2]
+        assert (root in template, template.count(b"BEGIN")) == (True, 1)
         config = dev_server.client(console, "s3", "test").meta.config
         session = boto3.Session("test", "test", region_name="us-east-1")
         kms, s3 = (session.client(it, endpoint_url=console, verify=str(ca), config=config) for it in ("kms", "s3"))

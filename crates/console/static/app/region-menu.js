@@ -8,6 +8,7 @@ import { field, input } from "../ui/fields.js";
 import { form } from "../ui/form.js";
 import { icon } from "../ui/icons.js";
 import { REGION_PATTERN, follow, href, route } from "./router.js";
+import { resolve } from "./routes.js";
 
 /** @type {Record<string, string[]>} */
 const COMMON_REGIONS = {
@@ -29,7 +30,7 @@ export function regionMenu() {
 
 /** A resource belongs to one Region, so a change of Region leads to the section's list. @param {string} region */
 function sectionIn(region) {
-  return href(route().path.slice(0, 1), {}, region);
+  return href([resolve(route()).section?.name ?? "home"], {}, region);
 }
 
 function chooseRegion() {

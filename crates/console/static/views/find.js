@@ -34,6 +34,7 @@ export async function findPage(name) {
     return page({ title: name }, h("div", { "aria-busy": "true" }, card(skeleton())));
   }
   const guesses = [
+    linkButton("Open as a key", href(["keys", keyReference(name)])),
     linkButton("Open as a secret", href(["secrets", name])),
     linkButton("Open as a parameter", href(["parameters", name])),
   ];
@@ -50,6 +51,9 @@ export async function findPage(name) {
     card(table("Matches", columns, matches, nothing)),
   );
 }
+
+/** @param {string} name */
+const keyReference = (name) => (KEY_ID.test(name) || name.startsWith("alias/") ? name : `alias/${name}`);
 
 /** @param {string} name */
 async function search(name) {
@@ -89,7 +93,7 @@ function folders(folder) {
 function lookups(name) {
   /** @type {(kind: string, address: string, isLikely: boolean, exists: Lookup["exists"]) => Lookup} */
   const lookup = (kind, address, isLikely, exists) => ({ kind, address, isLikely, exists });
-  const KeyId = KEY_ID.test(name) || name.startsWith("alias/") ? name : `alias/${name}`;
+  const KeyId = keyReference(name);
   const isKeyLikely = may("kms:ListKeys") || isOnlyShared("key", KeyId);
   const isSecretLikely = may("secretsmanager:ListSecrets") || isOnlyShared("secret", name);
   const isSharedParameter = isOnlyShared("parameter", name);

@@ -55,7 +55,7 @@ export function giveButton(principal) {
 /** @param {HeldPermission} permission It has a `Holder`. */
 export function removeButton(permission) {
   const subject = `${permissionText(permission)} from ${permission.Holder}`;
-  return may("strongroom:AllowAccess") && rowButton("Remove", subject, () => remove(permission));
+  return may("strongroom:RevokeAccess") && rowButton("Remove", subject, () => remove(permission));
 }
 
 /** @param {Asset} asset */

@@ -2,6 +2,7 @@
 
 import { call } from "../../api/client.js";
 import { collect, mapPages, pages } from "../../api/pages.js";
+import { isOnlyShared, ownAccess } from "../../app/own-access.js";
 import { href } from "../../app/router.js";
 import { muted } from "../../ui/content.js";
 import { relativeTime } from "../../ui/format.js";
@@ -104,6 +105,8 @@ export async function lastUsed(KeyId) {
  */
 export async function loadKey(reference) {
   const { KeyMetadata: key } = await call("kms:DescribeKey", { KeyId: reference });
+  const shared = isOnlyShared("key", key.Arn) && ownAccess().Permissions.find(({ Pattern }) => Pattern === key.Arn);
+  if (shared) return { key, name: shortAlias(shared.Name) };
   // Without permission to list aliases, the key is shown by its ID.
   const aliases = await listAliases(key.Arn).catch(() => []);
   return { key, name: shortAlias(aliases[0]?.AliasName ?? key.KeyId) };

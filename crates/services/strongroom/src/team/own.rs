@@ -32,7 +32,7 @@ const NAMES_PER_PAGE: usize = 100;
 const LIST_ALARMS: &str = "cloudwatch:DescribeAlarms";
 const READ_STATUS: &str = "strongroom:DescribeClusterStatus";
 /// The actions on the whole account with which a client begins to explore it.
-const ACCOUNT_ACTIONS: [&str; 21] = [
+const ACCOUNT_ACTIONS: [&str; 22] = [
     "acm-pca:ListCertificateAuthorities",
     "acm:ListCertificates",
     "cloudhsm:DescribeClusters",
@@ -54,6 +54,7 @@ const ACCOUNT_ACTIONS: [&str; 21] = [
     "strongroom:ExplainAccess",
     "strongroom:ListEffectiveAccess",
     "strongroom:ListPrincipals",
+    "strongroom:RevokeAccess",
 ];
 
 pub(crate) struct DescribeOwnAccess;
