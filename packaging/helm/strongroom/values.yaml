@@ -136,6 +136,8 @@ signIn:
 
 console:
   enabled: true
+  # The IDs of the accounts that may open the page Status, each in quotes.
+  statusAccounts: []
 
 s3:
   enabled: false

@@ -64,6 +64,9 @@ format = {{ toJson .Values.logFormat }}
 
 [console]
 listen = "{{ $host }}:4443"
+{{- with .Values.console.statusAccounts }}
+status_accounts = {{ toJson . }}
+{{- end }}
 {{- end }}
 {{- with (.Values.proxy).url }}
 
