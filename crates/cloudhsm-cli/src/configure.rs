@@ -54,6 +54,9 @@ struct AddCluster {
     /// The PKCS#11 token label, such as hsm1; defaults to the cluster's own
     #[arg(long)]
     label: Option<String>,
+    /// The PKCS#11 slot ID; defaults to one more than the highest in the file, or 0
+    #[arg(long, value_name = "NUMBER")]
+    slot: Option<u32>,
     /// The address of an HSM: HOST, HOST:PORT, a socket, or a folder of sockets. May be repeated
     #[arg(long, short = 'a', required = true, value_name = "ADDRESS")]
     address: Vec<String>,
@@ -91,7 +94,8 @@ impl Arguments {
                         )));
                     }
                 }
-                let text = format!("{text}{}", added.to_toml(folder_of(path))?);
+                let slot = added.slot_setting(&existing)?;
+                let text = format!("{text}{}", added.to_toml(folder_of(path), slot)?);
                 validate(path, &text)?;
                 replace(path, &text)?;
                 Response::message("Cluster added successfully")
@@ -101,8 +105,10 @@ impl Arguments {
                 let index = index.ok_or_else(|| {
                     CommandError::new(format!("There is no cluster {cluster_id}"))
                 })?;
-                let text = remove_table(&text, index);
-                if entries(path, &text)?.len() + 1 != existing.len() {
+                let text = remove_table(&text, &existing, index);
+                let mut expected = slots(&existing);
+                expected.remove(index);
+                if slots(&entries(path, &text)?) != expected {
                     return Err(CommandError::new(
                         "The cluster is not in a [[cluster]] table: edit the file manually",
                     ));
@@ -125,12 +131,21 @@ struct Entries {
 struct Entry {
     name: String,
     id: Option<String>,
+    slot: Option<u32>,
 }
 
 impl Entry {
     fn is(&self, name: &str) -> bool {
         self.name == name || self.id.as_deref() == Some(name)
     }
+}
+
+/// Returns the slot ID and name of each cluster.
+fn slots(entries: &[Entry]) -> Vec<(u32, &str)> {
+    (0..)
+        .zip(entries)
+        .map(|(position, entry)| (entry.slot.unwrap_or(position), entry.name.as_str()))
+        .collect()
 }
 
 /// Lists the clusters without opening their certificates, so that a broken one can be removed.
@@ -167,8 +182,20 @@ fn replace(path: &Path, text: &str) -> Result<(), CommandError> {
 }
 
 impl AddCluster {
+    /// Returns the `slot` to write. Slot 0 of a first cluster needs none, and cannot move.
+    fn slot_setting(&self, existing: &[Entry]) -> Result<Option<u32>, CommandError> {
+        let highest = slots(existing).into_iter().map(|(slot, _)| slot).max();
+        match (self.slot, highest) {
+            (None | Some(0), None) => Ok(None),
+            (Some(slot), _) => Ok(Some(slot)),
+            (None, Some(highest)) => highest.checked_add(1).map(Some).ok_or_else(|| {
+                CommandError::new("The highest slot ID is in use: choose another with --slot")
+            }),
+        }
+    }
+
     /// Returns the cluster's TOML table, for a file in `folder`.
-    fn to_toml(&self, folder: &Path) -> Result<String, CommandError> {
+    fn to_toml(&self, folder: &Path, slot: Option<u32>) -> Result<String, CommandError> {
         let (sockets, addresses): (Vec<_>, Vec<_>) = self
             .address
             .iter()
@@ -178,6 +205,9 @@ impl AddCluster {
         cluster.insert("name".to_owned(), name.clone().into());
         if self.name.is_some() {
             cluster.insert("id".to_owned(), self.cluster_id.clone().into());
+        }
+        if let Some(slot) = slot {
+            cluster.insert("slot".to_owned(), i64::from(slot).into());
         }
         if let Some(label) = &self.label {
             cluster.insert("label".to_owned(), label.clone().into());
@@ -234,14 +264,26 @@ fn with_port(address: &str) -> Result<String, CommandError> {
         .map_err(|expected| CommandError::new(format!("Invalid address: expected {expected}")))
 }
 
-/// Removes the cluster at `index` from `text`, from its table header to the next one.
-fn remove_table(text: &str, index: usize) -> String {
-    let mut headings = 0_usize;
-    let kept = text.split_inclusive('\n').filter(|line| {
-        if line.trim_start().starts_with("[[") {
-            headings = headings.saturating_add(1);
+/// Removes the cluster at `index` from `text`, from its table header to the next one. Later
+/// clusters that have their slot ID from their position get it as a setting.
+fn remove_table(text: &str, entries: &[Entry], index: usize) -> String {
+    let mut kept = String::new();
+    let mut tables = entries.iter().enumerate();
+    let mut is_removed = false;
+    for line in text.split_inclusive('\n') {
+        let is_header = line.trim_start().starts_with("[[");
+        let started = is_header.then(|| tables.next()).flatten();
+        if let Some((position, _)) = started {
+            is_removed = position == index;
         }
-        headings != index.saturating_add(1)
-    });
-    kept.collect()
+        if !is_removed {
+            kept.push_str(line);
+        }
+        if let Some((position, Entry { slot: None, .. })) = started
+            && position > index
+        {
+            kept.push_str(&format!("slot = {position}\n"));
+        }
+    }
+    kept
 }

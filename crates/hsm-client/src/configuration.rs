@@ -1,6 +1,7 @@
 //! The client configuration: a TOML file that lists the clusters an application may use. A
 //! development server writes it, and an operator does for other servers.
 
+use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -33,6 +34,8 @@ pub struct Configuration {
 pub struct Cluster {
     /// The name, which applications see in the slot's description.
     pub name: String,
+    /// The PKCS#11 slot ID: the configured one, or else the position in the file, from 0.
+    pub slot: u32,
     /// The token label.
     pub label: TokenLabel,
     /// The cluster id (`cluster-…`), if it is configured.
@@ -108,6 +111,8 @@ pub enum ConfigurationError {
     Endpoints(String),
     /// A cluster has a TCP address, but neither a key nor a CA to authenticate it.
     Unauthenticated(String),
+    /// Two clusters, named here, have the same slot ID.
+    Slot(u32, String, String),
     /// The file lists too many clusters.
     TooMany,
 }
@@ -143,6 +148,10 @@ impl fmt::Display for ConfigurationError {
                 out,
                 "cluster {name} has an address, so it needs key or ca to authenticate its HSMs"
             ),
+            Self::Slot(slot, first, second) => write!(
+                out,
+                "clusters {first} and {second} both have slot {slot}; give each its own `slot`, which defaults to its position in the file"
+            ),
             Self::TooMany => write!(out, "the file may list at most {CLUSTERS_MAX} clusters"),
         }
     }
@@ -167,6 +176,7 @@ struct RawConfiguration {
 #[serde(deny_unknown_fields)]
 struct RawCluster {
     name: String,
+    slot: Option<u32>,
     label: Option<String>,
     id: Option<String>,
     socket: Option<PathBuf>,
@@ -190,7 +200,7 @@ enum OneOrMore {
 
 impl RawCluster {
     /// Validates the cluster. Relative paths are resolved against `folder`.
-    fn read(self, folder: &Path) -> Result<Cluster, ConfigurationError> {
+    fn read(self, folder: &Path, position: u32) -> Result<Cluster, ConfigurationError> {
         let addresses = match self.address {
             None => Vec::new(),
             Some(OneOrMore::One(address)) => vec![address],
@@ -246,6 +256,7 @@ impl RawCluster {
         }
         Ok(Cluster {
             name: self.name,
+            slot: self.slot.unwrap_or(position),
             label: TokenLabel::new(self.label),
             id,
             endpoints,
@@ -254,6 +265,17 @@ impl RawCluster {
             availability_check: self.availability_check,
         })
     }
+}
+
+/// Refuses a shared slot ID, with which an application could send its PIN to the wrong cluster.
+fn check_slots(clusters: &[Cluster]) -> Result<(), ConfigurationError> {
+    let mut names = BTreeMap::new();
+    for Cluster { slot, name, .. } in clusters {
+        if let Some(first) = names.insert(*slot, name) {
+            return Err(ConfigurationError::Slot(*slot, first.clone(), name.clone()));
+        }
+    }
+    Ok(())
 }
 
 /// Refuses a Linux path on Windows, where `/etc` means `C:\etc`, which any user can create.
@@ -324,9 +346,10 @@ impl Configuration {
             return Err(ConfigurationError::TooMany);
         }
         let folder = path.parent().unwrap_or(Path::new("."));
-        let clusters = raw.cluster.into_iter();
-        let clusters = clusters.map(|cluster| cluster.read(folder));
+        let clusters = (0..).zip(raw.cluster);
+        let clusters = clusters.map(|(position, cluster)| cluster.read(folder, position));
         let mut clusters = clusters.collect::<Result<Vec<_>, _>>()?;
+        check_slots(&clusters)?;
         label::link(&mut clusters);
         Ok(Self { clusters })
     }

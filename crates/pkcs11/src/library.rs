@@ -44,8 +44,8 @@ impl Library {
     /// # Errors
     /// Those of [`Slot::new`].
     pub(crate) fn with_clusters(clusters: &[Cluster]) -> Result<Self> {
-        let slots = (0..).zip(clusters);
-        let slots = slots.map(|(id, cluster)| Slot::new(id, cluster).map(Arc::new));
+        let slots = clusters.iter();
+        let slots = slots.map(|cluster| Slot::new(cluster.slot.into(), cluster).map(Arc::new));
         Ok(Self {
             slots: slots.collect::<Result<_>>()?,
             sessions: RwLock::default(),
@@ -53,7 +53,7 @@ impl Library {
         })
     }
 
-    /// Returns all slots, indexed by ID.
+    /// Returns all slots, in the order of the configuration.
     pub(crate) fn slots(&self) -> &[Arc<Slot>] {
         &self.slots
     }
@@ -63,9 +63,7 @@ impl Library {
     /// # Errors
     /// `CKR_SLOT_ID_INVALID`.
     pub(crate) fn slot(&self, id: CK_SLOT_ID) -> Result<&Arc<Slot>> {
-        let slot = usize::try_from(id)
-            .ok()
-            .and_then(|index| self.slots.get(index));
+        let slot = self.slots.iter().find(|slot| slot.id == id);
         slot.ok_or(Rv(CKR_SLOT_ID_INVALID))
     }
 

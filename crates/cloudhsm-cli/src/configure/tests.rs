@@ -19,6 +19,7 @@ fn new(id: &str, address: &str) -> AddCluster {
         client_cert_hsm_tls_file: None,
         client_key_hsm_tls_file: None,
         label: None,
+        slot: None,
         enable_key_availability_check: false,
     }
 }
@@ -73,5 +74,31 @@ fn addresses_default_to_the_aws_port() {
         ("[::1]:99", "[::1]:99"),
     ] {
         assert_eq!(with_port(address).ok().unwrap(), expected);
+    }
+}
+
+#[test]
+fn clusters_keep_their_slots_when_others_come_and_go() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("pkcs11.toml");
+    let table = |name| format!("[[cluster]] # Mine.\r\nname = '{name}'\r\nsocket = 's'\r\n");
+    std::fs::write(&path, ["a", "b", "c"].map(table).concat()).unwrap();
+    let add = |name, slot| {
+        let added = new(name, "/run/s");
+        Action::AddCluster(AddCluster { slot, ..added })
+    };
+    for (action, succeeds, expected) in [
+        (remove("a"), true, "b1 c2"),
+        (add("d", None), true, "b1 c2 d3"),
+        (add("e", Some(2)), false, "b1 c2 d3"),
+        (add("e", Some(0)), true, "b1 c2 d3 e0"),
+        (remove("c"), true, "b1 d3 e0"),
+    ] {
+        assert_eq!(run(&path, action).is_ok(), succeeds, "{expected}");
+        let clusters = Configuration::read(&path).unwrap().clusters;
+        let found = clusters
+            .iter()
+            .map(|one| format!("{}{}", one.name, one.slot));
+        assert_eq!(found.collect::<Vec<_>>().join(" "), expected);
     }
 }

@@ -387,6 +387,7 @@ fn connect_to(endpoints: Vec<Endpoint>, key: [u8; 32]) -> Hsm {
 fn cluster(endpoints: Vec<Endpoint>, key: [u8; 32]) -> Cluster {
     Cluster {
         name: "test".to_owned(),
+        slot: 0,
         id: None,
         endpoints,
         trust: Trust::PinnedKey(key),

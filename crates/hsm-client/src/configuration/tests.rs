@@ -109,3 +109,24 @@ fn an_empty_variable_selects_the_default_file() {
     assert_eq!(path(""), Path::new("/etc/strongroom/pkcs11.toml"));
     assert_eq!(path("/run/other.toml"), Path::new("/run/other.toml"));
 }
+
+#[test]
+fn a_slot_is_configured_or_positional_and_never_shared() {
+    for (settings, expected) in [
+        (["", ""], Ok([0, 1])),
+        (["slot = 7", ""], Ok([7, 1])),
+        (["slot = 1", "slot = 0"], Ok([1, 0])),
+        (["slot = 1", ""], Err("both have slot 1")),
+        (["", "slot = 0"], Err("both have slot 0")),
+        (["", "slot = -1"], Err("line 8")),
+    ] {
+        let table = |slot| format!("[[cluster]]\nname = 'a'\nsocket = 'b'\n{slot}\n");
+        match (read(&settings.map(table).concat()), expected) {
+            (Ok(found), Ok(slots)) => {
+                assert!(found.clusters.iter().map(|one| one.slot).eq(slots));
+            }
+            (Err(error), Err(text)) => assert!(error.to_string().contains(text), "{error}"),
+            (found, _) => panic!("{settings:?}: {found:?}"),
+        }
+    }
+}

@@ -81,8 +81,9 @@ pub(super) struct Client {
 
 impl Client {
     pub(super) fn new(cluster: Cluster) -> Result<Self> {
+        let id = cluster.slot.into();
         let library = Library::with_clusters(&[cluster])?;
-        let slot = Arc::clone(library.slot(0)?);
+        let slot = Arc::clone(library.slot(id)?);
         Ok(Self { library, slot })
     }
 
