@@ -36,7 +36,8 @@ const PADDED_KEY_WRAP_IV: &[u8] = &[0xa6, 0x59, 0x59, 0xa6];
 ///
 /// # Safety
 /// `raw` is null or points to a mechanism whose parameter is null or the structure that the
-/// standard defines for it. Neither is modified during the call.
+/// standard defines for it. Neither is modified during the call. If the standard defines none, the
+/// parameter and its length may have any value.
 pub(crate) unsafe fn read_mechanism(raw: *const CK_MECHANISM) -> Result<Mechanism> {
     // SAFETY: the caller guarantees that a non-null pointer is valid.
     let raw = unsafe { raw.as_ref() }.ok_or(Rv(CKR_ARGUMENTS_BAD))?;
@@ -99,10 +100,50 @@ fn find(number: CK_MECHANISM_TYPE) -> Option<&'static mechanism::Mechanism> {
     u32::try_from(number).ok().and_then(mechanism::find)
 }
 
+/// Returns whether the standard defines a parameter, even an optional one, for these mechanisms.
+fn has_parameter(family: Family) -> bool {
+    match family {
+        Family::AesCbc
+        | Family::AesCbcPad
+        | Family::AesCtr
+        | Family::AesGcm
+        | Family::AesDerive
+        | Family::AesKeyWrap
+        | Family::AesKeyWrapPadded
+        | Family::AesKeyWrapPkcs7
+        | Family::RsaPss
+        | Family::RsaOaep
+        | Family::RsaAesWrap
+        | Family::Ecdh
+        | Family::Eddsa
+        | Family::MlDsa
+        | Family::HashMlDsa
+        | Family::Hkdf
+        | Family::CounterKdf => true,
+        Family::Digest
+        | Family::Hmac
+        | Family::AesCmac
+        | Family::AesEcb
+        | Family::RsaPkcs
+        | Family::RsaRaw
+        | Family::Ecdsa
+        | Family::MlKem
+        | Family::AesKey
+        | Family::GenericSecret
+        | Family::RsaKeyPair
+        | Family::EcKeyPair
+        | Family::EdwardsKeyPair
+        | Family::MontgomeryKeyPair
+        | Family::MlDsaKeyPair
+        | Family::MlKemKeyPair => false,
+    }
+}
+
 /// # Safety
 /// As for [`read_mechanism`].
 unsafe fn parameter(info: &mechanism::Mechanism, raw: &CK_MECHANISM) -> Result<Secret<Vec<u8>>> {
-    if raw.ulParameterLen == 0 {
+    // PowerDNS leaves both fields uninitialized for a mechanism without parameters.
+    if !has_parameter(info.family) || raw.ulParameterLen == 0 {
         return match info.family {
             Family::HashMlDsa if info.hash.is_none() => Err(INVALID),
             Family::AesCbc
