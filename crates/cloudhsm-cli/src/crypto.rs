@@ -1,7 +1,7 @@
 //! `crypto`: signs in the HSM, and verifies locally with a public key from the HSM.
 
 mod sign;
-mod verify;
+pub(super) mod verify;
 
 use clap::ValueEnum;
 use strongroom_crypto::hash;
@@ -147,10 +147,10 @@ pub(super) struct KeyFilter {
 
 /// A signature mechanism with its parameters and input.
 pub(super) struct SignatureRequest {
-    mechanism: u32,
-    parameter: Parameter<'static>,
+    pub(super) mechanism: u32,
+    pub(super) parameter: Parameter<'static>,
     /// The digest if the mechanism includes a hash function, and the message otherwise.
-    input: Vec<u8>,
+    pub(super) input: Vec<u8>,
 }
 
 impl Command {
@@ -252,7 +252,7 @@ impl DigestInput {
     }
 }
 
-fn ecdsa(hash: Hash) -> u32 {
+pub(super) fn ecdsa(hash: Hash) -> u32 {
     match hash {
         Hash::Sha1 => ckm::ECDSA_SHA1,
         Hash::Sha224 => ckm::ECDSA_SHA224,
@@ -262,7 +262,7 @@ fn ecdsa(hash: Hash) -> u32 {
     }
 }
 
-fn rsa_pkcs(hash: Hash) -> u32 {
+pub(super) fn rsa_pkcs(hash: Hash) -> u32 {
     match hash {
         Hash::Sha1 => ckm::SHA1_RSA_PKCS,
         Hash::Sha224 => ckm::SHA224_RSA_PKCS,
@@ -272,7 +272,7 @@ fn rsa_pkcs(hash: Hash) -> u32 {
     }
 }
 
-fn rsa_pss(hash: Hash) -> u32 {
+pub(super) fn rsa_pss(hash: Hash) -> u32 {
     match hash {
         Hash::Sha1 => ckm::SHA1_RSA_PKCS_PSS,
         Hash::Sha224 => ckm::SHA224_RSA_PKCS_PSS,

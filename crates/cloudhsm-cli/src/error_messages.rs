@@ -22,7 +22,9 @@ impl From<ClientError> for CommandError {
 
 impl From<ErrorCode> for CommandError {
     fn from(code: ErrorCode) -> Self {
-        Self::new(text(code))
+        let mut error = Self::new(text(code));
+        error.code = Some(code);
+        error
     }
 }
 

@@ -12,6 +12,7 @@ use super::response::CommandError;
 const BYTES_MAX: u64 = 256 << 20;
 /// The mode of new files, before the umask applies.
 const DEFAULT_MODE: u32 = 0o666;
+const PRIVATE_MODE: u32 = 0o600;
 
 /// Decodes the base64 `text`, or else reads the file at `path`.
 pub(super) fn read_argument(
@@ -52,10 +53,26 @@ pub(super) fn write(path: &Path, content: &[u8]) -> Result<(), CommandError> {
     })
 }
 
+/// Like [`write`], for a secret that only the owner of the file may read.
+pub(super) fn write_private(path: &Path, content: &[u8]) -> Result<(), CommandError> {
+    write_with_mode(path, PRIVATE_MODE, |file| {
+        file.write_all(content)
+            .map_err(|error| io_error(path, &error))
+    })
+}
+
 /// Like [`write`], with the content that `fill` writes. If `fill` fails, a regular file is left
 /// unchanged.
 pub(super) fn write_with(
     path: &Path,
+    fill: impl FnOnce(&mut File) -> Result<(), CommandError>,
+) -> Result<(), CommandError> {
+    write_with_mode(path, DEFAULT_MODE, fill)
+}
+
+fn write_with_mode(
+    path: &Path,
+    mode: u32,
     fill: impl FnOnce(&mut File) -> Result<(), CommandError>,
 ) -> Result<(), CommandError> {
     let fault = |error: std::io::Error| io_error(path, &error);
@@ -64,7 +81,7 @@ pub(super) fn write_with(
         let mut file = OpenOptions::new().write(true).open(path).map_err(fault)?;
         return fill(&mut file);
     }
-    let mut draft = Draft::beside(path, DEFAULT_MODE).map_err(fault)?;
+    let mut draft = Draft::beside(path, mode).map_err(fault)?;
     fill(draft.file())?;
     draft.replace().map_err(fault)
 }

@@ -1,6 +1,6 @@
 //! `key` and its subcommands.
 
-mod change;
+pub(super) mod change;
 mod file;
 mod generate;
 mod list;

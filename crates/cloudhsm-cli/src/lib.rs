@@ -7,6 +7,7 @@ mod arguments;
 mod attributes;
 mod backup;
 mod causes;
+mod classic;
 mod cluster;
 mod configure;
 mod connection;
@@ -31,7 +32,7 @@ mod tokens;
 mod user;
 mod user_info;
 
-use std::ffi::OsStr;
+use std::ffi::{OsStr, OsString};
 use std::path::PathBuf;
 use std::process::ExitCode;
 
@@ -60,6 +61,12 @@ pub struct Arguments<S: BackupServer> {
 enum TopCommand<S: BackupServer> {
     /// Start an interactive shell, or read commands from a pipe
     Interactive,
+    /// Run the commands of AWS's older tool for users
+    #[command(name = classic::MANAGEMENT)]
+    Management(classic::ManagementArguments),
+    /// Run the commands of AWS's older tool for keys
+    #[command(name = classic::KEY_MANAGEMENT)]
+    KeyManagement(classic::KeyManagementArguments),
     /// Configure the clusters that this machine uses
     Configure(configure::Arguments),
     /// Back up a cluster now through the local server, in addition to its daily backup
@@ -104,15 +111,23 @@ struct Standalone<S: BackupServer> {
     arguments: Arguments<S>,
 }
 
-/// Returns whether the program was invoked as `cloudhsm-cli`.
+/// Returns whether the program was invoked as `cloudhsm-cli`, or as one of the classic tools.
 pub fn is_invoked_as_cloudhsm_cli() -> bool {
-    let program = std::env::args_os().next().map(PathBuf::from);
-    program.is_some_and(|program| program.file_name() == Some(OsStr::new(PROGRAM)))
+    invoked_name().is_some()
+}
+
+fn invoked_name() -> Option<&'static str> {
+    let program = PathBuf::from(std::env::args_os().next()?);
+    let mut names = [PROGRAM, classic::MANAGEMENT, classic::KEY_MANAGEMENT].into_iter();
+    names.find(|name| program.file_name() == Some(OsStr::new(name)))
 }
 
 /// Parses the command line as that of `cloudhsm-cli` and runs it.
 pub fn run_standalone<S: BackupServer>() -> Result<ExitCode, clap::Error> {
-    input::parse_arguments::<Standalone<S>>(std::env::args_os())
+    // The name of a classic tool is also that of its subcommand.
+    let tool = invoked_name().filter(|name| *name != PROGRAM);
+    let names = [PROGRAM].into_iter().chain(tool).map(OsString::from);
+    input::parse_arguments::<Standalone<S>>(names.chain(std::env::args_os().skip(1)))
         .map(|standalone| run(&standalone.arguments))
 }
 
@@ -120,6 +135,8 @@ pub fn run_standalone<S: BackupServer>() -> Result<ExitCode, clap::Error> {
 pub fn run<S: BackupServer>(arguments: &Arguments<S>) -> ExitCode {
     let session = || Session::open(arguments.cluster_id.clone());
     match &arguments.command {
+        TopCommand::Management(tool) => tool.run(arguments.cluster_id.clone()),
+        TopCommand::KeyManagement(tool) => tool.run(arguments.cluster_id.clone()),
         TopCommand::Configure(arguments) => report(arguments.run()),
         TopCommand::Backup(server) => report(backup::run(server, arguments.cluster_id.clone())),
         TopCommand::Command(command) => {

@@ -9,7 +9,7 @@ use strongroom_hsm_api::error::ErrorCode;
 
 use super::arguments::{Approval, UserArguments};
 use super::connection::{Connection, mfa_required};
-use super::credentials::{self, Credentials, Password};
+use super::credentials::{self, Credentials, Password, Role};
 use super::replicate;
 use super::response::{CommandError, CommandResult, Response};
 use super::session::Session;
@@ -101,11 +101,7 @@ impl Command {
             }
             Self::Delete { target, approval } => {
                 let connection = session.logged_in()?;
-                if connection.is_admin() && connection.is(target.role, &target.username) {
-                    return Err(CommandError::new(
-                        "You cannot delete yourself: log in as another admin",
-                    ));
-                }
+                check_is_other(connection, target.role, &target.username)?;
                 approval.submit(connection)?;
                 connection.call(&api::DeleteUser {
                     role: target.role.into(),
@@ -150,6 +146,20 @@ impl Command {
     }
 }
 
+/// Refuses the deletion of the logged-in admin, for which the HSM has no error code of its own.
+pub(super) fn check_is_other(
+    connection: &Connection,
+    role: Role,
+    name: &str,
+) -> Result<(), CommandError> {
+    if connection.is_admin() && connection.is(role, name) {
+        return Err(CommandError::new(
+            "You cannot delete yourself: log in as another admin",
+        ));
+    }
+    Ok(())
+}
+
 /// Applies the HSM's password rules in advance, so that a two-step command does not fail halfway.
 fn check_password(connection: &Connection, password: &Secret<String>) -> Result<(), ErrorCode> {
     let length_min = match connection.greeting.is_for_development {
@@ -165,7 +175,7 @@ fn check_password(connection: &Connection, password: &Secret<String>) -> Result<
 }
 
 /// Changes a user's password. Users who change their own stay logged in, unless they need MFA.
-fn change_password(
+pub(super) fn change_password(
     connection: &mut Connection,
     target: &UserArguments,
     password: &Secret<String>,

@@ -42,17 +42,29 @@ impl Verifier {
         )?;
         let connection = session.logged_in()?;
         let key = filter::find_one(&connection.hsm, &self.key.key_filter)?;
-        let key = Attributes::from_encoded(&key.attributes);
-        if key.number(cka::CLASS) != Some(class::PUBLIC_KEY) {
-            return Err(CommandError::new("Verification needs a public key"));
-        }
-        if key.flag(cka::VERIFY) != Some(true) {
-            return Err(ErrorCode::KeyFunctionNotPermitted.into());
-        }
-        let verified = verify(key, request, &signature).ok_or(ErrorCode::KeyTypeInconsistent)?;
-        verified.map_err(|Unauthentic| ErrorCode::SignatureInvalid)?;
+        check(
+            Attributes::from_encoded(&key.attributes),
+            request,
+            &signature,
+        )?;
         Response::message("Signature verified successfully")
     }
+}
+
+/// Verifies a signature with a public key that may be used for that.
+pub(crate) fn check(
+    key: Attributes<'_>,
+    request: &SignatureRequest,
+    signature: &[u8],
+) -> Result<(), CommandError> {
+    if key.number(cka::CLASS) != Some(class::PUBLIC_KEY) {
+        return Err(CommandError::new("Verification needs a public key"));
+    }
+    if key.flag(cka::VERIFY) != Some(true) {
+        return Err(ErrorCode::KeyFunctionNotPermitted.into());
+    }
+    let verified = verify(key, request, signature).ok_or(ErrorCode::KeyTypeInconsistent)?;
+    verified.map_err(|Unauthentic| ErrorCode::SignatureInvalid.into())
 }
 
 /// Verifies a signature. Returns `None` if the mechanism does not match the key type.

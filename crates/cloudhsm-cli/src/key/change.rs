@@ -101,20 +101,29 @@ impl SetAttribute {
         };
         let is_trusted = is_trusted
             .ok_or_else(|| CommandError::new("The attribute trusted must be true or false"))?;
-        let key = self.filter.find_handle(connection)?;
-        connection.call(&api::SetTrusted { key, is_trusted })?;
-        // Scripts may parse both output streams as JSON.
-        let may_warn = is_trusted && stderr().is_terminal();
-        // An older HSM lacks this query. The change has succeeded either way.
-        if may_warn && matches!(connection.call(&api::ExposesWrappedKeys { key }), Ok(true)) {
-            crate::output::note(
-                "warning: users of this key can read the keys that it wraps. To prevent that, \
-                 trust a secret key that the HSM generated as not extractable, that cannot \
-                 decrypt, and that unwraps only with a template that sets extractable to false.",
-            );
-        }
+        set_trusted(connection, self.filter.find_handle(connection)?, is_trusted)?;
         Response::message("Attribute set successfully")
     }
+}
+
+/// Sets `CKA_TRUSTED`, and warns a person who trusts a key that protects nothing.
+pub(crate) fn set_trusted(
+    connection: &Connection,
+    key: u64,
+    is_trusted: bool,
+) -> Result<(), CommandError> {
+    connection.call(&api::SetTrusted { key, is_trusted })?;
+    // Scripts may parse both output streams as JSON.
+    let may_warn = is_trusted && stderr().is_terminal();
+    // An older HSM lacks this query. The change has succeeded either way.
+    if may_warn && matches!(connection.call(&api::ExposesWrappedKeys { key }), Ok(true)) {
+        crate::output::note(
+            "warning: users of this key can read the keys that it wraps. To prevent that, \
+                 trust a secret key that the HSM generated as not extractable, that cannot \
+                 decrypt, and that unwraps only with a template that sets extractable to false.",
+        );
+    }
+    Ok(())
 }
 
 impl Import {
@@ -153,7 +162,11 @@ impl Import {
 }
 
 /// Adds a public key to a template. Returns `None` if it is not of type `kind`.
-fn set_public_key(kind: PublicKey, spki: &[u8], template: &mut AttributeSet) -> Option<()> {
+pub(crate) fn set_public_key(
+    kind: PublicKey,
+    spki: &[u8],
+    template: &mut AttributeSet,
+) -> Option<()> {
     match kind {
         PublicKey::RsaPublic => {
             let (modulus, exponent) = rsa::public_numbers(spki).ok()?;
