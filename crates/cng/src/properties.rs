@@ -44,7 +44,7 @@ pub(crate) fn of_key(key: &Key, property: &str) -> Result<Vec<u8>> {
         "SignatureLength" => numbers([algorithm.signature_bytes(settings.bits)]),
         "Export Policy" if settings.is_extractable => numbers([NCRYPT_ALLOW_EXPORT_FLAG]),
         "Export Policy" => numbers([0]),
-        "Key Usage" => numbers([settings.usage]),
+        "Key Usage" => numbers([reported_usage(settings.usage)]),
         "Key Type" => numbers([key.machine_flag]),
         "Security Descr" => numbers(NO_ACL),
         _ => return of_any(property),
@@ -69,6 +69,8 @@ pub(crate) fn set_on_key(key: &Key, property: &str, value: &[u8]) -> Result<()> 
     key.change(|mut settings| {
         match (property, u32::from_le_bytes(value)) {
             ("Length", bits) if settings.algorithm.can_generate(bits) => settings.bits = bits,
+            ("Key Usage", usage)
+                if key.stored().is_ok() && usage == reported_usage(settings.usage) => {}
             ("Key Usage", usage) if usage & NCRYPT_ALLOW_SIGNING_FLAG != 0 => {
                 settings.usage = usage & settings.algorithm.usages;
             }
@@ -82,6 +84,11 @@ pub(crate) fn set_on_key(key: &Key, property: &str, value: &[u8]) -> Result<()> 
         }
         Ok(settings)
     })
+}
+
+/// The provider only signs. A key's other usages apply to PKCS#11.
+fn reported_usage(usage: u32) -> u32 {
+    usage & NCRYPT_ALLOW_SIGNING_FLAG
 }
 
 fn of_any(property: &str) -> Result<Vec<u8>> {

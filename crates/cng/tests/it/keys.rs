@@ -248,7 +248,8 @@ fn a_property_is_applied_or_refused() {
     key.finalize().unwrap();
     assert_eq!(key.finalize(), Err(NTE_BAD_KEY_STATE));
     assert_eq!(key.set("Key Usage", &numbers(&[0xff_ffff])), Ok(()));
-    assert_eq!(key.set("Key Usage", &numbers(&[2])), Err(NTE_BAD_KEY_STATE));
+    assert_eq!(key.set("Key Usage", &numbers(&[2])), Ok(()));
+    assert_eq!(key.set("Key Usage", &numbers(&[6])), Err(NTE_BAD_KEY_STATE));
     assert_eq!(
         key.set("Export Policy", &numbers(&[0])),
         Err(NTE_BAD_KEY_STATE)
@@ -258,7 +259,7 @@ fn a_property_is_applied_or_refused() {
         ("Algorithm Group", Ok(b"R\0S\0A\0\0\0".to_vec())),
         ("Lengths", Ok(numbers(&[2048, 4096, 256, 2048]))),
         ("Block Length", Ok(numbers(&[288]))),
-        ("Key Usage", Ok(numbers(&[3]))),
+        ("Key Usage", Ok(numbers(&[2]))),
         ("Key Type", Ok(numbers(&[0x20]))),
         ("CLR IsEphemeral", Err(NTE_NOT_FOUND)),
     ] {
