@@ -9,8 +9,16 @@ use crate::version::Version;
 
 /// Returns the attributes of `parent`, and those of its Template-Attribute.
 pub(crate) fn read_all(parent: Structure<'_>) -> Result<AttributeList, Failure> {
+    read_with_template(parent, tag::TEMPLATE_ATTRIBUTE)
+}
+
+/// Like [`read_all`], for a Template-Attribute with another tag.
+pub(crate) fn read_with_template(
+    parent: Structure<'_>,
+    template: Tag,
+) -> Result<AttributeList, Failure> {
     let mut attributes: Vec<Structure<'_>> = parent.repeated(tag::ATTRIBUTE)?;
-    if let Some(template) = parent.optional::<Structure<'_>>(tag::TEMPLATE_ATTRIBUTE)? {
+    if let Some(template) = parent.optional::<Structure<'_>>(template)? {
         template.allow(&[tag::ATTRIBUTE])?;
         attributes.append(&mut template.repeated(tag::ATTRIBUTE)?);
     }

@@ -159,7 +159,12 @@ impl<'m> Batch<'m> {
             self.pending.clear();
         }
         // If this item should have selected an object, later ones must not use the previous object.
-        let selects = [Operation::Create, Operation::Register, Operation::Locate];
+        let selects = [
+            Operation::Create,
+            Operation::CreateKeyPair,
+            Operation::Register,
+            Operation::Locate,
+        ];
         let known = Operation::ALL
             .into_iter()
             .find(|known| *known as u32 == item.operation);

@@ -2,7 +2,7 @@
 
 use crate::failure::Failure;
 use crate::message::{read_version, write_version};
-use crate::object::{OPAQUE_OBJECT, SECRET_DATA, SYMMETRIC_KEY};
+use crate::object;
 use crate::operation::Operation;
 use crate::tag;
 use crate::ttlv::{Structure, Writer};
@@ -30,9 +30,9 @@ pub(crate) fn query(version: Version, payload: Structure<'_>) -> Result<Writer, 
         }
     }
     if functions.contains(&OBJECTS) {
-        out.enumeration(tag::OBJECT_TYPE, SYMMETRIC_KEY);
-        out.enumeration(tag::OBJECT_TYPE, SECRET_DATA);
-        out.enumeration(tag::OBJECT_TYPE, OPAQUE_OBJECT);
+        for (object_type, _) in object::TYPES {
+            out.enumeration(tag::OBJECT_TYPE, object_type);
+        }
     }
     if functions.contains(&SERVER_INFORMATION) {
         out.text(tag::VENDOR_IDENTIFICATION, "Strongroom");

@@ -1,18 +1,22 @@
-//! Symmetric keys, secret data and opaque objects (§2.2), and key blocks (§2.1.3).
+//! Managed objects (§2.2), and key blocks (§2.1.3).
 
-use strongroom_aws::kmip::{
-    Count, Enumeration, ManagedObject, Material, NO_FORMAT, RegisterRequest,
-};
+use strongroom_aws::kmip::{Count, Enumeration, NO_FORMAT};
 
 use crate::attribute;
 use crate::failure::{Failure, Reason};
+use crate::shapes::{ManagedObject, Material, RegisterRequest};
 use crate::tag::{self, Tag};
 use crate::ttlv::{FromItem, Item, Structure, Writer};
 
-// §9.1.3.2.12: Object Type.
-pub(crate) const SYMMETRIC_KEY: u32 = 2;
-pub(crate) const SECRET_DATA: u32 = 7;
-pub(crate) const OPAQUE_OBJECT: u32 = 8;
+/// §9.1.3.2.12: each supported Object Type, with the tag of its structure.
+pub(crate) const TYPES: [(u32, Tag); 6] = [
+    (1, tag::CERTIFICATE),
+    (2, tag::SYMMETRIC_KEY),
+    (3, tag::PUBLIC_KEY),
+    (4, tag::PRIVATE_KEY),
+    (7, tag::SECRET_DATA),
+    (8, tag::OPAQUE_OBJECT),
+];
 
 /// §9.1.3.2.3: the Key Format Type whose material is a structure.
 const TRANSPARENT_SYMMETRIC_KEY: Enumeration = Enumeration(7);
@@ -29,9 +33,9 @@ pub(crate) fn read(payload: Structure<'_>) -> Result<RegisterRequest, Failure> {
     let object_tag = tag_of(object_type)?;
     payload.allow(&[tag::OBJECT_TYPE, tag::TEMPLATE_ATTRIBUTE, object_tag])?;
     let object: Structure<'_> = payload.required(object_tag)?;
-    if object_tag == tag::OPAQUE_OBJECT {
+    if let Some(fields) = plain_fields(object_tag) {
         return Ok(RegisterRequest {
-            object: read_opaque(object)?,
+            object: read_plain(object_type, object, fields)?,
             attributes: attribute::read_all(payload)?,
         });
     }
@@ -70,12 +74,25 @@ pub(crate) fn read(payload: Structure<'_>) -> Result<RegisterRequest, Failure> {
     Ok(RegisterRequest { object, attributes })
 }
 
-fn read_opaque(object: Structure<'_>) -> Result<ManagedObject, Failure> {
-    object.allow(&[tag::OPAQUE_DATA_TYPE, tag::OPAQUE_DATA_VALUE])?;
-    let value: &[u8] = object.required(tag::OPAQUE_DATA_VALUE)?;
+/// Returns the tags of the kind and the value of an object that has no key block.
+fn plain_fields(object_tag: Tag) -> Option<[Tag; 2]> {
+    match object_tag {
+        tag::CERTIFICATE => Some([tag::CERTIFICATE_TYPE, tag::CERTIFICATE_VALUE]),
+        tag::OPAQUE_OBJECT => Some([tag::OPAQUE_DATA_TYPE, tag::OPAQUE_DATA_VALUE]),
+        _ => None,
+    }
+}
+
+fn read_plain(
+    object_type: Enumeration,
+    object: Structure<'_>,
+    [kind_tag, value_tag]: [Tag; 2],
+) -> Result<ManagedObject, Failure> {
+    object.allow(&[kind_tag, value_tag])?;
+    let value: &[u8] = object.required(value_tag)?;
     Ok(ManagedObject {
-        object_type: Enumeration(OPAQUE_OBJECT.into()),
-        secret_data_type: Some(object.required(tag::OPAQUE_DATA_TYPE)?),
+        object_type,
+        secret_data_type: Some(object.required(kind_tag)?),
         key_format_type: NO_FORMAT,
         material: Material(value.to_vec().into()),
         algorithm: None,
@@ -93,9 +110,11 @@ pub(crate) fn write(out: &mut Writer, id: &str, object: &ManagedObject) -> Resul
     out.text(tag::UNIQUE_IDENTIFIER, id);
     let object_tag = tag_of(object.object_type)?;
     out.structure(object_tag, |out| {
-        if let (tag::OPAQUE_OBJECT, Some(kind)) = (object_tag, secret_data_type) {
-            out.enumeration(tag::OPAQUE_DATA_TYPE, kind);
-            return out.bytes(tag::OPAQUE_DATA_VALUE, material);
+        if let (Some([kind_tag, value_tag]), Some(kind)) =
+            (plain_fields(object_tag), secret_data_type)
+        {
+            out.enumeration(kind_tag, kind);
+            return out.bytes(value_tag, material);
         }
         if let Some(kind) = secret_data_type {
             out.enumeration(tag::SECRET_DATA_TYPE, kind);
@@ -121,13 +140,13 @@ pub(crate) fn write(out: &mut Writer, id: &str, object: &ManagedObject) -> Resul
 }
 
 fn tag_of(object_type: Enumeration) -> Result<Tag, Failure> {
-    match number(object_type)? {
-        SYMMETRIC_KEY => Ok(tag::SYMMETRIC_KEY),
-        SECRET_DATA => Ok(tag::SECRET_DATA),
-        OPAQUE_OBJECT => Ok(tag::OPAQUE_OBJECT),
-        _ => Err(Reason::FEATURE_NOT_SUPPORTED
-            .because("Object Type must be Symmetric Key, Secret Data or Opaque Object")),
-    }
+    let wanted = number(object_type)?;
+    let found = TYPES.into_iter().find(|(known, _)| *known == wanted);
+    found.map(|(_, object_tag)| object_tag).ok_or_else(|| {
+        Reason::FEATURE_NOT_SUPPORTED.because(
+            "Object Type must be Certificate, Symmetric Key, Public Key, Private Key, Secret Data or Opaque Object",
+        )
+    })
 }
 
 fn number(value: Enumeration) -> Result<u32, Failure> {

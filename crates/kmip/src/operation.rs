@@ -7,6 +7,7 @@ use crate::version::Version;
 #[allow(missing_docs, reason = "the specification defines them")]
 pub enum Operation {
     Create = 0x01,
+    CreateKeyPair = 0x02,
     Register = 0x03,
     Locate = 0x08,
     Get = 0x0A,
@@ -24,8 +25,9 @@ pub enum Operation {
 
 impl Operation {
     /// All operations on objects.
-    pub const ALL: [Self; 14] = [
+    pub const ALL: [Self; 15] = [
         Self::Create,
+        Self::CreateKeyPair,
         Self::Register,
         Self::Locate,
         Self::Get,

@@ -2,14 +2,14 @@
 
 use strongroom_aws::kmip::{
     AttributeNameList, Count, CreateRequest, DeleteAttributeRequest, GetAttributeListResponse,
-    GetAttributesRequest, GetAttributesResponse, GetRequest, GetResponse, LocateRequest,
-    LocateResponse, ObjectAttribute, ObjectRequest, ObjectResponse, RevokeRequest,
-    UniqueIdentifier,
+    GetAttributesRequest, GetAttributesResponse, GetRequest, LocateRequest, LocateResponse,
+    ObjectAttribute, ObjectRequest, ObjectResponse, RevokeRequest, UniqueIdentifier,
 };
 use strongroom_aws::shape::{self, Shape, encode};
 
 use crate::failure::{Failure, Reason};
 use crate::operation::Operation;
+use crate::shapes::{CreateKeyPairRequest, CreateKeyPairResponse, GetResponse};
 use crate::ttlv::{Structure, Writer};
 use crate::version::Version;
 use crate::{attribute, cipher, object, tag};
@@ -29,6 +29,7 @@ pub(crate) fn read(
                 attributes: attribute::read_all(payload)?,
             })
         }
+        Operation::CreateKeyPair => encode(&read_key_pair(payload)?),
         Operation::Register => encode(&object::read(payload)?),
         Operation::Locate => encode(&read_locate(payload)?),
         Operation::Get => {
@@ -95,6 +96,12 @@ pub(crate) fn write(
             }
             out.text(tag::UNIQUE_IDENTIFIER, id.as_str());
             *placeholder = Some(id);
+        }
+        Operation::CreateKeyPair => {
+            let CreateKeyPairResponse { private, public } = decode(output)?;
+            out.text(tag::PRIVATE_KEY_UNIQUE_IDENTIFIER, private.as_str());
+            out.text(tag::PUBLIC_KEY_UNIQUE_IDENTIFIER, public.as_str());
+            *placeholder = Some(private);
         }
         Operation::Locate => {
             let LocateResponse { located_items, ids } = decode(output)?;
@@ -163,6 +170,22 @@ fn read_id(
             Reason::ITEM_NOT_FOUND
                 .because("Unique Identifier is missing, and no earlier item selected one object")
         })
+}
+
+fn read_key_pair(payload: Structure<'_>) -> Result<CreateKeyPairRequest, Failure> {
+    let templates = [
+        tag::COMMON_TEMPLATE_ATTRIBUTE,
+        tag::PRIVATE_KEY_TEMPLATE_ATTRIBUTE,
+        tag::PUBLIC_KEY_TEMPLATE_ATTRIBUTE,
+    ];
+    payload.allow(&templates)?;
+    let [common, private, public] =
+        templates.map(|template| attribute::read_with_template(payload, template));
+    Ok(CreateKeyPairRequest {
+        common: common?,
+        private: private?,
+        public: public?,
+    })
 }
 
 fn read_locate(payload: Structure<'_>) -> Result<LocateRequest, Failure> {

@@ -33,6 +33,10 @@ tags! {
     BATCH_ITEM = 0x42_000F, "Batch Item";
     BATCH_ORDER_OPTION = 0x42_0010, "Batch Order Option";
     BLOCK_CIPHER_MODE = 0x42_0011, "Block Cipher Mode";
+    CERTIFICATE = 0x42_0013, "Certificate";
+    CERTIFICATE_TYPE = 0x42_001D, "Certificate Type";
+    CERTIFICATE_VALUE = 0x42_001E, "Certificate Value";
+    COMMON_TEMPLATE_ATTRIBUTE = 0x42_001F, "Common Template Attribute";
     COMPROMISE_OCCURRENCE_DATE = 0x42_0021, "Compromise Occurrence Date";
     CRITICALITY_INDICATOR = 0x42_0026, "Criticality Indicator";
     CRYPTOGRAPHIC_ALGORITHM = 0x42_0028, "Cryptographic Algorithm";
@@ -60,9 +64,15 @@ tags! {
     OPAQUE_OBJECT = 0x42_005B, "Opaque Object";
     OPERATION = 0x42_005C, "Operation";
     PADDING_METHOD = 0x42_005F, "Padding Method";
+    PRIVATE_KEY = 0x42_0064, "Private Key";
+    PRIVATE_KEY_TEMPLATE_ATTRIBUTE = 0x42_0065, "Private Key Template Attribute";
+    PRIVATE_KEY_UNIQUE_IDENTIFIER = 0x42_0066, "Private Key Unique Identifier";
     PROTOCOL_VERSION = 0x42_0069, "Protocol Version";
     PROTOCOL_VERSION_MAJOR = 0x42_006A, "Protocol Version Major";
     PROTOCOL_VERSION_MINOR = 0x42_006B, "Protocol Version Minor";
+    PUBLIC_KEY = 0x42_006D, "Public Key";
+    PUBLIC_KEY_TEMPLATE_ATTRIBUTE = 0x42_006E, "Public Key Template Attribute";
+    PUBLIC_KEY_UNIQUE_IDENTIFIER = 0x42_006F, "Public Key Unique Identifier";
     QUERY_FUNCTION = 0x42_0074, "Query Function";
     REQUEST_HEADER = 0x42_0077, "Request Header";
     REQUEST_MESSAGE = 0x42_0078, "Request Message";

@@ -104,6 +104,7 @@ const SERVER_LIBRARIES: &[&str] = &[
     "health",
     "hsm-api",
     "hsm-client",
+    "kmip",
     "pki",
     "policy",
     "store",

@@ -20,8 +20,8 @@ use crate::authorization::{note_names, resource};
 use crate::queries::{self, OBJECT_LOCK};
 use crate::records::{ObjectRecord, Space, SpaceRecord, State};
 use crate::standard::{
-    NAME_TYPE_TEXT, REASON_KEY_COMPROMISE, REASON_UNSPECIFIED, TYPE_OPAQUE_OBJECT,
-    TYPE_SECRET_DATA, name, tag,
+    NAME_TYPE_TEXT, REASON_KEY_COMPROMISE, REASON_UNSPECIFIED, TYPE_CERTIFICATE,
+    TYPE_OPAQUE_OBJECT, TYPE_PRIVATE_KEY, TYPE_PUBLIC_KEY, TYPE_SECRET_DATA, name, tag,
 };
 use crate::tables;
 use crate::{attributes, lifecycle, material, spaces};
@@ -287,6 +287,9 @@ fn summary(object: &ObjectRecord, now: UnixMillis) -> ObjectSummary {
         object_type: match object.object_type() {
             TYPE_OPAQUE_OBJECT => "Opaque Object".into(),
             TYPE_SECRET_DATA => "Secret Data".into(),
+            TYPE_CERTIFICATE => "Certificate".into(),
+            TYPE_PUBLIC_KEY => "Public Key".into(),
+            TYPE_PRIVATE_KEY => "Private Key".into(),
             _ => "Symmetric Key".into(),
         },
         state: match object.deletion {

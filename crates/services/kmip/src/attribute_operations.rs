@@ -13,7 +13,7 @@ use crate::authorization::{object_target, read};
 use crate::lifecycle::change;
 use crate::records::{ObjectRecord, VACANCY};
 use crate::standard::name;
-use crate::{attributes, digest};
+use crate::{attributes, digest, protection};
 
 /// KMIP 1.4 §4.12. Attributes that the object lacks are omitted.
 pub(crate) struct GetAttributes;
@@ -32,8 +32,9 @@ impl Operation for GetAttributes {
         let mut names = distinct(input.names.0.iter().map(|name| name.as_str()));
         if names.is_empty() {
             names = attribute_names(&object);
-            // PyKMIP fails on a response that contains it.
+            // PyKMIP fails on a response that contains one of these.
             names.retain(|name| *name != name::REVOCATION_REASON);
+            names.retain(|name| *name != name::LINK || !object.is_asymmetric_key());
         }
         let mut attributes = Vec::new();
         for &name in &names {
@@ -192,6 +193,7 @@ fn with_derived_attributes(
     let state = object.state_at(call.kms.env.clock.now());
     object.set(name::UNIQUE_IDENTIFIER, Scalar::Text(object.id.clone()));
     object.set(name::STATE, Scalar::Enumeration(state as u32));
+    protection::add_defaults(&mut object);
     Ok(object)
 }
 

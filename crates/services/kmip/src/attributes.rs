@@ -6,6 +6,7 @@ use strongroom_aws::kmip::KmipException::{
 use strongroom_aws::kmip::{Attribute, Count, Scalar, Value};
 use strongroom_core::failure::{Cause, Failure, refuse_with};
 
+use crate::protection;
 use crate::records::{ObjectRecord, State, VACANCY, name_value};
 use crate::standard::name;
 
@@ -32,15 +33,15 @@ fn rule(name: &str, value: &Value) -> Result<Rule, Failure> {
     let is_flag = matches!(value, Value::Scalar(Scalar::Boolean(_)));
     let is_text = matches!(value, Value::Scalar(Scalar::Text(_)));
     let (rule, is_valid) = match name {
-        name::ALGORITHM | name::OBJECT_TYPE => (
+        name::ALGORITHM | name::CERTIFICATE_TYPE | name::OBJECT_TYPE => (
             Rule::AtCreation,
             matches!(value, Value::Scalar(Scalar::Enumeration(_))),
         ),
-        name::LENGTH | name::USAGE_MASK => (
+        name::CERTIFICATE_LENGTH | name::LENGTH | name::USAGE_MASK => (
             Rule::AtCreation,
             matches!(value, Value::Scalar(Scalar::Integer(_))),
         ),
-        "Original Creation Date" => (Rule::AtCreation, is_date),
+        name::ORIGINAL_CREATION_DATE => (Rule::AtCreation, is_date),
         name::ACTIVATION_DATE => (Rule::Until(State::PreActive), is_date),
         name::DEACTIVATION_DATE | name::PROCESS_START_DATE | name::PROTECT_STOP_DATE => {
             (Rule::Until(State::Active), is_date)
@@ -52,15 +53,17 @@ fn rule(name: &str, value: &Value) -> Result<Rule, Failure> {
         }
         "Object Group" => (Rule::Multiple, is_text),
         name::NAME => (Rule::Multiple, name_value(value).is_some()),
-        "Alternative Name" | "Application Specific Information" | "Link" | name::PARAMETERS => {
+        "Alternative Name" | "Application Specific Information" | name::LINK | name::PARAMETERS => {
             (Rule::Multiple, matches!(value, Value::Structure(_)))
         }
         custom if custom.starts_with("x-") => (Rule::Multiple, true),
-        name::COMPROMISE_DATE
+        name::ALWAYS_SENSITIVE
+        | name::COMPROMISE_DATE
         | name::COMPROMISE_OCCURRENCE_DATE
         | name::DIGEST
         | name::INITIAL_DATE
         | name::LAST_CHANGE_DATE
+        | name::NEVER_EXTRACTABLE
         | name::REVOCATION_REASON
         | name::STATE
         | name::UNIQUE_IDENTIFIER => {
@@ -78,6 +81,14 @@ fn rule(name: &str, value: &Value) -> Result<Rule, Failure> {
         return Err(refuse_with(InvalidField, message));
     }
     Ok(rule)
+}
+
+/// Returns whether an object can have several instances of this attribute.
+pub(crate) fn is_multiple(attribute: &Attribute) -> bool {
+    matches!(
+        rule(attribute.name.as_str(), &attribute.value),
+        Ok(Rule::Multiple)
+    )
 }
 
 /// Adds an attribute to a new object. Clients repeat values of the key block, which must agree.
@@ -136,7 +147,9 @@ pub(crate) fn delete(
         let message = format!("The attribute {name:?} cannot be deleted.");
         refuse_with(PermissionDenied, message)
     };
-    if matches!(name, name::DIGEST | name::STATE | name::UNIQUE_IDENTIFIER) {
+    if matches!(name, name::DIGEST | name::STATE | name::UNIQUE_IDENTIFIER)
+        || protection::has_default(name)
+    {
         return Err(refusal());
     }
     let place = object

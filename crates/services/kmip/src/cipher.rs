@@ -17,8 +17,8 @@ use crate::lifecycle::wrong_state;
 use crate::material;
 use crate::records::{ObjectRecord, State, field};
 use crate::standard::{
-    ALGORITHM_AES, MODE_CBC, MODE_GCM, PADDING_NONE, PADDING_PKCS5, USAGE_DECRYPT, USAGE_ENCRYPT,
-    name, tag,
+    ALGORITHM_AES, MODE_CBC, MODE_GCM, PADDING_NONE, PADDING_PKCS5, TYPE_SYMMETRIC_KEY,
+    USAGE_DECRYPT, USAGE_ENCRYPT, name, tag,
 };
 
 /// With the associated data, it fits one frame of the key process.
@@ -113,7 +113,9 @@ impl Operation for Decrypt {
 /// Returns the key of a request, if its state and attributes allow `usage`.
 fn usable_key(call: &Call<'_>, input: &CipherRequest, usage: i32) -> Result<ObjectRecord, Failure> {
     let (object, now) = (read(call, &input.id)?, call.kms.env.clock.now());
-    if object.secret_data_type.is_some() || object.number(name::ALGORITHM) != Some(ALGORITHM_AES) {
+    if object.object_type() != TYPE_SYMMETRIC_KEY
+        || object.number(name::ALGORITHM) != Some(ALGORITHM_AES)
+    {
         return Err(refuse_with(
             PermissionDenied,
             "The object is not an AES key.",

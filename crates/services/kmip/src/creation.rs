@@ -3,15 +3,14 @@
 use strongroom_aws::kmip::KmipException::{
     FeatureNotSupported, GeneralFailure, InvalidField, MissingData,
 };
-use strongroom_aws::kmip::{
-    AttributeList, CreateRequest, ManagedObject, ObjectResponse, RegisterRequest, Scalar,
-};
+use strongroom_aws::kmip::{AttributeList, CreateRequest, ObjectResponse, Scalar};
 use strongroom_base::id::uuid;
 use strongroom_core::access::authorize::{Authorized, Operation, Target};
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, refuse_with, skip_damage};
 use strongroom_core::restriction::Activity;
 use strongroom_core::storage::repository::Changes;
+use strongroom_kmip::shapes::{ManagedObject, RegisterRequest};
 
 use crate::attributes::{check_limits, enumeration, initialize};
 use crate::authorization::{note_names, space_target};
@@ -19,13 +18,23 @@ use crate::index::SpaceIndex;
 use crate::queries::SPACE_LOCK;
 use crate::records::{ObjectRecord, State, name_value};
 use crate::standard::{
-    ALGORITHM_AES, FORMAT_RAW, TYPE_OPAQUE_OBJECT, TYPE_SECRET_DATA, TYPE_SYMMETRIC_KEY,
+    ALGORITHM_AES, CERTIFICATE_X_509, FORMAT_RAW, FORMAT_X_509, TYPE_CERTIFICATE,
+    TYPE_OPAQUE_OBJECT, TYPE_PRIVATE_KEY, TYPE_PUBLIC_KEY, TYPE_SECRET_DATA, TYPE_SYMMETRIC_KEY,
     USAGE_DECRYPT, USAGE_ENCRYPT, name,
 };
-use crate::{clients, lifecycle, material, queries, retrieval, spaces};
+use crate::{clients, encodings, lifecycle, material, protection, queries, retrieval, spaces};
 
 /// The most objects in a space. Concurrent calls can exceed it slightly.
 pub(crate) const OBJECTS_MAX: usize = 200_000;
+/// The names that PyKMIP sends for objects that its caller has not named.
+const DEFAULT_NAMES: [&str; 6] = [
+    "Opaque Object",
+    "Private Key",
+    "Public Key",
+    "Secret Data",
+    "Symmetric Key",
+    "X.509 Certificate",
+];
 
 /// KMIP 1.4 §4.1.
 pub(crate) struct Create;
@@ -81,7 +90,15 @@ impl Operation for Register {
         let _guard = call.kms.locks.read(SPACE_LOCK, &object.space).await;
         let key = spaces::key_for_new_objects(call, &object.space)?;
         material::import(call, &mut object, &key, input.object.material.0.expose()).await?;
-        request.commit(insertion(call, &object)?).await?;
+        let changes = match insertion(call, &object) {
+            // Barbican never names its objects, so all of one type arrive with the same name.
+            Err(Failure::Refused(_)) if has_only_default_name(&object) => {
+                object.remove(name::NAME);
+                insertion(call, &object)?
+            }
+            changes => changes?,
+        };
+        request.commit(changes).await?;
         Ok(ObjectResponse {
             id: object.id.into(),
         })
@@ -89,7 +106,7 @@ impl Operation for Register {
 }
 
 /// Returns a new object without material.
-async fn draft(
+pub(crate) async fn draft(
     call: &Call<'_>,
     object_type: i64,
     attributes: &AttributeList,
@@ -136,8 +153,13 @@ async fn draft(
     }
     lifecycle::stamp(&mut object, now);
     check_limits(&object)?;
+    protection::record_origin(&mut object);
     note_names(call, object.names());
     Ok(object)
+}
+
+fn has_only_default_name(object: &ObjectRecord) -> bool {
+    object.names().count() == 1 && object.names().all(|name| DEFAULT_NAMES.contains(&name))
 }
 
 fn apply_key_block(object: &mut ObjectRecord, block: &ManagedObject) -> Result<(), Failure> {
@@ -149,7 +171,7 @@ fn apply_key_block(object: &mut ObjectRecord, block: &ManagedObject) -> Result<(
         initialize(object, name::LENGTH, Scalar::Integer(length.0).into())?;
     }
     match (block.object_type.0, block.secret_data_type) {
-        (TYPE_SYMMETRIC_KEY, _) => {
+        (TYPE_SYMMETRIC_KEY | TYPE_PUBLIC_KEY | TYPE_PRIVATE_KEY, _) => {
             required(object, name::ALGORITHM)?;
             // Rook registers a passphrase as an AES key, so only Encrypt and Decrypt check more.
             if required(object, name::LENGTH)? <= 0 {
@@ -160,6 +182,21 @@ fn apply_key_block(object: &mut ObjectRecord, block: &ManagedObject) -> Result<(
         (TYPE_SECRET_DATA | TYPE_OPAQUE_OBJECT, Some(kind)) => {
             object.secret_data_type = Some(enumeration(kind.0)?);
         }
+        (TYPE_CERTIFICATE, Some(kind)) if kind.0 == CERTIFICATE_X_509 => {
+            let kind = enumeration(kind.0)?;
+            let length = i32::try_from(block.material.0.expose().len()).unwrap_or(i32::MAX);
+            object.secret_data_type = Some(kind);
+            initialize(
+                object,
+                name::CERTIFICATE_TYPE,
+                Scalar::Enumeration(kind).into(),
+            )?;
+            initialize(
+                object,
+                name::CERTIFICATE_LENGTH,
+                Scalar::Integer(length).into(),
+            )?;
+        }
         (TYPE_SECRET_DATA, None) => {
             return Err(refuse_with(
                 MissingData,
@@ -167,22 +204,32 @@ fn apply_key_block(object: &mut ObjectRecord, block: &ManagedObject) -> Result<(
             ));
         }
         _ => {
-            let message = "Only symmetric keys, secret data and opaque objects can be registered.";
+            let message =
+                "Only keys, X.509 certificates, secret data and opaque objects can be registered.";
             return Err(refuse_with(FeatureNotSupported, message));
         }
     }
     retrieval::require_format(object, block.key_format_type.0)?;
     object.format = enumeration(block.key_format_type.0)?;
-    Ok(())
+    let format = match block.object_type.0 {
+        TYPE_CERTIFICATE => FORMAT_X_509,
+        TYPE_PUBLIC_KEY | TYPE_PRIVATE_KEY => block.key_format_type.0,
+        _ => return Ok(()),
+    };
+    encodings::check(block.object_type.0, format, block.material.0.expose()).map_err(|_| {
+        let message =
+            "The value is not an object of this type and format. Send it in DER, not PEM.";
+        refuse_with(InvalidField, message)
+    })
 }
 
-fn required(object: &ObjectRecord, name: &str) -> Result<i64, Failure> {
+pub(crate) fn required(object: &ObjectRecord, name: &str) -> Result<i64, Failure> {
     object
         .number(name)
         .ok_or_else(|| refuse_with(InvalidField, format!("A key needs the attribute {name:?}.")))
 }
 
-fn insertion(call: &Call<'_>, object: &ObjectRecord) -> Result<Changes, Failure> {
+pub(crate) fn insertion(call: &Call<'_>, object: &ObjectRecord) -> Result<Changes, Failure> {
     let changes = queries::put(&call.kms.records, None, object)?;
     call.note_resource(object.arn());
     Ok(changes.with_key_material())

@@ -22,6 +22,7 @@ pub(crate) async fn attribute(
     let digest = material::digest(call, object).await?;
     let format = enumeration(match i64::from(object.format) {
         FORMAT_OPAQUE => FORMAT_OPAQUE,
+        format if object.is_asymmetric_key() => format,
         _ => FORMAT_RAW,
     })?;
     Ok(Attribute {

@@ -11,14 +11,18 @@ mod creation;
 mod deletion;
 mod dependents;
 mod digest;
+mod encodings;
 mod index;
 pub mod inventory;
 mod key_index;
+mod key_pairs;
 mod lifecycle;
 mod locate;
 mod material;
 mod members;
 pub mod names;
+mod parts;
+mod protection;
 mod queries;
 pub mod records;
 pub mod regions;
@@ -36,7 +40,7 @@ use strongroom_core::operation::{ErrorForm, JsonForm, Limit, Most, Op, Place, Se
 use strongroom_core::request::json;
 use strongroom_core::storage_priority::StoragePriority::{Cancellation, Ordinary, Withdrawal};
 use strongroom_core::table;
-use strongroom_hsm_api::command::PLAINTEXT_LENGTH_MAX;
+use strongroom_kmip::shapes::{self, MATERIAL_BYTES_MAX};
 
 pub use clients::authenticate;
 
@@ -69,6 +73,7 @@ pub static DEFINITION: Definition = Definition {
     key_use: Some(KeyUse {
         actions: &[
             "kmip:Create",
+            "kmip:CreateKeyPair",
             "kmip:Decrypt",
             "kmip:Encrypt",
             "kmip:Get",
@@ -79,6 +84,7 @@ pub static DEFINITION: Definition = Definition {
         kms_actions: &[
             "kms:Decrypt",
             "kms:Encrypt",
+            "kms:GenerateDataKeyPairWithoutPlaintext",
             "kms:GenerateDataKeyWithoutPlaintext",
             "kms:ReEncryptFrom",
             "kms:ReEncryptTo",
@@ -106,7 +112,7 @@ pub static SERVICE: Service = Service {
     place: Place::Regions,
     changes_rights: false,
     serves_user_sessions: true,
-    shapes: wire::OPERATIONS,
+    shapes: shapes::OPERATIONS,
     differences: DIFFERENCES,
     limits: LIMITS,
 };
@@ -120,6 +126,7 @@ const CLIENT_OPERATIONS: &[&str] = &[
     "Activate",
     "AddAttribute",
     "Create",
+    "CreateKeyPair",
     "Decrypt",
     "DeleteAttribute",
     "Destroy",
@@ -141,6 +148,7 @@ table! {
     "AddAttribute" json::<attribute_operations::AddAttribute>, Named(OBJECT) ["kmip:AddAttribute", "kmip:Activate", "kmip:Revoke"], Mutation;
     "CheckClient" json::<spaces::CheckClient>, Named(SPACE) ["kmip:CheckClient"], Read;
     "Create" json::<creation::Create>, Named(SPACE) ["kmip:Create"], Mutation, Arn;
+    "CreateKeyPair" json::<key_pairs::CreateKeyPair>, Named(SPACE) ["kmip:CreateKeyPair"], Mutation, Arn;
     "Decrypt" json::<cipher::Decrypt>, Named(OBJECT) ["kmip:Decrypt"], Cryptographic;
     "DeleteAttribute" json::<attribute_operations::DeleteAttribute>, Named(OBJECT) ["kmip:DeleteAttribute"], Mutation;
     "DescribeSpace" json::<spaces::DescribeSpace>, Named(SPACE) ["kmip:DescribeSpace"], Read;
@@ -176,6 +184,10 @@ const DIFFERENCES: &[(&str, &str)] = &[
         "Creates AES keys. AWS has no KMIP service; see [KMIP](../../design/kmip.md).",
     ),
     (
+        "CreateKeyPair",
+        "Creates RSA keys of 2048, 3072 or 4096 bits.",
+    ),
+    (
         "DescribeSpace",
         "A signed request, which `strongroom kmip enroll` and `move` send.",
     ),
@@ -202,7 +214,7 @@ const DIFFERENCES: &[(&str, &str)] = &[
     ),
     (
         "Register",
-        "Accepts symmetric keys, secret data and opaque objects.",
+        "Accepts keys, X.509 certificates, secret data and opaque objects.",
     ),
     (
         "RenameObject",
@@ -250,7 +262,7 @@ const LIMITS: &[Limit] = &[
     ),
     Limit(
         "size of registered material",
-        Most::Bytes(PLAINTEXT_LENGTH_MAX),
+        Most::Bytes(MATERIAL_BYTES_MAX),
         "Invalid Field",
     ),
     Limit(

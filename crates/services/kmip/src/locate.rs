@@ -15,7 +15,7 @@ use crate::authorization::{note_names, space_target};
 use crate::index::{Entry, SpaceIndex, hash, terms};
 use crate::records::name_value;
 use crate::standard::{STORAGE_ONLINE, name};
-use crate::{clients, queries};
+use crate::{clients, protection, queries};
 
 pub(crate) const RESULTS_MAX: usize = 10_000;
 /// The number of entries after which a scan lets other work run.
@@ -104,6 +104,8 @@ enum Filter<'r> {
     Dates(u64, i64, i64),
     /// One instance of an attribute has all of these.
     Terms(Vec<u64>),
+    /// An object matches a default unless it stores the other value.
+    Not(Box<Filter<'r>>),
 }
 
 fn filters(input: &LocateRequest) -> Vec<Filter<'_>> {
@@ -129,7 +131,10 @@ fn filters(input: &LocateRequest) -> Vec<Filter<'_>> {
                 (*first, *last) = (date.min(*first), date.max(*last));
                 continue;
             }
-            (name, value) => Filter::Terms(terms(name, value)),
+            (name, value) => match protection::opposite_of_default(name, value) {
+                Some(other) => Filter::Not(Box::new(Filter::Terms(terms(name, &other)))),
+                None => Filter::Terms(terms(name, value)),
+            },
         });
     }
     for (name, (first, last)) in ranges {
@@ -150,6 +155,7 @@ impl Filter<'_> {
             Self::Dates(name, first, last) => {
                 entry.dates(name).any(|date| (first..=last).contains(&date))
             }
+            Self::Not(ref filter) => !filter.matches(id, entry, now),
             Self::Terms(ref wanted) => entry
                 .terms
                 .chunk_by(|(_, position), (_, next)| position == next)

@@ -8,8 +8,9 @@ use strongroom_aws::json::Json;
 use strongroom_aws::kmip::KmipException;
 use strongroom_aws::kmip::PRINCIPAL;
 use strongroom_aws::kms::{
-    DecryptResponse, DescribeKeyResponse, EncryptResponse, GenerateDataKeyWithoutPlaintextResponse,
-    KeySpec, KeyState, ReEncryptResponse,
+    DecryptResponse, DescribeKeyResponse, EncryptResponse,
+    GenerateDataKeyPairWithoutPlaintextResponse, GenerateDataKeyWithoutPlaintextResponse, KeySpec,
+    KeyState, ReEncryptResponse,
 };
 use strongroom_aws::shape::Shape;
 use strongroom_base::Secret;
@@ -19,11 +20,13 @@ use strongroom_core::failure::{Cause, Failure, refuse_with};
 use strongroom_core::identity::Caller;
 use strongroom_core::request::nested::{self, Nested};
 use strongroom_core::request::{self, Run};
-use strongroom_hsm_api::command::AesMessage;
+use strongroom_crypto::hash::Hash;
+use strongroom_hsm_api::command::{AesMessage, PLAINTEXT_LENGTH_MAX};
 use strongroom_hsm_api::wire::Field;
 use strongroom_service_kms::data_key_use::{UseDataKey, UseDataKeyResponse};
 use zeroize::Zeroizing;
 
+use crate::parts;
 use crate::records::{ObjectRecord, Space};
 
 const CONTEXT_KEY: &str = "aws:kmip:arn";
@@ -53,6 +56,25 @@ pub(crate) async fn generate(
     Ok(())
 }
 
+/// Gives a new object the private key of a new pair, and returns the public key.
+pub(crate) async fn generate_private(
+    call: &Call<'_>,
+    object: &mut ObjectRecord,
+    key: &str,
+    spec: &str,
+) -> Result<Vec<u8>, Failure> {
+    let members = vec![("KeyId", text(key)), ("KeyPairSpec", text(spec))];
+    let operation = "GenerateDataKeyPairWithoutPlaintext";
+    let response: GenerateDataKeyPairWithoutPlaintextResponse =
+        call_kms(call, object, operation, None, members).await?;
+    object.key_arn = response.key_id.ok_or(INCOMPLETE_RESPONSE)?.into_string();
+    object.ciphertext = response
+        .private_key_ciphertext_blob
+        .ok_or(INCOMPLETE_RESPONSE)?
+        .0;
+    Ok(response.public_key.ok_or(INCOMPLETE_RESPONSE)?.0)
+}
+
 /// Gives a new object the client's `material`.
 pub(crate) async fn import(
     call: &Call<'_>,
@@ -60,14 +82,17 @@ pub(crate) async fn import(
     key: &str,
     material: &[u8],
 ) -> Result<(), Failure> {
-    let plaintext = Zeroizing::new(STANDARD.encode(material));
-    let members = vec![
-        ("KeyId", text(key)),
-        ("Plaintext", Json::String(plaintext.as_str().into())),
-    ];
-    let response: EncryptResponse = call_kms(call, object, "Encrypt", None, members).await?;
-    object.key_arn = response.key_id.ok_or(INCOMPLETE_RESPONSE)?.into_string();
-    object.ciphertext = response.ciphertext_blob.ok_or(INCOMPLETE_RESPONSE)?.0;
+    let (mut key, mut encrypted) = (key.to_owned(), Vec::new());
+    for part in material.chunks(PLAINTEXT_LENGTH_MAX) {
+        let plaintext = Zeroizing::new(STANDARD.encode(part));
+        let members = vec![("KeyId", text(&key)), ("Plaintext", text(&plaintext))];
+        let response: EncryptResponse = call_kms(call, object, "Encrypt", None, members).await?;
+        // Later parts name the ARN, because an alias can move between two calls.
+        key = response.key_id.ok_or(INCOMPLETE_RESPONSE)?.into_string();
+        encrypted.push(response.ciphertext_blob.ok_or(INCOMPLETE_RESPONSE)?.0);
+    }
+    object.key_arn = key;
+    object.ciphertext = parts::join(&encrypted);
     Ok(())
 }
 
@@ -76,9 +101,15 @@ pub(crate) async fn export(
     call: &Call<'_>,
     object: &ObjectRecord,
 ) -> Result<Secret<Vec<u8>>, Failure> {
-    let response: DecryptResponse =
-        call_kms(call, object, "Decrypt", None, ciphertext(object)).await?;
-    Ok(response.plaintext.ok_or(INCOMPLETE_RESPONSE)?.0)
+    // A plaintext is shorter than its ciphertext, so the buffer never grows and leaves no copy.
+    let mut material = Secret::new(Vec::with_capacity(object.ciphertext.len()));
+    for part in parts::split(&object.ciphertext)? {
+        let response: DecryptResponse =
+            call_kms(call, object, "Decrypt", None, ciphertext(object, part)).await?;
+        let plaintext = response.plaintext.ok_or(INCOMPLETE_RESPONSE)?.0;
+        material.expose_mut().extend_from_slice(plaintext.expose());
+    }
+    Ok(material)
 }
 
 /// Has the key process apply the material to `message`. Returns `None` if that does not decrypt.
@@ -87,10 +118,13 @@ pub(crate) async fn apply(
     object: &ObjectRecord,
     message: &AesMessage<'_>,
 ) -> Result<Option<Secret<Vec<u8>>>, Failure> {
+    if parts::has_several(&object.ciphertext) {
+        return Err(wrong_length());
+    }
     let mut encoded = Zeroizing::new(Vec::new());
     message.write(&mut encoded);
     let encoded = Zeroizing::new(STANDARD.encode(&*encoded));
-    let mut members = ciphertext(object);
+    let mut members = ciphertext(object, &object.ciphertext);
     members.push(("Message", Json::String(encoded.as_str().into())));
     let run: Run = request::json::<UseDataKey>;
     let response: UseDataKeyResponse =
@@ -107,32 +141,40 @@ pub(crate) fn wrong_length() -> Failure {
     refuse_with(KmipException::CryptographicFailure, message)
 }
 
-/// Has the key process compute the SHA-256 digest of the material.
+/// Returns the SHA-256 digest of the material. The key process computes that of a single part.
 pub(crate) async fn digest(call: &Call<'_>, object: &ObjectRecord) -> Result<Vec<u8>, Failure> {
+    if parts::has_several(&object.ciphertext) {
+        return Ok(Hash::Sha256.digest(export(call, object).await?.expose()));
+    }
+    let members = ciphertext(object, &object.ciphertext);
     let run: Run = request::json::<UseDataKey>;
     let response: UseDataKeyResponse =
-        call_kms(call, object, "Decrypt", Some(run), ciphertext(object)).await?;
+        call_kms(call, object, "Decrypt", Some(run), members).await?;
     let digest = response.output.ok_or(INCOMPLETE_RESPONSE)?;
     Ok(digest.0.expose().clone())
 }
 
-/// Encrypts the material under another key.
+/// Encrypts the material under another key, which is named by its ARN.
 pub(crate) async fn re_encrypt(
     call: &Call<'_>,
     object: &mut ObjectRecord,
     key: &str,
 ) -> Result<(), Failure> {
-    let blob = STANDARD.encode(&object.ciphertext);
-    let members = vec![
-        ("CiphertextBlob", text(&blob)),
-        ("SourceKeyId", text(&object.key_arn)),
-        ("SourceEncryptionContext", context(object.arn())),
-        ("DestinationKeyId", text(key)),
-        ("DestinationEncryptionContext", context(object.arn())),
-    ];
-    let response: ReEncryptResponse = send(call, "ReEncrypt", None, members).await?;
-    object.key_arn = response.key_id.ok_or(INCOMPLETE_RESPONSE)?.into_string();
-    object.ciphertext = response.ciphertext_blob.ok_or(INCOMPLETE_RESPONSE)?.0;
+    let mut encrypted = Vec::new();
+    for part in parts::split(&object.ciphertext)? {
+        let blob = STANDARD.encode(part);
+        let members = vec![
+            ("CiphertextBlob", text(&blob)),
+            ("SourceKeyId", text(&object.key_arn)),
+            ("SourceEncryptionContext", context(object.arn())),
+            ("DestinationKeyId", text(key)),
+            ("DestinationEncryptionContext", context(object.arn())),
+        ];
+        let response: ReEncryptResponse = send(call, "ReEncrypt", None, members).await?;
+        encrypted.push(response.ciphertext_blob.ok_or(INCOMPLETE_RESPONSE)?.0);
+    }
+    object.key_arn = key.to_owned();
+    object.ciphertext = parts::join(&encrypted);
     Ok(())
 }
 
@@ -199,8 +241,8 @@ fn context(arn: String) -> Json<'static> {
     Json::Object(vec![(CONTEXT_KEY.into(), Json::String(arn.into()))])
 }
 
-fn ciphertext(object: &ObjectRecord) -> Vec<(&'static str, Json<'_>)> {
-    let blob = STANDARD.encode(&object.ciphertext);
+fn ciphertext<'o>(object: &'o ObjectRecord, part: &[u8]) -> Vec<(&'static str, Json<'o>)> {
+    let blob = STANDARD.encode(part);
     vec![
         ("KeyId", Json::String(object.key_arn.as_str().into())),
         ("CiphertextBlob", Json::String(blob.into())),

@@ -62,9 +62,19 @@ pub(crate) fn put(
     old: Option<&Stored<ObjectRecord>>,
     new: &ObjectRecord,
 ) -> Result<Changes, Failure> {
+    add_put(Changes::default(), records, old, new)
+}
+
+/// Adds the changes of [`put`] to `changes`.
+pub(crate) fn add_put(
+    changes: Changes,
+    records: &Repository,
+    old: Option<&Stored<ObjectRecord>>,
+    new: &ObjectRecord,
+) -> Result<Changes, Failure> {
     let (space, id) = (&new.space, &new.id);
     let expect = old.map_or(Expect::Absent, |old| Expect::At(old.version));
-    let mut changes = touching(new)?.put(row(tables::OBJECTS, space, id), expect, new);
+    let mut changes = touching(changes, new)?.put(row(tables::OBJECTS, space, id), expect, new);
     let old_names = old
         .map(|old| reserved_names(&old.record))
         .unwrap_or_default();
@@ -98,7 +108,7 @@ pub(crate) fn delete(
     object: &Stored<ObjectRecord>,
 ) -> Result<Changes, Failure> {
     let name = row(tables::OBJECTS, &object.record.space, &object.record.id);
-    let changes = touching(&object.record)?.delete(name, object.version);
+    let changes = touching(Changes::default(), &object.record)?.delete(name, object.version);
     set_timer(records, changes, &object.record, None)
 }
 
@@ -125,8 +135,8 @@ fn reserved_names(object: &ObjectRecord) -> Vec<&str> {
         .collect()
 }
 
-fn touching(object: &ObjectRecord) -> Result<Changes, Failure> {
+fn touching(changes: Changes, object: &ObjectRecord) -> Result<Changes, Failure> {
     let member = minicbor::to_vec((&object.space, &object.id))
         .map_err(|_| Cause::Encoding("the name of a KMIP object"))?;
-    Ok(Changes::default().indexing(INDEX_GROUP, &member))
+    Ok(changes.indexing(INDEX_GROUP, &member))
 }

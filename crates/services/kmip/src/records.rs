@@ -7,7 +7,8 @@ use strongroom_base::id::{AccountId, Region};
 use strongroom_core::storage::records::{Millis, records, text};
 
 use crate::standard::{
-    ALGORITHM_AES, TYPE_OPAQUE_OBJECT, TYPE_SECRET_DATA, TYPE_SYMMETRIC_KEY, name, tag,
+    ALGORITHM_AES, TYPE_PRIVATE_KEY, TYPE_PUBLIC_KEY, TYPE_SECRET_DATA, TYPE_SYMMETRIC_KEY, name,
+    tag,
 };
 
 /// Holds the place of a deleted instance of the attribute that is its value, because the later ones
@@ -75,7 +76,7 @@ impl State {
     }
 }
 
-/// A symmetric key, secret data or an opaque object.
+/// A key, a certificate, secret data or an opaque object.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub(crate) struct ObjectRecord {
     #[n(0)]
@@ -86,13 +87,13 @@ pub(crate) struct ObjectRecord {
     pub created: Millis,
     #[n(3)]
     pub key_arn: String,
-    /// The material, encrypted under the KMS key.
+    /// The material, encrypted under the KMS key, in the form of `parts.rs`.
     #[cbor(n(4), with = "minicbor::bytes")]
     pub ciphertext: Vec<u8>,
     /// The Key Format Type of a Get that asks for none.
     #[n(5)]
     pub format: u32,
-    /// The Secret Data Type or the Opaque Data Type. Absent for a symmetric key.
+    /// The Secret Data Type, Opaque Data Type or Certificate Type. Absent for a key.
     #[n(6)]
     pub secret_data_type: Option<u32>,
     /// The state at the last change, so that a clock that is behind cannot undo a revocation.
@@ -116,13 +117,15 @@ impl ObjectRecord {
     }
 
     pub(crate) fn object_type(&self) -> i64 {
-        match self.secret_data_type {
-            None => TYPE_SYMMETRIC_KEY,
-            Some(_) if self.number(name::OBJECT_TYPE) == Some(TYPE_OPAQUE_OBJECT) => {
-                TYPE_OPAQUE_OBJECT
-            }
-            Some(_) => TYPE_SECRET_DATA,
+        match (self.number(name::OBJECT_TYPE), self.secret_data_type) {
+            (Some(object_type), _) => object_type,
+            (None, None) => TYPE_SYMMETRIC_KEY,
+            (None, Some(_)) => TYPE_SECRET_DATA,
         }
+    }
+
+    pub(crate) fn is_asymmetric_key(&self) -> bool {
+        matches!(self.object_type(), TYPE_PUBLIC_KEY | TYPE_PRIVATE_KEY)
     }
 
     /// Returns the stated length in bytes, if this is an AES key with a length that AES has.

@@ -119,9 +119,12 @@ pub(super) fn key_arn(customer: &mut Customer, key: &str) -> Result<String, Fail
 
 /// Returns the statement that lets a client use `key` through KMIP.
 pub(super) fn key_statement(key: &str) -> Value {
+    // Only Create Key Pair needs this one, so a key that refuses it still suits a space.
+    let mut actions = kms_actions().to_vec();
+    actions.push("kms:GenerateDataKeyPairWithoutPlaintext".to_owned());
     json!({
         "Effect": "Allow",
-        "Action": kms_actions(),
+        "Action": actions,
         "Resource": key,
         "Condition": { "StringLike": { "kms:ViaService": "kmip.*" } },
     })

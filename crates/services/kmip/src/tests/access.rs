@@ -20,7 +20,9 @@ async fn every_operation_on_an_object_needs_its_space_its_action_and_a_certifica
         .iter()
         .map(|row| &row.op)
         .filter(|op| crate::is_for_clients(op));
-    for op in operations.filter(|op| !["Create", "Locate", "Register"].contains(&op.name)) {
+    for op in operations
+        .filter(|op| !["Create", "CreateKeyPair", "Locate", "Register"].contains(&op.name))
+    {
         assert_eq!(
             other.on(op.name, &id).await,
             Err("ItemNotFound"),

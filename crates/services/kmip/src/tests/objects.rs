@@ -7,7 +7,7 @@ use crate::deletion::delete_due;
 use crate::records::{
     ObjectDeletionRecord, ObjectNameRecord, ObjectRecord, Space, SpaceRecord, State,
 };
-use crate::tables;
+use crate::{parts, tables};
 
 #[tokio::test]
 async fn states_follow_operations_even_if_the_clock_goes_back() {
@@ -248,4 +248,13 @@ fn records_keep_their_bytes() {
         due: Millis(5),
     };
     assert_eq!(hex::encode(&timer.to_bytes()), format!("0183{SPACE}616905"));
+}
+
+#[test]
+fn parts_keep_their_bytes() {
+    let stored = b"\0KMIP parts\x01\0\x02ab\0\x01c";
+    assert_eq!(parts::join(&[b"ab".to_vec(), b"c".to_vec()]), stored);
+    assert_eq!(parts::split(stored).ok(), Some(vec![&b"ab"[..], b"c"]));
+    assert!(parts::split(&stored[..stored.len() - 1]).is_err());
+    assert_eq!(parts::join(&[b"ab".to_vec()]), b"ab");
 }

@@ -1,0 +1,47 @@
+//! The attributes Sensitive and Extractable, and their forms Always Sensitive and Never Extractable
+//! (KMIP 1.4 §3.48 to §3.51). An object without one of them has its default.
+
+use strongroom_aws::kmip::{Scalar, Value};
+
+use crate::records::ObjectRecord;
+use crate::standard::name;
+
+const DEFAULTS: [(&str, bool); 4] = [
+    (name::SENSITIVE, false),
+    (name::ALWAYS_SENSITIVE, false),
+    (name::EXTRACTABLE, true),
+    (name::NEVER_EXTRACTABLE, false),
+];
+
+/// Records the restrictions that a new object has from the start. No client can lift them later.
+pub(crate) fn record_origin(object: &mut ObjectRecord) {
+    if object.has_flag(name::SENSITIVE, true) {
+        object.set(name::ALWAYS_SENSITIVE, Scalar::Boolean(true));
+    }
+    if object.has_flag(name::EXTRACTABLE, false) {
+        object.set(name::NEVER_EXTRACTABLE, Scalar::Boolean(true));
+    }
+}
+
+/// Adds the attributes that the object does not store.
+pub(crate) fn add_defaults(object: &mut ObjectRecord) {
+    for (name, flag) in DEFAULTS {
+        if object.values(name).next().is_none() {
+            object.set(name, Scalar::Boolean(flag));
+        }
+    }
+}
+
+/// Returns the other value of an attribute if `value` is its default.
+pub(crate) fn opposite_of_default(name: &str, value: &Value) -> Option<Value> {
+    match *value {
+        Value::Scalar(Scalar::Boolean(flag)) if DEFAULTS.contains(&(name, flag)) => {
+            Some(Scalar::Boolean(!flag).into())
+        }
+        _ => None,
+    }
+}
+
+pub(crate) fn has_default(name: &str) -> bool {
+    DEFAULTS.iter().any(|(known, _)| *known == name)
+}
