@@ -1,4 +1,4 @@
-"""OASIS's mandatory test cases for the life of a symmetric key, and for opaque objects.
+"""OASIS's mandatory test cases for the life of symmetric and asymmetric keys, and for opaque objects.
 
 They are not ours to distribute. KMIP_TEST_CASES names a folder with their XML files, from
 https://docs.oasis-open.org/kmip/profiles/v1.4/os/test-cases/.
@@ -18,10 +18,14 @@ from kmip_gateway import Dev, Identity
 from kmip_wire import BYTES, ENUMERATION, INTEGER, STRUCTURE, TEXT, Fields, connect, decode, item
 
 FOLDER = os.environ.get("KMIP_TEST_CASES")
-CASES = sorted(path for kind in ("SKLC", "OMOS") for path in Path(FOLDER).rglob(f"{kind}?M*.xml")) if FOLDER else []
+KINDS = ("SKLC", "AKLC", "OMOS")
+CASES = sorted(path for kind in KINDS for path in Path(FOLDER).rglob(f"{kind}?M*.xml")) if FOLDER else []
 DATE_TIME = 9
 PYKMIP_NAMES = {"OpaqueObject": "OpaqueData"}
-VARIABLE_FIELDS = ("digest_value", "result_message")
+# The server chooses the format of a key pair, and so that of its digest.
+VARIABLE_FIELDS = ("digest_value", "key_format_type", "result_message")
+# The cases expect one server's generator. Strongroom does not report this optional attribute.
+GENERATOR = "Random Number Generator"
 
 
 def number(members: type[enum.Enum], name: str) -> int:
@@ -31,11 +35,13 @@ def number(members: type[enum.Enum], name: str) -> int:
     return int(found.value)
 
 
-def encode(element: ElementTree.Element, identifier: str, attribute: str = "") -> bytes:
+def encode(element: ElementTree.Element, identifiers: list[str], attribute: str = "") -> bytes:
     tag, value = number(enums.Tags, element.tag), element.get("value", "")
     match element.get("type"):
         case "TextString":
-            return item(tag, TEXT, value.replace("$UNIQUE_IDENTIFIER_0", identifier).encode())
+            return item(
+                tag, TEXT, re.sub(r"\$UNIQUE_IDENTIFIER_(\d)", lambda found: identifiers[int(found[1])], value).encode()
+            )
         case "ByteString":
             return item(tag, BYTES, bytes.fromhex(value))
         case "Integer":
@@ -47,8 +53,10 @@ def encode(element: ElementTree.Element, identifier: str, attribute: str = "") -
         case "DateTime":
             seconds = time.time() if value == "$NOW" else datetime.datetime.fromisoformat(value).timestamp()
             return item(tag, DATE_TIME, int(seconds).to_bytes(8))
-    attribute = element[0].attrib["value"].replace(" ", "") if element.tag == "Attribute" else ""
-    return item(tag, STRUCTURE, b"".join(encode(child, identifier, attribute) for child in element))
+    attribute = element[0].attrib["value"] if element.tag == "Attribute" else ""
+    if attribute == GENERATOR:
+        return b""
+    return item(tag, STRUCTURE, b"".join(encode(child, identifiers, attribute.replace(" ", "")) for child in element))
 
 
 def without_variables(fields: Fields) -> Fields:
@@ -63,11 +71,14 @@ def without_variables(fields: Fields) -> Fields:
 @pytest.mark.long
 @pytest.mark.parametrize("case", CASES, ids=[case.stem for case in CASES])
 def test_case(dev: Dev, identity: Identity, case: Path) -> None:
-    messages, identifier = ElementTree.parse(case).getroot(), ""
+    messages = ElementTree.parse(case).getroot()
+    identifiers: list[str] = []
     minor = int(next(messages.iter("ProtocolVersionMinor")).attrib["value"])
     with connect(dev.gateway, identity, minor) as client:
         for sent, response in zip(messages[::2], messages[1::2], strict=True):
-            results = client.exchange(encode(sent, identifier))
-            identifier = identifier or results[0]["response_payload"][0]["unique_identifier"][0]
-            expected = decode(encode(response, identifier), minor)["response_message"][0]["batch_item"]
+            results = client.exchange(encode(sent, identifiers))
+            if not identifiers:
+                created = results[0]["response_payload"][0]
+                identifiers = [value for name, [value] in created.items() if name.endswith("unique_identifier")]
+            expected = decode(encode(response, identifiers), minor)["response_message"][0]["batch_item"]
             assert list(map(without_variables, results)) == list(map(without_variables, expected))

@@ -39,7 +39,7 @@ def settings(dev: Dev, text: str, language: str) -> str:
 def test_pykmip(dev: Dev, identity: Identity, minor: int) -> None:
     with pykmip(dev.gateway, identity, (1, minor)) as client:
         query = client.proxy.query(query_functions=[enums.QueryFunction(number) for number in (1, 2, 3)])
-        assert (len(query.operations), query.vendor_identification) == ([13, 14, 16, 16, 16][minor], "Strongroom")
+        assert (len(query.operations), query.vendor_identification) == ([14, 15, 17, 17, 17][minor], "Strongroom")
         assert [version.minor for version in client.proxy.discover_versions().protocol_versions] == [4, 3, 2, 1, 0]
 
         key = client.create(AES, 256, name=f"created-{minor}")
