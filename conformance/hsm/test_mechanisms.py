@@ -276,3 +276,14 @@ def test_a_digest_resumes_in_another_application(user: Session, officer: Session
 def test_java_verifies_none_with_rsa(token: Hsm) -> None:
     (token.folder / "Raw.java").write_text(JAVA)
     assert "verified true" in token.run("java", "Raw.java", token.module)
+
+
+def test_a_mechanism_without_parameters_ignores_both_fields(user: Session) -> None:
+    def uninitialized(number: int) -> Buffer:
+        return structure(number, 8, 0x7FFF_DEAD_BEEF)
+
+    user.call("DigestInit", uninitialized(M.SHA256))
+    assert user.output("Digest", KEY) == hashlib.sha256(KEY).digest()
+    key = user.import_key(KEK, {A.SIGN: True})
+    assert user.run("Sign", uninitialized(M.SHA256_HMAC), key, KEY) == hmac.digest(KEK, KEY, "sha256")
+    user.new("GenerateKey", uninitialized(M.AES_KEY_GEN), {A.VALUE_LEN: 16})

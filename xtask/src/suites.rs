@@ -19,10 +19,10 @@ use crate::Outcome;
 use crate::run::root;
 use crate::tidy;
 use crate::tools::{
-    self, CEPH, CERTIFICATE_CLIENTS, CHROMIUM, DATABASES, FOR_BOOTING, FOR_CRYPTENROLL, FOR_DISKS,
-    FOR_HARDWARE, FOR_JAVA_APPLICATIONS, FOR_NODES, FOR_OPENSSL, FOR_OPENTOFU, FOR_RECIPES,
-    FOR_SYSTEMD, FOR_TPM2_PKCS11, FOR_UNATTENDED, JDK, MICROMAMBA, OPENSC, OPENSSL, PKCS11_CLIENTS,
-    ROOT_ON_DEBIAN, TOMCAT, Tool,
+    self, CEPH, CERTIFICATE_CLIENTS, CHROMIUM, DATABASES, EXPECT, FOR_BOOTING, FOR_CRYPTENROLL,
+    FOR_DISKS, FOR_HARDWARE, FOR_JAVA_APPLICATIONS, FOR_NODES, FOR_OPENSSL, FOR_OPENTOFU,
+    FOR_RECIPES, FOR_SYSTEMD, FOR_TPM2_PKCS11, FOR_UNATTENDED, JDK, KEY_CONSUMERS, MICROMAMBA,
+    OPENSC, OPENSSL, PKCS11_CLIENTS, ROOT_ON_DEBIAN, TOMCAT, Tool,
 };
 
 /// The suites of a tier start in this order, so the longest come first.
@@ -61,7 +61,8 @@ pub(crate) const SUITES: &[Suite] = &[
     ci("parameters", "parameters", "Parameter Store and its clients"),
     ci("cli", "cli", "the AWS CLI"),
     ci("cloudhsm", "cloudhsm", "the CloudHSM API"),
-    ci("cloudhsm-cli", "cloudhsm_cli", "the CloudHSM command line"),
+    ci("cloudhsm-cli", "cloudhsm_cli", "the CloudHSM command line")
+        .needs(&[Programs(&[EXPECT, OPENSC, OPENSSL])]),
     ci("key-stores", "key_stores", "custom key stores"),
     ci("kmip", "kmip_clients", "KMIP clients")
         .needs(&[Programs(FOR_NODES)]),
@@ -103,6 +104,8 @@ pub(crate) const SUITES: &[Suite] = &[
         .kind(Kind::ByFile),
     prove("helm-long", "helm/long", "as root: the chart's pods under real kubelets")
         .needs(&[PODS, HELM, KUBE_APISERVER, EARLIER_RELEASES]),
+    prove("hsm-long", "hsm/long", "PowerDNS and Barbican")
+        .needs(&[Programs(KEY_CONSUMERS)]),
     prove("java-long", "java/long", "leaks and the newest JDK")
         .needs(&[Programs(FOR_JAVA_APPLICATIONS), NEWEST_JAVA]).kind(Kind::ByFile),
     prove("console-long", "console/long", "sign-in through a proxy, and the tokens of Kubernetes")

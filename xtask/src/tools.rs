@@ -179,6 +179,28 @@ pub(crate) const CERTIFICATE_CLIENTS: &[Tool] = &[
 ];
 /// systemd-cryptenroll, and the programs that prepare its key and open its disk.
 pub(crate) const FOR_CRYPTENROLL: &[Tool] = &[CRYPTSETUP, OPENSC, SYSTEMD];
+/// Drives the classic CloudHSM tools, as the scripts of tutorials do.
+pub(crate) const EXPECT: Tool = tool(&["expect", "-v"], "expect", "expect");
+/// Servers that keep their keys in the HSM or behind KMIP.
+pub(crate) const KEY_CONSUMERS: &[Tool] = &[
+    tool(&["pdnsutil", "--version"], "pdns-server", "PowerDNS"),
+    tool(
+        &["test", "-d", "/usr/share/pdns-backend-sqlite3"],
+        "pdns-backend-sqlite3",
+        "the SQLite backend of PowerDNS",
+    ),
+    tool(
+        &["/usr/bin/python3", "-c", "import barbican"],
+        "python3-barbican",
+        "Barbican",
+    ),
+    tool(
+        &["/usr/bin/python3", "-c", "import kmip"],
+        "python3-pykmip",
+        "PyKMIP for the system's Python",
+    ),
+    OPENSC,
+];
 /// Ceph's S3 gateway, and the smallest cluster behind it.
 pub(crate) const CEPH: &[Tool] = &[
     tool(&["ceph-mon", "--version"], "ceph-mon", "Ceph's monitor"),
