@@ -16,7 +16,7 @@ pub mod s3;
 mod sign;
 mod verify;
 
-pub use bearer::BearerToken;
+pub use bearer::{BearerScope, BearerToken};
 pub use failure::{AuthFailure, CommonError};
 pub use key::SigningKey;
 pub use presigned::is_presigned;

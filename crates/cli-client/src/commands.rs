@@ -169,7 +169,7 @@ pub enum Command {
         "strongroom report --format csv --unused-days 45 --output keys.csv",
     ]))]
     Report(report::Arguments),
-    /// Print a token for reading secrets through the Vault listener
+    /// Print a token for clients of Vault and OpenBao
     #[command(after_help = help::examples(&["strongroom vault-token --region us-east-1"]))]
     VaultToken(vault_token::Arguments),
     /// Print your login for the credential_process of the AWS CLI

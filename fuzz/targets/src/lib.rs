@@ -49,6 +49,7 @@ mod slots;
 mod tang;
 mod token;
 mod ttlv;
+mod vault;
 mod xks;
 mod xml;
 
@@ -111,6 +112,7 @@ targets!(
     tang,
     token,
     ttlv,
+    vault,
     xks,
     xml,
 );

@@ -1,9 +1,7 @@
-//! Rotation schedules, paths of the Vault listener and its tokens. The input is one or two lines: an
-//! expression and a duration, a method and a target, or a token.
+//! Rotation schedules. The input is an expression, and a duration on a second line.
 
-use strongroom_aws::sigv4::BearerToken;
-use strongroom_base::{UnixMillis, hex};
-use strongroom_server::fuzzing::secrets::{next_window, vault_name};
+use strongroom_base::UnixMillis;
+use strongroom_server::fuzzing::secrets::next_window;
 
 use crate::split::text;
 
@@ -15,20 +13,6 @@ pub(crate) fn run(data: &[u8]) {
     let mut lines = text.lines();
     let (first, second) = (lines.next().unwrap_or_default(), lines.next());
     check_schedule(first, second);
-    if let (Ok(method), Some(Ok(uri))) = (first.parse(), second.map(str::parse))
-        && let Some(name) = vault_name(&method, &uri)
-    {
-        // With a colon, a name could be the ARN of another account's secret.
-        assert!((1..=512).contains(&name.len()) && name.is_ascii());
-        assert!(!name.contains([':', '!', '%', ' ', '\0']));
-    }
-    if let Some(token) = BearerToken::parse(first) {
-        let tag = hex::encode(token.tag.expose());
-        assert_eq!(
-            format!("{}.{}.{tag}", token.access_key_id, token.region),
-            first
-        );
-    }
 }
 
 /// Windows start on the hour, at least four hours apart, and end before midnight and the next one.

@@ -118,6 +118,7 @@ const SERVICE_USES: &[(&str, &[&str])] = &[
     ("kms", &["cloudhsm"]),
     ("kmip", &["iam"]),
     ("s3", &["cloudtrail"]),
+    ("vault", &["secretsmanager"]),
 ];
 
 /// The crates that nothing shipped may depend on.

@@ -8,8 +8,21 @@ use strongroom_base::id::Region;
 use strongroom_base::{Secret, hex};
 use strongroom_crypto::hmac;
 
-/// A token, written `ACCESS_KEY_ID.REGION.TAG` with a tag of 40 lowercase hexadecimal digits.
+const FULL_PREFIX: &str = "v2.";
+
+/// The part of its principal's permissions that a token can use. The tag covers it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum BearerScope {
+    /// Reading, writing and listing secrets. Versions up to 0.5.0 know only these tokens.
+    Kv,
+    /// Everything that the Vault listener serves.
+    Full,
+}
+
+/// A token, written `[v2.]ACCESS_KEY_ID.REGION.TAG` with a tag of 40 lowercase hexadecimal digits.
 pub struct BearerToken<'t> {
+    /// [`BearerScope::Full`] if it has the prefix.
+    pub scope: BearerScope,
     /// The access key that it was derived from.
     pub access_key_id: &'t str,
     /// The only Region in which it is valid.
@@ -19,30 +32,58 @@ pub struct BearerToken<'t> {
 }
 
 impl<'t> BearerToken<'t> {
-    /// Returns the token of an access key for `region`.
-    pub fn issue(access_key_id: &str, secret_access_key: &[u8], region: &Region) -> Secret<String> {
-        let tag = Secret::from(hmac::sha1(
-            secret_access_key,
-            Self::message(region).as_bytes(),
-        ));
-        let tag = Secret::new(hex::encode(tag.expose()));
-        Secret::new([access_key_id, region.as_str(), tag.expose()].join("."))
+    /// Derives the token of an access key for `region`.
+    pub fn issue(
+        scope: BearerScope,
+        access_key_id: &'t str,
+        secret_access_key: &[u8],
+        region: &Region,
+    ) -> Self {
+        let mut token = Self {
+            scope,
+            access_key_id,
+            region: region.clone(),
+            tag: Secret::zeroed(),
+        };
+        let tag = Secret::from(hmac::sha1(secret_access_key, token.message().as_bytes()));
+        token.tag.expose_mut().copy_from_slice(tag.expose());
+        token
     }
 
     /// Parses a token without verifying it.
     pub fn parse(text: &'t str) -> Option<Self> {
+        let (scope, text) = match text.strip_prefix(FULL_PREFIX) {
+            Some(rest) => (BearerScope::Full, rest),
+            None => (BearerScope::Kv, text),
+        };
         let (access_key_id, rest) = text.split_once('.')?;
         let (region, tag) = rest.split_once('.')?;
         Some(Self {
+            scope,
             access_key_id,
             region: region.parse().ok()?,
             tag: Secret::new(hex::decode_lower(tag)?),
         })
     }
 
+    /// Returns the text that a client presents.
+    pub fn encode(&self) -> Secret<String> {
+        let prefix = match self.scope {
+            BearerScope::Kv => "",
+            BearerScope::Full => FULL_PREFIX,
+        };
+        let (id, region) = (self.access_key_id, self.region.as_str());
+        let tag = Secret::new(hex::encode(self.tag.expose()));
+        Secret::new([prefix, id, ".", region, ".", tag.expose().as_str()].concat())
+    }
+
     /// Returns what the tag authenticates. Unlike every string that Signature Version 2 signs, it has
     /// no line break.
-    pub fn message(region: &Region) -> String {
-        format!("strongroom vault token v1 {region}")
+    pub fn message(&self) -> String {
+        let version = match self.scope {
+            BearerScope::Kv => "v1 ",
+            BearerScope::Full => "v2 ",
+        };
+        ["strongroom vault token ", version, self.region.as_str()].concat()
     }
 }

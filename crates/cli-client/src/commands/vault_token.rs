@@ -1,7 +1,7 @@
 //! `strongroom vault-token`: derives the token for the Vault listener from an access key. It calls no
 //! server.
 
-use strongroom_aws::sigv4::BearerToken;
+use strongroom_aws::sigv4::{BearerScope, BearerToken};
 use strongroom_base::id::Region;
 use strongroom_base::{Secret, input};
 
@@ -10,12 +10,15 @@ use crate::{Failed, json, output};
 
 #[derive(clap::Args)]
 pub struct Arguments {
-    /// The Region of the secrets; defaults to AWS_REGION
+    /// The Region of the secrets and keys; defaults to AWS_REGION
     #[arg(long, value_parser = input::region)]
     region: Option<Region>,
     /// Use the access key of this profile; defaults to AWS_PROFILE, and otherwise to none
     #[arg(long, value_name = "NAME")]
     profile: Option<String>,
+    /// Limit the token to reading, writing and listing secrets, as servers up to 0.5.0 require
+    #[arg(long)]
+    kv_only: bool,
     /// Print JSON
     #[arg(long)]
     json: bool,
@@ -34,7 +37,12 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     {
         return Err("AWS_ACCESS_KEY_ID is not a valid access key ID".into());
     }
-    let token = BearerToken::issue(id, credentials.secret_access_key.expose(), &region);
+    let scope = match arguments.kv_only {
+        true => BearerScope::Kv,
+        false => BearerScope::Full,
+    };
+    let secret = credentials.secret_access_key.expose();
+    let token = BearerToken::issue(scope, id, secret, &region).encode();
     if arguments.json {
         return Ok(json::print(
             &serde_json::json!({ "token": token.expose() }),

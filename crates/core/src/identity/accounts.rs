@@ -118,6 +118,7 @@ enum Owner {
 pub struct Signers {
     keys: SigningKeys,
     sessions: Sessions,
+    bearers: bearer::Verified,
     /// The last uses of access keys and roles.
     pub uses: CredentialUses,
     /// Sessions that began earlier are nobody's: everything was reset since.
@@ -130,6 +131,7 @@ impl Signers {
         Self {
             keys: SigningKeys::default(),
             sessions: Sessions::default(),
+            bearers: bearer::Verified::default(),
             uses: CredentialUses::default(),
             since,
         }
@@ -152,6 +154,7 @@ impl Signers {
     /// Forgets all signing keys: each is derived again when it is next asked for.
     pub(crate) fn forget_keys(&self) {
         self.keys.0.clear();
+        self.bearers.clear();
     }
 
     /// The key that a claim was verified with lately.

@@ -20,7 +20,7 @@ use super::change::{lock, save};
 use super::draft::Draft;
 use super::queries::SecretQueries;
 use super::rules::{invalid_parameter, is_regional_replica, targets};
-use super::runs;
+use super::{deleted_versions, runs};
 
 pub(super) const WINDOW_DAYS: RangeInclusive<u32> = 7..=30;
 pub(super) const DAY: Duration = Duration::from_secs(24 * 60 * 60);
@@ -113,7 +113,7 @@ fn deleted_already(
 }
 
 /// Refuses a secret that has replicas, and a replica that still receives changes.
-fn require_unreplicated(kms: &Kms, secret: &Secret) -> Result<(), Failure> {
+pub(super) fn require_unreplicated(kms: &Kms, secret: &Secret) -> Result<(), Failure> {
     let record = &secret.record;
     if let Some(link) = &record.primary {
         let primary = kms.records.secret_with_arn(&link.arn)?;
@@ -155,6 +155,7 @@ impl Operation for RestoreSecret {
         if draft.record.deletion.take().is_some() {
             // A stored secret can be scheduled for deletion with its rotation still on.
             runs::turn_off(&mut draft.record);
+            deleted_versions::unmark_current(&mut draft.record)?;
             save(&request, draft).await?;
         }
         Ok(RestoreSecretResponse {

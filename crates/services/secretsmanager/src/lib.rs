@@ -16,6 +16,7 @@ mod accesses;
 mod change;
 mod creation;
 mod cross_account;
+pub mod deleted_versions;
 mod deletion;
 pub mod dependents;
 mod description;
@@ -42,6 +43,7 @@ pub mod schedule;
 mod stages;
 mod tags;
 pub mod timers;
+pub mod version_deletion;
 mod versions;
 mod views;
 mod writing;
@@ -49,7 +51,7 @@ mod writing;
 pub use listing::names_with_prefix;
 pub use rules::is_valid_name;
 pub use versions::KEEP_VERSIONS_TAG;
-pub use writing::{CheckAndSet, EXPECTED_NUMBER};
+pub use writing::{CheckAndSet, EXPECTED_NUMBER, MAY_RESTORE};
 
 /// The resource type of most operations, in the API reference.
 const SECRET: &str = "the secret, of any account";

@@ -28,7 +28,7 @@ use super::queries::SecretQueries;
 use super::rules::{
     existing, invalid_parameter, invalid_request, not_found, require_active, targets,
 };
-use super::{accesses, description};
+use super::{accesses, deleted_versions, description};
 
 /// The default and maximum number of secrets in a batch.
 const BATCH_SIZE: i32 = 20;
@@ -55,6 +55,7 @@ impl Operation for GetSecretValue {
         let record = &secret.record;
         require_active(record)?;
         let (version, value) = select(record, request.input())?;
+        deleted_versions::require_readable(record, version)?;
         let value = call.kms.records.secret_value(&secret, value)?;
         let mut plaintext = Keyring {
             call,

@@ -10,7 +10,7 @@ use strongroom_aws::secretsmanager::{
 };
 use strongroom_aws::text::secretsmanager as text;
 use strongroom_base::id::uuid;
-use strongroom_core::access::authorize::{Authorized, Keys, Operation, Target};
+use strongroom_core::access::authorize::{Authorized, Keys, Operation, Target, require_on_secret};
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Cause, Failure, refuse_with};
 use strongroom_core::operation::Input;
@@ -25,10 +25,12 @@ use super::rules::{
     invalid_parameter, invalid_request, is_regional_replica, require_writable, targets,
 };
 use super::versions::ROTATED;
-use super::{description, replication, schedule, versions};
+use super::{deleted_versions, description, replication, schedule, versions};
 
 /// The input member of [`CheckAndSet`] that holds the number of the current version, or 0.
 pub const EXPECTED_NUMBER: &str = "ExpectedNumber";
+/// The input member of [`CheckAndSet`] that lets it write to a secret whose deletion is scheduled.
+pub const MAY_RESTORE: &str = "MayRestore";
 
 /// The maximum number of KMS keys that can decrypt one version.
 const KEYS_PER_VALUE_MAX: usize = 8;
@@ -46,7 +48,7 @@ impl Operation for PutSecretValue {
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<PutSecretValueResponse, Failure> {
-        put(request, None).await
+        put(request, Conditions::default()).await
     }
 }
 
@@ -70,23 +72,43 @@ impl Operation for CheckAndSet {
             Some(Json::Number(number)) => Some(number.parse().map_err(|_| INVALID_CHECK)?),
             _ => None,
         };
-        put(request, expected).await
+        let conditions = Conditions {
+            expected_number: expected,
+            may_restore: input.get(MAY_RESTORE) == Some(&Json::Bool(true)),
+        };
+        put(request, conditions).await
     }
+}
+
+/// What a Vault client adds to PutSecretValue.
+#[derive(Default)]
+struct Conditions {
+    expected_number: Option<u32>,
+    may_restore: bool,
 }
 
 async fn put<O: Operation<Input = PutSecretValueRequest>>(
     request: Authorized<'_, O>,
-    expected_number: Option<u32>,
+    conditions: Conditions,
 ) -> Result<PutSecretValueResponse, Failure> {
     let (call, input) = (request.call(), request.input());
     let value = Plaintext::of(input.secret_string.as_ref(), input.secret_binary.as_ref())?;
     let value = value.ok_or_else(|| invalid_request(text::NO_VALUE))?;
     let (_guard, request, secret) = lock(request).await?;
-    require_writable(&secret.record)?;
+    let mut draft = Draft::of(&secret);
+    if conditions.may_restore && secret.record.deletion.is_some() {
+        require_on_secret(call, "secretsmanager:RestoreSecret", &secret, &|_| {})?;
+        deleted_versions::cancel_deletion(&mut draft.record)?;
+    }
+    require_writable(&draft.record)?;
     check_rotation_token(input, &secret.record)?;
     let current = secret.record.labelled(CURRENT);
-    let number = current.and_then(|id| secret.record.version(id)?.number);
-    if expected_number.is_some_and(|expected| expected != number.unwrap_or(0)) {
+    let number = deleted_versions::current_number(&secret.record)
+        .filter(|_| !deleted_versions::is_removed(&secret.record));
+    if conditions
+        .expected_number
+        .is_some_and(|expected| expected != number.unwrap_or(0))
+    {
         return Err(refuse_with(
             SecretsException::PreconditionNotMet,
             text::CHECK_AND_SET,
@@ -95,7 +117,6 @@ async fn put<O: Operation<Input = PutSecretValueRequest>>(
     let id = version_id(call, input.client_request_token.as_ref());
     let stages = input.version_stages.iter().flat_map(|stages| &stages.0);
     let mut labels: Vec<&str> = stages.map(|stage| stage.as_str()).collect();
-    let mut draft = Draft::of(&secret);
     if !is_retry(call, &secret, &id, value).await? {
         let is_first = current.is_none() && secret.record.version(&id).is_none();
         if labels.is_empty() || is_first {

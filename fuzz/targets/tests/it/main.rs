@@ -57,7 +57,7 @@ macro_rules! targets {
 
 targets! {
     anchor application arn attestation audit_log audit_record cbor certificate commands condition csr digest envelope form frame json jws oidc pattern policy private_key
-    public_key record request s3_chunked s3_form s3_object s3_request s3_xml seal sealed_value secrets sigv4 slots tang token ttlv xks xml
+    public_key record request s3_chunked s3_form s3_object s3_request s3_xml seal sealed_value secrets sigv4 slots tang token ttlv vault xks xml
 }
 
 #[test]

@@ -1,43 +1,76 @@
 //! Verifies the bearer tokens of the Vault listener. A token is valid while its access key is active.
 
+use quick_cache::sync::Cache;
 use strongroom_aws::sigv4::BearerToken;
+use strongroom_base::memory;
+use strongroom_crypto::digest::sha256;
 
-use super::{Signers, Unverified, verify_message};
+use super::{Signers, TokenDigest, Unverified, verify_message};
 use crate::failure::Failure;
 use crate::identity::Caller;
 use crate::state::State;
 
+/// The maximum number of verified tags that are remembered.
+const VERIFIED_MAX: usize = 16_384;
+
+/// The digests of verified tags, each with its message and wrapped secret. They save a request its
+/// call of the key process, and say nothing of whether the credentials are still valid.
+pub(super) struct Verified(Cache<TokenDigest, ()>);
+
+impl Default for Verified {
+    fn default() -> Self {
+        Self(Cache::new(memory::scale(VERIFIED_MAX)))
+    }
+}
+
+impl Verified {
+    pub(super) fn clear(&self) {
+        self.0.clear();
+    }
+
+    /// Returns whether `token` was derived from the wrapped `secret`.
+    async fn check(
+        &self,
+        state: &State,
+        secret: &[u8],
+        token: &BearerToken<'_>,
+    ) -> Result<bool, Failure> {
+        let (message, tag) = (token.message(), token.tag.expose().as_slice());
+        // No message has a line break, so the parts cannot be split in another way.
+        let digest = sha256(&[tag, message.as_bytes(), b"\n", secret]);
+        if self.0.get(&digest).is_some() {
+            return Ok(true);
+        }
+        match Box::pin(verify_message(state, secret, message.as_bytes(), tag)).await {
+            Ok(()) => {
+                self.0.insert(digest, ());
+                Ok(true)
+            }
+            Err(Unverified::Refused(_)) => Ok(false),
+            Err(Unverified::Failed(failure)) => Err(failure),
+        }
+    }
+}
+
 impl Signers {
-    /// Returns the IAM user whose token this is, or `None` if the token is not valid.
+    /// Returns the principal whose token this is, or `None` if the token is not valid. It counts as
+    /// a use of `service`.
     pub async fn verify_bearer(
         &self,
         state: &State,
         token: &BearerToken<'_>,
+        service: &str,
     ) -> Result<Option<Caller>, Failure> {
         let (id, region) = (token.access_key_id, &token.region);
         let key = state.records.access_key(id)?;
         let Some(key) = key.filter(|key| !key.record.inactive && key.record.user.is_some()) else {
             return Ok(None);
         };
-        let message = BearerToken::message(region);
-        match verify_message(
-            state,
-            &key.record.token,
-            message.as_bytes(),
-            token.tag.expose(),
-        )
-        .await
-        {
-            Ok(()) => {}
-            Err(Unverified::Refused(_)) => return Ok(None),
-            Err(Unverified::Failed(failure)) => return Err(failure),
+        if !self.bearers.check(state, &key.record.token, token).await? {
+            return Ok(None);
         }
-        self.uses.note_call(
-            &key.record.id,
-            "secretsmanager",
-            region,
-            state.env.clock.now(),
-        );
+        self.uses
+            .note_call(&key.record.id, service, region, state.env.clock.now());
         Caller::of_access_key(&state.records, &key.record, region)
     }
 }

@@ -1,4 +1,4 @@
-//! Passes a write to the leader of a cluster, which authenticates, decides and audits it again.
+//! Passes a change to the leader of a cluster, which authenticates, decides and audits it again.
 
 use http::StatusCode;
 use minicbor::bytes::ByteVec;
@@ -6,9 +6,9 @@ use minicbor::{Decode, Encode};
 use strongroom_aws::text;
 use strongroom_base::id::uuid;
 use strongroom_core::nodes::{LinkError, Message};
+use strongroom_service_vault::{Error, Response};
 use strongroom_store::StoreError;
 
-use super::error::Error;
 use super::{answer_open, respond};
 use crate::protocol::Request;
 use crate::protocol::forwarding::Forward;
@@ -24,7 +24,7 @@ impl Message for Write {
     type Reply = Option<(u16, ByteVec)>;
 }
 
-/// Has `server` answer the writes that other nodes forward.
+/// Has `server` answer the changes that other nodes forward.
 pub(crate) fn register(server: &Server) {
     server.handle(|server, _, Write(forward): Write| async move {
         let kms = server.kms()?;
@@ -32,25 +32,22 @@ pub(crate) fn register(server: &Server) {
         let _lead = kms.lead_forwarded_call()?;
         let request_id = uuid(&*server.env.random);
         let result = answer_open(&kms, &request, &request_id).await;
-        if matches!(&result, Err(Error::Call(failure)) if failure.is_not_leader()) {
+        if result.as_ref().is_err_and(Error::is_for_leader) {
             return None;
         }
-        let (status, body) = respond(&server, result, &request_id);
+        let Response { status, body } = respond(&server, &request, result, &request_id);
         Some((status.as_u16(), body.into()))
     });
 }
 
 /// Returns the leader's response to `request`, which is sent again only if it is known not to have run.
-pub(super) async fn forward(
-    server: &Server,
-    request: &Request,
-) -> Result<(StatusCode, Vec<u8>), Error> {
+pub(super) async fn forward(server: &Server, request: &Request) -> Result<Response, Error> {
     let nodes = server.nodes().ok_or(Error::Unavailable(text::NO_LEADER))?;
     match nodes.ask_leader(&Write(Forward::of(request))).await {
-        Ok((status, body)) => Ok((
-            StatusCode::from_u16(status).unwrap_or(StatusCode::BAD_GATEWAY),
-            body.into(),
-        )),
+        Ok((status, body)) => Ok(Response {
+            status: StatusCode::from_u16(status).unwrap_or(StatusCode::BAD_GATEWAY),
+            body: body.into(),
+        }),
         Err(LinkError::Lost) => Err(Error::Call(StoreError::Uncertain.into())),
         Err(LinkError::NotSent(_)) => Err(Error::Unavailable(text::NO_LEADER)),
     }

@@ -4,8 +4,8 @@
 use http::{Method, StatusCode, Uri};
 use serde_json::{Value, json};
 use strongroom_core::restriction::Restriction;
+use strongroom_service_vault::Error;
 
-use super::error::Error;
 use crate::server::Server;
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
@@ -87,7 +87,7 @@ impl HealthCodes {
                 ("sealedcode", code) => codes.sealed = status_code(code)?,
                 (name, _) if PARAMETERS_OF_OTHER_STATES.contains(&name) => {}
                 _ => {
-                    return Err(Error::Invalid(
+                    return Err(Error::invalid(
                         "unknown query parameter; use activecode or sealedcode",
                     ));
                 }
@@ -109,5 +109,5 @@ impl HealthCodes {
 fn status_code(text: &str) -> Result<StatusCode, Error> {
     let code = text.parse::<StatusCode>().ok();
     code.filter(|code| (200..600).contains(&code.as_u16()))
-        .ok_or(Error::Invalid("a status code must be from 200 to 599"))
+        .ok_or_else(|| Error::invalid("a status code must be from 200 to 599"))
 }

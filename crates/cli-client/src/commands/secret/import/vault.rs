@@ -6,13 +6,16 @@ mod client;
 use serde_json::Value;
 
 use super::batch::{Batch, CURRENT, Item, PREVIOUS, VERSIONS_MAX, Version};
-use crate::Failed;
 use crate::json::{items, member, text};
 use crate::secrets::{Content, fields};
 use crate::table::printable;
+use crate::{Failed, output};
 use client::Client;
 
 const DELETED: &str = "its current version is deleted; to import it, undelete it or roll it back";
+const VERSION_1: &str = "strongroom: warning: this mount is KV version 1, but the Vault port serves \
+    only version 2\n  change each client to read MOUNT/data/PATH; in a template of `bao agent`, \
+    .Data.FIELD must become .Data.data.FIELD, or it renders <no value>";
 
 struct Mount {
     client: Client,
@@ -28,6 +31,9 @@ pub(super) fn read(batch: &mut Batch<'_>, path: &str) -> Result<(), Failed> {
     let base = root
         .strip_prefix(&mount.path)
         .ok_or("start --from-vault with the mount, and set any namespace in BAO_NAMESPACE")?;
+    if !mount.has_versions {
+        output::note(VERSION_1);
+    }
     let keeps_versions = batch.keeps_versions() && mount.has_versions;
     let mut folders = vec![String::new()];
     while let Some(folder) = folders.pop() {

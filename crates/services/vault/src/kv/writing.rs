@@ -2,22 +2,27 @@
 
 use strongroom_aws::error::SecretsException;
 use strongroom_aws::json::{self, Json, Writer};
+use strongroom_aws::sigv4::BearerScope;
 use strongroom_aws::text::secretsmanager::CHECK_AND_SET;
 use strongroom_core::failure::{Cause, Failure, refuse_with};
 use strongroom_core::request;
-use strongroom_service_secretsmanager::{CheckAndSet, EXPECTED_NUMBER, KEEP_VERSIONS_TAG};
+use strongroom_service_secretsmanager::{
+    CheckAndSet, EXPECTED_NUMBER, KEEP_VERSIONS_TAG, MAY_RESTORE,
+};
 use zeroize::Zeroizing;
 
-use super::client::{Client, text, write_json};
-use super::error::Error;
+use super::metadata::{peek, version_of, write_version};
+use crate::client::{self, Client, number, text};
+use crate::error::{Error, is};
+use crate::response::{Response, write_json};
 
 /// Stores the `data` of `body` as the new current version.
-pub(super) async fn write(client: &Client<'_>, name: &str, body: &[u8]) -> Result<Vec<u8>, Error> {
+pub(super) async fn write(client: &Client<'_>, name: &str, body: &[u8]) -> Result<Response, Error> {
     let (value, expected) = parse(body)?;
     let value =
         str::from_utf8(&value).map_err(|_| Cause::Encoding("the data of a Vault secret"))?;
     let may_create = expected.is_none_or(|number| number == 0);
-    let response = match may_create && client.peek(name)?.is_none() {
+    let response = match may_create && peek(client, name)?.is_none() {
         true => match create(client, name, value).await {
             // Another client was first.
             Err(failure) if is(&failure, SecretsException::ResourceExists) => {
@@ -28,18 +33,22 @@ pub(super) async fn write(client: &Client<'_>, name: &str, body: &[u8]) -> Resul
         false => put(client, name, value, expected).await,
     };
     let response = response?;
-    let response =
-        json::parse(&response).map_err(|_| Cause::Encoding("the response to a Vault write"))?;
-    Ok(client.respond(|out| client.write_metadata(name, &response, out))?)
+    let secret = peek(client, name)?.ok_or(Failure::Conflict)?;
+    let version = version_of(&secret, &client::parse(&response)?)?;
+    Ok(Response::data(client.request_id, |out| {
+        write_version(out, &secret.record, version);
+    }))
 }
 
 /// Returns the value, and the number of the version that it must replace.
 fn parse(body: &[u8]) -> Result<(Zeroizing<Vec<u8>>, Option<u32>), Error> {
-    const INVALID: Error = Error::Invalid(
-        r#"the body must be {"data": {...}}, optionally with "options": {"cas": NUMBER}"#,
-    );
+    let invalid = || {
+        Error::invalid(
+            r#"the body must be {"data": {...}}, optionally with "options": {"cas": NUMBER}"#,
+        )
+    };
     let Ok(Json::Object(members)) = json::parse(body) else {
-        return Err(INVALID);
+        return Err(invalid());
     };
     let (mut value, mut expected) = (None, None);
     for (name, member) in &members {
@@ -53,14 +62,14 @@ fn parse(body: &[u8]) -> Result<(Zeroizing<Vec<u8>>, Option<u32>), Error> {
             ("options", Json::Object(options)) => match options.as_slice() {
                 [] => {}
                 [(name, Json::Number(number))] if name == "cas" => {
-                    expected = Some(number.parse().map_err(|_| INVALID)?);
+                    expected = Some(number.parse().map_err(|_| invalid())?);
                 }
-                _ => return Err(INVALID),
+                _ => return Err(invalid()),
             },
-            _ => return Err(INVALID),
+            _ => return Err(invalid()),
         }
     }
-    Ok((value.ok_or(INVALID)?, expected))
+    Ok((value.ok_or_else(invalid)?, expected))
 }
 
 /// A database needs its old keys for as long as any page or backup is encrypted under them.
@@ -78,7 +87,7 @@ async fn create(
         ("SecretString", text(value)),
         ("Tags", Json::Array(vec![tag])),
     ];
-    client.call("CreateSecret", None, input).await
+    client.call_secrets("CreateSecret", None, input).await
 }
 
 async fn put(
@@ -88,9 +97,10 @@ async fn put(
     expected: Option<u32>,
 ) -> Result<Zeroizing<Vec<u8>>, Failure> {
     let mut input = vec![("SecretId", text(name)), ("SecretString", text(value))];
-    input.extend(expected.map(|number| (EXPECTED_NUMBER, Json::Number(number.to_string().into()))));
+    input.extend(expected.map(|expected| (EXPECTED_NUMBER, number(expected))));
+    input.push((MAY_RESTORE, Json::Bool(client.scope == BearerScope::Full)));
     match client
-        .call("PutSecretValue", Some(request::json::<CheckAndSet>), input)
+        .call_secrets("PutSecretValue", Some(request::json::<CheckAndSet>), input)
         .await
     {
         Err(failure) if expected.is_some() && is(&failure, SecretsException::ResourceNotFound) => {
@@ -101,8 +111,4 @@ async fn put(
         }
         result => result,
     }
-}
-
-fn is(failure: &Failure, exception: SecretsException) -> bool {
-    matches!(failure, Failure::Refused(refusal) if refusal.exception == exception.into())
 }

@@ -1,0 +1,114 @@
+//! Handlers of DeleteSecret and RestoreSecret for Vault clients, which delete single versions. A
+//! secret's recovery window begins when its last version is deleted.
+
+use std::collections::BTreeSet;
+
+use strongroom_aws::secretsmanager::SecretIdType;
+use strongroom_aws::shape::NoOutput;
+use strongroom_aws::{boolean, integer, list, structure};
+use strongroom_core::access::authorize::{Authorized, Operation, Target};
+use strongroom_core::failure::Failure;
+use strongroom_core::storage::records::secrets::{DeletionRecord, SecretRecord};
+
+use super::change::{lock, save};
+use super::deleted_versions::{
+    cancel_deletion, current_number, mark, marked, numbers, unmark_current,
+};
+use super::deletion::{DAY, WINDOW_DAYS, require_unreplicated};
+use super::draft::Draft;
+use super::rules::{not_found, require_writable, targets};
+use super::runs;
+
+boolean!(Flag);
+integer!(VersionNumber);
+list!(VersionNumbers of VersionNumber, 1..=1000);
+
+structure! {
+    VersionsRequest {
+        secret_id: SecretIdType = "SecretId", required;
+        versions: VersionNumbers = "Versions";
+        is_whole: Flag = "Whole";
+    }
+}
+
+/// Deletes the whole secret, the listed versions, or by default the current one.
+pub struct DeleteVersions;
+
+impl Operation for DeleteVersions {
+    type Input = VersionsRequest;
+    type Output = NoOutput;
+
+    fn targets(input: &VersionsRequest) -> Vec<Target<'_>> {
+        targets(&input.secret_id)
+    }
+
+    async fn run(request: Authorized<'_, Self>) -> Result<NoOutput, Failure> {
+        let (kms, input) = (request.kms(), request.input());
+        let (_guard, request, secret) = lock(request).await?;
+        require_unreplicated(kms, &secret)?;
+        let mut draft = Draft::of(&secret);
+        let record = &mut draft.record;
+        let is_all_deleted = if input.is_whole == Some(Flag(true)) {
+            unmark_current(record)?;
+            true
+        } else if record.deletion.is_none() {
+            let mut deleted = marked(record);
+            deleted.extend(selected(record, input));
+            mark(record, &deleted)?;
+            !deleted.is_empty() && deleted == numbers(record)
+        } else {
+            true
+        };
+        if is_all_deleted && record.deletion.is_none() {
+            record.deletion = Some(DeletionRecord {
+                requested: kms.env.clock.now().into(),
+                due: kms.later_time().plus(DAY * *WINDOW_DAYS.end()).into(),
+            });
+            runs::turn_off(record);
+        }
+        if draft.record != secret.record {
+            save(&request, draft).await?;
+        }
+        Ok(NoOutput)
+    }
+}
+
+/// Undeletes the listed versions, and no other. Errors: ResourceNotFoundException if none exists.
+pub struct RestoreVersions;
+
+impl Operation for RestoreVersions {
+    type Input = VersionsRequest;
+    type Output = NoOutput;
+
+    fn targets(input: &VersionsRequest) -> Vec<Target<'_>> {
+        targets(&input.secret_id)
+    }
+
+    async fn run(request: Authorized<'_, Self>) -> Result<NoOutput, Failure> {
+        let (_guard, request, secret) = lock(request).await?;
+        let restored = selected(&secret.record, request.input());
+        if restored.is_empty() {
+            return Err(not_found("The secret has none of these versions."));
+        }
+        let mut draft = Draft::of(&secret);
+        cancel_deletion(&mut draft.record)?;
+        require_writable(&draft.record)?;
+        let deleted = &marked(&draft.record) - &restored;
+        mark(&mut draft.record, &deleted)?;
+        if draft.record != secret.record {
+            save(&request, draft).await?;
+        }
+        Ok(NoOutput)
+    }
+}
+
+/// Returns the numbers of the existing versions that `input` selects.
+fn selected(record: &SecretRecord, input: &VersionsRequest) -> BTreeSet<u32> {
+    let Some(VersionNumbers(versions)) = &input.versions else {
+        return current_number(record).into_iter().collect();
+    };
+    let listed = versions
+        .iter()
+        .filter_map(|version| u32::try_from(version.0).ok());
+    &listed.collect::<BTreeSet<u32>>() & &numbers(record)
+}

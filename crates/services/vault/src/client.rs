@@ -1,0 +1,123 @@
+//! Calls other services as the principal who sent a request.
+
+use strongroom_audit::Value;
+use strongroom_aws::error::KmsException;
+use strongroom_aws::json::{self, Json};
+use strongroom_aws::sigv4::BearerScope;
+use strongroom_base::id::Region;
+use strongroom_core::call::{Call, Source};
+use strongroom_core::failure::{Cause, Failure, refuse_with};
+use strongroom_core::identity::Caller;
+use strongroom_core::kms::Kms;
+use strongroom_core::operation::Input;
+use strongroom_core::request::{self, Run, Running};
+use zeroize::Zeroizing;
+
+/// The signing name of Secrets Manager.
+pub(crate) const SECRETS: &str = "secretsmanager";
+
+/// The only operations for a token of [`BearerScope::Kv`].
+const KV_OPERATIONS: [&str; 4] = [
+    "CreateSecret",
+    "GetSecretValue",
+    "ListSecrets",
+    "PutSecretValue",
+];
+
+/// The members of a call's input.
+pub(crate) type Members<'m> = Vec<(&'static str, Json<'m>)>;
+/// The body of a call's response.
+pub(crate) type Output = Zeroizing<Vec<u8>>;
+
+/// An authenticated request.
+pub(crate) struct Client<'c> {
+    pub kms: &'c Kms,
+    pub caller: Caller,
+    pub scope: BearerScope,
+    pub region: Region,
+    pub source: Source,
+    pub request_id: &'c str,
+}
+
+impl Client<'_> {
+    /// Calls an operation of Secrets Manager. `run` replaces the operation's own code.
+    pub(crate) async fn call_secrets(
+        &self,
+        operation: &str,
+        run: Option<Run>,
+        members: Members<'_>,
+    ) -> Result<Output, Failure> {
+        self.call(SECRETS, operation, run, Input::Json(object(members)))
+            .await
+    }
+
+    /// Calls an operation of any service.
+    pub(crate) async fn call(
+        &self,
+        service: &str,
+        operation: &str,
+        run: Option<Run>,
+        input: Input<'_>,
+    ) -> Result<Output, Failure> {
+        let catalog = self.kms.catalog;
+        let row = catalog
+            .definition(service)
+            .and_then(|definition| catalog.find(definition.service, operation))
+            .ok_or(Cause::Invariant("a service lacks an operation"))?;
+        let run: Run = match self.scope {
+            BearerScope::Kv if !KV_OPERATIONS.contains(&operation) => refuse_scope,
+            BearerScope::Kv | BearerScope::Full => run.unwrap_or(row.run),
+        };
+        let call = Call::new(
+            self.kms,
+            &row.op,
+            self.caller.clone(),
+            self.region.clone(),
+            self.request_id,
+            self.source.clone(),
+            input,
+        );
+        Ok(Zeroizing::new(request::answer(&call, run).await?))
+    }
+}
+
+/// Returns a JSON string.
+pub(crate) fn text(text: &str) -> Json<'_> {
+    Json::String(text.into())
+}
+
+/// Returns a JSON number.
+pub(crate) fn number(number: u32) -> Json<'static> {
+    Json::Number(number.to_string().into())
+}
+
+/// Returns a JSON object.
+pub(crate) fn object(members: Members<'_>) -> Json<'_> {
+    let members = members.into_iter();
+    Json::Object(members.map(|(name, value)| (name.into(), value)).collect())
+}
+
+/// Parses the response of a call.
+pub(crate) fn parse(output: &[u8]) -> Result<Json<'_>, Cause> {
+    json::parse(output).map_err(|_| Cause::Encoding("the response of a service"))
+}
+
+/// Returns the member `name` of `object`, if it is a string.
+pub(crate) fn member<'j>(object: &'j Json<'_>, name: &str) -> Option<&'j str> {
+    match object.get(name)? {
+        Json::String(text) => Some(text),
+        _ => None,
+    }
+}
+
+/// Takes the place of an operation, so that the refusal has an audit record.
+fn refuse_scope<'r>(call: &'r Call<'r>) -> Running<'r> {
+    if let Input::Json(input) = &call.input {
+        let names = [("secretId", "SecretId"), ("keyId", "KeyId")].into_iter();
+        let named = names.filter_map(|(recorded, sent)| Some((recorded, member(input, sent)?)));
+        call.note_parameters(Value::texts(named));
+    }
+    let message = "permission denied: this token only reads, writes and lists secrets; \
+                   create another with `strongroom vault-token`";
+    Box::pin(async move { Err(refuse_with(KmsException::AccessDenied, message)) })
+}

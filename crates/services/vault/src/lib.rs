@@ -1,0 +1,93 @@
+//! The API of Vault and OpenBao. It has no operations and no records of its own: each request
+//! becomes calls of other services, which authorize, schedule and audit them.
+
+mod client;
+mod error;
+mod kv;
+mod parameters;
+mod response;
+pub mod route;
+mod tokens;
+
+use http::{HeaderMap, Method, StatusCode, Uri};
+use strongroom_core::call::Source;
+use strongroom_core::failure::Failure;
+use strongroom_core::kms::Kms;
+use strongroom_core::threads::queue::{Party, body};
+use strongroom_store::StoreError;
+
+pub use error::Error;
+pub use response::Response;
+use route::Route;
+
+/// Headers that would change the meaning of a request.
+const UNSUPPORTED_HEADERS: [&str; 2] = ["x-vault-namespace", "x-vault-wrap-ttl"];
+
+/// A request to the Vault listener.
+pub struct Request<'r> {
+    /// The ID of the response, and of each call's audit record.
+    pub id: &'r str,
+    /// The method.
+    pub method: &'r Method,
+    /// The target.
+    pub uri: &'r Uri,
+    /// The headers.
+    pub headers: &'r HeaderMap,
+    /// The whole body.
+    pub body: &'r [u8],
+    /// The origin that policies and audit records see.
+    pub source: Source,
+}
+
+/// Answers a request. If [`Error::is_for_leader`], the leader of the cluster must answer instead.
+pub async fn answer(kms: &Kms, request: Request<'_>) -> Result<Response, Error> {
+    let route =
+        check_headers(request.headers).and_then(|()| Route::parse(request.method, request.uri));
+    let is_change = route.as_ref().is_ok_and(Route::is_change);
+    // Before the caller is read, so that a change is decided within one term.
+    let lead = is_change.then(|| kms.lead());
+    let token = tokens::presented(request.headers).ok_or(Error::InvalidToken)?;
+    let service = route.as_ref().map_or(client::SECRETS, Route::service);
+    let client = tokens::authenticate(kms, token, service, request.source, request.id).await?;
+    let route = route?;
+    body::assign(Party::Account(client.caller.account)).map_err(Failure::from)?;
+    if let Some(None) = lead {
+        return Err(Failure::from(StoreError::NotLeader).into());
+    }
+    let result = match route {
+        Route::LookUpToken => Ok(tokens::describe(&client, token)),
+        Route::RenewToken => tokens::renew(&client, token, request.body),
+        Route::Kv(route) => Box::pin(kv::answer(&client, route, request.body)).await,
+    };
+    drop(lead);
+    if let Some(nodes) = kms.nodes().filter(|_| is_change) {
+        Box::pin(nodes.settle()).await;
+    }
+    result
+}
+
+/// Returns the response to a request that failed, and logs an internal cause.
+pub fn refuse(error: &Error, method: &Method, request_id: &str) -> Response {
+    let mut response = error.response(request_id);
+    // Castellan, the client of OpenStack Barbican, takes 400, 405 and 429 for success.
+    response.status = match (method.as_str(), response.status.as_u16()) {
+        ("POST" | "PUT", 405) => StatusCode::NOT_FOUND,
+        ("DELETE", 400 | 405) => StatusCode::PRECONDITION_FAILED,
+        ("DELETE", 429) => StatusCode::SERVICE_UNAVAILABLE,
+        _ => response.status,
+    };
+    response
+}
+
+fn check_headers(headers: &HeaderMap) -> Result<(), Error> {
+    let is_set = |name: &&str| headers.get(*name).is_some_and(|value| !value.is_empty());
+    match UNSUPPORTED_HEADERS.iter().any(is_set) {
+        true => Err(Error::invalid(
+            "namespaces and response wrapping are not supported",
+        )),
+        false => Ok(()),
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,89 @@
+//! Authenticates, describes and renews tokens. A token has IAM's policies instead of Vault's.
+
+use http::HeaderMap;
+use http::header::AUTHORIZATION;
+use strongroom_aws::sigv4::BearerToken;
+use strongroom_core::call::Source;
+use strongroom_core::kms::Kms;
+
+use crate::client::Client;
+use crate::error::Error;
+use crate::parameters::{self, Parameters};
+use crate::response::{Response, literal, string};
+
+/// Returns the token of a request.
+pub(crate) fn presented(headers: &HeaderMap) -> Option<&str> {
+    match headers.get("x-vault-token") {
+        Some(token) => token.to_str().ok(),
+        None => headers
+            .get(AUTHORIZATION)?
+            .to_str()
+            .ok()?
+            .strip_prefix("Bearer "),
+    }
+}
+
+/// Returns the client whose token this is, and notes that its credentials were used for `service`.
+pub(crate) async fn authenticate<'c>(
+    kms: &'c Kms,
+    token: &str,
+    service: &str,
+    source: Source,
+    request_id: &'c str,
+) -> Result<Client<'c>, Error> {
+    let token = BearerToken::parse(token).ok_or(Error::InvalidToken)?;
+    let caller = kms.signers.verify_bearer(kms, &token, service).await?;
+    Ok(Client {
+        kms,
+        caller: caller.ok_or(Error::InvalidToken)?,
+        scope: token.scope,
+        region: token.region,
+        source,
+        request_id,
+    })
+}
+
+/// Answers `auth/token/lookup-self`.
+pub(crate) fn describe(client: &Client<'_>, token: &str) -> Response {
+    Response::data(client.request_id, |out| {
+        // `vault login` stores this member, not the token that it was given.
+        string(out, "id", token);
+        string(out, "accessor", &client.caller.access_key_id);
+        string(out, "display_name", &client.caller.arn);
+        string(out, "type", "service");
+        // `vault login` crashes without this list.
+        literal(out, "policies", "[]");
+        literal(out, "meta", "null");
+        literal(out, "num_uses", 0);
+        literal(out, "orphan", true);
+        literal(out, "expire_time", "null");
+        literal(out, "ttl", 0);
+        literal(out, "renewable", false);
+    })
+}
+
+/// Answers `auth/token/renew-self`. As in Vault, `increment` is only a wish, and the response has
+/// the real lifetime.
+pub(crate) fn renew(client: &Client<'_>, token: &str, body: &[u8]) -> Result<Response, Error> {
+    Parameters::new(&parameters::parse(body)?, &[&["increment"]])?;
+    Ok(grant(client, token))
+}
+
+/// Returns the response that gives `token` to its client.
+pub(crate) fn grant(client: &Client<'_>, token: &str) -> Response {
+    Response::auth(client.request_id, |out| {
+        string(out, "client_token", token);
+        string(out, "accessor", &client.caller.access_key_id);
+        literal(out, "policies", "[]");
+        literal(out, "token_policies", "[]");
+        out.name("metadata");
+        out.object(|out| string(out, "arn", &client.caller.arn));
+        literal(out, "lease_duration", 0);
+        literal(out, "renewable", false);
+        string(out, "entity_id", &client.caller.user_id);
+        string(out, "token_type", "service");
+        literal(out, "orphan", true);
+        literal(out, "mfa_requirement", "null");
+        literal(out, "num_uses", 0);
+    })
+}
