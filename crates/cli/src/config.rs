@@ -4,12 +4,14 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use serde::Deserialize;
+use serde::{Deserialize, Deserializer};
 use strongroom_base::FileFault;
+use strongroom_base::id::{AccountId, Region};
 use strongroom_base::mounts::MountGuard;
 use strongroom_core::key_process::Program;
 use strongroom_health::EXPIRY_NOTICE;
 use strongroom_server::development::faults;
+use strongroom_server::http::VaultLogins;
 use strongroom_server::http::cors::Origin;
 use strongroom_server::http::places::CONNECTIONS_MAX;
 use strongroom_server::services::quotas;
@@ -92,7 +94,7 @@ pub(crate) struct Config {
     /// The PKCS#11 tokens that custom key stores may use.
     #[serde(default)]
     pub(crate) token: Vec<tokens::Token>,
-    /// The listener for clients of Vault's KV API.
+    /// The listener for clients of Vault's API.
     pub(crate) vault: Option<Vault>,
     /// The listener for certificate revocation lists.
     pub(crate) crl: Option<crate::pki_listeners::Crl>,
@@ -173,13 +175,39 @@ pub(crate) struct Metrics {
     pub(crate) listen: SocketAddr,
 }
 
-/// The listener for clients of Vault's KV API.
+/// The listener for clients of Vault's API.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Vault {
     /// The address. It uses TLS if the API does.
     #[serde(deserialize_with = "fields::listen")]
     pub(crate) listen: SocketAddr,
+    /// The account of the roles that logins name.
+    #[serde(default, deserialize_with = "account_id")]
+    account: Option<AccountId>,
+    /// The Region of the sessions of those roles.
+    #[serde(default, deserialize_with = "region")]
+    region: Option<Region>,
+}
+
+impl Vault {
+    /// Returns the settings for logins.
+    pub(crate) fn logins(&self) -> VaultLogins {
+        VaultLogins {
+            account: self.account,
+            region: self.region.clone(),
+        }
+    }
+}
+
+fn account_id<'de, D: Deserializer<'de>>(field: D) -> Result<Option<AccountId>, D::Error> {
+    let account = strongroom_base::input::account_id(&String::deserialize(field)?);
+    account.map(Some).map_err(serde::de::Error::custom)
+}
+
+fn region<'de, D: Deserializer<'de>>(field: D) -> Result<Option<Region>, D::Error> {
+    let region = strongroom_base::input::region(&String::deserialize(field)?);
+    region.map(Some).map_err(serde::de::Error::custom)
 }
 
 /// The listener of the web console.

@@ -50,8 +50,10 @@ pub(crate) struct Listen {
     pub(crate) gateway: Option<Arc<dyn Gateway>>,
     /// For programs that watch the server.
     pub(crate) metrics: Option<SocketAddr>,
-    /// For clients of Vault's KV API.
+    /// For clients of Vault's API.
     pub(crate) vault: Option<SocketAddr>,
+    /// The settings for their logins.
+    pub(crate) vault_logins: http::VaultLogins,
     /// For clients of certificate authorities.
     pub(crate) pki: pki_listeners::Listen,
     /// The listener that unlocks disks.
@@ -75,7 +77,7 @@ pub(crate) struct Addresses {
     pub(crate) public: SocketAddr,
     /// For programs that watch the server.
     pub(crate) metrics: Option<SocketAddr>,
-    /// For clients of Vault's KV API.
+    /// For clients of Vault's API.
     pub(crate) vault: Option<SocketAddr>,
     /// For clients of certificate authorities.
     pub(crate) pki: pki_listeners::Addresses,
@@ -249,6 +251,7 @@ pub(crate) async fn run(
         gateway: listen.gateway,
         public: listener,
         vault,
+        vault_logins: listen.vault_logins,
         pki,
         disks,
         console,

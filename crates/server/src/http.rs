@@ -35,6 +35,7 @@ use hyper_util::server::conn::auto::Builder;
 use strongroom_aws::unsupported::https_required;
 use strongroom_core::threads::queue::body::{self, BodyMemory};
 use strongroom_core::threads::unbroken::{Panicked, Unbroken};
+pub use strongroom_service_vault::Logins as VaultLogins;
 use strongroom_workers::connections::{SPARE_DESCRIPTORS, Slot, SlotHandle};
 use strongroom_workers::{BoxFuture, cleartext};
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -91,6 +92,7 @@ struct Shared {
     sign_in: Option<Arc<SignIn>>,
     /// Whether it also unlocks disks, as in a development server without a listener for that.
     unlocks_disks: bool,
+    vault_logins: VaultLogins,
 }
 
 /// The protocol of a listener.
@@ -114,8 +116,10 @@ pub struct PkiListeners {
 pub struct Listeners {
     /// Everybody.
     pub public: TcpListener,
-    /// Clients of Vault's KV API. They share TLS and the connection limit with `public`.
+    /// Clients of Vault's API. They share TLS and the connection limit with `public`.
     pub vault: Option<TcpListener>,
+    /// The settings for their logins.
+    pub vault_logins: VaultLogins,
     /// Clients of certificate authorities.
     pub pki: PkiListeners,
     /// Machines that unlock their disks. It never uses TLS, and has its own connection limit.
@@ -155,6 +159,7 @@ async fn accept_until(server: Arc<Server>, listeners: Listeners, mut stop: BoxFu
     let Listeners {
         public: listener,
         vault,
+        vault_logins,
         xks_proxy,
         pki,
         disks,
@@ -198,6 +203,7 @@ async fn accept_until(server: Arc<Server>, listeners: Listeners, mut stop: BoxFu
             console: None,
             sign_in: None,
             unlocks_disks: false,
+            vault_logins: vault_logins.clone(),
         })
     };
     let [for_vault, for_crls, for_acme] = [Api::Vault, Api::Crl, Api::Acme].map(only);
@@ -211,9 +217,11 @@ async fn accept_until(server: Arc<Server>, listeners: Listeners, mut stop: BoxFu
         console,
         sign_in: None,
         unlocks_disks: false,
+        vault_logins: vault_logins.clone(),
     });
     let shared = Arc::new(Shared {
         unlocks_disks: disks.is_none() && server.hooks().is_some(),
+        vault_logins: vault_logins.clone(),
         server,
         bodies,
         origins,
@@ -578,11 +586,12 @@ async fn respond(
         Err(fault) => return Ok(refusal(&shared.server, fault)),
     };
     let server = Arc::clone(&shared.server);
+    let vault_logins = (api == Api::Vault).then(|| shared.vault_logins.clone());
     // What was begun is finished and audited even if the client goes away.
     let answered = Unbroken::new(body::holding(memory, async move {
-        if api == Api::Vault {
+        if let Some(logins) = &vault_logins {
             // Boxed, so that it does not enlarge the future of every API call.
-            Box::pin(protocol::vault::answer(&server, &request)).await
+            Box::pin(protocol::vault::answer(&server, logins, &request)).await
         } else if api == Api::Acme {
             Box::pin(protocol::acme::answer(&server, &request)).await
         } else if let Some(reply) = controls::answer(&server, &request).await {

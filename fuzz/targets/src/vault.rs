@@ -23,7 +23,9 @@ pub(crate) fn run(data: &[u8]) {
 /// With a colon, a name could be an ARN of another account.
 fn check_route(route: Route) {
     let name = match route {
-        Route::LookUpToken | Route::RenewToken | Route::Kv(KvRoute::Mounts) => return,
+        Route::LogIn | Route::LookUpToken | Route::RenewToken | Route::Kv(KvRoute::Mounts) => {
+            return;
+        }
         Route::Kv(
             KvRoute::Mount(name)
             | KvRoute::Read(name, _)

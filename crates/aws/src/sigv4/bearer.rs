@@ -20,6 +20,7 @@ pub enum BearerScope {
 }
 
 /// A token, written `[v2.]ACCESS_KEY_ID.REGION.TAG` with a tag of 40 lowercase hexadecimal digits.
+/// That of a session has the prefix, and ends with `.SESSION_TOKEN`.
 pub struct BearerToken<'t> {
     /// [`BearerScope::Full`] if it has the prefix.
     pub scope: BearerScope,
@@ -29,6 +30,8 @@ pub struct BearerToken<'t> {
     pub region: Region,
     /// The MAC of [`BearerToken::message`] under the secret access key.
     pub tag: Secret<[u8; 20]>,
+    /// The session token, if the access key is temporary.
+    pub session_token: Option<&'t str>,
 }
 
 impl<'t> BearerToken<'t> {
@@ -44,6 +47,7 @@ impl<'t> BearerToken<'t> {
             access_key_id,
             region: region.clone(),
             tag: Secret::zeroed(),
+            session_token: None,
         };
         let tag = Secret::from(hmac::sha1(secret_access_key, token.message().as_bytes()));
         token.tag.expose_mut().copy_from_slice(tag.expose());
@@ -57,12 +61,17 @@ impl<'t> BearerToken<'t> {
             None => (BearerScope::Kv, text),
         };
         let (access_key_id, rest) = text.split_once('.')?;
-        let (region, tag) = rest.split_once('.')?;
+        let (region, rest) = rest.split_once('.')?;
+        let (tag, session_token) = match (rest.split_once('.'), scope) {
+            (Some((tag, session_token)), BearerScope::Full) => (tag, Some(session_token)),
+            _ => (rest, None),
+        };
         Some(Self {
             scope,
             access_key_id,
             region: region.parse().ok()?,
             tag: Secret::new(hex::decode_lower(tag)?),
+            session_token,
         })
     }
 
@@ -74,7 +83,13 @@ impl<'t> BearerToken<'t> {
         };
         let (id, region) = (self.access_key_id, self.region.as_str());
         let tag = Secret::new(hex::encode(self.tag.expose()));
-        Secret::new([prefix, id, ".", region, ".", tag.expose().as_str()].concat())
+        let mut parts = vec![prefix, id, ".", region, ".", tag.expose().as_str()];
+        parts.extend(
+            self.session_token
+                .into_iter()
+                .flat_map(|token| [".", token]),
+        );
+        Secret::new(parts.concat())
     }
 
     /// Returns what the tag authenticates. Unlike every string that Signature Version 2 signs, it has

@@ -17,9 +17,9 @@ use strongroom_core::kms::Settings;
 use strongroom_core::state::AccountRule;
 use strongroom_core::threads::workers::Threads;
 use strongroom_server::development::Development;
-use strongroom_server::http::Gateway;
 use strongroom_server::http::cors::AllowedOrigins;
 use strongroom_server::http::places::CONNECTIONS_MAX;
+use strongroom_server::http::{Gateway, VaultLogins};
 use strongroom_server::operators::admin;
 use strongroom_server::server::tamper::TamperOptions;
 use strongroom_server::server::tls_review::CA_FILE;
@@ -99,7 +99,7 @@ pub(crate) struct Arguments {
     /// Serve metrics, health and readiness at this address, without authentication
     #[arg(long, value_name = "ADDR", value_parser = input::listen)]
     metrics: Option<SocketAddr>,
-    /// Serve secrets through Vault's KV API at this address
+    /// Serve Vault's API at this address
     #[arg(long, value_name = "ADDR", value_parser = input::listen)]
     vault: Option<SocketAddr>,
     #[command(flatten)]
@@ -267,6 +267,14 @@ async fn start(arguments: &Arguments, env: Env, data: &Path) -> Result<(), Faile
         services,
         metrics: arguments.metrics,
         vault: arguments.vault,
+        vault_logins: VaultLogins {
+            account: Some(
+                "000000000000"
+                    .parse()
+                    .map_err(|_| "the default account is invalid")?,
+            ),
+            region: None,
+        },
         pki: arguments.pki.clone(),
         disks: arguments.disks.clone(),
         console,

@@ -252,13 +252,8 @@ impl Signers {
         if state.has_expired(&session.record) {
             return Err(AuthFailure::ExpiredSession.into());
         }
-        // An insertion locks the cache's shard exclusively, and a look-up does not.
-        let cached = self.sessions.0.get(claim.access_key_id);
-        let is_cached = cached.is_some_and(|(_, cached)| Arc::ptr_eq(&cached, &session));
-        if let Some(token) = claim.session_token.filter(|_| !is_cached) {
-            let entry = (token_digest(token), Arc::clone(&session));
-            let key_id = claim.access_key_id.to_owned();
-            self.sessions.0.insert(key_id, entry);
+        if let Some(token) = claim.session_token {
+            self.remember_session(&session, token);
         }
         self.note_session(state, &session.record, claim.service, &claim.region);
         let found = Caller::of_session(&state.records, Arc::clone(&session), home)?;
@@ -268,6 +263,17 @@ impl Signers {
             }
             found => found,
         })
+    }
+
+    /// Caches a session whose credentials were verified.
+    fn remember_session(&self, session: &Arc<Session>, token: &str) {
+        let key_id = &session.record.access_key_id;
+        // An insertion locks the cache's shard exclusively, and a look-up does not.
+        let cached = self.sessions.0.get(key_id);
+        if !cached.is_some_and(|(_, cached)| Arc::ptr_eq(&cached, session)) {
+            let entry = (token_digest(token), Arc::clone(session));
+            self.sessions.0.insert(key_id.clone(), entry);
+        }
     }
 
     fn owner(

@@ -9,18 +9,18 @@ use strongroom_base::id::uuid;
 use strongroom_core::kms::Kms;
 use strongroom_core::metrics::Rejection;
 use strongroom_core::restriction::Activity;
-use strongroom_service_vault::{self as vault, Error, Response};
+use strongroom_service_vault::{self as vault, Error, Logins, Response};
 
 use super::{Reply, Request, source};
 use crate::server::Server;
 pub(crate) use leader::register;
 
 /// Answers a request to the Vault listener.
-pub(crate) async fn answer(server: &Server, request: &Request) -> Reply {
+pub(crate) async fn answer(server: &Server, logins: &Logins, request: &Request) -> Reply {
     let request_id = uuid(&*server.env.random);
     let result = match status::answer(server, &request.method, &request.uri).await {
         Some(result) => result.map(|(status, body)| Response { status, body }),
-        None => answer_anywhere(server, request, &request_id).await,
+        None => answer_anywhere(server, logins, request, &request_id).await,
     };
     let Response { status, mut body } = respond(server, request, result, &request_id);
     // RFC 9110 §9.3.2, which hyper enforces only for HTTP/1.
@@ -39,6 +39,7 @@ pub(crate) async fn answer(server: &Server, request: &Request) -> Reply {
 
 async fn answer_anywhere(
     server: &Server,
+    logins: &Logins,
     request: &Request,
     request_id: &str,
 ) -> Result<Response, Error> {
@@ -46,7 +47,7 @@ async fn answer_anywhere(
         Some(kms) if let Err(restriction) = kms.records.check(Activity::Serve) => {
             Err(Error::Unavailable(restriction.client_message()))
         }
-        Some(kms) => answer_open(&kms, request, request_id).await,
+        Some(kms) => answer_open(&kms, logins, request, request_id).await,
         None => Err(Error::Unavailable("Vault is sealed")),
     };
     match result {
@@ -55,9 +56,15 @@ async fn answer_anywhere(
     }
 }
 
-async fn answer_open(kms: &Kms, request: &Request, request_id: &str) -> Result<Response, Error> {
+async fn answer_open(
+    kms: &Kms,
+    logins: &Logins,
+    request: &Request,
+    request_id: &str,
+) -> Result<Response, Error> {
     let request = vault::Request {
         id: request_id,
+        logins,
         method: &request.method,
         uri: &request.uri,
         headers: &request.headers,

@@ -15,6 +15,8 @@ use zeroize::Zeroizing;
 
 /// The signing name of Secrets Manager.
 pub(crate) const SECRETS: &str = "secretsmanager";
+/// The signing name of STS.
+pub(crate) const STS: &str = "sts";
 
 /// The only operations for a token of [`BearerScope::Kv`].
 const KV_OPERATIONS: [&str; 4] = [

@@ -4,6 +4,7 @@
 mod client;
 mod error;
 mod kv;
+mod logins;
 mod parameters;
 mod response;
 pub mod route;
@@ -11,12 +12,14 @@ mod tokens;
 
 use http::{HeaderMap, Method, StatusCode, Uri};
 use strongroom_core::call::Source;
-use strongroom_core::failure::Failure;
+use strongroom_core::failure::{Cause, Failure};
 use strongroom_core::kms::Kms;
 use strongroom_core::threads::queue::{Party, body};
 use strongroom_store::StoreError;
 
 pub use error::Error;
+use logins::Login;
+pub use logins::Logins;
 pub use response::Response;
 use route::Route;
 
@@ -37,12 +40,23 @@ pub struct Request<'r> {
     pub body: &'r [u8],
     /// The origin that policies and audit records see.
     pub source: Source,
+    /// The listener's settings for logins.
+    pub logins: &'r Logins,
 }
 
 /// Answers a request. If [`Error::is_for_leader`], the leader of the cluster must answer instead.
 pub async fn answer(kms: &Kms, request: Request<'_>) -> Result<Response, Error> {
     let route =
         check_headers(request.headers).and_then(|()| Route::parse(request.method, request.uri));
+    if matches!(route, Ok(Route::LogIn)) {
+        let login = Login {
+            id: request.id,
+            body: request.body,
+            source: request.source,
+            logins: request.logins,
+        };
+        return Box::pin(logins::log_in(kms, login)).await;
+    }
     let is_change = route.as_ref().is_ok_and(Route::is_change);
     // Before the caller is read, so that a change is decided within one term.
     let lead = is_change.then(|| kms.lead());
@@ -55,6 +69,9 @@ pub async fn answer(kms: &Kms, request: Request<'_>) -> Result<Response, Error> 
         return Err(Failure::from(StoreError::NotLeader).into());
     }
     let result = match route {
+        Route::LogIn => {
+            Err(Cause::Invariant("a login was taken for a request with a token").into())
+        }
         Route::LookUpToken => Ok(tokens::describe(&client, token)),
         Route::RenewToken => tokens::renew(&client, token, request.body),
         Route::Kv(route) => Box::pin(kv::answer(&client, route, request.body)).await,

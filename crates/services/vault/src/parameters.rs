@@ -51,6 +51,19 @@ impl<'p> Parameters<'p> {
         self.0.get(name).filter(|value| **value != Json::Null)
     }
 
+    pub(crate) fn text(self, name: &str) -> Result<Option<&'p str>, Error> {
+        match self.get(name) {
+            None => Ok(None),
+            Some(Json::String(text)) => Ok(Some(text)),
+            Some(_) => Err(must_be(name, "a string")),
+        }
+    }
+
+    pub(crate) fn required(self, name: &str) -> Result<&'p str, Error> {
+        self.text(name)?
+            .ok_or_else(|| Error::invalid(format!("missing {name}")))
+    }
+
     /// Returns the numbers of an array, or of a string with commas.
     pub(crate) fn numbers(self, name: &str) -> Result<Vec<u32>, Error> {
         let numbers: Option<Vec<u32>> = match self.get(name) {

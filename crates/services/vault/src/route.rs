@@ -13,6 +13,8 @@ use crate::error::Error;
 /// What a request asks for.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Route {
+    /// A login, which needs no token.
+    LogIn,
     /// The description of the caller's token.
     LookUpToken,
     /// The renewal of the caller's token.
@@ -79,6 +81,7 @@ impl Route {
             _ if !query.is_empty() => Err(Error::Unsupported),
             (Verb::Read, "auth", "token", "lookup-self") => Ok(Self::LookUpToken),
             (Verb::Write, "auth", "token", "renew-self") => Ok(Self::RenewToken),
+            (Verb::Write, "auth", _, _) if path.ends_with("/login") => Ok(Self::LogIn),
             (Verb::Read, "sys", "mounts" | "internal", _) => mounts(kind, rest).map(Self::Kv),
             (_, "sys", "policy" | "policies", _) => Err(Error::invalid(
                 "Vault's policies are not supported; give access with `strongroom allow`, or with \
@@ -95,14 +98,14 @@ impl Route {
             Self::Kv(Write(_) | DeleteCurrent(_) | DeleteVersions(_) | Remove(_) | Undelete(_)) => {
                 true
             }
-            Self::LookUpToken | Self::RenewToken | Self::Kv(_) => false,
+            Self::LogIn | Self::LookUpToken | Self::RenewToken | Self::Kv(_) => false,
         }
     }
 
     /// Returns the service that it counts as a use of.
     pub(crate) fn service(&self) -> &'static str {
         match self {
-            Self::LookUpToken | Self::RenewToken | Self::Kv(_) => SECRETS,
+            Self::LogIn | Self::LookUpToken | Self::RenewToken | Self::Kv(_) => SECRETS,
         }
     }
 }

@@ -1,4 +1,5 @@
 mod kv;
+mod logins;
 
 use http::{HeaderMap, Method, Uri};
 use serde_json::{Value, json};
@@ -7,11 +8,12 @@ use strongroom_core::call::Source;
 use strongroom_service_iam as iam;
 use strongroom_workbench::causes::CAUSES;
 
-use crate::{Error, Request, answer, refuse};
+use crate::{Error, Logins, Request, answer, refuse};
 
 strongroom_workbench::bench!(
     strongroom_service_secretsmanager::DEFINITION,
     strongroom_service_iam::DEFINITION,
+    strongroom_service_iam::sts::DEFINITION,
     strongroom_service_kms::DEFINITION
 );
 
@@ -55,7 +57,9 @@ impl Program {
         let mut headers = HeaderMap::new();
         headers.insert("x-vault-token", self.token.parse().unwrap());
         let body = body.to_string();
+        let logins = Logins::default();
         let request = Request {
+            logins: &logins,
             id: REQUEST_ID,
             method: &method,
             uri: &uri,

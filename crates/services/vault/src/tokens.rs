@@ -3,6 +3,8 @@
 use http::HeaderMap;
 use http::header::AUTHORIZATION;
 use strongroom_aws::sigv4::BearerToken;
+use strongroom_aws::time::iso8601;
+use strongroom_base::UnixMillis;
 use strongroom_core::call::Source;
 use strongroom_core::kms::Kms;
 
@@ -56,14 +58,26 @@ pub(crate) fn describe(client: &Client<'_>, token: &str) -> Response {
         literal(out, "meta", "null");
         literal(out, "num_uses", 0);
         literal(out, "orphan", true);
-        literal(out, "expire_time", "null");
-        literal(out, "ttl", 0);
-        literal(out, "renewable", false);
+        match &client.caller.session {
+            Some(session) => {
+                let record = &session.record;
+                let (issued, expires) = (
+                    UnixMillis::from(record.issued),
+                    UnixMillis::from(record.expires),
+                );
+                string(out, "issue_time", &iso8601(issued));
+                string(out, "expire_time", &iso8601(expires));
+                literal(out, "creation_ttl", expires.seconds() - issued.seconds());
+            }
+            None => literal(out, "expire_time", "null"),
+        }
+        literal(out, "ttl", seconds_left(client));
+        literal(out, "renewable", client.caller.session.is_some());
     })
 }
 
 /// Answers `auth/token/renew-self`. As in Vault, `increment` is only a wish, and the response has
-/// the real lifetime.
+/// the real lifetime. A session is never prolonged, so its client logs in again.
 pub(crate) fn renew(client: &Client<'_>, token: &str, body: &[u8]) -> Result<Response, Error> {
     Parameters::new(&parameters::parse(body)?, &[&["increment"]])?;
     Ok(grant(client, token))
@@ -78,12 +92,20 @@ pub(crate) fn grant(client: &Client<'_>, token: &str) -> Response {
         literal(out, "token_policies", "[]");
         out.name("metadata");
         out.object(|out| string(out, "arn", &client.caller.arn));
-        literal(out, "lease_duration", 0);
-        literal(out, "renewable", false);
+        literal(out, "lease_duration", seconds_left(client));
+        literal(out, "renewable", client.caller.session.is_some());
         string(out, "entity_id", &client.caller.user_id);
         string(out, "token_type", "service");
         literal(out, "orphan", true);
         literal(out, "mfa_requirement", "null");
         literal(out, "num_uses", 0);
+    })
+}
+
+/// Returns 0, which means forever, only for the token of an access key.
+fn seconds_left(client: &Client<'_>) -> u64 {
+    client.caller.session.as_ref().map_or(0, |session| {
+        let expires = UnixMillis::from(session.record.expires);
+        expires.since(client.kms.env.clock.now()).as_secs().max(1)
     })
 }

@@ -20,7 +20,7 @@ use strongroom_service_cloudtrail::delivery::folder::FolderSink;
 use strongroom_service_cloudtrail::delivery::{Delivery, INTERVAL};
 
 use super::{certificates, listeners, node};
-use crate::config::{Config, Tls};
+use crate::config::{Config, Tls, Vault};
 use crate::identity_provider::sign_in_of;
 use crate::key_sets::KeySets;
 use crate::secret_source::Sources;
@@ -104,6 +104,7 @@ fn listen(
         gateway: None,
         metrics: config.metrics.as_ref().map(|metrics| metrics.listen),
         vault: config.vault.as_ref().map(|vault| vault.listen),
+        vault_logins: config.vault.as_ref().map(Vault::logins).unwrap_or_default(),
         pki: pki_listeners::Listen::configured(config.crl.as_ref(), config.acme.as_ref()),
         disks: disk_listener::Listen::configured(config.disks.as_ref()),
         console: config

@@ -1,4 +1,5 @@
-//! Verifies the bearer tokens of the Vault listener. A token is valid while its access key is active.
+//! Verifies the bearer tokens of the Vault listener. A token is valid while its access key is active,
+//! or until its session ends.
 
 use quick_cache::sync::Cache;
 use strongroom_aws::sigv4::BearerToken;
@@ -62,6 +63,11 @@ impl Signers {
         service: &str,
     ) -> Result<Option<Caller>, Failure> {
         let (id, region) = (token.access_key_id, &token.region);
+        if let Some(session_token) = token.session_token {
+            return self
+                .verify_session_bearer(state, token, session_token, service)
+                .await;
+        }
         let key = state.records.access_key(id)?;
         let Some(key) = key.filter(|key| !key.record.inactive && key.record.user.is_some()) else {
             return Ok(None);
@@ -72,5 +78,31 @@ impl Signers {
         self.uses
             .note_call(&key.record.id, service, region, state.env.clock.now());
         Caller::of_access_key(&state.records, &key.record, region)
+    }
+
+    async fn verify_session_bearer(
+        &self,
+        state: &State,
+        token: &BearerToken<'_>,
+        session_token: &str,
+        service: &str,
+    ) -> Result<Option<Caller>, Failure> {
+        let session = self.session(state, token.access_key_id, session_token)?;
+        let Some(session) = session.filter(|session| !state.has_expired(&session.record)) else {
+            return Ok(None);
+        };
+        match self
+            .bearers
+            .check(state, &session.record.secret, token)
+            .await
+        {
+            Ok(true) => {}
+            // The epoch that wrapped the session's secret is retired.
+            Ok(false) | Err(Failure::Stale(_)) => return Ok(None),
+            Err(failure) => return Err(failure),
+        }
+        self.remember_session(&session, session_token);
+        self.note_session(state, &session.record, service, &token.region);
+        Caller::of_session(&state.records, session, &token.region)
     }
 }

@@ -6,7 +6,7 @@ use minicbor::{Decode, Encode};
 use strongroom_aws::text;
 use strongroom_base::id::uuid;
 use strongroom_core::nodes::{LinkError, Message};
-use strongroom_service_vault::{Error, Response};
+use strongroom_service_vault::{Error, Logins, Response};
 use strongroom_store::StoreError;
 
 use super::{answer_open, respond};
@@ -31,7 +31,9 @@ pub(crate) fn register(server: &Server) {
         let request = forward.into_request()?;
         let _lead = kms.lead_forwarded_call()?;
         let request_id = uuid(&*server.env.random);
-        let result = answer_open(&kms, &request, &request_id).await;
+        // A login changes nothing, so no node forwards one.
+        let logins = Logins::default();
+        let result = answer_open(&kms, &logins, &request, &request_id).await;
         if result.as_ref().is_err_and(Error::is_for_leader) {
             return None;
         }

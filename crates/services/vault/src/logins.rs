@@ -1,0 +1,188 @@
+//! Logins, which begin a session of STS and return its token. The mount's name does not matter: the
+//! parameters select the method.
+
+use strongroom_aws::query::Form;
+use strongroom_aws::sigv4::{BearerScope, BearerToken};
+use strongroom_aws::xml;
+use strongroom_base::id::{AccountId, Region};
+use strongroom_core::call::Source;
+use strongroom_core::failure::Cause;
+use strongroom_core::identity::{Caller, Identity, role_arn};
+use strongroom_core::kms::Kms;
+use strongroom_core::operation::Input;
+use strongroom_core::storage::repository::EntityName;
+use zeroize::Zeroizing;
+
+use crate::client::{Client, Output, STS};
+use crate::error::Error;
+use crate::parameters::{self, Parameters};
+use crate::response::Response;
+use crate::tokens;
+
+/// Has room for the longest token that STS takes. Anybody can have this much parsed.
+const BODY_BYTES_MAX: usize = 24 << 10;
+const DEFAULT_REGION: &str = "us-east-1";
+/// The name of a role's session. Its audit records have the token's subject.
+const SESSION_NAME: &str = "vault";
+/// How long a session lasts. Every role allows this much.
+const SESSION_SECONDS: &str = "3600";
+
+/// What a login with a JWT cannot say itself.
+#[derive(Clone, Default)]
+pub struct Logins {
+    /// The account of the roles that are not named by ARN.
+    pub account: Option<AccountId>,
+    /// The Region of the sessions' secrets and keys, by default us-east-1.
+    pub region: Option<Region>,
+}
+
+/// A request to log in.
+pub(crate) struct Login<'l> {
+    pub id: &'l str,
+    pub body: &'l [u8],
+    pub source: Source,
+    pub logins: &'l Logins,
+}
+
+/// Answers `auth/MOUNT/login`.
+pub(crate) async fn log_in(kms: &Kms, request: Login<'_>) -> Result<Response, Error> {
+    if request.body.len() > BODY_BYTES_MAX {
+        return Err(Error::invalid("the body of a login has at most 24 KiB"));
+    }
+    let (name, proof, is_jwt) = read(request.body)?;
+    let (client, output) = match is_jwt {
+        true => assume_role(kms, request, &name, &proof).await?,
+        false => begin_user_session(kms, request, &name, &proof).await?,
+    };
+    let output = str::from_utf8(&output).map_err(|_| Cause::Encoding("the response of STS"))?;
+    let token = BearerToken {
+        session_token: Some(element(output, "SessionToken")?),
+        ..BearerToken::issue(
+            BearerScope::Full,
+            element(output, "AccessKeyId")?,
+            element(output, "SecretAccessKey")?.as_bytes(),
+            &client.region,
+        )
+    };
+    let token = token.encode();
+    let session = tokens::authenticate(kms, token.expose(), STS, client.source, client.request_id);
+    Ok(tokens::grant(&session.await?, token.expose()))
+}
+
+/// Returns the role and its JWT, or the role ID and its secret ID. The parsed body is not kept while
+/// the login waits, because no account's share covers it.
+fn read(body: &[u8]) -> Result<(String, Zeroizing<String>, bool), Error> {
+    let body = parameters::parse(body)?;
+    let is_jwt = body.get("jwt").is_some();
+    let [name, proof] = match is_jwt {
+        true => ["role", "jwt"],
+        false => ["role_id", "secret_id"],
+    };
+    let parameters = Parameters::new(&body, &[&[name, proof]])?;
+    // Clients send these as they stand in files.
+    let (name, proof) = (
+        parameters.required(name)?.trim(),
+        parameters.required(proof)?.trim(),
+    );
+    Ok((name.to_owned(), proof.to_owned().into(), is_jwt))
+}
+
+/// The Kubernetes and JWT methods: the role's trust policy decides.
+async fn assume_role<'c>(
+    kms: &'c Kms,
+    request: Login<'c>,
+    role: &str,
+    jwt: &str,
+) -> Result<(Client<'c>, Output), Error> {
+    let (account, arn) = find_role(kms, request.logins, role)?;
+    let region = match &request.logins.region {
+        Some(region) => region.clone(),
+        None => DEFAULT_REGION
+            .parse()
+            .map_err(|_| Cause::Invariant("the default Region is invalid"))?,
+    };
+    let client = Client {
+        kms,
+        caller: Caller::web_identity(account, "", None),
+        scope: BearerScope::Full,
+        region,
+        source: request.source,
+        request_id: request.id,
+    };
+    let parameters = [
+        ("RoleArn", arn.as_str()),
+        ("RoleSessionName", SESSION_NAME),
+        ("WebIdentityToken", jwt),
+    ];
+    let output = call_sts(&client, "AssumeRoleWithWebIdentity", &parameters).await?;
+    Ok((client, output))
+}
+
+/// The AppRole method: the role ID is the name of an IAM user, and the secret ID is its token.
+async fn begin_user_session<'c>(
+    kms: &'c Kms,
+    request: Login<'c>,
+    user: &str,
+    token: &str,
+) -> Result<(Client<'c>, Output), Error> {
+    let invalid = || {
+        Error::invalid(
+            "invalid role or secret ID; use the name of an IAM user, and its token from \
+             `strongroom vault-token`",
+        )
+    };
+    let client = match tokens::authenticate(kms, token, STS, request.source, request.id).await {
+        Err(Error::InvalidToken) => return Err(invalid()),
+        client => client?,
+    };
+    if !matches!(&client.caller.identity, Identity::User(own) if own.record.entity.name == user) {
+        return Err(invalid());
+    }
+    let output = call_sts(&client, "GetSessionToken", &[]).await?;
+    if let Some(nodes) = kms.nodes() {
+        nodes.settle_seal().await;
+    }
+    Ok((client, output))
+}
+
+/// Returns the account and the ARN of a role. STS denies a missing role like a forbidden one.
+fn find_role(kms: &Kms, logins: &Logins, role: &str) -> Result<(AccountId, String), Error> {
+    if role.starts_with("arn:") {
+        let account = role.split(':').nth(4).and_then(|id| id.parse().ok());
+        let account = account.ok_or_else(|| Error::invalid("role is not the ARN of a role"))?;
+        return Ok((account, role.to_owned()));
+    }
+    let account = logins.account.ok_or_else(|| {
+        Error::invalid("role must be an ARN, because the server's [vault] table has no account")
+    })?;
+    let arn = match kms.records.role(&EntityName::new(account, role))? {
+        // The ARN has the role's path. Another spelling must not reveal that the role exists.
+        Some(found) if found.record.entity.name == role => role_arn("aws", &found.record.entity),
+        _ => format!("arn:aws:iam::{account}:role/{role}"),
+    };
+    Ok((account, arn))
+}
+
+async fn call_sts(
+    client: &Client<'_>,
+    operation: &str,
+    parameters: &[(&str, &str)],
+) -> Result<Output, Error> {
+    let mut form = Form {
+        action: operation.to_owned(),
+        version: xml::STS.version.to_owned(),
+        parameters: vec![("DurationSeconds".to_owned(), SESSION_SECONDS.to_owned())],
+    };
+    for (name, value) in parameters {
+        form.parameters
+            .push(((*name).to_owned(), (*value).to_owned()));
+    }
+    Ok(client.call(STS, operation, None, Input::Form(form)).await?)
+}
+
+/// Returns the text of an element. Credentials have no character that XML escapes.
+fn element<'x>(xml: &'x str, name: &str) -> Result<&'x str, Cause> {
+    xml.split_once(&format!("<{name}>"))
+        .and_then(|(_, rest)| rest.split('<').next())
+        .ok_or(Cause::Encoding("the response of STS"))
+}
