@@ -25,6 +25,7 @@ pub mod sts;
 pub mod tagging;
 pub mod text;
 pub mod time;
+pub mod transit;
 pub mod unsupported;
 pub mod xml;
 

@@ -246,6 +246,15 @@ commands! {
         /// What the key shall be: spec CodeSeed, usage VerifyCode.
         attributes: Attributes<'a>,
     } -> NewSecret;
+    /// An HMAC under a key that belongs to a symmetric key, and does nothing else.
+    43 TransitMac<'a> {
+        /// The symmetric key.
+        token: &'a [u8],
+        /// The Hmac spec whose hash is used.
+        spec: Spec,
+        /// The message.
+        message: &'a [u8],
+    } -> Mac;
     /// Signs at most [`MESSAGE_LENGTH_MAX`] bytes.
     48 Sign<'a> {
         /// The key.
@@ -474,6 +483,8 @@ pub const CONTEXT_LENGTH_MAX: usize = 16 * 1024;
 pub const DATA_KEY_LENGTH_MAX: usize = 1024;
 /// The longest message of the signing and MAC commands, in bytes.
 pub const MESSAGE_LENGTH_MAX: usize = 4096;
+/// The most input of a transit command that fits in a frame beside its token, in bytes.
+pub const TRANSIT_INPUT_LENGTH_MAX: usize = 60 * 1024;
 /// The longest recipient, in bytes. A recipient is the DER SubjectPublicKeyInfo of an RSA key: where one
 /// is given, the reply holds no plaintext but a CMS EnvelopedData that only it opens; empty means none.
 pub const RECIPIENT_LENGTH_MAX: usize = 1024;

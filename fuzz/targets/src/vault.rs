@@ -1,8 +1,9 @@
-//! Paths and tokens of the Vault listener. The input is a method and a target on two lines, or a
-//! token.
+//! Paths, tokens and ciphertexts of the Vault listener. The input is a method and a target on two
+//! lines, a token, or a ciphertext.
 
 use strongroom_aws::sigv4::BearerToken;
-use strongroom_service_vault::route::{KvRoute, Route};
+use strongroom_aws::transit::{key_name, split_version};
+use strongroom_service_vault::route::{KvRoute, Route, TransitRoute};
 
 use crate::split::text;
 
@@ -18,6 +19,11 @@ pub(crate) fn run(data: &[u8]) {
     if let Some(token) = BearerToken::parse(first) {
         assert_eq!(token.encode().expose(), first);
     }
+    if let Some((version, rest)) = split_version(first) {
+        let canonical = format!("vault:v{version}:{rest}");
+        assert!(version > 0 && first.ends_with(rest));
+        assert_eq!(split_version(&canonical), Some((version, rest)));
+    }
 }
 
 /// With a colon, a name could be an ARN of another account.
@@ -25,6 +31,17 @@ fn check_route(route: Route) {
     let name = match route {
         Route::LogIn | Route::LookUpToken | Route::RenewToken | Route::Kv(KvRoute::Mounts) => {
             return;
+        }
+        Route::Transit(TransitRoute::List(prefix)) => prefix.chars().take(512).collect(),
+        Route::Transit(TransitRoute::Key { name, alias, .. }) => {
+            let prefix = alias.strip_suffix(&name.replace('.', "//")).unwrap();
+            assert_eq!(key_name(prefix, &alias), Some(name));
+            assert!(alias.starts_with("alias/") && !alias.starts_with("alias/aws/"));
+            assert!(
+                !alias.contains("/-v") || alias.contains("//-v"),
+                "the alias of a version"
+            );
+            alias
         }
         Route::Kv(
             KvRoute::Mount(name)

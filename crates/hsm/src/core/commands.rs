@@ -17,3 +17,4 @@ mod recovery;
 mod signing;
 mod signing_secret;
 mod slots;
+mod transit;

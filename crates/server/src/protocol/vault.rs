@@ -85,7 +85,7 @@ fn respond(
         if let Some(rejection) = rejection(&error) {
             server.metrics().note_rejection(rejection);
         }
-        vault::refuse(&error, &request.method, request_id)
+        vault::refuse(&error, &request.method, &request.uri, request_id)
     })
 }
 

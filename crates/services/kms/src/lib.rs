@@ -37,6 +37,7 @@ mod rotation;
 mod signing;
 mod state;
 mod tags;
+pub mod transit;
 mod turns;
 mod usage;
 pub mod uses;

@@ -11,10 +11,13 @@ use strongroom_core::identity::Caller;
 use strongroom_core::kms::Kms;
 use strongroom_core::operation::Input;
 use strongroom_core::request::{self, Run, Running};
+use strongroom_core::threads::queue::{Party, body};
 use zeroize::Zeroizing;
 
 /// The signing name of Secrets Manager.
 pub(crate) const SECRETS: &str = "secretsmanager";
+/// The signing name of KMS.
+pub(crate) const KMS: &str = "kms";
 /// The signing name of STS.
 pub(crate) const STS: &str = "sts";
 
@@ -51,6 +54,22 @@ impl Client<'_> {
     ) -> Result<Output, Failure> {
         self.call(SECRETS, operation, run, Input::Json(object(members)))
             .await
+    }
+
+    /// As [`Self::call_secrets`], for KMS.
+    pub(crate) async fn call_kms(
+        &self,
+        operation: &str,
+        run: Option<Run>,
+        members: Members<'_>,
+    ) -> Result<Output, Failure> {
+        self.call(KMS, operation, run, Input::Json(object(members)))
+            .await
+    }
+
+    /// Counts the memory of the request's body for the caller's account. Errors: ThrottlingException.
+    pub(crate) fn assign_body(&self) -> Result<(), Failure> {
+        Ok(body::assign(Party::Account(self.caller.account))?)
     }
 
     /// Calls an operation of any service.

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use http::StatusCode;
 use serde_json::json;
-use strongroom_aws::error::{Exception, KmsException, QueryException, SecretsException};
+use strongroom_aws::error::{Exception, KmsException, QueryException, Refusal, SecretsException};
 use strongroom_core::failure::{Cause, Failure, log_failure};
 
 use crate::response::Response;
@@ -37,6 +37,19 @@ impl Error {
         matches!(self, Self::Call(failure) if failure.is_not_leader())
     }
 
+    /// Returns the message for one item of a batch, or itself if it concerns the whole request.
+    pub(crate) fn into_item_message(self) -> Result<String, Self> {
+        match self {
+            Self::Invalid(message) => Ok(message.into_owned()),
+            Self::Call(Failure::Refused(refusal))
+                if status(refusal.exception) == StatusCode::BAD_REQUEST =>
+            {
+                Ok(message(refusal))
+            }
+            other => Err(other),
+        }
+    }
+
     /// Returns the response, and logs an internal cause.
     pub(crate) fn response(&self, request_id: &str) -> Response {
         let (status, message) = self.describe(request_id);
@@ -48,7 +61,7 @@ impl Error {
     }
 
     /// Returns the status and the message, and logs an internal cause.
-    pub(crate) fn describe(&self, request_id: &str) -> (StatusCode, Option<String>) {
+    fn describe(&self, request_id: &str) -> (StatusCode, Option<String>) {
         let (status, message) = match self {
             Self::Unavailable(message) => (StatusCode::SERVICE_UNAVAILABLE, *message),
             Self::InvalidToken => (
@@ -66,11 +79,11 @@ impl Error {
                 log_failure(failure, request_id, "Vault");
                 let refusal = failure.refusal();
                 let status = status(refusal.exception);
-                let name = || refusal.exception.name().to_owned();
                 // Clients take a 404 with a message for a wrong path, not for a missing secret.
-                let message = (status != StatusCode::NOT_FOUND)
-                    .then(|| refusal.message.clone().unwrap_or_else(name));
-                return (status, message);
+                return (
+                    status,
+                    (status != StatusCode::NOT_FOUND).then(|| message(refusal)),
+                );
             }
         };
         (status, Some(message.to_owned()))
@@ -81,6 +94,18 @@ impl Error {
 pub(crate) fn is(failure: &Failure, exception: impl Into<Exception>) -> bool {
     let exception: Exception = exception.into();
     matches!(failure, Failure::Refused(refusal) if refusal.exception == exception)
+}
+
+fn message(refusal: Refusal) -> String {
+    match (refusal.message, refusal.exception) {
+        (Some(message), _) => message,
+        (None, Exception::Kms(KmsException::InvalidCiphertext)) => {
+            "message authentication failed: the ciphertext is damaged, or was made with another \
+             key, context or associated_data"
+                .to_owned()
+        }
+        (None, exception) => exception.name().to_owned(),
+    }
 }
 
 fn status(exception: Exception) -> StatusCode {

@@ -9,12 +9,12 @@ mod parameters;
 mod response;
 pub mod route;
 mod tokens;
+mod transit;
 
 use http::{HeaderMap, Method, StatusCode, Uri};
 use strongroom_core::call::Source;
 use strongroom_core::failure::{Cause, Failure};
 use strongroom_core::kms::Kms;
-use strongroom_core::threads::queue::{Party, body};
 use strongroom_store::StoreError;
 
 pub use error::Error;
@@ -64,7 +64,7 @@ pub async fn answer(kms: &Kms, request: Request<'_>) -> Result<Response, Error> 
     let service = route.as_ref().map_or(client::SECRETS, Route::service);
     let client = tokens::authenticate(kms, token, service, request.source, request.id).await?;
     let route = route?;
-    body::assign(Party::Account(client.caller.account)).map_err(Failure::from)?;
+    client.assign_body()?;
     if let Some(None) = lead {
         return Err(Failure::from(StoreError::NotLeader).into());
     }
@@ -74,6 +74,7 @@ pub async fn answer(kms: &Kms, request: Request<'_>) -> Result<Response, Error> 
         }
         Route::LookUpToken => Ok(tokens::describe(&client, token)),
         Route::RenewToken => tokens::renew(&client, token, request.body),
+        Route::Transit(route) => transit::answer(&client, &route, request.body).await,
         Route::Kv(route) => Box::pin(kv::answer(&client, route, request.body)).await,
     };
     drop(lead);
@@ -84,8 +85,11 @@ pub async fn answer(kms: &Kms, request: Request<'_>) -> Result<Response, Error> 
 }
 
 /// Returns the response to a request that failed, and logs an internal cause.
-pub fn refuse(error: &Error, method: &Method, request_id: &str) -> Response {
+pub fn refuse(error: &Error, method: &Method, uri: &Uri, request_id: &str) -> Response {
     let mut response = error.response(request_id);
+    if matches!(Route::parse(method, uri), Ok(Route::Transit(_))) {
+        return response;
+    }
     // Castellan, the client of OpenStack Barbican, takes 400, 405 and 429 for success.
     response.status = match (method.as_str(), response.status.as_u16()) {
         ("POST" | "PUT", 405) => StatusCode::NOT_FOUND,

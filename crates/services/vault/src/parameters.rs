@@ -1,8 +1,12 @@
 //! The parameters in a request's body. Each is honoured or refused. As in Vault, null counts as
 //! absent, and a number or flag may be a string, which is how `bao write` sends it.
 
+use std::borrow::Cow;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use strongroom_aws::json::{self, Json};
-use strongroom_base::memory;
+use strongroom_base::{Secret, memory};
 use strongroom_core::threads::queue::body;
 
 use crate::error::Error;
@@ -64,6 +68,37 @@ impl<'p> Parameters<'p> {
             .ok_or_else(|| Error::invalid(format!("missing {name}")))
     }
 
+    /// As [`Self::text`], but an empty string counts as absent.
+    pub(crate) fn option(self, name: &str) -> Result<Option<&'p str>, Error> {
+        Ok(self.text(name)?.filter(|text| !text.is_empty()))
+    }
+
+    /// Returns the bytes of a parameter, unless there are none.
+    pub(crate) fn base64(self, name: &str) -> Result<Option<Base64<'p>>, Error> {
+        let decoded = self.text(name)?.map(|text| Base64::decode(name, text));
+        Ok(decoded
+            .transpose()?
+            .filter(|value| !value.bytes().is_empty()))
+    }
+
+    pub(crate) fn flag(self, name: &str) -> Result<Option<bool>, Error> {
+        match self.get(name) {
+            None => Ok(None),
+            Some(Json::Bool(flag)) => Ok(Some(*flag)),
+            Some(Json::String(text) | Json::Number(text)) => match &**text {
+                "true" | "True" | "1" => Ok(Some(true)),
+                "false" | "False" | "0" | "" => Ok(Some(false)),
+                _ => Err(must_be(name, "true or false")),
+            },
+            Some(_) => Err(must_be(name, "true or false")),
+        }
+    }
+
+    pub(crate) fn number(self, name: &str) -> Result<Option<u32>, Error> {
+        let read = |json| number(json).ok_or_else(|| must_be(name, "a whole number"));
+        self.get(name).map(read).transpose()
+    }
+
     /// Returns the numbers of an array, or of a string with commas.
     pub(crate) fn numbers(self, name: &str) -> Result<Vec<u32>, Error> {
         let numbers: Option<Vec<u32>> = match self.get(name) {
@@ -73,6 +108,40 @@ impl<'p> Parameters<'p> {
             Some(single) => number(single).map(|number| vec![number]),
         };
         numbers.ok_or_else(|| must_be(name, "a list of whole numbers"))
+    }
+}
+
+/// Bytes together with their base64, which a call takes without another encoding.
+pub(crate) struct Base64<'t> {
+    text: Cow<'t, str>,
+    bytes: Secret<Vec<u8>>,
+}
+
+impl<'t> Base64<'t> {
+    /// Decodes the parameter `name`. As Vault does, it skips the line breaks that `base64` prints.
+    pub(crate) fn decode(name: &str, text: &'t str) -> Result<Self, Error> {
+        let (text, bytes) = match STANDARD.decode(text) {
+            Ok(bytes) => (Cow::Borrowed(text), bytes),
+            Err(_) => {
+                let text = text.replace(['\r', '\n'], "");
+                let bytes = STANDARD
+                    .decode(&text)
+                    .map_err(|_| must_be(name, "base64"))?;
+                (Cow::Owned(text), bytes)
+            }
+        };
+        Ok(Self {
+            text,
+            bytes: Secret::new(bytes),
+        })
+    }
+
+    pub(crate) fn bytes(&self) -> &[u8] {
+        self.bytes.expose()
+    }
+
+    pub(crate) fn into_json(self) -> Json<'t> {
+        Json::String(self.text)
     }
 }
 

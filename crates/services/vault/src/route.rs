@@ -5,9 +5,10 @@
 
 use http::{Method, Uri};
 use strongroom_aws::s3::address::percent_decode;
+use strongroom_aws::transit::{alias, alias_prefix};
 use strongroom_service_secretsmanager::is_valid_name;
 
-use crate::client::SECRETS;
+use crate::client::{KMS, SECRETS};
 use crate::error::Error;
 
 /// What a request asks for.
@@ -21,6 +22,8 @@ pub enum Route {
     RenewToken,
     /// A request of the KV engine.
     Kv(KvRoute),
+    /// A request of the transit engine.
+    Transit(TransitRoute),
 }
 
 /// A request of the KV engine. Its text is a valid name of a secret.
@@ -47,6 +50,62 @@ pub enum KvRoute {
     /// The recovery of the versions that the body lists.
     Undelete(String),
 }
+
+/// A request of the transit engine.
+#[derive(Debug, PartialEq, Eq)]
+pub enum TransitRoute {
+    /// The keys of the mount whose aliases have this prefix.
+    List(String),
+    /// A request for one key.
+    Key {
+        /// Its name in the mount.
+        name: String,
+        /// Its alias in KMS.
+        alias: String,
+        /// What the request does with it.
+        action: KeyAction,
+    },
+}
+
+/// What a request does with a transit key.
+#[derive(Debug, PartialEq, Eq)]
+#[expect(missing_docs, reason = "the variants are named as in Vault's API")]
+pub enum KeyAction {
+    Read,
+    Create,
+    Rotate,
+    Configure,
+    Delete,
+    Use(Usage),
+}
+
+/// A cryptographic operation. Its text is the hash that the path names, and may be empty.
+#[derive(Debug, PartialEq, Eq)]
+#[expect(missing_docs, reason = "the variants are named as in Vault's API")]
+pub enum Usage {
+    Encrypt,
+    Decrypt,
+    Rewrap,
+    DataKey,
+    WrappedKey,
+    Sign(String),
+    Verify(String),
+    Hmac(String),
+}
+
+/// The segments that end the name of a transit mount.
+const TRANSIT_SEGMENTS: [&str; 10] = [
+    "byok-export",
+    "datakey",
+    "decrypt",
+    "encrypt",
+    "export",
+    "hmac",
+    "keys",
+    "rewrap",
+    "sign",
+    "verify",
+];
 
 /// A method. Vault does not tell PUT from POST, nor LIST from GET with `list=true`.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -87,7 +146,8 @@ impl Route {
                 "Vault's policies are not supported; give access with `strongroom allow`, or with \
                  an IAM policy",
             )),
-            _ => Err(Error::Unsupported),
+            (_, "sys" | "auth", _, _) => Err(Error::Unsupported),
+            _ => transit(verb, path).map(Self::Transit),
         }
     }
 
@@ -99,6 +159,10 @@ impl Route {
                 true
             }
             Self::LogIn | Self::LookUpToken | Self::RenewToken | Self::Kv(_) => false,
+            Self::Transit(TransitRoute::List(_)) => false,
+            Self::Transit(TransitRoute::Key { action, .. }) => {
+                !matches!(action, KeyAction::Read | KeyAction::Use(_))
+            }
         }
     }
 
@@ -106,6 +170,7 @@ impl Route {
     pub(crate) fn service(&self) -> &'static str {
         match self {
             Self::LogIn | Self::LookUpToken | Self::RenewToken | Self::Kv(_) => SECRETS,
+            Self::Transit(_) => KMS,
         }
     }
 }
@@ -130,6 +195,64 @@ fn kv(verb: Verb, mount: &str, kind: &str, path: &str, query: &str) -> Result<Kv
         (Verb::Delete, "metadata") => Ok(KvRoute::Remove(name)),
         _ => Err(Error::Unsupported),
     }
+}
+
+fn transit(verb: Verb, path: &str) -> Result<TransitRoute, Error> {
+    let invalid_name = || {
+        Error::invalid(
+            "the names of a mount and a key have letters, digits and _, and - or . between them; \
+             together they have up to 230, and do not begin with aws and a separator",
+        )
+    };
+    let segments: Vec<&str> = path.trim_end_matches('/').split('/').collect();
+    let mut later = segments.iter().skip(1);
+    let last_of_mount = later.position(|segment| TRANSIT_SEGMENTS.contains(segment));
+    let (mount, rest) = segments.split_at(last_of_mount.ok_or(Error::Unsupported)? + 1);
+    let mount = mount.join("/");
+    let (name, action) = match (verb, rest) {
+        (Verb::List, ["keys"]) => {
+            return alias_prefix(&mount)
+                .map(TransitRoute::List)
+                .ok_or_else(invalid_name);
+        }
+        (Verb::Read, ["keys", name]) => (*name, KeyAction::Read),
+        (Verb::Delete, ["keys", name]) => (*name, KeyAction::Delete),
+        (Verb::Write, ["keys", name]) => (*name, KeyAction::Create),
+        (Verb::Write, ["keys", name, "rotate"]) => (*name, KeyAction::Rotate),
+        (Verb::Write, ["keys", name, "config"]) => (*name, KeyAction::Configure),
+        (_, ["export" | "byok-export", ..]) => return Err(Error::invalid("no key is exportable")),
+        (Verb::Write, _) => {
+            let (name, usage) = usage(rest).ok_or(Error::Unsupported)?;
+            (name, KeyAction::Use(usage))
+        }
+        _ => return Err(Error::Unsupported),
+    };
+    Ok(TransitRoute::Key {
+        alias: alias(&mount, name).ok_or_else(invalid_name)?,
+        name: name.to_owned(),
+        action,
+    })
+}
+
+/// Returns the key's name and the operation.
+fn usage<'s>(segments: &[&'s str]) -> Option<(&'s str, Usage)> {
+    let (kind, name, hash) = match *segments {
+        ["datakey", "plaintext", name] => return Some((name, Usage::DataKey)),
+        ["datakey", "wrapped", name] => return Some((name, Usage::WrappedKey)),
+        [kind, name] => (kind, name, ""),
+        [kind, name, hash] => (kind, name, hash),
+        _ => return None,
+    };
+    let usage = match (kind, hash) {
+        ("encrypt", "") => Usage::Encrypt,
+        ("decrypt", "") => Usage::Decrypt,
+        ("rewrap", "") => Usage::Rewrap,
+        ("sign", _) => Usage::Sign(hash.to_owned()),
+        ("verify", _) => Usage::Verify(hash.to_owned()),
+        ("hmac", _) => Usage::Hmac(hash.to_owned()),
+        _ => return None,
+    };
+    Some((name, usage))
 }
 
 /// Parses `sys/mounts`, `sys/mounts/MOUNT[/tune]` and `sys/internal/ui/mounts/MOUNT/…`.

@@ -1,5 +1,6 @@
 mod kv;
 mod logins;
+mod transit;
 
 use http::{HeaderMap, Method, Uri};
 use serde_json::{Value, json};
@@ -75,7 +76,7 @@ impl Program {
             },
         };
         let result = Box::pin(answer(&self.bench.kms, request)).await;
-        let response = result.unwrap_or_else(|error| refuse(&error, &method, REQUEST_ID));
+        let response = result.unwrap_or_else(|error| refuse(&error, &method, &uri, REQUEST_ID));
         let body = match response.body.as_slice() {
             [] => json!({}),
             body => serde_json::from_slice(body).unwrap(),

@@ -1,0 +1,34 @@
+//! What Vault's transit engine does with a symmetric key, and KMS does not.
+
+use strongroom_base::Secret;
+use strongroom_crypto::hmac::{HmacKey, HmacSha256};
+use strongroom_crypto::kdf;
+use strongroom_hsm_api::Code;
+use strongroom_hsm_api::command as api;
+use strongroom_hsm_api::key::Usage;
+
+use crate::core::kind::Kind;
+use crate::core::{Core, Outcome, token};
+
+const MAC_LABEL: &[u8] = b"strongroom transit hmac v1";
+
+impl Core {
+    pub(in crate::core) fn transit_mac(&self, command: api::TransitMac<'_>) -> Outcome<api::Mac> {
+        let Kind::Hmac(hash) = Kind::of(command.spec) else {
+            return Err(Code::Malformed);
+        };
+        let material = self.symmetric_material(command.token)?;
+        let key = kdf::derive_key(&HmacSha256::new(material.expose()), MAC_LABEL, &[]);
+        Ok(api::Mac {
+            mac: HmacKey::new(hash, key.expose()).sign(command.message),
+        })
+    }
+
+    /// Unwraps a usable symmetric key again, because the cache keeps only what it derived.
+    fn symmetric_material(&self, wrapped: &[u8]) -> Outcome<Secret<Vec<u8>>> {
+        self.usable_key(wrapped, Usage::EncryptDecrypt)?
+            .symmetric()?;
+        let (_, material) = token::unwrap(&self.open()?.domain, wrapped)?;
+        Ok(material)
+    }
+}

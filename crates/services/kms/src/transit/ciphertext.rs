@@ -1,0 +1,161 @@
+//! The bytes after `vault:vN:`. They are a KMS ciphertext of the plaintext, or for a plaintext that
+//! KMS does not take, an envelope:
+//!
+//! `02 ‖ length of W (2 bytes) ‖ W ‖ AES-256-GCM(plaintext)`, where W is the encrypted data key.
+//!
+//! A label follows the encryption context. It keeps the two forms apart, and keeps KMS's own
+//! Decrypt, which knows no `min_decryption_version`, from opening either.
+
+use strongroom_aws::error::KmsException;
+use strongroom_aws::kms::EncryptionContextType;
+use strongroom_base::Secret;
+use strongroom_core::failure::{Cause, Failure, refuse};
+use strongroom_core::kms::Kms;
+use strongroom_crypto::aead;
+use strongroom_hsm_api::command as hsm;
+use strongroom_hsm_api::scheme::EncryptionScheme;
+
+use crate::cipher::Cipher;
+use crate::cryptography::{canonical_context, carried_out};
+
+/// The longest plaintext. Its ciphertext fits in a request in base64.
+pub const PLAINTEXT_BYTES_MAX: usize = 512 << 10;
+
+/// A KMS ciphertext begins with 1.
+const ENVELOPE: u8 = 2;
+/// No canonical context has a length like the first four bytes.
+const DIRECT_LABEL: &[u8] = b"\xff\xff\xff\xffstrongroom transit v1";
+const ENVELOPE_LABEL: &[u8] = b"\xff\xff\xff\xffstrongroom transit envelope v1";
+/// Each data key encrypts once.
+const NONCE: [u8; aead::NONCE_BYTES] = [0; aead::NONCE_BYTES];
+
+/// A ciphertext in its parts.
+pub(super) struct Parts<'c> {
+    /// What KMS encrypted.
+    pub wrapped: &'c [u8],
+    /// What the data key encrypted, in an envelope.
+    content: Option<&'c [u8]>,
+}
+
+impl<'c> Parts<'c> {
+    pub(super) fn of(ciphertext: &'c [u8]) -> Option<Self> {
+        let Some(rest) = ciphertext.strip_prefix(&[ENVELOPE]) else {
+            return Some(Self {
+                wrapped: ciphertext,
+                content: None,
+            });
+        };
+        let (length, rest) = rest.split_first_chunk()?;
+        let (wrapped, content) = rest.split_at_checked(u16::from_be_bytes(*length).into())?;
+        Some(Self {
+            wrapped,
+            content: Some(content),
+        })
+    }
+
+    /// Decrypts. Errors: InvalidCiphertextException.
+    pub(super) async fn open(
+        &self,
+        kms: &Kms,
+        cipher: &Cipher<'_>,
+        context: Option<&EncryptionContextType>,
+    ) -> Result<Secret<Vec<u8>>, Failure> {
+        let invalid = || refuse(KmsException::InvalidCiphertext);
+        if self.wrapped.len() > hsm::CIPHERTEXT_LENGTH_MAX {
+            return Err(invalid());
+        }
+        let label = self.content.map_or(DIRECT_LABEL, |_| ENVELOPE_LABEL);
+        let context = &labelled(context, label);
+        let opened = match cipher {
+            Cipher::Store(key) => key.decrypt(context, self.wrapped, &[]).await?,
+            Cipher::Token(token) => {
+                let command = hsm::Decrypt {
+                    token,
+                    scheme: EncryptionScheme::Symmetric,
+                    context,
+                    ciphertext: self.wrapped,
+                    recipient: &[],
+                };
+                carried_out(kms.key_process.call(&command)).await?.plaintext
+            }
+        };
+        let Some(content) = self.content else {
+            return Ok(opened);
+        };
+        let data_key = Secret::from_slice(opened.expose()).ok_or_else(invalid)?;
+        aead::open(data_key.expose(), &NONCE, self.wrapped, content).map_err(|_| invalid())
+    }
+}
+
+/// Encrypts a plaintext of any length.
+pub(super) async fn seal(
+    kms: &Kms,
+    cipher: &Cipher<'_>,
+    context: Option<&EncryptionContextType>,
+    plaintext: &[u8],
+) -> Result<Vec<u8>, Failure> {
+    if !(1..=hsm::PLAINTEXT_LENGTH_MAX).contains(&plaintext.len()) {
+        let context = labelled(context, ENVELOPE_LABEL);
+        let (data_key, wrapped) = new_data_key(kms, cipher, &context, 32).await?;
+        let data_key = Secret::from_slice(data_key.expose());
+        let data_key = data_key.ok_or(Cause::Reply("a data key of another length"))?;
+        let length = u16::try_from(wrapped.len()).map_err(|_| Cause::Reply("a long data key"))?;
+        let mut out = vec![ENVELOPE];
+        out.extend_from_slice(&length.to_be_bytes());
+        out.extend_from_slice(&wrapped);
+        aead::seal(data_key.expose(), &NONCE, &wrapped, plaintext, &mut out);
+        return Ok(out);
+    }
+    let context = &labelled(context, DIRECT_LABEL);
+    match cipher {
+        Cipher::Store(key) => key.encrypt(context, plaintext).await,
+        Cipher::Token(token) => {
+            let command = hsm::Encrypt {
+                token,
+                scheme: EncryptionScheme::Symmetric,
+                context,
+                plaintext,
+            };
+            Ok(carried_out(kms.key_process.call(&command))
+                .await?
+                .ciphertext)
+        }
+    }
+}
+
+/// Returns `length` random bytes, and their ciphertext.
+pub(super) async fn seal_random(
+    kms: &Kms,
+    cipher: &Cipher<'_>,
+    context: Option<&EncryptionContextType>,
+    length: u16,
+) -> Result<(Secret<Vec<u8>>, Vec<u8>), Failure> {
+    new_data_key(kms, cipher, &labelled(context, DIRECT_LABEL), length).await
+}
+
+async fn new_data_key(
+    kms: &Kms,
+    cipher: &Cipher<'_>,
+    context: &[u8],
+    length: u16,
+) -> Result<(Secret<Vec<u8>>, Vec<u8>), Failure> {
+    match cipher {
+        Cipher::Store(key) => key.generate_data_key(context, length, &[]).await,
+        Cipher::Token(token) => {
+            let command = hsm::GenerateDataKey {
+                token,
+                context,
+                length,
+                recipient: &[],
+            };
+            let made = carried_out(kms.key_process.call(&command)).await?;
+            Ok((made.plaintext, made.ciphertext))
+        }
+    }
+}
+
+fn labelled(context: Option<&EncryptionContextType>, label: &[u8]) -> Vec<u8> {
+    let mut bytes = canonical_context(context);
+    bytes.extend_from_slice(label);
+    bytes
+}

@@ -1,0 +1,194 @@
+//! Transit's `encrypt`, `decrypt`, `rewrap` and `datakey`.
+
+use strongroom_aws::error::KmsException;
+use strongroom_aws::kms::{EncryptionContextType, KeyIdType};
+use strongroom_aws::structure;
+use strongroom_base::Secret;
+use strongroom_core::access::authorize::{Authorized, Keys, Operation, Target};
+use strongroom_core::failure::{Failure, refuse};
+use strongroom_core::storage::key::Key;
+use strongroom_core::storage::records::{KeySpec, KeyUsage};
+use strongroom_hsm_api::ciphertext::material_id;
+
+use super::ciphertext::{self, Parts};
+use super::{Bytes, Number, SecretBytes, Settings, invalid, material};
+use crate::cipher::{cipher_in_use, require_usable};
+use crate::cryptography::encryption_keys;
+use crate::encryption::named_material;
+use crate::turns;
+
+structure! {
+    CipherRequest {
+        key_id: KeyIdType = "KeyId", required;
+        context: EncryptionContextType = "EncryptionContext";
+        plaintext: SecretBytes = "Plaintext";
+        ciphertext: Bytes = "CiphertextBlob";
+        version: Number = "KeyVersion";
+        length: Number = "NumberOfBytes";
+    }
+}
+
+structure! {
+    CipherResponse {
+        plaintext: SecretBytes = "Plaintext";
+        ciphertext: Bytes = "CiphertextBlob";
+        version: Number = "KeyVersion";
+    }
+}
+
+/// A handler of Encrypt, which uses the latest version.
+pub struct Encrypt;
+
+impl Operation for Encrypt {
+    type Input = CipherRequest;
+    type Output = CipherResponse;
+
+    fn targets(input: &CipherRequest) -> Vec<Target<'_>> {
+        vec![Target::key_or_alias(&input.key_id)]
+    }
+
+    fn condition_keys<'i>(input: &'i Self::Input, _: usize, keys: &mut Keys<'i>) {
+        encryption_keys(keys, None, input.context.as_ref());
+    }
+
+    async fn run(request: Authorized<'_, Self>) -> Result<CipherResponse, Failure> {
+        let plaintext = secret_bytes(request.input().plaintext.as_ref());
+        encrypt(&request, plaintext).await
+    }
+}
+
+/// A handler of Decrypt.
+pub struct Decrypt;
+
+impl Operation for Decrypt {
+    type Input = CipherRequest;
+    type Output = CipherResponse;
+
+    fn targets(input: &CipherRequest) -> Vec<Target<'_>> {
+        Encrypt::targets(input)
+    }
+
+    fn condition_keys<'i>(input: &'i Self::Input, index: usize, keys: &mut Keys<'i>) {
+        Encrypt::condition_keys(input, index, keys);
+    }
+
+    async fn run(request: Authorized<'_, Self>) -> Result<CipherResponse, Failure> {
+        let plaintext = decrypt(&request).await?;
+        turns::confirm(&request)?;
+        Ok(CipherResponse {
+            plaintext: Some(SecretBytes(plaintext)),
+            ciphertext: None,
+            version: None,
+        })
+    }
+}
+
+/// A handler of ReEncrypt, from any version of a key to its latest.
+pub struct Rewrap;
+
+impl Operation for Rewrap {
+    type Input = CipherRequest;
+    type Output = CipherResponse;
+
+    fn targets(input: &CipherRequest) -> Vec<Target<'_>> {
+        let key = || Target::key_or_alias(&input.key_id);
+        vec![key(), key()]
+    }
+
+    fn condition_keys<'i>(input: &'i Self::Input, index: usize, keys: &mut Keys<'i>) {
+        Encrypt::condition_keys(input, index, keys);
+        let key = || Target::key_or_alias(&input.key_id);
+        keys.both_sides(key(), key());
+    }
+
+    async fn run(request: Authorized<'_, Self>) -> Result<CipherResponse, Failure> {
+        // The alias has moved between the two decisions.
+        if request.key_at(0)?.name != request.key_at(1)?.name {
+            return Err(Failure::Conflict);
+        }
+        let plaintext = decrypt(&request).await?;
+        encrypt(&request, plaintext.expose()).await
+    }
+}
+
+/// A handler of GenerateDataKey and of GenerateDataKeyWithoutPlaintext.
+pub struct GenerateDataKey;
+
+impl Operation for GenerateDataKey {
+    type Input = CipherRequest;
+    type Output = CipherResponse;
+
+    fn targets(input: &CipherRequest) -> Vec<Target<'_>> {
+        Encrypt::targets(input)
+    }
+
+    fn condition_keys<'i>(input: &'i Self::Input, index: usize, keys: &mut Keys<'i>) {
+        Encrypt::condition_keys(input, index, keys);
+    }
+
+    async fn run(request: Authorized<'_, Self>) -> Result<CipherResponse, Failure> {
+        let (input, key) = (request.input(), symmetric_key(&request)?);
+        let length = input.length.and_then(|length| u16::try_from(length.0).ok());
+        let length = length.ok_or_else(|| invalid("the data key needs a length"))?;
+        let (_, cipher) = cipher_in_use(&request, key)?;
+        let (plaintext, ciphertext) =
+            ciphertext::seal_random(request.kms(), &cipher, input.context.as_ref(), length).await?;
+        turns::confirm(&request)?;
+        let is_shown = request.call().op.name == "GenerateDataKey";
+        Ok(CipherResponse {
+            plaintext: is_shown.then_some(SecretBytes(plaintext)),
+            ..encrypted(key, ciphertext)
+        })
+    }
+}
+
+async fn encrypt<O: Operation<Input = CipherRequest>>(
+    request: &Authorized<'_, O>,
+    plaintext: &[u8],
+) -> Result<CipherResponse, Failure> {
+    let (key, context) = (symmetric_key(request)?, request.input().context.as_ref());
+    let (_, cipher) = cipher_in_use(request, key)?;
+    let ciphertext = ciphertext::seal(request.kms(), &cipher, context, plaintext).await?;
+    turns::confirm(request)?;
+    Ok(encrypted(key, ciphertext))
+}
+
+async fn decrypt<O: Operation<Input = CipherRequest>>(
+    request: &Authorized<'_, O>,
+) -> Result<Secret<Vec<u8>>, Failure> {
+    let (input, key) = (request.input(), symmetric_key(request)?);
+    let material = material(key, input.version)?;
+    let ciphertext = input.ciphertext.as_ref().map_or(&[][..], |bytes| &bytes.0);
+    let parts = Parts::of(ciphertext);
+    let Some(parts) = parts.filter(|parts| material_id(parts.wrapped) == Some(&material.id)) else {
+        return Err(refuse(KmsException::InvalidCiphertext));
+    };
+    let (_, cipher) = named_material(request, key, parts.wrapped)?;
+    parts
+        .open(request.kms(), &cipher, input.context.as_ref())
+        .await
+}
+
+fn symmetric_key<'r, O: Operation>(request: &'r Authorized<'_, O>) -> Result<&'r Key, Failure> {
+    let key = request.key()?;
+    require_usable(request.kms(), key)?;
+    key.require_usage(KeyUsage::EncryptDecrypt, request.call().op.name)?;
+    match key.record.spec {
+        KeySpec::SymmetricDefault => Ok(key),
+        _ => Err(invalid("only symmetric keys encrypt through the Vault API")),
+    }
+}
+
+fn encrypted(key: &Key, ciphertext: Vec<u8>) -> CipherResponse {
+    CipherResponse {
+        plaintext: None,
+        ciphertext: Some(Bytes(ciphertext)),
+        version: i32::try_from(Settings::of(key).latest_version)
+            .ok()
+            .map(Number),
+    }
+}
+
+fn secret_bytes(bytes: Option<&SecretBytes>) -> &[u8] {
+    bytes.map_or(&[], |bytes| bytes.0.expose().as_slice())
+}

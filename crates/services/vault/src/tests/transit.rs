@@ -1,0 +1,92 @@
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use serde_json::{Value, json};
+use strongroom_aws::sigv4::BearerScope;
+use strongroom_aws::transit::alias;
+use strongroom_service_kms::transit::PLAINTEXT_BYTES_MAX;
+
+use super::Program;
+
+async fn encrypt(client: &Program, plaintext: &[u8]) -> Result<Vec<u8>, u16> {
+    let body = json!({"plaintext": STANDARD.encode(plaintext)});
+    let data = client.post("transit/encrypt/k", body).await?;
+    let (_, ciphertext) = data["ciphertext"]
+        .as_str()
+        .unwrap()
+        .split_at("vault:v1:".len());
+    Ok(STANDARD.decode(ciphertext).unwrap())
+}
+
+async fn decrypt(client: &Program, version: u32, ciphertext: &[u8]) -> Result<Vec<u8>, u16> {
+    let ciphertext = format!("vault:v{version}:{}", STANDARD.encode(ciphertext));
+    let body = json!({ "ciphertext": ciphertext });
+    let data = client.post("transit/decrypt/k", body).await?;
+    Ok(STANDARD
+        .decode(data["plaintext"].as_str().unwrap())
+        .unwrap())
+}
+
+#[tokio::test]
+async fn plaintexts_of_every_length_return_and_no_part_of_a_ciphertext_does() {
+    let client = Program::new("kms:*").await;
+    for length in [0, 1, 4096, 4097, PLAINTEXT_BYTES_MAX] {
+        let plaintext = vec![7; length];
+        let mut ciphertext = encrypt(&client, &plaintext).await.unwrap();
+        assert_eq!(decrypt(&client, 1, &ciphertext).await, Ok(plaintext));
+        *ciphertext.last_mut().unwrap() ^= 1;
+        assert_eq!(decrypt(&client, 1, &ciphertext).await, Err(400));
+    }
+    let too_long = vec![7; PLAINTEXT_BYTES_MAX + 1];
+    assert_eq!(encrypt(&client, &too_long).await, Err(400));
+    let envelope = encrypt(&client, &[]).await.unwrap();
+    let data_key = &envelope[3..envelope.len() - 16];
+    assert_eq!(decrypt(&client, 1, data_key).await, Err(400));
+}
+
+#[tokio::test]
+async fn the_minimum_version_cannot_be_bypassed() {
+    let client = Program::new("kms:*").await;
+    let ciphertext = encrypt(&client, b"old").await.unwrap();
+    client
+        .post("transit/keys/k/rotate", Value::Null)
+        .await
+        .unwrap();
+    assert!(decrypt(&client, 1, &ciphertext).await.is_ok());
+    let body = json!({"min_decryption_version": 2});
+    client.post("transit/keys/k/config", body).await.unwrap();
+    for version in [0, 1, 2, 3] {
+        assert_eq!(decrypt(&client, version, &ciphertext).await, Err(400));
+    }
+    let input = json!({"CiphertextBlob": STANDARD.encode(ciphertext)});
+    let result = client.bench.call("Decrypt", &input).await;
+    assert_eq!(result, Err("InvalidCiphertextException"));
+}
+
+#[tokio::test]
+async fn a_denied_creation_leaves_no_key() {
+    for client in [
+        Program::new("kms:CreateKey").await,
+        Program::with_scope("kms:*", BearerScope::Kv).await,
+    ] {
+        assert_eq!(encrypt(&client, b"text").await, Err(403));
+        let listed = client.bench.call("ListKeys", &json!({})).await.unwrap();
+        assert_eq!(listed["Keys"], json!([]));
+    }
+}
+
+#[test]
+fn different_keys_have_different_aliases() {
+    for (mount, name, expected) in [
+        ("transit", "a", Some("alias/a")),
+        ("transit", "a.b", Some("alias/a//b")),
+        ("a", "b", Some("alias/a/b")),
+        ("team/transit", "b", Some("alias/team/transit/b")),
+        ("a", "-v1", None),
+        ("a", ".b", None),
+        ("aws", "s3", None),
+        ("transit", "aws.s3", None),
+        ("transit", "a:b", None),
+    ] {
+        assert_eq!(alias(mount, name).as_deref(), expected, "{mount} {name}");
+    }
+}

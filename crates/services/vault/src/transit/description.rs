@@ -1,0 +1,168 @@
+//! Describes a key with DescribeKey and GetPublicKey, and lists keys with ListAliases.
+
+use std::collections::BTreeSet;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use strongroom_aws::error::KmsException;
+use strongroom_aws::json::Json;
+use strongroom_aws::pem;
+use strongroom_aws::time::iso8601;
+use strongroom_aws::transit::{KEY_TYPES, key_name};
+use strongroom_base::UnixMillis;
+use strongroom_core::failure::Cause;
+use strongroom_core::storage::records::{KeyOrigin, KeySpec, KeyUsage};
+
+use super::key::TransitKey;
+use crate::client::{Client, member, number, object, parse, text};
+use crate::error::{Error, is};
+use crate::response::{Response, literal, string, write_json};
+
+/// The maximum number of pages of ListAliases in one list, of 100 aliases each.
+const PAGES_MAX: usize = 1_000;
+const ED25519_KEY_BYTES: usize = 32;
+
+/// Returns the description of a key.
+pub(super) async fn read(client: &Client<'_>, name: &str, alias: &str) -> Result<Response, Error> {
+    let key = TransitKey::describe(client, alias)
+        .await?
+        .ok_or(Error::NotFound)?;
+    let (record, settings) = (&key.key.record, key.settings);
+    let spec = record.spec.wire().as_str();
+    let kind = KEY_TYPES
+        .iter()
+        .find(|kind| kind.spec == spec)
+        .ok_or_else(|| {
+            Error::invalid(format!(
+                "the key has the spec {spec}, which Vault's API lacks"
+            ))
+        })?;
+    let (encrypts, signs) = (key.is_symmetric(), record.usage == KeyUsage::SignVerify);
+    let versions = match signs {
+        true => public_keys(client, &key, kind.name).await?,
+        false => creation_times(&key),
+    };
+    Ok(Response::data(client.request_id, |out| {
+        string(out, "name", name);
+        string(out, "type", kind.name);
+        if encrypts || signs {
+            out.name("keys");
+            out.object(|out| {
+                for (version, description) in &versions {
+                    out.name(&version.to_string());
+                    write_json(description, out);
+                }
+            });
+        }
+        for (name, number) in [
+            ("latest_version", settings.latest_version),
+            ("min_available_version", 0),
+            ("min_decryption_version", settings.min_decryption_version),
+            ("min_encryption_version", 0),
+        ] {
+            literal(out, name, number);
+        }
+        let days = record
+            .reported_rotation()
+            .map_or(0, |plan| plan.period_days);
+        literal(out, "auto_rotate_period", u64::from(days) * 24 * 60 * 60);
+        for (name, flag) in [
+            ("allow_plaintext_backup", false),
+            ("deletion_allowed", settings.is_deletion_allowed),
+            ("derived", settings.is_derived),
+            ("exportable", false),
+            ("imported_key", record.origin == KeyOrigin::External),
+            ("soft_deleted", false),
+            ("supports_decryption", encrypts),
+            ("supports_derivation", encrypts),
+            ("supports_encryption", encrypts),
+            ("supports_signing", signs),
+        ] {
+            literal(out, name, flag);
+        }
+    }))
+}
+
+/// Lists the keys whose aliases begin with `prefix`.
+pub(super) async fn list(client: &Client<'_>, prefix: &str) -> Result<Response, Error> {
+    let (mut names, mut marker) = (BTreeSet::new(), None::<String>);
+    for _ in 0..PAGES_MAX {
+        let mut input = vec![("Limit", number(100))];
+        input.extend(
+            marker
+                .take()
+                .map(|marker| ("Marker", Json::String(marker.into()))),
+        );
+        let output = client.call_kms("ListAliases", None, input).await?;
+        let output = parse(&output)?;
+        let Some(Json::Array(aliases)) = output.get("Aliases") else {
+            return Err(Cause::Encoding("the response of ListAliases").into());
+        };
+        let listed = aliases
+            .iter()
+            .filter_map(|alias| member(alias, "AliasName"));
+        names.extend(listed.filter_map(|alias| key_name(prefix, alias)));
+        marker = member(&output, "NextMarker").map(str::to_owned);
+        if marker.is_none() {
+            return match names.is_empty() {
+                true => Err(Error::NotFound),
+                false => Ok(Response::list(client.request_id, names)),
+            };
+        }
+    }
+    Err(Error::invalid(
+        "the account has more than 100,000 aliases; use `strongroom key list`",
+    ))
+}
+
+fn creation_times(key: &TransitKey<'_>) -> Vec<(u32, Json<'static>)> {
+    let record = &key.key.record;
+    let times = record.permanent_materials().map(|material| {
+        let created = material.rotated.map_or(record.created, |mark| mark.date);
+        Json::Number(UnixMillis::from(created).seconds().to_string().into())
+    });
+    (1..)
+        .zip(times)
+        .filter(|(version, _)| *version >= key.settings.min_decryption_version)
+        .collect()
+}
+
+/// Omits the versions that the caller may not read, and old ones whose KMS keys are deleted.
+async fn public_keys(
+    client: &Client<'_>,
+    key: &TransitKey<'_>,
+    kind: &'static str,
+) -> Result<Vec<(u32, Json<'static>)>, Error> {
+    let (record, latest) = (&key.key.record, key.settings.latest_version);
+    let mut versions = Vec::new();
+    for version in key.settings.min_decryption_version..=latest {
+        let input = vec![("KeyId", Json::String(key.alias_of(version)?.into()))];
+        let output = match client.call_kms("GetPublicKey", None, input).await {
+            Ok(output) => output,
+            Err(failure) if is(&failure, KmsException::AccessDenied) => continue,
+            Err(failure) if version < latest && is(&failure, KmsException::NotFound) => continue,
+            Err(failure) if version < latest && is(&failure, KmsException::KmsInvalidState) => {
+                continue;
+            }
+            Err(failure) => return Err(failure.into()),
+        };
+        let spki = member(&parse(&output)?, "PublicKey")
+            .and_then(|spki| STANDARD.decode(spki).ok())
+            .ok_or(Cause::Encoding("the response of GetPublicKey"))?;
+        let public_key = match (record.spec, spki.last_chunk::<ED25519_KEY_BYTES>()) {
+            (KeySpec::EccNistEdwards25519, Some(raw)) => STANDARD.encode(raw),
+            _ => pem::encode(pem::PUBLIC_KEY, &spki),
+        };
+        let description = object(vec![
+            ("certificate_chain", text("")),
+            (
+                "creation_time",
+                Json::String(iso8601(record.created.into()).into()),
+            ),
+            ("name", Json::String(kind.replace("ecdsa-p", "P-").into())),
+            ("public_key", Json::String(public_key.into())),
+        ]);
+        versions.push((version, description));
+    }
+    Ok(versions)
+}

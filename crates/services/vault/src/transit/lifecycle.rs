@@ -1,0 +1,101 @@
+//! Rotates, configures and deletes a key. Tags hold its configuration.
+
+use strongroom_aws::json::Json;
+use strongroom_aws::transit::{DELETION_ALLOWED_TAG, MIN_DECRYPTION_VERSION_TAG};
+use strongroom_core::storage::records::KeyState;
+
+use super::creation::{UNSUPPORTED, refuse_unsupported};
+use super::key::{TransitKey, not_found};
+use crate::client::{Client, object, text};
+use crate::error::Error;
+use crate::parameters::Parameters;
+use crate::response::Response;
+
+const SETTINGS: &[&str] = &[
+    "deletion_allowed",
+    "min_decryption_version",
+    "min_encryption_version",
+];
+
+/// Adds a version with RotateKeyOnDemand.
+pub(super) async fn rotate(client: &Client<'_>, alias: &str, body: &Json<'_>) -> Result<(), Error> {
+    Parameters::new(body, &[])?;
+    let key = existing(client, alias).await?;
+    if !key.is_symmetric() {
+        return Err(Error::invalid(
+            "only a key that encrypts rotates; create a key with another name",
+        ));
+    }
+    let input = vec![("KeyId", text(&key.key.arn))];
+    client.call_kms("RotateKeyOnDemand", None, input).await?;
+    Ok(())
+}
+
+/// Changes the settings with TagResource.
+pub(super) async fn configure(
+    client: &Client<'_>,
+    alias: &str,
+    body: &Json<'_>,
+) -> Result<(), Error> {
+    let request = Parameters::new(body, &[SETTINGS, UNSUPPORTED])?;
+    refuse_unsupported(request)?;
+    if request.number("min_encryption_version")?.unwrap_or(0) != 0 {
+        return Err(Error::invalid(
+            "min_encryption_version must be 0; only the latest version encrypts",
+        ));
+    }
+    let key = existing(client, alias).await?;
+    let mut tags = Vec::new();
+    if let Some(is_allowed) = request.flag("deletion_allowed")? {
+        tags.push(tag(DELETION_ALLOWED_TAG, is_allowed.to_string()));
+    }
+    if let Some(version) = request.number("min_decryption_version")? {
+        let latest = key.settings.latest_version;
+        if version > latest {
+            return Err(Error::invalid(format!(
+                "cannot set min decryption version of {version}, latest key version is {latest}"
+            )));
+        }
+        tags.push(tag(MIN_DECRYPTION_VERSION_TAG, version.max(1).to_string()));
+    }
+    if !tags.is_empty() {
+        let input = vec![("KeyId", text(&key.key.arn)), ("Tags", Json::Array(tags))];
+        client.call_kms("TagResource", None, input).await?;
+    }
+    Ok(())
+}
+
+/// Schedules the deletion of the key, and frees its name. A repeated request finishes the second.
+pub(super) async fn delete(client: &Client<'_>, alias: &str) -> Result<Response, Error> {
+    let key = existing(client, alias).await?;
+    if !key.settings.is_deletion_allowed {
+        return Err(Error::invalid(
+            "deletion is not allowed for this key; set deletion_allowed in its config",
+        ));
+    }
+    if !key.is_symmetric() && key.settings.latest_version > 1 {
+        return Err(Error::invalid(
+            "each version of this key is a KMS key; delete them with `strongroom key delete`",
+        ));
+    }
+    if key.key.record.state != KeyState::PendingDeletion {
+        let input = vec![("KeyId", text(&key.key.arn))];
+        client.call_kms("ScheduleKeyDeletion", None, input).await?;
+    }
+    let input = vec![("AliasName", text(alias))];
+    client.call_kms("DeleteAlias", None, input).await?;
+    Ok(Response::empty())
+}
+
+async fn existing<'k>(client: &Client<'_>, alias: &'k str) -> Result<TransitKey<'k>, Error> {
+    TransitKey::describe(client, alias)
+        .await?
+        .ok_or_else(not_found)
+}
+
+fn tag(key: &'static str, value: String) -> Json<'static> {
+    object(vec![
+        ("TagKey", text(key)),
+        ("TagValue", Json::String(value.into())),
+    ])
+}
