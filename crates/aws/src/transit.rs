@@ -11,6 +11,8 @@ pub const DELETION_ALLOWED_TAG: &str = "strongroom:transit-deletion-allowed";
 pub const MIN_DECRYPTION_VERSION_TAG: &str = "strongroom:transit-min-decryption-version";
 /// The tag with the version of a key that is not symmetric, unless that is 1.
 pub const VERSION_TAG: &str = "strongroom:transit-version";
+/// The start of the KeyMaterialDescription of each version of an imported symmetric key.
+pub const MATERIAL_DESCRIPTION: &str = "Vault transit version";
 /// The maximum number of versions of an imported key.
 pub const VERSIONS_MAX: u32 = 400;
 

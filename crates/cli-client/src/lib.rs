@@ -21,6 +21,7 @@ pub mod progress;
 mod secrets;
 pub mod settings_file;
 pub mod table;
+mod vault;
 
 use strongroom_cli_common::{Failed, input, output, terminal};
 use strongroom_client::{Proxy, set_proxy};

@@ -34,6 +34,7 @@ pub mod self_test;
 pub mod shamir;
 pub mod signature;
 pub mod sm2;
+pub mod transit;
 pub mod x25519;
 
 #[cfg(test)]

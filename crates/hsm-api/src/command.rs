@@ -255,6 +255,17 @@ commands! {
         /// The message.
         message: &'a [u8],
     } -> Mac;
+    /// Decrypts a ciphertext of Vault. Any key that was not imported from there refuses it.
+    44 DecryptTransit<'a> {
+        /// The symmetric key.
+        token: &'a [u8],
+        /// The context of a derived key, or else empty.
+        context: &'a [u8],
+        /// The associated data.
+        associated_data: &'a [u8],
+        /// The nonce, the ciphertext and the tag.
+        ciphertext: &'a [u8],
+    } -> Plaintext;
     /// Signs at most [`MESSAGE_LENGTH_MAX`] bytes.
     48 Sign<'a> {
         /// The key.

@@ -254,6 +254,7 @@ impl Core {
             api::VerifyLink::NUMBER => call.run(Self::verify_link),
             api::MultiplyPoint::NUMBER => call.run(Self::multiply_point),
             api::TransitMac::NUMBER => call.run(Self::transit_mac),
+            api::DecryptTransit::NUMBER => call.run(Self::decrypt_transit),
             api::UseDataKey::NUMBER => call.run(Self::use_data_key),
             api::DigestDataKey::NUMBER => call.run(Self::digest_data_key),
             _ => Err(Code::UnknownCommand),

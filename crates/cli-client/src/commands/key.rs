@@ -9,6 +9,7 @@ mod import;
 mod list;
 mod material;
 mod source;
+mod transit;
 
 use std::collections::HashMap;
 use std::io::{self, Write};
@@ -74,6 +75,12 @@ enum Action {
         "strongroom key import material.hex --encoding hex --key orders --new-material",
     ]))]
     Import(import::Arguments),
+    /// Import the keys of a transit mount from OpenBao or Vault, with their versions
+    #[command(after_help = crate::help::examples(&[
+        "strongroom key import-transit transit --dry-run",
+        "strongroom key import-transit transit",
+    ]))]
+    ImportTransit(transit::Arguments),
     /// Print the public key of an asymmetric key in PEM
     Public(Public),
     /// Show or replace the policy of a key
@@ -124,6 +131,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
         Action::Dependents(target) => dependents::list(target),
         Action::Dismiss(arguments) => dependents::dismiss(arguments),
         Action::Import(arguments) => import::run(arguments),
+        Action::ImportTransit(arguments) => transit::run(arguments),
         Action::Public(arguments) => print_public_key(arguments),
         Action::Policy(arguments) => changes::policy(arguments),
     }

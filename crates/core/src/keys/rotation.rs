@@ -29,8 +29,12 @@ const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 pub async fn rotate(state: &State, key: &Arc<Key>, kind: RotationKind) -> Result<Changes, Failure> {
     let keys = related(&state.records, key)?;
     let now = state.domain_time();
+    let has_pending = key.record.materials.iter().any(MaterialRecord::is_pending);
     let mut rotated = match key.record.origin {
         KeyOrigin::AwsKms => with_new_material(state, &keys).await?,
+        KeyOrigin::External if key.record.is_from_transit() && !has_pending => {
+            with_new_material(state, &keys).await?
+        }
         KeyOrigin::External => with_pending_material(&keys)?,
         KeyOrigin::CloudHsm | KeyOrigin::ExternalKeyStore => {
             return Err(Cause::Invariant("a key in a custom key store is rotated").into());

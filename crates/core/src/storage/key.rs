@@ -5,7 +5,7 @@ use std::hash::{Hash, Hasher};
 use minicbor::{Decode, Encode};
 use strongroom_aws::error::KmsException;
 use strongroom_aws::kms as wire;
-use strongroom_aws::text;
+use strongroom_aws::{text, transit};
 use strongroom_base::id::{AccountId, KeyId, Region};
 use strongroom_base::{UnixMillis, hex};
 use strongroom_hsm_api::key::MaterialId;
@@ -360,6 +360,17 @@ impl KeyRecord {
         self.multi_region
             .as_ref()
             .is_some_and(|regions| regions.primary != self.region)
+    }
+
+    /// Returns whether the key continues a key of Vault's transit engine. A rotation then generates
+    /// material unless some is pending, as Vault's does.
+    pub fn is_from_transit(&self) -> bool {
+        let description = self
+            .materials
+            .first()
+            .and_then(|first| first.description.as_deref());
+        self.multi_region.is_none()
+            && description.is_some_and(|text| text.starts_with(transit::MATERIAL_DESCRIPTION))
     }
 
     /// Returns the automatic rotation that callers see.

@@ -8,7 +8,7 @@ use strongroom_crypto::signature::{
     EcKeyPair, Ed25519KeyPair, ML_DSA_SEED_BYTES, MlDsaKeyPair, RsaKeyPair,
 };
 use strongroom_crypto::sm2::Sm2KeyPair;
-use strongroom_crypto::{der, digest, kdf};
+use strongroom_crypto::{der, digest, kdf, transit};
 use strongroom_hsm_api::command::SECRET_TEXT_LENGTH;
 use strongroom_hsm_api::key::{MaterialId, Spec};
 
@@ -82,6 +82,9 @@ pub(super) fn generate_data_key_pair(spec: Spec, rsa: &RsaPairs<'_>) -> Option<D
 /// of ML-DSA it is the seed.
 pub(super) fn import(spec: Spec, bytes: &Secret<Vec<u8>>) -> Option<Secret<Vec<u8>>> {
     match Kind::of(spec) {
+        Kind::Symmetric if transit::Material::parse(bytes.expose()).is_some() => {
+            Some(bytes.expose().clone().into())
+        }
         Kind::Symmetric => raw(bytes, SYMMETRIC_BYTES, SYMMETRIC_BYTES),
         Kind::Hmac(hash) => raw(bytes, hash.tag_bytes(), block_bytes(hash)),
         Kind::MlDsa(_) => raw(bytes, ML_DSA_SEED_BYTES, ML_DSA_SEED_BYTES),

@@ -12,7 +12,7 @@ use strongroom_aws::kms::{
     RotationsListEntry,
 };
 use strongroom_aws::shape::NoOutput;
-use strongroom_aws::text;
+use strongroom_aws::{text, transit};
 use strongroom_base::{UnixMillis, hex};
 use strongroom_core::access::authorize::{Authorized, Keys, Operation, Target};
 use strongroom_core::failure::{Failure, refuse, refuse_with};
@@ -202,11 +202,18 @@ fn require_rotatable_now(key: &Key, now: UnixMillis) -> Result<(), Refusal> {
         return refused(KmsException::UnsupportedOperation, text);
     }
     let pending = key.record.materials.last().map(|last| last.role);
-    if key.record.origin == KeyOrigin::External && pending != Some(MaterialRole::PendingRotation) {
+    let (needs_pending, rotations_max) = match key.record.is_from_transit() {
+        true => (false, transit::VERSIONS_MAX - 1),
+        false => (
+            key.record.origin == KeyOrigin::External,
+            ON_DEMAND_ROTATIONS_MAX,
+        ),
+    };
+    if needs_pending && pending != Some(MaterialRole::PendingRotation) {
         let text = text::no_key_material_pending(&key.arn);
         return refused(KmsException::KmsInvalidState, text);
     }
-    if key.record.on_demand_rotations >= ON_DEMAND_ROTATIONS_MAX {
+    if key.record.on_demand_rotations >= rotations_max {
         let text = text::rotations_exhausted(&key.arn);
         return refused(KmsException::LimitExceeded, text);
     }

@@ -85,6 +85,14 @@ impl MaterialFile {
 }
 
 impl Material {
+    /// Takes raw bytes, or a private key in PKCS #8.
+    pub(super) fn new(bytes: Secret<Vec<u8>>) -> Self {
+        Self {
+            private_spec: spec_of(bytes.expose()),
+            bytes,
+        }
+    }
+
     /// Fails if ImportKeyMaterial would refuse it for `spec`, which it does without a reason.
     pub(super) fn check(&self, spec: &str) -> Result<(), Failed> {
         let (least, most) = match (self.private_spec.as_deref(), spec) {

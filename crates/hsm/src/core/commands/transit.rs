@@ -3,6 +3,7 @@
 use strongroom_base::Secret;
 use strongroom_crypto::hmac::{HmacKey, HmacSha256};
 use strongroom_crypto::kdf;
+use strongroom_crypto::transit::Material;
 use strongroom_hsm_api::Code;
 use strongroom_hsm_api::command as api;
 use strongroom_hsm_api::key::Usage;
@@ -18,9 +19,24 @@ impl Core {
             return Err(Code::Malformed);
         };
         let material = self.symmetric_material(command.token)?;
-        let key = kdf::derive_key(&HmacSha256::new(material.expose()), MAC_LABEL, &[]);
+        let key = match Material::parse(material.expose()) {
+            Some(imported) => Secret::new(*imported.mac_key),
+            None => kdf::derive_key(&HmacSha256::new(material.expose()), MAC_LABEL, &[]),
+        };
         Ok(api::Mac {
             mac: HmacKey::new(hash, key.expose()).sign(command.message),
+        })
+    }
+
+    pub(in crate::core) fn decrypt_transit(
+        &self,
+        command: api::DecryptTransit<'_>,
+    ) -> Outcome<api::Plaintext> {
+        let material = self.symmetric_material(command.token)?;
+        let imported = Material::parse(material.expose()).ok_or(Code::CiphertextRefused)?;
+        let opened = imported.open(command.context, command.associated_data, command.ciphertext);
+        Ok(api::Plaintext {
+            plaintext: opened.map_err(|_| Code::CiphertextRefused)?,
         })
     }
 

@@ -7,13 +7,14 @@ use strongroom_base::Secret;
 use strongroom_core::access::authorize::{Authorized, Keys, Operation, Target};
 use strongroom_core::failure::{Failure, refuse};
 use strongroom_core::storage::key::Key;
-use strongroom_core::storage::records::{KeySpec, KeyUsage};
+use strongroom_core::storage::records::{KeySpec, KeyUsage, MaterialRecord};
 use strongroom_hsm_api::ciphertext::material_id;
+use strongroom_hsm_api::command as hsm;
 
 use super::ciphertext::{self, Parts};
 use super::{Bytes, Number, SecretBytes, Settings, invalid, material};
 use crate::cipher::{cipher_in_use, require_usable};
-use crate::cryptography::encryption_keys;
+use crate::cryptography::{carried_out, encryption_keys, note_material};
 use crate::encryption::named_material;
 use crate::turns;
 
@@ -24,6 +25,8 @@ structure! {
         plaintext: SecretBytes = "Plaintext";
         ciphertext: Bytes = "CiphertextBlob";
         version: Number = "KeyVersion";
+        derivation_context: SecretBytes = "DerivationContext";
+        associated_data: SecretBytes = "AssociatedData";
         length: Number = "NumberOfBytes";
     }
 }
@@ -161,12 +164,42 @@ async fn decrypt<O: Operation<Input = CipherRequest>>(
     let ciphertext = input.ciphertext.as_ref().map_or(&[][..], |bytes| &bytes.0);
     let parts = Parts::of(ciphertext);
     let Some(parts) = parts.filter(|parts| material_id(parts.wrapped) == Some(&material.id)) else {
-        return Err(refuse(KmsException::InvalidCiphertext));
+        return decrypt_imported(request, material, ciphertext).await;
     };
     let (_, cipher) = named_material(request, key, parts.wrapped)?;
     parts
         .open(request.kms(), &cipher, input.context.as_ref())
         .await
+}
+
+/// Decrypts a ciphertext that Vault made.
+async fn decrypt_imported<O: Operation<Input = CipherRequest>>(
+    request: &Authorized<'_, O>,
+    material: &MaterialRecord,
+    ciphertext: &[u8],
+) -> Result<Secret<Vec<u8>>, Failure> {
+    let (input, key) = (request.input(), request.key()?);
+    let token = material
+        .token
+        .as_deref()
+        .filter(|_| key.record.is_from_transit());
+    let command = hsm::DecryptTransit {
+        token: token.ok_or_else(|| refuse(KmsException::InvalidCiphertext))?,
+        context: secret_bytes(input.derivation_context.as_ref()),
+        associated_data: secret_bytes(input.associated_data.as_ref()),
+        ciphertext,
+    };
+    let length = ciphertext.len() + command.context.len() + command.associated_data.len();
+    if length > hsm::TRANSIT_INPUT_LENGTH_MAX {
+        return Err(invalid(
+            "a ciphertext that Vault made has at most 60 KiB here, with its context and associated \
+             data; decrypt it in Vault, and encrypt it here",
+        ));
+    }
+    note_material(request, key, &material.id);
+    Ok(carried_out(request.kms().key_process.call(&command))
+        .await?
+        .plaintext)
 }
 
 fn symmetric_key<'r, O: Operation>(request: &'r Authorized<'_, O>) -> Result<&'r Key, Failure> {

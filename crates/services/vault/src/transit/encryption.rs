@@ -83,13 +83,15 @@ fn bind<'i>(
     }
     let associated_data = item.base64("associated_data")?;
     let mut pairs = Vec::new();
-    for (name, value) in [
-        ("vault:context", context),
-        ("vault:associated-data", associated_data),
+    for (name, member, value) in [
+        ("vault:context", "DerivationContext", context),
+        ("vault:associated-data", "AssociatedData", associated_data),
     ] {
         if let Some(value) = value {
             let digest = hex::encode(&sha256(&[value.bytes()]));
             pairs.push((name, Json::String(digest.into())));
+            // A ciphertext that Vault made needs the bytes themselves.
+            input.push((member, value.into_json()));
         }
     }
     if !pairs.is_empty() {

@@ -1,16 +1,14 @@
 //! Reads a KV mount of OpenBao or Vault. Strongroom numbers versions in the order of their creation,
 //! so every number up to the current one gets a version, even if its value is gone.
 
-mod client;
-
 use serde_json::Value;
 
 use super::batch::{Batch, CURRENT, Item, PREVIOUS, VERSIONS_MAX, Version};
 use crate::json::{items, member, text};
 use crate::secrets::{Content, fields};
 use crate::table::printable;
+use crate::vault::Client;
 use crate::{Failed, output};
-use client::Client;
 
 const DELETED: &str = "its current version is deleted; to import it, undelete it or roll it back";
 const VERSION_1: &str = "strongroom: warning: this mount is KV version 1, but the Vault port serves \
@@ -67,7 +65,7 @@ pub(super) fn read(batch: &mut Batch<'_>, path: &str) -> Result<(), Failed> {
 impl Mount {
     fn open(path: &str) -> Result<Self, Failed> {
         let mut client = Client::from_environment()?;
-        let mount = get_json(&mut client, &format!("sys/internal/ui/mounts/{path}"), "")?;
+        let mount = client.get_json(&format!("sys/internal/ui/mounts/{path}"), "")?;
         if !["kv", "generic"].contains(&text(&mount, "type")) {
             return Err(format!("{path} is not in a KV mount; see `bao secrets list`").into());
         }
@@ -80,7 +78,7 @@ impl Mount {
 
     fn list(&mut self, folder: &str) -> Result<Vec<String>, Failed> {
         let route = self.route("metadata", folder);
-        let listed = get_json(&mut self.client, &route, "?list=true")?;
+        let listed = self.client.get_json(&route, "?list=true")?;
         Ok(items(&listed, "keys")
             .iter()
             .filter_map(Value::as_str)
@@ -103,7 +101,7 @@ impl Mount {
 
     fn read_history(&mut self, path: &str, item: &mut Item) -> Result<(), Failed> {
         let route = self.route("metadata", path);
-        let metadata = get_json(&mut self.client, &route, "")?;
+        let metadata = self.client.get_json(&route, "")?;
         let current = member(&metadata, "current_version").as_u64().unwrap_or(0);
         if current > VERSIONS_MAX as u64 {
             return Err(printable(&format!(
@@ -157,13 +155,5 @@ impl Mount {
             true => format!("{}{kind}/{path}", self.path),
             false => format!("{}{path}", self.path),
         }
-    }
-}
-
-/// Returns null for a path that does not exist.
-fn get_json(client: &mut Client, path: &str, query: &str) -> Result<Value, Failed> {
-    match client.get(path, query)? {
-        Some(data) => Ok(serde_json::from_str(data.expose())?),
-        None => Ok(Value::Null),
     }
 }

@@ -1,4 +1,4 @@
-//! Reads from OpenBao or Vault with the settings of their command lines. It follows no redirect, so
+//! Calls OpenBao or Vault with the settings of their command lines. It follows no redirect, so
 //! the token goes only to the configured address.
 
 use std::path::Path;
@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use http::header::HOST;
-use http::{Request, Response, StatusCode};
+use http::{Method, Request, Response, StatusCode};
 use serde_json::Value;
 use strongroom_base::{Secret, percent};
 use strongroom_client::{Connection, Endpoint, Unreachable, roots};
@@ -23,7 +23,8 @@ const RESPONSE_TIME_MAX: Duration = Duration::from_secs(60);
 const RESPONSE_BYTES_MAX: usize = 64 << 20;
 const TOKEN_BYTES_MAX: u64 = 16 << 10;
 
-pub(super) struct Client {
+/// A connection to the source of an import.
+pub(crate) struct Client {
     endpoint: Endpoint,
     token: Secret<String>,
     namespace: Option<String>,
@@ -32,7 +33,7 @@ pub(super) struct Client {
 }
 
 impl Client {
-    pub(super) fn from_environment() -> Result<Self, Failed> {
+    pub(crate) fn from_environment() -> Result<Self, Failed> {
         let setting = |name: &str| {
             variable(&format!("BAO_{name}")).or_else(|| variable(&format!("VAULT_{name}")))
         };
@@ -59,12 +60,35 @@ impl Client {
     }
 
     /// Returns the JSON of the response's `data`, or `None` if `path` does not exist.
-    pub(super) fn get(
+    pub(crate) fn get(
         &mut self,
         path: &str,
         query: &str,
     ) -> Result<Option<Secret<String>>, Failed> {
-        let response = self.send(path, query)?;
+        let response = self.send(Method::GET, path, query, Bytes::new())?;
+        Self::data(path, &response)
+    }
+
+    /// As [`Self::get`], parsed. A path that does not exist gives null.
+    pub(crate) fn get_json(&mut self, path: &str, query: &str) -> Result<Value, Failed> {
+        match self.get(path, query)? {
+            Some(data) => Ok(serde_json::from_str(data.expose())?),
+            None => Ok(Value::Null),
+        }
+    }
+
+    /// Posts `body`, and returns the response's `data`, or null if it has no body.
+    pub(crate) fn post(&mut self, path: &str, body: &Value) -> Result<Value, Failed> {
+        let response = self.send(Method::POST, path, "", body.to_string().into())?;
+        if response.status() == StatusCode::NO_CONTENT {
+            return Ok(Value::Null);
+        }
+        let data = Self::data(path, &response)?;
+        let data = data.ok_or_else(|| format!("{path}: the source has no such path"))?;
+        Ok(serde_json::from_str(data.expose())?)
+    }
+
+    fn data(path: &str, response: &Response<Bytes>) -> Result<Option<Secret<String>>, Failed> {
         let body = str::from_utf8(response.body()).unwrap_or_default();
         let document: Value = serde_json::from_str(body).unwrap_or_default();
         let errors: Vec<_> = items(&document, "errors")
@@ -78,7 +102,7 @@ impl Client {
                 return Ok(None);
             }
             (StatusCode::FORBIDDEN, _) => {
-                "check the mount, and that the token may list and read its data and metadata"
+                "check the mount, and that the policy of the token allows this path"
             }
             _ => {
                 "check that BAO_ADDR or VAULT_ADDR names the active, unsealed node of OpenBao or Vault"
@@ -96,13 +120,21 @@ impl Client {
         .into())
     }
 
-    fn send(&mut self, path: &str, query: &str) -> Result<Response<Bytes>, Failed> {
+    fn send(
+        &mut self,
+        method: Method,
+        path: &str,
+        query: &str,
+        body: Bytes,
+    ) -> Result<Response<Bytes>, Failed> {
         let mut target = format!("{}/v1", self.endpoint.uri().path().trim_end_matches('/'));
         for segment in path.split('/') {
             target.push('/');
             percent::encode(segment.as_bytes(), &mut target);
         }
-        let mut request = Request::get(target + query)
+        let mut request = Request::builder()
+            .method(method)
+            .uri(target + query)
             .header(HOST, self.endpoint.authority())
             .header("x-vault-request", "true")
             .header("x-vault-token", self.token.expose());
@@ -110,7 +142,7 @@ impl Client {
             request = request.header("x-vault-namespace", namespace);
         }
         let request = request
-            .body(Bytes::new().into())
+            .body(body.into())
             .map_err(|_| "the token or the namespace has invalid characters")?;
         let response = self.runtime.block_on(async {
             let connection = match self.connection.take().filter(Connection::is_open) {

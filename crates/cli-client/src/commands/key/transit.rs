@@ -1,0 +1,157 @@
+//! `strongroom key import-transit`: copies the keys of a transit mount of OpenBao or Vault, with
+//! their versions. Every key is checked before one is changed on either side.
+
+mod destination;
+mod source;
+mod standalone;
+mod symmetric;
+
+use serde_json::json;
+use strongroom_aws::transit::SYMMETRIC;
+
+use crate::confirmation::Confirmation;
+use crate::customer::{Api, Customer};
+use crate::table::printable;
+use crate::{Failed, input, output, platform};
+use source::{Mount, SourceKey};
+
+const EXPORT: Confirmation = Confirmation {
+    warning: "The import must make these keys exportable in the source, which cannot be undone. \
+              Whoever may read the mount's export path can then take them.",
+    question: "Make them exportable?",
+    declined: "nothing was imported",
+    action: "make the source's keys exportable",
+};
+
+#[derive(clap::Args)]
+pub(super) struct Arguments {
+    /// The transit mount, such as transit
+    ///
+    /// The command reads BAO_ADDR, BAO_TOKEN, BAO_CACERT and BAO_NAMESPACE, their equivalents with
+    /// VAULT_, and ~/.vault-token.
+    #[arg(value_parser = input::identifier)]
+    mount: String,
+    /// Leave out the key with this name; can be repeated
+    #[arg(long, value_name = "NAME", value_parser = input::identifier)]
+    exclude: Vec<String>,
+    /// Show what would be imported, and change nothing on either side
+    #[arg(long)]
+    dry_run: bool,
+    /// Make the source's keys exportable without asking
+    #[arg(short, long)]
+    yes: bool,
+    #[command(flatten)]
+    api: Api,
+    /// Print JSON
+    #[arg(long)]
+    json: bool,
+}
+
+/// A key, and the number of its versions that KMS lacks.
+struct Plan {
+    key: SourceKey,
+    missing: u32,
+}
+
+pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
+    platform::forbid_dumps()?;
+    let mut mount = Mount::open(arguments.mount.trim_matches('/'))?;
+    let mut customer = arguments.api.open()?;
+    let plans = plan(arguments, &mut mount, &mut customer)?;
+    let locked = plans.iter().filter(|plan| !plan.key.is_exportable);
+    let locked: Vec<&str> = locked.map(|plan| plan.key.name.as_str()).collect();
+    if !locked.is_empty() {
+        output::note(&format!("Not yet exportable: {}", locked.join(", ")));
+        if !arguments.dry_run && !arguments.yes {
+            EXPORT.require()?;
+        }
+    }
+    let mut rows = Vec::new();
+    for Plan { key, missing } in &plans {
+        if !arguments.dry_run {
+            import(&mut mount, &mut customer, key).map_err(|error| {
+                format!(
+                    "{}: {error}\n  correct this, and repeat the command",
+                    key.name
+                )
+            })?;
+        }
+        let action = match (arguments.dry_run, *missing) {
+            (true, 0) => "present",
+            (true, _) => "to import",
+            (false, 0) => "verified",
+            (false, _) => "imported",
+        };
+        let (name, alias, versions, notes) = (&key.name, &key.alias, key.latest, key.notes());
+        if !arguments.json {
+            let notes: String = notes
+                .iter()
+                .flat_map(|note| ["\n  ", note.as_str()])
+                .collect();
+            output::print(&format!(
+                "{action:<9}  {name} as {alias}, up to version {versions}{notes}\n"
+            ))?;
+        }
+        rows.push(json!({
+            "name": name,
+            "alias": alias,
+            "action": action,
+            "latest_version": versions,
+            "new_versions": missing,
+            "notes": notes,
+        }));
+    }
+    if arguments.json {
+        crate::json::print(&rows.into())?;
+    }
+    Ok(())
+}
+
+fn plan(
+    arguments: &Arguments,
+    mount: &mut Mount,
+    customer: &mut Customer,
+) -> Result<Vec<Plan>, Failed> {
+    let names = mount.list()?;
+    if let Some(unknown) = arguments.exclude.iter().find(|name| !names.contains(name)) {
+        return Err(format!("--exclude: the mount has no key {unknown}").into());
+    }
+    let (mut plans, mut faults) = (Vec::new(), Vec::new());
+    for name in names
+        .iter()
+        .filter(|name| !arguments.exclude.contains(name))
+    {
+        let planned = mount.describe(name).and_then(|key| {
+            let missing = match key.kind.spec {
+                SYMMETRIC => symmetric::count_missing(customer, &key)?,
+                _ => standalone::count_missing(customer, &key)?,
+            };
+            Ok(Plan { key, missing })
+        });
+        match planned {
+            Ok(plan) => plans.push(plan),
+            Err(error) => faults.push(format!("{}: {error}", printable(name))),
+        }
+    }
+    if !faults.is_empty() {
+        let faults = faults.join("\n  ");
+        return Err(format!(
+            "nothing was imported; correct these keys, or pass --exclude NAME\n  {faults}"
+        )
+        .into());
+    }
+    match plans.is_empty() {
+        true => Err("the mount has no keys to import".into()),
+        false => Ok(plans),
+    }
+}
+
+fn import(mount: &mut Mount, customer: &mut Customer, key: &SourceKey) -> Result<(), Failed> {
+    if !key.is_exportable {
+        mount.make_exportable(key)?;
+    }
+    match key.kind.spec {
+        SYMMETRIC => symmetric::import(mount, customer, key),
+        _ => standalone::import(mount, customer, key),
+    }
+}

@@ -1,0 +1,155 @@
+//! The calls of KMS that both kinds of import make.
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use serde_json::{Value, json};
+use strongroom_aws::transit::{DELETION_ALLOWED_TAG, DERIVED_TAG, MIN_DECRYPTION_VERSION_TAG};
+use strongroom_client::NotDone;
+
+use super::source::SourceKey;
+use crate::Failed;
+use crate::commands::key::material::Material;
+use crate::customer::{Asked, Customer};
+use crate::json::{blob, items, member, text};
+
+/// Returns the metadata of the key with `alias`, or fails if no import of `key` created it.
+pub(super) fn find(
+    customer: &mut Customer,
+    key: &SourceKey,
+    alias: &str,
+) -> Result<Option<Value>, Failed> {
+    let output = match customer.try_call("DescribeKey", &json!({ "KeyId": alias })) {
+        Ok(output) => output,
+        Err(NotDone::Refused { code, .. }) if code == "NotFoundException" => return Ok(None),
+        Err(error) => return Err(customer.explained(&error, &Asked::about("DescribeKey", alias))),
+    };
+    let found = member(&output, "KeyMetadata");
+    let identity = ["Description", "Origin", "KeySpec"].map(|name| text(found, name));
+    if identity != [key.description.as_str(), "EXTERNAL", key.kind.spec] {
+        return Err(format!("{alias} already names a key that was not imported from it").into());
+    }
+    // Importing material would enable a disabled key.
+    match text(found, "KeyState") {
+        "Enabled" | "PendingImport" => Ok(Some(found.clone())),
+        state => Err(format!("{alias} is in the state {state}; enable it first").into()),
+    }
+}
+
+/// Creates a key without material, and returns its ID. `tags` are added to the source's settings.
+pub(super) fn create(
+    customer: &mut Customer,
+    key: &SourceKey,
+    alias: &str,
+    mut tags: Vec<Value>,
+) -> Result<String, Failed> {
+    let flags = [
+        (DERIVED_TAG, key.is_derived),
+        (DELETION_ALLOWED_TAG, key.is_deletion_allowed),
+    ];
+    tags.extend(
+        flags
+            .iter()
+            .filter(|(_, is_set)| *is_set)
+            .map(|(name, _)| tag(name, true)),
+    );
+    let input = json!({
+        "KeySpec": key.kind.spec,
+        "KeyUsage": key.kind.usage,
+        "Origin": "EXTERNAL",
+        "Description": key.description,
+        "Tags": tags,
+    });
+    let output = customer.call(&Asked::of("CreateKey"), &input)?;
+    let id = text(member(&output, "KeyMetadata"), "KeyId");
+    let input = json!({ "AliasName": alias, "TargetKeyId": id });
+    call(customer, "CreateAlias", id, &input).map_err(|error| {
+        format!("the empty key {id} was created, but may have no alias: {error}")
+    })?;
+    Ok(id.to_owned())
+}
+
+/// Returns the min_decryption_version of a key.
+pub(super) fn minimum(customer: &mut Customer, id: &str) -> Result<u32, Failed> {
+    number_in_tag(customer, id, MIN_DECRYPTION_VERSION_TAG)
+}
+
+/// Returns the number in a tag, which is 1 without the tag.
+pub(super) fn number_in_tag(customer: &mut Customer, id: &str, name: &str) -> Result<u32, Failed> {
+    let output = call(customer, "ListResourceTags", id, &json!({ "KeyId": id }))?;
+    match items(&output, "Tags")
+        .iter()
+        .find(|tag| text(tag, "TagKey") == name)
+    {
+        None => Ok(1),
+        Some(tag) => text(tag, "TagValue")
+            .parse()
+            .map_err(|_| format!("the tag {name} of the key {id} is not a number").into()),
+    }
+}
+
+/// Raises the min_decryption_version of a key, and never lowers it.
+pub(super) fn raise_minimum(customer: &mut Customer, id: &str, version: u32) -> Result<(), Failed> {
+    if version > minimum(customer, id)? {
+        let input = json!({ "KeyId": id, "Tags": [tag(MIN_DECRYPTION_VERSION_TAG, version)] });
+        call(customer, "TagResource", id, &input)?;
+    }
+    Ok(())
+}
+
+pub(super) fn tag(name: &str, value: impl ToString) -> Value {
+    json!({ "TagKey": name, "TagValue": value.to_string() })
+}
+
+pub(super) fn call(
+    customer: &mut Customer,
+    operation: &str,
+    id: &str,
+    input: &Value,
+) -> Result<Value, Failed> {
+    customer.call(&Asked::about(operation, id), input)
+}
+
+/// A wrapping key, which serves all versions of one KMS key.
+pub(super) struct Wrapping {
+    id: String,
+    parameters: Value,
+}
+
+impl Wrapping {
+    /// Requests a wrapping key that fits `material`.
+    pub(super) fn new(
+        customer: &mut Customer,
+        id: &str,
+        material: &Material,
+    ) -> Result<Self, Failed> {
+        let input = json!({
+            "KeyId": id,
+            "WrappingAlgorithm": material.wrapping_algorithm(),
+            "WrappingKeySpec": "RSA_3072",
+        });
+        Ok(Self {
+            id: id.to_owned(),
+            parameters: call(customer, "GetParametersForImport", id, &input)?,
+        })
+    }
+
+    /// Calls ImportKeyMaterial, with the further members `more`.
+    pub(super) fn import(
+        &self,
+        customer: &mut Customer,
+        material: &Material,
+        more: &[(&str, &str)],
+    ) -> Result<(), Failed> {
+        let wrapped = material.wrap(&blob(&self.parameters, "PublicKey")?);
+        let wrapped =
+            STANDARD.encode(wrapped.ok_or("the server returned an unusable wrapping key")?);
+        let members = [
+            ("KeyId", self.id.as_str()),
+            ("ImportToken", text(&self.parameters, "ImportToken")),
+            ("EncryptedKeyMaterial", wrapped.as_str()),
+            ("ExpirationModel", "KEY_MATERIAL_DOES_NOT_EXPIRE"),
+        ];
+        let input: Value = members.iter().chain(more).copied().collect();
+        call(customer, "ImportKeyMaterial", &self.id, &input).map(drop)
+    }
+}

@@ -1,0 +1,201 @@
+//! Reads and exports the keys of a transit mount.
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use serde_json::{Value, json};
+use strongroom_aws::transit::{KEY_TYPES, KeyType, SYMMETRIC, VERSIONS_MAX, alias, split_version};
+use strongroom_base::Secret;
+
+use crate::Failed;
+use crate::json::{items, member, text};
+use crate::table::printable;
+use crate::vault::Client;
+
+/// What the source encrypts or signs to prove a key.
+pub(super) const PROBE: &[u8] = b"strongroom key import-transit";
+
+/// A transit mount of the source.
+pub(super) struct Mount {
+    client: Client,
+    path: String,
+}
+
+/// A key as the source describes it.
+pub(super) struct SourceKey {
+    pub name: String,
+    pub alias: String,
+    /// The Description of its KMS keys, by which a repeated import knows them.
+    pub description: String,
+    pub kind: &'static KeyType,
+    pub is_derived: bool,
+    pub is_exportable: bool,
+    pub is_deletion_allowed: bool,
+    /// Its min_decryption_version. The source exports no older version.
+    pub oldest: u32,
+    /// The oldest version with which the source still encrypts or signs.
+    pub oldest_provable: u32,
+    pub latest: u32,
+    rotates: bool,
+}
+
+/// The exported versions of a key.
+pub(super) struct Exported(Value);
+
+impl Mount {
+    pub(super) fn open(path: &str) -> Result<Self, Failed> {
+        let mut client = Client::from_environment()?;
+        let mount = client.get_json(&format!("sys/internal/ui/mounts/{path}"), "")?;
+        if text(&mount, "type") != "transit" || text(&mount, "path") != format!("{path}/") {
+            return Err(format!("{path} is not a transit mount; see `bao secrets list`").into());
+        }
+        Ok(Self {
+            client,
+            path: path.to_owned(),
+        })
+    }
+
+    pub(super) fn list(&mut self) -> Result<Vec<String>, Failed> {
+        let listed = self
+            .client
+            .get_json(&format!("{}/keys", self.path), "?list=true")?;
+        let names = items(&listed, "keys").iter().filter_map(Value::as_str);
+        Ok(names.map(str::to_owned).collect())
+    }
+
+    /// Fails for a key that cannot move.
+    pub(super) fn describe(&mut self, name: &str) -> Result<SourceKey, Failed> {
+        let alias = alias(&self.path, name).ok_or("no alias can have this name")?;
+        let key = self
+            .client
+            .get_json(&format!("{}/keys/{name}", self.path), "")?;
+        let flag = |name| member(&key, name).as_bool() == Some(true);
+        let number = |name| {
+            let number = member(&key, name).as_u64().unwrap_or(0);
+            u32::try_from(number).unwrap_or(u32::MAX)
+        };
+        let type_name = text(&key, "type");
+        let kind = KEY_TYPES.iter().find(|kind| kind.name == type_name);
+        let kind = kind.ok_or_else(|| format!("KMS lacks the type {}", printable(type_name)))?;
+        let (oldest, latest) = (
+            number("min_decryption_version").max(1),
+            number("latest_version"),
+        );
+        if flag("convergent_encryption") {
+            return Err("convergent keys are not supported".into());
+        }
+        if flag("derived") && kind.spec != SYMMETRIC {
+            return Err("derived signing keys are not supported".into());
+        }
+        if kind.name == "hmac" && !(32..=64).contains(&number("key_size")) {
+            return Err("an HMAC key must have 32 to 64 bytes".into());
+        }
+        if !(oldest..=VERSIONS_MAX).contains(&latest) {
+            return Err(
+                format!("it is at version {latest}, but the most is {VERSIONS_MAX}").into(),
+            );
+        }
+        Ok(SourceKey {
+            name: name.to_owned(),
+            alias,
+            description: format!("Imported from the transit key {}/{name}", self.path),
+            kind,
+            is_derived: flag("derived"),
+            is_exportable: flag("exportable"),
+            is_deletion_allowed: flag("deletion_allowed"),
+            oldest,
+            oldest_provable: number("min_encryption_version").max(oldest),
+            latest,
+            rotates: number("auto_rotate_period") > 0,
+        })
+    }
+
+    pub(super) fn make_exportable(&mut self, key: &SourceKey) -> Result<(), Failed> {
+        let path = format!("{}/keys/{}/config", self.path, key.name);
+        self.client
+            .post(&path, &json!({"exportable": true}))
+            .map(drop)
+    }
+
+    /// Exports the `encryption-key`, `signing-key` or `hmac-key` of all versions.
+    pub(super) fn export(&mut self, key: &SourceKey, part: &str) -> Result<Exported, Failed> {
+        let path = format!("{}/export/{part}/{}", self.path, key.name);
+        Ok(Exported(self.client.get_json(&path, "")?))
+    }
+
+    /// Calls `operation` with one version, and returns the bytes of the member `result`.
+    pub(super) fn probe(
+        &mut self,
+        key: &SourceKey,
+        version: u32,
+        (operation, result): (&str, &str),
+        mut body: Value,
+    ) -> Result<Vec<u8>, Failed> {
+        if let Some(members) = body.as_object_mut() {
+            members.insert("key_version".to_owned(), version.into());
+        }
+        let data = self
+            .client
+            .post(&format!("{}/{operation}/{}", self.path, key.name), &body)?;
+        split_version(text(&data, result))
+            .filter(|(used, _)| *used == version)
+            .and_then(|(_, encoded)| STANDARD.decode(encoded).ok())
+            .ok_or_else(|| format!("the source returned no {result} of version {version}").into())
+    }
+}
+
+impl SourceKey {
+    /// Returns what does not move with the key.
+    pub(super) fn notes(&self) -> Vec<String> {
+        let mut notes = Vec::new();
+        if self.oldest > 1 {
+            notes.push(format!(
+                "versions below {} do not move; if data needs them, lower min_decryption_version \
+                 in the source before the first import",
+                self.oldest
+            ));
+        }
+        if self.oldest_provable > self.oldest {
+            notes.push(format!(
+                "versions below {} are not proven, because of min_encryption_version",
+                self.oldest_provable
+            ));
+        }
+        if self.kind.name.starts_with("rsa-") {
+            notes.push("it only signs here; ciphertexts under it do not open".to_owned());
+        }
+        if self.kind.usage == "SIGN_VERIFY" {
+            notes.push("HMACs under it do not move".to_owned());
+        }
+        if self.kind.spec != SYMMETRIC && self.latest > self.oldest {
+            let alias = &self.alias;
+            notes.push(format!(
+                "each version N is the KMS key {alias}/-vN, with its own permissions"
+            ));
+        }
+        if self.rotates {
+            notes.push(
+                "auto_rotate_period does not move; run `strongroom key rotate` yourself".to_owned(),
+            );
+        }
+        notes
+    }
+}
+
+impl Exported {
+    /// Returns a version as the source wrote it.
+    pub(super) fn text(&self, version: u32) -> Result<&str, Failed> {
+        let key = member(member(&self.0, "keys"), &version.to_string()).as_str();
+        key.ok_or_else(|| format!("the source did not export version {version}").into())
+    }
+
+    /// Returns a version that the source wrote in base64.
+    pub(super) fn bytes(&self, version: u32) -> Result<Secret<Vec<u8>>, Failed> {
+        let bytes = STANDARD.decode(self.text(version)?);
+        Ok(Secret::new(bytes.map_err(|_| unreadable(version))?))
+    }
+}
+
+/// Returns the error for an exported version that has an unexpected form.
+pub(super) fn unreadable(version: u32) -> Failed {
+    format!("the source exported version {version} in an unknown form").into()
+}

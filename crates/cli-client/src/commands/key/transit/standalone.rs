@@ -1,0 +1,145 @@
+//! Imports a key that signs or computes HMACs. Such a KMS key never rotates, so each version
+//! becomes a key of its own, and the key's alias names the latest.
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use rustls::pki_types::PrivateKeyDer;
+use rustls::pki_types::pem::PemObject;
+use serde_json::json;
+use strongroom_aws::transit::{VERSION_TAG, version_alias};
+use strongroom_base::Secret;
+use strongroom_crypto::pkcs8;
+use strongroom_crypto::signature::Ed25519KeyPair;
+
+use super::destination::{
+    Wrapping, call, create, find, minimum, number_in_tag, raise_minimum, tag,
+};
+use super::source::{Exported, Mount, PROBE, SourceKey, unreadable};
+use crate::commands::key::material::Material;
+use crate::customer::Customer;
+use crate::json::text;
+use crate::{Failed, output};
+
+/// Returns the number of versions that KMS lacks, or fails if another key has one of their aliases.
+pub(super) fn count_missing(customer: &mut Customer, key: &SourceKey) -> Result<u32, Failed> {
+    if let Some(current) = find(customer, key, &key.alias)?
+        && number_in_tag(customer, text(&current, "KeyId"), VERSION_TAG)? > key.latest
+    {
+        return Err("it has more versions here than in the source".into());
+    }
+    let mut missing = 0;
+    for version in key.oldest..=key.latest {
+        let found = find(customer, key, &version_alias(&key.alias, version))?;
+        missing += u32::from(found.is_none_or(|found| text(&found, "KeyState") != "Enabled"));
+    }
+    Ok(missing)
+}
+
+/// Adds the missing versions, and has the server verify a signature or HMAC of each.
+pub(super) fn import(
+    mount: &mut Mount,
+    customer: &mut Customer,
+    key: &SourceKey,
+) -> Result<(), Failed> {
+    let part = if key.kind.name == "hmac" {
+        "hmac-key"
+    } else {
+        "signing-key"
+    };
+    let exported = mount.export(key, part)?;
+    let mut latest = String::new();
+    for version in key.oldest..=key.latest {
+        let material = material(key, &exported, version)?;
+        material.check(key.kind.spec)?;
+        let alias = version_alias(&key.alias, version);
+        let found = find(customer, key, &alias)?;
+        let id = match &found {
+            Some(found) => text(found, "KeyId").to_owned(),
+            None => create(customer, key, &alias, vec![tag(VERSION_TAG, version)])?,
+        };
+        if found.is_none_or(|found| text(&found, "KeyState") != "Enabled") {
+            Wrapping::new(customer, &id, &material)?.import(customer, &material, &[])?;
+        }
+        if version >= key.oldest_provable {
+            prove(mount, customer, key, version, &id).map_err(|error| {
+                format!("cannot confirm that version {version} is the source's: {error}")
+            })?;
+        }
+        latest = id;
+    }
+    name_latest(customer, key, &latest)
+}
+
+fn name_latest(customer: &mut Customer, key: &SourceKey, id: &str) -> Result<(), Failed> {
+    let former = find(customer, key, &key.alias)?;
+    let former = former.as_ref().map(|former| text(former, "KeyId"));
+    let known = former.map(|former| minimum(customer, former)).transpose()?;
+    raise_minimum(customer, id, key.oldest.max(known.unwrap_or(1)))?;
+    let input = json!({ "AliasName": key.alias, "TargetKeyId": id });
+    match former {
+        None => call(customer, "CreateAlias", id, &input).map(drop),
+        Some(former) if former == id => Ok(()),
+        Some(_) => {
+            call(customer, "UpdateAlias", id, &input)?;
+            output::note(&format!(
+                "{} now names a new KMS key; repeat `strongroom allow` for its clients",
+                key.alias
+            ));
+            Ok(())
+        }
+    }
+}
+
+fn material(key: &SourceKey, exported: &Exported, version: u32) -> Result<Material, Failed> {
+    let bytes: Option<Secret<Vec<u8>>> = match key.kind.name {
+        "hmac" => Some(exported.bytes(version)?),
+        // Go's form is the seed, followed by the public key.
+        "ed25519" => {
+            let bytes = exported.bytes(version)?;
+            let seed = bytes.expose().first_chunk();
+            seed.map(|seed| Ed25519KeyPair::from_seed(seed).to_pkcs8())
+        }
+        _ => PrivateKeyDer::from_pem_slice(exported.text(version)?.as_bytes())
+            .ok()
+            .and_then(|der| pkcs8::read(der.secret_der()).ok())
+            .map(|pair| pair.private),
+    };
+    Ok(Material::new(bytes.ok_or_else(|| unreadable(version))?))
+}
+
+fn prove(
+    mount: &mut Mount,
+    customer: &mut Customer,
+    key: &SourceKey,
+    version: u32,
+    id: &str,
+) -> Result<(), Failed> {
+    let message = STANDARD.encode(PROBE);
+    if key.kind.name == "hmac" {
+        let mac = mount.probe(key, version, ("hmac", "hmac"), json!({ "input": message }))?;
+        let input = json!({
+            "KeyId": id,
+            "Message": message,
+            "MacAlgorithm": "HMAC_SHA_256",
+            "Mac": STANDARD.encode(mac),
+        });
+        return call(customer, "VerifyMac", id, &input).map(drop);
+    }
+    let (hash, algorithm) = match key.kind.name {
+        "ecdsa-p256" => ("sha2-256", "ECDSA_SHA_256"),
+        "ecdsa-p384" => ("sha2-384", "ECDSA_SHA_384"),
+        "ecdsa-p521" => ("sha2-512", "ECDSA_SHA_512"),
+        "ed25519" => ("sha2-256", "ED25519_SHA_512"),
+        _ => ("sha2-256", "RSASSA_PKCS1_V1_5_SHA_256"),
+    };
+    let body =
+        json!({ "input": message, "hash_algorithm": hash, "signature_algorithm": "pkcs1v15" });
+    let signature = mount.probe(key, version, ("sign", "signature"), body)?;
+    let input = json!({
+        "KeyId": id,
+        "Message": message,
+        "SigningAlgorithm": algorithm,
+        "Signature": STANDARD.encode(signature),
+    });
+    call(customer, "Verify", id, &input).map(drop)
+}

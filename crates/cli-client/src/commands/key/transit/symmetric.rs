@@ -1,0 +1,175 @@
+//! Imports a key that encrypts. Version N becomes the Nth material of one KMS key.
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use serde_json::{Value, json};
+use strongroom_aws::transit::MATERIAL_DESCRIPTION;
+use strongroom_base::{Env, Secret};
+use strongroom_crypto::hmac::HmacSha256;
+use strongroom_crypto::transit::{self, Cipher};
+
+use super::destination::{Wrapping, call, create, find, raise_minimum};
+use super::source::{Mount, PROBE, SourceKey, unreadable};
+use crate::Failed;
+use crate::commands::key::material::Material;
+use crate::customer::Customer;
+use crate::json::{items, text};
+
+/// Returns the number of versions that KMS lacks, or fails if its versions differ.
+pub(super) fn count_missing(customer: &mut Customer, key: &SourceKey) -> Result<u32, Failed> {
+    let present = match find(customer, key, &key.alias)? {
+        Some(found) => materials(customer, key, text(&found, "KeyId"))?,
+        None => Vec::new(),
+    };
+    let present = u32::try_from(present.iter().filter(|entry| !is_pending(entry)).count())?;
+    Ok(key.latest.saturating_sub(present.max(key.oldest - 1)))
+}
+
+/// Adds the missing versions, and has the server confirm that each version has the source's keys.
+pub(super) fn import(
+    mount: &mut Mount,
+    customer: &mut Customer,
+    key: &SourceKey,
+) -> Result<(), Failed> {
+    let versions = export(mount, key)?;
+    let id = match find(customer, key, &key.alias)? {
+        Some(found) => text(&found, "KeyId").to_owned(),
+        None => create(customer, key, &key.alias, Vec::new())?,
+    };
+    let first = versions.first().ok_or("the key has no versions")?;
+    let wrapping = Wrapping::new(customer, &id, first)?;
+    let present = materials(customer, key, &id)?;
+    for (version, (index, material)) in (1..).zip(versions.iter().enumerate()) {
+        let entry = present.get(index);
+        if entry.is_none() {
+            let description = description(version, version < key.oldest);
+            let more = [
+                ("ImportType", "NEW_KEY_MATERIAL"),
+                ("KeyMaterialDescription", description.as_str()),
+            ];
+            wrapping.import(customer, material, &more)?;
+        }
+        if version > 1 && entry.is_none_or(is_pending) {
+            call(customer, "RotateKeyOnDemand", &id, &json!({ "KeyId": id }))?;
+        }
+    }
+    raise_minimum(customer, &id, key.oldest)?;
+    let present = materials(customer, key, &id)?;
+    for (version, (index, material)) in (1..).zip(versions.iter().enumerate()) {
+        let entry = present.get(index).filter(|entry| !is_pending(entry));
+        let entry = entry.ok_or_else(|| format!("the server lacks version {version}"))?;
+        if version >= key.oldest {
+            // The server refuses any other material than the one with this ID.
+            let more = [
+                ("ImportType", "EXISTING_KEY_MATERIAL"),
+                ("KeyMaterialId", text(entry, "KeyMaterialId")),
+            ];
+            wrapping
+                .import(customer, material, &more)
+                .map_err(|error| {
+                    format!("cannot confirm that version {version} is the source's: {error}")
+                })?;
+        }
+    }
+    Ok(())
+}
+
+/// Returns every version from 1, proven with the code that the key process uses. Random bytes keep
+/// the number of a version that the source does not export.
+fn export(mount: &mut Mount, key: &SourceKey) -> Result<Vec<Material>, Failed> {
+    let encryption_keys = mount.export(key, "encryption-key")?;
+    let mac_keys = mount.export(key, "hmac-key")?;
+    let mut versions = Vec::new();
+    for _ in 1..key.oldest {
+        let placeholder = Env::system().random_bytes::<32>().to_vec();
+        versions.push(Material::new(Secret::new(placeholder)));
+    }
+    for version in key.oldest..=key.latest {
+        let (encryption_key, mac_key) = (encryption_keys.bytes(version)?, mac_keys.bytes(version)?);
+        let material = transit::Material {
+            cipher: match key.kind.name {
+                "chacha20-poly1305" => Cipher::ChaCha20Poly1305,
+                _ => Cipher::Aes256Gcm,
+            },
+            encryption_key: encryption_key
+                .expose()
+                .as_slice()
+                .try_into()
+                .map_err(|_| unreadable(version))?,
+            mac_key: mac_key
+                .expose()
+                .as_slice()
+                .try_into()
+                .map_err(|_| unreadable(version))?,
+        };
+        if version >= key.oldest_provable {
+            prove(mount, key, version, &material)?;
+        }
+        versions.push(Material::new(material.encode()));
+    }
+    Ok(versions)
+}
+
+fn prove(
+    mount: &mut Mount,
+    key: &SourceKey,
+    version: u32,
+    material: &transit::Material<'_>,
+) -> Result<(), Failed> {
+    let context: &[u8] = if key.is_derived { PROBE } else { &[] };
+    let body = json!({ "plaintext": STANDARD.encode(PROBE), "context": STANDARD.encode(context) });
+    let ciphertext = mount.probe(key, version, ("encrypt", "ciphertext"), body)?;
+    let mac = mount.probe(
+        key,
+        version,
+        ("hmac", "hmac"),
+        json!({ "input": STANDARD.encode(PROBE) }),
+    )?;
+    let opens = material
+        .open(context, &[], &ciphertext)
+        .is_ok_and(|opened| opened.matches(PROBE));
+    match opens
+        && HmacSha256::new(material.mac_key)
+            .verify(&[PROBE], &mac)
+            .is_ok()
+    {
+        true => Ok(()),
+        false => Err(format!(
+            "version {version} does not reproduce a ciphertext and an HMAC of the source"
+        )
+        .into()),
+    }
+}
+
+/// Returns the materials of the KMS key, or fails if one stands in the place of a source's version.
+fn materials(customer: &mut Customer, key: &SourceKey, id: &str) -> Result<Vec<Value>, Failed> {
+    let input = json!({ "KeyId": id, "IncludeKeyMaterial": "ALL_KEY_MATERIAL", "Limit": 1000 });
+    let output = call(customer, "ListKeyRotations", id, &input)?;
+    let entries = items(&output, "Rotations");
+    for (version, entry) in (1..=key.latest).zip(entries) {
+        let found = text(entry, "KeyMaterialDescription");
+        if found == description(version, true) && version >= key.oldest {
+            return Err(format!(
+                "an earlier import left out version {version}, and cannot add it now; to import \
+                 the key anew, rename its alias here, and keep that key for the data under it"
+            )
+            .into());
+        }
+        if !found.starts_with(MATERIAL_DESCRIPTION) {
+            return Err(format!(
+                "both sides have rotated it, so they have different versions {version}"
+            )
+            .into());
+        }
+    }
+    Ok(entries.to_vec())
+}
+
+fn description(version: u32, is_placeholder: bool) -> String {
+    let suffix = if is_placeholder { " is missing" } else { "" };
+    format!("{MATERIAL_DESCRIPTION} {version}{suffix}")
+}
+
+fn is_pending(entry: &Value) -> bool {
+    text(entry, "KeyMaterialState").starts_with("PENDING")
+}
