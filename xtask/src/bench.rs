@@ -41,6 +41,7 @@ mod symmetric;
 mod tenants;
 mod tls;
 mod token_keys;
+mod transit;
 mod xks_proxy;
 
 use std::fs;
@@ -98,6 +99,7 @@ const ROWS: &[Row] = &[
     Row::always("tls", tls::measure),
     Row::always("peers", peers::measure),
     Row::always("openbao", openbao::measure),
+    Row::always("transit", transit::measure),
     Row::always("s3", s3::measure),
     Row::always("secrets", secrets::measure),
     Row::always("parameters", parameters::measure),

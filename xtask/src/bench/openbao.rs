@@ -22,10 +22,13 @@ const TOKEN: &str = "bench";
 /// A development server mounts KV version 2 at `secret/`.
 const KV_PATH: &str = "/v1/secret/data/load";
 /// The load generator's Encrypt in OpenBao's format: 64 bytes, and its context as associated data.
-const BODY: &str = concat!(
+pub(super) const BODY: &str = concat!(
     r#"{"plaintext":"YWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFh"#,
     r#"YWFhYWFhYQ==","associated_data":"dGVuYW50PWEscHVycG9zZT1sb2Fk"}"#,
 );
+
+/// The associated data of [`BODY`].
+pub(super) const ASSOCIATED_DATA: &str = "dGVuYW50PWEscHVycG9zZT1sb2Fk";
 
 /// Measures the release build.
 pub(crate) fn measure(lab: &mut Lab) -> Outcome<Vec<Finding>> {
@@ -133,7 +136,7 @@ fn start(lab: &Lab, name: &str, has_audit: bool) -> Outcome<Subject> {
 }
 
 /// Configures an audit device that writes to `audit.log` in the server's working directory.
-fn write_audit_config(folder: &Path) -> Outcome<()> {
+pub(super) fn write_audit_config(folder: &Path) -> Outcome<()> {
     let path = folder.join("audit.hcl");
     let config = "audit \"file\" \"bench\" {\n  options {\n    file_path = \"audit.log\"\n  }\n}\n";
     fs::write(&path, config).map_err(|error| format!("{}: {error}", path.display()))
