@@ -132,20 +132,24 @@ def test_a_repeated_import_continues_a_history_and_never_renumbers_it(
 def test_kv_version_1_and_unusable_sources(bao: Client, me: Workstation) -> None:
     bao.sys.enable_secrets_engine("kv", "team/old")
     bao.write_data("team/old/a/b", data={"n": 10**30})
-    me.run("secret import --from-vault team/old/")
+    assert "<no value>" in me.notes("secret import --from-vault team/old/")
     assert json.loads(me.run("secret get team/old/a/b")) == {"n": 10**30}
     for path, cause in [("transit", "not in a KV mount"), ("absent", "check the mount"), ("team/old/x", "no secrets")]:
         assert cause in me.refused(f"secret import --from-vault {path}")
     assert "permission denied" in me.refused("secret import --from-vault team/old", BAO_TOKEN="wrong")
 
 
-def test_transit_keys_and_ciphertexts(bao: Client, me: Workstation, shell: Shell) -> None:
+def test_a_wrapped_transit_key_becomes_an_ordinary_key(bao: Client, me: Workstation, shell: Shell) -> None:
     transit, text = bao.secrets.transit, base64.b64encode(b"text").decode()
-    shell.run(block(PAGE, "genpkey"))
+    shell.run(
+        "openssl genpkey -quiet -algorithm RSA -pkeyopt rsa_keygen_bits:4096 -out transfer.pem",
+        "openssl pkey -in transfer.pem -pubout | bao write transit/keys/transfer/import type=rsa-4096 public_key=-",
+    )
 
     def move(kind: str, options: str = "", **more: int) -> None:
-        bao.write_data(f"transit/keys/{kind}", data={"type": kind, **more})
-        shell.run(f"{block(PAGE, 'byok-export').replace('release', kind).rstrip()} {options}")
+        bao.write_data(f"transit/keys/{kind}", data={"type": kind, "exportable": True, **more})
+        wrapped = bao.read(f"transit/byok-export/transfer/{kind}/1")["data"]["keys"]["1"]
+        me.run(f"key import - --encoding base64 --unwrap-with transfer.pem --alias {kind} {options}", wrapped.encode())
 
     for kind in ["ecdsa-p256", "ed25519", "rsa-2048"]:
         move(kind)
@@ -156,9 +160,6 @@ def test_transit_keys_and_ciphertexts(bao: Client, me: Workstation, shell: Shell
     move("hmac", "--spec HMAC_256", key_size=32)
     mac = me.client("kms").generate_mac(KeyId="alias/hmac", Message=b"text", MacAlgorithm="HMAC_SHA_256")["Mac"]
     assert transit.generate_hmac("hmac", text)["data"]["hmac"] == f"vault:v1:{base64.b64encode(mac).decode()}"
-    me.write("order.vault", transit.encrypt_data("orders", text)["data"]["ciphertext"])
-    shell.run(block(PAGE, "order.vault"))
-    assert me.run("decrypt order.encrypted -o -") == b"text"
 
 
 def test_another_secrets_manager_keeps_version_ids_and_labels(

@@ -1,0 +1,131 @@
+"""`strongroom key import-transit`: what a real OpenBao encrypted and signed stays usable without it."""
+
+import base64
+from collections.abc import Iterator
+from pathlib import Path
+
+import openbao
+import pytest
+import vault_port
+from dev_server import Client
+from pages import Shell, block
+from vault_port import Port, send, sops
+from workstation import Workstation
+
+PAGE = "docs/operations/migration.md"
+TEXT = base64.b64encode(b"text").decode()
+BOUND = {"context": TEXT, "associated_data": TEXT}
+KEYS: dict[str, dict[str, object]] = {
+    "orders": {},
+    "bucket.1": {"type": "chacha20-poly1305", "derived": True},
+    "ec": {"type": "ecdsa-p384"},
+    "ed": {"type": "ed25519"},
+    "rsa": {"type": "rsa-2048"},
+    "mac": {"type": "hmac", "key_size": 32},
+}
+
+
+@pytest.fixture(scope="module")
+def port(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Port]:
+    with vault_port.running(tmp_path_factory.mktemp("p")) as port:
+        yield port
+
+
+@pytest.fixture
+def me(tmp_path: Path, port: Port) -> Workstation:
+    return Workstation(tmp_path, port.endpoint)
+
+
+def post(client: Client, path: str, **body: object) -> dict[str, object]:
+    status, found = send(client, f"POST transit/{path}", body)
+    assert status == 200, found
+    return dict(found)
+
+
+def actions(me: Workstation, options: str = "") -> dict[str, str]:
+    return {row["name"]: row["action"] for row in me.json(f"key import-transit transit {options}")}
+
+
+def use_each_key(bao: Client) -> Iterator[tuple[str, dict[str, object], dict[str, object]]]:
+    """Yields requests about the results of the latest versions, each with its expected response."""
+    for name in ["orders", "bucket.1"]:
+        ciphertext = post(bao, f"encrypt/{name}", plaintext=TEXT, **BOUND)["ciphertext"]
+        yield f"decrypt/{name}", {"ciphertext": ciphertext, **BOUND}, {"plaintext": TEXT}
+    for name in ["ec", "ed", "rsa"]:
+        signature = post(bao, f"sign/{name}", input=TEXT)["signature"]
+        yield f"verify/{name}", {"input": TEXT, "signature": signature}, {"valid": True}
+    for name in ["orders", "mac"]:
+        yield f"verify/{name}", {"input": TEXT, **post(bao, f"hmac/{name}", input=TEXT)}, {"valid": True}
+
+
+def test_three_versions_of_each_key_work_after_the_source_has_stopped(port: Port, me: Workstation) -> None:
+    requests, shell = [], Shell(me.folder)
+    with openbao.running(me.folder) as bao:
+        me.environment |= openbao.variables(bao)
+        shell.environment |= me.environment | {"PATH": shell.environment["PATH"]}
+        bao.sys.enable_secrets_engine("transit")
+        for version in [1, 2, 3]:
+            for name, options in KEYS.items():
+                post(bao, f"keys/{name}", **options) if version == 1 else post(bao, f"keys/{name}/rotate")
+            requests += use_each_key(bao)
+            me.write(f"{version}.yaml", "password: hunter2\n")
+            sops(
+                bao,
+                me.folder,
+                "encrypt",
+                "-i",
+                "--hc-vault-transit",
+                f"{bao.url}/v1/transit/keys/orders",
+                f"{version}.yaml",
+            )
+            if version == 2:
+                assert set(actions(me, "--dry-run").values()) == {"to import"}
+                assert "--yes" in me.refused("key import-transit transit")
+                assert not bao.read("transit/keys/orders")["data"]["exportable"]
+                assert me.client("kms").list_keys()["Keys"] == []
+                shell.run(block(PAGE, "import-transit").rstrip() + " --yes")
+        assert actions(me) == dict.fromkeys(KEYS, "imported")
+        assert actions(me) == dict.fromkeys(KEYS, "verified")
+    ours = port.client(me, "kms:*")
+    for path, body, expected in requests:
+        assert post(ours, path, **body) == expected, path
+    for version in [1, 2, 3]:
+        file = me.write(f"{version}.yaml", (me.folder / f"{version}.yaml").read_text().replace(bao.url, port.url))
+        assert sops(ours, me.folder, "decrypt", file.name) == "password: hunter2\n"
+    _, old, _ = requests[0]
+    assert send(ours, "POST transit/decrypt/orders", old | {"associated_data": ""})[0] == 400
+    assert post(ours, "keys/orders/rotate")["latest_version"] == 4
+    new = post(ours, "rewrap/orders", **old)["ciphertext"]
+    post(ours, "keys/orders/config", min_decryption_version=4)
+    assert send(ours, "POST transit/decrypt/orders", old)[0] == 400
+    assert post(ours, "decrypt/orders", ciphertext=new, **BOUND) == {"plaintext": TEXT}
+
+
+def test_an_import_never_mixes_keys(port: Port, me: Workstation) -> None:
+    ours = port.client(me, "kms:*")
+    with openbao.running(me.folder) as bao:
+        me.environment |= openbao.variables(bao)
+        bao.sys.enable_secrets_engine("transit")
+        post(bao, "keys/convergent", derived=True, convergent_encryption=True)
+        post(bao, "keys/taken", exportable=True)
+        post(bao, "keys/long", exportable=True)
+        for _ in range(27):
+            post(bao, "keys/long/rotate")
+        post(bao, "keys/long/config", min_decryption_version=27)
+        me.write("raw", base64.b64decode(bao.read("transit/export/encryption-key/taken")["data"]["keys"]["1"]))
+        me.run("key import raw --encoding raw --alias taken")
+        refusal = me.refused("key import-transit transit")
+        assert "convergent keys are not supported" in refusal
+        assert "alias/taken already names a key" in refusal
+        # The same AES key, but not imported for Vault's format.
+        foreign = post(bao, "encrypt/taken", plaintext=TEXT)["ciphertext"]
+        assert send(ours, "POST transit/decrypt/taken", {"ciphertext": foreign})[0] == 400
+        rest = "key import-transit transit --exclude convergent --exclude taken"
+        assert b"versions below 27 do not move" in me.run(rest)
+        ciphertext = post(bao, "encrypt/long", plaintext=TEXT)["ciphertext"]
+        assert post(ours, "decrypt/long", ciphertext=ciphertext) == {"plaintext": TEXT}
+        for client in [bao, ours]:
+            post(client, "keys/long/rotate")
+        assert "both sides have rotated" in me.refused(rest)
+        me.run("key disable long")
+        assert "enable it first" in me.refused(rest)
