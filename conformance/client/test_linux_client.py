@@ -19,6 +19,8 @@ def test_the_container_recipe_needs_nothing_from_the_image(tmp_path: Path) -> No
     shutil.copy(pod.token, root)
     (root / "etc").mkdir()
     (root / "etc/hosts").write_text("127.0.0.1 localhost\n")
+    # A static program must not load the modules of the image's C library.
+    (root / "etc/nsswitch.conf").write_text("hosts: myhostname\n")
     printed = pod.run(
         shlex.join(["unshare", "--map-root-user", f"--root={root}", *command, command[0], "--version"]),
         AWS_ENDPOINT_URL=pod.variables["AWS_ENDPOINT_URL"].replace("127.0.0.1", "localhost"),
