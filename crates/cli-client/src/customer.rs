@@ -2,6 +2,7 @@
 //! told with what to do next.
 
 mod advice;
+mod aws;
 mod data_keys;
 mod profile;
 mod role;

@@ -65,9 +65,7 @@ pub(super) fn explained(
             )
         }
         // AWS has no such command, and explains nothing.
-        NotDone::Refused { code, .. }
-            if code.starts_with("AccessDenied") && !settings.is_aws(region) =>
-        {
+        NotDone::Refused { code, .. } if code.starts_with("AccessDenied") && !settings.is_aws() => {
             (error.to_string(), client.request_id().map(explain_request))
         }
         NotDone::Refused { code, message } => {

@@ -7,7 +7,6 @@ use strongroom_base::id::Region;
 use strongroom_base::{Secret, input};
 use strongroom_client::{CredentialSource, Credentials, Service};
 
-use super::Api;
 use super::role::Identity;
 use super::selection::{Context, Selection, Source};
 use super::sts::Sts;
@@ -15,6 +14,7 @@ use super::variables::{
     ACCESS_KEY_ID, DEVELOPMENT, PROFILE, ROLE_ARN, SECRET_ACCESS_KEY, TOKEN_FILE, credentials,
     left_by_development, variable,
 };
+use super::{Api, aws};
 use crate::login::Login;
 use crate::settings_file::load_command;
 use crate::table::printable;
@@ -29,13 +29,6 @@ pub(super) const PROCESS: Context<'static> = Context {
 
 /// Kubernetes sets the last in every container.
 const WORKLOAD_SIGNS: [&str; 3] = [TOKEN_FILE, ROLE_ARN, "KUBERNETES_SERVICE_HOST"];
-
-/// Where AWS serves the KMS API, by partition.
-const AWS_DOMAINS: [(&str, &str); 3] = [
-    ("aws", "amazonaws.com"),
-    ("aws-us-gov", "amazonaws.com"),
-    ("aws-cn", "amazonaws.com.cn"),
-];
 
 /// Where and as whom to call.
 pub(super) struct Settings {
@@ -156,26 +149,17 @@ impl Settings {
     }
 
     /// Whether the API is AWS's own.
-    pub(super) fn is_aws(&self, region: &Region) -> bool {
-        let url = self.url(region).unwrap_or_default();
-        AWS_DOMAINS
-            .iter()
-            .any(|(_, domain)| url.trim_end_matches('/').ends_with(domain))
+    pub(super) fn is_aws(&self) -> bool {
+        self.endpoint.as_deref().is_none_or(aws::is_api)
     }
 
     /// Where the API of a Region is.
     pub(super) fn url(&self, region: &Region) -> Result<String, Failed> {
-        if let Some(endpoint) = &self.endpoint {
-            return Ok(endpoint.clone());
-        }
-        let mut domains = AWS_DOMAINS.iter();
-        let domain = domains.find(|(partition, _)| *partition == region.partition());
-        let (_, domain) =
-            domain.ok_or("no KMS endpoint is known for this Region; pass --endpoint-url")?;
-        Ok(format!(
-            "https://{}.{region}.{domain}",
-            self.service.signing_name
-        ))
+        let url = self
+            .endpoint
+            .clone()
+            .or_else(|| aws::url(self.service, region));
+        Ok(url.ok_or("no KMS endpoint is known for this Region; pass --endpoint-url")?)
     }
 }
 

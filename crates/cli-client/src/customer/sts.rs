@@ -19,19 +19,12 @@ use super::advice::explain_request;
 use super::role::{Identity, Proof, Role, RoleRequest};
 use super::session::{Issuer, Renewing, Session};
 use super::token::Token;
-use super::{STS, element, endpoint_at};
+use super::{STS, aws, element, endpoint_at};
 use crate::Failed;
 
 /// Longer than the server waits for the keys of a provider.
 const RESPONSE_TIME_MAX: Duration = Duration::from_secs(30);
 const DEFAULT_SESSION_NAME: &str = "strongroom";
-const AWS_DOMAINS: [&str; 4] = [
-    ".amazonaws.com",
-    ".amazonaws.com.cn",
-    ".amazonaws.eu",
-    ".api.aws",
-];
-const AWS_SERVICES: [&str; 5] = ["iam", "kms", "secretsmanager", "ssm", "sts"];
 
 /// The STS API of a server.
 #[derive(Clone)]
@@ -54,7 +47,7 @@ impl Sts {
         ca: Option<&Path>,
         region: &Region,
     ) -> Result<Self, Failed> {
-        let url = url.map(input::trim).filter(|url| !is_aws(url)).ok_or(
+        let url = url.map(input::trim).filter(|url| !aws::is_api(url)).ok_or(
             "this command assumes a role only at a Strongroom server; set AWS_ENDPOINT_URL, or the \
              profile's endpoint_url\n  for a role of AWS, use another profile with AWS CLI 2: \
              credential_process = aws configure export-credentials --profile NAME",
@@ -225,18 +218,4 @@ fn session(xml: &str) -> Result<Session, Failed> {
         credentials: Arc::new(credentials),
         expiration: UnixMillis(expiration.as_millisecond()),
     })
-}
-
-/// Returns whether `url` is an API of AWS, as opposed to a server that only runs there.
-fn is_aws(url: &str) -> bool {
-    let uri = crate::input::url(url).unwrap_or_default();
-    let host = uri
-        .host()
-        .unwrap_or_default()
-        .trim_end_matches('.')
-        .to_ascii_lowercase();
-    AWS_DOMAINS.iter().any(|domain| host.ends_with(domain))
-        && host
-            .split('.')
-            .any(|label| AWS_SERVICES.contains(&label.trim_end_matches("-fips")))
 }
