@@ -20,6 +20,7 @@ pub mod program;
 pub mod progress;
 mod secrets;
 pub mod settings_file;
+pub mod shell;
 pub mod table;
 mod vault;
 

@@ -6,6 +6,8 @@ use strongroom_aws::pem;
 use strongroom_base::{Secret, hex};
 use strongroom_crypto::digest::sha256;
 
+use crate::shell;
+
 /// Variables that would send a call to another server, or make it as another principal.
 const OVERRIDES: &str = "AWS_SESSION_TOKEN AWS_PROFILE AWS_IGNORE_CONFIGURED_ENDPOINT_URLS \
     AWS_ENDPOINT_URL_KMS AWS_ENDPOINT_URL_SECRETS_MANAGER AWS_ENDPOINT_URL_SSM";
@@ -101,18 +103,9 @@ fn embed(certificates: &[Vec<u8>]) -> String {
 }
 
 fn export(names: &[&str], value: &str) -> String {
-    let value = shell_word(value);
+    let value = shell::quoted(value);
     names
         .iter()
         .map(|name| format!("export {name}={value}\n"))
         .collect()
-}
-
-/// Quotes the value of an assignment, in which a shell expands no pattern such as `[::1]`.
-fn shell_word(value: &str) -> String {
-    let is_plain = |letter: char| letter.is_alphanumeric() || "/._-+@%:[]".contains(letter);
-    match value.chars().all(is_plain) {
-        true => value.to_owned(),
-        false => format!("'{}'", value.replace('\'', r"'\''")),
-    }
 }

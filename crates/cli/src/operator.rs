@@ -253,12 +253,7 @@ pub(crate) fn command(name: &str, config: &Path) -> String {
 
 /// A path as a shell takes it, whatever it has in it.
 pub(crate) fn quoted(path: &Path) -> String {
-    let text = path.display().to_string();
-    let is_plain = |character: char| character.is_alphanumeric() || "/._-+@%".contains(character);
-    match text.chars().all(is_plain) {
-        true => text,
-        false => format!("'{}'", text.replace('\'', r"'\''")),
-    }
+    strongroom_cli_client::shell::quoted(&path.to_string_lossy())
 }
 
 fn open(data: &Path) -> io::Result<io::Result<Conversation>> {
@@ -298,24 +293,5 @@ impl Conversation {
         Ok(answer.map_err(
             |_| "the server's response is truncated, or the server runs another version",
         )?)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use std::path::Path;
-
-    use super::quoted;
-
-    #[test]
-    fn shells_read_paths_back() {
-        for (path, text) in [
-            ("/a/b-1.so", "/a/b-1.so"),
-            ("/a b", "'/a b'"),
-            ("/it's", r"'/it'\''s'"),
-            ("/$x`y`", "'/$x`y`'"),
-        ] {
-            assert_eq!(quoted(Path::new(path)), text);
-        }
     }
 }

@@ -7,6 +7,7 @@ use strongroom_client::{KmsClient, NotDone, TlsFault, Unreachable};
 
 use super::region_of;
 use super::settings::{Settings, without_login};
+use crate::shell::quoted;
 use crate::table::printable;
 
 const CHECK_ENDPOINT: &str = "check the endpoint: --endpoint-url URL, or AWS_ENDPOINT_URL";
@@ -241,15 +242,3 @@ fn after_refusal(
 fn is_about_time(message: &str) -> bool {
     message.starts_with("Signature expired") || message.starts_with("Signature not yet current")
 }
-
-/// The text as a shell takes it for one word.
-fn quoted(text: &str) -> String {
-    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"_-./:=@%+,".contains(&byte);
-    if !text.is_empty() && text.bytes().all(is_plain) {
-        return text.to_owned();
-    }
-    format!("'{}'", text.replace('\'', r"'\''"))
-}
-
-#[cfg(test)]
-mod tests;
