@@ -56,7 +56,7 @@ impl SettingsFile<'_> {
         let trusting = |lines: String| KEEP_NODE_CA.join(&format!("\n{lines}")) + "\n";
         let ca = match self.ca {
             Ca::System => String::new(),
-            Ca::File(path) => trusting(export(&CA_VARIABLES, &path.to_string_lossy())),
+            Ca::File(path) => trusting(export_ca(&path.to_string_lossy())),
             Ca::Embedded(certificates) => trusting(embed(certificates)),
         };
         let parts = [
@@ -75,6 +75,11 @@ impl SettingsFile<'_> {
 /// obtains a role's credentials, and would send the token or the signed request to AWS.
 pub fn export_endpoint(endpoint: &str) -> String {
     export(&["AWS_ENDPOINT_URL", "AWS_ENDPOINT_URL_STS"], endpoint)
+}
+
+/// Returns the lines that make clients trust the certificates in `file`.
+pub fn export_ca(file: &str) -> String {
+    export(&CA_VARIABLES, file)
 }
 
 /// Returns the command that loads `file` in the usual shell of this system.

@@ -17,6 +17,7 @@ use strongroom_server::server::notices::ForClients;
 use super::slot;
 use crate::operator::{Server, unexpected};
 use crate::output::{self, Standard};
+use crate::settings_file::{export_ca, export_endpoint};
 use crate::unseal_secret::{Kind, is_fragile};
 use crate::{Failed, server, terminal};
 
@@ -295,15 +296,16 @@ fn tell_clients(server: &Server) -> Result<(), Failed> {
 fn for_clients(clients: &ForClients) -> String {
     let ForClients { endpoint, ca } = clients;
     let ca = match ca {
-        Some(file) => format!("export AWS_CA_BUNDLE={file}\n"),
+        Some(file) => export_ca(file),
         None if endpoint.starts_with("https") => {
-            "If clients do not trust the server's certificate, set AWS_CA_BUNDLE to a file with \
-             its CA.\n"
+            "If clients do not trust the server's certificate, set AWS_CA_BUNDLE and \
+             NODE_EXTRA_CA_CERTS to a file with its CA.\n"
                 .to_owned()
         }
         None => String::new(),
     };
+    let endpoint = export_endpoint(endpoint);
     format!(
-        "\nClients need credentials, any Region, and the endpoint:\nexport AWS_ENDPOINT_URL={endpoint}\nexport AWS_ENDPOINT_URL_STS={endpoint}\nexport AWS_REGION=us-east-1 AWS_DEFAULT_REGION=us-east-1\n{ca}"
+        "\nClients need credentials, any Region, and the endpoint:\n{endpoint}export AWS_REGION=us-east-1 AWS_DEFAULT_REGION=us-east-1\n{ca}"
     )
 }

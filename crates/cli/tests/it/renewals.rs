@@ -159,7 +159,7 @@ fn whoever_unseals_is_told_what_clients_need() {
     assert_eq!(
         told,
         format!(
-            "The server is open.\n\nClients need credentials, any Region, and the endpoint:\nexport AWS_ENDPOINT_URL=https://localhost:{port}\nexport AWS_REGION=us-east-1 AWS_DEFAULT_REGION=us-east-1\nexport AWS_CA_BUNDLE={file}\n"
+            "The server is open.\n\nClients need credentials, any Region, and the endpoint:\nexport AWS_ENDPOINT_URL=https://localhost:{port}\nexport AWS_ENDPOINT_URL_STS=https://localhost:{port}\nexport AWS_REGION=us-east-1 AWS_DEFAULT_REGION=us-east-1\nexport AWS_CA_BUNDLE={file}\nexport NODE_EXTRA_CA_CERTS={file}\n"
         )
     );
     // They are enough for a client.

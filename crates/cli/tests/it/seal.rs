@@ -180,7 +180,7 @@ fn a_passphrase_opens_and_a_killed_key_process_seals() {
     assert_eq!(
         made.unseal(PASSPHRASE).succeeded(),
         format!(
-            "The server is open.\n\nClients need credentials, any Region, and the endpoint:\nexport AWS_ENDPOINT_URL={endpoint}\nexport AWS_REGION=us-east-1 AWS_DEFAULT_REGION=us-east-1\n"
+            "The server is open.\n\nClients need credentials, any Region, and the endpoint:\nexport AWS_ENDPOINT_URL={endpoint}\nexport AWS_ENDPOINT_URL_STS={endpoint}\nexport AWS_REGION=us-east-1 AWS_DEFAULT_REGION=us-east-1\n"
         )
     );
     assert_eq!(
