@@ -35,6 +35,15 @@ def test_the_container_recipe_needs_no_static_key(pod: Pod) -> None:
     assert "AWS_SECRET_ACCESS_KEY" not in printed and "AWS_WEB_IDENTITY_TOKEN_FILE" not in printed
 
 
+def test_run_assumes_its_role_once(pod: Pod) -> None:
+    pod.shell.run("printf 1 | strongroom secret put a")
+    pod.shell.run("printf 2 | strongroom parameter put /x/B; printf 3 | strongroom parameter put /y/C")
+    run = "strongroom run --secret a --parameter-path /x --parameter-path /y -- printenv A B C"
+    assert pod.run(run).split() == ["1", "2", "3"]
+    assert pod.shell.run("strongroom audit list").count("AssumeRoleWithWebIdentity") == 1
+    assert "cannot reach http://127.0.0.1:9" in pod.run(f"! {run}", AWS_ENDPOINT_URL_SSM="http://127.0.0.1:9")
+
+
 def test_only_the_selected_server_gets_the_token(pod: Pod) -> None:
     printed = pod.run("strongroom whoami", AWS_ENDPOINT_URL_STS="http://127.0.0.1:9", AWS_ROLE_SESSION_NAME="job-7")
     assert "assumed-role/orders/job-7" in printed

@@ -45,7 +45,7 @@ class Pod:
             "Condition": {"StringEquals": {f"{identity_provider.HOST}:sub": SUBJECT}},
         }
         self.iam.create_role(RoleName="orders", AssumeRolePolicyDocument=policy(trust))
-        allowed = policy({"Action": ["kms:*", "secretsmanager:GetSecretValue"], "Resource": "*"})
+        allowed = policy({"Action": ["kms:*", "secretsmanager:GetSecretValue", "ssm:Get*"], "Resource": "*"})
         self.iam.put_role_policy(RoleName="orders", PolicyName="use", PolicyDocument=allowed)
 
     def run(self, *commands: str, **changes: str) -> str:

@@ -28,7 +28,7 @@ use tokio::runtime::{Builder, Handle, Runtime};
 
 use crate::{Failed, output};
 pub use advice::Asked;
-use selection::Context;
+use selection::{Context, Selection};
 pub use settings::{Destination, Selected, development_endpoint, without_login};
 use settings::{PROCESS, Settings};
 pub(crate) use variables::redirecting_variable;
@@ -51,6 +51,7 @@ const PARAMETER_STORE: Service = Service {
     target_prefix: Some(strongroom_aws::ssm::TARGET_PREFIX),
 };
 const SECRETS_MANAGER_ID: &str = "secrets_manager";
+const PARAMETER_STORE_ID: &str = "ssm";
 /// After a longer pause, as at a prompt, the server may have closed the connection.
 const IDLE_TIME_MAX: Duration = Duration::from_secs(2);
 const IAM_VERSION: &str = "2010-05-08";
@@ -127,7 +128,22 @@ impl Api {
 
     /// Opens Parameter Store.
     pub fn open_parameters(&self) -> Result<Customer, Failed> {
-        self.open_store(PARAMETER_STORE, "ssm", "")
+        self.open_store(PARAMETER_STORE, PARAMETER_STORE_ID, "")
+    }
+
+    /// As [`Api::open_parameters`], with the credentials and session of `earlier` if its endpoint
+    /// is the same.
+    pub fn open_parameters_after(&self, mut earlier: Customer) -> Result<Customer, Failed> {
+        let context = Context {
+            service_id: PARAMETER_STORE_ID,
+            ..PROCESS
+        };
+        if Selection::find(self, &context)?.endpoint != earlier.settings.endpoint {
+            return self.open_parameters();
+        }
+        earlier.go_to_own_region("")?;
+        earlier.use_service(PARAMETER_STORE)?;
+        Ok(earlier)
     }
 
     fn open_store(

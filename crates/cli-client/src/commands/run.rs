@@ -7,7 +7,7 @@ use std::ffi::OsString;
 use std::io::ErrorKind;
 use std::process::{Command, ExitCode};
 
-use crate::customer::Api;
+use crate::customer::{Api, Customer};
 use crate::secrets::environment::{Environment, Naming, is_variable};
 use crate::secrets::{self, Secrets, parameters};
 use crate::{Failed, input, output, platform};
@@ -72,19 +72,15 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
 fn prepare(arguments: &Arguments) -> Result<Command, Failed> {
     platform::hide_memory()?;
     let mut environment = Environment::new(&arguments.naming);
-    if !arguments.secret.is_empty() || !arguments.prefix.is_empty() {
-        add_secrets(arguments, &mut environment)?;
-    }
-    for path in &arguments.parameter_path {
-        let found = parameters::get_all(&mut arguments.api.open_parameters()?, path)?;
-        if found.is_partial && !arguments.allow_partial {
-            return Err(format!(
-                "a policy denies you some parameters below {path}\n  \
-                 to start the program without them, pass --allow-partial"
-            )
-            .into());
-        }
-        environment.add_all(path, &found.values);
+    let customer = (!arguments.secret.is_empty() || !arguments.prefix.is_empty())
+        .then(|| add_secrets(arguments, &mut environment))
+        .transpose()?;
+    if !arguments.parameter_path.is_empty() {
+        let customer = match customer {
+            Some(customer) => arguments.api.open_parameters_after(customer)?,
+            None => arguments.api.open_parameters()?,
+        };
+        add_parameters(arguments, customer, &mut environment)?;
     }
     let variables = environment.finish()?;
     let (program, words) = arguments.program.split_first().ok_or("name a program")?;
@@ -106,7 +102,11 @@ fn prepare(arguments: &Arguments) -> Result<Command, Failed> {
     Ok(command)
 }
 
-fn add_secrets(arguments: &Arguments, environment: &mut Environment<'_>) -> Result<(), Failed> {
+/// Returns its client, whose session can also serve the parameters.
+fn add_secrets(
+    arguments: &Arguments,
+    environment: &mut Environment<'_>,
+) -> Result<Customer, Failed> {
     let first = arguments.secret.first().map_or("", |secret| &secret.name);
     let mut secrets = Secrets(arguments.api.open_secrets(first)?);
     for prefix in &arguments.prefix {
@@ -134,6 +134,25 @@ fn add_secrets(arguments: &Arguments, environment: &mut Environment<'_>) -> Resu
                 }
             }
         }
+    }
+    Ok(secrets.0)
+}
+
+fn add_parameters(
+    arguments: &Arguments,
+    mut customer: Customer,
+    environment: &mut Environment<'_>,
+) -> Result<(), Failed> {
+    for path in &arguments.parameter_path {
+        let found = parameters::get_all(&mut customer, path)?;
+        if found.is_partial && !arguments.allow_partial {
+            return Err(format!(
+                "a policy denies you some parameters below {path}\n  \
+                 to start the program without them, pass --allow-partial"
+            )
+            .into());
+        }
+        environment.add_all(path, &found.values);
     }
     Ok(())
 }
