@@ -1,6 +1,8 @@
 """Compares the client with the server's program for `cargo xtask bench client`. Both come from the last commit.
 
 Usage: client_benchmark.py FOLDER ROUNDS
+
+STRONGROOM_OLD may name the program of an earlier release, from `cargo install`.
 """
 
 import os
@@ -26,11 +28,12 @@ def install(folder: Path, package: str) -> tuple[str, float]:
     return str(root / "bin/strongroom"), cpu_seconds() - start
 
 
-def measure_reading(me: Workstation, client: str, server: str, rounds: int) -> None:
+def measure_reading(me: Workstation, client: str, others: dict[str, str], rounds: int) -> None:
     me.run("secret put app", b"x" * 32)
     get = "secret get app"
-    pairs = [(seconds(me, client, get), seconds(me, server, get)) for _ in range(rounds * READS_PER_ROUND)]
-    compare("time of secret get, client / server's program", pairs, 1)
+    for name, other in others.items():
+        pairs = [(seconds(me, client, get), seconds(me, other, get)) for _ in range(rounds * READS_PER_ROUND)]
+        compare(f"time of secret get, client / {name}", pairs, 1)
 
 
 def main(folder: Path, rounds: int) -> None:
@@ -38,7 +41,10 @@ def main(folder: Path, rounds: int) -> None:
     server, server_seconds = install(folder, "strongroom")
     compare("CPU time of cargo install, client / server's program", [(client_seconds, server_seconds)], 0.25)
     report("size of the client, in MB", Path(client).stat().st_size / 1e6, 20, "cargo install")
-    measure_reading(Workstation(folder), client, server, rounds)
+    others = {"server's program": server}
+    if earlier := os.environ.get("STRONGROOM_OLD"):
+        others["earlier release"] = earlier
+    measure_reading(Workstation(folder), client, others, rounds)
 
 
 if __name__ == "__main__":

@@ -15,7 +15,8 @@ pub(crate) fn measure(lab: &mut Lab) -> Outcome<Vec<Finding>> {
     run_script(lab, "secrets/command_benchmark.py")
 }
 
-/// Installs the client and the server's program from nothing, and compares them.
+/// Installs the client and the server's program from nothing, and compares them. With `--before`, it
+/// also compares `secret get` with that of an earlier release.
 pub(crate) fn measure_client(lab: &mut Lab) -> Outcome<Vec<Finding>> {
     run_script(lab, "secrets/client_benchmark.py")
 }
@@ -30,6 +31,13 @@ fn run_script(lab: &mut Lab, script: &str) -> Outcome<Vec<Finding>> {
     command.env("PYTHONPATH", "support");
     command.env("STRONGROOM", lab.program("strongroom"));
     command.env("AWS_ENDPOINT_URL", &server.endpoint);
+    if let Some(before) = &lab.before {
+        let program = std::path::absolute(before.join("strongroom"));
+        command.env(
+            "STRONGROOM_OLD",
+            program.map_err(|error| error.to_string())?,
+        );
+    }
     command.arg(script).arg(&folder);
     let printed = output(command.arg(lab.plan().rounds.to_string()))?;
     server.stop()?;
