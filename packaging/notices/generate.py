@@ -226,7 +226,8 @@ def main() -> None:
     parser.add_argument("folder", type=Path, help="where to write")
     parser.add_argument("target", help="the target triple")
     parser.add_argument("name", help="the artifact's name")
-    parser.add_argument("parts", nargs="+", choices=[*BUILT_TOGETHER, "ca-bundle", "manual"], help="its contents")
+    known = [*BUILT_TOGETHER, "strongroom-cli-client", "ca-bundle", "manual"]
+    parser.add_argument("parts", nargs="+", choices=known, help="its contents")
     arguments = parser.parse_args()
 
     workspace = tomllib.loads((ROOT / "Cargo.toml").read_text(encoding="utf-8"))["workspace"]["package"]

@@ -11,6 +11,7 @@ use crate::tools::{install, install_from_conda_forge};
 use crate::{Outcome, conform, cross, licenses, windows};
 
 const POWERSHELL_VERSION: &str = "7.6.6";
+const NOTICES: &str = "notices";
 
 /// Builds the client and its licence notices, and prints their paths.
 pub(crate) fn client(words: &[&str]) -> Outcome<()> {
@@ -18,8 +19,7 @@ pub(crate) fn client(words: &[&str]) -> Outcome<()> {
     let host = host()?;
     let triple = options.text("--target").unwrap_or(&host);
     let program = build(triple)?;
-    let notices = program.with_file_name("notices");
-    licenses::write_notices(&licenses::CLIENT, triple, &notices)?;
+    let notices = program.with_file_name(NOTICES);
     println!("{}\n{}", program.display(), notices.display());
     Ok(())
 }
@@ -48,6 +48,7 @@ pub(crate) fn prove() -> Outcome<Proof> {
     Ok(Count::of_suite(&printed, succeeded).into())
 }
 
+/// Builds the program, with its licence notices beside it.
 fn build(triple: &str) -> Outcome<PathBuf> {
     // The server's program has the same name.
     let folder = target()?.join("client");
@@ -63,5 +64,6 @@ fn build(triple: &str) -> Outcome<PathBuf> {
         cargo.args(["--", "-Ctarget-feature=+crt-static"]);
     }
     run(&mut cargo)?;
+    licenses::write_notices(&licenses::CLIENT, triple, &program.with_file_name(NOTICES))?;
     Ok(program)
 }
