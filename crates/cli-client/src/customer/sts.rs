@@ -11,8 +11,8 @@ use strongroom_base::id::Region;
 use strongroom_base::{Env, Secret, UnixMillis, input};
 use strongroom_client::exchange::{Exchange, ExchangeError, encode, secure_origin};
 use strongroom_client::{
-    Backoff, CredentialSource, Credentials, Endpoint, KmsClient, NotDone, Trusted, is_transient,
-    judge, roots,
+    Backoff, CredentialSource, Credentials, Endpoint, KmsClient, NotDone, Trusted, Unreachable,
+    is_transient, judge, roots,
 };
 
 use super::advice::explain_request;
@@ -98,6 +98,8 @@ impl Sts {
                         || element(&String::from_utf8_lossy(response.body()), "Code")
                             .is_ok_and(|code| code.starts_with("Throttling"))
                 }
+                // Another node behind the same address may have a valid certificate.
+                Err(ExchangeError::Unreachable(Unreachable::Tls(_))) => true,
                 Err(error) => {
                     matches!(error, ExchangeError::Unreachable(cause) if cause.is_transient())
                 }
