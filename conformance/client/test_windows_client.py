@@ -4,8 +4,10 @@ import os
 import pty
 import random
 import re
+import select
 import shutil
 import subprocess
+import termios
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -14,6 +16,10 @@ import pytest
 from pages import Shell, blocks, development
 from wine import Wine
 from workload import SUBJECT, Pod
+
+CONTROL_SEQUENCE = re.compile(r"\x1b\[[0-9;?]*[A-Za-z]")
+# Wine stores an ACL as a mode. An entry for the user also sets the bits of the group, and one for Everyone these.
+EVERYONE = 0o007
 
 
 @pytest.fixture(scope="module")
@@ -46,23 +52,33 @@ def shell(pod: Pod) -> Shell:
     return pod.shell
 
 
-def converse(shell: Shell, command: str, prompt: bytes, keys: bytes) -> tuple[int, bytes]:
-    """Types `keys` in a console after `prompt`, and returns the exit status and the screen."""
+def converse(shell: Shell, command: str, prompt: str, keys: str) -> tuple[int, str]:
+    """Types `keys` in a console after `prompt`, and returns the exit status and the text on the screen."""
     keyboard, terminal = pty.openpty()
+    termios.tcsetwinsize(terminal, (50, 200))
+    shown = bytearray()
+
+    def read_until(text: str) -> str:
+        # Wine's console hides and shows the cursor around each write, even of one letter.
+        while text not in (screen := CONTROL_SEQUENCE.sub("", shown.decode(errors="replace"))):
+            assert select.select([keyboard], [], [], 60)[0], screen
+            shown.extend(os.read(keyboard, 4096))
+        return screen
+
     words = ["setsid", "--ctty", "--wait", "strongroom", *command.split()]
-    with subprocess.Popen(
+    process = subprocess.Popen(
         words, cwd=shell.folder, env=shell.environment, stdin=terminal, stdout=terminal, stderr=terminal
-    ) as process:
-        shown = b""
-        while prompt not in shown:
-            shown += os.read(keyboard, 4096)
-        os.write(keyboard, keys)
-    os.write(terminal, b"end")
-    while not shown.endswith(b"end"):
-        shown += os.read(keyboard, 4096)
-    os.close(terminal)
-    os.close(keyboard)
-    return process.returncode, shown
+    )
+    try:
+        read_until(prompt)
+        os.write(keyboard, keys.encode())
+        status = process.wait(60)
+        os.write(terminal, b"<end>")
+        return status, read_until("<end>")
+    finally:
+        process.kill()
+        os.close(terminal)
+        os.close(keyboard)
 
 
 def test_getting_started(shell: Shell) -> None:
@@ -89,11 +105,13 @@ def test_files_and_pipes_keep_every_byte(shell: Shell, writer: str, reader: str)
 
 
 def test_a_plaintext_is_private_and_replaces_nothing_unasked(shell: Shell) -> None:
-    shell.run("umask 0; echo a > note; strongroom key create --alias files; strongroom encrypt note --key files")
+    shell.run("echo a > note; strongroom key create --alias files; strongroom encrypt note --key files")
     assert "already exists" in shell.run("! strongroom decrypt note.encrypted")
-    shell.run("umask 0; strongroom decrypt note.encrypted --force")
-    # Wine stores an ACL as a mode.
-    assert [(shell.folder / name).stat().st_mode & 0o077 for name in ("note", "note.encrypted")] == [0, 0o066]
+    shell.run("strongroom decrypt note.encrypted --force; strongroom user add dave")
+    public = [
+        name for name in ("note", "dave.env", "note.encrypted") if (shell.folder / name).stat().st_mode & EVERYONE
+    ]
+    assert public == ["note.encrypted"]
 
 
 def test_run_passes_on_the_exit_status_and_ctrl_c(shell: Shell, wine: Wine) -> None:
@@ -102,7 +120,7 @@ def test_run_passes_on_the_exit_status_and_ctrl_c(shell: Shell, wine: Wine) -> N
     run = "run --secret api-key --"
     assert shell.run(f"strongroom {run} task || echo $?").split() == ["value", "7"]
     assert shell.run(f"strongroom {run} absent || echo $?").split()[-1] == "127"
-    assert converse(shell, f"{run} printenv", b"waiting", b"\x03")[0] == 42
+    assert converse(shell, f"{run} printenv", "waiting", "\x03")[0] == 42
 
 
 def test_the_program_ends_when_run_is_killed(shell: Shell) -> None:
@@ -115,10 +133,10 @@ def test_the_program_ends_when_run_is_killed(shell: Shell) -> None:
 
 
 def test_a_typed_secret_is_hidden(shell: Shell) -> None:
-    status, screen = converse(shell, "secret put typed", b"Value", "hunter2ä\r".encode())
-    assert status == 0 and b"hunter2" not in screen
+    status, screen = converse(shell, "secret put typed", "Value", "hunter2ä\r")
+    assert status == 0 and "hunter2" not in screen
     assert shell.run("strongroom secret get typed") == "hunter2ä"
-    assert "hunter2ä".encode() in converse(shell, "secret get typed", b"hunter2", b"")[1]
+    assert "hunter2ä" in converse(shell, "secret get typed", "hunter2", "")[1]
 
 
 def test_a_token_that_powershell_saved_is_accepted(pod: Pod) -> None:

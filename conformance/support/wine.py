@@ -44,7 +44,8 @@ class Wine:
 
     def start(self) -> None:
         self.drive.parent.mkdir()
-        subprocess.run(["wineserver", "--persistent"], env=self.environment, check=True)
+        # It creates the files, whose modes must show their ACLs alone.
+        subprocess.run(["wineserver", "--persistent"], env=self.environment, check=True, umask=0)
         subprocess.run(["wine", "wineboot"], env=self.environment, check=True)
         self._replace_library("bcryptprimitives")
 

@@ -18,7 +18,7 @@ const UNSAFE_ALLOWED: &[&str] = &[
     "crates/base/src/env/moved_clock.rs",
     // One call that reads a clock.
     "crates/base/src/env/system.rs",
-    // One call that keeps the C library of a static binary to itself.
+    // Two calls that keep the C library of a static binary to itself.
     "crates/cli-client/src/name_lookups.rs",
     // System calls of the client that std lacks: ACLs, the console, jobs and signals.
     "crates/base/src/durable/windows.rs",
