@@ -1,5 +1,6 @@
 """Workloads that have only a projected token and the variables of the Helm guide. xtask gives them only loopback."""
 
+import os
 import pathlib
 import re
 import shlex
@@ -55,6 +56,7 @@ def test_a_bad_token_is_explained_and_nothing_replaces_it(pod: Pod) -> None:
     valid = pod.token.read_text()
     for content, expected in [
         (identity_provider.token(SUBJECT, iat=1, exp=2), "expired at 1970-01-01T00:00:02Z; get a new one"),
+        (identity_provider.token(SUBJECT, nbf=2**32, exp=2**33), "not valid yet; compare the clocks"),
         (identity_provider.token(SUBJECT, aud="vault"), 'has the audience "vault"; request'),
         (identity_provider.token(SUBJECT, iss="https://other.example.com"), "for the issuer https://other"),
         (valid + "A" * 20_000, "cannot assume"),
@@ -80,6 +82,11 @@ def test_an_error_names_the_variable(pod: Pod) -> None:
         assert name in printed and "admin.env" not in printed and ENCODED not in printed, printed
 
 
+def test_the_wrong_port_is_explained(pod: Pod) -> None:
+    metrics = os.environ["STRONGROOM_METRICS"].removesuffix("/metrics")
+    assert "use the port of the server's `listen`" in pod.run("! strongroom whoami", AWS_ENDPOINT_URL=metrics)
+
+
 def test_a_denial_leads_to_the_trust_condition(pod: Pod) -> None:
     pod.token.write_text(identity_provider.token("other"))
     printed = pod.run("! strongroom whoami")
@@ -102,6 +109,7 @@ def test_profiles_form_chains_without_loops(pod: Pod, tmp_path: pathlib.Path) ->
         "chained": ("source_profile = pod", "assumed-role/next/"),
         "itself": (f"source_profile = itself\n{own_key}", "assumed-role/next/"),
         "variables": ("credential_source = Environment\nrole_session_name = me", "assumed-role/next/me"),
+        "stale": (f"source_profile = stale\n{own_key}x", "source_profile or credential_source must give valid"),
         "a": ("source_profile = b", "a -> b -> a"),
         "b": ("source_profile = a", "b -> a -> b"),
         "orphan": ("source_profile = gone", "the profile gone does not exist"),

@@ -12,6 +12,8 @@ use crate::table::printable;
 
 const CHECK_ENDPOINT: &str = "check the endpoint: --endpoint-url URL, or AWS_ENDPOINT_URL";
 const CHECK_PORT: &str = "use the port of the server's `listen` setting, by default 4599";
+const CHECK_CLOCKS: &str = "the clocks of this machine and the server differ; compare `date -u` on \
+                            both, and correct the wrong one";
 const NO_ENDPOINT: &str = "no endpoint is set, so the request was for AWS; to call Strongroom, pass \
                            --endpoint-url or set AWS_ENDPOINT_URL";
 
@@ -86,6 +88,18 @@ pub(super) fn explain_request(id: &str) -> String {
         "to see why, an administrator can run: strongroom explain --request {}",
         quoted(id)
     )
+}
+
+/// Returns the remedy if a role cannot be assumed for another reason than its token or trust policy.
+pub(super) fn after_failed_assumption(code: &str, message: &str) -> Option<&'static str> {
+    match code {
+        "SignatureDoesNotMatch" if is_about_time(message) => Some(CHECK_CLOCKS),
+        "SignatureDoesNotMatch" | "InvalidClientTokenId" | "ExpiredToken" => {
+            Some("source_profile or credential_source must give valid credentials of this server")
+        }
+        _ if code.starts_with("HTTP status 4") => Some(CHECK_PORT),
+        _ => None,
+    }
 }
 
 fn unreachable(
@@ -197,11 +211,9 @@ fn after_refusal(
             Some("specify the key usage, such as --usage SIGN_VERIFY".to_owned())
         }
         "UnrecognizedClientException" | "InvalidClientTokenId" => Some(after_unknown_key(settings)),
-        "InvalidSignatureException" | "SignatureDoesNotMatch" if is_about_time(message) => Some(
-            "the clocks of this machine and the server differ; compare `date -u` on both, and \
-             correct the wrong one"
-                .to_owned(),
-        ),
+        "InvalidSignatureException" | "SignatureDoesNotMatch" if is_about_time(message) => {
+            Some(CHECK_CLOCKS.to_owned())
+        }
         "InvalidSignatureException" | "SignatureDoesNotMatch" => Some(
             "this server does not accept the credentials: AWS_SECRET_ACCESS_KEY does not belong \
              to AWS_ACCESS_KEY_ID, or a proxy has changed the request"

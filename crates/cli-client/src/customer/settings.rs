@@ -276,7 +276,7 @@ fn missing_in_workload(endpoint: Option<&str>, context: &Context<'_>) -> Option<
     missing.extend(endpoint.is_none().then_some("AWS_ENDPOINT_URL"));
     Some(format!(
         "to use this workload's identity, set {}",
-        missing.join(" and ")
+        missing.join(", ")
     ))
 }
 

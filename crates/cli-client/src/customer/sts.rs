@@ -15,7 +15,7 @@ use strongroom_client::{
     is_transient, judge, roots,
 };
 
-use super::advice::explain_request;
+use super::advice::{after_failed_assumption, explain_request};
 use super::role::{Identity, Proof, Role, RoleRequest};
 use super::session::{Issuer, Renewing, Session};
 use super::token::Token;
@@ -183,13 +183,13 @@ impl RoleIssuer {
         let NotDone::Refused { code, message } = &error else {
             return error;
         };
-        let (text, advice) = match token {
-            Some(token) => (
-                error.to_string().replace(token.text.expose(), "..."),
-                token.advice(code, message),
-            ),
-            None => (error.to_string(), None),
+        let text = match token {
+            Some(token) => error.to_string().replace(token.text.expose(), "..."),
+            None => error.to_string(),
         };
+        let advice = token
+            .and_then(|token| token.advice(code, message))
+            .or_else(|| after_failed_assumption(code, message).map(str::to_owned));
         let explain = request_id
             .filter(|_| code == "AccessDenied")
             .map(explain_request);

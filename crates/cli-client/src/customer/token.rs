@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use jiff::Timestamp;
 use serde_json::Value;
-use strongroom_aws::text::sts::WRONG_AUDIENCE;
+use strongroom_aws::text::sts::{TOKEN_NOT_YET_VALID, WRONG_AUDIENCE};
 use strongroom_base::{FileFault, Secret, input, saved};
 
 use crate::{Failed, json};
@@ -77,6 +77,9 @@ impl Token {
             "InvalidIdentityToken" => format!(
                 "check the server's clock, and its [[oidc]] table and keys for the issuer {issuer}"
             ),
+            "IDPRejectedClaim" if message == TOKEN_NOT_YET_VALID => {
+                format!("compare the clocks of the server and the issuer {issuer}")
+            }
             // The server shows a trust policy only to its account, not to each holder of a token.
             "AccessDenied" => {
                 let host = issuer.trim_start_matches("https://");
