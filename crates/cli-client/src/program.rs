@@ -2,6 +2,7 @@
 
 use std::ffi::OsString;
 use std::process::ExitCode;
+use std::{panic, thread};
 
 use clap::error::{ContextKind, ErrorKind};
 use clap::{CommandFactory, Parser, Subcommand};
@@ -22,6 +23,9 @@ const LOCAL_FORMS: [&str; 7] = [
 ];
 /// The exit status of clap for a wrong command line.
 const USAGE: u8 = 2;
+/// As on Linux and macOS. MSVC gives the main thread 1 MiB, of which the unoptimized parser of the
+/// command line alone takes half.
+const STACK_BYTES: usize = 8 << 20;
 
 /// The client of Strongroom, a self-hosted key management service
 #[derive(Parser)]
@@ -61,6 +65,21 @@ enum Audit {
 
 /// Runs the command of this process's arguments.
 pub fn run() -> ExitCode {
+    if !cfg!(windows) {
+        return dispatch();
+    }
+    match thread::Builder::new()
+        .stack_size(STACK_BYTES)
+        .spawn(dispatch)
+    {
+        Ok(thread) => thread
+            .join()
+            .unwrap_or_else(|cause| panic::resume_unwind(cause)),
+        Err(error) => output::exit_code(&error, ExitCode::FAILURE),
+    }
+}
+
+fn dispatch() -> ExitCode {
     let words: Vec<OsString> = std::env::args_os().collect();
     let command = match input::parse_arguments::<Arguments>(&words) {
         Ok(arguments) => arguments.command,
