@@ -5,6 +5,7 @@ mod advice;
 mod aws;
 mod data_keys;
 mod profile;
+mod remedies;
 mod role;
 mod selection;
 mod session;

@@ -6,14 +6,12 @@ use strongroom_base::id::Region;
 use strongroom_client::{KmsClient, NotDone, TlsFault, Unreachable};
 
 use super::region_of;
+use super::remedies::{CHECK_CLOCKS, CHECK_PORT, explain_request, is_about_time};
 use super::settings::{Settings, without_login};
 use crate::shell::quoted;
 use crate::table::printable;
 
 const CHECK_ENDPOINT: &str = "check the endpoint: --endpoint-url URL, or AWS_ENDPOINT_URL";
-const CHECK_PORT: &str = "use the port of the server's `listen` setting, by default 4599";
-const CHECK_CLOCKS: &str = "the clocks of this machine and the server differ; compare `date -u` on \
-                            both, and correct the wrong one";
 const NO_ENDPOINT: &str = "no endpoint is set, so the request was for AWS; to call Strongroom, pass \
                            --endpoint-url or set AWS_ENDPOINT_URL";
 
@@ -80,25 +78,6 @@ pub(super) fn explained(
     match next {
         Some(next) => format!("{text}\n  {}", printable(&next)),
         None => text,
-    }
-}
-
-pub(super) fn explain_request(id: &str) -> String {
-    format!(
-        "to see why, an administrator can run: strongroom explain --request {}",
-        quoted(id)
-    )
-}
-
-/// Returns the remedy if a role cannot be assumed for another reason than its token or trust policy.
-pub(super) fn after_failed_assumption(code: &str, message: &str) -> Option<&'static str> {
-    match code {
-        "SignatureDoesNotMatch" if is_about_time(message) => Some(CHECK_CLOCKS),
-        "SignatureDoesNotMatch" | "InvalidClientTokenId" | "ExpiredToken" => {
-            Some("source_profile or credential_source must give valid credentials of this server")
-        }
-        _ if code.starts_with("HTTP status 4") => Some(CHECK_PORT),
-        _ => None,
     }
 }
 
@@ -249,8 +228,4 @@ fn after_refusal(
         }
         _ => None,
     }
-}
-
-fn is_about_time(message: &str) -> bool {
-    message.starts_with("Signature expired") || message.starts_with("Signature not yet current")
 }

@@ -15,7 +15,7 @@ use strongroom_client::{
     is_transient, judge, roots,
 };
 
-use super::advice::{after_failed_assumption, explain_request};
+use super::remedies::{after_failed_assumption, explain_request};
 use super::role::{Identity, Proof, Role, RoleRequest};
 use super::session::{Issuer, Renewing, Session};
 use super::token::Token;
