@@ -5,6 +5,7 @@ pub mod access_key_ids;
 pub mod accounts;
 pub mod aws_managed;
 mod caller;
+pub mod ended_sessions;
 pub mod forwards;
 mod managed;
 pub mod oidc;

@@ -133,6 +133,7 @@ const RECORD_LISTS: &[&[(&str, Reencode)]] = &[
     iam::records::ALL,
     s3::object_store::ALL,
     strongroom_core::identity::access_key_ids::ALL,
+    strongroom_core::identity::ended_sessions::ALL,
     strongroom_backup::schedule::RECORDS,
     records::restores::ALL,
     strongroom_core::usage::credentials::ALL,

@@ -195,6 +195,8 @@ SpaceShares = 64,
     DeletedAccessKeys = 100,
     /// Access key id, or unique id of a role -> its last use.
     CredentialUsage = 101,
+    /// Unique id of a user, or access key id of a session -> that the sessions it started have ended.
+    EndedSessions = 102,
     /// Account, Region, name -> CloudWatch alarm.
     Alarms = 110,
     /// Account, slot -> item of the history of the account's alarms.

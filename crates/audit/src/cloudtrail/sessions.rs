@@ -86,8 +86,10 @@ impl Filter {
         let role_session = response_text(record, "assumedRoleUser", "arn").map(Name::of);
         let caller = role_session.unwrap_or_else(|| Name::of(&record.identity.arn));
         let is_foreign = caller.account != event.recipient.as_str();
-        let is_matched =
-            self.is_principal(caller) || self.is_principal(Name::plain(caller.account));
+        // The removal of a user needs each session, even one that is named after the user's ID.
+        let is_user_id = self.principals().any(|name| name.starts_with("AIDA"));
+        let is_matched = !is_user_id
+            && (self.is_principal(caller) || self.is_principal(Name::plain(caller.account)));
         (is_foreign || !is_matched).then(|| Synonyms {
             sessions: [id.to_owned()].into(),
             has_foreign_session: is_foreign,

@@ -9,9 +9,9 @@ use strongroom_base::id::{AccountId, Region};
 use strongroom_policy::{self as policy, CallerKind, CompiledPolicy, Grammar, folded, folds_to};
 
 use super::principals::{federated_user_arn, role_arn, root_arn, session_arn, user_arn};
-use super::{Role, User, compile};
+use super::{Role, User, compile, ended_sessions};
 use crate::failure::{Failure, Unreadable, refuse};
-use crate::identity::accounts::LONG_TERM_PREFIX;
+use crate::identity::accounts::{LONG_TERM_PREFIX, TEMPORARY_PREFIX};
 use crate::identity::oidc::WebIdentity;
 use crate::storage::records::{AccessKeyRecord, SessionOf, SessionRecord, TagRecord};
 use crate::storage::repository::Repository;
@@ -74,10 +74,20 @@ impl Session {
         })
     }
 
-    /// Returns whether it was begun by a user who is deleted, or by a root that was reset since.
+    /// See [`Caller::origin`].
+    fn origin(&self) -> Option<&str> {
+        let record = &self.record;
+        let is_assumed = matches!(record.of, SessionOf::Role(_))
+            && record.provider.is_none()
+            && record.access_key_id.starts_with(TEMPORARY_PREFIX);
+        let own = is_assumed.then_some(record.access_key_id.as_str());
+        record.started_by.as_deref().or(own)
+    }
+
+    /// Returns whether it was begun by a user who was removed, or by a root that was reset since.
     pub(super) fn is_revoked(&self, records: &Repository) -> Result<bool, Failure> {
-        if let Some(user) = &self.record.started_by {
-            return Ok(records.user_with_id(user)?.is_none());
+        if let Some(origin) = self.origin() {
+            return ended_sessions::have_ended(records, origin);
         }
         let (SessionOf::Root(account) | SessionOf::FederatedByRoot(account)) = &self.record.of
         else {
@@ -440,11 +450,18 @@ impl Caller {
 
     /// Returns the unique ID of the user who calls, or who started the caller's session.
     pub fn person_id(&self) -> Option<&str> {
+        self.origin()
+            .filter(|origin| !origin.starts_with(TEMPORARY_PREFIX))
+    }
+
+    /// Returns the ID by which the role sessions that it starts can be ended: that of its user, or
+    /// else the access key ID of the first assumed role in its chain. Tokens of 0.5.0 name no user.
+    pub fn origin(&self) -> Option<&str> {
         match &self.identity {
             Identity::User(user) | Identity::FederatedUser(Some(user)) => {
                 Some(&user.record.entity.id)
             }
-            _ => self.session.as_ref()?.record.started_by.as_deref(),
+            _ => self.session.as_ref()?.origin(),
         }
     }
 

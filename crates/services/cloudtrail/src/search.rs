@@ -30,6 +30,7 @@ use crate::gathering::{self, Cursors};
 use crate::history::{Cursor, Found, Lookups, Query, Uses, decode_token, encode_token};
 use crate::recent_changes::log_recent_changes;
 pub use gap::{Gap, Scope};
+pub use sessions::{Sessions, sessions_of};
 
 /// The format of the part of a marker that carries the synonyms.
 const SYNONYMS_FORMAT: u8 = 4;

@@ -1,7 +1,7 @@
 //! Users, groups, roles and their access, for callers who do not write policies
 //! (docs/design/authorization.md, "Access commands").
 //!
-//! INVARIANT: every change is an ordinary call of IAM or KMS with the caller's permissions.
+//! INVARIANT: every change of permissions is an ordinary call of IAM or KMS with the caller's permissions.
 
 mod administrators;
 mod assets;
@@ -20,6 +20,7 @@ mod policy;
 mod probe;
 pub(crate) mod removal;
 mod rights;
+mod sessions;
 mod trust;
 mod verification;
 

@@ -84,16 +84,20 @@ pub(super) fn run(kind: HolderType, arguments: &Remove) -> Result<(), Failed> {
             format!("{error}\n  the removal may be incomplete, and role sessions may still work; run this command again")
         })?;
     texts(&removed.notes).for_each(note);
-    if kind == HolderType::Group {
-        return say(&format!("Removed {principal}."));
+    // A note can say that some sessions stay valid.
+    say(
+        &match kind != HolderType::Group && removed.notes.0.is_empty() {
+            true => format!("Removed {principal}, and ended its sessions."),
+            false => format!("Removed {principal}."),
+        },
+    )?;
+    match kind {
+        HolderType::Group => Ok(()),
+        HolderType::Role => say("Sessions of other roles that it has assumed stay valid."),
+        HolderType::User => list_known_values(&mut customer, &removed).map_err(|error| {
+            format!("the user is removed, but the secrets to rotate are unknown: {error}").into()
+        }),
     }
-    say(&format!("Removed {principal}, and ended its sessions."))?;
-    if kind == HolderType::Role {
-        return say("Sessions of other roles that it has assumed stay valid.");
-    }
-    list_known_values(&mut customer, &removed).map_err(|error| {
-        format!("the user is removed, but the secrets to rotate are unknown: {error}").into()
-    })
 }
 
 fn list_known_values(

@@ -292,7 +292,7 @@ pub struct SessionRecord {
     /// If a root began the session, its account's count of resets at that time.
     #[n(18)]
     pub root_resets: Option<u32>,
-    /// The unique ID of the user who assumed the role, directly or through other roles.
+    /// For a role, the origin of the caller who assumed it: usually the unique ID of a user.
     #[n(19)]
     pub started_by: Option<String>,
 }

@@ -1,15 +1,17 @@
 //! Collects the sessions in which the principal of a search can have made calls in its period.
 
+use std::collections::BTreeSet;
 use std::mem::take;
 use std::time::Duration;
 
 use strongroom_audit::cloudtrail::{Filter, SessionQuery};
 use strongroom_base::UnixMillis;
+use strongroom_core::call::Call;
 use strongroom_core::failure::Failure;
 
 use super::gap::SESSION_MAX;
 use super::{Gap, RESOLVING_PAGE_SIZE, RESOLVING_PAGES_MAX, Search};
-use crate::history::Query;
+use crate::history::{Query, Uses};
 
 /// The most sessions of one search, which its markers carry.
 const SESSIONS_MAX: usize = 1000;
@@ -19,6 +21,53 @@ const CHAINED_SESSION_MAX: Duration = Duration::from_secs(60 * 60);
 const USER_SESSION_MAX: Duration = Duration::from_secs(36 * 60 * 60);
 /// Covers the differences between the clocks of nodes.
 const MARGIN: Duration = Duration::from_secs(5 * 60);
+
+/// The sessions that a user has started, directly or through roles, and that may still be valid.
+pub struct Sessions {
+    /// Their access key IDs.
+    pub access_key_ids: BTreeSet<String>,
+    /// Why there may be others.
+    pub gaps: BTreeSet<Gap>,
+}
+
+/// Finds the sessions of the user with this unique ID, in all Regions. It authorizes nothing.
+pub async fn sessions_of(call: &Call<'_>, user_id: &str) -> Result<Sessions, Failure> {
+    let mut search = Search {
+        call,
+        asked: Vec::new(),
+        filter: Filter {
+            principal: Some(user_id.to_owned()),
+            ..Filter::default()
+        },
+        gaps: BTreeSet::new(),
+        pruned_before: None,
+        uses: Uses::default(),
+    };
+    let now = call.kms.env.clock.now();
+    let start = before(search.last_time_without_chains(now).await?, SESSION_MAX);
+    if !search.collect(start, UnixMillis(i64::MAX)).await? {
+        search.gaps.insert(Gap::TooManySessions);
+    }
+    if search.filter.synonyms.has_foreign_session {
+        search.gaps.insert(Gap::ForeignSession);
+    }
+    if search.pruned_before.max(call.kms.restore_time()) > Some(start) {
+        search.gaps.insert(Gap::PrunedSignIn);
+    }
+    // A node of 0.5.0 gives itself away by answering this without a summary.
+    let summary = Query {
+        start: now,
+        ..search.whole_history(Filter {
+            is_summary: true,
+            ..search.filter.clone()
+        })
+    };
+    search.read(summary, None, 1).await?;
+    Ok(Sessions {
+        access_key_ids: search.filter.synonyms.sessions,
+        gaps: search.gaps,
+    })
+}
 
 impl Search<'_> {
     /// Replaces the filter's sessions by those that matter in the period of `main`.

@@ -110,10 +110,7 @@ pub(super) async fn begin<O: Operation>(
         .limits
         .map(|limits| (limits.policy, limits.policies));
     let (policy, policies) = limits.unwrap_or_default();
-    let started_by = request
-        .caller()
-        .person_id()
-        .filter(|_| session.role.is_some());
+    let started_by = request.caller().origin().filter(|_| session.role.is_some());
     let mut record = SessionRecord {
         started_by: started_by.map(str::to_owned),
         access_key_id,

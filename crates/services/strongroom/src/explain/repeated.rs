@@ -234,6 +234,7 @@ fn caller(
         let mut session = session.clone();
         // The role outlasts the user who assumed it.
         session.started_by = None;
+        session.access_key_id.clear();
         // A reset ends the root's sessions, but the root still exists.
         if let SessionOf::Root(root) | SessionOf::FederatedByRoot(root) = session.of {
             session.root_resets = kms.records.root_resets(&root)?;

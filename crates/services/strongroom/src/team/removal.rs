@@ -26,7 +26,7 @@ use super::administrators::{Change, require_one_left};
 use super::assets::describe;
 use super::holder::Holder;
 use super::iam::{Iam, Step, with_remark};
-use super::is_on;
+use super::{is_on, sessions};
 use crate::permissions::may;
 use crate::question::text_list;
 
@@ -76,10 +76,9 @@ impl Operation for RemovePrincipal {
                 .await
                 .map_err(|failure| with_remark(failure, "Nothing was changed."))?;
         }
-        plan.steps.push(holder.step("Delete{}", &[]));
         let notes = match is_on(input.is_dry_run) {
             true => Vec::new(),
-            false => plan.run(&iam).await?,
+            false => plan.run(&iam, &holder).await?,
         };
         Ok(RemovePrincipalResponse {
             arn: holder.arn().into(),
@@ -229,12 +228,16 @@ impl Plan {
         Ok(())
     }
 
-    /// Returns a note for each grant that is left.
-    async fn run(&self, iam: &Iam<'_>) -> Result<Vec<String>, Failure> {
+    /// Returns a note for each grant that is left, and for sessions that may be.
+    async fn run(&self, iam: &Iam<'_>, holder: &Holder) -> Result<Vec<String>, Failure> {
         for step in &self.steps {
             iam.run(step).await?;
         }
         let mut notes = Vec::new();
+        if let Holder::User(user) = holder {
+            notes.extend(sessions::end(iam.call, &user.entity.id).await?);
+        }
+        iam.run(&holder.step("Delete{}", &[])).await?;
         for grant in &self.grants {
             if let Err(failure) = revoke(iam.call, grant).await {
                 notes.push(format!(

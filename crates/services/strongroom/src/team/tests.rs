@@ -1,10 +1,12 @@
 mod own;
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use strongroom_core::identity::Caller;
+use strongroom_core::identity::{Caller, Session};
+use strongroom_core::storage::records::{SessionOf, SessionRecord};
 use strongroom_workbench::all_at_once;
 
 use super::policy::AccessPolicy;
@@ -99,6 +101,31 @@ impl Team {
         self.root("ListPrincipals", json!({"Principal": "dave"}))
             .await["Principals"][0]
             .take()
+    }
+
+    /// Assumes the role `reader`, and returns the session as a token of 0.5.0 describes it.
+    async fn assume(&self, caller: &Caller, name: &str) -> SessionRecord {
+        let sts = strongroom_service_iam::sts::DEFINITION.service;
+        let parameters = [
+            ("RoleArn", "arn:aws:iam::000000000000:role/reader"),
+            ("RoleSessionName", name),
+        ];
+        let answer = self
+            .bench
+            .query_with(caller, sts, "AssumeRole", &parameters);
+        let answer = answer.await.unwrap();
+        let (role, _) = answer.one("AssumedRoleId").split_once(':').unwrap();
+        SessionRecord {
+            access_key_id: answer.one("AccessKeyId").to_owned(),
+            ..self.bench.session(SessionOf::Role(role.to_owned()), name)
+        }
+    }
+
+    fn is_valid(&self, session: &SessionRecord) -> bool {
+        let session = Arc::new(Session::new(session.clone()).unwrap());
+        let region = "us-east-1".parse().unwrap();
+        let caller = Caller::of_session(&self.bench.kms.records, session, &region);
+        caller.unwrap().is_some()
     }
 
     async fn deny_on_key(&self, action: &str) {
@@ -508,6 +535,40 @@ async fn the_last_administrator_stays() {
     team.call(&ann, "RemoveGroupMember", membership)
         .await
         .unwrap();
+}
+
+#[tokio::test]
+async fn removing_a_user_ends_the_sessions_that_an_earlier_version_issued() {
+    let team = Team::new().await;
+    let trust = json!({"Version": "2012-10-17", "Statement": {"Effect": "Allow", "Principal": {"AWS": "*"}, "Action": "sts:AssumeRole"}});
+    team.iam(
+        "CreateRole",
+        &[
+            ("RoleName", "reader"),
+            ("AssumeRolePolicyDocument", &trust.to_string()),
+        ],
+    )
+    .await;
+    team.iam("CreateUser", &[("UserName", "erin")]).await;
+    let (dave, erin) = (team.bench.user("dave"), team.bench.user("erin"));
+    let direct = team.assume(&dave, "same").await;
+    let named_after_id = team.assume(&dave, &dave.user_id).await;
+    let other = team.assume(&erin, "same").await;
+    let first = team.bench.caller_of(direct.clone());
+    let chained = team.assume(&first, "chained").await;
+    // It begins after the log was searched.
+    let late = SessionRecord {
+        started_by: first.origin().map(str::to_owned),
+        ..team.bench.session(direct.of.clone(), "late")
+    };
+    let sessions = [direct, named_after_id, chained, late, other];
+    let validity = || sessions.each_ref().map(|session| team.is_valid(session));
+    assert_eq!(validity(), [true; 5]);
+    let removed = team
+        .root("RemovePrincipal", json!({"Principal": "dave"}))
+        .await;
+    assert_eq!(removed["Notes"], json!([]));
+    assert_eq!(validity(), [false, false, false, false, true]);
 }
 
 #[tokio::test]

@@ -89,6 +89,17 @@ fn the_count_of_root_resets_keeps_its_encoding() {
 }
 
 #[test]
+fn the_origin_keeps_its_encoding() {
+    let record = SessionRecord {
+        started_by: Some("o".into()),
+        ..session()
+    };
+    let golden = "0194616141018203816175616e0102f4f6808080f6f6f6f6f6f6f6f6616f";
+    assert_eq!(hex::encode(&record.to_bytes()), golden);
+    assert_eq!(SessionRecord::from_bytes(&record.to_bytes()), Ok(record));
+}
+
+#[test]
 fn claims_and_padding_keep_their_encoding() {
     let record = SessionRecord {
         claims: Some(super::SessionClaimsRecord {

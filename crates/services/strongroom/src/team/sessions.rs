@@ -1,0 +1,39 @@
+//! Ends the role sessions of a user who is being removed.
+//!
+//! A session's token names that user, unless version 0.5.0 or earlier issued it. Only the audit log
+//! ties those sessions to the user.
+
+use std::collections::BTreeSet;
+
+use strongroom_core::call::Call;
+use strongroom_core::failure::{Failure, log_failure};
+use strongroom_core::identity::ended_sessions;
+use strongroom_service_cloudtrail::search::{Gap, Sessions, sessions_of};
+
+const REMEDY: &str = "To end them, revoke the sessions of each role that the user could assume.";
+
+/// Returns a note if some may stay valid. The caller must be allowed to delete the user.
+pub(super) async fn end(call: &Call<'_>, user_id: &str) -> Result<Option<String>, Failure> {
+    // An unreadable log must not keep a person from being removed.
+    let Sessions {
+        access_key_ids: mut origins,
+        gaps,
+    } = sessions_of(call, user_id).await.unwrap_or_else(|failure| {
+        log_failure(&failure, call.request_id, call.op.name);
+        Sessions {
+            access_key_ids: BTreeSet::new(),
+            gaps: [Gap::MissingRecords].into(),
+        }
+    });
+    origins.insert(user_id.to_owned());
+    ended_sessions::end(&call.kms.records, &origins).await?;
+    let cause = if gaps.contains(&Gap::OutdatedNode) {
+        "A node runs an earlier version, which still accepts the user's role sessions."
+    } else if !gaps.is_empty() {
+        "The user's role sessions have ended, except any that version 0.5.0 or earlier issued: \
+         the audit log does not show them all."
+    } else {
+        return Ok(None);
+    };
+    Ok(Some(format!("{cause} {REMEDY}")))
+}
