@@ -233,6 +233,17 @@ def test_saving_a_key_policy_warns_of_an_unknown_action(me: Workstation) -> None
     assert "did you mean kms:Decrypt?" in me.notes("key policy orders --set policy.json")
 
 
+def test_access_names_unknown_actions_that_another_client_has_saved(me: Workstation) -> None:
+    iam, typo = me.client("iam"), {"Effect": "Deny", "Action": "secretsmanager:GetSecretValeu", "Resource": "*"}
+    iam.attach_user_policy(UserName="dave", PolicyArn="arn:aws:iam::aws:policy/ReadOnlyAccess")
+    iam.put_user_policy(UserName="dave", PolicyName="mine", PolicyDocument=json.dumps({"Statement": typo}))
+    policy = json.dumps({"Version": "2012-10-17", "Statement": [typo | {"Principal": "*"}]})
+    me.client("secretsmanager").put_resource_policy(SecretId="shop/db", ResourcePolicy=policy)
+    for command, place in [("dave", "inline policy mine of user dave"), ("--secret shop/db", "the policy of shop/db")]:
+        [note] = [note for note in me.json(f"access {command}")["Notes"] if "matches no action" in note]
+        assert re.fullmatch(rf"In {place}: .* did you mean secretsmanager:GetSecretValue\?", note)
+
+
 def test_the_guide(me: Workstation) -> None:
     me.run("user remove dave --yes")
     (me.folder / "dave.env").unlink()

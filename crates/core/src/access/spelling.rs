@@ -53,9 +53,14 @@ pub fn unknown_actions(catalog: &Catalog, document: &str) -> Vec<String> {
     let policy = grammars
         .into_iter()
         .find_map(|grammar| Policy::parse_kept(document, grammar).ok());
+    policy.map_or_else(Vec::new, |policy| unknown_actions_in(catalog, &policy))
+}
+
+/// As [`unknown_actions`], for a parsed policy.
+pub fn unknown_actions_in(catalog: &Catalog, policy: &Policy) -> Vec<String> {
     let known =
         Vec::from_iter(known_actions(catalog).map(|action| (action, action.to_ascii_lowercase())));
-    let statements = policy.iter().flat_map(Policy::statements);
+    let statements = policy.statements().iter();
     let written = statements
         .flat_map(|statement| &statement.actions)
         .flat_map(Listed::values);

@@ -103,6 +103,7 @@ impl Page<'_> {
             return Ok(None);
         };
         if self.marker.is_none() {
+            self.notes.extend(actor.unknown_actions()?);
             for (role, _) in actor
                 .assumable(&Holder::all(call, HolderType::Role).await?)
                 .await?

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use strongroom_core::access::authorize::{Requester, Thing};
+use strongroom_core::access::spelling::unknown_actions_in;
 use strongroom_core::call::Call;
 use strongroom_core::failure::Failure;
 use strongroom_core::storage::records::GrantParty;
@@ -14,7 +15,8 @@ use super::trust::principal_name;
 use crate::explain::Resource;
 use crate::permissions::{may, may_read_policy};
 
-/// Returns a note for each of them. Their own policies cannot be read, so nothing is evaluated.
+/// Returns a note for each of them, and for each unknown action in that policy. Their own policies
+/// cannot be read, so nothing is evaluated.
 pub(super) async fn notes(call: &Call<'_>, asset: &Asset) -> Result<BTreeSet<String>, Failure> {
     let (own, name) = (call.caller.account, &asset.name);
     let mut notes = BTreeSet::new();
@@ -28,6 +30,12 @@ pub(super) async fn notes(call: &Call<'_>, asset: &Asset) -> Result<BTreeSet<Str
             continue;
         }
         let policy = document.parse()?;
+        let unknown = unknown_actions_in(call.kms.catalog, &policy);
+        notes.extend(
+            unknown
+                .iter()
+                .map(|text| format!("In the policy of {name}: {text}")),
+        );
         let allows = policy
             .statements()
             .iter()

@@ -10,6 +10,7 @@ use strongroom_aws::kms::EncryptionContextType;
 use strongroom_aws::time::iso8601;
 use strongroom_core::access::authorize::{Denied, Keys, Requester, Thing, Verdict, secrets};
 use strongroom_core::access::grants;
+use strongroom_core::access::spelling::unknown_actions_in;
 use strongroom_core::call::{Call, Source};
 use strongroom_core::failure::{Failure, Unreadable};
 use strongroom_core::identity::{Caller, policies_of, role_arn};
@@ -148,6 +149,21 @@ impl<'a> Actor<'a> {
             patterns.extend(listed.flat_map(Listed::values).cloned());
         }
         Ok(patterns)
+    }
+
+    /// Returns a warning for each unknown action in the policies that its account wrote for it.
+    pub(super) fn unknown_actions(&self) -> Result<Vec<String>, Failure> {
+        let (requester, mut warnings) = (self.requester(&self.call.source)?, Vec::new());
+        for policy_type in [PolicyType::Identity, PolicyType::Boundary] {
+            for document in requester.documents(&Thing::Own("*", &[]), policy_type)? {
+                if !document.name.contains(":iam::aws:policy/") {
+                    let unknown = unknown_actions_in(self.call.kms.catalog, &document.parse()?);
+                    let name = &document.name;
+                    warnings.extend(unknown.iter().map(|text| format!("In {name}: {text}")));
+                }
+            }
+        }
+        Ok(warnings)
     }
 
     /// Returns those of its sessions that the policy or a grant of `resource` names. Whoever assumes
