@@ -167,11 +167,24 @@ def test_removing_a_user_ends_its_sessions_and_lists_what_it_read(me: Workstatio
     printed = me.run("user remove dave --yes").decode()
     assert re.findall(r"^secret +(\S+)", printed, re.MULTILINE) == ["far", "shop/db"]
     assert "incomplete" not in printed
+    assert "and ended its sessions" in printed
     with pytest.raises(ClientError, match="UnrecognizedClient"):
         chained.get_secret_value(SecretId="shop/db")
     other.get_secret_value(SecretId="shop/db")
     assert kms.list_grants(KeyId=key)["Grants"] == []
     assert [user["Name"] for user in me.json("user list")] == ["erin"]
+
+
+def test_deleting_a_user_through_iam_leaves_its_role_sessions(me: Workstation) -> None:
+    iam, trust = me.client("iam"), {"Effect": "Allow", "Principal": {"AWS": "*"}, "Action": "sts:AssumeRole"}
+    document = json.dumps({"Version": "2012-10-17", "Statement": trust})
+    role = iam.create_role(RoleName="reader", AssumeRolePolicyDocument=document)["Role"]["Arn"]
+    me.run("allow reader --secret shop/db")
+    session = as_dave(me, "sts").assume_role(RoleArn=role, RoleSessionName="setup")["Credentials"]
+    iam.delete_access_key(UserName="dave", AccessKeyId=settings(me)["AWS_ACCESS_KEY_ID"])
+    iam.delete_user(UserName="dave")
+    secrets = dev_server.client(me.endpoint, "secretsmanager", session)
+    assert secrets.get_secret_value(SecretId="shop/db")["SecretString"] == "shop/db"
 
 
 def test_an_access_key_is_replaced_without_an_outage(me: Workstation) -> None:
