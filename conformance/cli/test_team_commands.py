@@ -175,6 +175,14 @@ def test_removing_a_user_ends_its_sessions_and_lists_what_it_read(me: Workstatio
     assert [user["Name"] for user in me.json("user list")] == ["erin"]
 
 
+def test_removal_warns_of_a_key_that_only_the_user_administers(me: Workstation) -> None:
+    dave = {"AWS": f"arn:aws:iam::{me.account}:user/dave"}
+    statement = {"Effect": "Allow", "Principal": dave, "Action": "kms:*", "Resource": "*"}
+    policy = json.dumps({"Version": "2012-10-17", "Statement": [statement]})
+    key = me.client("kms").create_key(Policy=policy, BypassPolicyLockoutSafetyCheck=True)["KeyMetadata"]["Arn"]
+    assert re.findall(r"policy of (\S+), which you cannot change", me.refused("user remove dave")) == [key]
+
+
 def test_deleting_a_user_through_iam_leaves_its_role_sessions(me: Workstation) -> None:
     iam, trust = me.client("iam"), {"Effect": "Allow", "Principal": {"AWS": "*"}, "Action": "sts:AssumeRole"}
     document = json.dumps({"Version": "2012-10-17", "Statement": trust})

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use strongroom_aws::error::KmsException;
 use strongroom_aws::json::Json;
 use strongroom_aws::strongroom::{
-    EventTime, HolderType, RemovePrincipalRequest, RemovePrincipalResponse,
+    AssetType, EventTime, HolderType, RemovePrincipalRequest, RemovePrincipalResponse,
 };
 use strongroom_base::id::uuid;
 use strongroom_core::access::authorize::{Authorized, Operation, Target, Thing};
@@ -23,7 +23,7 @@ use strongroom_service_iam::holdings::{self, Belonging};
 use strongroom_store::Table;
 
 use super::administrators::{Change, require_one_left};
-use super::assets::describe;
+use super::assets::{describe, may_list};
 use super::holder::Holder;
 use super::iam::{Iam, Step, with_remark};
 use super::{is_on, sessions};
@@ -70,7 +70,7 @@ impl Operation for RemovePrincipal {
         let members = holder.members(call).await?;
         require_other(call, &holder, &members)?;
         let mut plan = Plan::read(&iam, &holder, &members).await?;
-        plan.add_grants(call, &holder).await?;
+        plan.add_keys(call, &holder).await?;
         for step in &plan.steps {
             iam.rehearse(step)
                 .await
@@ -189,8 +189,9 @@ impl Plan {
         self.add(user, title, action, (parameter, id));
     }
 
-    /// Adds its grants in all Regions, as far as the caller may list them.
-    async fn add_grants(&mut self, call: &Call<'_>, holder: &Holder) -> Result<(), Failure> {
+    /// Adds the key policies that name it and its grants in all Regions, as far as the caller may
+    /// list them.
+    async fn add_keys(&mut self, call: &Call<'_>, holder: &Holder) -> Result<(), Failure> {
         let (records, account) = (&call.kms.records, call.caller.account);
         let grantee = GrantParty::Identity(account, holder.entity().id.clone());
         let keys = scan::all(|after, limit| {
@@ -207,9 +208,13 @@ impl Plan {
                 next,
             })
         });
+        let may_list_keys = may_list(call, AssetType::Key)?;
         for name in keys.await? {
             aside().await;
             self.regions.insert(name.region.to_string());
+            if may_list_keys {
+                self.holdings.extend(key_policy(call, &name, holder)?);
+            }
             let found =
                 scan::all(|after, limit| records.list_grants_to(&name, &grantee, after, limit))
                     .await?;
@@ -249,6 +254,29 @@ impl Plan {
         }
         Ok(notes)
     }
+}
+
+/// Describes the policy of a key if it names `holder`, who may be its only administrator.
+fn key_policy(call: &Call<'_>, name: &KeyName, holder: &Holder) -> Result<Option<String>, Failure> {
+    let records = &call.kms.records;
+    let policy = records.policy(name)?;
+    // Stored policies name users and roles by their unique IDs.
+    if policy.is_none_or(|policy| !policy.record.document.contains(&holder.entity().id)) {
+        return Ok(None);
+    }
+    let Some(key) = records.key(name)? else {
+        return Ok(None);
+    };
+    let warning = match may(call, "kms:PutKeyPolicy", &Thing::Key(&key))? {
+        true => "",
+        false => {
+            ", which you cannot change; if nobody else can, only an operator can restore access to the key"
+        }
+    };
+    Ok(Some(format!(
+        "a place in the policy of {}{warning}",
+        key.arn
+    )))
 }
 
 /// A caller who removed its own permissions could not finish.
