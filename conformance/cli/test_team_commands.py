@@ -11,6 +11,7 @@ import identity_provider
 import pytest
 from botocore.exceptions import ClientError
 from dev_server import Client
+from moved_clock import MovedClock
 from pages import blocks
 from workstation import Workstation
 
@@ -181,6 +182,20 @@ def test_removal_warns_of_a_key_that_only_the_user_administers(me: Workstation) 
     policy = json.dumps({"Version": "2012-10-17", "Statement": [statement]})
     key = me.client("kms").create_key(Policy=policy, BypassPolicyLockoutSafetyCheck=True)["KeyMetadata"]["Arn"]
     assert re.findall(r"policy of (\S+), which you cannot change", me.refused("user remove dave")) == [key]
+
+
+def test_removal_lists_reads_after_the_clock_was_set_back(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    clock = MovedClock(tmp_path)
+    monkeypatch.setenv("STRONGROOM", clock.program)
+    clock.set_ahead(3600)
+    with dev_server.running(tmp_path) as endpoint:
+        me = Workstation(tmp_path, endpoint)
+        me.run("secret put shop/db", b"value")
+        me.run("user add dave")
+        me.run("allow dave --secret shop/db")
+        clock.set_ahead(0)
+        me.run("secret get shop/db", **settings(me))
+        assert re.findall(r"^secret +(\S+)", me.run("user remove dave --yes").decode(), re.MULTILINE) == ["shop/db"]
 
 
 def test_deleting_a_user_through_iam_leaves_its_role_sessions(me: Workstation) -> None:

@@ -156,6 +156,7 @@ impl Report {
         let search = Search {
             outcome: Some("success"),
             start: seconds_ago(HISTORY_DAYS * SECONDS_PER_DAY),
+            end: None,
             principal: principal.and_then(|name| name.rsplit('/').next()),
             resource: resource.as_deref(),
         };

@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 
 use serde_json::json;
-use strongroom_aws::strongroom::{HolderType, RemovePrincipalResponse};
+use strongroom_aws::strongroom::{HolderType, RemovePrincipalResponse, ResourceUse};
 use strongroom_aws::time::iso8601;
+use strongroom_base::UnixMillis;
 
 use super::uses::{Search, kind_and_name};
 use super::{call, note, say, texts};
@@ -107,13 +108,21 @@ fn list_known_values(
     let search = Search {
         outcome: Some("success"),
         start: user.created.0,
+        end: None,
         principal: Some(user.id.as_str()),
         resource: None,
+    };
+    // If a clock was wrong, calls can be dated before the user's creation. The log need not reach
+    // that far, so the gaps of this search mean nothing.
+    let misdated = Search {
+        start: UnixMillis(0),
+        end: Some(user.created.0),
+        ..search
     };
     let mut known = BTreeMap::new();
     for region in texts(&user.regions) {
         customer.go_to_region(&strongroom_base::input::region(region)?)?;
-        let gaps = search.run(customer, |used| {
+        let mut add = |used: ResourceUse| {
             let arn = used.resource.as_str();
             let is_value = !arn.ends_with('/') && !arn.contains(":parameter/aws/reference/");
             if is_value
@@ -126,8 +135,9 @@ fn list_known_values(
                     .or_insert(used.time.0);
                 *last = used.time.0.max(*last);
             }
-        })?;
-        for gap in gaps {
+        };
+        misdated.run(customer, &mut add)?;
+        for gap in search.run(customer, &mut add)? {
             say(&format!("The list for {region} may be incomplete: {gap}"))?;
         }
     }

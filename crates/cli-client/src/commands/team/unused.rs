@@ -91,6 +91,7 @@ pub(super) fn review(
     let search = Search {
         outcome: None,
         start,
+        end: None,
         principal: None,
         resource: None,
     };

@@ -14,6 +14,7 @@ use crate::progress::Meter;
 
 pub(super) struct Search<'s> {
     pub start: UnixMillis,
+    pub end: Option<UnixMillis>,
     /// Without one, it includes calls that were authorized and then failed.
     pub outcome: Option<&'s str>,
     /// It includes the sessions that this principal started.
@@ -29,7 +30,8 @@ impl Search<'_> {
         mut take: impl FnMut(ResourceUse),
     ) -> Result<BTreeSet<String>, Failed> {
         let input = json!({
-            "Summarize": true, "Outcome": self.outcome, "StartTime": self.start.seconds(), "Principal": self.principal, "Resource": self.resource,
+            "Summarize": true, "Outcome": self.outcome, "Principal": self.principal, "Resource": self.resource,
+            "StartTime": self.start.seconds(), "EndTime": self.end.map(UnixMillis::seconds),
         });
         let mut meter = Meter::counting("audit events", None, &Env::system());
         let (mut gaps, mut history_start) = (BTreeSet::new(), None);
