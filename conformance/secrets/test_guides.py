@@ -56,7 +56,7 @@ class EncryptionGuide:
 
     def __init__(self, server: SecretServer) -> None:
         self.shell = shell_of(server)
-        create, user, configure, rotate, self.disable, self.revoke = blocks(ENCRYPTION)
+        create, user, configure, rotate, self.disable, self.revoke, _ = blocks(ENCRYPTION)
         *_, self.key, token = self.shell.run(create, user, 'echo "$KEY $TOKEN"').split()
         configure = configure.replace("https://127.0.0.1:8200", server.vault).replace("$TOKEN", token)
         settings = re.findall("^(.*) = (.*)$", configure, re.MULTILINE)

@@ -6,7 +6,7 @@ import os
 from collections.abc import Iterator
 
 import pytest
-from pages import block
+from pages import Shell, block
 from secret_clients import allow, token, value
 from secret_server import SecretServer, Vault
 
@@ -20,9 +20,19 @@ def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[SecretServer]:
 
 
 def test_the_requests_of_pg_tde(server: SecretServer) -> None:
-    """In the order of src/keyring/keyring_vault.c in percona/pg_tde, with the guide's policy."""
-    policy = json.loads(block("docs/operations/database-encryption.md", "pg_tde", "json"))
-    vault = Vault(server, *policy["Statement"])
+    """In the order of src/keyring/keyring_vault.c in percona/pg_tde, with the guide's user."""
+    vault = Vault(server)
+    vault.token = (
+        Shell(server.folder)
+        .run(
+            block("docs/operations/database-encryption.md", "pg_tde"),
+            'echo "$TOKEN"',
+            AWS_ENDPOINT_URL=server.endpoint,
+            AWS_ACCESS_KEY_ID=server.root["AccessKeyId"],
+            AWS_SECRET_ACCESS_KEY=server.root["SecretAccessKey"],
+        )
+        .split()[-1]
+    )
     mount = vault.data("sys/mounts/pg_tde")
     assert (mount["type"], mount["options"]["version"]) == ("kv", "2")
     assert vault.status("pg_tde/metadata/?list=true") == 404
@@ -32,7 +42,8 @@ def test_the_requests_of_pg_tde(server: SecretServer) -> None:
     assert vault.data("pg_tde/data/principal-key")["data"] == key
     assert vault.data("pg_tde/metadata/?list=true")["keys"] == ["principal-key"]
     assert json.loads(value(server.secrets, "pg_tde/principal-key")) == key
-    assert vault.status("pg_tde/data/principal-key", '{"data": {"key": "replaced"}}') == 403
+    assert vault.status("pg_tde/data/principal-key", '{"data": {"key": "replaced"}}') == 200
+    assert vault.data("pg_tde/data/principal-key?version=1")["data"] == key
     assert vault.status("other/data/principal-key", json.dumps({"data": key})) == 403
 
 

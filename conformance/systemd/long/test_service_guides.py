@@ -92,7 +92,7 @@ def test_mariadb_encryption(machine: Machine) -> None:
     set_up(machine, "--auto-unseal")
     configure(machine, block("docs/operations/vault.md", "[vault]", "toml"))
     machine.install("mariadb-server")
-    create, user, plugin, rotate, disable, revoke = blocks(page)
+    create, user, plugin, rotate, disable, revoke, _ = blocks(page)
     machine.run("systemctl restart strongroom\nmariadb -e 'CREATE DATABASE shop'")
     machine.run(AS_ADMINISTRATOR + create + user + plugin + "(declare -p KEY; declare -f new_key) > shell")
     machine.run("mariadb shop", block(page, "ENCRYPTED", "sql") + "INSERT INTO cards VALUES ('4000-0566');")
