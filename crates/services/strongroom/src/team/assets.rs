@@ -381,6 +381,12 @@ fn find_parameter(call: &Call<'_>, text: &str) -> Result<(String, Option<Resourc
             .map_or(text, |(_, path)| path),
         "/_.-",
     )?;
+    // The prefix //* would allow the path /, and so every parameter.
+    if name.path.split('/').any(str::is_empty) {
+        return Err(invalid(format!(
+            "Nothing can have the name '{text}'. No level of a name is empty, and a prefix ends with /*."
+        )));
+    }
     let found = parameter(&call.kms.records, &name)?;
     Ok((
         name.arn(),

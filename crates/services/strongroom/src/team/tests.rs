@@ -391,6 +391,8 @@ async fn bad_input_changes_nothing() {
         ("secret", "${aws:username}/*", "Nothing can have the name"),
         ("parameter", "*", "Nothing can have the name"),
         ("parameter", "/*/*", "Nothing can have the name"),
+        ("parameter", "//*", "No level of a name is empty"),
+        ("parameter", "/shop//*", "No level of a name is empty"),
         (
             "secret",
             "arn:aws:secretsmanager:us-east-1:111122223333:secret:shop/db",
