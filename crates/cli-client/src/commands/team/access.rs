@@ -230,7 +230,7 @@ impl Report {
         if !self.other_uses.is_empty() {
             say("")?;
             say(
-                "Also used through a service, from another account, or with access that has ended:",
+                "Other uses, such as through a service, from another account, or with access that has ended:",
             )?;
         }
         for ((principal, arn), time) in &self.other_uses {

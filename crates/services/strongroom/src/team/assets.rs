@@ -14,7 +14,7 @@ use strongroom_core::storage::key::KeyName;
 use strongroom_core::storage::records::{KeyState, Stored};
 use strongroom_core::storage::scan::{self, Listed};
 use strongroom_core::storage::secrets::{Place, Secret, SecretName};
-use strongroom_policy::matches_pattern;
+use strongroom_policy::{ArnParts, matches_pattern};
 use strongroom_service_ssm::name::{ParameterName, relative};
 use strongroom_service_ssm::queries::{PARAMETERS, parameter};
 use strongroom_service_ssm::records::ParameterRecord;
@@ -336,6 +336,9 @@ fn key_name(call: &Call<'_>, key: &KeyName) -> Result<String, Failure> {
 
 /// The pattern of an unknown alias is empty.
 fn find_key(call: &Call<'_>, text: &str) -> Result<(String, Option<Resource>), Failure> {
+    if ArnParts::parse(text).is_ok_and(|arn| arn.region != call.region.as_str()) {
+        return Err(elsewhere(call));
+    }
     let parse = |text: &str| Reference::parse(text, Naming::KeyOrAlias, &call.caller, &call.region);
     let reference = match parse(text) {
         Err(_) if !text.starts_with("arn:") => parse(&format!("alias/{text}"))?,

@@ -382,6 +382,11 @@ async fn bad_input_changes_nothing() {
     for (kind, name, expected) in [
         ("key", "ordres", "Did you mean 'orders'?"),
         ("key", "*", "There is no key"),
+        (
+            "key",
+            "arn:aws:kms:eu-west-1:000000000000:alias/orders",
+            "be in us-east-1",
+        ),
         ("secret", "shop/bd", "Did you mean 'shop/db'?"),
         ("secret", "shpo/*", "Did you mean 'shop/*'?"),
         ("secret", "shop", "Did you mean 'shop/*'?"),
