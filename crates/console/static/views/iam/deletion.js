@@ -86,7 +86,7 @@ function confirmDeletion(kind, name, attachments, summary) {
           note(`This deletes ${name} and ends its sessions. You cannot undo a deletion.`),
           rows.length > 0 && attachmentTable(rows),
           note("Key policies and grants that name it do not apply to a new one with the same name."),
-          kind === "User" && note("That includes the sessions of roles that it has assumed."),
+          kind === "User" && note("Sessions of roles that it has assumed continue. Revoke them on each role's page."),
           confirmationField("Confirm the name", name),
           commandPreview(() => [...rows.flatMap((row) => row.changes), deletion]),
         ],
