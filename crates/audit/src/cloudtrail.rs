@@ -57,6 +57,10 @@ const SHARED_LABEL: &[u8] = b"strongroom shared event v1";
 /// quotes policies, so it is never part of an event's JSON.
 pub const DECISION: &str = "strongroom:decision";
 
+/// The member of a record's additional data that names the person behind a role session. Events
+/// show it in their session context.
+pub const STARTED_BY: &str = "strongroom:startedBy";
+
 /// A record as one account is told of it.
 #[derive(Clone, Debug)]
 pub struct Event<'r> {
@@ -163,6 +167,15 @@ impl Event<'_> {
     /// userIdentity.arn. Other accounts do not see it.
     pub fn caller_arn(&self) -> Option<&str> {
         self.user_identity().arn
+    }
+
+    /// Returns the person behind the caller's session, if the session's own ARN does not name them.
+    /// Other accounts do not see it.
+    pub fn started_by(&self) -> Option<&str> {
+        match &self.identity()?.session.as_ref()?.federated_by {
+            Some(issuer) => Some(&issuer.arn),
+            None => self.record.additional.as_ref()?.get(STARTED_BY)?.as_text(),
+        }
     }
 
     /// For a data event, the ARN of the object, or the ARN prefix of a call on many objects.

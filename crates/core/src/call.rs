@@ -438,6 +438,7 @@ impl<'c> Call<'c> {
             }
         };
         let mut additional = trail.additional.clone();
+        additional.extend(identity::person_member(&self.caller));
         if let (Outcome::Exception { code, .. }, Some(denial)) = (outcome, &trail.denial)
             && code.contains("AccessDenied")
             && let Some(text) = denial.decision.as_ref().and_then(DecisionRecord::to_text)

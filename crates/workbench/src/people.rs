@@ -77,6 +77,7 @@ impl Bench {
             domain_lead_millis: None,
             root_resets: None,
             started_by: None,
+            person: None,
         }
     }
 

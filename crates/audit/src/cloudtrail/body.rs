@@ -174,7 +174,7 @@ impl Event<'_> {
             Some(Value::Object(members)) => members.clone(),
             _ => Vec::new(),
         };
-        told.retain(|(name, _)| name != super::DECISION);
+        told.retain(|(name, _)| name != super::DECISION && name != super::STARTED_BY);
         told.extend(self.materials());
         if self.record.service == "sts" {
             told.push(("RequestDetails".to_owned(), self.request_details()));

@@ -39,6 +39,9 @@ struct SessionContext<'e> {
     attributes: Attributes,
     #[serde(skip_serializing_if = "Option::is_none")]
     source_identity: Option<&'e str>,
+    /// CloudTrail lacks this member.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    started_by: Option<&'e str>,
 }
 
 #[derive(Serialize)]
@@ -119,7 +122,10 @@ impl Event<'_> {
             account_id: Some(self.record.account.as_str()),
             access_key_id: some_text(&identity.access_key_id),
             user_name: name.filter(|_| identity.kind == IdentityKind::IamUser),
-            session_context: identity.session.as_ref().map(|s| context(s, identity)),
+            session_context: identity
+                .session
+                .as_ref()
+                .map(|session| context(session, identity, self.started_by())),
             identity_provider: None,
             invoked_by: self.invoked_by(),
         }
@@ -139,7 +145,11 @@ fn kind(kind: IdentityKind) -> &'static str {
     }
 }
 
-fn context<'e>(session: &'e Session, identity: &'e Identity) -> SessionContext<'e> {
+fn context<'e>(
+    session: &'e Session,
+    identity: &'e Identity,
+    started_by: Option<&'e str>,
+) -> SessionContext<'e> {
     let role = session.role.as_deref();
     let user = session.federated_by.as_ref();
     let provider = session.provider.as_deref();
@@ -155,6 +165,8 @@ fn context<'e>(session: &'e Session, identity: &'e Identity) -> SessionContext<'
             mfa_authenticated: if session.mfa { "true" } else { "false" },
         },
         source_identity: session.source_identity.as_deref(),
+        // The issuer of a federated user is that person already.
+        started_by: started_by.filter(|_| role.is_some()),
     }
 }
 

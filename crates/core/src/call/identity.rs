@@ -1,7 +1,9 @@
 //! Who called, as the audit records it. Nothing here decides anything.
 
+use strongroom_audit::cloudtrail::STARTED_BY;
 use strongroom_audit::record::IdentityView;
-use strongroom_audit::{Identity as RecordedIdentity, IdentityKind, Issuer, Session};
+use strongroom_audit::{Identity as RecordedIdentity, IdentityKind, Issuer, Session, Value};
+use strongroom_base::id::AccountId;
 
 use super::Call;
 use crate::identity::oidc::WebIdentity;
@@ -54,6 +56,26 @@ pub fn audit_identity(caller: &Caller) -> RecordedIdentity {
         access_key_id: caller.access_key_id.clone(),
         session: session(caller),
     }
+}
+
+/// Returns the name under which the records of `account` show `caller` behind a role session that
+/// it starts there. Another account learns only the IDs that its own events have.
+pub fn person_for(caller: &Caller, account: AccountId) -> Option<String> {
+    match &caller.identity {
+        Identity::Service | Identity::Web(_) | Identity::Anonymous => None,
+        _ if caller.account != account => Some(format!("{}:{}", caller.account, caller.user_id)),
+        Identity::FederatedUser(user) => Some(issuer(caller, user.as_deref()).arn),
+        _ => Some(person(caller).unwrap_or(&caller.arn).to_owned()),
+    }
+}
+
+/// Returns the additional data that names the person behind the session of `caller`.
+pub fn person_member(caller: &Caller) -> Option<(String, Value)> {
+    person(caller).map(|person| (STARTED_BY.to_owned(), person.into()))
+}
+
+fn person(caller: &Caller) -> Option<&str> {
+    caller.session.as_ref()?.record.person.as_deref()
 }
 
 fn kind(identity: &Identity) -> IdentityKind {

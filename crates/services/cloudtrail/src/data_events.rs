@@ -9,6 +9,7 @@ use strongroom_base::id::uuid;
 use strongroom_core::access::strictness;
 use strongroom_core::audit::data_event::DataEvent;
 use strongroom_core::audit::log::Durability;
+use strongroom_core::call::identity::person_member;
 use strongroom_core::call::{Source, audit_identity};
 use strongroom_core::failure::{Cause, Failure};
 use strongroom_core::identity::Caller;
@@ -111,7 +112,7 @@ impl ObjectCall<'_> {
             ],
             parameters: Some(parameters),
             response: None,
-            additional: None,
+            additional: person_member(self.caller).map(|member| Value::Object(vec![member])),
             details: Some(self.details(&[])),
             outcome: Outcome::Success,
             read_only: self.read_only,

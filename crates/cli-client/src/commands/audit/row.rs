@@ -28,7 +28,7 @@ pub(super) fn cells(event: &Value) -> [String; 14] {
         cell("/eventName"),
         cell("/awsRegion"),
         cell("/recipientAccountId"),
-        principal(event).to_owned(),
+        caller(event),
         cell("/userIdentity/accessKeyId"),
         cell("/sourceIPAddress"),
         event
@@ -73,6 +73,18 @@ pub(super) fn line(event: &Value) -> String {
 pub(crate) fn operation(event: &Value) -> String {
     let service = text(event, &["/eventSource"]).trim_end_matches(".amazonaws.com");
     format!("{service}:{}", text(event, &["/eventName"]))
+}
+
+/// Returns the principal, after the person behind it if it is a session.
+fn caller(event: &Value) -> String {
+    let person = match text(event, &["/userIdentity/type"]) {
+        "FederatedUser" => "/userIdentity/sessionContext/sessionIssuer/arn",
+        _ => "/userIdentity/sessionContext/startedBy",
+    };
+    match text(event, &[person]) {
+        "" => principal(event).to_owned(),
+        person => format!("{person} as {}", principal(event)),
+    }
 }
 
 pub(crate) fn principal(event: &Value) -> &str {

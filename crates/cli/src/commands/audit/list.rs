@@ -53,6 +53,9 @@ fn search_folder(arguments: &Arguments, out: &mut dyn Write) -> Result<Coverage,
             if let Some(session) = events.iter().find_map(Event::signed_in_as) {
                 write!(out, " {}", session.escape_debug())?;
             }
+            if let Some(person) = events.iter().find_map(Event::started_by) {
+                write!(out, " started by {}", person.escape_debug())?;
+            }
             Ok(writeln!(out)?)
         },
     )

@@ -295,6 +295,9 @@ pub struct SessionRecord {
     /// For a role, the origin of the caller who assumed it: usually the unique ID of a user.
     #[n(19)]
     pub started_by: Option<String>,
+    /// How audit records name the person who assumed the role. No decision depends on it.
+    #[n(20)]
+    pub person: Option<String>,
 }
 
 /// The OIDC claims that remain condition keys throughout a session (IAM User Guide, "Available keys

@@ -13,6 +13,7 @@ use strongroom_base::{Secret, UnixMillis};
 use strongroom_core::access::authorize::{Authorized, Operation, authorize};
 use strongroom_core::audit::recorded;
 use strongroom_core::call::Call;
+use strongroom_core::call::identity::person_for;
 use strongroom_core::failure::Failure;
 use strongroom_core::identity::Role;
 use strongroom_core::identity::access_key_ids;
@@ -113,6 +114,10 @@ pub(super) async fn begin<O: Operation>(
     let started_by = request.caller().origin().filter(|_| session.role.is_some());
     let mut record = SessionRecord {
         started_by: started_by.map(str::to_owned),
+        person: session
+            .role
+            .as_ref()
+            .and_then(|_| person_for(request.caller(), session.account)),
         access_key_id,
         secret: made.token,
         of: session.of,

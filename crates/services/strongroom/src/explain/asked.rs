@@ -561,6 +561,7 @@ fn session(kms: &Kms, role: &str, name: &str) -> SessionRecord {
         domain_lead_millis: None,
         root_resets: None,
         started_by: None,
+        person: None,
     }
 }
 

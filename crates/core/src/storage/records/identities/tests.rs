@@ -25,6 +25,7 @@ fn session() -> SessionRecord {
         domain_lead_millis: None,
         root_resets: None,
         started_by: None,
+        person: None,
     }
 }
 

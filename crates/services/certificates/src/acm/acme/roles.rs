@@ -93,6 +93,7 @@ pub(super) fn caller(request: &Request<'_>, account: &Account) -> Result<Caller,
         domain_lead_millis: None,
         root_resets: None,
         started_by: None,
+        person: None,
     })?;
     let (kms, name) = (request.kms, request.name());
     kms.signers
