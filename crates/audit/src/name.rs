@@ -146,6 +146,15 @@ pub(crate) fn is_unsearched(member: &str) -> bool {
         || matches!(member, "requestID" | "sequence" | "x-amz-id-2")
 }
 
+/// The key of the encryption context whose value is the ARN of an object or its bucket. Without
+/// data events, the KMS call with it is the only record of the object's use.
+pub(crate) const OBJECT_CONTEXT: &str = "aws:s3:arn";
+
+/// Returns the ARN of the bucket in the ARN of an object or a bucket.
+pub(crate) fn bucket_of(arn: &str) -> &str {
+    arn.split_once('/').map_or(arn, |(bucket, _)| bucket)
+}
+
 /// Returns the ARN in the message of a denial.
 pub(crate) fn denied_resource(message: &str) -> Option<&str> {
     let (_, rest) = message

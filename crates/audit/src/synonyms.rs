@@ -65,6 +65,9 @@ pub struct Synonyms {
     /// Whether one of those sessions belongs to another account.
     #[cbor(n(5), default)]
     pub has_foreign_session: bool,
+    /// Whether the resource is a bucket or belongs to an HSM, some of whose uses leave no record.
+    #[cbor(n(6), default)]
+    pub has_unrecorded_uses: bool,
 }
 
 impl Synonyms {
@@ -88,6 +91,7 @@ impl Synonyms {
         self.facts.extend(&other.facts);
         self.sessions.append(&mut other.sessions);
         self.has_foreign_session |= other.has_foreign_session;
+        self.has_unrecorded_uses |= other.has_unrecorded_uses;
         if other.is_empty() {
             return;
         }

@@ -164,6 +164,8 @@ impl Filter {
         let link = Link::of(event.record).unwrap_or_default();
         let mut synonyms = Synonyms {
             facts: self.facts_in(event, &link.labels),
+            has_unrecorded_uses: !self.synonyms.has_unrecorded_uses
+                && self.names_partly_logged(event),
             ..self.session_in(event).unwrap_or_default()
         };
         if matches!(
@@ -176,6 +178,15 @@ impl Filter {
             synonyms.resources = link.reveals(self.resource.as_ref(), &self.synonyms.resources);
         }
         synonyms
+    }
+
+    /// Returns whether `event` shows that the resource is a bucket, or an HSM's cluster or key.
+    fn names_partly_logged(&self, event: &Event<'_>) -> bool {
+        let is_hsm = event.record.service == "cloudhsm";
+        self.resource.is_some()
+            && event.has_resource(&|name| {
+                (name.kind == "bucket" || is_hsm && name.kind != "backup") && self.is_resource(name)
+            })
     }
 
     /// Returns whether it selects `event`.

@@ -3,7 +3,7 @@
 use strongroom_aws::RESOURCE_TYPES;
 
 use super::Event;
-use crate::name::{Name, denied_resource, is_unsearched, role_id};
+use crate::name::{Name, OBJECT_CONTEXT, bucket_of, denied_resource, is_unsearched, role_id};
 use crate::record::{IdentityKind, Outcome, Value};
 
 /// A condition on a name.
@@ -116,6 +116,7 @@ impl Event<'_> {
         let is_named = |member: &str, text: &str| self.name_in(member, text).is_some_and(test);
         let values = [&record.parameters, &record.additional, &record.details];
         arns.chain(denied.or_else(|| self.implied_user()))
+            .chain(self.served_bucket())
             .map(Name::of)
             .any(test)
             || values
@@ -127,6 +128,12 @@ impl Event<'_> {
                     in_response(member, text) && is_named(member, text)
                 })
             })
+    }
+
+    /// Returns the ARN of the bucket whose object a KMS call encrypts or decrypts.
+    fn served_bucket(&self) -> Option<&str> {
+        let context = self.record.parameters.as_ref()?.get("encryptionContext")?;
+        Some(bucket_of(context.get(OBJECT_CONTEXT)?.as_text()?))
     }
 
     /// Returns the caller's ARN if the call concerns the caller without naming it.

@@ -11,14 +11,14 @@ use strongroom_crypto::digest::sha256;
 use super::dictionary::Dictionary;
 use super::{CHECK_BYTES, LENGTH_BYTES, PayloadKind, payload_length};
 use crate::cloudtrail::sessions::{STARTING_OPERATIONS, starter_hashes};
-use crate::name::{hashes, is_unsearched};
+use crate::name::{OBJECT_CONTEXT, bucket_of, hashes, is_unsearched};
 use crate::record::items::{self, Item};
 use crate::record::{DEPTH_MAX, has_derived_outcome, is_failure, split, word};
 use crate::synonyms::{LINKING_OPERATIONS, Link};
 use crate::{Outcome, Record};
 
 /// The first byte of a stored summary. Another layout or hash takes another byte.
-const FORMAT: u8 = 4;
+const FORMAT: u8 = 5;
 /// A summary with more names claims to have all.
 const NAMES_MAX: usize = 1 << 16;
 /// The size of the largest stored summary.
@@ -179,8 +179,11 @@ impl Summary {
         note(self, service);
         note(self, operation);
         while !rest.is_empty() {
-            visit(&mut rest, dictionary, DEPTH_MAX, &mut |item| {
-                note(self, item)
+            visit(&mut rest, dictionary, DEPTH_MAX, &mut |found| match found {
+                Found::Scalar(item) => note(self, item),
+                Found::Object(arn) => {
+                    self.add_name(bucket_of(text_of(arn, dictionary).unwrap_or_default()))
+                }
             })?;
         }
         let operation = text_of(operation, dictionary)?;
@@ -240,12 +243,19 @@ impl Summary {
     }
 }
 
+/// Something that searches compare.
+enum Found<'p> {
+    Scalar(Item<'p>),
+    /// The value of [`OBJECT_CONTEXT`].
+    Object(Item<'p>),
+}
+
 /// Takes one value from `rest`, and passes on the scalars in it that searches compare.
 fn visit<'p>(
     rest: &mut &'p [u8],
     dictionary: &Dictionary,
     depth: usize,
-    note: &mut dyn FnMut(Item<'p>),
+    note: &mut dyn FnMut(Found<'p>),
 ) -> Option<()> {
     match items::take(rest)? {
         Item::List(members) => {
@@ -253,13 +263,21 @@ fn visit<'p>(
         }
         Item::Object(members) => (0..members).try_for_each(|_| {
             let depth = depth.checked_sub(1)?;
-            match text_of(items::take(rest)?, dictionary).is_some_and(is_unsearched) {
-                true => visit(rest, dictionary, depth, &mut |_| {}),
-                false => visit(rest, dictionary, depth, note),
+            match text_of(items::take(rest)?, dictionary) {
+                Some(OBJECT_CONTEXT) => visit(rest, dictionary, depth, &mut |found| {
+                    let (Found::Scalar(arn) | Found::Object(arn)) = found;
+                    note(Found::Object(arn));
+                }),
+                Some(name) if is_unsearched(name) => visit(rest, dictionary, depth, &mut |found| {
+                    if matches!(found, Found::Object(_)) {
+                        note(found);
+                    }
+                }),
+                _ => visit(rest, dictionary, depth, note),
             }
         }),
         item => {
-            note(item);
+            note(Found::Scalar(item));
             Some(())
         }
     }
@@ -302,7 +320,7 @@ mod tests {
         let bytes = summary.to_bytes(b"one");
         assert_eq!(
             hex::encode(&bytes[..bytes.len() - 32]),
-            "040000000000000000010000000000000002e40c292c"
+            "050000000000000000010000000000000002e40c292c"
         );
         assert_eq!(Summary::from_bytes(&bytes, b"one"), Some(summary));
         assert_eq!(Summary::from_bytes(&bytes, b"two"), None);

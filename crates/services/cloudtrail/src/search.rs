@@ -104,6 +104,9 @@ pub async fn page(
         if search.filter.synonyms.names().count() > known {
             (found, next) = search.read(search.query(input), position, limit).await?;
         }
+        if found.is_empty() {
+            search.gaps.extend(Gap::of_empty_result(&search.filter));
+        }
     }
     if search.learn(&mut found) {
         search.gaps.insert(Gap::UnresolvedName);

@@ -128,7 +128,7 @@ pub(super) fn search(
     // A restore that no server has recorded yet may have lost any event until now.
     let is_unrecorded = data.join(MARKER_FILE).exists();
     let mut restored = is_unrecorded.then(|| Env::system().clock.now());
-    let mut origins = Origins::default();
+    let (mut origins, mut is_empty) = (Origins::default(), true);
     for (_, path) in listed {
         segments::read(&path, &mut |record| {
             restored = restored.max(ends_restore(record).then_some(record.time));
@@ -144,6 +144,7 @@ pub(super) fn search(
             if events.is_empty() {
                 Ok(())
             } else {
+                is_empty = false;
                 take(record, &events)
             }
         })?;
@@ -157,6 +158,7 @@ pub(super) fn search(
     let is_origin_lost = origins.earliest.is_some() && origins.earliest < coverage.start;
     let gaps = [
         Gap::of_names(&filter, Scope::Folder, pruned_before, *period.start()),
+        Gap::of_empty_result(&filter).filter(|_| is_empty),
         is_origin_lost.then_some(Gap::PrunedSignIn),
         (sessions >= SESSIONS_MAX).then_some(Gap::TooManySessions),
     ];

@@ -8,6 +8,9 @@ use strongroom_base::UnixMillis;
 /// How long a session can outlast the record of its sign-in.
 pub(super) const SESSION_MAX: Duration = Duration::from_secs(12 * 60 * 60);
 
+/// Parts of the names of the operations that use an object or a key, in lower case.
+const UNRECORDED: [&str; 6] = ["crypt", "datakey", "object", "sign", "upload", "verify"];
+
 /// Where a search looked for the holders of its names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Scope {
@@ -44,6 +47,8 @@ pub enum Gap {
     TooManySessions,
     /// The principal assumed a role of another account.
     ForeignSession,
+    /// Nothing was found, but some uses of the resource leave no record.
+    UnrecordedUse,
 }
 
 impl Gap {
@@ -84,6 +89,16 @@ impl Gap {
             .then_some(Self::PrunedSignIn)
     }
 
+    /// Judges a search that has found no event. Only one for a use can have missed it.
+    pub fn of_empty_result(filter: &Filter) -> Option<Self> {
+        let is_use = |operation: &String| {
+            let operation = operation.to_ascii_lowercase();
+            UNRECORDED.iter().any(|part| operation.contains(part))
+        };
+        let seeks_use = filter.operations.is_empty() || filter.operations.iter().any(is_use);
+        (filter.synonyms.has_unrecorded_uses && seeks_use).then_some(Self::UnrecordedUse)
+    }
+
     /// Returns the cause and the remedy.
     pub fn message(self) -> &'static str {
         match self {
@@ -101,6 +116,9 @@ impl Gap {
             }
             Self::ForeignSession => {
                 "This principal assumed a role of another account, whose history has the calls of that session. Search there for the principal's unique ID, or ask an operator to search on the server."
+            }
+            Self::UnrecordedUse => {
+                "Some uses of this resource are not recorded. A call on an object appears only as its call of KMS, unless a trail selects data events, which are in the trail's files. An HSM logs logins and changes, but not the use of its keys."
             }
             Self::TooManySynonyms => {
                 "Too many resources or sessions have had this name. Search for one ARN at a time."
