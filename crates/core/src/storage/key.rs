@@ -376,8 +376,14 @@ impl KeyRecord {
     /// Returns the automatic rotation that callers see.
     pub fn reported_rotation(&self) -> Option<RotationRecord> {
         // CAP: AWS managed keys rotate, but say that they do not.
-        let is_silent = self.state == KeyState::PendingDeletion || self.managed_for.is_some();
-        self.rotation.filter(|_| !is_silent)
+        self.active_rotation()
+            .filter(|_| self.managed_for.is_none())
+    }
+
+    /// Returns the automatic rotation that is in force.
+    pub fn active_rotation(&self) -> Option<RotationRecord> {
+        self.rotation
+            .filter(|_| self.state != KeyState::PendingDeletion)
     }
 
     /// Who manages it.

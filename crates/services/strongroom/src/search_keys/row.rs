@@ -94,7 +94,7 @@ fn add_details(
         row.tags = Some(TagList(tags));
     }
     if reads.allows(KeyRead::Rotation) {
-        let rotation = record.reported_rotation();
+        let rotation = record.active_rotation();
         let days = rotation.and_then(|rotation| i32::try_from(rotation.period_days).ok());
         row.rotation_enabled = Some(BooleanType(rotation.is_some()));
         row.rotation_period_in_days = days.map(RotationPeriodInDaysType);

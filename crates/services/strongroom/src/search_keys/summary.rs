@@ -50,7 +50,7 @@ impl Summary {
             description: record.description.to_lowercase().into(),
             created: record.created,
             material_date: material_date(&kms.records, &record)?,
-            next_rotation: record.reported_rotation().map(|rotation| rotation.next),
+            next_rotation: record.active_rotation().map(|rotation| rotation.next),
             is_aws_managed: record.managed_for.is_some(),
             state: record.state,
             expires: record.expiration().flatten(),
