@@ -195,13 +195,16 @@ def test_a_waiting_primary_counts_and_each_account_sees_only_its_own_data(server
     owner.kms.replicate_key(KeyId=key, ReplicaRegion="eu-west-1")
     arn, secrets = owner.describe(key)["Arn"], user.client("secretsmanager")
     secrets.create_secret(Name="theirs", SecretString="a", KmsKeyId=arn)
-    assert dependents(owner, owner.root, key)[0] == {"replica": ["eu-west-1"]}
+    assert dependents(owner, owner.root, key)[0] == {"replica": ["eu-west-1"], "other-account": ["Secrets"]}
+    shown = key_command(owner, "dependents", key, "--json")
+    assert "theirs" not in shown and user.id not in shown
     refused(AccessApi(server.endpoint, user.id).list_key_dependents, "AccessDeniedException", key=arn)
     owner.kms.schedule_key_deletion(KeyId=key)
     assert "after its replicas" in wait_for_causes(user, 1)[0]
-    wait_for_causes(owner, 0)
+    assert wait_for_causes(owner, 1)[0].endswith("but another account needs it")
     secrets.delete_secret(SecretId="theirs")
     wait_for_causes(user, 0)
+    wait_for_causes(owner, 0)
 
 
 def test_a_missing_permission_is_named_and_hides_its_dependents(server: ConsoleServer) -> None:

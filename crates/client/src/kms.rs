@@ -21,6 +21,8 @@ use crate::endpoint::{Connection, Endpoint, Unreachable};
 use crate::retry::{Backoff, is_transient};
 
 const AGENT: &str = concat!("strongroom/", env!("CARGO_PKG_VERSION"));
+/// By its last word, a server knows that a cluster depends on the keys of these calls.
+const KUBERNETES_AGENT: &str = concat!("strongroom/", env!("CARGO_PKG_VERSION"), " kubernetes");
 const TARGET: HeaderName = HeaderName::from_static("x-amz-target");
 /// How long an answer may take.
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(60);
@@ -112,6 +114,7 @@ impl CredentialSource for Credentials {
 /// Calls the KMS API, or another API, of one Region over one connection.
 pub struct KmsClient {
     service: Service,
+    agent: &'static str,
     endpoint: Endpoint,
     region: Region,
     credentials: Arc<dyn CredentialSource>,
@@ -159,6 +162,7 @@ impl KmsClient {
     ) -> Self {
         Self {
             service: Service::KMS,
+            agent: AGENT,
             endpoint,
             region,
             credentials,
@@ -171,6 +175,14 @@ impl KmsClient {
     /// Returns a client that calls `service` instead of KMS.
     pub fn for_service(self, service: Service) -> Self {
         Self { service, ..self }
+    }
+
+    /// Returns a client that identifies itself as the Kubernetes plugin.
+    pub fn for_kubernetes(self) -> Self {
+        Self {
+            agent: KUBERNETES_AGENT,
+            ..self
+        }
     }
 
     /// The Region.
@@ -289,7 +301,7 @@ impl KmsClient {
         sigv4::sign(&Method::POST, &uri, headers, hash, &credentials, scope, now)
             .map_err(|_| NotDone::Credentials)?;
         // Not signed, since proxies may change it.
-        headers.insert(USER_AGENT, HeaderValue::from_static(AGENT));
+        headers.insert(USER_AGENT, HeaderValue::from_static(self.agent));
         Ok(request)
     }
 

@@ -136,7 +136,7 @@ impl Kms {
     async fn send(&self, operation: &str, input: &[u8]) -> Result<bytes::Bytes, NotDone> {
         let _permit = self.permits.acquire().await;
         let idle = self.idle().pop();
-        let mut client = idle.unwrap_or_else(&self.new_client);
+        let mut client = idle.unwrap_or_else(|| (self.new_client)().for_kubernetes());
         let result = client.call(operation, input).await;
         self.idle().push(client);
         match result {

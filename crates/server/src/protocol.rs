@@ -555,6 +555,10 @@ async fn answer_open(
     }
     if answered.is_ok() && call.source.via.is_some() {
         strongroom_service_s3::dependents::remember_key_of(&call).await;
+    } else if answered.is_ok()
+        && let Some(used) = strongroom_service_strongroom::clients::used_key(&call)
+    {
+        used.remember(kms).await;
     }
     if call.is_answer_lost() {
         return Err(Unanswered::Lost);

@@ -6,7 +6,7 @@ pub(super) mod change;
 pub(super) mod principals;
 mod removal;
 mod unused;
-mod uses;
+pub(super) mod uses;
 
 use serde_json::Value;
 use strongroom_aws::shape::{self, Shape};

@@ -15,6 +15,7 @@ use strongroom_service_disks::dependents as disks;
 
 mod access;
 mod check_policy;
+pub mod clients;
 mod describe_cluster_status;
 mod describe_disk_listener;
 mod describe_health;
@@ -34,9 +35,9 @@ mod search_keys;
 mod team;
 
 pub use describe_cluster_status::StatusSource;
-pub use describe_health::HealthSource;
+pub use describe_health::{BackupPlan, HealthSource};
 
-const USED_KEYS_JOB: &str = "the keys that buckets and trails have used";
+const USED_KEYS_JOB: &str = "the keys that buckets, trails and clients have used";
 
 /// The operations of Strongroom's own API.
 pub static DEFINITION: Definition = Definition {
@@ -50,9 +51,13 @@ pub static DEFINITION: Definition = Definition {
             Box::pin(used_keys::flush(kms))
         })
         .even_on_hold(),
+        notifications::DELIVERY,
+        notifications::FINAL_FLUSH,
     ],
-    // Disks have no operations, and so no definition of their own.
-    dependents: &[disks::DISKS, disks::BINDINGS],
+    // Disks and notifications have no operations, and so no definition of their own.
+    dependents: &[disks::DISKS, disks::BINDINGS, clients::CLIENTS],
+    store_tables: &[notifications::records::EVENTS],
+    records: notifications::records::ALL,
     ..Definition::new(&SERVICE, &[OPERATIONS])
 };
 

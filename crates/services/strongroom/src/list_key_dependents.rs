@@ -1,4 +1,5 @@
-//! ListKeyDependents: the resources of the caller's account that depend on a key.
+//! ListKeyDependents: the resources of the caller's account that depend on a key, and for the key's
+//! owner, the kinds of those in other accounts.
 
 use strongroom_aws::strongroom::{
     DependentCount, DependentGroup, DependentGroupList, DependentResource, DependentResourceList,
@@ -8,10 +9,16 @@ use strongroom_core::access::authorize::{Authorized, Operation, Requester, Targe
 use strongroom_core::access::resolve::Naming;
 use strongroom_core::dependents::{self, Group};
 use strongroom_core::failure::Failure;
+use strongroom_core::storage::key::Key;
 
 use crate::question::text_list;
 
-/// The dependents that no answer includes.
+/// As [`NOT_CHECKED`], for the owner of the key.
+const NOT_CHECKED_FOR_OWNER: &str = "Not checked: S3 objects and log files under a key other than the \
+    default, if version 0.4.0 or another server wrote them, or if they are newer than a restored \
+    backup; and data that applications encrypted themselves.";
+
+/// The dependents that a search in one account omits.
 pub(crate) const NOT_CHECKED: &str = "Not checked: resources of other accounts; S3 objects and log \
     files under a key other than the default, if version 0.4.0 or another server wrote them, or if \
     they are newer than a restored backup; and data that applications encrypted themselves.";
@@ -37,13 +44,50 @@ impl Operation for ListKeyDependents {
             .await?
             .remove(&key.arn)
             .unwrap_or_default();
+        let mut groups: Vec<_> = found.groups.into_iter().map(describe).collect();
+        let (mut gaps, mut not_checked) = (found.gaps, NOT_CHECKED);
+        if key.name.account == call.caller.account {
+            let all = dependents::find(call.kms, None, std::slice::from_ref(key))
+                .await?
+                .remove(&key.arn)
+                .unwrap_or_default();
+            groups.extend(of_other_accounts(key, &all.groups));
+            gaps.extend(all.gaps);
+            not_checked = NOT_CHECKED_FOR_OWNER;
+        }
         Ok(ListKeyDependentsResponse {
             key_arn: key.arn.as_str().into(),
-            dependents: DependentGroupList(found.groups.into_iter().map(describe).collect()),
-            incomplete_reasons: text_list(Vec::from_iter(found.gaps)),
-            not_checked: NOT_CHECKED.into(),
+            dependents: DependentGroupList(groups),
+            incomplete_reasons: text_list(Vec::from_iter(gaps)),
+            not_checked: not_checked.into(),
         })
     }
+}
+
+/// Reveals only the kinds of the resources: no name, account or number.
+fn of_other_accounts(key: &Key, all: &[Group]) -> Option<DependentGroup> {
+    let is_foreign = |group: &&Group| {
+        let listed = group.resources.iter().map(|resource| &resource.account);
+        listed
+            .chain(&group.live_accounts)
+            .any(|account| *account != key.name.account)
+    };
+    let kinds: Vec<_> = all
+        .iter()
+        .filter(is_foreign)
+        .map(|group| DependentResource {
+            name: group.kind.title.into(),
+            arn: key.arn.as_str().into(),
+            note: None,
+        })
+        .collect();
+    (!kinds.is_empty()).then(|| DependentGroup {
+        kind: "other-account".into(),
+        title: "Kinds of resources in other accounts".into(),
+        count: DependentCount(i32::try_from(kinds.len()).unwrap_or(i32::MAX)),
+        consequence: "Other accounts lose their data under this key.".into(),
+        resources: DependentResourceList(kinds),
+    })
 }
 
 fn describe(group: Group) -> DependentGroup {

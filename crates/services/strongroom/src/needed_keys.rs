@@ -262,20 +262,20 @@ fn live(key: &KeyName, dependents: &Dependents) -> NeededKeyRecord {
     }
 }
 
-/// Each account learns only the kinds of its own resources.
+/// Each account learns only the kinds of its own resources, and the owner that others need its key.
 fn describe(stored: Option<&KeyRecord>, needed: &NeededKeyRecord) -> Vec<Finding> {
     let arn = needed.key.arn();
     let (state, next_step) = match stored {
         Some(key) if is_pending(key) => (
             format!("will be deleted {}", deletion_time(key)),
             "the key's owner must run `aws kms cancel-key-deletion` and `aws kms enable-key`; or \
-             delete these resources; or give a bucket or trail another key, re-encrypt or delete \
+             delete these resources; or give a bucket, trail or client another key, re-encrypt or delete \
              its data, and run `strongroom key dismiss KEY ARN`",
         ),
         Some(_) => (
             "is still unusable after a cancelled deletion or a recovery".to_owned(),
             "the key's owner must import any missing material and run `aws kms enable-key`; or \
-             delete these resources; or give a bucket or trail another key, re-encrypt or delete \
+             delete these resources; or give a bucket, trail or client another key, re-encrypt or delete \
              its data, and run `strongroom key dismiss KEY ARN`",
         ),
         None => (
@@ -291,5 +291,14 @@ fn describe(stored: Option<&KeyRecord>, needed: &NeededKeyRecord) -> Vec<Finding
             .found(cause, next_step)
             .in_account(account)
     });
-    findings.collect()
+    // The owner can still save the key, but cannot dismiss the loss of another account.
+    let owner = needed.key.account;
+    let is_foreign = needed.kinds.keys().any(|account| account != owner.as_str());
+    let for_owner = (is_foreign && stored.is_some()).then(|| {
+        let cause = format!("{arn} {state}, but another account needs it");
+        Condition::NeededKeyPendingDeletion
+            .found(cause, next_step)
+            .in_account(owner)
+    });
+    findings.chain(for_owner).collect()
 }

@@ -52,7 +52,7 @@ fn forget_use(call: &Call<'_>, key: &KeyName, resource_arn: &str) -> Result<Chan
     };
     used.removal(call.kms)?.ok_or_else(|| {
         let text =
-            "No bucket or trail of this account with that ARN is known to have used the key.";
+            "No bucket or trail, and no client, of this account with that ARN is known to have used the key.";
         refuse_with(KmsException::Validation, text)
     })
 }
@@ -69,7 +69,6 @@ fn accept_loss(call: &Call<'_>, key: &KeyName) -> Result<Changes, Failure> {
     {
         return Ok(Changes::default().put(name, Expect::At(stored.version), &stored.record));
     }
-    let text =
-        "The key is not reported to this account as deleted. Name the ARN of a bucket or trail.";
+    let text = "The key is not reported to this account as deleted. Name the ARN of a dependent.";
     Err(refuse_with(KmsException::Validation, text))
 }

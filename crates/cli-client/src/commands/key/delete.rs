@@ -1,9 +1,14 @@
 //! `strongroom key delete`. A check that could not run is never shown as an empty result.
 
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
 use serde_json::{Value, json};
+use strongroom_aws::time::iso8601;
 use strongroom_client::Service;
 
 use super::{Target, dependents, shown};
+use crate::commands::team::uses::{Search, seconds_ago};
 use crate::confirmation::Confirmation;
 use crate::customer::{Asked, Customer};
 use crate::json::{self, items, member, text};
@@ -11,6 +16,21 @@ use crate::table::printable;
 use crate::{Failed, output};
 
 const NAMES_SHOWN_MAX: usize = 10;
+/// The period in which uses are shown.
+const RECENT_DAYS: u32 = 90;
+/// The beginnings of the operations that use a key, unlike those that manage it.
+const USES: [&str; 10] = [
+    "Decapsulate",
+    "Decrypt",
+    "Derive",
+    "Encapsulate",
+    "Encrypt",
+    "Generate",
+    "GetPublicKey",
+    "ReEncrypt",
+    "Sign",
+    "Verify",
+];
 const CONFIRMATION: Confirmation = Confirmation {
     warning: "The key stops working at once. After the waiting period, nothing that \
          depends on it can be recovered.",
@@ -46,9 +66,14 @@ pub(super) fn run(Arguments { days, yes, target }: &Arguments) -> Result<(), Fai
     show("aliases", &aliases(&mut customer, arn));
     show("description", text(&key, "Description"));
     show("last use", &last_use(&mut customer, arn));
-    match dependents::find(&mut customer, arn) {
-        Ok(dependents) => show_dependents(&dependents),
+    let found = dependents::find(&mut customer, arn);
+    match &found {
+        Ok(dependents) => show_dependents(dependents),
         Err(error) => show("dependents", &format!("could not be checked: {error}")),
+    }
+    let users = show_users(&mut customer, arn);
+    if let (Ok(dependents), 0) = (&found, users) {
+        show("caution", &shown(member(dependents, "NotChecked")));
     }
     if !yes {
         CONFIRMATION.require()?;
@@ -128,9 +153,56 @@ fn show_dependents(response: &Value) {
             show("", "  and more");
         }
     }
-    for gap in gaps.iter().chain([member(response, "NotChecked")]) {
+    for gap in gaps {
         show("caution", &shown(gap));
     }
+}
+
+/// Shows who has used the key lately, and so may have data under it. Returns their number.
+fn show_users(customer: &mut Customer, arn: &str) -> usize {
+    let search = Search {
+        start: seconds_ago(RECENT_DAYS * 24 * 60 * 60),
+        outcome: Some("success"),
+        principal: None,
+        resource: Some(arn),
+    };
+    let mut last_uses = BTreeMap::new();
+    let searched = search.run(customer, |used| {
+        let action = used.action.as_str().trim_start_matches("kms:");
+        if used.resource.as_str() == arn && USES.iter().any(|verb| action.starts_with(verb)) {
+            let this = (used.time.0, action.to_owned());
+            let last = last_uses
+                .entry(used.principal.as_str().to_owned())
+                .or_insert_with(|| this.clone());
+            *last = this.max(last.clone());
+        }
+    });
+    let gaps = match searched {
+        Ok(gaps) => gaps,
+        Err(error) => {
+            show("used by", &format!("could not be checked: {error}"));
+            return 0;
+        }
+    };
+    let mut users = Vec::from_iter(last_uses);
+    users.sort_by_key(|(_, (time, _))| Reverse(*time));
+    if users.is_empty() {
+        show(
+            "used by",
+            &format!("no use found in the last {RECENT_DAYS} days"),
+        );
+    }
+    for (principal, (time, action)) in users.iter().take(NAMES_SHOWN_MAX) {
+        show(
+            "used by",
+            &format!("{principal}, last {action} at {}", iso8601(*time)),
+        );
+    }
+    if users.len() > NAMES_SHOWN_MAX {
+        show("", &format!("and {} more", users.len() - NAMES_SHOWN_MAX));
+    }
+    gaps.iter().for_each(|gap| show("", gap));
+    users.len()
 }
 
 /// Uses standard error, like the question that follows.

@@ -12,7 +12,7 @@ use crate::Failed;
 use crate::customer::Customer;
 use crate::progress::Meter;
 
-pub(super) struct Search<'s> {
+pub(crate) struct Search<'s> {
     pub start: UnixMillis,
     pub end: Option<UnixMillis>,
     /// Without one, it includes calls that were authorized and then failed.
@@ -24,7 +24,7 @@ pub(super) struct Search<'s> {
 
 impl Search<'_> {
     /// Passes each use to `take`, possibly several times. Returns why uses may be missing.
-    pub(super) fn run(
+    pub(crate) fn run(
         &self,
         customer: &mut Customer,
         mut take: impl FnMut(ResourceUse),
@@ -72,7 +72,7 @@ impl Search<'_> {
     }
 }
 
-pub(super) fn seconds_ago(seconds: u32) -> UnixMillis {
+pub(crate) fn seconds_ago(seconds: u32) -> UnixMillis {
     UnixMillis(Env::system().clock.now().0 - i64::from(seconds) * 1000)
 }
 
