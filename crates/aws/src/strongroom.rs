@@ -89,6 +89,7 @@ structure! {
     #[derive(Clone, Debug, PartialEq, Eq)]
     DescribeHealthResponse {
         conditions: HealthConditionList = "Conditions", required;
+        backups: Text = "Backups";
     }
 }
 

@@ -78,7 +78,7 @@ use crate::server::retention::RetentionState;
 use crate::server::seal_hold::SealHold;
 use crate::server::tamper::{Tamper, TamperOptions};
 use crate::server::unsealing::ByItself;
-use crate::services::CATALOG;
+use crate::services::{BackupPlan, CATALOG};
 
 pub use local_store::plan_move_of_samples;
 pub use unsealing::{Fetching, Secrets, Unsealing};
@@ -271,6 +271,7 @@ pub struct Server {
     pub(crate) standby_hsms: Standby,
     /// Scheduled backups, the journal and the standby.
     pub backups: Arc<Backups>,
+    pub(crate) backup_plan: BackupPlan,
     runs_jobs: bool,
     role: standby::Role,
     pub(crate) workers: Workers,
@@ -368,6 +369,11 @@ impl Server {
         };
         let server = Arc::new_cyclic(|itself: &Weak<Self>| Self {
             itself: itself.clone(),
+            backup_plan: match (&parts.backups, &parts.settings.development) {
+                (Some(_), _) => BackupPlan::Scheduled,
+                (None, None) => BackupPlan::Missing,
+                (None, Some(_)) => BackupPlan::Development,
+            },
             backups: Arc::new(Backups::new(
                 Site {
                     catalog: &CATALOG,

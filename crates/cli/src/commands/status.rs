@@ -181,6 +181,8 @@ fn show(status: &StatusAnswer) -> io::Result<()> {
     }
     if let Some(schedule) = &status.backup {
         backup::show(schedule)?;
+    } else if status.lacks_backups {
+        backup::show_absence()?;
     }
     if let Some(journal) = &status.journal {
         backup::show_journal(journal, status.backup.as_ref())?;

@@ -58,6 +58,7 @@ use crate::server::health::{self, ListedFinding};
 use crate::server::notices::ForClients;
 use crate::server::retention::{Faults, Pruned};
 use crate::server::tamper::TamperStatus;
+use crate::services::BackupPlan;
 use crate::services::explain::{self, ExplainQuestion, Explanation, Unexplained};
 pub use strongroom_service_s3::adoption::Adoption;
 
@@ -523,6 +524,9 @@ pub struct StatusAnswer {
     /// Scheduled backups; absent without a schedule, and while sealed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub backup: Option<BackupStatus>,
+    /// Whether a production server has no backup schedule.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub lacks_backups: bool,
     /// The backup journal; absent without one, and while sealed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub journal: Option<JournalStatus>,
@@ -1284,6 +1288,7 @@ async fn status(server: &Server) -> StatusAnswer {
             anchor,
             clock,
             backup: server.backups.backup_status(),
+            lacks_backups: server.backup_plan == BackupPlan::Missing,
             journal: server.backups.journal_status(),
             upgrade,
             audit,
@@ -1320,6 +1325,7 @@ async fn status(server: &Server) -> StatusAnswer {
         anchor,
         clock,
         backup: server.backups.backup_status(),
+        lacks_backups: server.backup_plan == BackupPlan::Missing,
         journal: server.backups.journal_status(),
         upgrade,
         audit,

@@ -37,7 +37,8 @@ impl Server {
     /// Lets the operation DescribeHealth of `kms` read the conditions.
     pub(super) fn share_health(&self, kms: &Kms) {
         let server = self.itself.clone();
-        let collect = move |account| Some(server.upgrade()?.health_for(Some(account)));
+        let backups = self.backup_plan;
+        let collect = move |account| Some((server.upgrade()?.health_for(Some(account)), backups));
         kms.extensions
             .get_or_insert_with(|| HealthSource(Box::new(collect)));
     }

@@ -24,6 +24,17 @@ pub(super) fn show(status: &BackupStatus) -> io::Result<()> {
     }
 }
 
+pub(super) fn show_absence() -> io::Result<()> {
+    writeln!(
+        Standard,
+        "backups      NONE SCHEDULED: keys without a manual backup are lost with the store"
+    )?;
+    writeln!(
+        Standard,
+        "  next step  add a [backup] table to the configuration, and restart"
+    )
+}
+
 fn show_last(status: &BackupStatus) -> io::Result<()> {
     let Some(last) = &status.last else {
         return writeln!(Standard, "last backup  none yet, to {}", status.target);
