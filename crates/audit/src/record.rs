@@ -84,6 +84,21 @@ pub struct Record {
     pub read_only: bool,
 }
 
+/// The members of an encoded record that can be read without allocating.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Head<'r> {
+    /// [`Record::account`], as a number.
+    pub account: u64,
+    /// [`Record::time`].
+    pub time: UnixMillis,
+    /// [`Record::operation`].
+    pub operation: &'r str,
+    /// The kind of [`Record::identity`].
+    pub caller: IdentityKind,
+    /// [`Record::read_only`].
+    pub read_only: bool,
+}
+
 /// Who called, as CloudTrail's userIdentity tells it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Identity {
@@ -224,6 +239,11 @@ impl Record {
         let record = Self::decode(bytes).ok();
         let id = record.map(|record| record.event_id);
         id.or_else(|| third_format::event_id_in(bytes))
+    }
+
+    /// Returns the head of bytes that [`Record::encode`] has returned.
+    pub fn head_in(bytes: &[u8]) -> Option<Head<'_>> {
+        third_format::head(bytes)
     }
 
     /// Returns the time in the bytes of a record. It is faster than decoding the whole record.

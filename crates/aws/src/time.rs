@@ -13,6 +13,11 @@ pub fn iso8601(time: UnixMillis) -> String {
     }
 }
 
+/// As [`iso8601`], with milliseconds.
+pub fn iso8601_millis(time: UnixMillis) -> String {
+    Timestamp::from_millisecond(time.0).map_or_else(|_| String::new(), |time| format!("{time:.3}"))
+}
+
 /// Returns the first millisecond of the second that contains `time`.
 pub fn start_of_second(time: UnixMillis) -> UnixMillis {
     UnixMillis(time.seconds().saturating_mul(1000))

@@ -374,7 +374,10 @@ impl<'c> Call<'c> {
             StoragePriority::Withdrawal | StoragePriority::Cancellation => changes.using_reserve(),
         };
         let record = self.encoded_record(time, &Outcome::Success)?;
-        let changes = changes.put_outbox(&self.event_id, &record);
+        let mut changes = changes.put_outbox(&self.event_id, &record);
+        if let Some(watcher) = &self.kms.settings.audit_watcher {
+            changes = watcher.stage(self.kms, &record, changes);
+        }
         let (account, overdraft) = (self.caller.account, Overdraft::of(self.op));
         let changes = self.kms.records.charge(account, changes, overdraft)?;
         let changes = self.kms.records.copy_key_material(changes).await?;

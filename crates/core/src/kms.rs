@@ -40,14 +40,16 @@ pub mod deletion_grace;
 mod hooks;
 pub mod provider_keys;
 mod rotation_functions;
+mod watcher;
 mod webhooks;
 mod xks_endpoints;
 
 use deletion_grace::DeletionGrace;
 pub use hooks::{FaultSubject, Hooks, SeenAlias};
 pub use rotation_functions::{FunctionOptions, RotationFunctions};
+pub use watcher::{AuditWatcher, Flush};
 pub use webhooks::DeliveryError;
-pub use webhooks::{WebhookFormat, WebhookOptions, Webhooks};
+pub use webhooks::{Heartbeat, Notification, WebhookFormat, WebhookOptions, Webhooks};
 pub use xks_endpoints::XksEndpoint;
 pub use xks_endpoints::XksEndpoints;
 
@@ -79,6 +81,8 @@ pub struct Settings {
     pub rotation_functions: Arc<RotationFunctions>,
     /// The webhooks that alarms can notify.
     pub webhooks: Arc<Webhooks>,
+    /// Present if a webhook subscribes to events.
+    pub audit_watcher: Option<Arc<dyn AuditWatcher>>,
     /// The scheme, host and port at which clients reach the ACME listener, if there is one.
     pub acme_url: Option<Arc<str>>,
     /// The same for the listener that unlocks disks.
@@ -119,6 +123,7 @@ impl Settings {
             quotas: None,
             rotation_functions: Arc::default(),
             webhooks: Arc::default(),
+            audit_watcher: None,
             acme_url: None,
             disks_url: None,
             status_accounts: Arc::default(),

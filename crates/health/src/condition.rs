@@ -79,7 +79,7 @@ conditions! {
     AuditGap "audit_gap" Warning "Audit records may have been lost with a node.";
     TrailDeliveryFailing "trail_delivery_failing" Warning "The files of a trail cannot be delivered.";
     SyslogDeliveryFailing "syslog_delivery_failing" Warning "Audit events cannot be sent to syslog.";
-    WebhookDeliveryFailing "webhook_delivery_failing" Warning "Alarm notifications cannot be delivered.";
+    WebhookDeliveryFailing "webhook_delivery_failing" Warning "Notifications cannot be delivered to a webhook.";
 
     // Keys, secrets and certificates.
     KeyMaterialExpiring "key_material_expiring" Warning "Imported key material expires soon.";

@@ -7,9 +7,9 @@ use strongroom_base::id::{AccountId, Region, uuid_bytes, uuid_text};
 
 use super::items::{self, Item};
 use super::{
-    ADDITIONAL_BYTES_MAX, DEPTH_MAX, Identity, IdentityKind, IdentityView, Issuer, MEMBERS_MAX,
-    MESSAGE_BYTES_MAX, Outcome, PARAMETERS_BYTES_MAX, Record, RecordError, RecordView, Resource,
-    Session, TEXT_BYTES_MAX, Tls, USER_AGENT_BYTES_MAX, Value, bounds, words,
+    ADDITIONAL_BYTES_MAX, DEPTH_MAX, Head, Identity, IdentityKind, IdentityView, Issuer,
+    MEMBERS_MAX, MESSAGE_BYTES_MAX, Outcome, PARAMETERS_BYTES_MAX, Record, RecordError, RecordView,
+    Resource, Session, TEXT_BYTES_MAX, Tls, USER_AGENT_BYTES_MAX, Value, bounds, words,
 };
 
 /// The first byte.
@@ -329,6 +329,30 @@ pub(super) fn time_in(payload: &[u8]) -> Option<UnixMillis> {
         Item::Integer(millis) => Some(UnixMillis(millis)),
         _ => None,
     }
+}
+
+/// Returns the first members of a record of this format.
+pub(super) fn head(payload: &[u8]) -> Option<Head<'_>> {
+    let mut rest = payload.strip_prefix(&[FORMAT])?;
+    let (flags, ..) = take_ids(&mut rest)?;
+    let mut next = || items::take(&mut rest);
+    let (Item::Account(account), _region, Item::Integer(time), _service) =
+        (next()?, next()?, next()?, next()?)
+    else {
+        return None;
+    };
+    let kind = u8::try_from(flags >> flag::KIND_SHIFT & flag::THREE_BITS).ok()?;
+    Some(Head {
+        account,
+        time: UnixMillis(time),
+        operation: match next()? {
+            Item::Word(number) => words::word(number)?,
+            Item::Text(text) => std::str::from_utf8(text).ok()?,
+            _ => return None,
+        },
+        caller: IdentityKind::of_number(kind)?,
+        read_only: flags & flag::READ_ONLY != 0,
+    })
 }
 
 type Ids<'b> = (u16, &'b [u8; 16], Option<&'b [u8; 16]>);

@@ -238,6 +238,7 @@ async fn start(arguments: &Arguments, env: Env, data: &Path) -> Result<(), Faile
             quotas: None,
             rotation_functions,
             webhooks,
+            audit_watcher: None,
             acme_url: None,
             disks_url: None,
             status_accounts: Arc::default(),

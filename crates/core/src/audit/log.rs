@@ -21,7 +21,7 @@ use std::collections::HashSet;
 use std::fs::Metadata;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak, mpsc};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak, mpsc};
 use std::thread::JoinHandle;
 
 use arc_swap::ArcSwapOption;
@@ -57,6 +57,18 @@ pub enum Durability {
     Synced,
 }
 
+/// How a record reaches the log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Arrival {
+    /// From the call or job that created it.
+    Direct,
+    /// From the outbox, after it was committed with a change.
+    Committed,
+}
+
+/// Sees each encoded record that the log accepts.
+pub type Observer = Box<dyn Fn(&[u8], Arrival) + Send + Sync>;
+
 /// The record could not be written: the call it tells of must not succeed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct NotWritten;
@@ -91,6 +103,7 @@ pub struct AuditLog {
     known: Mutex<Known>,
     /// The only payload that is accepted, if others are refused.
     admitted: ArcSwapOption<Vec<u8>>,
+    observer: OnceLock<Observer>,
     keeper: Option<JoinHandle<()>>,
 }
 
@@ -168,6 +181,7 @@ impl AuditLog {
             shared,
             known: Mutex::new(Known::new(ending.event_ids)),
             admitted: ArcSwapOption::empty(),
+            observer: OnceLock::new(),
             keeper: Some(keeper),
         })
     }
@@ -187,11 +201,11 @@ impl AuditLog {
     /// # Errors
     /// [`NotWritten`] when it is no record's payload, too much waits, or it cannot be written.
     pub async fn append(&self, payload: Vec<u8>, durability: Durability) -> Result<(), NotWritten> {
-        let wait = self.send(payload, durability)?;
+        let wait = self.send(payload, durability, Arrival::Direct)?;
         wait.await.map_err(|_| NotWritten)?
     }
 
-    /// Appends records that share their syncs; all are on the disk when this succeeds.
+    /// Appends committed records that share their syncs; all are on the disk when this succeeds.
     ///
     /// # Errors
     /// [`NotWritten`] when one of them is not written; others may be.
@@ -202,7 +216,7 @@ impl AuditLog {
         let records: Vec<_> = payloads
             .map(|payload| (payload.to_vec(), Durability::Synced))
             .collect();
-        self.append_batch(records).await
+        self.append_each(records, Arrival::Committed).await
     }
 
     /// Queues all `records`, then waits until each has reached its durability.
@@ -213,9 +227,17 @@ impl AuditLog {
         &self,
         records: Vec<(Vec<u8>, Durability)>,
     ) -> Result<(), NotWritten> {
+        self.append_each(records, Arrival::Direct).await
+    }
+
+    async fn append_each(
+        &self,
+        records: Vec<(Vec<u8>, Durability)>,
+        arrival: Arrival,
+    ) -> Result<(), NotWritten> {
         let waits: Vec<_> = records
             .into_iter()
-            .map(|(payload, durability)| self.send(payload, durability))
+            .map(|(payload, durability)| self.send(payload, durability, arrival))
             .collect::<Result<_, _>>()?;
         for wait in waits {
             wait.await.map_err(|_| NotWritten)??;
@@ -320,6 +342,11 @@ impl AuditLog {
         is_record && payload.len() <= PAYLOAD_BYTES_MAX
     }
 
+    /// Shows all further records to `observer`, unless the log already has one.
+    pub fn observe_with(&self, observer: Observer) {
+        self.observer.get_or_init(|| observer);
+    }
+
     /// From now on `signer` signs checkpoints, also of what was written before.
     pub fn set_signer(&self, signer: Arc<dyn CheckpointSigner>) {
         self.signing.set(Some(signer));
@@ -381,6 +408,7 @@ impl AuditLog {
         &self,
         payload: Vec<u8>,
         durability: Durability,
+        arrival: Arrival,
     ) -> Result<oneshot::Receiver<Result<(), NotWritten>>, NotWritten> {
         let is_admitted = self
             .admitted
@@ -389,6 +417,9 @@ impl AuditLog {
             .is_none_or(|only| *only == payload);
         if !is_admitted || !Self::takes(&payload) || !self.shared.cells.enter_queue(WAITING_MAX) {
             return Err(NotWritten);
+        }
+        if let Some(observe) = self.observer.get() {
+            observe(&payload, arrival);
         }
         let (done, wait) = oneshot::channel();
         let entry = Entry {

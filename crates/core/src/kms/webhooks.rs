@@ -1,5 +1,8 @@
-//! The webhooks of the configuration, which receive the notifications of alarms. A caller names one
-//! by its topic ARN and never supplies an address. Redirects are not followed.
+//! The webhooks of the configuration, which receive alarms, conditions and events. A caller names
+//! one by its topic ARN and never supplies an address. Redirects are not followed.
+
+mod formats;
+mod heartbeat;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -10,13 +13,16 @@ use http::header::{AUTHORIZATION, CONTENT_TYPE, HOST, USER_AGENT};
 use http::uri::PathAndQuery;
 use http::{HeaderValue, Request, StatusCode};
 use http_body_util::Full;
-use serde::Deserialize;
 use strongroom_base::Secret;
 use strongroom_base::id::{AccountId, Region};
 use strongroom_client::Endpoint;
 
 use super::rotation_functions::bearer;
 
+pub use formats::{Notification, WebhookFormat};
+pub use heartbeat::Heartbeat;
+
+const AGENT: &str = "Strongroom";
 const WEBHOOKS_MAX: usize = 1024;
 /// The timeout of one attempt, including the connection.
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -35,19 +41,6 @@ pub struct WebhookOptions {
     pub token: Option<Secret<Vec<u8>>>,
     /// The form of the request body.
     pub format: WebhookFormat,
-}
-
-/// The form in which a webhook receives notifications.
-#[derive(Clone, Copy, Default, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum WebhookFormat {
-    /// CloudWatch's message alone, as SNS sends it with raw message delivery.
-    #[default]
-    Raw,
-    /// CloudWatch's message in the envelope of SNS, without a signature.
-    Sns,
-    /// A summary for an incoming webhook of Slack.
-    Slack,
 }
 
 /// The configured webhooks, by topic ARN.
@@ -132,50 +125,32 @@ impl Webhooks {
         webhook.is_some_and(|webhook| webhook.account == account && webhook.region == *region)
     }
 
-    /// Posts once what `render` returns for the webhook's format. Any 2xx status is a success.
-    pub async fn post(
-        &self,
-        topic: &str,
-        id: &str,
-        render: impl FnOnce(WebhookFormat) -> String,
-    ) -> Result<(), DeliveryError> {
+    /// Returns the account in the topic of a configured webhook.
+    pub fn account(&self, topic: &str) -> Option<AccountId> {
+        self.0.get(topic).map(|webhook| webhook.account)
+    }
+
+    /// Posts a notification once. Any 2xx status is a success.
+    pub async fn post(&self, notification: &Notification) -> Result<(), DeliveryError> {
+        let (topic, id) = (notification.topic.as_str(), notification.id.as_str());
         let webhook = self.0.get(topic).ok_or(DeliveryError::NotConfigured)?;
-        let body = render(webhook.format);
-        let exchange = tokio::time::timeout(TIMEOUT, webhook.exchange(topic, id, &body)).await;
-        let (error, cause) = match exchange {
-            Ok(Ok(status)) if status.is_success() => return Ok(()),
-            Ok(Ok(status)) => (
-                DeliveryError::Status(status),
-                format!("HTTP status {status}"),
-            ),
-            Ok(Err(cause)) => (DeliveryError::NoResponse, cause),
-            Err(_) => (
-                DeliveryError::NoResponse,
-                "the request timed out".to_owned(),
-            ),
-        };
-        tracing::warn!(
-            topic,
-            cause,
-            "a webhook did not accept an alarm notification"
-        );
-        Err(error)
+        let body = webhook.format.render(notification);
+        let request = webhook.request(topic, id, &body);
+        exchange(&webhook.endpoint, request)
+            .await
+            .map_err(|(error, cause)| {
+                tracing::warn!(topic, cause, "a webhook did not accept a notification");
+                error
+            })
     }
 }
 
 impl Webhook {
-    async fn exchange(&self, topic: &str, id: &str, body: &str) -> Result<StatusCode, String> {
-        let request = self.request(topic, id, body).map_err(|it| it.to_string())?;
-        let connection = self.endpoint.connect().await.map_err(|it| it.to_string())?;
-        let status = connection.send_for_status(request).await;
-        status.map_err(|it| it.to_string())
-    }
-
     /// The headers are those of SNS in every format.
     fn request(&self, topic: &str, id: &str, body: &str) -> http::Result<Request<Full<Bytes>>> {
         let mut request = Request::post(self.target.as_str())
             .header(HOST, self.endpoint.authority())
-            .header(USER_AGENT, "Strongroom")
+            .header(USER_AGENT, AGENT)
             .header("x-amz-sns-message-type", "Notification")
             .header("x-amz-sns-message-id", id)
             .header("x-amz-sns-topic-arn", topic);
@@ -190,6 +165,36 @@ impl Webhook {
             request = request.header(AUTHORIZATION, authorization);
         }
         request.body(Full::from(body.to_owned()))
+    }
+}
+
+/// Sends one request. An error comes with its cause, which only the log may show.
+async fn exchange(
+    endpoint: &Endpoint,
+    request: http::Result<Request<Full<Bytes>>>,
+) -> Result<(), (DeliveryError, String)> {
+    let send = async {
+        let request = request.map_err(|error| error.to_string())?;
+        let connection = endpoint
+            .connect()
+            .await
+            .map_err(|error| error.to_string())?;
+        connection
+            .send_for_status(request)
+            .await
+            .map_err(|error| error.to_string())
+    };
+    match tokio::time::timeout(TIMEOUT, send).await {
+        Ok(Ok(status)) if status.is_success() => Ok(()),
+        Ok(Ok(status)) => Err((
+            DeliveryError::Status(status),
+            format!("HTTP status {status}"),
+        )),
+        Ok(Err(cause)) => Err((DeliveryError::NoResponse, cause)),
+        Err(_) => Err((
+            DeliveryError::NoResponse,
+            "the request timed out".to_owned(),
+        )),
     }
 }
 

@@ -130,6 +130,7 @@ fn settings(config: &Config, key_sets: &KeySets) -> Result<Settings, Failed> {
         quotas: quotas.transpose()?.map(Arc::new),
         rotation_functions: rotation_functions::open(&config.rotation)?,
         webhooks: webhooks::open(&config.webhook)?,
+        audit_watcher: None,
         acme_url: None,
         disks_url: None,
         status_accounts: status_accounts(config)?,

@@ -146,8 +146,7 @@ async fn attempt(service: &Weak<Kms>, name: &Name) -> Result<Next, Failure> {
     }
     let webhooks = Arc::clone(&kms.settings.webhooks);
     drop(kms);
-    let render = |format| formats::render(&record, format);
-    let result = webhooks.post(&record.topic, &record.id, render).await;
+    let result = webhooks.post(&formats::render(&record)).await;
     record_attempt(&*leading(service)?, name, &record, result).await
 }
 

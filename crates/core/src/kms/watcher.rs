@@ -1,0 +1,28 @@
+//! Lets the subscriptions of webhooks see each audit record as it is created.
+
+use crate::audit::log::Arrival;
+use crate::catalog::Task;
+use crate::failure::Failure;
+use crate::kms::Kms;
+use crate::storage::repository::Changes;
+
+/// Turns audit records into notifications. It runs in every call, and must not fail or delay one.
+pub trait AuditWatcher: Send + Sync {
+    /// Adds the notifications of a call's encoded `record` to the commit of its change.
+    fn stage(&self, kms: &Kms, record: &[u8], changes: Changes) -> Changes;
+
+    /// Sees an encoded record on its way to the log, even while the server is sealed.
+    fn observe(&self, record: &[u8], arrival: Arrival);
+
+    /// Stores the notifications that [`Self::observe`] has collected.
+    fn flush<'w>(&'w self, kms: &'w Kms, scope: Flush) -> Task<'w, Result<(), Failure>>;
+}
+
+/// The collected notifications that a flush stores.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Flush {
+    /// All but the summaries that are still growing.
+    Due,
+    /// All, because the server stops.
+    All,
+}
