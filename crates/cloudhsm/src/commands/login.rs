@@ -352,11 +352,15 @@ impl Hsm {
     /// even if the user is locked by the time that it fails.
     fn lock_out(self: &Arc<Self>, state: &ClusterState, attempt: Attempt, counted: Arc<User>) {
         let error = ErrorCode::PinIncorrect;
-        let event = audit_event(
-            attempt.purpose.operation(),
-            counted.name.clone(),
-            error.number(),
-        );
+        // Its subject, the locked user, tells this event from those of earlier failures.
+        let event = AuditEvent {
+            subject: counted.name.clone(),
+            ..audit_event(
+                attempt.purpose.operation(),
+                counted.name.clone(),
+                error.number(),
+            )
+        };
         let hsm = Arc::clone(self);
         let on_commit = move |_| match hsm.state.get() {
             Some(state) if must_zeroize(state, &counted) => {
