@@ -1,0 +1,74 @@
+use serde_json::json;
+
+use super::*;
+
+const OWNER: &str = "111122223333";
+
+#[test]
+fn only_principals_beyond_the_owners_account_are_outsiders() {
+    let star = |operator: &str, key: &str, values: &[&str]| json!({"Principal": "*", "Condition": {operator: {key: values}}});
+    let conditional = Some("everybody who meets its conditions");
+    let cases = [
+        (json!({"Principal": {"AWS": OWNER}}), None),
+        (
+            json!({"Principal": {"AWS": "arn:aws:iam::111122223333:user/a"}}),
+            None,
+        ),
+        (json!({"Principal": {"Service": "s3.amazonaws.com"}}), None),
+        (json!({"Principal": "*", "Effect": "Deny"}), None),
+        (star("StringEquals", "kms:calleraccount", &[OWNER]), None),
+        (json!({"Principal": "*"}), Some(EVERYBODY)),
+        (json!({"NotPrincipal": {"AWS": OWNER}}), Some(EVERYBODY)),
+        (
+            json!({"Principal": {"AWS": [OWNER, "arn:aws:iam::444455556666:role/r"]}}),
+            Some("account 444455556666"),
+        ),
+        (
+            json!({"Principal": {"AWS": "AIDAAAAAAAAAAAAAAAAAA"}}),
+            Some("AIDAAAAAAAAAAAAAAAAAA"),
+        ),
+        (
+            star(
+                "StringEquals",
+                "kms:CallerAccount",
+                &[OWNER, "444455556666"],
+            ),
+            conditional,
+        ),
+        (
+            star("StringNotEquals", "kms:CallerAccount", &[OWNER]),
+            conditional,
+        ),
+        (
+            star("StringEqualsIfExists", "aws:PrincipalAccount", &[OWNER]),
+            conditional,
+        ),
+        (
+            star(
+                "ForAllValues:StringEquals",
+                "aws:PrincipalAccount",
+                &[OWNER],
+            ),
+            conditional,
+        ),
+        (
+            star("StringEquals", "aws:ResourceAccount", &[OWNER]),
+            conditional,
+        ),
+    ];
+    for (members, expected) in cases {
+        let mut statement = json!({"Effect": "Allow", "Action": "kms:Decrypt", "Resource": "*"});
+        statement
+            .as_object_mut()
+            .unwrap()
+            .extend(members.as_object().unwrap().clone());
+        let document = json!({"Version": "2012-10-17", "Statement": [statement]}).to_string();
+        let policy = Policy::parse_kept(&document, Grammar::Key).unwrap();
+        let found = of_policy(None, OWNER.parse().unwrap(), &policy);
+        assert_eq!(
+            Vec::from_iter(found.iter().map(String::as_str)),
+            Vec::from_iter(expected),
+            "{members}"
+        );
+    }
+}

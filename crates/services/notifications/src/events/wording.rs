@@ -1,0 +1,122 @@
+//! Turns an audit event into a record for a webhook, and that into a notification.
+//!
+//! INVARIANT: everything here comes from an audit record, which holds no secret value or token.
+
+use strongroom_audit::cloudtrail::Event;
+use strongroom_audit::{IdentityKind, Record};
+use strongroom_aws::time::iso8601;
+use strongroom_core::kms::Notification;
+
+use super::subject::Description;
+use crate::message::Message;
+use crate::records::{EventRecord, NAMES_MAX};
+use crate::subscription::Rule;
+
+/// The service of the operators' commands, and the account of those that concern no other.
+const OPERATORS: &str = "strongroom";
+const NO_ACCOUNT: &str = "000000000000";
+
+/// Returns whether `record` concerns the server, and no account.
+pub(super) fn is_of_server(record: &Record) -> bool {
+    record.identity.kind == IdentityKind::Internal
+        && record.service == OPERATORS
+        && record.account.as_str() == NO_ACCOUNT
+}
+
+/// Names only what the recipient of `event` may see of `record`.
+pub(super) fn event_record(
+    topic: &str,
+    rule: &Rule,
+    (record, event): (&Record, &Event<'_>),
+    description: Description,
+) -> EventRecord {
+    EventRecord {
+        topic: topic.to_owned(),
+        id: event.id.clone(),
+        name: rule.name().to_owned(),
+        watched: rule.filter.resource.clone(),
+        account: (!is_of_server(record)).then(|| event.recipient.to_string()),
+        time: record.time.into(),
+        last_time: record.time.into(),
+        count: 1,
+        description: description.sentence,
+        operations: vec![record.operation.clone()],
+        people: vec![person(record, event)],
+        resources: resources(event),
+        undo: description.undo,
+    }
+}
+
+pub(super) fn notification(event: &EventRecord) -> Notification {
+    let message = match event.is_summary() {
+        false => Message::new("Event", event.time.into(), &event.description).field(
+            "Undo",
+            "To undo",
+            event.undo.as_deref(),
+        ),
+        true => summary(event),
+    };
+    message
+        .member("Name", event.name.as_str())
+        .member("Count", event.count)
+        .member("Operations", event.operations.as_slice())
+        .list("People", "By", &event.people)
+        .list("Resources", "Resource", &event.resources)
+        .field("Account", "Account", event.account.as_deref())
+        .finish(&event.id, &event.topic)
+}
+
+fn summary(event: &EventRecord) -> Message {
+    let (first, last) = (iso8601(event.time.into()), iso8601(event.last_time.into()));
+    let subject = format!(
+        "{} more events of the kind {}. At most {NAMES_MAX} people and resources follow.",
+        event.count, event.name
+    );
+    let operations = event
+        .operations
+        .iter()
+        .map(|name| format!(" --operation {name}"));
+    let search = format!(
+        "strongroom audit list --from {first}{}",
+        String::from_iter(operations)
+    );
+    Message::new("Event", event.time.into(), &subject)
+        .field("LastTime", "Until", Some(&last))
+        .field("Search", "To list them", Some(&search))
+}
+
+fn person(record: &Record, event: &Event<'_>) -> String {
+    let identity = &record.identity;
+    let hsm_user = record
+        .details
+        .as_ref()
+        .and_then(|details| details.get("user")?.as_text());
+    match (identity.kind, event.started_by(), hsm_user) {
+        (IdentityKind::Internal, _, Some(user)) => format!("HSM user {user}"),
+        (IdentityKind::Internal, ..) if record.service == OPERATORS => {
+            "an operator of the server".to_owned()
+        }
+        (IdentityKind::Internal, ..) => "the server".to_owned(),
+        _ if event.recipient != record.account => {
+            format!("{}:{}", record.account, identity.principal_id)
+        }
+        (_, Some(person), _) => format!("{person} as {}", identity.arn),
+        _ => identity.arn.clone(),
+    }
+}
+
+/// Omits a name if the ARN of the same resource ends with it.
+fn resources(event: &Event<'_>) -> Vec<String> {
+    let names = Vec::from_iter(event.named_resources().into_iter().map(|named| named.name));
+    let is_repeated = |name: &String| {
+        names
+            .iter()
+            .any(|arn| arn != name && arn.starts_with("arn:") && arn.ends_with(name.as_str()))
+    };
+    names
+        .iter()
+        .filter(|name| !is_repeated(name))
+        .take(NAMES_MAX)
+        .cloned()
+        .collect()
+}

@@ -1,0 +1,104 @@
+//! The events that wait for a webhook. Their table grants and revokes nothing, so it needs no stored
+//! version.
+
+use minicbor::{Decode, Encode};
+use strongroom_core::storage::records::{Millis, records};
+use strongroom_store::{Name, ServiceTable, Table};
+
+/// The waiting events, by topic and ID.
+pub const EVENTS: Table = Table::Service(&ServiceTable {
+    number: 233,
+    name: "WebhookEvents",
+    holds: None,
+});
+
+/// The most people, and the most resources, that one record names.
+pub(crate) const NAMES_MAX: usize = 10;
+
+/// One event for one webhook, or a summary of several of the same [`Group`].
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub(crate) struct EventRecord {
+    #[n(0)]
+    pub(crate) topic: String,
+    /// The event ID of the audit record, or a new UUID for a summary.
+    #[n(1)]
+    pub(crate) id: String,
+    /// The name of the rule that selected it.
+    #[n(2)]
+    pub(crate) name: String,
+    /// The resource of that rule, if it has one.
+    #[n(3)]
+    pub(crate) watched: Option<String>,
+    /// Absent for an event of the server itself.
+    #[n(4)]
+    pub(crate) account: Option<String>,
+    #[n(5)]
+    pub(crate) time: Millis,
+    #[n(6)]
+    pub(crate) last_time: Millis,
+    #[n(7)]
+    pub(crate) count: u64,
+    /// A sentence about the first event.
+    #[n(8)]
+    pub(crate) description: String,
+    #[n(9)]
+    pub(crate) operations: Vec<String>,
+    #[n(10)]
+    pub(crate) people: Vec<String>,
+    #[n(11)]
+    pub(crate) resources: Vec<String>,
+    /// The command that reverses the first event.
+    #[n(12)]
+    pub(crate) undo: Option<String>,
+}
+
+records!(EventRecord);
+
+/// The events that a summary may combine. A flood in one group delays no other.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Group {
+    topic: String,
+    name: String,
+    watched: Option<String>,
+    account: Option<String>,
+}
+
+impl EventRecord {
+    pub(crate) fn store_name(&self) -> Name {
+        Name::new(EVENTS, &[self.topic.as_bytes(), self.id.as_bytes()])
+    }
+
+    pub(crate) fn group(&self) -> Group {
+        Group {
+            topic: self.topic.clone(),
+            name: self.name.clone(),
+            watched: self.watched.clone(),
+            account: self.account.clone(),
+        }
+    }
+
+    pub(crate) fn is_summary(&self) -> bool {
+        self.count > 1
+    }
+
+    /// Makes it a summary that includes `other`.
+    pub(crate) fn absorb(&mut self, other: &Self) {
+        self.count = self.count.saturating_add(other.count);
+        self.time = self.time.min(other.time);
+        self.last_time = self.last_time.max(other.last_time);
+        for (known, names) in [
+            (&mut self.operations, &other.operations),
+            (&mut self.people, &other.people),
+            (&mut self.resources, &other.resources),
+        ] {
+            for name in names {
+                if known.len() < NAMES_MAX && !known.contains(name) {
+                    known.push(name.clone());
+                }
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+pub(crate) mod tests;

@@ -1,0 +1,201 @@
+//! The conditions and events that a webhook receives.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use strongroom_audit::cloudtrail::Filter;
+use strongroom_base::id::{AccountId, KeyId};
+use strongroom_core::access::spelling::nearest;
+use strongroom_core::catalog::Catalog;
+
+use crate::events::kinds::{KINDS, Kind};
+
+/// Stands for all kinds of events that have no resource of the operator's choice.
+const DEFAULT: &str = "default";
+/// The most webhooks with events for one scope. Each adds a row to the commit of a change.
+const EVENT_WEBHOOKS_MAX: usize = 8;
+
+/// The subscription of one webhook.
+#[derive(Clone)]
+pub struct Subscription {
+    /// The webhook's topic ARN.
+    pub topic: String,
+    /// Whose conditions and events it receives.
+    pub scope: Scope,
+    /// Whether it receives health conditions.
+    pub conditions: bool,
+    /// The events that it receives.
+    pub events: Vec<Rule>,
+}
+
+/// The audience of a webhook.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Scope {
+    /// The operators, who see every account and the server itself.
+    Server,
+    /// The members of one account.
+    Account(AccountId),
+}
+
+/// Selects events of one kind or operation.
+#[derive(Clone)]
+pub struct Rule {
+    pub(crate) selection: Selection,
+    pub(crate) filter: Filter,
+}
+
+#[derive(Clone, Copy)]
+pub(crate) enum Selection {
+    Kind(&'static Kind),
+    Operation(&'static str),
+}
+
+/// Why a subscription is refused.
+#[derive(Debug, PartialEq, Eq)]
+pub enum InvalidSubscription {
+    /// No kind or operation has this name, but one may have a similar name.
+    UnknownName(String, Option<&'static str>),
+    /// This name cannot be limited to a resource.
+    TakesNoResource(&'static str),
+    /// The resource is a pattern or a partial ARN.
+    InexactResource,
+    /// The resource of a KMS operation is no key ID or ARN.
+    NotAKey,
+    /// Too many webhooks of one scope have events.
+    TooManyWebhooks,
+}
+
+impl Rule {
+    /// Returns the rules for the name of a kind, of an operation in `catalog`, or `default`.
+    pub fn parse(
+        catalog: &Catalog,
+        name: &str,
+        resource: Option<&str>,
+    ) -> Result<Vec<Self>, InvalidSubscription> {
+        let filter = Filter {
+            resource: resource.map(str::to_owned),
+            ..Filter::default()
+        };
+        filter
+            .check()
+            .map_err(|_| InvalidSubscription::InexactResource)?;
+        let rule = |selection| Self {
+            selection,
+            filter: filter.clone(),
+        };
+        if name == DEFAULT {
+            if resource.is_some() {
+                return Err(InvalidSubscription::TakesNoResource(DEFAULT));
+            }
+            let kinds = KINDS.iter().filter(|kind| kind.is_default);
+            return Ok(kinds.map(Selection::Kind).map(rule).collect());
+        }
+        let rule = rule(Selection::named(catalog, name)?);
+        if let Some(resource) = resource {
+            rule.check_resource(catalog, resource)?;
+        }
+        Ok(vec![rule])
+    }
+
+    pub(crate) fn name(&self) -> &'static str {
+        match self.selection {
+            Selection::Kind(kind) => kind.name,
+            Selection::Operation(name) => name,
+        }
+    }
+
+    pub(crate) fn operations(&self) -> &[&'static str] {
+        match &self.selection {
+            Selection::Kind(kind) => kind.operations,
+            Selection::Operation(name) => std::slice::from_ref(name),
+        }
+    }
+
+    fn check_resource(&self, catalog: &Catalog, resource: &str) -> Result<(), InvalidSubscription> {
+        if self.operations().is_empty() {
+            return Err(InvalidSubscription::TakesNoResource(self.name()));
+        }
+        // Only the calls that use an alias have it in their record.
+        let services = |name| {
+            let rows = catalog.rows().iter().filter(move |row| row.op.name == name);
+            Vec::from_iter(rows.map(|row| row.op.service.name))
+        };
+        let is_of_keys = self
+            .operations()
+            .iter()
+            .map(|name| services(*name))
+            .filter(|services| !services.is_empty())
+            .map(|services| services.contains(&"kms"))
+            .reduce(|all, this| all && this);
+        let is_alias = resource.starts_with("alias/") || resource.contains(":alias/");
+        let is_identifier = resource.starts_with("arn:") || resource.parse::<KeyId>().is_ok();
+        match is_alias || is_of_keys == Some(true) && !is_identifier {
+            true => Err(InvalidSubscription::NotAKey),
+            false => Ok(()),
+        }
+    }
+}
+
+impl Selection {
+    fn named(catalog: &Catalog, name: &str) -> Result<Self, InvalidSubscription> {
+        if let Some(kind) = KINDS.iter().find(|kind| kind.name == name) {
+            return Ok(Self::Kind(kind));
+        }
+        let operations = || catalog.rows().iter().map(|row| row.op.name);
+        if let Some(operation) = operations().find(|operation| *operation == name) {
+            return Ok(Self::Operation(operation));
+        }
+        let known = KINDS
+            .iter()
+            .map(|kind| kind.name)
+            .chain(operations())
+            .chain([DEFAULT]);
+        let bare = name.rsplit(':').next().unwrap_or(name);
+        Err(InvalidSubscription::UnknownName(
+            name.to_owned(),
+            nearest(bare, known),
+        ))
+    }
+}
+
+/// Checks the limits that hold across subscriptions.
+pub fn check_limits(subscriptions: &[Subscription]) -> Result<(), InvalidSubscription> {
+    let mut counts: BTreeMap<Scope, usize> = BTreeMap::new();
+    for subscription in subscriptions.iter().filter(|it| !it.events.is_empty()) {
+        *counts.entry(subscription.scope).or_default() += 1;
+    }
+    match counts.values().any(|count| *count > EVENT_WEBHOOKS_MAX) {
+        true => Err(InvalidSubscription::TooManyWebhooks),
+        false => Ok(()),
+    }
+}
+
+impl fmt::Display for InvalidSubscription {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::UnknownName(name, Some(meant)) => {
+                write!(out, "unknown event {name:?}; did you mean {meant}?")
+            }
+            Self::UnknownName(name, None) => {
+                let kinds = Vec::from_iter(KINDS.iter().map(|kind| kind.name)).join(", ");
+                write!(
+                    out,
+                    "unknown event {name:?}; use an API operation such as DeleteSecret, or one of {DEFAULT}, {kinds}"
+                )
+            }
+            Self::TakesNoResource(name) => write!(out, "the event {name} takes no resource"),
+            Self::InexactResource => {
+                out.write_str("an event's resource must be an exact name or ARN, without wildcards")
+            }
+            Self::NotAKey => out.write_str(
+                "name a key by its ID or ARN; an alias would miss the calls that do not use it",
+            ),
+            Self::TooManyWebhooks => write!(
+                out,
+                "at most {EVENT_WEBHOOKS_MAX} webhooks of the server, and of each account, can have events"
+            ),
+        }
+    }
+}
+
+impl std::error::Error for InvalidSubscription {}
