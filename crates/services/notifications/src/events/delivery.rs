@@ -1,0 +1,192 @@
+//! Sends the stored events from the leader. An event is deleted only after its webhook has accepted
+//! it, so delivery is at least once.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use strongroom_base::UnixMillis;
+use strongroom_base::id::uuid;
+use strongroom_core::failure::Failure;
+use strongroom_core::kms::{Flush, Kms};
+use strongroom_core::runner::{Next, Routine};
+use strongroom_core::storage::records::Stored;
+use strongroom_core::storage::repository::Changes;
+use strongroom_core::storage::scan::{self, Listed};
+use strongroom_store::{Cursor, Expect, StoreError};
+use tokio::time::timeout;
+
+use super::flood::Windows;
+use super::wording::notification;
+use crate::JOB;
+use crate::courier::Courier;
+use crate::records::{EVENTS, EventRecord};
+
+const PAUSE: Duration = Duration::from_millis(250);
+/// The pause of a server without subscriptions that has no events left.
+const IDLE_PAUSE: Duration = Duration::from_secs(60);
+/// How long a node waits for its leader to store its events.
+const FLUSH_TIME_MAX: Duration = Duration::from_secs(2);
+/// How long events wait for a webhook that is no longer configured.
+const UNCONFIGURED_AGE_MAX: Duration = Duration::from_secs(24 * 60 * 60);
+const DELETIONS_PER_COMMIT: usize = 200;
+
+/// The deliveries, by topic.
+#[derive(Default)]
+pub(crate) struct Delivery(BTreeMap<String, Lane>);
+
+#[derive(Default)]
+struct Lane {
+    courier: Courier,
+    windows: Windows,
+    /// The ID of an event that was sent, until its deletion is committed.
+    sent: Option<String>,
+}
+
+impl Routine for Delivery {
+    async fn round(&mut self, kms: Arc<Kms>) -> Next {
+        let (flushed, delivered) = (flush(&kms).await, self.deliver(&kms).await);
+        kms.record_job(JOB, flushed.and(delivered).as_ref().err());
+        let (now, webhooks) = (kms.env.clock.monotonic(), &kms.settings.webhooks);
+        let findings = self
+            .0
+            .iter()
+            .filter_map(|(topic, lane)| lane.courier.finding(now, webhooks, "events", topic));
+        kms.health.post("webhook events", findings);
+        match kms.settings.audit_watcher.is_none() && self.0.is_empty() {
+            true => Next::After(IDLE_PAUSE),
+            false => Next::After(PAUSE),
+        }
+    }
+}
+
+impl Delivery {
+    async fn deliver(&mut self, kms: &Kms) -> Result<(), Failure> {
+        let Some(_lead) = kms.lead() else {
+            self.0.clear();
+            return Ok(());
+        };
+        let read = |after: Option<&Cursor>, limit| {
+            let page = kms
+                .records
+                .list_readable::<EventRecord>(EVENTS, &[], after, limit)?;
+            Ok(Listed {
+                records: page.records,
+                next: page.next,
+            })
+        };
+        let mut waiting: BTreeMap<String, Vec<Stored<EventRecord>>> = BTreeMap::new();
+        for stored in scan::all(read).await? {
+            waiting
+                .entry(stored.record.topic.clone())
+                .or_default()
+                .push(stored);
+        }
+        let is_configured = |topic: &str| kms.settings.webhooks.account(topic).is_some();
+        self.0
+            .retain(|topic, _| is_configured(topic) || waiting.contains_key(topic));
+        let mut result = Ok(());
+        for (topic, events) in &waiting {
+            let lane = self.0.entry(topic.clone()).or_default();
+            result = result.and(lane.advance(kms, events).await);
+            if !is_configured(topic) {
+                result = result.and(expire(kms, events).await);
+            }
+        }
+        result
+    }
+}
+
+impl Lane {
+    async fn advance(&mut self, kms: &Kms, waiting: &[Stored<EventRecord>]) -> Result<(), Failure> {
+        let now = kms.env.clock.monotonic();
+        let by_id = BTreeMap::from_iter(
+            waiting
+                .iter()
+                .map(|stored| (stored.record.id.as_str(), stored)),
+        );
+        if let Some(id) = self.courier.take_finished(now).await {
+            self.sent = Some(id);
+        }
+        if let Some(stored) = self.sent.as_deref().and_then(|id| by_id.get(id)) {
+            kms.records.commit(deletion([*stored])).await?;
+            self.windows.count_sent(now, &stored.record);
+        }
+        let (sent, in_flight) = (self.sent.take(), self.courier.in_flight());
+        let unsent = waiting
+            .iter()
+            .map(|stored| &stored.record)
+            .filter(|event| ![sent.as_deref(), in_flight].contains(&Some(event.id.as_str())));
+        let plan = self.windows.plan(now, unsent);
+        if let Some(event) = plan.next.filter(|_| self.courier.is_ready(now)) {
+            self.courier
+                .send(&kms.settings.webhooks, notification(event));
+        }
+        for events in &plan.merges {
+            for part in events.chunks(DELETIONS_PER_COMMIT) {
+                let stored = Vec::from_iter(
+                    part.iter()
+                        .filter_map(|event| by_id.get(event.id.as_str()).copied()),
+                );
+                merge(kms, &stored).await?;
+            }
+        }
+        Ok(())
+    }
+}
+
+async fn flush(kms: &Kms) -> Result<(), Failure> {
+    let Some(watcher) = &kms.settings.audit_watcher else {
+        return Ok(());
+    };
+    let flushed = watcher.flush(kms, Flush::Due);
+    match kms.nodes() {
+        None => flushed.await,
+        Some(_) => timeout(FLUSH_TIME_MAX, flushed)
+            .await
+            .map_err(|_| StoreError::NotLeader)?,
+    }
+}
+
+/// Replaces `events` by their summary.
+async fn merge(kms: &Kms, events: &[&Stored<EventRecord>]) -> Result<(), Failure> {
+    let [first, others @ ..] = events else {
+        return Ok(());
+    };
+    // A receiver that has seen the earlier ID would drop it as a repeat.
+    let mut summary = EventRecord {
+        id: uuid(&*kms.env.random),
+        ..first.record.clone()
+    };
+    others
+        .iter()
+        .for_each(|other| summary.absorb(&other.record));
+    let changes =
+        deletion(events.iter().copied()).put(summary.store_name(), Expect::Absent, &summary);
+    kms.records.commit(changes).await
+}
+
+async fn expire(kms: &Kms, events: &[Stored<EventRecord>]) -> Result<(), Failure> {
+    let now = kms.env.clock.now();
+    let is_old = |stored: &&Stored<EventRecord>| {
+        now.since(UnixMillis::from(stored.record.last_time)) > UNCONFIGURED_AGE_MAX
+    };
+    let old = Vec::from_iter(events.iter().filter(is_old).take(DELETIONS_PER_COMMIT));
+    if old.is_empty() {
+        return Ok(());
+    }
+    tracing::warn!(
+        count = old.len(),
+        "dropping the events of a webhook that is no longer configured"
+    );
+    kms.records.commit(deletion(old)).await
+}
+
+/// It frees space, and so works on a full disk.
+fn deletion<'e>(events: impl IntoIterator<Item = &'e Stored<EventRecord>>) -> Changes {
+    events
+        .into_iter()
+        .fold(Changes::default().using_reserve(), |changes, stored| {
+            changes.delete(stored.record.store_name(), stored.version)
+        })
+}

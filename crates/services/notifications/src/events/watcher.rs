@@ -1,0 +1,264 @@
+//! Selects the audit records that webhooks subscribe to. The event of a change is committed with it.
+//! Any other waits in memory for the next flush.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Mutex, PoisonError, RwLock};
+use std::time::Duration;
+
+use strongroom_audit::record::Head;
+use strongroom_audit::{IdentityKind, Record, cloudtrail};
+use strongroom_base::id::uuid;
+use strongroom_base::{Env, Instant, UnixMillis};
+use strongroom_core::audit::log::Arrival;
+use strongroom_core::catalog::Task;
+use strongroom_core::failure::Failure;
+use strongroom_core::kms::{AuditWatcher, Flush, Kms};
+use strongroom_core::storage::repository::Changes;
+use strongroom_core::threads::sharded::locked;
+use strongroom_store::Expect;
+
+use super::flood::{SINGLES_MAX, WINDOW};
+use super::kinds::{ROOT_USED, describe_call};
+use super::subject::Subject;
+use super::wording::{event_record, is_of_server};
+use crate::records::{EventRecord, Group};
+use crate::subscription::{Rule, Scope, Selection, Subscription};
+
+/// The pause between two reports of the same use of a root user.
+const ROOT_PAUSE: Duration = Duration::from_secs(60 * 60);
+/// The most events that wait for a flush. Beyond it, each group keeps only its summary.
+const READY_MAX: usize = 4096;
+const EVENTS_PER_COMMIT: usize = 64;
+
+/// The event subscriptions of a server.
+pub struct Watcher {
+    env: Env,
+    subscriptions: Vec<Subscription>,
+    /// The operations that any rule selects. No other record is decoded.
+    operations: BTreeSet<&'static str>,
+    watches_root: bool,
+    /// The last report for each account, separately for its reads and its changes.
+    root_uses: RwLock<BTreeMap<(u64, bool), UnixMillis>>,
+    collected: Mutex<Collected>,
+}
+
+#[derive(Default)]
+struct Collected {
+    ready: Vec<EventRecord>,
+    windows: BTreeMap<Group, Window>,
+}
+
+/// The recent events of one group.
+struct Window {
+    start: Instant,
+    singles: usize,
+    summary: Option<EventRecord>,
+}
+
+impl Watcher {
+    /// Returns `None` if no subscription has events.
+    pub fn new(env: &Env, subscriptions: &[Subscription]) -> Option<Self> {
+        let rules = || {
+            subscriptions
+                .iter()
+                .flat_map(|subscription| &subscription.events)
+        };
+        rules().next()?;
+        Some(Self {
+            env: env.clone(),
+            operations: rules().flat_map(Rule::operations).copied().collect(),
+            watches_root: rules().any(|rule| rule.name() == ROOT_USED),
+            subscriptions: subscriptions.to_vec(),
+            root_uses: RwLock::default(),
+            collected: Mutex::default(),
+        })
+    }
+
+    /// Returns at most one event for each webhook, by the first of its rules that selects the record.
+    fn select(
+        &self,
+        kms: Option<&Kms>,
+        bytes: &[u8],
+        applies: &dyn Fn(&Rule) -> bool,
+    ) -> Vec<EventRecord> {
+        let record = match Record::decode(bytes) {
+            Ok(record) => record,
+            Err(error) => {
+                tracing::error!(%error, "an audit record cannot be read, and notifies no webhook");
+                return Vec::new();
+            }
+        };
+        let (events, subject) = (
+            cloudtrail::events(&record),
+            Subject {
+                record: &record,
+                kms,
+            },
+        );
+        let select = |subscription: &Subscription| {
+            let event = match subscription.scope {
+                Scope::Server => events.first()?,
+                Scope::Account(_) if is_of_server(&record) => return None,
+                Scope::Account(account) => {
+                    events.iter().find(|event| event.recipient == account)?
+                }
+            };
+            // The use of a root user concerns only its own account.
+            let is_visible =
+                |rule: &Rule| rule.name() != ROOT_USED || event.recipient == record.account;
+            let rules = subscription
+                .events
+                .iter()
+                .filter(|rule| applies(rule) && is_visible(rule) && rule.filter.matches(event));
+            // A rule for one resource comes first, so that no flood of others can hide it.
+            let (specific, general): (Vec<_>, Vec<_>) =
+                rules.partition(|rule| rule.filter.resource.is_some());
+            specific.into_iter().chain(general).find_map(|rule| {
+                let description = match rule.selection {
+                    Selection::Kind(kind) => kind.describe(&subject),
+                    Selection::Operation(_) => describe_call(&subject),
+                };
+                Some(event_record(
+                    &subscription.topic,
+                    rule,
+                    (&record, event),
+                    description?,
+                ))
+            })
+        };
+        self.subscriptions.iter().filter_map(select).collect()
+    }
+
+    fn by_operation(&self, kms: Option<&Kms>, bytes: &[u8], operation: &str) -> Vec<EventRecord> {
+        match self.operations.contains(operation) {
+            true => self.select(kms, bytes, &|rule| rule.operations().contains(&operation)),
+            false => Vec::new(),
+        }
+    }
+
+    /// Returns whether this call of a root user is reported. Most calls only read the lock.
+    fn is_root_due(&self, head: &Head<'_>) -> bool {
+        let key = (head.account, head.read_only);
+        let is_due = |uses: &BTreeMap<_, UnixMillis>| {
+            uses.get(&key)
+                .is_none_or(|last| head.time.since(*last).max(last.since(head.time)) >= ROOT_PAUSE)
+        };
+        if !is_due(
+            &self
+                .root_uses
+                .read()
+                .unwrap_or_else(PoisonError::into_inner),
+        ) {
+            return false;
+        }
+        let mut uses = self
+            .root_uses
+            .write()
+            .unwrap_or_else(PoisonError::into_inner);
+        let is_due = is_due(&uses);
+        if is_due {
+            uses.insert(key, head.time);
+        }
+        is_due
+    }
+
+    async fn store(&self, kms: &Kms, scope: Flush) -> Result<(), Failure> {
+        locked(&self.collected).close_windows(self.env.clock.monotonic(), scope);
+        loop {
+            let page = Vec::from_iter(
+                locked(&self.collected)
+                    .ready
+                    .iter()
+                    .take(EVENTS_PER_COMMIT)
+                    .cloned(),
+            );
+            if page.is_empty() {
+                return Ok(());
+            }
+            let (mut changes, mut seen) = (Changes::default(), BTreeSet::new());
+            for event in page
+                .iter()
+                .filter(|event| seen.insert((&event.topic, &event.id)))
+            {
+                // A commit whose outcome was uncertain may have stored it.
+                let (expect, _) = kms
+                    .records
+                    .read_replaceable::<EventRecord>(&event.store_name())?;
+                changes = changes.put(event.store_name(), expect, event);
+            }
+            kms.records.commit_from_any_node(changes).await?;
+            locked(&self.collected)
+                .ready
+                .retain(|event| !page.contains(event));
+        }
+    }
+}
+
+impl AuditWatcher for Watcher {
+    fn stage(&self, kms: &Kms, record: &[u8], changes: Changes) -> Changes {
+        let Some(head) = Record::head_in(record) else {
+            return changes;
+        };
+        let events = self.by_operation(Some(kms), record, head.operation);
+        events.iter().fold(changes, |changes, event| {
+            changes.put(event.store_name(), Expect::Absent, event)
+        })
+    }
+
+    fn observe(&self, record: &[u8], arrival: Arrival) {
+        let Some(head) = Record::head_in(record) else {
+            return;
+        };
+        let is_staged = arrival == Arrival::Committed && head.caller != IdentityKind::Internal;
+        let mut events = match is_staged {
+            true => Vec::new(),
+            false => self.by_operation(None, record, head.operation),
+        };
+        if self.watches_root && head.caller == IdentityKind::Root && self.is_root_due(&head) {
+            for mut event in self.select(None, record, &|rule| rule.name() == ROOT_USED) {
+                // The same record can also be an event of another kind.
+                event.id = uuid(&*self.env.random);
+                events.push(event);
+            }
+        }
+        for event in events {
+            locked(&self.collected).add(self.env.clock.monotonic(), event);
+        }
+    }
+
+    fn flush<'w>(&'w self, kms: &'w Kms, scope: Flush) -> Task<'w, Result<(), Failure>> {
+        Box::pin(self.store(kms, scope))
+    }
+}
+
+impl Collected {
+    fn add(&mut self, now: Instant, event: EventRecord) {
+        let window = self.windows.entry(event.group()).or_insert(Window {
+            start: now,
+            singles: 0,
+            summary: None,
+        });
+        if window.singles < SINGLES_MAX && self.ready.len() < READY_MAX {
+            window.singles += 1;
+            self.ready.push(event);
+        } else if let Some(summary) = &mut window.summary {
+            summary.absorb(&event);
+        } else {
+            window.summary = Some(event);
+        }
+    }
+
+    /// Makes the summaries of past windows ready.
+    fn close_windows(&mut self, now: Instant, scope: Flush) {
+        let has_room = self.ready.len() < READY_MAX;
+        let is_over = |_: &Group, window: &mut Window| {
+            scope == Flush::All || has_room && now.since(window.start) >= WINDOW
+        };
+        let closed = self.windows.extract_if(.., is_over);
+        self.ready
+            .extend(closed.filter_map(|(_, window)| window.summary));
+    }
+}
+
+#[cfg(test)]
+mod tests;
