@@ -1,0 +1,139 @@
+use Role::{Foreign, Inherited, Own};
+use State::{Began, Continues, Ended};
+
+use super::*;
+
+/// The second of an observation, since when it is complete, its causes, and the expected message.
+type Step = (
+    u64,
+    Option<u64>,
+    &'static [(&'static str, Role)],
+    Option<State>,
+);
+
+const A: &[(&str, Role)] = &[("a", Own)];
+
+fn view(name: &str, complete_since: Option<u64>, causes: &[(&str, Role)]) -> View {
+    let sighting = |(cause, role): &(&str, Role)| Sighting {
+        name: name.into(),
+        cause: (*cause).into(),
+        next_step: "n".into(),
+        role: *role,
+    };
+    View {
+        sightings: causes.iter().map(sighting).collect(),
+        complete_since: complete_since.map(at),
+    }
+}
+
+fn at(second: u64) -> Instant {
+    Instant(Duration::from_secs(second))
+}
+
+fn check(tracker: &mut Tracker, name: &str, steps: &[Step]) {
+    for (second, complete_since, causes, expected) in steps {
+        let decisions = tracker.decide(at(*second), &view(name, *complete_since, causes));
+        let states = Vec::from_iter(decisions.iter().map(|(_, state, ..)| *state));
+        assert_eq!(states, Vec::from_iter(*expected), "{name} at {second}");
+    }
+}
+
+#[test]
+fn a_condition_begins_once_and_ends_once_and_only_a_critical_one_is_repeated() {
+    for (name, reminder) in [("disk_full", Some(Continues)), ("backup_failed", None)] {
+        let steps = [
+            (10, Some(0), A, Some(Began)),
+            (3609, Some(0), A, None),
+            (3610, Some(0), A, reminder),
+            (3611, Some(0), &[], None),
+            (3612, Some(0), A, None),
+            (3615, Some(0), &[], Some(Ended)),
+            (3616, Some(0), &[], None),
+        ];
+        check(&mut Tracker::default(), name, &steps);
+    }
+}
+
+#[test]
+fn further_causes_wait_for_a_minute_and_a_changed_cause_ends_nothing() {
+    let steps: [Step; 4] = [
+        (10, Some(0), A, Some(Began)),
+        (20, Some(0), &[("b", Own)], None),
+        (70, Some(0), &[("b", Own)], Some(Began)),
+        (140, Some(0), &[("b", Own)], None),
+    ];
+    check(&mut Tracker::default(), "ca_expiring", &steps);
+}
+
+#[test]
+fn neither_a_restart_nor_a_sealed_server_ends_or_repeats_a_condition() {
+    let mut tracker = Tracker::default();
+    check(
+        &mut tracker,
+        "backup_failed",
+        &[(10, Some(0), A, Some(Began))],
+    );
+    let saved = serde_json::to_string(&tracker).unwrap();
+    assert_eq!(
+        saved,
+        r#"{"open":{"backup_failed":{"causes":["a"]}},"queue":[]}"#
+    );
+    for (causes, expected) in [(A, None), (&[], Some(Ended))] {
+        let steps: [Step; 3] = [
+            (1000, None, &[], None),
+            (1089, Some(1000), &[], None),
+            (1090, Some(1000), causes, expected),
+        ];
+        check(
+            &mut serde_json::from_str(&saved).unwrap(),
+            "backup_failed",
+            &steps,
+        );
+    }
+    check(
+        &mut Tracker::default(),
+        "sealed",
+        &[(10, None, A, Some(Began)), (13, Some(11), &[], Some(Ended))],
+    );
+}
+
+#[test]
+fn the_last_node_that_sees_a_condition_reports_its_end() {
+    let first: [Step; 3] = [
+        (10, Some(0), A, Some(Began)),
+        (11, Some(0), &[("a", Foreign)], None),
+        (99, Some(0), &[], None),
+    ];
+    check(&mut Tracker::default(), "disk_full", &first);
+    let last: [Step; 2] = [
+        (12, Some(0), &[("a", Inherited)], None),
+        (99, Some(0), &[], Some(Ended)),
+    ];
+    check(&mut Tracker::default(), "disk_full", &last);
+}
+
+#[test]
+fn a_flapping_condition_stays_open() {
+    let steps: [Step; 8] = [
+        (10, Some(0), A, Some(Began)),
+        (20, Some(0), &[], Some(Ended)),
+        (30, Some(0), A, Some(Began)),
+        (40, Some(0), &[], Some(Ended)),
+        (50, Some(0), A, Some(Began)),
+        (60, Some(0), &[], None),
+        (70, Some(0), A, None),
+        (670, Some(0), &[], Some(Ended)),
+    ];
+    check(&mut Tracker::default(), "no_leader", &steps);
+}
+
+#[test]
+fn the_queue_keeps_the_newest_messages_of_a_condition() {
+    let (mut tracker, env) = (Tracker::default(), Env::system());
+    for _ in 0..3 * WAITING_MAX {
+        tracker.open.clear();
+        tracker.update(&env, &view("disk_full", None, A), None);
+    }
+    tracker.update(&env, &view("sealed", None, A), None);
+    assert_eq!(tracker.queue.len(), WAITING_MAX + 1);
+}
