@@ -46,6 +46,7 @@ pub const GROUPS: [(&str, &[&str]); 8] = [
             "slot",
             "encrypt-secret",
             "status",
+            "webhook",
             "upgrade",
             "account",
             "domain",

@@ -34,4 +34,5 @@ pub(crate) mod tls;
 pub(crate) mod unseal;
 pub(crate) mod upgrade;
 pub(crate) mod usage;
+pub(crate) mod webhook;
 pub(crate) mod zeroize;

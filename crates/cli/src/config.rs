@@ -85,9 +85,11 @@ pub(crate) struct Config {
     /// The functions that rotate secrets.
     #[serde(default)]
     pub(crate) rotation: Vec<rotation_functions::Function>,
-    /// The webhooks that alarms can notify.
+    /// The webhooks that receive alarms, conditions and events.
     #[serde(default)]
     pub(crate) webhook: Vec<webhooks::Webhook>,
+    /// The outside service that notices when this server is down.
+    pub(crate) heartbeat: Option<webhooks::HeartbeatTable>,
     /// The proxies that external key stores may use.
     #[serde(default)]
     pub(crate) xks_endpoint: Vec<xks_endpoints::XksEndpoint>,
@@ -347,6 +349,9 @@ pub(crate) fn read(path: &Path) -> Result<Config, Failed> {
     place_keys(&mut config.oidc, folder)?;
     for webhook in &mut config.webhook {
         webhook.place(folder)?;
+    }
+    if let Some(heartbeat) = &mut config.heartbeat {
+        heartbeat.place(folder)?;
     }
     for function in &mut config.rotation {
         function.place(folder)?;

@@ -173,6 +173,9 @@ enum Command {
         "strongroom status --config strongroom.toml --check",
     ]))]
     Status(commands::status::Arguments),
+    /// Send a test message to the configured webhooks
+    #[command(after_help = help::examples(&["strongroom webhook test --config strongroom.toml"]))]
+    Webhook(commands::webhook::Arguments),
     /// Show the state of an upgrade, or finalize it
     ///
     /// A new program keeps the formats of the previous one until you finalize the upgrade, so you
@@ -347,6 +350,7 @@ fn main() -> ExitCode {
         Command::EncryptSecret(arguments) => commands::encrypt_secret::run(&arguments),
         Command::Disk(arguments) => commands::disk::run(&arguments),
         Command::Status(arguments) => commands::status::run(&arguments),
+        Command::Webhook(arguments) => commands::webhook::run(&arguments),
         Command::Account(arguments) => commands::account::run(&arguments),
         Command::Explain(arguments) => commands::explain::run(&arguments),
         Command::Backup(arguments) => commands::backup::run(&arguments),

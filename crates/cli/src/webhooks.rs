@@ -1,14 +1,18 @@
-//! The `[[webhook]]` tables of the configuration, and the `--webhook` option of `strongroom dev`.
-//! A URL can contain a secret, so no error repeats it.
+//! The `[[webhook]]` and `[heartbeat]` tables of the configuration, and the `--webhook` option of
+//! `strongroom dev`. A URL can contain a secret, so no error repeats it.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Duration;
 
 use http::Uri;
+use http::uri::PathAndQuery;
 use serde::Deserialize;
 use strongroom_base::Secret;
 use strongroom_client::{Endpoint, roots};
-use strongroom_core::kms::{WebhookFormat, WebhookOptions, Webhooks};
+use strongroom_core::kms::{Heartbeat, WebhookFormat, WebhookOptions, Webhooks};
+use strongroom_server::services::CATALOG;
+use strongroom_service_notifications::{Rule, Scope, Subscription, check_limits};
 
 use crate::Failed;
 use crate::config_paths::place_file;
@@ -17,21 +21,61 @@ use crate::input::{self, fields};
 use crate::secret_source::kms::is_here;
 
 const INVALID_URL: &str = "the URL must have the form https://HOST[:PORT]/PATH";
+const HEARTBEAT_SECONDS: u64 = 60;
+const HEARTBEAT_SECONDS_MAX: u64 = 24 * 60 * 60;
 
-/// A webhook that alarms can notify.
+/// A webhook that alarms can notify, and its subscriptions.
 #[derive(Clone, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Webhook {
     /// The SNS topic ARN by which alarms name it.
     #[serde(deserialize_with = "fields::trimmed")]
     pub(crate) topic: String,
-    url: String,
+    url: Option<String>,
+    /// A file with the URL, for one that contains a secret.
+    url_file: Option<PathBuf>,
     #[serde(default)]
     format: WebhookFormat,
     /// A file with the bearer token that the server presents.
     token_file: Option<PathBuf>,
     /// PEM certificates to trust instead of the system's.
     pub(crate) ca: Option<PathBuf>,
+    #[serde(default)]
+    scope: Audience,
+    #[serde(default)]
+    conditions: bool,
+    #[serde(default)]
+    events: Vec<Event>,
+}
+
+#[derive(Clone, Copy, Debug, Default, Deserialize)]
+#[serde(rename_all = "lowercase")]
+enum Audience {
+    /// The account in the topic.
+    #[default]
+    Account,
+    Server,
+}
+
+#[derive(Clone, Debug, Deserialize)]
+#[serde(
+    untagged,
+    deny_unknown_fields,
+    expecting = "an event must be a name, or a table with `name` and `resource`"
+)]
+enum Event {
+    Named(String),
+    OfResource { name: String, resource: String },
+}
+
+/// The `[heartbeat]` table.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct HeartbeatTable {
+    url: Option<String>,
+    url_file: Option<PathBuf>,
+    pub(crate) ca: Option<PathBuf>,
+    interval_seconds: Option<u64>,
 }
 
 impl Webhook {
@@ -40,46 +84,118 @@ impl Webhook {
         let (topic, url) = text.split_once('=').ok_or("expected ARN=URL")?;
         Ok(Self {
             topic: input::identifier(topic)?,
-            url: url.to_owned(),
+            url: Some(url.to_owned()),
             ..Self::default()
         })
     }
 
     /// Resolves relative paths against `folder`.
     pub(crate) fn place(&mut self, folder: &Path) -> Result<(), Failed> {
-        if let Some(file) = &mut self.token_file {
-            place_file(folder, "[[webhook]] token_file", file)?;
+        place_all(
+            folder,
+            [
+                ("[[webhook]] url_file", &mut self.url_file),
+                ("[[webhook]] token_file", &mut self.token_file),
+                ("[[webhook]] ca", &mut self.ca),
+            ],
+        )
+    }
+
+    /// Returns a text that is equal on nodes that give this webhook the same messages.
+    pub(crate) fn fingerprint(&self) -> String {
+        let Self {
+            topic,
+            scope,
+            conditions,
+            events,
+            ..
+        } = self;
+        match *conditions || !events.is_empty() {
+            true => format!("{topic} {scope:?} {conditions} {events:?}"),
+            // As in earlier versions.
+            false => topic.clone(),
         }
-        if let Some(file) = &mut self.ca {
-            place_file(folder, "[[webhook]] ca", file)?;
-        }
-        Ok(())
     }
 
     fn options(&self) -> Result<WebhookOptions, Failed> {
-        let uri: Uri = self.url.trim().parse().map_err(|_| INVALID_URL)?;
-        let (scheme, authority) = uri.scheme_str().zip(uri.authority()).ok_or(INVALID_URL)?;
-        if authority.as_str().contains('@') {
-            return Err("the URL must not contain credentials; use token_file".into());
-        }
-        if scheme == "http" && !is_here(authority.host()) {
-            return Err("the URL must use https unless the webhook is on this machine".into());
-        }
-        if scheme == "http" && self.ca.is_some() {
-            return Err("ca needs an https URL".into());
-        }
-        let origin = format!("{scheme}://{authority}").parse();
-        let trusted = self.ca.as_deref().map(roots).transpose()?;
-        let query = uri.query().map(|query| format!("?{query}"));
-        let target = format!("{}{}", uri.path(), query.unwrap_or_default()).parse();
+        let (endpoint, target) = destination(
+            self.url.as_deref(),
+            self.url_file.as_deref(),
+            self.ca.as_deref(),
+        )?;
         let token = self.token_file.as_deref();
         let token = token.map(|file| read_secret(file, "the token file"));
         Ok(WebhookOptions {
             topic: self.topic.clone(),
-            endpoint: Endpoint::new(origin.map_err(|_| INVALID_URL)?, trusted)?,
-            target: target.map_err(|_| INVALID_URL)?,
+            endpoint,
+            target,
             token: (token.transpose()?).map(|it| Secret::new(it.expose().as_bytes().to_vec())),
             format: self.format,
+        })
+    }
+
+    fn subscription(&self, webhooks: &Webhooks) -> Result<Subscription, Failed> {
+        let scope = match self.scope {
+            Audience::Server => Scope::Server,
+            Audience::Account => Scope::Account(
+                webhooks
+                    .account(&self.topic)
+                    .ok_or("the topic is unknown")?,
+            ),
+        };
+        let mut events = Vec::new();
+        for event in &self.events {
+            events.extend(match event {
+                Event::Named(name) => Rule::parse(&CATALOG, name, None)?,
+                Event::OfResource { name, resource } => {
+                    Rule::parse(&CATALOG, name, Some(resource))?
+                }
+            });
+        }
+        Ok(Subscription {
+            topic: self.topic.clone(),
+            scope,
+            conditions: self.conditions,
+            events,
+        })
+    }
+
+    fn fault(&self, error: &Failed) -> Failed {
+        format!("webhook {:?}: {error}", self.topic).into()
+    }
+}
+
+impl HeartbeatTable {
+    /// Resolves relative paths against `folder`.
+    pub(crate) fn place(&mut self, folder: &Path) -> Result<(), Failed> {
+        place_all(
+            folder,
+            [
+                ("[heartbeat] url_file", &mut self.url_file),
+                ("[heartbeat] ca", &mut self.ca),
+            ],
+        )
+    }
+
+    /// Checks the table and reads its files. Nothing is sent.
+    pub(crate) fn open(&self) -> Result<Heartbeat, Failed> {
+        let seconds = self.interval_seconds.unwrap_or(HEARTBEAT_SECONDS);
+        if !(1..=HEARTBEAT_SECONDS_MAX).contains(&seconds) {
+            return Err(format!(
+                "[heartbeat] interval_seconds must be from 1 to {HEARTBEAT_SECONDS_MAX}"
+            )
+            .into());
+        }
+        let (endpoint, target) = destination(
+            self.url.as_deref(),
+            self.url_file.as_deref(),
+            self.ca.as_deref(),
+        )
+        .map_err(|error| format!("[heartbeat]: {error}"))?;
+        Ok(Heartbeat {
+            endpoint,
+            target,
+            interval: Duration::from_secs(seconds),
         })
     }
 }
@@ -89,7 +205,80 @@ pub(crate) fn open(configured: &[Webhook]) -> Result<Arc<Webhooks>, Failed> {
     let mut webhooks = Webhooks::default();
     for webhook in configured {
         let added = webhook.options().and_then(|it| Ok(webhooks.add(it)?));
-        added.map_err(|error| format!("webhook {:?}: {error}", webhook.topic))?;
+        added.map_err(|error| webhook.fault(&error))?;
     }
     Ok(Arc::new(webhooks))
+}
+
+/// Checks the subscriptions of the `webhooks` that [`open`] has returned.
+pub(crate) fn subscriptions(
+    configured: &[Webhook],
+    webhooks: &Webhooks,
+) -> Result<Vec<Subscription>, Failed> {
+    let subscribe = |webhook: &Webhook| {
+        webhook
+            .subscription(webhooks)
+            .map_err(|error| webhook.fault(&error))
+    };
+    let subscriptions = configured
+        .iter()
+        .map(subscribe)
+        .collect::<Result<Vec<_>, _>>()?;
+    check_limits(&subscriptions)?;
+    Ok(subscriptions)
+}
+
+/// Returns the name by which messages call this machine.
+pub(crate) fn host_name() -> String {
+    rustix::system::uname()
+        .nodename()
+        .to_string_lossy()
+        .into_owned()
+}
+
+/// Splits a URL into the receiver and the target of its requests.
+pub(crate) fn parse_url(url: &str, ca: Option<&Path>) -> Result<(Endpoint, PathAndQuery), Failed> {
+    let uri: Uri = url.trim().parse().map_err(|_| INVALID_URL)?;
+    let (scheme, authority) = uri.scheme_str().zip(uri.authority()).ok_or(INVALID_URL)?;
+    if authority.as_str().contains('@') {
+        return Err("the URL must not contain credentials; use token_file".into());
+    }
+    if scheme == "http" && !is_here(authority.host()) {
+        return Err("the URL must use https unless the webhook is on this machine".into());
+    }
+    if scheme == "http" && ca.is_some() {
+        return Err("ca needs an https URL".into());
+    }
+    let origin = format!("{scheme}://{authority}").parse();
+    let trusted = ca.map(roots).transpose()?;
+    let query = uri.query().map(|query| format!("?{query}"));
+    let target = format!("{}{}", uri.path(), query.unwrap_or_default()).parse();
+    Ok((
+        Endpoint::new(origin.map_err(|_| INVALID_URL)?, trusted)?,
+        target.map_err(|_| INVALID_URL)?,
+    ))
+}
+
+fn destination(
+    url: Option<&str>,
+    file: Option<&Path>,
+    ca: Option<&Path>,
+) -> Result<(Endpoint, PathAndQuery), Failed> {
+    match (url, file) {
+        (Some(url), None) => parse_url(url, ca),
+        (None, Some(file)) => parse_url(read_secret(file, "the URL file")?.expose(), ca),
+        _ => Err("set either url or url_file".into()),
+    }
+}
+
+fn place_all<const N: usize>(
+    folder: &Path,
+    files: [(&'static str, &mut Option<PathBuf>); N],
+) -> Result<(), Failed> {
+    for (setting, file) in files {
+        if let Some(file) = file {
+            place_file(folder, setting, file)?;
+        }
+    }
+    Ok(())
 }

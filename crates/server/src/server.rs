@@ -12,6 +12,7 @@ pub mod kmip_gateways;
 mod local_store;
 pub(crate) mod node;
 pub mod notices;
+pub mod notifications;
 pub(crate) mod readiness;
 pub mod renewal;
 pub mod retention;
@@ -359,6 +360,10 @@ impl Server {
         let local_engine = local_store::open_engine(&parts).map_err(StartError::Node)?;
         if let Some(journal) = &parts.settings.journal {
             parts.engine.log_changes(Arc::clone(&journal.changes));
+        }
+        if let Some(watcher) = parts.settings.audit_watcher.clone() {
+            let observe = move |record: &[u8], arrival| watcher.observe(record, arrival);
+            parts.audit.observe_with(Box::new(observe));
         }
         let key_process = KeyProcess::default();
         let store_anchor = StoreAnchor {

@@ -17,7 +17,7 @@ use strongroom_core::audit::log::AuditOptions;
 use strongroom_core::threads::workers::Threads;
 use strongroom_server::http::for_clients;
 use strongroom_server::server::health::auto_unseal;
-use strongroom_server::server::{Options, Unsealing, renewal};
+use strongroom_server::server::{Options, Unsealing, notifications, renewal};
 use strongroom_service_cloudhsm::hsm_hosting::Hosting;
 use tracing::Level;
 
@@ -26,7 +26,9 @@ use crate::secret_source::Sources;
 use crate::secret_source::errand::{ByErrand, Reload};
 use crate::server::Addresses;
 use crate::supervision::reload_requests;
-use crate::{Failed, config, data_folder, operator, output, ownership, package, ports, server};
+use crate::{
+    Failed, config, data_folder, operator, output, ownership, package, ports, server, webhooks,
+};
 
 /// Where HSMs are reached if no folder is named, in the data folder.
 const HSM_FOLDER: &str = "hsm";
@@ -92,6 +94,9 @@ async fn start(path: &Path, config: Config) -> Result<(), Failed> {
         workers: threads.workers(),
         tamper,
     };
+    let node_name = options.node.as_ref().map(|node| node.name.clone());
+    let name = node_name.unwrap_or_else(webhooks::host_name);
+    let (subscriptions, heartbeat) = (loaded.subscriptions, loaded.heartbeat);
     mounts::watch(&config)?;
     if let Some(folder) = loaded.trail_folder {
         // A disk that hangs must delay neither the start nor the stop.
@@ -106,6 +111,7 @@ async fn start(path: &Path, config: Config) -> Result<(), Failed> {
         notices.change(|noted| noted.clients = Some(for_clients(addresses.public, certificate)));
         tokio::spawn(renewal::keep_up(renewals, notices, Some(asked)));
         tokio::spawn(auto_unseal::watch(Arc::clone(service), check_sources));
+        notifications::start(service, name, &subscriptions, heartbeat);
         let scheme = match certificate {
             Some(_) => "https",
             None => "http",

@@ -19,7 +19,7 @@ use strongroom_base::id::AccountId;
 use crate::admin_env::{ADMIN_FILE, CONFIG_FILE};
 use crate::secret_source::UNSEAL_FILE;
 use crate::{Failed, output, server, terminal};
-use plan::{Layout, PACKAGE_FOLDER, Plan};
+use plan::{Layout, PACKAGE_FOLDER, Plan, WEBHOOK_FILE};
 use staging::{Access, Staging};
 use store::{Seal, TpmSlot};
 
@@ -61,6 +61,13 @@ fn draft(arguments: &Arguments, plan: &Plan, staging: &mut Staging) -> Result<St
     if let (true, Seal::Passphrase(passphrase)) = (plan.auto_unseal, &seal) {
         let access = Access::ServerReadOnly(layout.owner);
         staging.write(UNSEAL_FILE, passphrase.expose(), access)?;
+    }
+    if let Some(url) = &arguments.webhook {
+        staging.write(
+            WEBHOOK_FILE,
+            url.trim(),
+            Access::ServerReadOnly(layout.owner),
+        )?;
     }
     let id = match arguments.account {
         Some(id) => id,

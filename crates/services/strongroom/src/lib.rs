@@ -12,6 +12,7 @@ use strongroom_core::table;
 use strongroom_service_certificates::acm_pca::inventory;
 use strongroom_service_cloudtrail::history::CALLS_OF_ACCOUNT_PER_SECOND_MAX;
 use strongroom_service_disks::dependents as disks;
+use strongroom_service_notifications as notifications;
 
 mod access;
 mod check_policy;

@@ -20,6 +20,7 @@ pub(super) fn reports(config: &Config) -> Vec<Renewal> {
     ];
     trusted.extend(config.rotation.iter().map(|it| it.ca.as_ref()));
     trusted.extend(config.webhook.iter().map(|it| it.ca.as_ref()));
+    trusted.extend(config.heartbeat.iter().map(|it| it.ca.as_ref()));
     trusted.extend(config.xks_endpoint.iter().map(|it| it.ca.as_ref()));
     trusted.extend(config.oidc.iter().map(|it| it.ca.as_ref()));
     trusted.sort();

@@ -9,7 +9,7 @@ use strongroom_backup::schedule::Schedule;
 use strongroom_base::Env;
 use strongroom_base::id::AccountId;
 use strongroom_base::input::account_id;
-use strongroom_core::kms::{Machine, Settings};
+use strongroom_core::kms::{Heartbeat, Machine, Settings};
 use strongroom_core::state::AccountRule;
 use strongroom_health::EXPIRY_NOTICE;
 use strongroom_server::http::cors::AllowedOrigins;
@@ -18,6 +18,7 @@ use strongroom_server::server::renewal::Renewal;
 use strongroom_server::services::quotas;
 use strongroom_service_cloudtrail::delivery::folder::FolderSink;
 use strongroom_service_cloudtrail::delivery::{Delivery, INTERVAL};
+use strongroom_service_notifications::{Subscription, Watcher};
 
 use super::{certificates, listeners, node};
 use crate::config::{Config, Tls, Vault};
@@ -42,6 +43,8 @@ pub(crate) struct Loaded {
     pub(super) delivery: Option<Arc<Delivery>>,
     pub(super) trail_folder: Option<FolderSink>,
     pub(super) backups: Option<Schedule>,
+    pub(super) subscriptions: Vec<Subscription>,
+    pub(super) heartbeat: Option<Heartbeat>,
 }
 
 pub(crate) fn load(env: &Env, config: &Config) -> Result<Loaded, Failed> {
@@ -62,7 +65,11 @@ pub(crate) fn load(env: &Env, config: &Config) -> Result<Loaded, Failed> {
     let (xks_proxy, xks_renewals) = xks_proxy.transpose()?.unzip();
     let listen = listen(config, certificate.as_ref(), xks_proxy)?;
     let key_sets = KeySets::read(config.oidc.clone())?;
-    let settings = settings(config, &key_sets)?;
+    let mut settings = settings(config, &key_sets)?;
+    let subscriptions = webhooks::subscriptions(&config.webhook, &settings.webhooks)?;
+    if let Some(watcher) = Watcher::new(env, &subscriptions) {
+        settings.audit_watcher = Some(Arc::new(watcher));
+    }
     if settings.journal.is_none() && config.data.join(STANDBY_FILE).exists() {
         return Err("a standby needs the main server's [backup] table, with its `journal`".into());
     }
@@ -86,6 +93,12 @@ pub(crate) fn load(env: &Env, config: &Config) -> Result<Loaded, Failed> {
         delivery: delivery.transpose()?,
         trail_folder,
         backups: backups.transpose()?,
+        subscriptions,
+        heartbeat: config
+            .heartbeat
+            .as_ref()
+            .map(|table| table.open())
+            .transpose()?,
     })
 }
 

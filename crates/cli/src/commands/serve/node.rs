@@ -127,7 +127,7 @@ fn settings(config: &Config) -> impl Fn() -> BTreeMap<String, String> + use<> {
     services.sort();
     let mut functions: Vec<_> = config.rotation.iter().map(|it| &it.function).collect();
     functions.sort();
-    let mut topics: Vec<_> = config.webhook.iter().map(|it| &it.topic).collect();
+    let mut topics: Vec<_> = config.webhook.iter().map(|it| it.fingerprint()).collect();
     topics.sort();
     let endpoints = config.xks_endpoint.iter();
     let endpoints: BTreeMap<_, _> = endpoints

@@ -40,6 +40,9 @@ pub(crate) struct Arguments {
     /// The folder for daily backups [default: beside the data folder]
     #[arg(long, value_name = "DIR")]
     pub(super) backup_folder: Option<PathBuf>,
+    /// Report conditions and security events to this URL, such as an incoming webhook of Slack
+    #[arg(long, value_name = "URL")]
+    pub(super) webhook: Option<String>,
     /// Read the passphrase from this file (- for standard input) instead of prompting
     #[arg(long, value_name = "FILE", conflicts_with_all = ["shares", "threshold"])]
     pub(super) secret_file: Option<PathBuf>,

@@ -10,6 +10,7 @@ use super::arguments::Arguments;
 use crate::admin_env::CONFIG_FILE;
 use crate::backup_schedule::normalize;
 use crate::owner::Owner;
+use crate::webhooks::parse_url;
 use crate::{Failed, config, documents, operator, ports};
 
 pub(super) const PACKAGE_FOLDER: &str = "/etc/strongroom";
@@ -17,6 +18,7 @@ pub(super) const PACKAGE_FOLDER: &str = "/etc/strongroom";
 pub(super) const ORIGINAL_FILE: &str = "strongroom.toml.orig";
 pub(super) const CHAIN_FILE: &str = "server.pem";
 pub(super) const KEY_FILE: &str = "server.key";
+pub(super) const WEBHOOK_FILE: &str = "webhook.url";
 pub(super) const TPM_DEVICE: &str = "/dev/tpmrm0";
 pub(super) const LISTEN: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::UNSPECIFIED), 4599);
 /// Lower ports need a capability.
@@ -53,6 +55,8 @@ pub(super) struct Plan {
     pub(super) has_shares: bool,
     pub(super) auto_unseal: bool,
     pub(super) tpm: Option<PathBuf>,
+    /// The format of the webhook, if there is one.
+    pub(super) webhook: Option<&'static str>,
 }
 
 impl Layout {
@@ -147,6 +151,11 @@ impl Plan {
             has_shares: arguments.shares.is_some(),
             auto_unseal: arguments.auto_unseal,
             tpm: arguments.tpm.then_some(device),
+            webhook: arguments
+                .webhook
+                .as_deref()
+                .map(webhook_format)
+                .transpose()?,
         })
     }
 }
@@ -178,6 +187,14 @@ pub(super) fn absolute(path: &Path) -> Result<PathBuf, Failed> {
         Some(text) if !text.contains(char::is_control) => Ok(path),
         _ => Err("a path must be UTF-8 text without control characters".into()),
     }
+}
+
+fn webhook_format(url: &str) -> Result<&'static str, Failed> {
+    let (endpoint, _) = parse_url(url, None).map_err(|error| format!("--webhook: {error}"))?;
+    Ok(match endpoint.uri().host() {
+        Some("hooks.slack.com" | "hooks.slack-gov.com") => "slack",
+        _ => "raw",
+    })
 }
 
 /// Returns the addresses of the API, the console and metrics.

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use super::arguments::Arguments;
 use super::plan::{LISTEN, Layout, TPM_DEVICE, absolute};
 use crate::local_ca::parse_name;
+use crate::webhooks::parse_url;
 use crate::{Failed, input, output};
 
 const ANSWER_BYTES_MAX: u64 = 4096;
@@ -45,6 +46,14 @@ pub(super) fn ask(arguments: &mut Arguments, layout: &Layout) -> Result<(), Fail
         let default = layout.default_backups().display().to_string();
         let question = "Folder for daily backups, preferably on another disk";
         arguments.backup_folder = Some(answer(question, &default, path)?);
+    }
+    if arguments.webhook.is_none() {
+        let question = "URL of a webhook for problems and security events, or none";
+        let parse = |text: &str| match text {
+            "none" => Ok(None),
+            url => parse_url(url, None).map(|_| Some(url.to_owned())),
+        };
+        arguments.webhook = answer(question, "none", parse)?;
     }
     match arguments.auto_unseal {
         true => Ok(()),

@@ -9,6 +9,7 @@ use strongroom_server::server::tls_review::CA_FILE;
 
 use super::plan::{
     CHAIN_FILE, KEY_FILE, ORIGINAL_FILE, Plan, UNIT_BACKUP_FOLDER, UNPRIVILEGED_PORT_MIN,
+    WEBHOOK_FILE,
 };
 use super::store::{ADMINISTRATOR, Account};
 use crate::admin_env::{ADMIN_FILE, CONFIG_FILE};
@@ -65,6 +66,19 @@ max_age = "400d"
             "\n# The socket of the S3 gateway (strongroom-s3.service).\n\
              [[service]]\nprincipal = \"s3.amazonaws.com\"\nsocket = \"s3.sock\"\n",
         );
+    }
+    if let Some(format) = plan.webhook {
+        text.push_str(&format!(
+            r#"
+[[webhook]]
+topic = "arn:aws:sns:us-east-1:{account}:operators"
+url_file = "{WEBHOOK_FILE}"
+format = "{format}"
+scope = "server"
+conditions = true
+events = ["default"]
+"#
+        ));
     }
     if plan.auto_unseal {
         text.push_str(&format!("\n[seal]\nfile = \"{UNSEAL_FILE}\"\n"));
@@ -177,6 +191,7 @@ fn next_steps(plan: &Plan) -> Vec<String> {
     if !plan.auto_unseal && plan.tpm.is_none() {
         lines.push(command("unseal", &config));
     }
+    lines.extend(plan.webhook.map(|_| command("webhook test", &config)));
     lines
 }
 

@@ -1,0 +1,80 @@
+//! `strongroom webhook test`: posts to the webhooks of a configuration. It needs no running server.
+
+use std::path::PathBuf;
+
+use strongroom_base::Env;
+use strongroom_core::kms::Webhooks;
+use strongroom_service_notifications::test_notification;
+use tracing::Level;
+
+use crate::owner::Owner;
+use crate::{Failed, config, output, package, server, webhooks};
+
+#[derive(clap::Args)]
+pub(crate) struct Arguments {
+    #[command(subcommand)]
+    action: Action,
+}
+
+#[derive(clap::Subcommand)]
+enum Action {
+    /// Send a test message to each webhook
+    ///
+    /// It uses the configuration file as it is now. A running server uses changes only after a
+    /// restart.
+    Test {
+        /// Send only to this topic: its ARN, or the name at its end
+        topic: Option<String>,
+        /// The configuration file
+        #[arg(long, value_name = "FILE", default_value = package::default_config())]
+        #[arg(required = package::default_config().is_none())]
+        config: PathBuf,
+    },
+}
+
+pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
+    let Action::Test {
+        topic,
+        config: path,
+    } = &arguments.action;
+    server::forbid_dumps()?;
+    let config = config::read(path)?;
+    // Only the log has the cause of a failure.
+    server::start_logging(config.log.format, Level::WARN);
+    Owner::of_server(path, &config.data).run(|| {
+        let webhooks = webhooks::open(&config.webhook)?;
+        webhooks::subscriptions(&config.webhook, &webhooks)?;
+        server::block_on(test(&webhooks, topic.as_deref()))
+    })
+}
+
+async fn test(webhooks: &Webhooks, wanted: Option<&str>) -> Result<(), Failed> {
+    let is_wanted = |topic: &&str| {
+        wanted.is_none_or(|wanted| *topic == wanted || topic.rsplit(':').next() == Some(wanted))
+    };
+    let topics = Vec::from_iter(webhooks.topics().filter(is_wanted));
+    if topics.is_empty() {
+        return Err(match wanted {
+            Some(_) => "no [[webhook]] table has this topic".into(),
+            None => "the configuration has no [[webhook]] table".into(),
+        });
+    }
+    let (env, host, mut failures) = (Env::system(), webhooks::host_name(), 0);
+    for topic in &topics {
+        match webhooks.post(&test_notification(&env, topic, &host)).await {
+            Ok(()) => output::print(&format!("{topic} accepted the test message.\n"))?,
+            Err(error) => {
+                failures += 1;
+                output::note(&format!("strongroom: {topic}: {error}"));
+            }
+        }
+    }
+    match failures {
+        0 => Ok(()),
+        _ => Err(format!(
+            "{failures} of {} webhooks did not accept the test message",
+            topics.len()
+        )
+        .into()),
+    }
+}
