@@ -12,6 +12,7 @@ import tomllib
 import urllib.request
 from collections.abc import Iterator
 
+import alarms
 import pytest
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
@@ -27,6 +28,7 @@ from new_server import (
     interrupted_setups,
     shares_in,
 )
+from subscriptions import wait_for
 from swtpm import Swtpm
 from watched import MACHINE_CONDITIONS
 
@@ -127,6 +129,16 @@ def test_the_questions_are_asked_again_until_their_answers_are_valid(server: New
     server.start()
     server.unseal("\n".join(shares_in(printed).splitlines()[1:]))
     assert server.settings()["AWS_ENDPOINT_URL"] == f"https://localhost:{server.ports[0]}"
+
+
+def test_a_webhook_gets_its_own_private_file_and_hears_that_the_server_is_sealed(server: NewServer) -> None:
+    assert "--webhook: the URL must use https" in server.refusal(*SHARES, "--webhook", "http://chat.example.com/a")
+    with alarms.webhook() as webhook:
+        assert "webhook test" in server.setup(*SHARES, "--webhook", f"{webhook.url}/operators")
+        assert webhook.url not in server.config.read_text()
+        assert stat.S_IMODE((server.folder / "webhook.url").stat().st_mode) & 0o007 == 0
+        server.start()
+        wait_for(webhook, Name="sealed", State="began")
 
 
 def test_the_authority_can_certify_no_other_site(server: NewServer) -> None:

@@ -1,0 +1,46 @@
+"""A cluster sends each condition and event from one node, also across a change of leader."""
+
+import pathlib
+
+import alarms
+import nodes
+from subscriptions import accepted, table, wait_for
+
+NEEDED = "needed_key_pending_deletion"
+
+
+def test_messages_arrive_once_after_an_outage_and_the_loss_of_the_leader(folder: pathlib.Path) -> None:
+    with alarms.webhook() as webhook:
+        settings = 'scope = "server"\nconditions = true\nevents = ["default", "value_read"]'
+        with nodes.running(folder, configuration=table(webhook, "operators", settings)) as cluster:
+            leader, follower = cluster.leader(), cluster.followers()[0]
+            kms, secrets = follower.connect("kms"), follower.connect("secretsmanager")
+            needed, other = (kms.create_key()["KeyMetadata"]["Arn"] for _ in range(2))
+            secrets.create_secret(Name="database", SecretString="a", KmsKeyId=needed)
+            secrets.get_secret_value(SecretId="database")
+            wait_for(webhook, Name="value_read")
+            # Every node sees this condition.
+            kms.schedule_key_deletion(KeyId=needed)
+            wait_for(webhook, Name=NEEDED, State="began")
+            wait_for(webhook, containing=needed, Name="key_deletion_scheduled")
+            for node in cluster:
+                node.reports(NEEDED)
+
+            webhook.status = 503
+            kms.schedule_key_deletion(KeyId=other)
+            leader.kill()
+            webhook.status = 200
+            wait_for(webhook, containing=other, Name="key_deletion_scheduled")
+            lost = wait_for(webhook, containing=f"node {leader.name}", Name="node_unreachable", State="began")
+            assert lost["Server"] != leader.name
+
+            kms = cluster.leader().connect("kms")
+            kms.cancel_key_deletion(KeyId=needed)
+            kms.enable_key(KeyId=needed)
+            wait_for(webhook, Name=NEEDED, State="ended")
+            leader.start()
+            wait_for(webhook, Name="node_unreachable", State="ended")
+            assert [message["State"] for message in accepted(webhook, Name=NEEDED)] == ["began", "ended"]
+            assert len(accepted(webhook, containing=f"node {leader.name}", Name="node_unreachable", State="began")) == 1
+            assert len(accepted(webhook, containing=other, Name="key_deletion_scheduled")) == 1
+            assert len(accepted(webhook, Name="value_read")) == 1

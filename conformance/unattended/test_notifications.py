@@ -1,0 +1,256 @@
+"""Webhooks hear of conditions and security events on a single production server."""
+
+import json
+import pathlib
+import re
+import shlex
+from collections.abc import Iterator
+
+import alarms
+import pytest
+from access_api import AccessApi
+from alarms import Json, Webhook, topic
+from aws_cli import AWS
+from console_server import allow, policy
+from deployment import eventually
+from etcd import Etcd
+from nodes import ACCOUNT, Node, Nodes, credentials_in
+from pages import block
+from subscriptions import EVERYTHING, accepted, table, wait_for
+
+OTHER = "444455556666"
+ADMINISTRATOR = "arn:aws:iam::aws:policy/AdministratorAccess"
+
+
+@pytest.fixture
+def webhook() -> Iterator[Webhook]:
+    with alarms.webhook() as started:
+        yield started
+
+
+@pytest.fixture
+def server(tmp_path_factory: pytest.TempPathFactory, webhook: Webhook) -> Iterator[Node]:
+    """A server that is initialized but not started."""
+    folder = tmp_path_factory.mktemp("n")
+    with Nodes(folder, Etcd(folder / "etcd"), configuration=table(webhook, "operators")) as nodes:
+        node = nodes.add("a")
+        node.settings["cluster"], node.settings["cluster.etcd"] = {}, {}
+        node.configure()
+        nodes.initialize(node)
+        yield node
+
+
+def configure(server: Node, *tables: str) -> None:
+    server.nodes.more_configuration = "".join(tables)
+    server.configure()
+
+
+def administrator(server: Node, name: str) -> Json:
+    iam = server.connect("iam")
+    iam.create_user(UserName=name)
+    iam.attach_user_policy(UserName=name, PolicyArn=ADMINISTRATOR)
+    return dict(iam.create_access_key(UserName=name)["AccessKey"])
+
+
+def undo(server: Node, message: Json) -> None:
+    root = server.nodes.root
+    variables = {"AWS_ACCESS_KEY_ID": root["AccessKeyId"], "AWS_SECRET_ACCESS_KEY": root["SecretAccessKey"]}
+    for command in message["Undo"].split(" && "):
+        program, *words = shlex.split(command)
+        assert program == "aws"
+        server.run(str(AWS), *words, status=0, AWS_ENDPOINT_URL=server.endpoint, **variables)
+
+
+def test_a_deletion_names_its_person_and_outlasts_an_outage_and_a_crash(server: Node, webhook: Webhook) -> None:
+    server.start()
+    alice, iam = administrator(server, "alice"), server.connect("iam")
+    trust = policy({"Effect": "Allow", "Principal": {"AWS": ACCOUNT}, "Action": "sts:AssumeRole"})
+    role = iam.create_role(RoleName="keys", AssumeRolePolicyDocument=trust)["Role"]["Arn"]
+    iam.put_role_policy(RoleName="keys", PolicyName="keys", PolicyDocument=policy(allow("kms:*")))
+    session = server.connect("sts", alice).assume_role(RoleArn=role, RoleSessionName="s-1")["Credentials"]
+    kms = server.connect("kms", session)
+    key = kms.create_key()["KeyMetadata"]["Arn"]
+    kms.create_alias(AliasName="alias/orders", TargetKeyId=key)
+
+    webhook.status = 503
+    kms.schedule_key_deletion(KeyId=key)
+    server.kill()
+    server.start()
+    server.reports("webhook_delivery_failing", "HTTP status 503")
+    webhook.status = 200
+    message = wait_for(webhook, Name="key_deletion_scheduled")
+    assert message["People"] == [f"arn:aws:iam::{ACCOUNT}:user/alice as arn:aws:sts::{ACCOUNT}:assumed-role/keys/s-1"]
+    assert (message["Resources"], message["Account"], "alias/orders" in message["Subject"]) == ([key], ACCOUNT, True)
+    undo(server, message)
+    assert kms.describe_key(KeyId=key)["KeyMetadata"]["KeyState"] == "Enabled"
+    server.ends("webhook_delivery_failing")
+    assert len(accepted(webhook, Name="key_deletion_scheduled")) == 1
+
+
+def test_a_broken_backup_folder_and_a_sealed_restart_begin_and_end(server: Node, webhook: Webhook) -> None:
+    heartbeat = f'[heartbeat]\nurl = "{webhook.url}/alive"\ninterval_seconds = 1\n'
+    configure(server, table(webhook, "operators"), table(webhook, "team", "conditions = true"), heartbeat)
+    server.settings["backup"] = {"folder": "backups", "journal": "preferred"}
+    server.configure()
+    server.start()
+    eventually(lambda: server.status().get("backup", {}).get("last") and accepted(webhook, "alive"))
+    assert "lacks_backups" not in server.status()
+    backups, away = server.folder / "backups", server.folder / "away"
+    backups.rename(away)
+    server.connect("kms").create_key()
+    began = wait_for(webhook, Name="journal_failing", State="began", Severity="critical")
+    assert began["Causes"] and began["NextStep"] and began["Server"]
+    # An account learns no file or host of the server.
+    shared = wait_for(webhook, "team", Name="journal_failing")
+    assert (shared["Causes"], "Server" in shared) == ([], False)
+
+    server.stop()
+    heartbeats, server.settings["seal"] = len(accepted(webhook, "alive")), {}
+    server.configure()
+    server.spawn()
+    assert "strongroom unseal" in wait_for(webhook, Name="sealed", State="began")["NextStep"]
+    assert len(accepted(webhook, "alive")) == heartbeats
+    server.command("unseal", "--secret-file", "../secret")
+    wait_for(webhook, Name="sealed", State="ended")
+    server.reports("journal_failing")
+    assert accepted(webhook, Name="journal_failing", State="ended") == []
+    eventually(lambda: len(accepted(webhook, "alive")) > heartbeats)
+    away.rename(backups)
+    wait_for(webhook, Name="journal_failing", State="ended")
+
+
+def test_each_default_event_arrives_and_harmless_changes_do_not(server: Node, webhook: Webhook) -> None:
+    server.settings["delivery"] = {"folder": "trails"}
+    (server.folder / "trails").mkdir()
+    configure(server, table(webhook, "operators"), table(webhook, "other", 'events = ["default"]', OTHER))
+    server.start()
+    stranger = credentials_in(server.command("account", "create", "--id", OTHER))
+    alice = administrator(server, "alice")
+    kms, iam, trails, secrets = (server.connect(name, alice) for name in ("kms", "iam", "cloudtrail", "secretsmanager"))
+    own = allow("kms:*", Principal={"AWS": ACCOUNT})
+    key = kms.create_key(Policy=policy(own))["KeyMetadata"]["Arn"]
+    kms.create_grant(KeyId=key, GranteePrincipal=f"arn:aws:iam::{ACCOUNT}:user/alice", Operations=["Decrypt"])
+    iam.create_user(UserName="bob")
+    iam.put_user_policy(UserName="bob", PolicyName="keys", PolicyDocument=policy(allow("kms:*")))
+
+    kms.create_grant(KeyId=key, GranteePrincipal=f"arn:aws:iam::{OTHER}:root", Operations=["Decrypt"])
+    kms.put_key_policy(KeyId=key, Policy=policy(own, allow("kms:Encrypt", Principal="*")))
+    secrets.create_secret(Name="shared", SecretString="the value")
+    sharing = policy(allow("secretsmanager:GetSecretValue", Principal={"AWS": OTHER}))
+    secrets.put_resource_policy(SecretId="shared", ResourcePolicy=sharing)
+    kms.disable_key(KeyId=key)
+    iam.create_group(GroupName="admins")
+    iam.put_group_policy(GroupName="admins", PolicyName="all", PolicyDocument=policy(allow("*")))
+    iam.add_user_to_group(GroupName="admins", UserName="bob")
+    later = iam.create_policy(PolicyName="later", Path="/$(id)'/", PolicyDocument=policy(allow("s3:*")))["Policy"]
+    iam.attach_user_policy(UserName="bob", PolicyArn=later["Arn"])
+    iam.create_policy_version(PolicyArn=later["Arn"], PolicyDocument=policy(allow("iam:*")), SetAsDefault=True)
+    trails.create_trail(Name="main", S3BucketName="logs")
+    trails.start_logging(Name="main")
+    trails.stop_logging(Name="main")
+    server.command("slot", "add", "spare", "--shares", "2", "--threshold", "2", "--secret-file", "../secret")
+    theirs = server.connect("kms", stranger)
+    theirs.disable_key(KeyId=theirs.create_key()["KeyMetadata"]["Arn"])
+
+    expected = [
+        ("root_used", ACCOUNT),
+        ("administrator_added", "user alice"),
+        ("resource_opened", f"A grant opens a resource to account {OTHER}"),
+        ("resource_opened", "to everybody."),
+        ("resource_opened", "secret:shared"),
+        ("key_disabled", key),
+        ("administrator_added", "group admins"),
+        ("administrator_added", "user bob"),
+        ("administrator_added", "policy later"),
+        ("trail_stopped", "main"),
+        ("slot_changed", "spare"),
+        ("root_used", OTHER),
+        ("key_disabled", f":{OTHER}:key/"),
+    ]
+    found = [wait_for(webhook, containing=text, Name=name) for name, text in expected]
+    assert [message for message in accepted(webhook, Type="Event") if message not in found] == []
+    assert "the value" not in json.dumps(found)
+    for index in (2, 5, 7, 8, 9):
+        undo(server, found[index])
+    assert len(kms.list_grants(KeyId=key)["Grants"]) == 1
+    assert iam.get_policy(PolicyArn=later["Arn"])["Policy"]["DefaultVersionId"] == "v1"
+    assert trails.get_trail_status(Name="main")["IsLogging"]
+
+    wait_for(webhook, "other", Name="key_disabled")
+    assert {message["Account"] for message in accepted(webhook, "other")} == {OTHER}
+    assert ACCOUNT not in json.dumps(accepted(webhook, "other"))
+
+
+def test_a_flood_becomes_a_summary_and_hides_no_watched_read(server: Node, webhook: Webhook) -> None:
+    events = 'events = ["GetSecretValue", "key_disabled", { name = "value_read", resource = "prod/root-password" }]'
+    configure(server, table(webhook, "operators", events))
+    server.start()
+    secrets, kms = server.connect("secretsmanager"), server.connect("kms")
+    for name in ("other", "prod/root-password"):
+        arn = secrets.create_secret(Name=name, SecretString="the value")["ARN"]
+    for _ in range(50):
+        secrets.get_secret_value(SecretId="other")
+    secrets.batch_get_secret_value(SecretIdList=[arn])
+    kms.disable_key(KeyId=kms.create_key()["KeyMetadata"]["Arn"])
+    assert "the value" not in json.dumps(wait_for(webhook, containing="prod/root-password", Name="value_read"))
+    wait_for(webhook, Name="key_disabled")
+    eventually(lambda: len(accepted(webhook, Name="GetSecretValue")) == 10)
+    # A restart ends the minute that the summary waits for.
+    server.stop()
+    server.start()
+    eventually(lambda: sum(message["Count"] for message in accepted(webhook, Name="GetSecretValue")) >= 50)
+    *_, summary = accepted(webhook, Name="GetSecretValue")
+    assert summary["Count"] in (40, 41)
+    listed = server.command(*shlex.split(summary["Search"])[1:])
+    assert listed.count("secretsmanager:GetSecretValue") >= 40
+
+
+def test_names_stay_text_in_slack_messages(server: Node, webhook: Webhook) -> None:
+    """Slack, "Formatting message text": `&`, `<` and `>` are control characters. Slack itself is not run."""
+    configure(server, table(webhook, "chat", 'format = "slack"\nevents = ["DeleteAlarms", "PutMetricAlarm"]'))
+    server.start()
+    server.connect("cloudwatch").put_metric_alarm(**alarms.alarm("metric", AlarmName="<!channel> & \u202eco"))
+    message = wait_for(webhook, "chat", "PutMetricAlarm")
+    assert (set(message), message["mrkdwn"]) == ({"text", "mrkdwn"}, False)
+    assert "Resource: &lt;!channel&gt; &amp; \\u202eco" in message["text"] or "alarm:&lt;!channel" in message["text"]
+    assert not re.search("[<>\u202e]|&(?!amp;|lt;|gt;)", message["text"])
+
+
+@pytest.mark.parametrize(
+    ("settings", "error"),
+    [
+        ('events = ["ScheduleKeyDeletoin"]', "did you mean ScheduleKeyDeletion?"),
+        ('events = ["kms:DisableKey"]', "did you mean DisableKey?"),
+        ('events = ["everything"]', "one of default, key_deletion_scheduled"),
+        ('events = [{ name = "Decrypt", resource = "orders" }]', "by its ID or ARN"),
+        ('events = [{ name = "value_read", resource = "prod/*" }]', "without wildcards"),
+        ('events = [{ name = "root_used", resource = "a" }]', "takes no resource"),
+        ('events = [{ name = "value_read", resources = "a" }]', "`name` and `resource`"),
+        ('url_file = "url"', "either url or url_file"),
+    ],
+)
+def test_an_invalid_subscription_stops_the_start(tmp_path: pathlib.Path, settings: str, error: str) -> None:
+    with Nodes(tmp_path, Etcd(tmp_path / "etcd")) as nodes:
+        node = nodes.add("a")
+        node.settings["cluster"] = {}
+        configure(node, f'[[webhook]]\ntopic = "{topic(ACCOUNT)}"\nurl = "http://127.0.0.1:1/"\n{settings}\n')
+        assert error in node.command("serve", status=1)
+
+
+def test_the_guides_configuration_sends_a_test_message(server: Node, webhook: Webhook) -> None:
+    (server.folder / "webhook.url").write_text(f"{webhook.url}/secret-path\n")
+    configure(
+        server, block("docs/operations/notifications.md", "[[webhook]]", "toml"), table(webhook, "raw", EVERYTHING)
+    )
+    assert server.command("webhook", "test").count("accepted the test message") == 2
+    assert "Test" in wait_for(webhook, "secret-path")["text"] and wait_for(webhook, "raw", Type="Test")
+    webhook.status = 404
+    printed = server.command("webhook", "test", "operators", status=1)
+    assert "HTTP status 404" in printed and "1 of 1" in printed and "secret-path" not in printed
+
+
+def test_a_server_without_backups_says_so_but_passes_the_check(server: Node) -> None:
+    server.start()
+    assert "NONE SCHEDULED" in server.command("status")
+    assert server.status()["lacks_backups"] and "backup" not in json.dumps(server.status()["conditions"])
+    assert AccessApi(server.endpoint, server.nodes.root).backup_plan() == "none"
