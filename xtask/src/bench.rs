@@ -24,6 +24,7 @@ mod lists;
 mod load;
 mod micro;
 mod nodes;
+mod notifications;
 mod openbao;
 mod overload;
 mod parameters;
@@ -122,6 +123,7 @@ const ROWS: &[Row] = &[
     Row::asked("java", java::measure),
     Row::asked("nodes", nodes::measure),
     Row::asked("audit-copies", nodes::copying::measure),
+    Row::asked("notifications", notifications::measure),
     Row::asked("read-back", read_back::measure),
     Row::asked("journal", journal::measure_calls),
     Row::asked("promotion", journal::measure_promotion),
