@@ -162,6 +162,7 @@ fn show_dependents(response: &Value) {
 fn show_users(customer: &mut Customer, arn: &str) -> usize {
     let search = Search {
         start: seconds_ago(RECENT_DAYS * 24 * 60 * 60),
+        end: None,
         outcome: Some("success"),
         principal: None,
         resource: Some(arn),
