@@ -1,27 +1,22 @@
 //! The journal that follows scheduled backups in their target (docs/design/journal.md).
 
 pub(crate) mod archive;
-mod branch;
 pub(crate) mod choice;
-mod claim;
 mod clock;
-mod draft;
+pub(crate) mod draft;
 pub(crate) mod fault;
 pub(crate) mod file;
 pub(crate) mod follower;
 pub(crate) mod live;
 pub(crate) mod numbering;
-mod probe;
 mod pulse;
-mod question;
 pub(crate) mod relocation;
 pub(crate) mod replayed;
 pub(crate) mod restoring;
 mod rows;
-mod sharing;
 pub(crate) mod standby;
 pub(crate) mod status;
-mod writer;
+pub(crate) mod store_progress;
 
 pub use follower::{STAGED_FILE, Until};
 pub use replayed::{Replayed, apply_intents};
@@ -29,4 +24,4 @@ pub use restoring::{Doubt, Request, Restored, fill, newer_than};
 pub use rows::{Written, read_rows};
 pub use standby::{Lag, StandbyWorker};
 pub use status::JournalStatus;
-pub use writer::Writer;
+pub use store_progress::note_move;

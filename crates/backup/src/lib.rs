@@ -18,6 +18,7 @@ mod reading;
 pub mod schedule;
 mod service;
 pub mod takeover;
+mod writer;
 
 pub use local_store::LOCAL_FOLDER;
 pub use making::{Backup, Beside, LogChoice, NotMade, read_domain};
@@ -25,6 +26,7 @@ pub use omitted_log::OmittedLog;
 pub use origin::Origin;
 pub use reading::{NotRead, fill, read, restore, unpack};
 pub use service::{Backups, Host, Site};
+pub use writer::Writer;
 
 use strongroom_base::{UnixMillis, hex};
 use strongroom_core::audit::AUDIT_FOLDER;

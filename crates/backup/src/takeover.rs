@@ -8,9 +8,9 @@ pub(crate) mod decision;
 pub(crate) mod evidence;
 mod losses;
 mod plan;
+pub(crate) mod question;
 mod resume;
 mod standing;
-pub(crate) mod store_progress;
 mod subject;
 
 use std::collections::BTreeMap;
@@ -30,13 +30,13 @@ pub use copy::COPIES_FOLDER;
 pub(crate) use copy::remove_copies;
 pub use losses::{Listing, Losses};
 pub use resume::Review;
-pub use store_progress::note_move;
 pub(crate) use subject::{Subject, settled_changes};
 
 use crate::Backups;
 use crate::identity::{self, Provenance};
 use crate::journal::fault::Fault;
 use crate::journal::replayed::apply_intents;
+use crate::journal::store_progress;
 use copy::JournalCopy;
 use decision::{Facts, Outcome, Rival, Role, Rows};
 use evidence::{Evidence, History};

@@ -17,7 +17,7 @@ use crate::link::{Content, Link};
 use crate::making::NotMade;
 
 /// A journal file that lacks only its proof.
-pub(super) struct Draft {
+pub(crate) struct Draft {
     writer: BackupWriter,
     content: SpooledTempFile,
     file: JournalFile,
@@ -26,7 +26,7 @@ pub(super) struct Draft {
 impl Draft {
     /// Copies the rows whose keys `select` returns for the snapshot's root, or else all. It also returns
     /// an earlier point that has all changes of these rows, if there is one. Blocks.
-    pub(super) fn make(
+    pub(crate) fn make(
         env: &Env,
         data: &Path,
         mut link: Link,
@@ -112,7 +112,7 @@ impl Draft {
     }
 
     /// Adds the proof, and returns the file with its bytes.
-    pub(super) fn finish(
+    pub(crate) fn finish(
         self,
         keys: &SealedStore,
         intents: &[&Commit],

@@ -13,14 +13,14 @@ pub(crate) const FILE: &str = "journal-last";
 /// 2025-01-01, from which [`by_clock`] counts hundredths of a second.
 const EPOCH_MILLIS: i64 = 1_735_689_600_000;
 /// No claim begins above this, so that its files stay within the twelve digits of a name.
-pub(super) const NUMBER_MAX: u64 = 900_000_000_000;
+pub(crate) const NUMBER_MAX: u64 = 900_000_000_000;
 /// Leaves room below that, whatever the clock says.
 const CLOCK_NUMBER_MAX: u64 = 500_000_000_000;
 /// If the clock is of no use, this covers the files that a snapshot or another node has hidden.
 const MARGIN: u64 = 1_000_000;
 
 /// Returns the number at which a journal continues if files up to at least `known` are lost.
-pub(super) fn after_loss(known: u64, now: UnixMillis) -> u64 {
+pub(crate) fn after_loss(known: u64, now: UnixMillis) -> u64 {
     match by_clock(now) {
         number if number > known => number,
         _ => known.saturating_add(MARGIN),
@@ -48,7 +48,7 @@ pub(crate) fn last_stored(data: &Path, history: [u8; 8]) -> u64 {
 }
 
 /// Notes a stored file. New keys wait for this, and an older value is only less precise, so it is not synced.
-pub(super) fn note_stored(data: &Path, history: [u8; 8], number: u64) {
+pub(crate) fn note_stored(data: &Path, history: [u8; 8], number: u64) {
     let file = OpenOptions::new()
         .write(true)
         .create(true)

@@ -18,7 +18,7 @@ use crate::schedule::folder::FolderTarget;
 use crate::schedule::target::Target;
 
 /// How long the former folder may delay the use of the new target.
-pub(super) const WAIT_MAX: Duration = Duration::from_secs(2);
+pub(crate) const WAIT_MAX: Duration = Duration::from_secs(2);
 /// More than the longest path or bucket address.
 const MARK_BYTES_MAX: u64 = 8192;
 
@@ -69,7 +69,7 @@ impl Backups {
 }
 
 /// Returns the same history in the target `former`, unless that is the present one or a bucket.
-pub(super) fn in_former_folder(archive: &Archive, former: &str) -> Option<Archive> {
+pub(crate) fn in_former_folder(archive: &Archive, former: &str) -> Option<Archive> {
     let folder: Arc<dyn Target> = Arc::new(FolderTarget::new(former.into()));
     (former != archive.target.to_string() && Path::new(former).is_absolute())
         .then(|| Archive::new(&folder, archive.series))

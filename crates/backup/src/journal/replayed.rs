@@ -12,8 +12,8 @@ use strongroom_store::{
     replace_file,
 };
 
+use super::store_progress;
 use crate::Backups;
-use crate::takeover::store_progress;
 
 const FILE: &str = "journal-position";
 const PROOF_PURPOSE: &[u8] = b"strongroom journal v1";

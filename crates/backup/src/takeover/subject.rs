@@ -14,14 +14,13 @@ use strongroom_store::{Change, Commit, Engine, SealedStore, Table, Write};
 use super::copy::JournalCopy;
 use super::decision::{self, Kin, LastFile, Rival, Rows, Standing};
 use super::evidence::{History, Tip};
-use super::store_progress;
 use crate::Backups;
 use crate::history::{own_history, read};
 use crate::journal::archive::Archive;
 use crate::journal::fault::Fault;
 use crate::journal::file::JournalFile;
-use crate::journal::numbering;
 use crate::journal::replayed::{has_writes, rows_of_intents};
+use crate::journal::{numbering, store_progress};
 use crate::making::read_domain;
 use crate::schedule::name::Series;
 

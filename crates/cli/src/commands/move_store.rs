@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::str::FromStr;
 use std::time::Duration;
 
-use strongroom_backup::takeover::note_move;
+use strongroom_backup::journal::note_move;
 use strongroom_base::Env;
 use strongroom_core::nodes::files::{NodeFile, Standing, read_other_lease};
 use strongroom_core::state::hold::MARKER_FILE;

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use strongroom_backup::journal::Until;
-use strongroom_backup::takeover::note_move;
+use strongroom_backup::journal::note_move;
 use strongroom_core::domain::SEAL_FILE;
 use strongroom_core::nodes::files::NodeFile;
 use strongroom_core::nodes::{Handlers, NodeOptions};

@@ -8,8 +8,9 @@ use std::time::Duration;
 
 use serde_json::Value;
 use strongroom_backup::LogChoice;
+use strongroom_backup::Writer;
 use strongroom_backup::contents::Checker;
-use strongroom_backup::journal::{StandbyWorker, Writer};
+use strongroom_backup::journal::StandbyWorker;
 use strongroom_backup::schedule::{FolderTarget, Schedule, Scheduler};
 use strongroom_base::{Env, Secret, hex};
 use strongroom_core::audit::audit_folder;

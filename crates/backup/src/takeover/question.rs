@@ -7,11 +7,11 @@ use std::time::Duration;
 use tempfile::spooled_tempfile;
 use tokio::time::{Instant, sleep};
 
-use super::archive::Archive;
-use super::fault::Fault;
+use super::decision::Original;
+use super::evidence::History;
 use crate::Backups;
-use crate::takeover::decision::Original;
-use crate::takeover::evidence::History;
+use crate::journal::archive::Archive;
+use crate::journal::fault::Fault;
 
 const FOLDER: &str = "questions";
 const CONTENT: &[u8] = b"strongroom-question 1\n";
@@ -60,7 +60,7 @@ impl Backups {
 }
 
 /// Returns whether a server waits for the file `next`. A bad question must not stop the journal.
-pub(super) async fn is_asked(archive: &Archive, next: u64) -> bool {
+pub(crate) async fn is_asked(archive: &Archive, next: u64) -> bool {
     let folder = archive.beside(FOLDER);
     matches!(folder.run(move |folder| folder.has(next)).await, Ok(true))
 }

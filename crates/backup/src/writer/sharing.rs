@@ -15,9 +15,9 @@ use strongroom_crypto::digest::sha256;
 use strongroom_health::{Condition, Finding};
 use tokio::time::Instant;
 
-use super::archive::Archive;
-use super::fault::Fault;
 use crate::Backups;
+use crate::journal::archive::Archive;
+use crate::journal::fault::Fault;
 use crate::link::Sharing;
 
 const TICK: Duration = Duration::from_millis(200);

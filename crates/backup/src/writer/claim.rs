@@ -11,12 +11,13 @@ use strongroom_core::storage::records::lineage::Point;
 use strongroom_core::storage::records::restores::JournalRecord;
 use strongroom_core::storage::repository::Changes;
 
-use super::archive::Archive;
-use super::fault::{Fault, Flaw};
-use super::file::JournalFile;
-use super::replayed::apply_intents;
-use super::{numbering, probe};
+use super::probe;
 use crate::Backups;
+use crate::journal::archive::Archive;
+use crate::journal::fault::{Fault, Flaw};
+use crate::journal::file::JournalFile;
+use crate::journal::numbering;
+use crate::journal::replayed::apply_intents;
 use crate::link::Sharing;
 use crate::takeover::Verdict;
 use crate::takeover::decision::Role;

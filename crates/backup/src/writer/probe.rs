@@ -13,8 +13,8 @@ use strongroom_health::Condition;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
-use super::fault::Fault;
 use crate::Backups;
+use crate::journal::fault::Fault;
 
 const TICK: Duration = Duration::from_secs(1);
 /// The time between probes while everything works.

@@ -38,7 +38,7 @@ pub(crate) fn note(data: &Path, engine: &dyn Engine, progress: Progress) -> Resu
     replace_file(data, FILE, &bytes).map_err(|error| unusable(error.kind()))
 }
 
-pub(super) fn noted(data: &Path, engine: &dyn Engine) -> Result<Option<PendingEnd>, Failure> {
+pub(crate) fn noted(data: &Path, engine: &dyn Engine) -> Result<Option<PendingEnd>, Failure> {
     let Some(bytes) =
         read_file(&data.join(FILE), FILE_BYTES_MAX).map_err(|error| unusable(error.kind()))?
     else {
@@ -58,7 +58,7 @@ pub(super) fn noted(data: &Path, engine: &dyn Engine) -> Result<Option<PendingEn
 }
 
 /// Returns the end for a single server, unless it has no lineage.
-pub(super) async fn of_closed_store(
+pub(crate) async fn of_closed_store(
     data: &Path,
     engine: &dyn Engine,
 ) -> Result<Option<PendingEnd>, Failure> {

@@ -1,5 +1,10 @@
 //! Writes the journal: on a single server, or on the leader of a cluster.
 
+mod branch;
+mod claim;
+mod probe;
+mod sharing;
+
 use std::collections::BTreeSet;
 use std::sync::{Arc, Weak, mpsc};
 use std::time::Duration;
@@ -15,20 +20,20 @@ use strongroom_core::storage::records::restores::{HoldCause, JournalRecord};
 use strongroom_health::Condition;
 use strongroom_store::Snapshot;
 
-use super::archive::Archive;
-use super::claim::{Claim, Interrupted};
-use super::draft::Draft;
-use super::fault::Fault;
-use super::file::SideFiles;
-use super::replayed::has_writes;
-use super::{numbering, question, sharing};
 use crate::Backups;
 use crate::contents::Advice;
+use crate::journal::archive::Archive;
+use crate::journal::draft::Draft;
+use crate::journal::fault::Fault;
+use crate::journal::file::SideFiles;
+use crate::journal::numbering;
+use crate::journal::replayed::has_writes;
 use crate::link::{Content, Link, SharedSnapshot, Sharing};
 use crate::schedule::target::Target;
 use crate::takeover::decision::Standing;
 use crate::takeover::evidence::History;
-use crate::takeover::{Step, settled_changes};
+use crate::takeover::{Step, question, settled_changes};
+use claim::{Claim, Interrupted};
 
 const TICK: Duration = Duration::from_millis(200);
 /// The least time between two files that no call waits for.

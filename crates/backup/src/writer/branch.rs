@@ -10,11 +10,11 @@ use strongroom_core::storage::records::restores::JournalRecord;
 use strongroom_core::storage::repository::Changes;
 use strongroom_health::{Condition, Finding};
 
-use super::archive::Archive;
-use super::fault::Fault;
-use super::relocation;
 use crate::Backups;
 use crate::identity::Provenance;
+use crate::journal::archive::Archive;
+use crate::journal::fault::Fault;
+use crate::journal::relocation;
 use crate::takeover::decision::{self, End, Original, Start};
 use crate::takeover::evidence::{Evidence, History};
 use crate::takeover::{Step, Subject};
