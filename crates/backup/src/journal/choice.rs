@@ -1,5 +1,5 @@
 //! Chooses the journal that a restore reads. Nothing here is authenticated, so `resume` compares the
-//! restored store with all the others.
+//! restored store with all the others. Only the functions named `read` use the target.
 
 use std::sync::Arc;
 use std::{fmt, io};
@@ -14,7 +14,7 @@ use super::archive::Archive;
 use super::fault::Fault;
 use super::file::peek;
 use super::follower::Until;
-use super::live::{self, LiveRecord};
+use super::live::LiveRecord;
 use crate::link::{Content, Link};
 use crate::schedule::name::Series;
 use crate::schedule::target::{JOURNAL_PREFIX, Target};
@@ -131,11 +131,14 @@ impl JournalEnd {
 pub(crate) struct Candidates {
     journals: Vec<Listed>,
     record: Result<Option<LiveRecord>, Fault>,
+    /// The histories of that domain that have no journal, the oldest first.
+    unjournaled: Vec<Archive>,
+    /// Whether the live history is one of them, and made its backups with the journal off.
+    is_journal_off: bool,
 }
 
 /// Why no journal was chosen.
 pub(crate) enum Undecided {
-    Target(Fault),
     /// No journal has a legible file.
     Illegible,
     /// The named journal is absent or illegible.
@@ -159,8 +162,23 @@ impl Candidates {
             .iter()
             .flat_map(|(_, end)| end)
             .max_by_key(|end| end.link.content != Content::End);
-        let record = newest.map_or(Ok(None), |end| LiveRecord::read(&end.archive, None));
-        Ok(Self { journals, record })
+        let (mut record, mut unjournaled) = (Ok(None), Vec::new());
+        if let Some(end) = newest {
+            record = LiveRecord::read(&end.archive, None);
+            unjournaled = end.archive.others()?;
+            unjournaled.retain(|other| journals.iter().all(|(name, _)| *name != other.name));
+        }
+        let live = record.iter().flatten().next().map(|record| record.live);
+        let is_journal_off = match unjournaled.iter().find(|other| Some(other.id()) == live) {
+            Some(live) => !live.backups()?.is_empty() && live.newest_base()?.is_none(),
+            None => false,
+        };
+        Ok(Self {
+            journals,
+            record,
+            unjournaled,
+            is_journal_off,
+        })
     }
 
     /// Returns the names of the journals that copies have written.
@@ -260,8 +278,7 @@ impl Candidates {
         }
         let recorded = record.as_ref().map(|record| any.of_id(record.live));
         if let Some(live) = recorded.as_ref().filter(|live| !has_journal(live)) {
-            let is_off = || Ok(!live.backups()?.is_empty() && live.newest_base()?.is_none());
-            return match is_off().map_err(|error| Undecided::Target(Fault::Target(error)))? {
+            return match self.is_journal_off {
                 true => Ok(None),
                 false => Err(Undecided::Lacks(live.name.clone())),
             };
@@ -282,9 +299,14 @@ impl Candidates {
         let (Some(live), None) = (complete.next(), complete.next()) else {
             return Err(Undecided::Contested);
         };
-        let later = live::successors(&live.archive).map_err(Undecided::Target)?;
-        match later.into_iter().rfind(|later| !has_journal(later)) {
-            Some(later) => Err(Undecided::Lacks(later.name)),
+        let is_successor = |later: &&Archive| {
+            later.id() > live.archive.id()
+                && record
+                    .as_ref()
+                    .is_none_or(|record| !record.copies.contains(&later.id()))
+        };
+        match self.unjournaled.iter().rfind(is_successor) {
+            Some(later) => Err(Undecided::Lacks(later.name.clone())),
             None => Ok(Some(live)),
         }
     }

@@ -312,7 +312,6 @@ fn explain_choice(target: &dyn Target, listing: &Candidates, cause: &Undecided) 
         "choose a usable journal of {target} with --journal NAME, or restore one backup file:{listing}"
     );
     match cause {
-        Undecided::Target(fault) => unusable(target, fault),
         Undecided::Illegible => format!(
             "no journal of {target} can be read:{listing}\n  only if that cannot be repaired, \
              restore one backup file, which lacks all later keys"

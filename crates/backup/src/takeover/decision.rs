@@ -5,6 +5,7 @@
 
 use strongroom_core::storage::records::restores::HoldCause;
 
+use super::comparison::Side;
 use crate::identity::Provenance;
 
 /// Whether the compared server has been writing the journal.
@@ -147,7 +148,7 @@ pub(super) fn compare(facts: &Facts) -> Outcome {
 }
 
 /// Returns the index of the rival to catch up with, and the hold after that.
-pub(super) fn successor(rivals: &[Rival]) -> Option<(usize, HoldCause)> {
+fn successor(rivals: &[Rival]) -> Option<(usize, HoldCause)> {
     if let Some(index) = rivals
         .iter()
         .rposition(|rival| rival.rows == Rows::AheadOfAll)
@@ -156,6 +157,78 @@ pub(super) fn successor(rivals: &[Rival]) -> Option<(usize, HoldCause)> {
     }
     let is_own = |rival: &Rival| (rival.kin, rival.rows) == (Kin::Own, Rows::Ahead);
     Some((rivals.iter().position(is_own)?, HoldCause::Forked))
+}
+
+/// The input of [`resume`].
+#[derive(Clone, Debug)]
+pub(super) struct Request {
+    pub(super) keep: Option<Side>,
+    /// The cause of the present hold, if it has one.
+    pub(super) hold: Option<HoldCause>,
+    pub(super) is_node: bool,
+    /// Whether the server is not on hold, and another history competes with its own.
+    pub(super) has_other_history: bool,
+    /// Those that differ from the store, in the order of [`Facts::rivals`].
+    pub(super) rivals: Vec<Rival>,
+    /// The index of the last rival that accounts for the changes of all others.
+    pub(super) complete: Option<usize>,
+}
+
+/// The result of [`resume`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Choice {
+    KeepStore,
+    /// Take the rows of the rival with this index, and compare again.
+    Follow(usize),
+    /// Take them, and discard all other histories.
+    Adopt(usize),
+    Refuse(Refusal),
+}
+
+/// Why `resume` cannot go on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Refusal {
+    /// A node cannot replace its rows.
+    Node,
+    /// No rival has the changes of all.
+    Several,
+    /// The operator must choose between the store and a rival.
+    Changes,
+    /// The operator must choose, although no rival has a change.
+    OtherHistory,
+}
+
+/// Decides which side `resume` keeps.
+pub(super) fn resume(request: &Request) -> Choice {
+    let successor = successor(&request.rivals).map(|(index, _)| index);
+    let candidate = successor.or(request.complete);
+    let is_followed = |index: &usize| match request.hold {
+        Some(HoldCause::CaughtUp | HoldCause::Behind) => true,
+        Some(HoldCause::Following | HoldCause::Chosen { .. }) => {
+            request.rivals.get(*index).map(|rival| rival.kin) == Some(Kin::Own)
+        }
+        Some(HoldCause::Forked) | None => false,
+    };
+    let source = match request.keep {
+        Some(Side::Store) => return Choice::KeepStore,
+        Some(Side::Journal) => candidate,
+        None => successor.filter(is_followed),
+    };
+    let is_complete = |index: usize| {
+        request.complete == Some(index)
+            || request.rivals.get(index).map(|rival| rival.rows) == Some(Rows::AheadOfAll)
+    };
+    match source {
+        Some(_) if request.is_node => Choice::Refuse(Refusal::Node),
+        Some(index) if request.keep.is_some() && is_complete(index) => Choice::Adopt(index),
+        Some(index) => Choice::Follow(index),
+        None if candidate.is_some() => Choice::Refuse(Refusal::Changes),
+        None if !request.rivals.is_empty() => Choice::Refuse(Refusal::Several),
+        None if request.has_other_history && request.keep.is_none() => {
+            Choice::Refuse(Refusal::OtherHistory)
+        }
+        None => Choice::KeepStore,
+    }
 }
 
 /// What a current store knows of its journal's end.

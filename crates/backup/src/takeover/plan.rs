@@ -9,6 +9,7 @@ use strongroom_core::storage::records::restores::HoldCause;
 
 use super::comparison::{Comparison, Difference, Side};
 use super::copy::JournalCopy;
+use super::decision::{self, Choice, Refusal, Request};
 use super::evidence::{Evidence, History};
 use super::losses::Listing;
 use super::subject::{Subject, continues_all};
@@ -106,18 +107,21 @@ impl Backups {
         let evidence = archive
             .unless_stalled(2 * WAIT_MAX, self.read_evidence(archive))
             .await?;
-        if evidence.own.tip.is_none()
-            && evidence.own.failure.is_none()
-            && store.is_held
-            && store
-                .lineage
-                .as_ref()
-                .is_some_and(|lineage| lineage.target.is_some())
-        {
-            comparison.warnings.push(format!(
-                "{} has no file of {}, so the store may lack keys and revocations",
-                archive.target, archive.name
-            ));
+        let is_missing = evidence.own.tip.is_none() && evidence.own.failure.is_none();
+        if let Some(former) = store.last_target().filter(|_| store.is_held) {
+            let target = archive.target.to_string();
+            if is_missing {
+                comparison.warnings.push(format!(
+                    "{target} has no file of {}, so the store may lack keys and revocations",
+                    archive.name
+                ));
+            }
+            if is_missing && former != target {
+                comparison.warnings.push(format!(
+                    "the former target {former} will not get the keys of this server, and will not \
+                     show that; if this server replaces its original, recover only from {target}"
+                ));
+            }
         }
         comparison.has_other_history = !store.is_held
             && (evidence
@@ -220,68 +224,54 @@ impl Backups {
 }
 
 impl Plan {
-    /// Decides about the journals whose changes nobody has discarded.
+    /// Carries out [`decision::resume`] for the journals whose changes nobody has discarded.
     fn choose(&mut self, store: &Subject, mut copies: Vec<JournalCopy>, keep: Option<Side>) {
-        let is_followed = |copy: &JournalCopy| {
-            store.is_held
-                && match store.cause {
-                    Some(HoldCause::CaughtUp | HoldCause::Behind) => true,
-                    Some(HoldCause::Following | HoldCause::Chosen { .. }) => {
-                        copy.archive.id() == store.archive.id()
-                    }
-                    Some(HoldCause::Forked) | None => false,
-                }
+        let choice = decision::resume(&Request {
+            keep,
+            hold: store.cause.filter(|_| store.is_held),
+            is_node: store.is_node(),
+            has_other_history: self.comparison.has_other_history,
+            rivals: store.rivals(&copies),
+            complete: copies.iter().rposition(|copy| continues_all(copy, &copies)),
+        });
+        // The newest history that the operator has discarded.
+        let (source, newest) = match (choice, store.cause) {
+            (Choice::Adopt(index), _) => {
+                let known = self.settled.iter().map(|known| known.history);
+                (Some(index), known.chain([store.archive.id()]).max())
+            }
+            (Choice::Follow(index), Some(HoldCause::Chosen { newest, .. })) if keep.is_none() => {
+                (Some(index), Some(newest))
+            }
+            (Choice::Follow(index), _) => (Some(index), None),
+            (Choice::KeepStore, _) => (None, None),
+            (Choice::Refuse(refusal), _) => {
+                self.comparison.refusal.get_or_insert(explain(refusal));
+                (None, None)
+            }
         };
-        let successor = store.choose_successor(&copies);
-        let candidate =
-            successor.or_else(|| copies.iter().rposition(|copy| continues_all(copy, &copies)));
-        let chosen = match keep {
-            Some(_) => candidate,
-            None => successor.filter(|index| copies.get(*index).is_some_and(is_followed)),
-        };
-        let comparison = &mut self.comparison;
         for (index, copy) in copies.iter().enumerate() {
-            comparison.differences.push(difference(
-                store,
-                copy,
-                (chosen == Some(index) && !store.is_node()).then_some(Side::Journal),
-            ));
+            let kept = (source == Some(index)).then_some(Side::Journal);
+            self.comparison
+                .differences
+                .push(difference(store, copy, kept));
         }
-        let refusal = match chosen {
-            Some(_) if store.is_node() => NODE.to_owned(),
-            Some(index) => {
-                let is_complete = copies
-                    .get(index)
-                    .is_some_and(|copy| continues_all(copy, &copies));
-                let newest = match (keep, store.cause) {
-                    (Some(_), _) if is_complete => self
-                        .settled
-                        .iter()
-                        .map(|known| known.history)
-                        .chain([store.archive.id()])
-                        .max(),
-                    (None, Some(HoldCause::Chosen { newest, .. })) => Some(newest),
-                    _ => None,
-                };
-                let cause = newest.map_or(HoldCause::Following, |newest| HoldCause::Chosen {
-                    is_end: true,
-                    newest,
-                });
-                self.source = Some((copies.swap_remove(index), cause));
-                return;
-            }
-            None if !copies.is_empty() && candidate.is_none() => format!(
-                "several journals have different changes that this store lacks\n  {SEVERAL}"
-            ),
-            None if !copies.is_empty() => {
-                format!("a journal has changes that this store lacks\n  {CHOOSE}")
-            }
-            None if comparison.has_other_history && keep.is_none() => {
-                format!("another copy of this server was resumed\n  {CHOOSE}")
-            }
-            None => return,
-        };
-        comparison.refusal.get_or_insert(refusal);
+        let cause = newest.map_or(HoldCause::Following, |newest| HoldCause::Chosen {
+            is_end: true,
+            newest,
+        });
+        self.source = source.map(|index| (copies.swap_remove(index), cause));
+    }
+}
+
+fn explain(refusal: Refusal) -> String {
+    match refusal {
+        Refusal::Node => NODE.to_owned(),
+        Refusal::Several => {
+            format!("several journals have different changes that this store lacks\n  {SEVERAL}")
+        }
+        Refusal::Changes => format!("a journal has changes that this store lacks\n  {CHOOSE}"),
+        Refusal::OtherHistory => format!("another copy of this server was resumed\n  {CHOOSE}"),
     }
 }
 

@@ -12,7 +12,7 @@ use strongroom_store::replica::{Relation, Replica};
 use strongroom_store::{Change, Commit, Engine, SealedStore, Table, Write};
 
 use super::copy::JournalCopy;
-use super::decision::{self, Kin, LastFile, Rival, Rows, Standing};
+use super::decision::{Kin, LastFile, Rival, Rows, Standing};
 use super::evidence::{History, Tip};
 use crate::Backups;
 use crate::history::{own_history, read};
@@ -333,14 +333,13 @@ impl Subject {
                 .map_or(has_claimed, |tip| self.has_file(tip))
     }
 
-    /// Returns the copy to catch up with: one that continues the store and all other copies, or else
-    /// that of its own journal.
-    pub(super) fn choose_successor(&self, copies: &[JournalCopy]) -> Option<usize> {
-        let rivals = copies.iter().map(|copy| Rival {
+    /// Describes the `copies` that differ from the store.
+    pub(super) fn rivals(&self, copies: &[JournalCopy]) -> Vec<Rival> {
+        let describe = |copy: &JournalCopy| Rival {
             kin: self.kin(&copy.archive, Some(&copy.tip)),
             rows: self.rows(copy, copies),
-        });
-        decision::successor(&Vec::from_iter(rivals)).map(|(index, _)| index)
+        };
+        copies.iter().map(describe).collect()
     }
 
     /// Reports why a recovery would not take the history of this server.

@@ -150,6 +150,81 @@ fn one_examination_is_enough() {
     );
 }
 
+/// Checks `invariant` for every request about rivals that differ from the store.
+fn check_resume(invariant: impl Fn(&Request, Choice) -> bool) {
+    use HoldCause::*;
+    let chosen = Chosen {
+        is_end: true,
+        newest: [0; 8],
+    };
+    let holds = [chosen, CaughtUp, Behind, Forked, Following].map(Some);
+    let differs =
+        |rival: &Rival| matches!(rival.rows, Rows::Diverged | Rows::Ahead | Rows::AheadOfAll);
+    for rivals in all_rivals().iter().filter(|all| all.iter().all(differs)) {
+        for complete in (0..rivals.len()).map(Some).chain([None]) {
+            for hold in holds.into_iter().chain([None]) {
+                for keep in [None, Some(Side::Store), Some(Side::Journal)] {
+                    for flags in 0..4 {
+                        let request = Request {
+                            keep,
+                            hold,
+                            is_node: flags & 1 != 0,
+                            has_other_history: flags & 2 != 0,
+                            rivals: rivals.clone(),
+                            complete,
+                        };
+                        let choice = resume(&request);
+                        assert!(invariant(&request, choice), "{request:?}: {choice:?}");
+                    }
+                }
+            }
+        }
+    }
+}
+
+#[test]
+fn without_a_chosen_side_resuming_discards_no_change() {
+    check_resume(|request, choice| match choice {
+        _ if request.keep.is_some() => true,
+        Choice::KeepStore => request.rivals.is_empty() && !request.has_other_history,
+        Choice::Follow(index) => {
+            request.rivals[index].rows != Rows::Diverged
+                && !matches!(request.hold, None | Some(HoldCause::Forked))
+        }
+        Choice::Adopt(_) => false,
+        Choice::Refuse(_) => !request.rivals.is_empty() || request.has_other_history,
+    });
+}
+
+#[test]
+fn resuming_keeps_the_chosen_side_or_refuses() {
+    check_resume(|request, choice| match (request.keep, choice) {
+        (Some(Side::Store), _) => choice == Choice::KeepStore,
+        (Some(Side::Journal), Choice::KeepStore) => request.rivals.is_empty(),
+        (Some(Side::Journal), Choice::Refuse(refusal)) => {
+            matches!(refusal, Refusal::Node | Refusal::Several)
+        }
+        _ => true,
+    });
+}
+
+#[test]
+fn other_histories_are_discarded_only_for_one_that_has_their_changes() {
+    check_resume(|request, choice| match choice {
+        Choice::Adopt(index) => {
+            request.complete == Some(index) || request.rivals[index].rows == Rows::AheadOfAll
+        }
+        _ => true,
+    });
+}
+
+#[test]
+fn a_node_never_replaces_its_rows() {
+    check_resume(|request, choice| {
+        !request.is_node || matches!(choice, Choice::KeepStore | Choice::Refuse(_))
+    });
+}
+
 #[test]
 fn only_the_original_continues_a_journal_and_only_from_its_end() {
     for provenance in PROVENANCES {
