@@ -117,7 +117,8 @@ pub(crate) fn examine(data: &Path, machine: &Machine) -> Provenance {
     };
     let former = Path::new(OsStr::from_bytes(&noted.path));
     let original = Identity::of(former, machine).ok();
-    let original = original.filter(|_| former.join(SEAL_FILE).exists());
+    // Only its owner can look into a data folder, so another user's copy must assume that it is in use.
+    let original = original.filter(|_| former.join(SEAL_FILE).try_exists().unwrap_or(true));
     own.relate(&noted, original.as_ref())
 }
 
@@ -197,6 +198,20 @@ mod tests {
         let (folder, machine) = (tempfile::tempdir().unwrap(), Machine::default());
         note(folder.path(), &machine, Moved).unwrap();
         assert_eq!(examine(folder.path(), &machine), Moved);
+    }
+
+    #[test]
+    fn an_original_counts_unless_it_is_known_to_be_emptied() {
+        let ([original, copy], machine) = (
+            [(); 2].map(|()| tempfile::tempdir().unwrap()),
+            Machine::default(),
+        );
+        note(original.path(), &machine, Same).unwrap();
+        std::fs::copy(original.path().join(FILE), copy.path().join(FILE)).unwrap();
+        assert_eq!(examine(copy.path(), &machine), Moved);
+        // A loop of links makes the look-up fail for root too.
+        std::os::unix::fs::symlink(SEAL_FILE, original.path().join(SEAL_FILE)).unwrap();
+        assert_eq!(examine(copy.path(), &machine), Copied);
     }
 
     #[test]
