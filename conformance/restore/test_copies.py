@@ -80,6 +80,12 @@ def test_a_copy_that_is_moved_or_resumed_remains_a_copy(site: Site) -> None:
     moved.start()
     assert "is a copy" in moved.command("resume", "--yes")
     assert live_journals(moved) == live
+    # As if it had stopped before it entered its new history in the record.
+    moved.stop()
+    max(site.target.glob("live-*/*")).unlink()
+    moved.start()
+    moved.reports("history_forked", "is a copy")
+    assert live_journals(moved) == live
 
 
 def test_a_move_to_another_target_stops_a_recovery_but_not_a_returning_original(site: Site) -> None:
@@ -101,7 +107,7 @@ def test_a_file_copy_with_its_own_folder_leaves_the_original_target_alone(site: 
     copy.reports("restore_hold", "copy")
     shown = copy.command("status")
     assert "journal_failing" in shown and "resolve restore_hold" not in shown
-    copy.command("resume", "--yes")
+    assert f"the former target {site.target} will not get" in copy.command("resume", "--yes")
     new_key(copy)
     wait(copy, lambda: copy.status()["backup"]["last"])
     assert contents(site.target) == before
