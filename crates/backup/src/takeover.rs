@@ -267,9 +267,18 @@ impl Backups {
         }
     }
 
-    /// Reports a journal with changes that a restored store lacks, and that nobody has discarded.
+    /// Reports a journal with changes that a restored store lacks, and that nobody has discarded. A
+    /// forked store has a condition of its own, and contests the live history instead.
     pub(crate) async fn check_held_store(&self) -> Option<Finding> {
         let store = self.describe_open_store().await.ok()?;
+        if store.cause == Some(HoldCause::Forked)
+            && let Err(fault) = store
+                .archive
+                .unless_stalled(WAIT_MAX, self.contest(&store))
+                .await
+        {
+            tracing::warn!(%fault, "cannot contest the live history; retrying");
+        }
         if matches!(store.cause, Some(HoldCause::Behind | HoldCause::Forked)) {
             return None;
         }

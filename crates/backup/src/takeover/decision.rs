@@ -302,8 +302,8 @@ pub(super) enum Parent {
 /// Returns the standing of a history that the record does not describe, or `None` to ask first.
 pub(super) fn enter(parent: Parent, is_replaced: bool, original: Original) -> Option<Standing> {
     match (parent, original) {
-        _ if is_replaced => Some(Standing::Contested),
         (Parent::Copy, _) => Some(Standing::Copy),
+        _ if is_replaced => Some(Standing::Contested),
         (_, Original::Unasked) => None,
         (_, Original::Silent) => Some(Standing::Live),
         (Parent::Live, Original::Running) => Some(Standing::Copy),

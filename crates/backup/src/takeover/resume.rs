@@ -133,10 +133,13 @@ impl Backups {
         if intent == Intent::Resume && work.is_some() {
             self.report().comparison = None;
             self.report().has_settled = true;
-            // After a failure, the journal's writer tries again.
-            match self.enter_resumed().await {
+            match self.enter_new().await {
                 Ok(Standing::Copy) => comparison.warnings.push(IS_COPY.to_owned()),
                 Ok(Standing::Contested) => comparison.warnings.push(IS_CONTESTED.to_owned()),
+                Err(fault) if self.journal.is_some() => comparison.warnings.push(format!(
+                    "the backup target does not name this history as live yet ({fault}); the \
+                     server tries again, and `strongroom status` shows the result"
+                )),
                 Ok(Standing::Live) | Err(_) => {}
             }
         }

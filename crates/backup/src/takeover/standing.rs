@@ -1,6 +1,7 @@
 //! Keeps the target's record of the live history true for this server.
 
 use strongroom_core::storage::journal::WAIT_MAX;
+use strongroom_core::storage::repository::Changes;
 
 use super::decision::{self, Original, Parent, Standing};
 use super::evidence::History;
@@ -23,45 +24,37 @@ impl Backups {
             Err(fault) if fault.is_of_one_file() => None,
             read => read?,
         };
-        if let Some(standing) = record.as_ref().and_then(|record| standing_in(record, own)) {
+        let known = record.as_ref().and_then(|record| standing_in(record, own));
+        let mut record = record.unwrap_or_else(|| {
+            let ids = others.iter().map(|other| other.archive.id());
+            let newest = ids.filter(|id| *id < own || !store.is_settled(*id)).max();
+            LiveRecord {
+                live: store.copy_of().or(newest).unwrap_or(own),
+                ..LiveRecord::default()
+            }
+        });
+        let standing = match known {
+            Some(standing) => standing,
+            None => self.find_standing(store, others, &record).await?,
+        };
+        // In the store too, so that a copy remains one in a target without this record.
+        let copy_of = (standing == Standing::Copy).then_some(record.live);
+        if copy_of != store.copy_of() {
+            let kms = self.last_kms().ok_or(Fault::Overtaken)?;
+            kms.records
+                .commit_with_journal_record(Changes::default().using_reserve(), |lineage| {
+                    lineage.copy_of = copy_of;
+                })
+                .await?;
+        }
+        if known.is_some() {
             return Ok(standing);
         }
-        let ids = others.iter().map(|other| other.archive.id());
-        let live = match &record {
-            Some(record) => Some(record.live),
-            None => ids.filter(|id| *id < own || !store.is_settled(*id)).max(),
-        };
-        let seniors = [live, record.as_ref().and_then(|record| record.contested_by)];
-        let parent = match store.parent() {
-            Some(id)
-                if record
-                    .as_ref()
-                    .is_some_and(|record| record.copies.contains(&id)) =>
-            {
-                Parent::Copy
-            }
-            Some(id) if Some(id) != live => Parent::Former,
-            _ => Parent::Live,
-        };
-        let mut original = Original::Unasked;
-        let standing = loop {
-            match decision::enter(parent, live > Some(own), original) {
-                Some(standing) => break standing,
-                None => original = self.ask_any(store, others, seniors).await?,
-            }
-        };
-        let mut record = LiveRecord {
-            live: live.unwrap_or(own),
-            ..record.unwrap_or_default()
-        };
+        let settled = others
+            .iter()
+            .filter(|other| store.is_settled(other.archive.id()));
         match standing {
-            Standing::Live => make_live(
-                &mut record,
-                own,
-                others
-                    .iter()
-                    .filter(|other| store.is_settled(other.archive.id())),
-            ),
+            Standing::Live => make_live(&mut record, own, settled),
             Standing::Copy => record.copies.push(own),
             Standing::Contested => record.contested_by = Some(own),
         }
@@ -74,18 +67,60 @@ impl Backups {
         Ok(standing)
     }
 
-    /// Enters the history that a resumed server has just begun.
-    pub(super) async fn enter_resumed(&self) -> Result<Standing, Fault> {
+    /// Carries out [`decision::enter`].
+    async fn find_standing(
+        &self,
+        store: &Subject,
+        others: &[History],
+        record: &LiveRecord,
+    ) -> Result<Standing, Fault> {
+        let parent = match store.parent() {
+            _ if descends_from_copy(store, record) => Parent::Copy,
+            Some(id) if id != record.live => Parent::Former,
+            _ => Parent::Live,
+        };
+        let (seniors, is_replaced) = (
+            [Some(record.live), record.contested_by],
+            record.live > store.archive.id(),
+        );
+        let mut original = Original::Unasked;
+        loop {
+            match decision::enter(parent, is_replaced, original) {
+                Some(standing) => return Ok(standing),
+                None => original = self.ask_any(store, others, seniors).await?,
+            }
+        }
+    }
+
+    /// Enters the history that the server has just begun, also if it has no journal.
+    pub(crate) async fn enter_new(&self) -> Result<Standing, Fault> {
         let store = self.describe_open_store().await?;
         let entering = async {
             let others = self.read_others(&store.archive, &[]).await?;
-            match others.iter().any(|other| other.tip.is_some()) {
+            let is_compared =
+                store.copy_of().is_some() || others.iter().any(|other| other.tip.is_some());
+            match is_compared {
                 true => self.enter(&store, &others).await,
                 // A target without journals may lack conditional writes.
                 false => Ok(Standing::Live),
             }
         };
         store.archive.unless_stalled(WAIT_MAX, entering).await
+    }
+
+    /// Contests a later live history for a forked store, which may be the original.
+    pub(super) async fn contest(&self, store: &Subject) -> Result<(), Fault> {
+        let (archive, own) = (&store.archive, store.archive.id());
+        let is_replaced = |record: &LiveRecord| {
+            record.live > own && standing_in(record, own).is_none() && store.copy_of().is_none()
+        };
+        match self.sound_record(archive).await?.filter(is_replaced) {
+            Some(mut record) => {
+                record.contested_by = Some(own);
+                self.write_record(archive, record).await
+            }
+            None => Ok(()),
+        }
     }
 
     /// Makes this history live for an operator, unless its original is running.
@@ -124,11 +159,7 @@ impl Backups {
         let Ok(Some(record)) = reading.await else {
             return false;
         };
-        let parent = store.parent().filter(|_| record.live < own);
-        record
-            .copies
-            .iter()
-            .any(|id| *id == own || Some(*id) == parent)
+        record.live != own && (record.copies.contains(&own) || descends_from_copy(store, &record))
     }
 
     /// Returns the authentic record, if there is one.
@@ -177,6 +208,12 @@ impl Backups {
         }
         Ok(Original::Silent)
     }
+}
+
+fn descends_from_copy(store: &Subject, record: &LiveRecord) -> bool {
+    // A history that has been live no longer depends on its parent.
+    let parent = store.parent().filter(|_| record.live < store.archive.id());
+    store.copy_of().is_some() || parent.is_some_and(|id| record.copies.contains(&id))
 }
 
 fn standing_in(record: &LiveRecord, own: [u8; 8]) -> Option<Standing> {

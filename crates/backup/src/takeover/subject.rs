@@ -136,6 +136,11 @@ impl Subject {
         self.lineage.as_ref()?.parent
     }
 
+    /// See [`JournalRecord::copy_of`].
+    pub(super) fn copy_of(&self) -> Option<[u8; 8]> {
+        self.lineage.as_ref()?.copy_of
+    }
+
     pub(super) fn has(&self, point: Point) -> bool {
         self.lineage
             .as_ref()
@@ -349,8 +354,8 @@ impl Subject {
         let cause = match (standing, other.map(|other| &other.archive)) {
             (Standing::Copy, _) => return Some(Condition::HistoryForked.found(
                 format!("this server is a copy, so a recovery from {target} omits its changes"),
-                "give a test copy its own [backup] target; if it replaces the original, stop that, \
-                 run `strongroom resume --dry-run`, and choose with --keep",
+                "give a test copy its own [backup] target, or stop the original that it replaces; \
+                 then run `strongroom resume --dry-run`, and choose with --keep",
             )),
             (_, Some(other)) if other.id() > self.archive.id() => {
                 format!(

@@ -96,7 +96,8 @@ impl Backups {
     /// Gives a moved server without a journal its own series of backups.
     pub(crate) async fn begin_moved_history(&self) -> Result<(), Fault> {
         self.begin_history(&self.describe_open_store().await?, &[], Start::Move)
-            .await
+            .await?;
+        self.enter_new().await.map(drop)
     }
 
     async fn begin_history(

@@ -252,10 +252,10 @@ fn only_the_original_continues_a_journal_and_only_from_its_end() {
 #[test]
 fn a_history_becomes_live_only_if_it_is_the_newest_and_no_copy_and_nobody_answers() {
     let [live, copy, contested] = [Standing::Live, Standing::Copy, Standing::Contested].map(Some);
-    for (parent, newest) in [
-        (Parent::Live, [None, live, copy]),
-        (Parent::Former, [None, live, contested]),
-        (Parent::Copy, [copy; 3]),
+    for (parent, newest, replaced) in [
+        (Parent::Live, [None, live, copy], contested),
+        (Parent::Former, [None, live, contested], contested),
+        (Parent::Copy, [copy; 3], copy),
     ] {
         assert_eq!(
             ORIGINALS.map(|original| enter(parent, false, original)),
@@ -263,7 +263,7 @@ fn a_history_becomes_live_only_if_it_is_the_newest_and_no_copy_and_nobody_answer
         );
         assert_eq!(
             ORIGINALS.map(|original| enter(parent, true, original)),
-            [contested; 3]
+            [replaced; 3]
         );
     }
 }

@@ -88,6 +88,9 @@ pub struct JournalRecord {
     /// The history from which the present one began; zeros for the first one.
     #[cbor(n(9), with = "minicbor::bytes")]
     pub parent: Option<[u8; 8]>,
+    /// The history that was live when this store, or one that it descends from, became a copy.
+    #[cbor(n(10), with = "minicbor::bytes")]
+    pub copy_of: Option<[u8; 8]>,
 }
 
 impl JournalRecord {
@@ -121,11 +124,12 @@ mod tests {
         );
         let child = JournalRecord {
             parent: Some([9; 8]),
+            copy_of: Some([0; 8]),
             ..JournalRecord::default()
         };
         assert_eq!(
             hex::encode(&child.to_bytes()),
-            "018a80f6f6f6f6f6f6f6f6480909090909090909"
+            "018b80f6f6f6f6f6f6f6f6480909090909090909480000000000000000"
         );
     }
 
