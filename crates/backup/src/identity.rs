@@ -26,7 +26,7 @@ pub(crate) enum Provenance {
     #[default]
     #[n(0)]
     Same,
-    /// It is that folder after a reboot, or on a clone of its disk.
+    /// It is that folder after a reboot, a clone of its disk, or a copy in its place.
     #[n(1)]
     Rebooted,
     /// It is another folder, or on another machine.
@@ -90,17 +90,19 @@ impl Identity {
         let is_original = |other: &Self| {
             other.may_be(noted) && (other.device, other.inode) != (self.device, self.inode)
         };
+        let is_in_place = self.machine_id.is_some()
+            && (&self.machine_id, &self.path) == (&noted.machine_id, &noted.path);
         let is_same_boot = self.boot_id.is_some() && self.boot_id == noted.boot_id;
         noted
             .pending
             .max(if at_former_path.is_some_and(is_original) {
                 Provenance::Copied
-            } else if !self.may_be(noted) {
-                Provenance::Moved
-            } else if is_same_boot && self.device == noted.device {
+            } else if self.may_be(noted) && is_same_boot && self.device == noted.device {
                 Provenance::Same
-            } else {
+            } else if self.may_be(noted) || is_in_place {
                 Provenance::Rebooted
+            } else {
+                Provenance::Moved
             })
     }
 }
@@ -171,7 +173,7 @@ mod tests {
     fn a_folder_is_recognized_by_what_a_copy_loses() {
         type Change = fn(&mut Identity);
         // Without and with a folder that matches the note at the former path.
-        let cases: [(Change, _); 9] = [
+        let cases: [(Change, _); 11] = [
             (|_| {}, [Same, Same]),
             (|own| own.path.clear(), [Same, Same]),
             (
@@ -181,8 +183,19 @@ mod tests {
             (|own| own.boot_id = Some(vec![6]), [Rebooted, Rebooted]),
             (|own| own.boot_id = None, [Rebooted, Rebooted]),
             (|own| own.device = 6, [Rebooted, Copied]),
-            (|own| own.inode = 6, [Moved, Copied]),
-            (|own| own.birth = Some(Duration::ZERO), [Moved, Moved]),
+            (|own| own.inode = 6, [Rebooted, Copied]),
+            (
+                |own| (own.inode, own.path) = (6, Vec::new()),
+                [Moved, Copied],
+            ),
+            (
+                |own| (own.inode, own.machine_id) = (6, None),
+                [Moved, Copied],
+            ),
+            (
+                |own| (own.birth, own.path) = (Some(Duration::ZERO), Vec::new()),
+                [Moved, Moved],
+            ),
             (|own| own.machine_id = Some(vec![6]), [Moved, Moved]),
         ];
         for (change, expected) in cases {
