@@ -42,8 +42,8 @@ pub(crate) struct Move {
     pub(crate) last: u64,
     #[n(2)]
     pub(crate) target: String,
-    /// Whether the data folder had moved too. A copy must not stop its original, so only restores
-    /// and standbys heed such an entry.
+    /// Whether the entry is not from the history's own writer. It must not stop that, so only
+    /// restores and standbys heed it.
     #[n(3)]
     pub(crate) may_be_copy: bool,
 }

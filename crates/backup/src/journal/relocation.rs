@@ -28,24 +28,36 @@ impl Backups {
         let Some(left) = in_former_folder(archive, former) else {
             return;
         };
-        let recording = self.record_move(&left, archive.target.to_string());
+        let (current, target) = (archive.target.clone(), archive.target.to_string());
+        let is_same_folder = move |left: &Archive| {
+            let identity = |target: &dyn Target| {
+                let found = target.folder()?.metadata().ok()?;
+                Some((found.dev(), found.ino()))
+            };
+            Ok(identity(&*left.target) == identity(&*current))
+        };
+        let recording = async {
+            match left.run(is_same_folder).await? {
+                true => Ok(()),
+                false => {
+                    let may_be_copy = self.provenance() >= Provenance::Moved;
+                    self.record_move(&left, target, may_be_copy).await
+                }
+            }
+        };
         if let Err(fault) = left.unless_stalled(WAIT_MAX, recording).await {
             tracing::warn!(%fault, former, "cannot mark the former backup target as outdated; restore only from the current one");
         }
     }
 
-    async fn record_move(&self, left: &Archive, target: String) -> Result<(), Fault> {
-        let current = target.clone();
-        let find_last = move |left: &Archive| {
-            let identity = |folder: &Path| {
-                folder
-                    .metadata()
-                    .map(|found| (found.dev(), found.ino()))
-                    .ok()
-            };
-            let is_other = left.target.folder().and_then(identity) != identity(Path::new(&current));
-            Ok(left.numbers(1)?.pop().filter(|_| is_other))
-        };
+    /// Records that the history of `left`, if it has files, goes on in `target`.
+    pub(crate) async fn record_move(
+        &self,
+        left: &Archive,
+        target: String,
+        may_be_copy: bool,
+    ) -> Result<(), Fault> {
+        let find_last = |left: &Archive| Ok(left.numbers(1)?.pop());
         let Some(last) = left.run(find_last).await? else {
             return Ok(());
         };
@@ -57,7 +69,7 @@ impl Backups {
             history: left.id(),
             last,
             target,
-            may_be_copy: self.provenance() >= Provenance::Moved,
+            may_be_copy,
         };
         if record.moves.contains(&entry) {
             return Ok(());

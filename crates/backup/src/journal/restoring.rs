@@ -275,8 +275,8 @@ fn check_complete(
             false => format!(", or pass --until {number} --journal {name} to omit those changes"),
         };
         return Err(format!(
-            "{} lacks the changes after {time}, because the server then changed its backup target \
-             to {target}\n  restore from that target{alternative}",
+            "{} lacks the changes after {time}, because the server, or a copy of it, then changed \
+             its backup target to {target}\n  restore from that target{alternative}",
             archive.target
         ));
     }

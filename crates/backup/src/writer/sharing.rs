@@ -17,7 +17,10 @@ use tokio::time::Instant;
 
 use crate::Backups;
 use crate::journal::archive::Archive;
+use crate::journal::choice::JournalEnd;
 use crate::journal::fault::Fault;
+use crate::journal::file::peek;
+use crate::journal::relocation;
 use crate::link::Sharing;
 
 const TICK: Duration = Duration::from_millis(200);
@@ -25,12 +28,15 @@ const TICK: Duration = Duration::from_millis(200);
 const INTERVAL: Duration = Duration::from_secs(10);
 /// How many rounds in a row must give the same answers for that.
 const STEADY_ROUNDS: u32 = 10;
+/// Completes "the server has changed its backup target to".
+const ELSEWHERE: &str = "that of another node";
 
 /// The last file that the leader has stored.
 #[derive(Clone, Encode, Decode)]
 enum LastFile {
+    /// Its number and time. A folder that began as a copy can have another file with that number.
     #[n(0)]
-    Journal(#[n(0)] u64),
+    Journal(#[n(0)] u64, #[n(1)] i64),
     #[n(1)]
     Backup(#[n(0)] String),
 }
@@ -81,11 +87,45 @@ impl Backups {
     pub(super) fn answer_examiner(self: &Arc<Self>, kms: &Arc<Kms>) {
         let backups = Arc::clone(self);
         kms.handle(move |kms, Sees { file, failed }| {
+            let has_failed = kms
+                .nodes()
+                .is_some_and(|nodes| failed.contains(&nodes.id()));
             *locked(&kms.extensions.get::<State>().answers) =
                 failed.into_iter().map(|id| (id, false)).collect();
             let backups = Arc::clone(&backups);
-            async move { backups.sees(file).await }
+            async move {
+                let sees = backups.sees(file).await?;
+                if has_failed
+                    && !sees
+                    && let Err(fault) = backups.mark_outdated().await
+                {
+                    tracing::warn!(%fault, "cannot mark this node's backup target as outdated");
+                }
+                Some(sees)
+            }
         });
+    }
+
+    /// Marks this node's target, whose last file may still say that all nodes share it.
+    async fn mark_outdated(&self) -> Result<(), Fault> {
+        let Some(kms) = self.kms().filter(|_| self.journal.is_some()) else {
+            return Ok(());
+        };
+        let own = self.own_archive(kms.records.journal_keys())?;
+        drop(kms);
+        let marking = async {
+            // The leader may have begun a history that this target lacks.
+            let live = own.of_id(self.sound_record(&own).await?.unwrap_or_default().live);
+            let is_proven = |live: &Archive| {
+                let end = JournalEnd::read(&live.target, &live.name).map_err(Fault::Target)?;
+                Ok(end.is_some_and(|end| end.link.sharing != Some(Sharing::Unproven)))
+            };
+            match live.run(is_proven).await? {
+                true => self.record_move(&live, ELSEWHERE.to_owned(), true).await,
+                false => Ok(()),
+            }
+        };
+        own.unless_stalled(relocation::WAIT_MAX, marking).await
     }
 
     pub(crate) fn sharing_health(&self) -> Option<Finding> {
@@ -102,7 +142,7 @@ impl Backups {
 
     async fn sees(&self, file: LastFile) -> Option<bool> {
         if self.schedule.is_none()
-            || (matches!(file, LastFile::Journal(_)) && self.journal.is_none())
+            || (matches!(file, LastFile::Journal(..)) && self.journal.is_none())
         {
             return Some(false);
         }
@@ -117,8 +157,12 @@ impl Backups {
             // A listing tells a missing disk from a missing file.
             let backups = || archive.backups().map_err(Fault::Target);
             match file {
-                LastFile::Journal(number) if archive.has(number)? => Ok(true),
-                LastFile::Journal(_) => backups().map(|_| false),
+                LastFile::Journal(number, time) if archive.has(number)? => {
+                    let (summary, _) = peek(archive.open(number)?)
+                        .map_err(|fault| Fault::of_file(&archive.path(number), fault))?;
+                    Ok(summary.made.0 == time)
+                }
+                LastFile::Journal(..) => backups().map(|_| false),
                 LastFile::Backup(name) => Ok(backups()?.iter().any(|found| found.as_str() == name)),
             }
         };
@@ -153,7 +197,10 @@ impl Examiner {
             Some(_) => {}
         }
         let file = match backups.journal {
-            Some(_) => LastFile::Journal(backups.report().last.as_ref()?.1),
+            Some(_) => {
+                let (_, number, time) = backups.report().last.clone()?;
+                LastFile::Journal(number, time.0)
+            }
             None => LastFile::Backup(backups.backup_status()?.last?.name),
         };
         self.last = Some((cluster, Instant::now()));
