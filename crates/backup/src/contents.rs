@@ -38,7 +38,7 @@ pub struct Contents {
     pub target: String,
     /// Its histories, by domain and then the oldest first.
     pub histories: Vec<History>,
-    /// The files that are missing or unusable.
+    /// The files that are missing or unusable, and why no history is live.
     pub faults: Vec<String>,
 }
 
@@ -243,6 +243,11 @@ impl Contents {
         match live {
             Err(Undecided::BadRecord(cause)) => self.faults.push(cause),
             Err(Undecided::Lacks(name)) => self.faults.push(format!("{name} is missing")),
+            Err(Undecided::Contested) => self.faults.push(
+                "no journal is known to continue all others, so a recovery needs --journal; \
+                 follow `strongroom status` on the server that should go on"
+                    .to_owned(),
+            ),
             _ => {}
         }
     }

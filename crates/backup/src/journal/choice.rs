@@ -89,7 +89,7 @@ impl JournalEnd {
 
     /// Returns whether it has adopted or discarded the last change of each other journal, itself or
     /// through one that it succeeds.
-    fn succeeds_all(&self, journals: &[&Listed], is_live: bool) -> bool {
+    fn succeeds_all(&self, journals: &[&Listed]) -> bool {
         let mut settled = Vec::from_iter(self.link.settled_changes());
         let mut others = journals
             .iter()
@@ -99,7 +99,7 @@ impl JournalEnd {
             let earlier = other
                 .as_ref()
                 .ok()
-                .filter(|other| self.succeeds(other, &settled, is_live));
+                .filter(|other| self.succeeds(other, &settled));
             settled.extend(
                 earlier
                     .iter()
@@ -109,16 +109,13 @@ impl JournalEnd {
         })
     }
 
-    fn succeeds(&self, other: &Self, settled: &[Point], is_live: bool) -> bool {
+    fn succeeds(&self, other: &Self, settled: &[Point]) -> bool {
         let is_settled = match other.link.change {
             Some(change) => settled
                 .iter()
                 .any(|point| point.span == change.span && point.progress.reaches(change.progress)),
             // The files of version 0.4.0 name no change.
-            None => {
-                other.archive.id() < self.archive.id()
-                    && (is_live || settled.iter().any(|point| point.span == other.link.writer))
-            }
+            None => other.archive.id() < self.archive.id(),
         };
         other.link.content == Content::End
             || (other.archive.series.domain == self.archive.series.domain
@@ -294,7 +291,7 @@ impl Candidates {
                 && recorded
                     .as_ref()
                     .is_none_or(|live| live.name == end.archive.name)
-                && end.succeeds_all(&rivals, recorded.is_some())
+                && end.succeeds_all(&rivals)
         });
         let (Some(live), None) = (complete.next(), complete.next()) else {
             return Err(Undecided::Contested);

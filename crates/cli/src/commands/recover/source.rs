@@ -153,6 +153,7 @@ fn from_target(
                 restored.journal, restored.file
             ),
         )?;
+        out.set("copies", restored.copies);
         *doubts = restored.doubts;
         return Ok(restored.summary);
     }

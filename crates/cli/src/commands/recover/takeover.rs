@@ -89,10 +89,12 @@ fn end_hold(
     let (server, keep) = (&arguments.server, arguments.keep);
     let (work, listed) = resume::ask(server, &resume::question(keep, true, None))?;
     if work.is_none() || listed.needs_settling {
-        return Ok(out.add(
-            "caution",
-            "it had already been resumed, so nothing was restored again",
-        )?);
+        doubts.push(
+            "the server had already been resumed, so its losses cannot be listed again; run \
+             `strongroom backup recover --list`"
+                .to_owned(),
+        );
+        return Ok(());
     }
     match out.is_json() {
         true => out.set("comparison", json!(listed)),
