@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from journal_site import Site, assert_decrypts, destroy, encrypt, new_key, recovery, wait_for_copy
+from journal_site import Site, assert_decrypts, destroy, encrypt, new_key, recovery, wait, wait_for_copy
 from node_cli import Cli
 
 UNSHARED = "backup_target_unshared"
@@ -41,6 +41,33 @@ def test_one_of_several_folders_is_not_recovered_as_if_it_had_all_keys(site: Sit
     assert recovery(new, "--accept-risk")["may_lack_keys"]
     new.start()
     assert_decrypts(new, *ciphertexts)
+
+
+def test_the_shared_folder_is_not_recovered_after_a_leader_has_left_it(site: Site) -> None:
+    first = site.begin(site.node("a"))
+    site.admit(second := site.node("b"))
+    new_key(first)
+    wait(first, lambda: '"is_unshared": false' in first.command("backup", "list", "--json"))
+    second.stop()
+    first.stop()
+    second.settings["backup"]["folder"] = str(shutil.copytree(site.target, site.folder / "own"))
+    second.configure()
+    second.start()
+    first.start()
+    new_key(second)
+    first.reports(UNSHARED, "node a")
+    wait(first, lambda: "another node" in first.command("backup", "list"))
+    assert "that of another node" in recovery(first, "--drill", status=1)["error"]
+
+
+def test_a_folder_with_another_file_of_the_same_number_is_not_shared(site: Site) -> None:
+    first = site.begin(site.node("a"))
+    second = site.node("b", folder=str(shutil.copytree(site.target, own := site.folder / "own")))
+    last = max(own.glob("journal-*/*.journal"))
+    for number in range(int(last.stem) + 1, 1000):
+        last.with_stem(f"{number:012}").hardlink_to(last)
+    site.admit(second)
+    first.reports(UNSHARED, "node b")
 
 
 @pytest.mark.parametrize("mode", ["required", "off"])

@@ -59,6 +59,8 @@ def test_a_reverted_server_does_not_adopt_the_history_of_another_machine(site: S
     main.start()
     main.reports("store_forked")
     assert keys(main) == {key}
+    wait(main, lambda: not live_journals(main))
+    assert "needs --journal" in main.command("backup", "verify", status=1)
     assert "--keep store` again" in main.command("resume", "--keep", "store", "--yes")
     new_key(main)
     assert not live_journals(main)
@@ -86,6 +88,53 @@ def test_a_copy_that_is_moved_or_resumed_remains_a_copy(site: Site) -> None:
     moved.start()
     moved.reports("history_forked", "is a copy")
     assert live_journals(moved) == live
+
+
+@pytest.mark.parametrize("loss", ["damaged record", "new target"])
+def test_a_copy_remains_one_without_the_record(site: Site, loss: str) -> None:
+    main = site.begin(site.single("a"))
+    recovery(staging := site.single("staging"))
+    key, live = new_key(main), live_journals(main)
+    main.stop()
+    if loss == "damaged record":
+        max(site.target.glob("live-*/*")).write_bytes(b"")
+    else:
+        for node in (staging, main):
+            node.settings["backup"]["folder"] = str(site.folder / "new")
+            node.configure()
+    staging.start()
+    staging.reports("history_forked", "is a copy")
+    new_key(staging)
+    main.start()
+    assert keys(main) == {key} and new_key(main)
+    assert live_journals(main) == live and not recovery(main, "--drill")["may_lack_keys"]
+
+
+def test_a_copy_with_its_own_target_becomes_live_there_when_an_operator_says_so(site: Site) -> None:
+    main = site.begin(site.single("a"))
+    recovery(staging := site.single("staging"))
+    staging.settings["backup"]["folder"] = str(site.folder / "own")
+    staging.configure()
+    staging.start()
+    staging.reports("history_forked", "is a copy")
+    staging.command("resume", "--keep", "store", "--yes")
+    new_key(staging)
+    for node in (main, staging):
+        node.ends("history_forked")
+        assert live_journals(node) == [journal(node)["name"]]
+
+
+def test_a_return_to_the_folder_from_before_a_move_in_place_catches_up(site: Site) -> None:
+    (main := site.begin(site.single("a"))).stop()
+    former = main.data.rename(main.folder / "former")
+    shutil.copytree(former, main.data, ignore=shutil.ignore_patterns("*.sock"))
+    main.start()
+    key = new_key(main)
+    main.stop()
+    shutil.rmtree(main.data)
+    former.rename(main.data)
+    main.start()
+    assert keys(main) == {key}
 
 
 def test_a_move_to_another_target_stops_a_recovery_but_not_a_returning_original(site: Site) -> None:

@@ -163,6 +163,21 @@ def test_a_drill_notices_the_keys_that_an_earlier_recovery_missed(site: Site) ->
     assert_in_service(other, ciphertext)
 
 
+def test_a_repeated_recovery_does_not_vouch_for_an_earlier_resume(site: Site) -> None:
+    node = site.begin(site.single("a"))
+    destroy(node)
+    recover(node)
+    other, first = site.single("b"), ("--journal", min(site.target.glob("journal-*")).name)
+    node.start()
+    new_key(node)
+    destroy(node)
+    assert "add --keep" in recover(other, *first, status=1)
+    other.start()
+    other.command("resume", "--keep", "store", "--yes")
+    other.stop()
+    assert "losses cannot be listed again" in recover(other, *first).partition("keys may be missing")[2]
+
+
 def test_an_unreadable_history_hides_no_other(site: Site) -> None:
     node = site.begin(site.single("a"))
     destroy(node)

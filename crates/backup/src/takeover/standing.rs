@@ -24,7 +24,10 @@ impl Backups {
             Err(fault) if fault.is_of_one_file() => None,
             read => read?,
         };
-        let known = record.as_ref().and_then(|record| standing_in(record, own));
+        let known = record
+            .as_ref()
+            .and_then(|record| standing_in(record, own))
+            .filter(|known| *known != Standing::Contested || store.copy_of().is_none());
         let mut record = record.unwrap_or_else(|| {
             let ids = others.iter().map(|other| other.archive.id());
             let newest = ids.filter(|id| *id < own || !store.is_settled(*id)).max();
