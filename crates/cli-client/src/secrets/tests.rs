@@ -161,7 +161,7 @@ fn an_ambiguous_name_needs_consent_only_for_a_dangerous_value() {
         ("ENV", "eu-production", true),
         ("ENV", "/tmp/script", false),
         ("ENV", "$(id)", false),
-        ("REDIS_OPTS", r#"{"tls": true, "key-prefix": "a"}"#, true),
+        ("REDIS_OPTS", r#"[{"key-prefix": "a"}]"#, true),
         ("REDIS_OPTS", "ssl=true&timeout=5", true),
         ("SHOP_OPTS", "a -javaagent:b.jar", false),
         ("SHOP_OPTS", r#""-javaagent:b.jar""#, false),
