@@ -17,6 +17,9 @@ from hsm import Hsm
 from pages import free_ports
 
 SCHEMA = pathlib.Path("/usr/share/pdns-backend-sqlite3/schema/schema.sqlite3.sql")
+# PowerDNS loads only modules that are registered with p11-kit, as the Debian package's is.
+REGISTER = 'mount --bind modules /usr/share/p11-kit/modules && exec "$@"'
+REGISTERED = ("unshare", "--map-root-user", "--mount", "sh", "-c", REGISTER, "sh")
 ZONE = "example.test"
 RECORDS = f"""
 {ZONE}. 60 IN SOA ns.{ZONE}. admin.{ZONE}. 1 60 60 60 60
@@ -39,6 +42,8 @@ def test_a_signed_zone_validates(tmp_path_factory: pytest.TempPathFactory, key_t
     hsm = Hsm(folder)
     with contextlib.closing(sqlite3.connect(folder / "zones.db")) as database:
         database.executescript(SCHEMA.read_text())
+    (folder / "modules").mkdir()
+    (folder / "modules/strongroom.module").write_text(f"module: {hsm.module}\n")
     (folder / "zone").write_text(RECORDS)
     (folder / "pdns.conf").write_text(
         f"launch=gsqlite3\ngsqlite3-database={folder}/zones.db\ngsqlite3-dnssec=yes\nsecurity-poll-suffix=\n"
@@ -47,11 +52,12 @@ def test_a_signed_zone_validates(tmp_path_factory: pytest.TempPathFactory, key_t
     hsm.start()
     try:
         hsm.tool("--keypairgen", "--key-type", key_type, "--label", "zone", "--id", "01")
-        util = ("pdnsutil", f"--config-dir={folder}")
+        util = (*REGISTERED, "pdnsutil", f"--config-dir={folder}")
         hsm.run(*util, "load-zone", ZONE, "zone")
-        hsm.run(*util, "hsm", "assign", ZONE, algorithm, "ksk", hsm.module, "0", "1234", "zone", "zone")
+        hsm.run(*util, "hsm", "assign", ZONE, algorithm, "ksk", "strongroom", "0", "1234", "zone", "zone")
         hsm.run(*util, "rectify-zone", ZONE)
-        with subprocess.Popen(["/usr/sbin/pdns_server", f"--config-dir={folder}"], env=hsm.environment()) as server:
+        serve = [*REGISTERED, "/usr/sbin/pdns_server", f"--config-dir={folder}"]
+        with subprocess.Popen(serve, cwd=folder, env=hsm.environment()) as server:
             try:
                 eventually(lambda: bool(signed(port, ZONE, "DNSKEY")))
                 keys, _ = signed(port, ZONE, "DNSKEY")
