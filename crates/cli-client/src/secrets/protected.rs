@@ -86,9 +86,10 @@ fn has_dangerous_value(variable: &str, value: &[u8]) -> bool {
             .iter()
             .all(|byte| byte.is_ascii_alphanumeric() || b"_-".contains(byte))
     } else if is_listed("*_OPTS", variable) {
-        // Start scripts put NAME_OPTS on a command line, where @ names a file of options.
-        let mut words = value.split(|byte| byte.is_ascii_whitespace() || b"'\"\\".contains(byte));
-        value.iter().any(|byte| b"$`;|".contains(byte))
+        // Start scripts put NAME_OPTS on a command line, where @ names a file of options. Some
+        // evaluate that line, with its operators and braces.
+        let mut words = value.split(|byte| byte.is_ascii_whitespace() || b"'\"\\{,".contains(byte));
+        value.iter().any(|byte| b"$`;|&<>\n".contains(byte))
             || words.any(|word| matches!(word, [b'-' | b'@', ..]))
     } else {
         false

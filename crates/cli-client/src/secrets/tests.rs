@@ -162,11 +162,16 @@ fn an_ambiguous_name_needs_consent_only_for_a_dangerous_value() {
         ("ENV", "/tmp/script", false),
         ("ENV", "$(id)", false),
         ("REDIS_OPTS", r#"[{"key-prefix": "a"}]"#, true),
-        ("REDIS_OPTS", "ssl=true&timeout=5", true),
+        ("REDIS_OPTS", "ssl=true,timeout=5", true),
         ("SHOP_OPTS", "a -javaagent:b.jar", false),
         ("SHOP_OPTS", r#""-javaagent:b.jar""#, false),
         ("SHOP_OPTS", "@options", false),
         ("SHOP_OPTS", "`id`", false),
+        ("SHOP_OPTS", "a&id", false),
+        ("SHOP_OPTS", "a\nid", false),
+        ("SHOP_OPTS", "<(id)", false),
+        ("SHOP_OPTS", "a>file", false),
+        ("SHOP_OPTS", "{-javaagent:b.jar,}", false),
     ] {
         assert_eq!(
             variables(name, value, &[]).is_some(),
