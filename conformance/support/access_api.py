@@ -57,6 +57,9 @@ class AccessApi:
         resource = {"Type": kind, "Name": name, "Level": level}
         return self._call("AllowAccess", {"Principal": principal, "Resources": [resource]})
 
+    def remove_principal(self, principal: str) -> dict[str, Any]:
+        return self._call("RemovePrincipal", {"Principal": principal})
+
     def describe_cluster_status(self) -> list[dict[str, Any]]:
         return list(self._call("DescribeClusterStatus", {})["Nodes"])
 
