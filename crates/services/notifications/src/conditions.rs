@@ -19,7 +19,7 @@ use strongroom_store::{read_file, replace_file};
 use crate::courier::Courier;
 use crate::subscription::{Scope, Subscription};
 use claims::{Claims, Occurrence, Role};
-use tracker::{Sighting, Tracker, View};
+use tracker::{BLINDING, Sighting, Tracker, View};
 
 /// The file in the data folder that remembers what each webhook was told.
 const FILE: &str = "notifications.json";
@@ -111,6 +111,10 @@ impl Reporter {
             is_complete,
             nodes,
         } = observation;
+        let is_complete = is_complete
+            && !findings
+                .iter()
+                .any(|finding| BLINDING.contains(&finding.condition));
         let is_leading = nodes.as_ref().is_some_and(|nodes| nodes.lead().is_some());
         // The checks of a leader move to its successor.
         if !is_complete || self.was_leading && !is_leading {

@@ -27,6 +27,13 @@ const CAUSES_SHOWN_MAX: usize = 5;
 /// The most messages about one condition that wait. A further one displaces the oldest.
 const WAITING_MAX: usize = 4;
 
+/// While one of these holds, the checks that need a lease or a leader do not run.
+pub(super) const BLINDING: [Condition; 3] = [
+    Condition::EtcdUnavailable,
+    Condition::NoLeader,
+    Condition::NodeNotServing,
+];
+
 /// The occurrences that a webhook may know of.
 pub(super) struct View {
     pub(super) sightings: Vec<Sighting>,
@@ -220,7 +227,8 @@ impl Open {
             || complete_since.is_some_and(|start| {
                 let has_been_rediscovered =
                     self.seen.is_some_and(|seen| seen.since(start) >= ABSENCE);
-                has_been_rediscovered || now.since(start) >= REDISCOVERY
+                let is_blinding = BLINDING.iter().any(|condition| condition.name() == name);
+                is_blinding || has_been_rediscovered || now.since(start) >= REDISCOVERY
             });
         is_checked && self.seen.is_none_or(|seen| now.since(seen) >= absence)
     }

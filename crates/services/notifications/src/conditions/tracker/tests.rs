@@ -137,3 +137,15 @@ fn the_queue_keeps_the_newest_messages_of_a_condition() {
     tracker.update(&env, &view("sealed", None, A), None);
     assert_eq!(tracker.queue.len(), WAITING_MAX + 1);
 }
+
+#[test]
+fn an_outage_of_etcd_ends_with_the_first_complete_observations_and_ends_nothing_else() {
+    for (name, expected) in [("etcd_unavailable", Some(Ended)), ("backup_overdue", None)] {
+        let steps: [Step; 3] = [
+            (10, None, A, Some(Began)),
+            (500, None, &[], None),
+            (503, Some(501), &[], expected),
+        ];
+        check(&mut Tracker::default(), name, &steps);
+    }
+}
