@@ -221,6 +221,7 @@ def test_names_stay_text_in_slack_messages(server: Node, webhook: Webhook) -> No
     [
         ('events = ["ScheduleKeyDeletoin"]', "did you mean ScheduleKeyDeletion?"),
         ('events = ["kms:DisableKey"]', "did you mean DisableKey?"),
+        ('events = ["GetObject"]', "select data events in a trail"),
         ('events = ["everything"]', "one of default, key_deletion_scheduled"),
         ('events = [{ name = "Decrypt", resource = "orders" }]', "by its ID or ARN"),
         ('events = [{ name = "value_read", resource = "prod/*" }]', "without wildcards"),

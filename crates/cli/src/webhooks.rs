@@ -61,7 +61,7 @@ enum Audience {
 #[serde(
     untagged,
     deny_unknown_fields,
-    expecting = "an event must be a name, or a table with `name` and `resource`"
+    expecting = "invalid value: an event, expected a name, or a table with `name` and `resource`"
 )]
 enum Event {
     Named(String),

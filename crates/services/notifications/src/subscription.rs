@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use strongroom_audit::cloudtrail::Filter;
+use strongroom_aws::s3::operation::{Executor, ROUTES};
 use strongroom_base::id::{AccountId, KeyId};
 use strongroom_core::access::spelling::nearest;
 use strongroom_core::catalog::Catalog;
@@ -55,6 +56,8 @@ pub(crate) enum Selection {
 pub enum InvalidSubscription {
     /// No kind or operation has this name, but one may have a similar name.
     UnknownName(String, Option<&'static str>),
+    /// The operation is recorded only as a data event of a trail.
+    ObjectOperation(&'static str),
     /// This name cannot be limited to a resource.
     TakesNoResource(&'static str),
     /// The resource is a pattern or a partial ARN.
@@ -141,6 +144,12 @@ impl Selection {
         if let Some(kind) = KINDS.iter().find(|kind| kind.name == name) {
             return Ok(Self::Kind(kind));
         }
+        let mut on_objects = ROUTES
+            .iter()
+            .filter(|route| route.executor == Executor::Gateway);
+        if let Some(route) = on_objects.find(|route| route.operation.name() == name) {
+            return Err(InvalidSubscription::ObjectOperation(route.operation.name()));
+        }
         let operations = || catalog.rows().iter().map(|row| row.op.name);
         if let Some(operation) = operations().find(|operation| *operation == name) {
             return Ok(Self::Operation(operation));
@@ -183,6 +192,10 @@ impl fmt::Display for InvalidSubscription {
                     "unknown event {name:?}; use an API operation such as DeleteSecret, or one of {DEFAULT}, {kinds}"
                 )
             }
+            Self::ObjectOperation(name) => write!(
+                out,
+                "{name} cannot be an event; to record calls on S3 objects, select data events in a trail"
+            ),
             Self::TakesNoResource(name) => write!(out, "the event {name} takes no resource"),
             Self::InexactResource => {
                 out.write_str("an event's resource must be an exact name or ARN, without wildcards")
