@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use strongroom_audit::cloudtrail::{Fact, Filter};
+use strongroom_aws::s3::operation::{Executor, ROUTES};
 use strongroom_base::UnixMillis;
 
 /// How long a session can outlast the record of its sign-in.
@@ -96,7 +97,12 @@ impl Gap {
             UNRECORDED.iter().any(|part| operation.contains(part))
         };
         let seeks_use = filter.operations.is_empty() || filter.operations.iter().any(is_use);
-        (filter.synonyms.has_unrecorded_uses && seeks_use).then_some(Self::UnrecordedUse)
+        let seeks_object_call = ROUTES.iter().any(|route| {
+            let is_route = |name: &String| name.eq_ignore_ascii_case(route.operation.name());
+            route.executor == Executor::Gateway && filter.operations.iter().any(is_route)
+        });
+        (seeks_object_call || filter.synonyms.has_unrecorded_uses && seeks_use)
+            .then_some(Self::UnrecordedUse)
     }
 
     /// Returns the cause and the remedy.
@@ -118,7 +124,7 @@ impl Gap {
                 "This principal assumed a role of another account, whose history has the calls of that session. Search there for the principal's unique ID, or ask an operator to search on the server."
             }
             Self::UnrecordedUse => {
-                "Some uses of this resource are not recorded. A call on an object appears only as its call of KMS, unless a trail selects data events, which are in the trail's files. An HSM logs logins and changes, but not the use of its keys."
+                "Some uses are not recorded. A call on an object appears only as its call of KMS, unless a trail selects data events, which are in the trail's files. An HSM logs logins and changes, but not the use of its keys."
             }
             Self::TooManySynonyms => {
                 "Too many resources or sessions have had this name. Search for one ARN at a time."
