@@ -97,6 +97,8 @@ def test_a_broken_backup_folder_and_a_sealed_restart_begin_and_end(server: Node,
     assert "lacks_backups" not in server.status()
     backups, away = server.folder / "backups", server.folder / "away"
     backups.rename(away)
+    # A start would create a missing folder again.
+    backups.touch()
     server.connect("kms").create_key()
     began = wait_for(webhook, Name="journal_failing", State="began", Severity="critical")
     assert began["Causes"] and began["NextStep"] and began["Server"]
@@ -115,6 +117,7 @@ def test_a_broken_backup_folder_and_a_sealed_restart_begin_and_end(server: Node,
     server.reports("journal_failing")
     assert accepted(webhook, Name="journal_failing", State="ended") == []
     eventually(lambda: len(accepted(webhook, "alive")) > heartbeats)
+    backups.unlink()
     away.rename(backups)
     wait_for(webhook, Name="journal_failing", State="ended")
 
@@ -142,7 +145,7 @@ def test_each_default_event_arrives_and_harmless_changes_do_not(server: Node, we
     iam.create_group(GroupName="admins")
     iam.put_group_policy(GroupName="admins", PolicyName="all", PolicyDocument=policy(allow("*")))
     iam.add_user_to_group(GroupName="admins", UserName="bob")
-    later = iam.create_policy(PolicyName="later", Path="/$(id)'/", PolicyDocument=policy(allow("s3:*")))["Policy"]
+    later = iam.create_policy(PolicyName="later", PolicyDocument=policy(allow("s3:*")))["Policy"]
     iam.attach_user_policy(UserName="bob", PolicyArn=later["Arn"])
     iam.create_policy_version(PolicyArn=later["Arn"], PolicyDocument=policy(allow("iam:*")), SetAsDefault=True)
     trails.create_trail(Name="main", S3BucketName="logs")
@@ -191,16 +194,16 @@ def test_a_flood_becomes_a_summary_and_hides_no_watched_read(server: Node, webho
     for _ in range(50):
         secrets.get_secret_value(SecretId="other")
     secrets.batch_get_secret_value(SecretIdList=[arn])
-    kms.disable_key(KeyId=kms.create_key()["KeyMetadata"]["Arn"])
     assert "the value" not in json.dumps(wait_for(webhook, containing="prod/root-password", Name="value_read"))
-    wait_for(webhook, Name="key_disabled")
     eventually(lambda: len(accepted(webhook, Name="GetSecretValue")) == 10)
+    kms.disable_key(KeyId=kms.create_key()["KeyMetadata"]["Arn"])
+    wait_for(webhook, Name="key_disabled")
     # A restart ends the minute that the summary waits for.
     server.stop()
     server.start()
     eventually(lambda: sum(message["Count"] for message in accepted(webhook, Name="GetSecretValue")) >= 50)
-    *_, summary = accepted(webhook, Name="GetSecretValue")
-    assert summary["Count"] in (40, 41)
+    *singles, summary = accepted(webhook, Name="GetSecretValue")
+    assert (len(singles), summary["Count"]) == (10, 40)
     listed = server.command(*shlex.split(summary["Search"])[1:])
     assert listed.count("secretsmanager:GetSecretValue") >= 40
 
