@@ -36,8 +36,8 @@ pub(super) struct Occurrence {
 /// This node's part in reporting an occurrence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Role {
-    /// It is too young to be reported.
-    Unconfirmed,
+    /// No node has claimed it yet.
+    Unclaimed,
     /// This node reports it.
     Own,
     /// This node reports its end, but another has delivered its beginning.
@@ -143,15 +143,13 @@ impl Claims {
             };
             held.is_claimed = stage > Stage::Seen;
             held.was_delivered_elsewhere |= matches!(other, Some((Stage::Delivered, _)));
-            roles.push((occurrence.clone(), held.role(is_taken)));
+            roles.push((occurrence.clone(), held.role(other.map(|(stage, _)| stage))));
             report.push((occurrence.clone(), stage));
             self.held.insert(occurrence, held);
         }
-        roles.extend(
-            elsewhere
-                .into_keys()
-                .map(|occurrence| (occurrence.clone(), Role::Foreign)),
-        );
+        for (occurrence, (stage, _)) in elsewhere {
+            roles.push((occurrence.clone(), role_beside(Some(stage))));
+        }
         report.truncate(SHARED_MAX);
         *locked(&self.report) = report;
         roles
@@ -159,13 +157,20 @@ impl Claims {
 }
 
 impl Held {
-    fn role(&self, is_taken: bool) -> Role {
+    fn role(&self, elsewhere: Option<Stage>) -> Role {
         match (self.is_claimed, self.was_delivered_elsewhere) {
             (true, false) => Role::Own,
             (true, true) => Role::Inherited,
-            (false, _) if is_taken => Role::Foreign,
-            (false, _) => Role::Unconfirmed,
+            (false, _) => role_beside(elsewhere),
         }
+    }
+}
+
+/// A node that only sees an occurrence may lose it before it claims it, and then reports no end.
+fn role_beside(elsewhere: Option<Stage>) -> Role {
+    match elsewhere {
+        Some(Stage::Claimed | Stage::Delivered) => Role::Foreign,
+        Some(Stage::Seen) | None => Role::Unclaimed,
     }
 }
 

@@ -23,6 +23,8 @@ const ABSENCE: Duration = Duration::from_secs(3);
 const FLAPPING: (u8, Duration) = (3, Duration::from_secs(10 * 60));
 /// How long the slowest checks take to find a condition again after they have started.
 const REDISCOVERY: Duration = Duration::from_secs(90);
+/// How long a finding can outlast the check that posted it.
+const LINGERING: Duration = Duration::from_millis(1500);
 const CAUSES_SHOWN_MAX: usize = 5;
 /// The most messages about one condition that wait. A further one displaces the oldest.
 const WAITING_MAX: usize = 4;
@@ -226,7 +228,7 @@ impl Open {
         let is_checked = name == Condition::Sealed.name()
             || complete_since.is_some_and(|start| {
                 let has_been_rediscovered =
-                    self.seen.is_some_and(|seen| seen.since(start) >= ABSENCE);
+                    self.seen.is_some_and(|seen| seen.since(start) >= LINGERING);
                 let is_blinding = BLINDING.iter().any(|condition| condition.name() == name);
                 is_blinding || has_been_rediscovered || now.since(start) >= REDISCOVERY
             });

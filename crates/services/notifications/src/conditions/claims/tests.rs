@@ -45,11 +45,22 @@ fn one_node_reports_a_shared_occurrence_and_its_successor_repeats_only_what_was_
         };
         assert_eq!(
             cluster.run(2, &[1, 2], waiting),
-            [Role::Unconfirmed, Role::Foreign]
+            [Role::Unclaimed, Role::Unclaimed]
         );
         assert_eq!(cluster.run(5, &[1, 2], waiting), [Role::Own, Role::Foreign]);
         assert_eq!(cluster.run(1, &[2], waiting), [successor]);
         cluster.nodes[0] = Claims::default();
         assert_eq!(cluster.run(5, &[1, 2], waiting), [Role::Foreign, successor]);
     }
+}
+
+#[test]
+fn a_node_keeps_its_condition_until_another_has_claimed_it() {
+    let mut cluster = Cluster {
+        nodes: Default::default(),
+        second: 0,
+    };
+    assert_eq!(cluster.run(5, &[1, 2], &[]), [Role::Own, Role::Foreign]);
+    let (now, [first, _]) = (Instant(Duration::from_secs(6)), &mut cluster.nodes);
+    assert_eq!(first.decide(now, &[], &[], Some(1))[0].1, Role::Unclaimed);
 }
