@@ -1,16 +1,19 @@
 """Webhooks hear of conditions and security events on a single production server."""
 
 import json
+import os
 import pathlib
 import re
 import shlex
 from collections.abc import Iterator
 
 import alarms
+import importing
 import pytest
 from access_api import AccessApi
 from alarms import Json, Webhook, topic
 from aws_cli import AWS
+from cluster import Cluster
 from console_server import allow, policy
 from deployment import eventually
 from etcd import Etcd
@@ -52,13 +55,11 @@ def administrator(server: Node, name: str) -> Json:
     return dict(iam.create_access_key(UserName=name)["AccessKey"])
 
 
-def undo(server: Node, message: Json) -> None:
-    root = server.nodes.root
-    variables = {"AWS_ACCESS_KEY_ID": root["AccessKeyId"], "AWS_SECRET_ACCESS_KEY": root["SecretAccessKey"]}
-    for command in message["Undo"].split(" && "):
-        program, *words = shlex.split(command)
-        assert program == "aws"
-        server.run(str(AWS), *words, status=0, AWS_ENDPOINT_URL=server.endpoint, **variables)
+def undo(server: Node, message: Json, caller: Json | None = None, status: int = 0) -> None:
+    keys = caller or server.nodes.root
+    variables = {"AWS_ACCESS_KEY_ID": keys["AccessKeyId"], "AWS_SECRET_ACCESS_KEY": keys["SecretAccessKey"]}
+    script = f'aws() {{ {shlex.quote(str(AWS))} "$@"; }}; {message["Undo"]}'
+    server.run("sh", "-c", script, status=status, AWS_ENDPOINT_URL=server.endpoint, **variables)
 
 
 def test_a_deletion_names_its_person_and_outlasts_an_outage_and_a_crash(server: Node, webhook: Webhook) -> None:
@@ -116,7 +117,7 @@ def test_a_broken_backup_folder_and_a_sealed_restart_begin_and_end(server: Node,
     wait_for(webhook, Name="sealed", State="ended")
     server.reports("journal_failing")
     assert accepted(webhook, Name="journal_failing", State="ended") == []
-    eventually(lambda: len(accepted(webhook, "alive")) > heartbeats)
+    eventually(lambda: len(accepted(webhook, "alive")) > heartbeats + 2)
     backups.unlink()
     away.rename(backups)
     wait_for(webhook, Name="journal_failing", State="ended")
@@ -173,6 +174,10 @@ def test_each_default_event_arrives_and_harmless_changes_do_not(server: Node, we
     found = [wait_for(webhook, containing=text, Name=name) for name, text in expected]
     assert [message for message in accepted(webhook, Type="Event") if message not in found] == []
     assert "the value" not in json.dumps(found)
+    server.connect("iam", stranger).create_user(UserName="alice")
+    server.connect("iam", stranger).attach_user_policy(UserName="alice", PolicyArn=ADMINISTRATOR)
+    undo(server, found[1], stranger, status=1)
+    assert server.connect("iam", stranger).list_attached_user_policies(UserName="alice")["AttachedPolicies"]
     for index in (2, 5, 7, 8, 9):
         undo(server, found[index])
     assert len(kms.list_grants(KeyId=key)["Grants"]) == 1
@@ -182,6 +187,45 @@ def test_each_default_event_arrives_and_harmless_changes_do_not(server: Node, we
     wait_for(webhook, "other", Name="key_disabled")
     assert {message["Account"] for message in accepted(webhook, "other")} == {OTHER}
     assert ACCOUNT not in json.dumps(accepted(webhook, "other"))
+
+
+def test_an_undo_removes_no_more_than_the_change(server: Node, webhook: Webhook) -> None:
+    server.start()
+    kms, iam = server.connect("kms"), server.connect("iam")
+    key = kms.create_key()["KeyMetadata"]["Arn"]
+    kms.disable_key(KeyId=key)
+    kms.schedule_key_deletion(KeyId=key)
+    iam.create_user(UserName="bob")
+    for action in ("kms:*", "iam:*"):
+        iam.put_user_policy(UserName="bob", PolicyName="work", PolicyDocument=policy(allow(action)))
+    assert "enable-key" not in wait_for(webhook, Name="key_deletion_scheduled")["Undo"]
+    assert "put-user-policy" in wait_for(webhook, Name="administrator_added")["Undo"]
+
+
+def test_deleted_material_an_hsm_lockout_and_a_restore_arrive(server: Node, webhook: Webhook) -> None:
+    server.start()
+    kms = server.connect("kms")
+    key = importing.external_key(kms, "SYMMETRIC_DEFAULT", "ENCRYPT_DECRYPT")
+    importing.fill(kms, key, os.urandom(32), "RSAES_OAEP_SHA_256")
+    kms.delete_imported_key_material(KeyId=key)
+    cluster = Cluster(server)
+    cluster.begin(("us-east-1a",))
+    for _ in range(6):
+        cluster.refusal("key", "list", CLOUDHSM_ROLE="crypto-user", CLOUDHSM_PIN="alice:a wrong password")
+    wait_for(webhook, containing=key, Name="key_material_deleted")
+    assert wait_for(webhook, Name="hsm_lockout")["People"] == ["HSM user alice"]
+
+    server.command("backup", "create", "copy.backup")
+    server.stop()
+    server.data.rename(server.folder / "old")
+    printed = server.command("restore", "copy.backup")
+    server.spawn()
+    eventually(lambda: "the anchor is missing or invalid" in server.log())
+    server.command("anchor", "accept", "--backup", printed.split()[-1])
+    wait_for(webhook, Name="restore_hold", State="began")
+    server.command("resume", "--yes")
+    wait_for(webhook, Name="restored")
+    assert len({message["Id"] for message in accepted(webhook, Name="hsm_lockout")}) == 1
 
 
 def test_a_flood_becomes_a_summary_and_hides_no_watched_read(server: Node, webhook: Webhook) -> None:

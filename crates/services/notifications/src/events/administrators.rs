@@ -27,7 +27,8 @@ pub(super) const OPERATIONS: &[&str] = &[
 ];
 
 /// The actions with which a principal can extend its own permissions, in lower case.
-const POWERS: [&str; 7] = [
+const POWERS: [&str; 9] = [
+    "iam:addusertogroup",
     "iam:attachgrouppolicy",
     "iam:attachrolepolicy",
     "iam:attachuserpolicy",
@@ -35,6 +36,7 @@ const POWERS: [&str; 7] = [
     "iam:putgrouppolicy",
     "iam:putrolepolicy",
     "iam:putuserpolicy",
+    "iam:updateassumerolepolicy",
 ];
 
 pub(super) fn describe(subject: &Subject<'_>) -> Option<Description> {
@@ -117,11 +119,30 @@ fn examine(subject: &Subject<'_>, records: &Repository) -> Result<Option<Descrip
             )
         }
         _ => {
-            let undo = undo(
-                &format!("iam delete-{kind}-policy"),
-                "policy-name",
+            let (holder, policy) = (
+                EntityName::new(record.account, name),
                 parameter("policyName"),
             );
+            let former = match kind {
+                "user" => records
+                    .user(&holder)?
+                    .map(|user| user.record.policies.clone()),
+                "group" => records
+                    .group(&holder)?
+                    .map(|group| group.record.policies.clone()),
+                _ => records
+                    .role(&holder)?
+                    .map(|role| role.record.policies.clone()),
+            };
+            let mut inline = former.iter().flat_map(|policies| &policies.inline);
+            // Deleting a policy that existed would also remove what it allowed before.
+            let undo = match inline.any(|known| known.name.eq_ignore_ascii_case(policy)) {
+                true => {
+                    undo(&format!("iam put-{kind}-policy"), "policy-name", policy)
+                        + " --policy-document=file://CORRECTED.json"
+                }
+                false => undo(&format!("iam delete-{kind}-policy"), "policy-name", policy),
+            };
             (
                 administers(parameter("policyDocument")),
                 Description::new(promoted, undo),

@@ -1,7 +1,11 @@
 //! The kinds of security events. Their names are public: configurations and receivers match them.
 
+use std::sync::Arc;
+
 use strongroom_audit::Outcome;
 use strongroom_core::dependents::resolve_key;
+use strongroom_core::storage::key::Key;
+use strongroom_core::storage::records::KeyState;
 
 use super::subject::{Description, Subject, quote};
 use super::{administrators, exposure};
@@ -118,7 +122,11 @@ fn scheduled_deletion(subject: &Subject<'_>) -> Option<Description> {
         None => "after its replicas".to_owned(),
     };
     let key = [("key-id", subject.arn())];
-    let undo = ["kms cancel-key-deletion", "kms enable-key"].map(|words| subject.aws(words, &key));
+    let mut undo = vec![subject.aws("kms cancel-key-deletion", &key)];
+    // A cancellation leaves the key disabled.
+    if former_key(subject).is_some_and(|former| former.state() == KeyState::Enabled) {
+        undo.push(subject.aws("kms enable-key", &key));
+    }
     let sentence = format!(
         "The key {} has stopped working, and will be deleted {time}.",
         key_name(subject)
@@ -227,10 +235,10 @@ fn restore(subject: &Subject<'_>) -> Option<Description> {
 
 /// Returns an alias of the key, or else its ID.
 fn key_name(subject: &Subject<'_>) -> String {
-    let (record, arn) = (subject.record, subject.arn());
+    let arn = subject.arn();
     // The ARN is in the notification too, so a failure costs only comfort.
     let alias = subject.kms.and_then(|kms| {
-        let key = resolve_key(kms, record.account, &record.region, arn).ok()??;
+        let key = former_key(subject)?;
         kms.records
             .list_key_aliases(&key.name, None, 1)
             .ok()?
@@ -241,4 +249,10 @@ fn key_name(subject: &Subject<'_>) -> String {
         || arn.rsplit('/').next().unwrap_or(arn).to_owned(),
         |alias| alias.name,
     )
+}
+
+/// Returns the key as it was before the change.
+fn former_key(subject: &Subject<'_>) -> Option<Arc<Key>> {
+    let record = subject.record;
+    resolve_key(subject.kms?, record.account, &record.region, subject.arn()).ok()?
 }

@@ -5,6 +5,7 @@
 use strongroom_audit::cloudtrail::Event;
 use strongroom_audit::{IdentityKind, Record};
 use strongroom_aws::time::iso8601;
+use strongroom_base::id::AccountId;
 use strongroom_core::kms::Notification;
 
 use super::subject::Description;
@@ -43,7 +44,9 @@ pub(super) fn event_record(
         operations: vec![record.operation.clone()],
         people: vec![person(record, event)],
         resources: resources(event),
-        undo: description.undo,
+        undo: description
+            .undo
+            .map(|undo| in_account(undo, record.account)),
     }
 }
 
@@ -64,6 +67,16 @@ pub(super) fn notification(event: &EventRecord) -> Notification {
         .list("Resources", "Resource", &event.resources)
         .field("Account", "Account", event.account.as_deref())
         .finish(&event.id, &event.topic)
+}
+
+/// A bare name means another resource to a reader who has the settings of another account or server.
+fn in_account(undo: String, account: AccountId) -> String {
+    match undo.starts_with("aws ") && !undo.contains(&format!(":{account}:")) {
+        true => format!(
+            "test \"$(aws sts get-caller-identity --query=Account --output=text)\" = {account} && {undo}"
+        ),
+        false => undo,
+    }
 }
 
 fn summary(event: &EventRecord) -> Message {
