@@ -16,12 +16,14 @@ use crate::question::text_list;
 /// As [`NOT_CHECKED`], for the owner of the key.
 const NOT_CHECKED_FOR_OWNER: &str = "Not checked: S3 objects and log files under a key other than the \
     default, if version 0.4.0 or another server wrote them, or if they are newer than a restored \
-    backup; and data that applications encrypted themselves.";
+    backup; volumes, Kubernetes and auto-unseal that have made no call since \
+    version 0.5.0; and data that applications encrypted themselves.";
 
 /// The dependents that a search in one account omits.
 pub(crate) const NOT_CHECKED: &str = "Not checked: resources of other accounts; S3 objects and log \
     files under a key other than the default, if version 0.4.0 or another server wrote them, or if \
-    they are newer than a restored backup; and data that applications encrypted themselves.";
+    they are newer than a restored backup; volumes, Kubernetes and auto-unseal that have made no call since \
+    version 0.5.0; and data that applications encrypted themselves.";
 
 pub(crate) struct ListKeyDependents;
 

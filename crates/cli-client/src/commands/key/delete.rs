@@ -72,7 +72,9 @@ pub(super) fn run(Arguments { days, yes, target }: &Arguments) -> Result<(), Fai
         Err(error) => show("dependents", &format!("could not be checked: {error}")),
     }
     let users = show_users(&mut customer, arn);
-    if let (Ok(dependents), 0) = (&found, users) {
+    if let Ok(dependents) = &found
+        && (users == 0 || items(dependents, "Dependents").is_empty())
+    {
         show("caution", &shown(member(dependents, "NotChecked")));
     }
     if !yes {
@@ -201,6 +203,15 @@ fn show_users(customer: &mut Customer, arn: &str) -> usize {
     }
     if users.len() > NAMES_SHOWN_MAX {
         show("", &format!("and {} more", users.len() - NAMES_SHOWN_MAX));
+    }
+    if users
+        .iter()
+        .any(|(principal, _)| principal.contains(":role/"))
+    {
+        show(
+            "",
+            &format!("for the people behind a role: strongroom audit list --key {arn}"),
+        );
     }
     gaps.iter().for_each(|gap| show("", gap));
     users.len()
