@@ -71,7 +71,10 @@ pub(super) fn notification(event: &EventRecord) -> Notification {
 
 /// A bare name means another resource to a reader who has the settings of another account or server.
 fn in_account(undo: String, account: AccountId) -> String {
-    match undo.starts_with("aws ") && !undo.contains(&format!(":{account}:")) {
+    let names_account = undo
+        .split(':')
+        .any(|part| part.parse::<AccountId>().is_ok());
+    match undo.starts_with("aws ") && !names_account {
         true => format!(
             "test \"$(aws sts get-caller-identity --query=Account --output=text)\" = {account} && {undo}"
         ),
