@@ -14,6 +14,7 @@ from pathlib import Path
 import dev_server
 import grpc
 import pytest
+from access_api import AccessApi
 from clients import fresh_account
 from deployment import eventually
 from grpc import StatusCode
@@ -103,6 +104,13 @@ def test_a_disabled_key_has_no_key_id_until_it_is_enabled(cluster: Cluster) -> N
         cluster.kms.enable_key(KeyId=cluster.key)
         eventually(lambda: plugin.key_id() == stored["key_id"])
         assert plugin.decrypt(stored) == SEED
+
+
+def test_the_key_of_a_cluster_has_a_dependent(cluster: Cluster, endpoint: str) -> None:
+    with cluster.plugin() as plugin:
+        plugin.encrypt(SEED)
+    [group] = AccessApi(endpoint, cluster.variables["AWS_ACCESS_KEY_ID"]).list_key_dependents(cluster.key)["Dependents"]
+    assert [resource["Name"] for resource in group["Resources"]] == ["Kubernetes Secrets of root"]
 
 
 def test_each_rotation_gives_a_new_key_id(cluster: Cluster) -> None:

@@ -197,6 +197,11 @@ def test_the_kernel_maps_a_volume(machine: Machine) -> None:
 
 
 @needs_root
+def test_the_key_of_a_volume_has_a_dependent(machine: Machine) -> None:
+    machine.encrypted("volume")
+    assert "volumes of root" in machine.run('strongroom key dependents "$KEY"')
+
+
 def test_a_copy_shares_no_key_with_its_original(machine: Machine) -> None:
     machine.encrypted("volume")
     machine.run("strongroom-volume add-recovery-key volume > recovery", "cryptsetup config --label data volume")
