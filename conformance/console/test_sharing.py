@@ -170,6 +170,17 @@ def test_a_user_s_page_marks_unused_permissions_and_says_what_remains(console: C
     expect(console.rows("Permissions").filter(has_text="Unknown")).to_have_count(3)
 
 
+def test_a_role_s_sessions_count_as_its_use(console: Console, account: Account) -> None:
+    add_secrets(account, "used", "idle")
+    sts, role = account.client("sts", account.user("erin", allow("sts:AssumeRole"))), account.role("batch")
+    for name in ("used", "idle"):
+        account.access.allow("batch", "secret", name)
+    read(account, sts.assume_role(RoleArn=role, RoleSessionName="night")["Credentials"], "used")
+    console.sign_in(account.root, "roles/batch?tab=access")
+    unused = console.rows("Permissions").filter(has_text="Unused")
+    expect(unused.get_by_role("link")).to_have_text(["idle"])
+
+
 def test_a_new_user_s_file_works_and_a_failure_says_what_was_done(
     console: Console, account: Account, tmp_path: Path
 ) -> None:

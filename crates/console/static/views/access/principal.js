@@ -133,5 +133,6 @@ function lastUse({ actions, patterns, permission }, { uses, start, gaps }) {
   if (time) return dateTime(time);
   // The log does not tie a listing to a prefix.
   if (gaps.length > 0 || permission?.Level === "list") return muted("Unknown");
-  return [status("warning", "Unused"), h("small", {}, "since ", date(start))];
+  const rest = !permission && "; other calls were not reviewed";
+  return [status("warning", "Unused"), h("small", {}, "since ", date(start), rest)];
 }
