@@ -179,6 +179,9 @@ def test_a_role_s_sessions_count_as_its_use(console: Console, account: Account) 
     console.sign_in(account.root, "roles/batch?tab=access")
     unused = console.rows("Permissions").filter(has_text="Unused")
     expect(unused.get_by_role("link")).to_have_text(["idle"])
+    console.open("secrets/used?tab=access")
+    console.link("Events of role/batch").click()
+    expect(console.rows("Events").filter(has_text="GetSecretValue")).to_contain_text("user/erin as assumed-role/batch")
 
 
 def test_a_new_user_s_file_works_and_a_failure_says_what_was_done(

@@ -4,14 +4,16 @@ import { localArn } from "../../api/arn.js";
 import { onePage } from "../../api/pages.js";
 import { resourceLink } from "../../app/links.js";
 import { may } from "../../app/own-access.js";
+import { href } from "../../app/router.js";
 import { chips, lines, note, notice, panel, withCode } from "../../ui/content.js";
+import { h } from "../../ui/dom.js";
 import { selectFilter } from "../../ui/filters.js";
 import { date, dateTime } from "../../ui/format.js";
 import { loaded, slot } from "../../ui/loading.js";
 import { pagedTable } from "../../ui/table.js";
 import { shareButton } from "./change.js";
 import { effectiveTable } from "./effective.js";
-import { holderLink, isPrefix } from "./permission.js";
+import { isPrefix } from "./permission.js";
 import { HISTORY_DAYS, readUses } from "./uses.js";
 
 /** The operations that neither use nor change a resource. */
@@ -74,12 +76,24 @@ async function useTable(arn, isStart) {
   const list = pagedTable({
     label: "Who used it",
     columns: [
-      ["Who", ([{ Principal }]) => (Principal.startsWith("arn:") ? resourceLink(Principal) : holderLink(Principal))],
+      ["Who", ([{ Principal }]) => resourceLink(Principal)],
       ["Operations", (own) => chips([...new Set(own.map(({ Action }) => Action.replace(/.*:/, "")))].sort())],
       ["Last use", ([latest]) => dateTime(latest.Time)],
+      ["Details", ([{ Principal }]) => eventsLink(Principal, isStart ? undefined : arn), "shrink"],
     ],
     source: () => onePage(rows),
     empty: () => gaps.length === 0 && note("No use since ", date(start), "."),
   });
   return [gaps.length > 0 && notice("warning", "Uses may be missing", lines(gaps.map(withCode))), list.element];
+}
+
+/**
+ * The summary has one row for all sessions of a role. The events name the person behind each.
+ * @param {string} caller An ARN, or the name of a service.
+ * @param {string} [resource]
+ */
+function eventsLink(caller, resource) {
+  const [, type, principal] = /:(user|role)\/(?:.*\/)?([^/]+)$/.exec(caller) ?? [];
+  const address = href(["audit"], { principal, resource });
+  return principal && h("a", { href: address, "aria-label": `Events of ${type}/${principal}` }, "Events");
 }

@@ -81,7 +81,7 @@ export function showKey(user, key, then = reload) {
         properties(["Secret access key", copyable("secret access key", key.SecretAccessKey)]),
         field("Server URL", endpoint, "As the person's programs reach it."),
         note(
-          `${file} has this key, the URL, the Region and the server's own CA. The person loads it with `,
+          `${file} has this key, the URL, the Region, and the server's CA if it has its own. The person loads it with `,
           h("code", {}, `. ./${file}`),
           ". Pass it on privately, and delete your copy.",
         ),
