@@ -7,14 +7,14 @@ from pathlib import Path
 
 import pytest
 from access_api import AccessApi
+from authorities import Authority, days
 from clients import refused
 from console_page import Console, Visitor, opened
 from console_page import check_accessible_in_light_and_dark_and_narrow as check_accessible
 from deployment import eventually
-from etcd import Authority
 from journal_site import Site, wait
 from nodes import ACCOUNT, Node, credentials_in
-from pages import free_ports
+from pages import ROOT, free_ports
 from playwright.sync_api import Browser, expect
 
 # The parts that change from one second to the next.
@@ -90,8 +90,7 @@ def test_a_broken_or_stopped_node_looks_the_same_through_the_others(
 def test_a_tenant_learns_nothing_and_the_operator_misses_no_backup(browser: Browser, site: Site) -> None:
     server = site.single("a")
     del server.settings["backup"]
-    Authority(server.folder)
-    server.settings[""]["attestation_roots"] = "ca.pem"
+    server.settings[""]["attestation_roots"] = str(ROOT / "conformance/support/attestation-root.pem")
     site.admit(add_console(server))
     tenant = credentials_in(server.command("account", "create"))
     remedy = re.compile(".*status_accounts.*")
@@ -112,4 +111,10 @@ def test_a_tenant_learns_nothing_and_the_operator_misses_no_backup(browser: Brow
             console.open(view)
             expect(console.main).to_contain_text(re.compile("No backups are scheduled|No node reports scheduled"))
             expect(console.main).not_to_contain_text(re.compile("Nothing needs attention|No health conditions"))
-        expect(console.rows("Certificates")).to_contain_text(["ca.pem"])
+        expect(console.rows("Certificates")).to_contain_text(["attestation-root.pem"])
+
+        expiring = Authority.pending(server.connect("acm-pca", tenant), "Root")
+        expiring.install(expiring.issue(expiring.csr(), "RootCACertificate", Validity=days(20)))
+        server.reports("ca_expiring")
+        assert "ca_expiring" in status_text(console)
+        assert expiring.arn not in str(AccessApi(server.endpoint, site.root).describe_cluster_status())

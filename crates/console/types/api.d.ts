@@ -158,7 +158,7 @@ interface HealthCondition {
   Name: string;
   Severity: "critical" | "warning";
   Summary: string;
-  /** Absent if the condition concerns the server. */
+  /** DescribeHealth omits it for the server, and DescribeClusterStatus for the resources of accounts. */
   Cause?: string;
   NextStep: string;
   /** The nodes that report it. The console adds this member. */

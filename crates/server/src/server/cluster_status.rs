@@ -1,6 +1,7 @@
 //! Gathers the status of every node for DescribeClusterStatus. Each node describes itself, so the
 //! result does not depend on the node that is asked.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -92,9 +93,11 @@ async fn report(server: Arc<Server>) -> Option<NodeReport> {
 
 fn read_report(server: &Server) -> NodeReport {
     let mut findings = server.health();
-    // The others name the resources of tenants.
+    let of_accounts = findings.iter().filter(|finding| finding.account.is_some());
+    let of_accounts = BTreeSet::from_iter(of_accounts.map(|finding| finding.condition));
     findings.retain(|finding| finding.account.is_none());
     let conditions = health::list(&findings).into_iter().map(condition);
+    let conditions = conditions.chain(of_accounts.into_iter().map(account_condition));
     let (now, files) = (server.env.clock.now(), server.notices.noted().files);
     let gateway = server.gateway_health.files().unwrap_or_default();
     let certificates = files.certificates.iter().chain(&gateway.certificates);
@@ -117,6 +120,17 @@ fn condition(finding: ListedFinding) -> HealthCondition {
         severity: finding.severity.name().into(),
         cause: Some(finding.cause.into()),
         next_step: finding.next_step.into(),
+    }
+}
+
+/// It has no cause, which would name a tenant's resource.
+fn account_condition(condition: Condition) -> HealthCondition {
+    HealthCondition {
+        name: condition.name().into(),
+        severity: condition.severity().name().into(),
+        summary: condition.summary().into(),
+        cause: None,
+        next_step: "open Health in that account, or run `strongroom status --all`".into(),
     }
 }
 

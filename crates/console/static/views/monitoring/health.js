@@ -49,8 +49,8 @@ export async function readHealth() {
     call("strongroom:DescribeHealth"),
     may("strongroom:DescribeClusterStatus") ? optional(readNodes(), /^AccessDenied|^UnknownOperation/) : undefined,
   ]);
-  const ofAccount = Conditions.filter(({ Cause }) => Cause);
-  const conditions = nodes ? [...clusterConditions(nodes), ...ofAccount] : Conditions;
+  // Each list omits the causes that the other has.
+  const conditions = nodes ? [...clusterConditions(nodes), ...Conditions].filter(({ Cause }) => Cause) : Conditions;
   return {
     conditions: conditions.toSorted((a, b) => a.Severity.localeCompare(b.Severity)),
     lacksBackups: Backups === "none",
@@ -80,8 +80,8 @@ function reporters({ Nodes = [] }) {
 }
 
 /** @param {HealthCondition} condition */
-function causeCell({ Name, Cause }) {
-  if (!Cause) return muted("Shown only to the server's operator");
+function causeCell({ Name, Cause, Nodes }) {
+  if (!Cause) return muted(Nodes ? "A resource of an account" : "Shown only to the server's operator");
   const address = remedyHref(Name, Cause);
   return address ? link(Cause, address) : Cause;
 }
