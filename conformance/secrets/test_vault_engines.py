@@ -24,6 +24,8 @@ PAGE = "docs/operations/vault.md"
 VARYING = {"created_time", "updated_time", "creation_time", "deletion_time", "public_key", "error"}
 VERSIONED = {"ciphertext", "signature", "hmac"}
 OPENBAO_ONLY = {"current_metadata_version", "metadata_cas_required", "kdf", "convergent_encryption"}
+# What keys of these types can do only in OpenBao.
+LACKING = {"ed25519": {"supports_derivation"}, "rsa-2048": {"supports_encryption", "supports_decryption"}}
 
 
 def encode(data: bytes) -> str:
@@ -59,7 +61,10 @@ def ours(port: Port, me: Workstation) -> Client:
 
 def comparable(found: Any, name: str = "") -> Any:  # noqa: ANN401 (JSON)
     if isinstance(found, dict):
-        return {key: comparable(value, key) for key, value in found.items() if key not in OPENBAO_ONLY}
+        ignored = OPENBAO_ONLY | LACKING.get(found.get("type", ""), set())
+        members = {key: comparable(value, key) for key, value in found.items() if key not in ignored}
+        # In a batch of HMACs, OpenBao omits a `valid` that is false.
+        return {"valid": False} | members if "reference" in members else members
     if isinstance(found, list):
         return [comparable(item) for item in found]
     if name in VERSIONED:
