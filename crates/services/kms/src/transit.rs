@@ -11,9 +11,10 @@ use strongroom_aws::transit::{
     DELETION_ALLOWED_TAG, DERIVED_TAG, MIN_DECRYPTION_VERSION_TAG, VERSION_TAG, VERSIONS_MAX,
 };
 use strongroom_aws::{blob, integer};
-use strongroom_core::failure::{Failure, refuse_with};
+use strongroom_core::failure::{Failure, refuse, refuse_with};
 use strongroom_core::storage::key::Key;
 use strongroom_core::storage::records::{KeySpec, MaterialRecord};
+use strongroom_hsm_api::key::MaterialId;
 
 pub use ciphertext::PLAINTEXT_BYTES_MAX;
 pub use encryption::{Decrypt, Encrypt, GenerateDataKey, Rewrap};
@@ -30,6 +31,8 @@ pub struct Settings {
     pub is_derived: bool,
     pub is_deletion_allowed: bool,
     pub min_decryption_version: u32,
+    /// The version that encrypts. It is the latest, except after a recovery.
+    pub current_version: u32,
     pub latest_version: u32,
 }
 
@@ -41,16 +44,25 @@ impl Settings {
             found.map(|tag| tag.value.as_str())
         };
         let number = |name: &str| tag(name).map_or(1, |text| text.parse().unwrap_or(u32::MAX));
+        let (current_version, latest_version) = match key.record.spec {
+            KeySpec::SymmetricDefault => {
+                let versions = versions(key);
+                let current = key.current_material();
+                let current = current.and_then(|current| number_of(&versions, &current.id));
+                let count = u32::try_from(versions.len()).unwrap_or(u32::MAX);
+                (current.unwrap_or(0), count)
+            }
+            _ => {
+                let version = number(VERSION_TAG).clamp(1, VERSIONS_MAX);
+                (version, version)
+            }
+        };
         Self {
             is_derived: tag(DERIVED_TAG) == Some("true"),
             is_deletion_allowed: tag(DELETION_ALLOWED_TAG) == Some("true"),
             min_decryption_version: number(MIN_DECRYPTION_VERSION_TAG).max(1),
-            latest_version: match key.record.spec {
-                KeySpec::SymmetricDefault => {
-                    u32::try_from(key.record.permanent_materials().count()).unwrap_or(u32::MAX)
-                }
-                _ => number(VERSION_TAG).clamp(1, VERSIONS_MAX),
-            },
+            current_version,
+            latest_version,
         }
     }
 
@@ -69,14 +81,44 @@ impl Settings {
     }
 }
 
-/// Returns an allowed version of a symmetric key, by default the latest.
+/// Returns the materials of a symmetric key in the order of their versions. That is the order of
+/// their rotations: `backup recover` stores later material before the current one.
+pub fn versions(key: &Key) -> Vec<&MaterialRecord> {
+    let mut materials: Vec<&MaterialRecord> = key.record.permanent_materials().collect();
+    materials.sort_by_key(|material| material.rotated.map(|mark| mark.date));
+    materials
+}
+
+fn number_of(versions: &[&MaterialRecord], id: &MaterialId) -> Option<u32> {
+    let index = versions.iter().position(|material| material.id == *id)?;
+    u32::try_from(index + 1).ok()
+}
+
+/// Returns an allowed version of a symmetric key, by default the current one.
 fn material(key: &Key, version: Option<Number>) -> Result<&MaterialRecord, Failure> {
     let settings = Settings::of(key);
-    let version = version.map_or(settings.latest_version, |number| number.0.unsigned_abs());
+    let version = version.map_or(settings.current_version, |number| number.0.unsigned_abs());
     settings.require_version(version)?;
-    let mut numbered = (1..).zip(key.record.permanent_materials());
+    let mut numbered = (1..).zip(versions(key));
     let found = numbered.find_map(|(number, material)| (version == number).then_some(material));
     found.ok_or_else(|| invalid("the key has no material"))
+}
+
+/// Checks a ciphertext that names the material `id`, and was labelled with `version` when it was
+/// made. Material that was recovered or dated by a wrong clock since then may have moved it.
+fn require_material(key: &Key, id: &MaterialId, version: Option<Number>) -> Result<(), Failure> {
+    let versions = versions(key);
+    let mismatch = || refuse(KmsException::InvalidCiphertext);
+    let number = number_of(&versions, id).ok_or_else(mismatch)?;
+    let is_in_order = versions
+        .iter()
+        .copied()
+        .map(|material| material.id)
+        .eq(key.record.permanent_materials().map(|material| material.id));
+    if is_in_order && version.is_some_and(|label| label.0.unsigned_abs() > number) {
+        return Err(mismatch());
+    }
+    Settings::of(key).require_version(number)
 }
 
 fn invalid(message: impl Into<String>) -> Failure {

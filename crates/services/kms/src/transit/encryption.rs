@@ -7,12 +7,12 @@ use strongroom_base::Secret;
 use strongroom_core::access::authorize::{Authorized, Keys, Operation, Target};
 use strongroom_core::failure::{Failure, refuse};
 use strongroom_core::storage::key::Key;
-use strongroom_core::storage::records::{KeySpec, KeyUsage, MaterialRecord};
+use strongroom_core::storage::records::{KeyOrigin, KeySpec, KeyUsage, MaterialRecord};
 use strongroom_hsm_api::ciphertext::material_id;
 use strongroom_hsm_api::command as hsm;
 
 use super::ciphertext::{self, Parts};
-use super::{Bytes, Number, SecretBytes, Settings, invalid, material};
+use super::{Bytes, Number, SecretBytes, Settings, invalid, material, require_material};
 use crate::cipher::{cipher_in_use, require_usable};
 use crate::cryptography::{carried_out, encryption_keys, note_material};
 use crate::encryption::named_material;
@@ -39,7 +39,7 @@ structure! {
     }
 }
 
-/// A handler of Encrypt, which uses the latest version.
+/// A handler of Encrypt, which uses the current version.
 pub struct Encrypt;
 
 impl Operation for Encrypt {
@@ -86,7 +86,7 @@ impl Operation for Decrypt {
     }
 }
 
-/// A handler of ReEncrypt, from any version of a key to its latest.
+/// A handler of ReEncrypt, from any version of a key to its current one.
 pub struct Rewrap;
 
 impl Operation for Rewrap {
@@ -133,6 +133,7 @@ impl Operation for GenerateDataKey {
         let (input, key) = (request.input(), symmetric_key(&request)?);
         let length = input.length.and_then(|length| u16::try_from(length.0).ok());
         let length = length.ok_or_else(|| invalid("the data key needs a length"))?;
+        require_current_allowed(key)?;
         let (_, cipher) = cipher_in_use(&request, key)?;
         let (plaintext, ciphertext) =
             ciphertext::seal_random(request.kms(), &cipher, input.context.as_ref(), length).await?;
@@ -150,6 +151,7 @@ async fn encrypt<O: Operation<Input = CipherRequest>>(
     plaintext: &[u8],
 ) -> Result<CipherResponse, Failure> {
     let (key, context) = (symmetric_key(request)?, request.input().context.as_ref());
+    require_current_allowed(key)?;
     let (_, cipher) = cipher_in_use(request, key)?;
     let ciphertext = ciphertext::seal(request.kms(), &cipher, context, plaintext).await?;
     turns::confirm(request)?;
@@ -160,12 +162,15 @@ async fn decrypt<O: Operation<Input = CipherRequest>>(
     request: &Authorized<'_, O>,
 ) -> Result<Secret<Vec<u8>>, Failure> {
     let (input, key) = (request.input(), symmetric_key(request)?);
-    let material = material(key, input.version)?;
     let ciphertext = input.ciphertext.as_ref().map_or(&[][..], |bytes| &bytes.0);
-    let parts = Parts::of(ciphertext);
-    let Some(parts) = parts.filter(|parts| material_id(parts.wrapped) == Some(&material.id)) else {
-        return decrypt_imported(request, material, ciphertext).await;
+    let own = Parts::of(ciphertext).and_then(|parts| {
+        let material = key.material(material_id(parts.wrapped)?)?;
+        Some((parts, &material.id))
+    });
+    let Some((parts, id)) = own else {
+        return decrypt_imported(request, material(key, input.version)?, ciphertext).await;
     };
+    require_material(key, id, input.version)?;
     let (_, cipher) = named_material(request, key, parts.wrapped)?;
     parts
         .open(request.kms(), &cipher, input.context.as_ref())
@@ -182,7 +187,7 @@ async fn decrypt_imported<O: Operation<Input = CipherRequest>>(
     let token = material
         .token
         .as_deref()
-        .filter(|_| key.record.is_from_transit());
+        .filter(|_| key.record.origin == KeyOrigin::External);
     let command = hsm::DecryptTransit {
         token: token.ok_or_else(|| refuse(KmsException::InvalidCiphertext))?,
         context: secret_bytes(input.derivation_context.as_ref()),
@@ -212,11 +217,22 @@ fn symmetric_key<'r, O: Operation>(request: &'r Authorized<'_, O>) -> Result<&'r
     }
 }
 
+/// Refuses to make a ciphertext that would not decrypt.
+fn require_current_allowed(key: &Key) -> Result<(), Failure> {
+    let settings = Settings::of(key);
+    match settings.current_version >= settings.min_decryption_version {
+        true => Ok(()),
+        false => Err(invalid(
+            "the version that encrypts is below min_decryption_version; rotate the key",
+        )),
+    }
+}
+
 fn encrypted(key: &Key, ciphertext: Vec<u8>) -> CipherResponse {
     CipherResponse {
         plaintext: None,
         ciphertext: Some(Bytes(ciphertext)),
-        version: i32::try_from(Settings::of(key).latest_version)
+        version: i32::try_from(Settings::of(key).current_version)
             .ok()
             .map(Number),
     }

@@ -1,8 +1,12 @@
+use std::time::Duration;
+
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 use strongroom_aws::sigv4::BearerScope;
 use strongroom_aws::transit::alias;
+use strongroom_core::access::resolve::{self, Naming, Reference};
+use strongroom_core::storage::repository::Changes;
 use strongroom_service_kms::transit::PLAINTEXT_BYTES_MAX;
 
 use super::Program;
@@ -89,4 +93,49 @@ fn different_keys_have_different_aliases() {
     ] {
         assert_eq!(alias(mount, name).as_deref(), expected, "{mount} {name}");
     }
+}
+
+#[tokio::test]
+async fn versions_keep_their_numbers_in_the_order_that_a_recovery_stores() {
+    let client = Program::new("kms:*").await;
+    let mut ciphertexts = Vec::new();
+    for version in 1..=3 {
+        if version > 1 {
+            client.bench.clock.run(Duration::from_secs(1));
+            client
+                .post("transit/keys/k/rotate", Value::Null)
+                .await
+                .unwrap();
+        }
+        ciphertexts.push(encrypt(&client, b"text").await.unwrap());
+    }
+    let mac = async || {
+        let body = json!({"input": "", "key_version": 2});
+        client.post("transit/hmac/k", body).await.unwrap()
+    };
+    let before = mac().await;
+    let (records, root) = (&client.bench.kms.records, client.bench.root());
+    let region = "us-east-1".parse().unwrap();
+    let reference = Reference::parse("alias/k", Naming::KeyOrAlias, &root, &region).unwrap();
+    let key = resolve::key(records, &reference).unwrap();
+    let mut record = key.record.clone();
+    record.materials.swap(1, 2);
+    let changes = records
+        .change_key(Changes::default(), &key, &record)
+        .unwrap();
+    records.commit(changes).await.unwrap();
+    for (version, ciphertext) in (1..).zip(&ciphertexts) {
+        assert!(
+            decrypt(&client, version, ciphertext).await.is_ok(),
+            "{version}"
+        );
+    }
+    assert_eq!(mac().await, before);
+    let made = client
+        .post("transit/encrypt/k", json!({"plaintext": ""}))
+        .await;
+    assert_eq!(made.unwrap()["key_version"], 2);
+    let body = json!({"min_decryption_version": 3});
+    client.post("transit/keys/k/config", body).await.unwrap();
+    assert_eq!(encrypt(&client, b"text").await, Err(400));
 }

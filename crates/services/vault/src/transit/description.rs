@@ -12,6 +12,7 @@ use strongroom_aws::transit::{KEY_TYPES, key_name};
 use strongroom_base::UnixMillis;
 use strongroom_core::failure::Cause;
 use strongroom_core::storage::records::{KeyOrigin, KeySpec, KeyUsage};
+use strongroom_service_kms::transit;
 
 use super::key::TransitKey;
 use crate::client::{Client, member, number, object, parse, text};
@@ -117,7 +118,7 @@ pub(super) async fn list(client: &Client<'_>, prefix: &str) -> Result<Response, 
 
 fn creation_times(key: &TransitKey<'_>) -> Vec<(u32, Json<'static>)> {
     let record = &key.key.record;
-    let times = record.permanent_materials().map(|material| {
+    let times = transit::versions(&key.key).into_iter().map(|material| {
         let created = material.rotated.map_or(record.created, |mark| mark.date);
         Json::Number(UnixMillis::from(created).seconds().to_string().into())
     });

@@ -26,7 +26,7 @@ pub(super) async fn answer(
     item: Parameters<'_>,
 ) -> Result<Members<'static>, Error> {
     let version = item.number("key_version")?.unwrap_or(0);
-    if version != 0 && version != key.settings.latest_version {
+    if version != 0 && version != key.settings.current_version {
         return Err(Error::invalid(
             "only the latest version encrypts; omit key_version",
         ));

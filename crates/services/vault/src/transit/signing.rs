@@ -93,7 +93,7 @@ pub(super) fn verdict(
     }
 }
 
-/// Returns the version that a request selects. 0 means the latest.
+/// Returns the version that a request selects. 0 means the current one.
 pub(super) fn requested_version(
     key: &TransitKey<'_>,
     request: Parameters<'_>,
@@ -101,7 +101,7 @@ pub(super) fn requested_version(
     let version = request
         .number("key_version")?
         .filter(|version| *version != 0);
-    Ok(version.unwrap_or(key.settings.latest_version))
+    Ok(version.unwrap_or(key.settings.current_version))
 }
 
 /// Returns the hash that a request selects. As in Vault, its path comes before its body.
