@@ -94,7 +94,11 @@ def test_three_versions_of_each_key_work_after_the_source_has_stopped(port: Port
         assert sops(ours, me.folder, "decrypt", file.name) == "password: hunter2\n"
     _, old, _ = requests[0]
     assert send(ours, "POST transit/decrypt/orders", old | {"associated_data": ""})[0] == 400
+    assert "pending" in me.refused("key rotate orders").lower()
     assert post(ours, "keys/orders/rotate")["latest_version"] == 4
+    kms = me.client("kms")
+    with pytest.raises(kms.exceptions.UnsupportedOperationException, match="exists nowhere else"):
+        kms.delete_imported_key_material(KeyId=kms.describe_key(KeyId="alias/orders")["KeyMetadata"]["Arn"])
     new = post(ours, "rewrap/orders", **old)["ciphertext"]
     post(ours, "keys/orders/config", min_decryption_version=4)
     assert send(ours, "POST transit/decrypt/orders", old)[0] == 400

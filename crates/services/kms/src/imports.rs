@@ -10,7 +10,7 @@ use strongroom_aws::kms::{
     GetParametersForImportResponse, ImportKeyMaterialRequest, ImportKeyMaterialResponse,
     ImportType, PlaintextType, WrappingKeySpec,
 };
-use strongroom_aws::text;
+use strongroom_aws::{text, transit};
 use strongroom_base::id::Region;
 use strongroom_base::{Secret, UnixMillis, hex};
 use strongroom_core::access::authorize::{Authorized, Keys, Operation, Target};
@@ -24,7 +24,9 @@ use strongroom_core::storage::key::{CHANGEABLE, Key};
 use strongroom_core::storage::records::{KeyOrigin, KeySpec, Millis};
 use strongroom_hsm_api::Code;
 use strongroom_hsm_api::command::{GenerateWrappingKey, ImportKey, NewKey};
-use strongroom_hsm_api::key::{Attributes, MaterialId, Origin, Spec, State, Usage, Wrapping};
+use strongroom_hsm_api::key::{
+    Attributes, MaterialId, Origin, Spec, State, TokenHeader, Usage, Wrapping,
+};
 use strongroom_hsm_api::scheme::WrappingScheme;
 
 use crate::turns;
@@ -324,6 +326,7 @@ impl Operation for DeleteImportedKeyMaterial {
         let id = material_to_delete(key, request.input())?;
         if let Some(id) = &id {
             request.call().note_material(key, id);
+            require_copy_elsewhere(key, id)?;
             let _making = kms.making_token();
             if let Some(changes) = imports::delete(kms, key, id).await? {
                 request.commit(changes).await?;
@@ -333,6 +336,29 @@ impl Operation for DeleteImportedKeyMaterial {
             key_id: Some(key.arn.as_str().into()),
             key_material_id: id.and_then(|id| shown_id(key, &id)).map(Into::into),
         })
+    }
+}
+
+/// Refuses the material that nobody could import again, without which the whole key would stop: a
+/// version generated for a key from Vault, and the import's stand-in for a missing version.
+fn require_copy_elsewhere(key: &Key, id: &MaterialId) -> Result<(), Failure> {
+    let Some(material) = key.material(id).filter(|material| !material.is_pending()) else {
+        return Ok(());
+    };
+    let header = material.token.as_deref().map(TokenHeader::read);
+    let is_generated =
+        matches!(header, Some(Ok(header)) if header.attributes.origin == Origin::Generated);
+    let is_stand_in = material.description.as_deref().is_some_and(|description| {
+        description.starts_with(transit::MATERIAL_DESCRIPTION)
+            && description.ends_with(" is missing")
+    });
+    match is_generated || is_stand_in {
+        true => Err(refuse_with(
+            KmsException::UnsupportedOperation,
+            "This key material exists nowhere else, so it could not be imported again. Disable the \
+             key, or schedule its deletion.",
+        )),
+        false => Ok(()),
     }
 }
 

@@ -181,33 +181,58 @@ impl Operation for RotateKeyOnDemand {
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<RotateKeyOnDemandResponse, Failure> {
-        let (kms, key) = (request.kms(), request.key()?);
-        key_stores::require_none(key)?;
-        key.require_state(USABLE)?;
-        require_symmetric(key)?;
-        require_rotatable_now(key, kms.domain_time())?;
-        let _making = kms.making_token();
-        let changes = rotate(kms, key, RotationKind::OnDemand).await?;
-        request.commit(changes).await?;
-        Ok(RotateKeyOnDemandResponse {
-            key_id: Some(key.arn.as_str().into()),
-        })
+        let needs_pending = request.key()?.record.origin == KeyOrigin::External;
+        rotate_now(&request, needs_pending).await
     }
 }
 
-fn require_rotatable_now(key: &Key, now: UnixMillis) -> Result<(), Refusal> {
+/// A handler of RotateKeyOnDemand for Vault clients, which also generates material for a key that
+/// was imported from Vault. KMS's own never does, or it could take the place of a version that is
+/// being imported.
+pub struct RotateTransit;
+
+impl Operation for RotateTransit {
+    type Input = RotateKeyOnDemandRequest;
+    type Output = RotateKeyOnDemandResponse;
+
+    fn targets(input: &RotateKeyOnDemandRequest) -> Vec<Target<'_>> {
+        RotateKeyOnDemand::targets(input)
+    }
+
+    async fn run(request: Authorized<'_, Self>) -> Result<RotateKeyOnDemandResponse, Failure> {
+        let record = &request.key()?.record;
+        let needs_pending = record.origin == KeyOrigin::External && !record.is_from_transit();
+        rotate_now(&request, needs_pending).await
+    }
+}
+
+async fn rotate_now<O: Operation>(
+    request: &Authorized<'_, O>,
+    needs_pending: bool,
+) -> Result<RotateKeyOnDemandResponse, Failure> {
+    let (kms, key) = (request.kms(), request.key()?);
+    key_stores::require_none(key)?;
+    key.require_state(USABLE)?;
+    require_symmetric(key)?;
+    require_rotatable_now(key, needs_pending, kms.domain_time())?;
+    let _making = kms.making_token();
+    let changes = rotate(kms, key, RotationKind::OnDemand).await?;
+    request.commit(changes).await?;
+    Ok(RotateKeyOnDemandResponse {
+        key_id: Some(key.arn.as_str().into()),
+    })
+}
+
+fn require_rotatable_now(key: &Key, needs_pending: bool, now: UnixMillis) -> Result<(), Refusal> {
     let refused = |exception, text| Err(Refusal::new(exception, text));
     if key.is_replica() {
         let text = text::replica_not_valid(&key.arn, "RotateKeyOnDemand");
         return refused(KmsException::UnsupportedOperation, text);
     }
     let pending = key.record.materials.last().map(|last| last.role);
-    let (needs_pending, rotations_max) = match key.record.is_from_transit() {
-        true => (false, transit::VERSIONS_MAX - 1),
-        false => (
-            key.record.origin == KeyOrigin::External,
-            ON_DEMAND_ROTATIONS_MAX,
-        ),
+    let rotations_max = match key.record.is_from_transit() {
+        true => transit::VERSIONS_MAX - 1,
+        false => ON_DEMAND_ROTATIONS_MAX,
     };
     if needs_pending && pending != Some(MaterialRole::PendingRotation) {
         let text = text::no_key_material_pending(&key.arn);

@@ -16,6 +16,7 @@ use strongroom_core::storage::key::Key;
 use strongroom_core::storage::records::{KeySpec, MaterialRecord};
 use strongroom_hsm_api::key::MaterialId;
 
+pub use crate::rotation::RotateTransit;
 pub use ciphertext::PLAINTEXT_BYTES_MAX;
 pub use encryption::{Decrypt, Encrypt, GenerateDataKey, Rewrap};
 pub use macs::Mac;

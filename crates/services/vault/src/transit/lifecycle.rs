@@ -2,7 +2,9 @@
 
 use strongroom_aws::json::Json;
 use strongroom_aws::transit::{DELETION_ALLOWED_TAG, MIN_DECRYPTION_VERSION_TAG};
+use strongroom_core::request::json;
 use strongroom_core::storage::records::KeyState;
+use strongroom_service_kms::transit::RotateTransit;
 
 use super::creation::{UNSUPPORTED, refuse_unsupported};
 use super::key::{TransitKey, not_found};
@@ -27,7 +29,9 @@ pub(super) async fn rotate(client: &Client<'_>, alias: &str, body: &Json<'_>) ->
         ));
     }
     let input = vec![("KeyId", text(&key.key.arn))];
-    client.call_kms("RotateKeyOnDemand", None, input).await?;
+    client
+        .call_kms("RotateKeyOnDemand", Some(json::<RotateTransit>), input)
+        .await?;
     Ok(())
 }
 

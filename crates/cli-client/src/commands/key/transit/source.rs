@@ -156,7 +156,8 @@ impl SourceKey {
         }
         if self.oldest_provable > self.oldest {
             notes.push(format!(
-                "versions below {} are not proven, because of min_encryption_version",
+                "versions below {} are not proven, because of min_encryption_version, which does not \
+                 move: they can sign and compute HMACs again",
                 self.oldest_provable
             ));
         }
@@ -174,7 +175,8 @@ impl SourceKey {
         }
         if self.rotates {
             notes.push(
-                "auto_rotate_period does not move; run `strongroom key rotate` yourself".to_owned(),
+                "auto_rotate_period does not move; an imported key rotates only on request"
+                    .to_owned(),
             );
         }
         notes
