@@ -133,3 +133,22 @@ def test_an_import_never_mixes_keys(port: Port, me: Workstation) -> None:
         assert "both sides have rotated" in me.refused(rest)
         me.run("key disable long")
         assert "enable it first" in me.refused(rest)
+
+
+@pytest.mark.parametrize("kind", ["aes256-gcm96", "ecdsa-p256"])
+def test_another_key_with_the_same_name_changes_nothing(port: Port, me: Workstation, kind: str) -> None:
+    ours = port.client(me, "kms:*")
+    with openbao.running(me.folder) as bao:
+        me.environment |= openbao.variables(bao)
+        bao.sys.enable_secrets_engine("transit")
+        post(bao, "keys/k", type=kind, exportable=True)
+        me.run("key import-transit transit")
+        before = send(ours, "GET transit/keys/k")
+        bao.sys.disable_secrets_engine("transit")
+        bao.sys.enable_secrets_engine("transit")
+        post(bao, "keys/k", type=kind, exportable=True)
+        post(bao, "keys/k/rotate")
+        assert "cannot confirm that version 1" in me.refused("key import-transit transit")
+        post(bao, "keys/k/config", min_decryption_version=2)
+        assert "may be another key" in me.refused("key import-transit transit")
+    assert send(ours, "GET transit/keys/k") == before

@@ -12,6 +12,10 @@ use crate::commands::key::material::Material;
 use crate::customer::{Asked, Customer};
 use crate::json::{blob, items, member, text};
 
+/// The error for a repeated import that could be from another key with the same name.
+pub(super) const NO_COMMON_VERSION: &str = "the source offers none of the versions that are here, so it \
+    may be another key; lower its min_decryption_version and min_encryption_version";
+
 /// Returns the metadata of the key with `alias`, or fails if no import of `key` created it.
 pub(super) fn find(
     customer: &mut Customer,

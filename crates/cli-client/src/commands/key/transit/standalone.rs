@@ -12,7 +12,7 @@ use strongroom_crypto::pkcs8;
 use strongroom_crypto::signature::Ed25519KeyPair;
 
 use super::destination::{
-    Wrapping, call, create, find, minimum, number_in_tag, raise_minimum, tag,
+    NO_COMMON_VERSION, Wrapping, call, create, find, minimum, number_in_tag, raise_minimum, tag,
 };
 use super::source::{Exported, Mount, PROBE, SourceKey, unreadable};
 use crate::commands::key::material::Material;
@@ -22,10 +22,15 @@ use crate::{Failed, output};
 
 /// Returns the number of versions that KMS lacks, or fails if another key has one of their aliases.
 pub(super) fn count_missing(customer: &mut Customer, key: &SourceKey) -> Result<u32, Failed> {
-    if let Some(current) = find(customer, key, &key.alias)?
-        && number_in_tag(customer, text(&current, "KeyId"), VERSION_TAG)? > key.latest
-    {
-        return Err("it has more versions here than in the source".into());
+    if let Some(current) = find(customer, key, &key.alias)? {
+        let version = number_in_tag(customer, text(&current, "KeyId"), VERSION_TAG)?;
+        if version > key.latest {
+            return Err("it has more versions here than in the source".into());
+        }
+        // `import` then proves this version before it adds a later one.
+        if version < key.oldest_provable {
+            return Err(NO_COMMON_VERSION.into());
+        }
     }
     let mut missing = 0;
     for version in key.oldest..=key.latest {

@@ -8,7 +8,7 @@ use strongroom_base::{Env, Secret};
 use strongroom_crypto::hmac::HmacSha256;
 use strongroom_crypto::transit::{self, Cipher};
 
-use super::destination::{Wrapping, call, create, find, raise_minimum};
+use super::destination::{NO_COMMON_VERSION, Wrapping, call, create, find, raise_minimum};
 use super::source::{Mount, PROBE, SourceKey, unreadable};
 use crate::Failed;
 use crate::commands::key::material::Material;
@@ -25,7 +25,7 @@ pub(super) fn count_missing(customer: &mut Customer, key: &SourceKey) -> Result<
     Ok(key.latest.saturating_sub(present.max(key.oldest - 1)))
 }
 
-/// Adds the missing versions, and has the server confirm that each version has the source's keys.
+/// Adds the missing versions. Before and after, the server confirms that its versions are the source's.
 pub(super) fn import(
     mount: &mut Mount,
     customer: &mut Customer,
@@ -38,7 +38,7 @@ pub(super) fn import(
     };
     let first = versions.first().ok_or("the key has no versions")?;
     let wrapping = Wrapping::new(customer, &id, first)?;
-    let present = materials(customer, key, &id)?;
+    let present = confirm(customer, key, &id, &wrapping, &versions)?;
     for (version, (index, material)) in (1..).zip(versions.iter().enumerate()) {
         let entry = present.get(index);
         if entry.is_none() {
@@ -53,11 +53,24 @@ pub(super) fn import(
             call(customer, "RotateKeyOnDemand", &id, &json!({ "KeyId": id }))?;
         }
     }
-    raise_minimum(customer, &id, key.oldest)?;
-    let present = materials(customer, key, &id)?;
-    for (version, (index, material)) in (1..).zip(versions.iter().enumerate()) {
-        let entry = present.get(index).filter(|entry| !is_pending(entry));
-        let entry = entry.ok_or_else(|| format!("the server lacks version {version}"))?;
+    let present = confirm(customer, key, &id, &wrapping, &versions)?;
+    let usable = present.iter().filter(|entry| !is_pending(entry)).count();
+    if usable < versions.len() || text(&customer.describe_key(&id)?, "KeyState") != "Enabled" {
+        return Err(format!("the key {id} still lacks the material of a version").into());
+    }
+    raise_minimum(customer, &id, key.oldest)
+}
+
+/// Returns the materials of the KMS key, or fails unless those that the source exports are the same.
+fn confirm(
+    customer: &mut Customer,
+    key: &SourceKey,
+    id: &str,
+    wrapping: &Wrapping,
+    versions: &[Material],
+) -> Result<Vec<Value>, Failed> {
+    let present = materials(customer, key, id)?;
+    for (version, (entry, material)) in (1_u32..).zip(present.iter().zip(versions)) {
         if version >= key.oldest {
             // The server refuses any other material than the one with this ID.
             let more = [
@@ -71,7 +84,7 @@ pub(super) fn import(
                 })?;
         }
     }
-    Ok(())
+    Ok(present)
 }
 
 /// Returns every version from 1, proven with the code that the key process uses. Random bytes keep
@@ -161,6 +174,13 @@ fn materials(customer: &mut Customer, key: &SourceKey, id: &str) -> Result<Vec<V
             )
             .into());
         }
+    }
+    let count = u32::try_from(entries.len())?;
+    let is_real = |(version, entry): (u32, &Value)| {
+        text(entry, "KeyMaterialDescription") != description(version, true)
+    };
+    if count < key.oldest && (1..).zip(entries).any(is_real) {
+        return Err(NO_COMMON_VERSION.into());
     }
     Ok(entries.to_vec())
 }
