@@ -65,7 +65,7 @@ def test_invalid_requests_change_nothing(server: SecretServer) -> None:
     server.secrets.create_secret(Name="bad/key", SecretString='{"n": 1}')
     for body in ["", "{", "[]", "{}", '{"data": "hunter2"}', json.dumps({"data": {"key": "hunter2" * 10_000}})]:
         status, response = vault.request("bad/data/key", body)
-        assert status == 400, body[:40]
+        assert status == (412 if len(body) > 65_536 else 400), body[:40]
         assert "hunter2" not in response["errors"][0]
     assert vault.status("bad/data/key?version=x") == 400
     assert vault.data("bad/data/key")["metadata"]["version"] == 1

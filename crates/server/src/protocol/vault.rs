@@ -95,7 +95,7 @@ fn rejection(error: &Error) -> Option<Rejection> {
         Error::Unavailable(message) => Some(super::rejection_for(message)),
         Error::InvalidToken => Some(Rejection::Unauthenticated),
         Error::Unsupported => Some(Rejection::UnknownOperation),
-        Error::Invalid(_) => Some(Rejection::Unreadable),
+        Error::UnsupportedHeader | Error::Invalid(_) => Some(Rejection::Unreadable),
         Error::NotFound | Error::Call(_) => None,
     }
 }

@@ -18,6 +18,8 @@ pub enum Error {
     InvalidToken,
     /// The method and path are not served.
     Unsupported,
+    /// A header asks for a namespace or for response wrapping.
+    UnsupportedHeader,
     /// The client must correct the request, as the message says.
     Invalid(Cow<'static, str>),
     /// Nothing exists at the path.
@@ -72,6 +74,10 @@ impl Error {
                 StatusCode::METHOD_NOT_ALLOWED,
                 "unsupported operation: Strongroom serves only a part of Vault's API, and KV only \
                  in version 2; its manual lists the paths",
+            ),
+            Self::UnsupportedHeader => (
+                StatusCode::BAD_REQUEST,
+                "namespaces and response wrapping are not supported",
             ),
             Self::Invalid(message) => (StatusCode::BAD_REQUEST, &**message),
             Self::NotFound => return (StatusCode::NOT_FOUND, None),

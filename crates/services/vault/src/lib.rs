@@ -12,6 +12,7 @@ mod tokens;
 mod transit;
 
 use http::{HeaderMap, Method, StatusCode, Uri};
+use strongroom_aws::error::SecretsException;
 use strongroom_core::call::Source;
 use strongroom_core::failure::{Cause, Failure};
 use strongroom_core::kms::Kms;
@@ -87,25 +88,34 @@ pub async fn answer(kms: &Kms, request: Request<'_>) -> Result<Response, Error> 
 /// Returns the response to a request that failed, and logs an internal cause.
 pub fn refuse(error: &Error, method: &Method, uri: &Uri, request_id: &str) -> Response {
     let mut response = error.response(request_id);
-    if matches!(Route::parse(method, uri), Ok(Route::Transit(_))) {
-        return response;
+    if matches!(method.as_str(), "POST" | "PUT" | "DELETE") && may_be_ignored(error, method, uri) {
+        response.status = match response.status.as_u16() {
+            400 | 404 | 405 => StatusCode::PRECONDITION_FAILED,
+            429 => StatusCode::SERVICE_UNAVAILABLE,
+            _ => response.status,
+        };
     }
-    // Castellan, the client of OpenStack Barbican, takes 400, 405 and 429 for success.
-    response.status = match (method.as_str(), response.status.as_u16()) {
-        ("POST" | "PUT", 405) => StatusCode::NOT_FOUND,
-        ("DELETE", 400 | 405) => StatusCode::PRECONDITION_FAILED,
-        ("DELETE", 429) => StatusCode::SERVICE_UNAVAILABLE,
-        _ => response.status,
-    };
     response
+}
+
+/// Returns whether a failed change could be one of castellan, the client of OpenStack Barbican,
+/// which takes 400, 404, 405 and 429 for success. It sends no `cas`, and no malformed body.
+fn may_be_ignored(error: &Error, method: &Method, uri: &Uri) -> bool {
+    match (Route::parse(method, uri), error) {
+        (Ok(Route::Kv(_)), Error::Call(failure)) => {
+            !error::is(failure, SecretsException::PreconditionNotMet)
+        }
+        (Ok(Route::Kv(_)), Error::Invalid(_)) => false,
+        (Ok(Route::Kv(_)) | Err(Error::Unsupported), _) => true,
+        (Ok(_), _) => false,
+        (Err(_), _) => *method == Method::DELETE || uri.path().contains("/data/"),
+    }
 }
 
 fn check_headers(headers: &HeaderMap) -> Result<(), Error> {
     let is_set = |name: &&str| headers.get(*name).is_some_and(|value| !value.is_empty());
     match UNSUPPORTED_HEADERS.iter().any(is_set) {
-        true => Err(Error::invalid(
-            "namespaces and response wrapping are not supported",
-        )),
+        true => Err(Error::UnsupportedHeader),
         false => Ok(()),
     }
 }

@@ -97,8 +97,8 @@ async fn what_is_not_supported_is_refused() {
     for (line, body, status) in [
         ("DELETE db/a", Value::Null, 412),
         ("DELETE db/data/a%00", Value::Null, 412),
-        ("POST db/a", json!({"key": "of KV version 1"}), 404),
-        ("POST db/destroy/a", json!({"versions": [1]}), 404),
+        ("POST db/a", json!({"key": "of KV version 1"}), 412),
+        ("POST db/destroy/a", json!({"versions": [1]}), 412),
         ("POST db/undelete/a", json!({"versions": []}), 400),
         ("PUT sys/policies/acl/a", json!({"policy": ""}), 400),
         ("GET db/token/lookup-self", Value::Null, 405),
@@ -183,7 +183,7 @@ async fn a_token_for_kv_deletes_and_restores_nothing() {
         .bench
         .secrets("DeleteSecret", json!({"SecretId": "db/a"}));
     deletion.await.unwrap();
-    assert_eq!(client.post("db/data/a", body).await, Err(400));
+    assert_eq!(client.post("db/data/a", body).await, Err(412));
     let widened = Program {
         token: format!("v2.{}", client.token),
         ..client
