@@ -4,6 +4,7 @@ mod batches;
 mod creation;
 mod description;
 mod encryption;
+mod guards;
 mod key;
 mod lifecycle;
 mod macs;

@@ -139,3 +139,28 @@ async fn versions_keep_their_numbers_in_the_order_that_a_recovery_stores() {
     client.post("transit/keys/k/config", body).await.unwrap();
     assert_eq!(encrypt(&client, b"text").await, Err(400));
 }
+
+#[tokio::test]
+async fn a_caller_without_permission_learns_nothing_and_deletes_nothing() {
+    let client = Program::new("kms:*").await;
+    client
+        .post("transit/keys/k", json!({"derived": true}))
+        .await
+        .unwrap();
+    let body = json!({"deletion_allowed": true});
+    client.post("transit/keys/k/config", body).await.unwrap();
+    assert_eq!(encrypt(&client, b"without a context").await, Err(400));
+    let actions = ["kms:DescribeKey", "kms:ScheduleKeyDeletion"];
+    let statement = json!({"Effect": "Allow", "Action": actions, "Resource": "*"});
+    client.bench.user_with("app", statement).await;
+    assert_eq!(encrypt(&client, b"without a context").await, Err(403));
+    let body = json!({"input": "", "key_version": 7});
+    assert_eq!(client.post("transit/hmac/k", body).await, Err(403));
+    assert_eq!(
+        client.send("DELETE transit/keys/k", Value::Null).await,
+        Err(403)
+    );
+    let input = json!({"KeyId": "alias/k"});
+    let described = client.bench.call("DescribeKey", &input).await.unwrap();
+    assert_eq!(described["KeyMetadata"]["KeyState"], "Enabled");
+}

@@ -4,7 +4,7 @@ use http::StatusCode;
 use strongroom_aws::json::{Json, Writer};
 
 use super::key::{TransitKey, not_found};
-use super::{creation, encryption, macs, signing};
+use super::{creation, encryption, guards, macs, signing};
 use crate::client::{Client, Members};
 use crate::error::Error;
 use crate::parameters::Parameters;
@@ -47,7 +47,7 @@ pub(super) async fn answer(
     match items {
         Some(items) => Box::pin(answer_batch(client, &key, usage, request, items)).await,
         None => {
-            let result = answer_item(client, &key, usage, request, request).await?;
+            let result = answer_item(client, &key, usage, request, Ok(request)).await?;
             Ok(Response::data(client.request_id, |out| write(out, &result)))
         }
     }
@@ -72,10 +72,14 @@ async fn answer_batch(
     let (_, of_item) = known_parameters(usage);
     let (mut results, mut failures) = (Vec::with_capacity(items.len()), 0);
     for item in items {
-        let result = match Parameters::new(item, &[of_item]) {
-            Ok(item) => answer_item(client, key, usage, request, item).await,
-            Err(error) => Err(error),
-        };
+        let result = answer_item(
+            client,
+            key,
+            usage,
+            request,
+            Parameters::new(item, &[of_item]),
+        )
+        .await;
         let mut members: Members<'static> = match result {
             Ok(members) => members,
             Err(error) => {
@@ -105,7 +109,37 @@ async fn answer_batch(
     Ok(Response { status, ..response })
 }
 
+/// Only a caller who may use the key learns why an item is invalid, because that can depend on the key.
 async fn answer_item(
+    client: &Client<'_>,
+    key: &TransitKey<'_>,
+    usage: &Usage,
+    request: Parameters<'_>,
+    item: Result<Parameters<'_>, Error>,
+) -> Result<Members<'static>, Error> {
+    let has_mac = item.as_ref().is_ok_and(|item| item.get("hmac").is_some());
+    let result = match item {
+        Ok(item) => use_key(client, key, usage, request, item).await,
+        Err(error) => Err(error),
+    };
+    let Err(Error::Invalid(reason)) = result else {
+        return result;
+    };
+    let operation = match usage {
+        Usage::Encrypt => "Encrypt",
+        Usage::Decrypt => "Decrypt",
+        Usage::Rewrap => "ReEncrypt",
+        Usage::DataKey => "GenerateDataKey",
+        Usage::WrappedKey => "GenerateDataKeyWithoutPlaintext",
+        Usage::Sign(_) => "Sign",
+        Usage::Verify(_) if has_mac => "VerifyMac",
+        Usage::Verify(_) => "Verify",
+        Usage::Hmac(_) => "GenerateMac",
+    };
+    Err(Box::pin(guards::reject(client, key.alias, operation, &reason)).await)
+}
+
+async fn use_key(
     client: &Client<'_>,
     key: &TransitKey<'_>,
     usage: &Usage,

@@ -2,16 +2,12 @@
 
 use strongroom_aws::json::Json;
 use strongroom_aws::transit::{DERIVED_TAG, KEY_TYPES, KeyType, SYMMETRIC};
-use strongroom_core::access::authorize::require_on_arn;
-use strongroom_core::call::Call;
 use strongroom_core::failure::{Cause, Failure};
-use strongroom_core::operation::Input;
-use strongroom_core::request::Running;
-use strongroom_core::storage::key::alias_arn;
 use strongroom_core::threads::locks::LockClass;
 use strongroom_store::StoreError;
 
 use super::encryption::plaintext;
+use super::guards::{ALIAS, with_alias, with_outcome};
 use super::key::{TransitKey, not_found};
 use crate::client::{Client, member, number, object, parse, text};
 use crate::error::Error;
@@ -19,8 +15,6 @@ use crate::parameters::Parameters;
 
 /// Makes concurrent requests for one name create one key. It precedes every lock of a call.
 const CREATION_LOCK: LockClass = LockClass("vault:transit-key");
-/// The input member of CreateKey that names the alias to come.
-const ALIAS: &str = "AliasName";
 /// The options that [`refuse_unsupported`] accepts only if they are off.
 pub(super) const UNSUPPORTED: &[&str] = &[
     "allow_plaintext_backup",
@@ -139,7 +133,7 @@ async fn create_missing(
         input.push(("Tags", Json::Array(vec![tag])));
     }
     let output = client
-        .call_kms("CreateKey", Some(create_key), input)
+        .call_kms("CreateKey", Some(with_alias), input)
         .await?;
     let output = parse(&output)?;
     let id = output
@@ -150,41 +144,14 @@ async fn create_missing(
     match client.call_kms("CreateAlias", None, input).await {
         Ok(_) => Ok(()),
         // After any other failure the alias may exist, and the key may already be in use.
-        Err(Failure::Refused(mut refusal)) => {
+        Err(failure @ Failure::Refused(_)) => {
             let input = vec![("KeyId", text(id)), ("PendingWindowInDays", number(7))];
             let outcome = match client.call_kms("ScheduleKeyDeletion", None, input).await {
                 Ok(_) => "is scheduled for deletion",
                 Err(_) => "remains; remove it with `strongroom key delete`",
             };
-            let cause = refusal.message.unwrap_or_default();
-            refusal.message = Some(format!("{cause} (the new key {id} {outcome})"));
-            Err(Failure::from(refusal).into())
+            Err(with_outcome(failure, &format!("the new key {id} {outcome}")).into())
         }
         Err(failure) => Err(failure.into()),
     }
-}
-
-/// Runs CreateKey only for a caller who may create the alias, so that a denial leaves no key behind.
-fn create_key<'r>(call: &'r Call<'r>) -> Running<'r> {
-    Box::pin(async move {
-        let alias = match &call.input {
-            Input::Json(input) => member(input, ALIAS),
-            Input::Cbor(_) | Input::Form(_) => None,
-        };
-        let alias = alias.ok_or(Cause::Invariant("a transit key has no alias"))?;
-        let arn = alias_arn(&call.region, &call.caller.account, alias);
-        if let Err(failure) = require_on_arn(call, "kms:CreateAlias", &arn) {
-            return Err(match failure {
-                Failure::Refused(mut refusal) => {
-                    let cause = refusal.message.unwrap_or_default();
-                    refusal.message = Some(format!("the key does not exist, and {cause}"));
-                    refusal.into()
-                }
-                other => other,
-            });
-        }
-        let row = call.kms.catalog.find(call.op.service, call.op.name);
-        let row = row.ok_or(Cause::Invariant("KMS lacks CreateKey"))?;
-        (row.run)(call).await
-    })
 }

@@ -38,6 +38,9 @@ pub(super) async fn answer(
         Usage::Decrypt | Usage::Rewrap => {
             let (version, ciphertext) = split("ciphertext", item.required("ciphertext")?)?;
             let ciphertext = Base64::decode("ciphertext", ciphertext)?;
+            if version > key.settings.latest_version {
+                return Err(Error::invalid(format!("the key has no version {version}")));
+            }
             input.push(("KeyVersion", number(version)));
             input.push(("CiphertextBlob", ciphertext.into_json()));
         }

@@ -67,8 +67,12 @@ impl<'k> TransitKey<'k> {
     }
 
     /// Returns the alias of the KMS key that has `version`, or fails if that may not be used.
-    pub(super) fn alias_of(&self, version: u32) -> Result<String, Failure> {
-        self.settings.require_version(version)?;
+    pub(super) fn alias_of(&self, version: u32) -> Result<String, Error> {
+        if let Err(failure) = self.settings.require_version(version) {
+            return Err(Error::invalid(
+                failure.refusal().message.unwrap_or_default(),
+            ));
+        }
         match self.is_symmetric() || version == self.settings.latest_version {
             true => Ok(self.alias.to_owned()),
             false => Ok(version_alias(self.alias, version)),

@@ -7,6 +7,7 @@ use strongroom_core::storage::records::KeyState;
 use strongroom_service_kms::transit::RotateTransit;
 
 use super::creation::{UNSUPPORTED, refuse_unsupported};
+use super::guards::{ALIAS, with_alias, with_outcome};
 use super::key::{TransitKey, not_found};
 use crate::client::{Client, object, text};
 use crate::error::Error;
@@ -83,11 +84,20 @@ pub(super) async fn delete(client: &Client<'_>, alias: &str) -> Result<Response,
         ));
     }
     if key.key.record.state != KeyState::PendingDeletion {
-        let input = vec![("KeyId", text(&key.key.arn))];
-        client.call_kms("ScheduleKeyDeletion", None, input).await?;
+        let input = vec![("KeyId", text(&key.key.arn)), (ALIAS, text(alias))];
+        client
+            .call_kms("ScheduleKeyDeletion", Some(with_alias), input)
+            .await?;
     }
-    let input = vec![("AliasName", text(alias))];
-    client.call_kms("DeleteAlias", None, input).await?;
+    let result = client
+        .call_kms("DeleteAlias", None, vec![(ALIAS, text(alias))])
+        .await;
+    result.map_err(|failure| {
+        with_outcome(
+            failure,
+            "the key is scheduled for deletion, and keeps its name",
+        )
+    })?;
     Ok(Response::empty())
 }
 
