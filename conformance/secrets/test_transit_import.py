@@ -15,6 +15,8 @@ from workstation import Workstation
 PAGE = "docs/operations/migration.md"
 TEXT = base64.b64encode(b"text").decode()
 BOUND = {"context": TEXT, "associated_data": TEXT}
+# A path, a body and the expected response.
+Request = tuple[str, dict[str, object], dict[str, object]]
 KEYS: dict[str, dict[str, object]] = {
     "orders": {},
     "bucket.1": {"type": "chacha20-poly1305", "derived": True},
@@ -46,7 +48,7 @@ def actions(me: Workstation, options: str = "") -> dict[str, str]:
     return {row["name"]: row["action"] for row in me.json(f"key import-transit transit {options}")}
 
 
-def use_each_key(bao: Client) -> Iterator[tuple[str, dict[str, object], dict[str, object]]]:
+def use_each_key(bao: Client) -> Iterator[Request]:
     """Yields requests about the results of the latest versions, each with its expected response."""
     for name in ["orders", "bucket.1"]:
         ciphertext = post(bao, f"encrypt/{name}", plaintext=TEXT, **BOUND)["ciphertext"]
@@ -59,7 +61,8 @@ def use_each_key(bao: Client) -> Iterator[tuple[str, dict[str, object], dict[str
 
 
 def test_three_versions_of_each_key_work_after_the_source_has_stopped(port: Port, me: Workstation) -> None:
-    requests, shell = [], Shell(me.folder)
+    requests: list[Request] = []
+    shell = Shell(me.folder)
     with openbao.running(me.folder) as bao:
         me.environment |= openbao.variables(bao)
         shell.environment |= me.environment | {"PATH": shell.environment["PATH"]}

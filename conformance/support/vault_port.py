@@ -35,7 +35,7 @@ def running(folder: Path) -> Iterator[Port]:
         yield Port(endpoint, url)
 
 
-def send(client: Client, line: str, body: object = None) -> tuple[int, Any]:
+def send(client: Client, line: str, body: Any = None) -> tuple[int, Any]:  # noqa: ANN401 (JSON)
     """Returns the status and the `data` of a response, or its errors if it has no data."""
     method, path = line.split()
     headers = {"X-Vault-Token": client.token}
