@@ -43,7 +43,8 @@ def test_one_of_several_folders_is_not_recovered_as_if_it_had_all_keys(site: Sit
     assert_decrypts(new, *ciphertexts)
 
 
-def test_the_shared_folder_is_not_recovered_after_a_leader_has_left_it(site: Site) -> None:
+@pytest.mark.parametrize("has_target", [True, False])
+def test_the_shared_folder_is_not_recovered_after_a_leader_has_left_it(site: Site, has_target: bool) -> None:
     first = site.begin(site.node("a"))
     site.admit(second := site.node("b"))
     new_key(first)
@@ -51,6 +52,8 @@ def test_the_shared_folder_is_not_recovered_after_a_leader_has_left_it(site: Sit
     second.stop()
     first.stop()
     second.settings["backup"]["folder"] = str(shutil.copytree(site.target, site.folder / "own"))
+    if not has_target:
+        del second.settings["backup"]
     second.configure()
     second.start()
     first.start()
@@ -58,6 +61,9 @@ def test_the_shared_folder_is_not_recovered_after_a_leader_has_left_it(site: Sit
     first.reports(UNSHARED, "node a")
     wait(first, lambda: "another node" in first.command("backup", "list"))
     assert "that of another node" in recovery(first, "--drill", status=1)["error"]
+    destroy(first, second)
+    backup = str(min(site.target.glob("*.backup")))
+    assert "another node" in str(recovery(site.single("new"), backup, "--keep", "journal")["doubts"])
 
 
 def test_a_folder_with_another_file_of_the_same_number_is_not_shared(site: Site) -> None:

@@ -116,7 +116,7 @@ impl Backups {
         spawn(self.journal_worker());
         spawn(self.schedule_worker());
         spawn(self.probe_worker());
-        spawn(self.sharing_worker());
+        spawn(Some(self.sharing_worker()));
         spawn(self.check_worker());
     }
 

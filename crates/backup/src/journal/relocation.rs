@@ -89,26 +89,26 @@ pub(crate) fn in_former_folder(archive: &Archive, former: &str) -> Option<Archiv
 
 /// Returns the target to which the server changed after file `number`, as printable text.
 pub(crate) fn new_target(archive: &Archive, number: u64) -> Result<Option<String>, Fault> {
-    find(archive, number, |_| true)
+    Ok(find(archive, number)?.map(|entry| entry.target))
 }
 
-/// As [`new_target`], unless a copy may have made the change.
-pub(crate) fn certain_target(archive: &Archive, number: u64) -> Result<Option<String>, Fault> {
-    find(archive, number, |entry| !entry.may_be_copy)
-}
-
-fn find(
-    archive: &Archive,
-    number: u64,
-    counts: fn(&Move) -> bool,
-) -> Result<Option<String>, Fault> {
+/// As [`new_target`], with the rest of the entry.
+pub(crate) fn find(archive: &Archive, last: u64) -> Result<Option<Move>, Fault> {
     let record = LiveRecord::read_if_sound(archive, None)?.unwrap_or_default();
-    let mut moves = record.moves.into_iter().filter(counts);
-    let target = match moves.find(|entry| (entry.history, entry.last) == (archive.id(), number)) {
-        Some(entry) => Some(entry.target),
-        None => read_mark(archive, number).map_err(Fault::Target)?,
+    let (mut moves, history) = (record.moves.into_iter(), archive.id());
+    let entry = match read_mark(archive, last).map_err(Fault::Target)? {
+        Some(target) => Some(Move {
+            history,
+            last,
+            target,
+            may_be_copy: false,
+        }),
+        None => moves.find(|entry| (entry.history, entry.last) == (history, last)),
     };
-    Ok(target.map(|target| target.replace(char::is_control, "?")))
+    Ok(entry.map(|entry| Move {
+        target: entry.target.replace(char::is_control, "?"),
+        ..entry
+    }))
 }
 
 /// Versions up to 0.5.0 left a mark in the journal's folder instead.

@@ -150,6 +150,13 @@ impl Backups {
             }
             undecided.extend(self.weigh(&store, history, keep, comparison).await);
         }
+        let newest = evidence
+            .all()
+            .filter(|history| history.tip.is_some())
+            .max_by_key(|history| history.archive.id());
+        if let Some(newest) = newest.filter(|newest| store.is_held && !store.discards(newest)) {
+            comparison.warnings.extend(newest.doubt());
+        }
         if store.is_unconfirmed() {
             let doubt = describe_doubt(&store, &evidence);
             let is_restored = store.is_held

@@ -160,7 +160,7 @@ impl Backups {
         let (archive, own) = (&store.archive, store.archive.id());
         let reading = archive.unless_stalled(WAIT_MAX, self.sound_record(archive));
         let Ok(Some(record)) = reading.await else {
-            return false;
+            return store.copy_of().is_some();
         };
         record.live != own && (record.copies.contains(&own) || descends_from_copy(store, &record))
     }

@@ -39,6 +39,9 @@ enum LastFile {
     Journal(#[n(0)] u64, #[n(1)] i64),
     #[n(1)]
     Backup(#[n(0)] String),
+    /// The leader has no target.
+    #[n(2)]
+    Absent,
 }
 
 /// Asks a node whether its target has a file. There is no reply if the target cannot be read.
@@ -75,13 +78,12 @@ pub(crate) struct Examiner {
 }
 
 impl Backups {
-    pub(crate) fn sharing_worker(self: &Arc<Self>) -> Option<Examiner> {
-        self.schedule.as_ref()?;
-        Some(Examiner {
+    pub(crate) fn sharing_worker(self: &Arc<Self>) -> Examiner {
+        Examiner {
             backups: Arc::clone(self),
             last: None,
             steady_rounds: 0,
-        })
+        }
     }
 
     pub(super) fn answer_examiner(self: &Arc<Self>, kms: &Arc<Kms>) {
@@ -112,10 +114,17 @@ impl Backups {
             return Ok(());
         };
         let own = self.own_archive(kms.records.journal_keys())?;
+        let left = kms
+            .records
+            .branch()?
+            .map_or(Vec::new(), |branch| branch.left);
         drop(kms);
         let marking = async {
-            // The leader may have begun a history that this target lacks.
             let live = own.of_id(self.sound_record(&own).await?.unwrap_or_default().live);
+            // A leader without the journal's end has left it. Any other history is not this cluster's.
+            if live.id() != own.id() && !left.contains(&live.id()) {
+                return Ok(());
+            }
             let is_proven = |live: &Archive| {
                 let end = JournalEnd::read(&live.target, &live.name).map_err(Fault::Target)?;
                 Ok(end.is_some_and(|end| end.link.sharing != Some(Sharing::Unproven)))
@@ -141,10 +150,10 @@ impl Backups {
     }
 
     async fn sees(&self, file: LastFile) -> Option<bool> {
-        if self.schedule.is_none()
-            || (matches!(file, LastFile::Journal(..)) && self.journal.is_none())
-        {
-            return Some(false);
+        match (&file, &self.schedule, &self.journal) {
+            (LastFile::Absent, None, _) => return Some(true),
+            (_, None, _) | (LastFile::Journal(..), _, None) => return Some(false),
+            _ => {}
         }
         let kms = self.kms().filter(|kms| kms.is_current())?;
         let archive = self.own_archive(kms.records.journal_keys()).ok()?;
@@ -163,6 +172,7 @@ impl Backups {
                     Ok(summary.made.0 == time)
                 }
                 LastFile::Journal(..) => backups().map(|_| false),
+                LastFile::Absent => Ok(false),
                 LastFile::Backup(name) => Ok(backups()?.iter().any(|found| found.as_str() == name)),
             }
         };
@@ -201,6 +211,7 @@ impl Examiner {
                 let (_, number, time) = backups.report().last.clone()?;
                 LastFile::Journal(number, time.0)
             }
+            None if backups.schedule.is_none() => LastFile::Absent,
             None => LastFile::Backup(backups.backup_status()?.last?.name),
         };
         self.last = Some((cluster, Instant::now()));

@@ -126,7 +126,11 @@ fn end_hold(
     {
         doubts.retain(|doubt| *doubt != Doubt::NoJournal.to_string());
     }
-    doubts.extend(applied.warnings.iter().map(|warning| printable(warning)));
+    for warning in applied.warnings.iter().map(|warning| printable(warning)) {
+        if !doubts.contains(&warning) {
+            doubts.push(warning);
+        }
+    }
     if applied.lost_keys() > 0 {
         doubts.push("the listed keys and secrets were discarded".to_owned());
     }
