@@ -2,6 +2,7 @@
 
 import json
 import shutil
+import time
 
 import pytest
 from copies import contents
@@ -122,6 +123,27 @@ def test_a_copy_with_its_own_target_becomes_live_there_when_an_operator_says_so(
     for node in (main, staging):
         node.ends("history_forked")
         assert live_journals(node) == [journal(node)["name"]]
+
+
+def test_a_copy_without_a_journal_replaces_its_stopped_original(site: Site) -> None:
+    main = site.begin(site.single("a"))
+    recovery(copy := site.single("copy", journal="off"))
+    main.stop()
+    copy.start()
+    copy.command("resume", "--keep", "store", "--yes")
+    assert "only a backup was read" in str(recovery(copy, "--drill")["doubts"])
+
+
+def test_a_journal_that_was_turned_off_does_not_pass_for_complete(site: Site) -> None:
+    (main := site.begin(site.single("a"))).stop()
+    # The names of backups have whole seconds.
+    stopped = time.time()
+    wait(main, lambda: time.time() > stopped + 1)
+    main.settings["backup"]["journal"] = "off"
+    main.configure()
+    main.start()
+    wait(main, lambda: len(list(site.target.glob("*.backup"))) == 2)
+    assert "because it was off" in recovery(main, "--drill", status=1)["error"]
 
 
 def test_a_return_to_the_folder_from_before_a_move_in_place_catches_up(site: Site) -> None:

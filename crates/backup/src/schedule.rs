@@ -221,7 +221,11 @@ impl Scheduler {
         let last_target = last.as_ref().map(|last| last.target.clone());
         let lost = backups.report().lost_backup.clone();
         let is_due = last.is_none_or(|last| {
-            lost.as_ref() == Some(&last.name) || self.plan.is_due(&last, node_name(&kms), now)
+            // Only a later backup shows a recovery that the journal was turned off.
+            let has_lost_journal = last.has_journal.is_some() && self.journal.is_none();
+            has_lost_journal
+                || lost.as_ref() == Some(&last.name)
+                || self.plan.is_due(&last, node_name(&kms), now)
         });
         backups
             .rounds
@@ -331,6 +335,7 @@ impl Scheduler {
             system_time: name.time().into(),
             domain_time: UnixMillis(now.domain.0.saturating_sub(age_millis)).into(),
             has_damage,
+            has_journal: self.journal.is_some().then_some(true),
         };
         let event = self.event(CREATE_EVENT, Some(name))?;
         let changes = record.changes(&kms)?;

@@ -85,6 +85,9 @@ pub(crate) struct BackupRecord {
     /// Set if the store had damaged records, which the backup has too.
     #[n(6)]
     pub(crate) has_damage: Option<bool>,
+    /// Set if the server had a journal.
+    #[n(7)]
+    pub(crate) has_journal: Option<bool>,
 }
 
 records!(BackupRecord);

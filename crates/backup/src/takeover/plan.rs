@@ -57,14 +57,12 @@ impl Backups {
         let is_unconfirmed = kms.records.is_unconfirmed().unwrap_or(false);
         plan.comparison.is_unconfirmed = is_unconfirmed;
         plan.comparison.needs_settling = is_unconfirmed && !is_held;
-        if self.journal.is_none() && !is_held && !is_unconfirmed && keep != Some(Side::Journal) {
+        let lineage = kms.records.lineage().await?.unwrap_or_default();
+        let needs_operator = is_held || is_unconfirmed || lineage.copy_of.is_some();
+        if self.journal.is_none() && !needs_operator && keep != Some(Side::Journal) {
             return Ok(plan);
         }
-        let had_journal = kms
-            .records
-            .lineage()
-            .await?
-            .is_some_and(|lineage| lineage.target.is_some() || lineage.branch.is_some());
+        let had_journal = lineage.target.is_some() || lineage.branch.is_some();
         // If its journal cannot be read now, a writer compares it later.
         if is_held && let Ok(history) = own_history(kms.records.journal_keys()) {
             plan.settled.push(Settled {

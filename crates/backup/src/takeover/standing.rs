@@ -111,13 +111,12 @@ impl Backups {
         store.archive.unless_stalled(WAIT_MAX, entering).await
     }
 
-    /// Contests a later live history for a forked store, which may be the original.
+    /// Contests another live history for a forked store, which may be the original.
     pub(super) async fn contest(&self, store: &Subject) -> Result<(), Fault> {
         let (archive, own) = (&store.archive, store.archive.id());
-        let is_replaced = |record: &LiveRecord| {
-            record.live > own && standing_in(record, own).is_none() && store.copy_of().is_none()
-        };
-        match self.sound_record(archive).await?.filter(is_replaced) {
+        let is_unentered =
+            |record: &LiveRecord| standing_in(record, own).is_none() && store.copy_of().is_none();
+        match self.sound_record(archive).await?.filter(is_unentered) {
             Some(mut record) => {
                 record.contested_by = Some(own);
                 self.write_record(archive, record).await

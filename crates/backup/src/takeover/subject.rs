@@ -359,7 +359,8 @@ impl Subject {
             )),
             (_, Some(other)) if other.id() > self.archive.id() => {
                 format!(
-                    "{target} has files of the later history {}",
+                    "{target} has files of the later history {}, whose keys and revocations this \
+                     server may lack",
                     other.series.history?
                 )
             }

@@ -14,6 +14,7 @@ fn record() -> BackupRecord {
         system_time: Millis(2),
         domain_time: Millis(3),
         has_damage: None,
+        has_journal: None,
     }
 }
 
