@@ -88,7 +88,10 @@ def test_a_deletion_names_its_person_and_outlasts_an_outage_and_a_crash(server: 
     assert len(accepted(webhook, Name="key_deletion_scheduled")) == 1
 
 
-def test_a_broken_backup_folder_and_a_sealed_restart_begin_and_end(server: Node, webhook: Webhook) -> None:
+@pytest.mark.parametrize("repairs", [False, pytest.param(True, marks=pytest.mark.long)])
+def test_a_broken_backup_folder_and_a_sealed_restart_begin_and_end(
+    server: Node, webhook: Webhook, repairs: bool
+) -> None:
     heartbeat = f'[heartbeat]\nurl = "{webhook.url}/alive"\ninterval_seconds = 1\n'
     configure(server, table(webhook, "operators"), table(webhook, "team", "conditions = true"), heartbeat)
     server.settings["backup"] = {"folder": "backups", "journal": "preferred"}
@@ -118,9 +121,10 @@ def test_a_broken_backup_folder_and_a_sealed_restart_begin_and_end(server: Node,
     server.reports("journal_failing")
     assert accepted(webhook, Name="journal_failing", State="ended") == []
     eventually(lambda: len(accepted(webhook, "alive")) > heartbeats + 2)
-    backups.unlink()
-    away.rename(backups)
-    wait_for(webhook, Name="journal_failing", State="ended")
+    if repairs:
+        backups.unlink()
+        away.rename(backups)
+        wait_for(webhook, Name="journal_failing", State="ended")
 
 
 def test_each_default_event_arrives_and_harmless_changes_do_not(server: Node, webhook: Webhook) -> None:
