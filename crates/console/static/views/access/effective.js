@@ -14,8 +14,11 @@ const FIRST_PAIRS = 50;
 /** A later one covers up to 1,000. After this many, the search pauses until the user continues it. */
 const REQUESTS_MAX = 6;
 
-/** @param {{ Principal: string } | { Resource: object, PrefixOnly: boolean }} question */
-export function effectiveTable(question) {
+/**
+ * @param {{ Principal: string } | { Resource: object, PrefixOnly: boolean }} question
+ * @param {() => void} [onResponse] Also called after an error.
+ */
+export function effectiveTable(question, onResponse) {
   const isOfResource = "Resource" in question;
   const notes = h("div", { class: "description table-notes" });
   /** @type {import("../../ui/table.js").Column<EffectiveAccess[]>} */
@@ -31,7 +34,9 @@ export function effectiveTable(question) {
     /** @type {object} */
     let position = { Limit: FIRST_PAIRS };
     for (;;) {
-      const page = await call("strongroom:ListEffectiveAccess", { ...question, ...position }, region);
+      const page = await call("strongroom:ListEffectiveAccess", { ...question, ...position }, region).finally(
+        onResponse,
+      );
       page.Notes.forEach((remark) => remarks.add(remark));
       fill(notes, lines([...remarks].map(withCode)));
       const rows = [...Map.groupBy(page.Access, (row) => (isOfResource ? row.Principal : row.Arn)).values()];

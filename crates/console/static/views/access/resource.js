@@ -31,12 +31,15 @@ export function accessPanels({ Type, Name }, arn, actions) {
   const description = PrefixOnly
     ? `Access to all ${Type}s in ${Name}, also future ones. The page of each ${Type} shows who else has access to it.`
     : "By any policy or grant, as the authorizer decides now.";
+  // The search of the log waits, because it would slow down the first rows.
+  const { promise: answered, resolve } = /** @type {PromiseWithResolvers<void>} */ (Promise.withResolvers());
+  const access = effectiveTable({ Resource: { Type, Name }, PrefixOnly }, resolve);
   return [
-    panel({ title: "Who has access", description, actions }, effectiveTable({ Resource: { Type, Name }, PrefixOnly })),
+    panel({ title: "Who has access", description, actions }, access),
     may("cloudtrail:LookupEvents") &&
       panel(
         { title: "Who used it", description: `From the audit log of the last ${HISTORY_DAYS} days.` },
-        loaded(() => useTable(arn, PrefixOnly)),
+        loaded(() => answered.then(() => useTable(arn, PrefixOnly))),
       ),
   ];
 }
