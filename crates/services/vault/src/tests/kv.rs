@@ -74,7 +74,7 @@ async fn a_token_has_the_rights_of_its_user_until_it_is_revoked() {
     }
     client.token = valid;
     let input = [
-        ("UserName", "db"),
+        ("UserName", "app"),
         ("AccessKeyId", &client.access_key_id),
         ("Status", "Inactive"),
     ];
