@@ -25,6 +25,7 @@ def test_messages_arrive_once_after_an_outage_and_the_loss_of_the_leader(folder:
             wait_for(webhook, containing=needed, Name="key_deletion_scheduled")
             for node in cluster:
                 node.reports(NEEDED)
+            [first] = accepted(webhook, Name=NEEDED)
 
             webhook.status = 503
             kms.schedule_key_deletion(KeyId=other)
@@ -40,7 +41,10 @@ def test_messages_arrive_once_after_an_outage_and_the_loss_of_the_leader(folder:
             wait_for(webhook, Name=NEEDED, State="ended")
             leader.start()
             wait_for(webhook, Name="node_unreachable", State="ended")
-            assert [message["State"] for message in accepted(webhook, Name=NEEDED)] == ["began", "ended"]
+            # A sender can die before the others have learned of its delivery.
+            repeats = [[], ["began"]] if first["Server"] == leader.name else [[]]
+            *between, last = (message["State"] for message in accepted(webhook, Name=NEEDED)[1:])
+            assert between in repeats and last == "ended"
             assert len(accepted(webhook, containing=f"node {leader.name}", Name="node_unreachable", State="began")) == 1
             assert len(accepted(webhook, containing=other, Name="key_deletion_scheduled")) == 1
             assert len(accepted(webhook, Name="value_read")) == 1
