@@ -106,7 +106,8 @@ def test_setup_asks_again_for_a_mistyped_passphrase(me: Workstation) -> None:
     ask, good = "will unseal the server: ", "correct horse battery\n"
     status, shown = me.converse(
         "setup --folder kms --name localhost --listen 4599 --backup-folder backups --auto-unseal",
-        *[("[none]: ", "\n"), (ask, "short\n"), (ask, good), ("Again: ", "typo\n"), (ask, good), ("Again: ", good)],
+        *[("[none]: ", "\n"), ("[none]: ", "\n")],
+        *[(ask, "short\n"), (ask, good), ("Again: ", "typo\n"), (ask, good), ("Again: ", good)],
     )
     assert status == 0, shown
     assert "passphrases differ" in shown
