@@ -137,8 +137,7 @@ def test_a_copy_without_a_journal_replaces_its_stopped_original(site: Site) -> N
 def test_a_journal_that_was_turned_off_does_not_pass_for_complete(site: Site) -> None:
     (main := site.begin(site.single("a"))).stop()
     # The names of backups have whole seconds.
-    stopped = time.time()
-    wait(main, lambda: time.time() > stopped + 1)
+    time.sleep(1)
     main.settings["backup"]["journal"] = "off"
     main.configure()
     main.start()
