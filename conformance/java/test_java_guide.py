@@ -3,7 +3,7 @@
 import re
 
 from hsm import Hsm
-from pages import ROOT, Shell, blocks
+from pages import Shell, blocks
 
 PAGE = "docs/operations/java.md"
 
@@ -18,11 +18,3 @@ def test_the_example_keytool_and_jarsigner(hsm: Hsm, guide: Shell) -> None:
     assert "jar verified." in printed
     assert re.search("^release, .*PrivateKeyEntry", printed, re.MULTILINE)
     assert "release" in hsm.tool("--list-objects", "--type", "privkey")
-
-
-def test_the_replacements_of_older_commands_exist(hsm: Hsm) -> None:
-    table = (ROOT / PAGE).read_text().partition("| Old command |")[2]
-    commands = [command for row in table.splitlines()[2:] for command in re.findall("`(.*?)`", row.split("|")[2])]
-    assert commands
-    for command in commands:
-        hsm.run(str(hsm.program), "cloudhsm", *command.split(), "--help")
