@@ -56,9 +56,8 @@ def test_an_auditor_counts_sorts_filters_and_exports(
     rows = console.rows(KEYS)
     expect(console.main).to_contain_text("1\N{EN DASH}20 of 45")
     events = AccessApi(account.server.endpoint, account.id).search_events(Principal=auditor["Arn"])["Events"]
-    assert [event["EventName"] for event in events if not event["EventSource"].startswith(("sts", "iam"))] == [
-        "SearchKeys"
-    ]
+    names = [event["EventName"] for event in events if not event["EventSource"].startswith(("sts", "iam"))]
+    assert sorted(names) == ["DescribeOwnAccess", "SearchKeys"]
     console.click("Next page", "Next page")
     expect(rows).to_contain_text(["app-40", "app-41", "app-42", "app-43", "kms:DescribeKey is denied"])
     with console.page.expect_download() as download:

@@ -169,6 +169,8 @@ def test_an_openid_connect_token_signs_in(console: Console, account: Account) ->
     console.field("ID token").fill(identity_provider.token(email="alice@example.com"))
     console.button("Sign in").click()
     expect(console.page.get_by_role("button", name="Account: staff")).to_be_visible()
+    expect(console.main).to_contain_text("Nothing is shared with you")
+    console.open("secrets")
     expect(console.alert.first).to_contain_text("assumed-role/staff/user-1 is not authorized")
 
 
@@ -310,4 +312,6 @@ def test_the_server_has_every_operation_of_the_worker() -> None:
     for operation, kind in operations():
         service, action = operation.split(":")
         [row] = re.findall(rf"^\| {action} \|.*", pages[service], re.MULTILINE)
-        assert f"| {kind} |" in row, row
+        # "Try it" uses a key, which changes nothing.
+        is_tried = (operation, kind) in [("kms:Encrypt", "read"), ("kms:Sign", "read")]
+        assert f"| {'use' if is_tried else kind} |" in row, row

@@ -64,7 +64,9 @@ def opened(browser: Browser, url: str) -> Iterator["Console"]:
         context.on("console", lambda message: messages.append(message.text))
         context.on("weberror", lambda error: messages.append(str(error.error.stack)))
         yield Console(context.new_page(), url)
-        assert not messages, messages
+        # A test can type into the identity provider's login page before that has focused its field.
+        unexpected = [message for message in messages if not message.startswith("Autofocus processing was blocked")]
+        assert not unexpected, unexpected
 
 
 class Console:
