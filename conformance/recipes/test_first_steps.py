@@ -8,9 +8,9 @@ from pages import ROOT, Shell, block, blocks, development
 
 # Each command of the AWS CLI takes seconds on a busy machine.
 pytestmark = pytest.mark.timeout(600)
-PAGE = "docs/start-aws.md"
+PAGE = "docs/operations/keys.md"
 STATE = 'aws kms describe-key --key-id "$KEY" --query KeyMetadata.KeyState --output text'
-READ_BACK = """aws kms decrypt --ciphertext-blob fileb://cipher --encryption-context bucket=logs \\
+READ_BACK = """aws kms decrypt --ciphertext-blob fileb://cipher --encryption-context app=shop \\
     --query Plaintext --output text | base64 -d > recovered"""
 
 
@@ -26,24 +26,18 @@ def follow(folder: pathlib.Path, page: str, *checks: str) -> str:
 
 
 def test_first_steps(tmp_path: pathlib.Path) -> None:
-    printed = follow(tmp_path, PAGE, STATE, READ_BACK)
-    assert "Verified OK" in printed
-    assert printed.splitlines()[-1] == "PendingDeletion"
-    assert (tmp_path / "recovered").read_text() == "a secret"
-
-
-def test_everyday_kms_work(tmp_path: pathlib.Path) -> None:
     rotations = """for key in $KEY $IMPORTED; do
         aws kms list-key-rotations --key-id $key --query 'Rotations[].RotationType' --output text; done"""
-    printed = follow(tmp_path, "docs/operations/keys.md", "echo", rotations)
-    assert printed.count("an order") == 3
-    assert printed.splitlines()[-2:] == ["ON_DEMAND"] * 2
+    printed = follow(tmp_path, PAGE, rotations, STATE, READ_BACK)
+    assert printed.count("an order") == 4
+    assert printed.splitlines()[-3:] == ["ON_DEMAND", "ON_DEMAND", "PendingDeletion"]
+    assert (tmp_path / "recovered").read_text() == "an order"
 
 
 def test_a_failed_re_encryption_loses_nothing(tmp_path: pathlib.Path) -> None:
     create, replace, delete = (block(PAGE, text) for text in ("create-alias", "re-encrypt", "schedule-key-deletion"))
-    failing = replace.replace("--source-encryption-context bucket=logs", "")
+    failing = replace.replace("--source-encryption-context app=shop", "")
     enable = 'aws kms enable-key --key-id "$KEY"'
     printed = Shell(tmp_path).run("set +e +o pipefail", create, failing, delete, STATE, enable, READ_BACK)
     assert printed.splitlines()[-1] == "Disabled"
-    assert (tmp_path / "recovered").read_text() == "a secret"
+    assert (tmp_path / "recovered").read_text() == "an order"
