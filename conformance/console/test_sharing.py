@@ -180,6 +180,7 @@ def test_a_role_s_sessions_count_as_its_use(console: Console, account: Account) 
     unused = console.rows("Permissions").filter(has_text="Unused")
     expect(unused.get_by_role("link")).to_have_text(["idle"])
     console.open("secrets/used?tab=access")
+    expect(console.rows("Who used it").filter(has_text="GetSecretValue")).to_contain_text("user/erin as role/batch")
     console.link("Events of role/batch").click()
     expect(console.rows("Events").filter(has_text="GetSecretValue")).to_contain_text("user/erin as assumed-role/batch")
 

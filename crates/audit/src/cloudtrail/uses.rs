@@ -25,6 +25,9 @@ pub struct Use {
     /// The ARN of the secret or parameter for which its service used a key.
     #[n(4)]
     pub through: Option<String>,
+    /// The person behind the session of a role, if the event shows one.
+    #[n(5)]
+    pub person: Option<String>,
 }
 
 impl Event<'_> {
@@ -56,6 +59,7 @@ impl Event<'_> {
                     action: format!("{}:{operation}", record.service),
                     resource,
                     through: self.served_resource().map(str::to_owned),
+                    person: self.person_in_role().map(str::to_owned),
                 }
             })
             .collect()
@@ -85,6 +89,17 @@ impl Event<'_> {
             .get("encryptionContext")?
             .get(name)?
             .as_text()
+    }
+
+    /// A session that a token started has the name of its person.
+    fn person_in_role(&self) -> Option<&str> {
+        let identity = self.identity()?;
+        let session = identity.session.as_ref()?;
+        match (&session.role, &session.provider) {
+            (None, _) => None,
+            (Some(_), None) => self.started_by(),
+            (Some(_), Some(_)) => self.started_by().or(Some(identity.arn.as_str())),
+        }
     }
 
     fn holder(&self) -> (&str, &str) {

@@ -333,6 +333,7 @@ impl Search<'_> {
             action: used.action.into(),
             resource: used.resource.into(),
             through: used.through.map(Into::into),
+            person: used.person.map(Into::into),
             time: EventTime(time.into()),
         });
         SearchEventsResponse {

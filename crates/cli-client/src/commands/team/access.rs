@@ -1,5 +1,6 @@
 //! `strongroom access`: what a principal can use, or who can use a resource.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
@@ -18,6 +19,7 @@ use crate::table::table;
 use crate::{Failed, output};
 
 const HISTORY_DAYS: u32 = 90;
+const ROLE_USES_SHOWN_MAX: usize = 20;
 /// The beginnings of the operations that neither use nor change a resource.
 const METADATA_READS: [&str; 4] = [":Describe", ":GetKey", ":GetResourcePolicy", ":List"];
 
@@ -55,6 +57,8 @@ struct Report {
     arns: BTreeSet<String>,
     /// The last use of each of those by each principal that has no row for it.
     other_uses: BTreeMap<(String, String), UnixMillis>,
+    /// The last use through a role, by person, role and resource.
+    role_uses: BTreeMap<[String; 3], UnixMillis>,
     notes: BTreeSet<String>,
     has_uses: bool,
 }
@@ -160,11 +164,27 @@ impl Report {
             principal: principal.and_then(|name| name.rsplit('/').next()),
             resource: resource.as_deref(),
         };
-        let gaps = search.run(customer, |used| self.add_use(used));
+        let gaps = search.run(customer, |used| {
+            if principal.is_some() || self.arns.contains(used.resource.as_str()) {
+                self.add_role_use(&used);
+            }
+            self.add_use(used);
+        });
         self.has_uses = gaps.is_ok();
         self.notes.extend(
             gaps.unwrap_or_else(|error| [format!("The last uses are unknown: {error}")].into()),
         );
+    }
+
+    fn add_role_use(&mut self, used: &ResourceUse) {
+        if let Some(person) = &used.person
+            && is_use(used.action.as_str())
+        {
+            let names = [person, &used.principal, &used.resource];
+            let names = names.map(|name| name.as_str().to_owned());
+            let last = self.role_uses.entry(names).or_insert(used.time.0);
+            *last = used.time.0.max(*last);
+        }
     }
 
     fn add_use(&mut self, used: ResourceUse) {
@@ -203,7 +223,15 @@ impl Report {
             rows.push(value);
         }
         let others = self.other_uses.iter().map(|((principal, arn), time)| json!({"Principal": principal, "Arn": arn, "LastUse": iso8601(*time)}));
-        Ok(json!({"Access": rows, "OtherUses": Vec::from_iter(others), "Notes": self.notes}))
+        let of_roles = self.role_uses.iter().map(|([person, role, arn], time)| {
+            json!({"Person": person, "Principal": role, "Arn": arn, "LastUse": iso8601(*time)})
+        });
+        Ok(json!({
+            "Access": rows,
+            "OtherUses": Vec::from_iter(others),
+            "RoleUses": Vec::from_iter(of_roles),
+            "Notes": self.notes,
+        }))
     }
 
     fn print(&self) -> Result<(), Failed> {
@@ -237,10 +265,32 @@ impl Report {
             let name = kind_and_name(arn).map_or(arn.as_str(), |(_, name)| name);
             say(&format!("  {principal}  {name}  {}", iso8601(*time)))?;
         }
+        self.print_role_uses()?;
         if !self.notes.is_empty() {
             say("")?;
         }
         self.notes.iter().try_for_each(|note| say(note))
+    }
+
+    fn print_role_uses(&self) -> Result<(), Failed> {
+        if self.role_uses.is_empty() {
+            return Ok(());
+        }
+        let mut uses = Vec::from_iter(&self.role_uses);
+        uses.sort_by_key(|(_, time)| Reverse(**time));
+        say("")?;
+        say("Uses through a role:")?;
+        for ([person, role, arn], time) in uses.iter().take(ROLE_USES_SHOWN_MAX) {
+            let name = kind_and_name(arn).map_or(arn.as_str(), |(_, name)| name);
+            say(&format!(
+                "  {person} as {role}  {name}  {}",
+                iso8601(**time)
+            ))?;
+        }
+        match uses.len().saturating_sub(ROLE_USES_SHOWN_MAX) {
+            0 => Ok(()),
+            omitted => say(&format!("  and {omitted} earlier ones, which --json lists")),
+        }
     }
 }
 

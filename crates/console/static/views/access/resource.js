@@ -75,11 +75,11 @@ async function useTable(arn, isStart) {
     .filter(({ Resource }) => (isStart ? Resource.startsWith(arn) : Resource === arn))
     .filter(({ Action }) => !METADATA_READS.test(Action))
     .sort((a, b) => b.Time - a.Time);
-  const rows = [...Map.groupBy(wanted, (use) => use.Principal).values()];
+  const rows = [...Map.groupBy(wanted, ({ Principal, Person = "" }) => `${Principal} ${Person}`).values()];
   const list = pagedTable({
     label: "Who used it",
     columns: [
-      ["Who", ([{ Principal }]) => resourceLink(Principal)],
+      ["Who", ([{ Principal, Person }]) => [Person && [resourceLink(Person), " as "], resourceLink(Principal)]],
       ["Operations", (own) => chips([...new Set(own.map(({ Action }) => Action.replace(/.*:/, "")))].sort())],
       ["Last use", ([latest]) => dateTime(latest.Time)],
       ["Details", ([{ Principal }]) => eventsLink(Principal, isStart ? undefined : arn), "shrink"],
@@ -91,7 +91,6 @@ async function useTable(arn, isStart) {
 }
 
 /**
- * The summary has one row for all sessions of a role. The events name the person behind each.
  * @param {string} caller An ARN, or the name of a service.
  * @param {string} [resource]
  */

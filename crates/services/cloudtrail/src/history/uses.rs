@@ -54,7 +54,8 @@ impl Uses {
         let last = self.last.entry(used).or_insert_with_key(|used| {
             self.name_bytes += used.principal.len()
                 + used.resource.len()
-                + used.through.as_ref().map_or(0, String::len);
+                + used.through.as_ref().map_or(0, String::len)
+                + used.person.as_ref().map_or(0, String::len);
             time
         });
         *last = time.max(*last);
