@@ -8,6 +8,7 @@ mod dependents;
 mod import;
 mod list;
 mod material;
+mod recent_use;
 mod source;
 mod transit;
 

@@ -3,7 +3,7 @@
 use serde_json::{Map, Value, json};
 use strongroom_client::Service;
 
-use super::{Target, shown};
+use super::{Target, recent_use, shown};
 use crate::customer::{Asked, Customer};
 use crate::json::{self, items, member, text};
 use crate::table::{printable, table};
@@ -18,7 +18,8 @@ pub(super) struct Dismiss {
 }
 
 pub(super) fn list(target: &Target) -> Result<(), Failed> {
-    let response = find(&mut target.open()?, &target.key)?;
+    let mut customer = target.open()?;
+    let response = find(&mut customer, &target.key)?;
     if target.json {
         json::print(&response)?;
         return Ok(());
@@ -39,6 +40,9 @@ pub(super) fn list(target: &Target) -> Result<(), Failed> {
         }
     }
     output::print(&table(["TYPE", "NAME", "ARN", "NOTE"], &rows))?;
+    if rows.is_empty() {
+        recent_use::report(&mut customer, text(&response, "KeyArn"));
+    }
     cautions.extend(items(&response, "IncompleteReasons").iter().map(shown));
     cautions.push(shown(member(&response, "NotChecked")));
     for caution in cautions {
