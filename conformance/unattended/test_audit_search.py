@@ -29,7 +29,7 @@ def test_the_api_and_the_command_line_apply_all_filters(tmp_path: pathlib.Path) 
 
         def listed(*options: str) -> list[str]:
             lines = server.command("audit", "list", "--json", *options).splitlines()
-            return [json.loads(line)["eventID"] for line in reversed(lines) if "also searched" not in line]
+            return [json.loads(line)["eventID"] for line in reversed(lines) if not line.startswith("strongroom: ")]
 
         # A change is found as soon as it has returned.
         assert len(found(Resource="db/main", Operations=["CreateSecret"], Outcome="success")) == 1

@@ -26,6 +26,10 @@ const PAGE_SIZE: i32 = 500;
 /// The API's period, less an hour for the difference between this clock and the server's.
 const HISTORY: Duration = Duration::from_secs((90 * 24 - 1) * 60 * 60);
 
+/// The calls that a complete search can lack.
+const UNRECORDED: &str = "not recorded: the use of HSM keys, calls without a valid signature, and \
+    calls on S3 objects unless a trail selects them; read those in the trail's files";
+
 const LAST_SECOND_OF_DAY: Duration = Duration::from_secs(24 * 60 * 60 - 1);
 
 #[derive(clap::Args)]
@@ -295,6 +299,12 @@ impl Arguments {
                     "Events before {time} may be too old, pruned or lost in a restore. Pass --from with a later time, or read a trail."
                 ));
             }
+        }
+        if !coverage.has_events && !self.operation.is_empty() {
+            note("no event matches; check the spelling of --operation");
+        }
+        if !coverage.has_events || self.has_names() {
+            note(UNRECORDED);
         }
         for gap in &coverage.gaps {
             note(&format!("events may be missing: {gap}"));

@@ -30,6 +30,8 @@ pub struct Coverage {
     /// The time before which nothing was searched.
     pub start: Option<UnixMillis>,
     pub gaps: BTreeSet<String>,
+    /// Whether any event matched.
+    pub has_events: bool,
 }
 
 /// The pages of a search through the API.
@@ -58,6 +60,7 @@ impl Pages {
             self.input = Some(input);
         }
         let coverage = &mut self.coverage;
+        coverage.has_events |= !page.events.0.is_empty();
         let synonyms = page.synonyms.iter().flat_map(|list| &list.0);
         coverage.synonyms = synonyms.map(|name| name.as_str().to_owned()).collect();
         coverage.sessions = page.session_count.and_then(|count| count.0.try_into().ok());

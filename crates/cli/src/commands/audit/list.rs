@@ -36,14 +36,9 @@ fn search_folder(arguments: &Arguments, out: &mut dyn Write) -> Result<Coverage,
         &data,
         others,
         options.filter(),
+        region.as_ref(),
         &options.period(),
         |record, events| {
-            if region
-                .as_ref()
-                .is_some_and(|region| *region != record.region)
-            {
-                return Ok(());
-            }
             if options.format() != Format::Text {
                 return events
                     .iter()

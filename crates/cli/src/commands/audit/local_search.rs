@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use strongroom_audit::Record;
 use strongroom_audit::cloudtrail::{self, Event, Filter, SessionQuery, started_session};
+use strongroom_base::id::Region;
 use strongroom_base::{Env, UnixMillis};
 use strongroom_cli_client::commands::audit::source::Coverage;
 use strongroom_core::audit::server_events::ends_restore;
@@ -72,6 +73,7 @@ pub(super) fn search(
     data: &Path,
     others: OtherNodes,
     mut filter: Filter,
+    region: Option<&Region>,
     period: &RangeInclusive<UnixMillis>,
     mut take: impl FnMut(&Record, &[Event<'_>]) -> Result<(), Failed>,
 ) -> Result<Coverage, Failed> {
@@ -128,7 +130,7 @@ pub(super) fn search(
     // A restore that no server has recorded yet may have lost any event until now.
     let is_unrecorded = data.join(MARKER_FILE).exists();
     let mut restored = is_unrecorded.then(|| Env::system().clock.now());
-    let (mut origins, mut is_empty) = (Origins::default(), true);
+    let mut origins = Origins::default();
     for (_, path) in listed {
         segments::read(&path, &mut |record| {
             restored = restored.max(ends_restore(record).then_some(record.time));
@@ -141,10 +143,10 @@ pub(super) fn search(
             }
             let mut events = cloudtrail::events(record);
             events.retain(|event| filter.matches(event));
-            if events.is_empty() {
+            if events.is_empty() || region.is_some_and(|region| *region != record.region) {
                 Ok(())
             } else {
-                is_empty = false;
+                coverage.has_events = true;
                 take(record, &events)
             }
         })?;
@@ -158,7 +160,7 @@ pub(super) fn search(
     let is_origin_lost = origins.earliest.is_some() && origins.earliest < coverage.start;
     let gaps = [
         Gap::of_names(&filter, Scope::Folder, pruned_before, *period.start()),
-        Gap::of_empty_result(&filter).filter(|_| is_empty),
+        Gap::of_empty_result(&filter).filter(|_| !coverage.has_events),
         is_origin_lost.then_some(Gap::PrunedSignIn),
         (sessions >= SESSIONS_MAX).then_some(Gap::TooManySessions),
     ];

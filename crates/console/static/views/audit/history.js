@@ -50,7 +50,11 @@ export function historyPage() {
       fill(notes, own);
       return eventPages(search, undefined, (coverage) => fill(own, coverageNotes(search, coverage)));
     },
-    empty: () => emptyState("No events", "No event matches these filters. IAM events are recorded in us-east-1."),
+    empty: () =>
+      emptyState(
+        "No events",
+        "No event matches these filters. IAM events are in us-east-1. This history omits calls on S3 objects, the use of HSM keys, and calls without a valid signature.",
+      ),
   });
   return page(
     {

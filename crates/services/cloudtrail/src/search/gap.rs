@@ -136,7 +136,7 @@ impl Gap {
                 "No call in this log has used this name. Check its spelling and Region, or search for the resource's current ARN. If this is that ARN, the log has no call on the resource. The labels of HSM keys are not logged: search for the key's reference."
             }
             Self::UnknownPrincipal => {
-                "No call was made under this name in this log. Check its spelling and Region. For a renamed user, search for the current name; for another account's user or role, search for that account's ID. Otherwise, it has made no such call."
+                "No call was made under this name in this log. Check its spelling and Region. For a renamed user, search for the current name; for another account's user or role, search for that account's ID. Otherwise, it has made no call that this log records."
             }
             Self::ForeignAlias => {
                 "This alias belongs to another account, so your history does not say which keys have had it. Search for the ARN of each key."
