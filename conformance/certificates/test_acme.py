@@ -6,6 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
+from access_api import AccessApi
 from acme_client import Account, Key, Response, encode, fetch, jwk, sign
 from authorities import Authority, Endpoint, Json, csr, events, history, key_usage, new_key, obtain, policy, refused
 from cryptography import x509
@@ -13,6 +14,7 @@ from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 from dev_server import Client
 from linting import lint_certificate
+from named_events import search
 from pages import Shell
 
 Connect = Callable[..., Client]
@@ -274,6 +276,12 @@ def test_policies_written_for_aws_apply(endpoint: Endpoint, connect: Connect) ->
 def test_clients_register_at_the_same_time(endpoint: Endpoint) -> None:
     with ThreadPoolExecutor(60) as pool:
         assert len({it.url for it in pool.map(lambda _: endpoint.account(), range(120))}) == 120
+
+
+def test_an_issuance_is_found_by_its_role_and_its_name(endpoint: Endpoint, connect: Connect) -> None:
+    obtain(endpoint.account())
+    api = AccessApi(connect("acm").meta.endpoint_url, endpoint.arn.split(":")[4])
+    assert search(api, Principal=endpoint.role, Resource=WEB, Operations=["RequestCertificate"])
 
 
 def test_a_disabled_key_stops_issuing(endpoint: Endpoint, root: Authority, connect: Connect) -> None:

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from audit_failures import expect_failure
+from audit_failures import expect_failure, expect_use
 from importing import imported, pkcs8
 from pages import block, free_ports
 from secret_server import SecretServer
@@ -98,6 +98,8 @@ def test_clevis_opens_a_disk_only_while_its_key_and_network_are_allowed(server: 
     codes = [None, "DisabledException", "AccessDenied", None]
     assert server.unlocks("web-1")[-4:] == [("127.0.0.1", code) for code in codes]
     expect_failure(server.data, "DeriveSharedSecret", "DisabledException")
+    *_, unlock = (event for event in server.events() if event["eventName"] == "DeriveSharedSecret")
+    expect_use(server.data, unlock["userIdentity"]["invokedBy"], "web-1", "DeriveSharedSecret")
 
 
 def test_a_key_imported_from_tang_gives_the_answers_of_that_tang(server: Server, tmp_path: Path) -> None:

@@ -3,15 +3,23 @@
 import json
 import subprocess
 from collections.abc import Callable, Iterator
+from pathlib import Path
 
+import hvac
+import identity_provider
 import kmip_service
 import pytest
 from access_api import AccessApi
 from authorities import Authority
-from cluster import SUBNETS, Cluster, until
+from cluster import PASSWORD, SUBNETS, Cluster, until
 from console_server import DEVELOPMENT_ACCOUNT, Account, ConsoleServer, Json, allow, policy, running
 from key_report import environment, report
+from moved_clock import MovedClock
 from named_events import LOCAL, search
+from pages import free_ports
+from vault_port import send
+
+REFERENCE = Path(__file__).parents[2] / "docs/reference/api"
 
 
 @pytest.fixture(scope="module")
@@ -58,6 +66,7 @@ def test_a_use_of_each_service_is_found_by_person_and_by_resource(server: Consol
         ("database", "GetSecretValue", call("secretsmanager", "get_secret_value", SecretId="database")),
         ("/app/token", "GetParameter", call("ssm", "get_parameter", Name="/app/token", WithDecryption=True)),
         (bucket, "Decrypt", call("s3", "get_object", Bucket=bucket, Key="2027/01.pdf")),
+        (bucket, "GetBucketLocation", call("s3", "get_bucket_location", Bucket=bucket)),
         ("second", "GetRole", call("iam", "get_role", RoleName="second")),
         ("first", "AssumeRole", call("sts", "assume_role", RoleArn=first, RoleSessionName="s-2")),
         ("main", "GetTrailStatus", call("cloudtrail", "get_trail_status", Name="main")),
@@ -80,10 +89,14 @@ def test_a_use_of_each_service_is_found_by_person_and_by_resource(server: Consol
         ),
         ("orders", "ListKeyDependents", lambda: AccessApi(server.endpoint, session).list_key_dependents(key)),
     ]
+    services = set()
     for resource, operation, use in uses:
         use()
         event, *_ = search(api, Principal="ines", Resource=resource, Operations=[operation])
         assert event["userIdentity"]["sessionContext"]["startedBy"] == user["Arn"], operation
+        services.add(event["eventSource"])
+    # The next test has the remaining service.
+    assert len(services) + 1 == len(list(REFERENCE.glob("*.md"))), services
     for options in ([], ["--format=csv"], [LOCAL]):
         listed = command(account, "audit", "list", "--principal=ines", f"--key={bucket}", *options)
         assert "Decrypt" in listed and user["Arn"] in listed, listed
@@ -96,6 +109,43 @@ def test_a_kmip_client_is_found_by_its_name_and_its_object(server: ConsoleServer
     assert search(AccessApi(server.endpoint, account.id), Principal="db", Resource="master", Operations=["Get"])
 
 
+def test_a_use_of_the_vault_port_is_found_by_person_and_by_resource(tmp_path: Path) -> None:
+    url, providers = f"http://127.0.0.1:{free_ports(1)[0]}", Path(identity_provider.__file__).with_name("oidc.toml")
+    with running(tmp_path, f"--vault={url}", f"--oidc={providers}") as server:
+        account = Account(server, DEVELOPMENT_ACCOUNT)
+        account.client("secretsmanager").create_secret(Name="shop/db", SecretString='{"password": "a"}')
+        token = command(account, "vault-token", caller=account.user("job", allow("*"))).split()[0]
+        provider = {"Federated": f"arn:aws:iam::{account.id}:oidc-provider/{identity_provider.HOST}"}
+        condition = {"StringEquals": {f"{identity_provider.HOST}:sub": "shop-pod"}}
+        trust = {"Effect": "Allow", "Principal": provider, "Action": "sts:*", "Condition": condition}
+        account.iam.create_role(RoleName="pods", AssumeRolePolicyDocument=policy(trust))
+        account.iam.put_role_policy(RoleName="pods", PolicyName="all", PolicyDocument=policy(allow("*")))
+        clients = {"job": hvac.Client(url, token), "shop-pod": hvac.Client(url, "")}
+        clients["shop-pod"].auth.jwt.jwt_login("pods", identity_provider.token("shop-pod"))
+        for person, client in clients.items():
+            assert send(client, "GET shop/data/db")[0] == 200
+            assert send(client, "POST transit/encrypt/orders", {"plaintext": "YQ=="})[0] == 200
+            for resource, operation in [("shop/db", "GetSecretValue"), ("orders", "Encrypt")]:
+                assert search(account.access, Principal=person, Resource=resource, Operations=[operation]), person
+        assert "assumed-role/pods/shop-pod as " in command(account, "access", "--secret=shop/db")
+
+
+def test_summaries_name_each_person_behind_a_role(server: ConsoleServer) -> None:
+    account = Account(server)
+    key, role = account.key("shared"), account.role("r2", allow("*"))
+    account.client("secretsmanager").create_secret(Name="payroll", SecretString="a")
+    people = [account.user(name, allow("sts:AssumeRole")) for name in ("mallory", "nina")]
+    for person in people:
+        session = assume(account, person, role)
+        account.client("kms", session).encrypt(KeyId=key, Plaintext=b"a")
+        account.client("secretsmanager", session).get_secret_value(SecretId="payroll")
+    for words in (["key", "delete", key], ["access", "--key", key], ["access", "--secret=payroll"], ["access", "r2"]):
+        printed = command(account, *words)
+        assert all(f"{person['Arn']} as {role}" in printed for person in people), printed
+    own = command(account, "access", "nina")
+    assert f"user/nina as {role}  payroll" in own and "mallory" not in own
+
+
 def test_an_empty_search_says_which_uses_are_not_recorded(server: ConsoleServer) -> None:
     account = Account(server, DEVELOPMENT_ACCOUNT)
     reader, s3 = account.user("reader", allow("s3:*", "kms:ListKeys")), account.client("s3")
@@ -105,12 +155,21 @@ def test_an_empty_search_says_which_uses_are_not_recorded(server: ConsoleServer)
     account.client("kms", reader).list_keys()
     cluster = Cluster(server)
     cluster.begin(("us-east-1a",))
+    cluster.command("key", "list", CLOUDHSM_ROLE="crypto-user", CLOUDHSM_PIN=f"alice:{PASSWORD}")
     for resource in ("plain", cluster.id):
         for options in ([], [LOCAL]):
             printed = command(account, "audit", "list", "--principal=reader", f"--key={resource}", *options)
             assert "are not recorded" in printed, (resource, printed)
     assert "are not recorded" in command(account, "audit", "list", "--principal=reader", "--operation=GetObject")
     assert search(AccessApi(server.endpoint, account.id), Resource="plain", Operations=["DeleteBucket"]) == []
+    assert search(account.access, Principal="alice", Resource=cluster.id, Operations=["CN_LOGIN"])
+
+    account.client("s3", reader).get_bucket_location(Bucket="plain")
+    for source in ([], [LOCAL]):
+        for options in (["--principal=reader", "--key=plain"], ["--operation=Sign"], ["--through=2001-01-01"]):
+            assert "not recorded: " in command(account, "audit", "list", *options, *source), options
+        assert "check the spelling" in command(account, "audit", "list", "--operation=Decrpyt", *source)
+        assert "not recorded" not in command(account, "audit", "list", "--operation=ListKeys", *source)
 
 
 def test_another_account_learns_only_the_ids_behind_a_session(server: ConsoleServer) -> None:
@@ -155,6 +214,24 @@ def test_deleting_a_key_shows_its_files_and_its_recent_users(server: ConsoleServ
     printed = command(account, "key", "delete", key)
     assert f"{application['Arn']}, last Encrypt at" in printed and "files of root" in printed
     assert "Not checked" not in printed
+
+
+def test_a_volume_that_is_no_known_dependent_shows_as_a_use(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    clock = MovedClock(tmp_path)
+    clock.set_ahead(-200 * 24 * 60 * 60)
+    clock.sign_requests(monkeypatch)
+    monkeypatch.setenv("STRONGROOM", clock.program)
+    with running(tmp_path) as server:
+        account = Account(server)
+        key, host = account.key("disk"), account.user("host", allow("kms:*"))
+        account.client("kms", host).encrypt(KeyId=key, Plaintext=b"a", EncryptionContext={"strongroom:volume": "1"})
+        clock.set_ahead(0)
+        # Version 0.5.0 left the same state: a use, but no dependent.
+        [group] = account.access.list_key_dependents(key)["Dependents"]
+        command(account, "key", "dismiss", key, group["Resources"][0]["Arn"])
+        for action in ("delete", "dependents"):
+            printed = command(account, "key", action, key)
+            assert f"{host['Arn']}, last Encrypt at" in printed and "Not checked" in printed, printed
 
 
 def test_inventories_show_the_rotation_of_managed_keys_and_no_signer_for_a_ca(server: ConsoleServer) -> None:

@@ -13,7 +13,7 @@ import urllib.request
 from collections.abc import Iterator
 
 import pytest
-from audit_failures import expect_failure
+from audit_failures import expect_failure, expect_use
 from cluster import PASSWORD, until
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 from xks import (
@@ -276,6 +276,7 @@ def test_the_audit_record_names_the_principal_and_holds_no_data(server: ProxySer
     outcomes = [(event["eventName"], event.get("errorCode")) for event in events]
     assert outcomes == [("Encrypt", None), ("Decrypt", None), ("Encrypt", "ValidationException")]
     expect_failure(server.data, "Encrypt", "ValidationException")
+    expect_use(server.data, PRINCIPAL, key, "Decrypt")
     assert [event["userIdentity"]["invokedBy"] for event in events] == [PRINCIPAL] * 3
     target = {"uriPath": URI_PATH, "accessKeyId": server.credential[0], "externalKeyId": key}
     assert events[0]["requestParameters"] == target | metadata and metadata["kmsKeyArn"] == KMS_KEY
