@@ -4,6 +4,7 @@ import pathlib
 
 import alarms
 import nodes
+import troubles
 from subscriptions import accepted, table, wait_for
 
 NEEDED = "needed_key_pending_deletion"
@@ -48,3 +49,17 @@ def test_messages_arrive_once_after_an_outage_and_the_loss_of_the_leader(folder:
             assert len(accepted(webhook, containing=f"node {leader.name}", Name="node_unreachable", State="began")) == 1
             assert len(accepted(webhook, containing=other, Name="key_deletion_scheduled")) == 1
             assert len(accepted(webhook, Name="value_read")) == 1
+
+
+def test_a_broken_backup_folder_and_a_sealed_restart_outlast_the_leader(folder: pathlib.Path) -> None:
+    with troubles.running(folder) as site:
+        broken, former = site.across_election(site.break_backup_folder)
+        assert wait_for(site.webhook, Name=broken.name, State="began")["Server"] != former.name
+        site.restart_sealed(former)
+        assert wait_for(site.webhook, Name="sealed", State="began")["Server"] == former.name
+        former.command("unseal", "--secret-file", "../secret")
+        wait_for(site.webhook, Name="sealed", State="ended")
+        assert [message["State"] for message in accepted(site.webhook, Name=broken.name)] == ["began"]
+        (folder / "backups").unlink()
+        (folder / "away").rename(folder / "backups")
+        wait_for(site.webhook, Name=broken.name, State="ended")
