@@ -554,6 +554,11 @@ pub(crate) fn install_for_nodes() -> Outcome<()> {
     install(&[FOR_NODES, FOR_HARDWARE].concat())
 }
 
+/// Installs what the benchmark of notifications needs.
+pub(crate) fn install_for_notifications() -> Outcome<()> {
+    install(&[PYTHON, ETCD, CURL])
+}
+
 /// Installs what the tests and the benchmark of the web console need.
 pub(crate) fn install_browser() -> Outcome<()> {
     install(&[PYTHON, OPENSSL, CHROMIUM])
