@@ -1,5 +1,7 @@
 //! Another account's key that the caller may not use is as one that does not exist.
 
+use std::time::Duration;
+
 use serde_json::{Value, json};
 use strongroom_aws::text;
 use strongroom_core::operation::ResourceKind;
@@ -174,6 +176,58 @@ async fn a_ciphertext_of_a_forbidden_key_is_as_one_of_a_missing_key() {
         });
         let answer = bench.call_with(&stranger, "ReEncrypt", &input).await;
         assert_eq!(end(answer), by_key("kms:ReEncryptTo"));
+    }
+}
+
+/// Returns how long `call` takes on a clock that moves only while the call waits for it.
+fn delay_of(call: impl Future) -> Duration {
+    tokio::task::block_in_place(|| {
+        let mut builder = tokio::runtime::Builder::new_current_thread();
+        let runtime = builder.enable_time().start_paused(true).build().unwrap();
+        runtime.block_on(async {
+            let start = tokio::time::Instant::now();
+            call.await;
+            start.elapsed()
+        })
+    })
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn forbidden_and_missing_keys_are_refused_after_the_same_delay() {
+    let bench = Bench::new().await;
+    let stranger = bench
+        .add_user(OTHER, "stranger", attached("AdministratorAccess"))
+        .await;
+    let key = bench.add_key(json!({})).await;
+    let (prefix, _) = key.split_once("key/").unwrap();
+    let alias = json!({"AliasName": "alias/there", "TargetKeyId": key});
+    bench.call("CreateAlias", &alias).await.unwrap();
+    let input = json!({"KeyId": key, "Plaintext": "QUJD"});
+    let encrypted = bench.call("Encrypt", &input).await.unwrap();
+    let ciphertext = encrypted["CiphertextBlob"].as_str().unwrap();
+    let delay =
+        |operation: &str, input: Value| delay_of(bench.call_with(&stranger, operation, &input));
+
+    // A caller's own account has nothing to hide.
+    let own = delay("DescribeKey", json!({"KeyId": NO_KEY}));
+    assert_eq!(own, Duration::ZERO);
+
+    let fixed = delay("DescribeKey", json!({"KeyId": key}));
+    assert!(fixed > Duration::ZERO);
+    for reference in [
+        key.clone(),
+        format!("{prefix}key/{NO_KEY}"),
+        format!("{prefix}alias/there"),
+        format!("{prefix}alias/nowhere"),
+    ] {
+        for operation in ["DescribeKey", "Encrypt", "GenerateDataKey", "Sign"] {
+            let mut input = more(operation);
+            input["KeyId"] = json!(reference);
+            assert_eq!(delay(operation, input), fixed, "{operation} {reference}");
+        }
+    }
+    for blob in [ciphertext, &of_no_key(ciphertext)] {
+        assert_eq!(delay("Decrypt", json!({"CiphertextBlob": blob})), fixed);
     }
 }
 
