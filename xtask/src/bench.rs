@@ -34,6 +34,7 @@ mod profiled;
 mod read_back;
 mod s3;
 mod secrets;
+mod setup;
 mod signing;
 mod sizing;
 mod soak;
@@ -99,7 +100,7 @@ const ROWS: &[Row] = &[
     Row::always("growth", lists::growth),
     Row::always("tls", tls::measure),
     Row::always("peers", peers::measure),
-    Row::always("openbao", openbao::measure),
+    Row::always("openbao", transit::measure_encrypt),
     Row::always("transit", transit::measure),
     Row::always("s3", s3::measure),
     Row::always("secrets", secrets::measure),

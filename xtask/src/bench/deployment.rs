@@ -248,7 +248,7 @@ pub(super) fn get(address: &str, path: &str) -> Outcome<String> {
     output(curl.args(["--max-time", "10", &format!("http://{address}{path}")]))
 }
 
-fn wait_for(address: &str, path: &str) -> Outcome<()> {
+pub(super) fn wait_for(address: &str, path: &str) -> Outcome<()> {
     retry(|| get(address, path).map(drop))
 }
 

@@ -16,6 +16,15 @@ pub(crate) enum Goal {
 }
 
 impl Goal {
+    /// Returns the same bound, as one whose miss fails the command.
+    pub(crate) fn enforced(self) -> Self {
+        match self {
+            Self::AtLeast(bound) => Self::NeverBelow(bound),
+            Self::AtMost(bound) => Self::NeverAbove(bound),
+            other => other,
+        }
+    }
+
     fn is_met(self, figure: f64) -> Option<bool> {
         match self {
             Self::AtLeast(bound) | Self::NeverBelow(bound) => Some(figure >= bound),
@@ -206,6 +215,9 @@ mod tests {
             (0.4, Goal::NeverBelow(0.45), "NO", true),
             (2.5, Goal::NeverAbove(2.4), "NO", true),
             (f64::NAN, Goal::NeverAbove(2.4), "NO", true),
+            (0.6, Goal::AtLeast(0.65).enforced(), "NO", true),
+            (1.9, Goal::AtMost(1.8).enforced(), "NO", true),
+            (1.7, Goal::AtMost(1.8).enforced(), "yes", false),
             (1.0, Goal::Nothing, "", false),
         ] {
             let finding = Finding::new("x", figure, goal, "");

@@ -1,65 +1,21 @@
-//! Compares Encrypt with the transit engine of OpenBao, for the same plaintext and context. Also provides its KV and
-//! PKI engines to the `secrets` and `certificates` rows.
+//! Provides the KV and PKI engines of OpenBao to the `secrets` and `certificates` rows.
 
 use std::fs;
 use std::path::Path;
 use std::process::Command;
-use std::rc::Rc;
 
-use super::finding::{Finding, Goal, quoted};
-use super::lab::{Lab, Other, Subject, Variant, free_address};
-use super::load::{Load, RATE};
-use super::symmetric::of_base;
+use super::finding::quoted;
+use super::lab::{Lab, Other, Subject, free_address};
+use super::load::Load;
 use crate::Outcome;
 use crate::conform::python_programs;
 use crate::run::output;
 use crate::server::empty;
 
-const CONNECTIONS: [u64; 2] = [16, 64];
-const GOAL: Goal = Goal::AtLeast(8.0);
 /// The root token of the development server, which listens on loopback and keeps no data.
 const TOKEN: &str = "bench";
 /// A development server mounts KV version 2 at `secret/`.
 const KV_PATH: &str = "/v1/secret/data/load";
-/// The load generator's Encrypt in OpenBao's format: 64 bytes, and its context as associated data.
-pub(super) const BODY: &str = concat!(
-    r#"{"plaintext":"YWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFh"#,
-    r#"YWFhYWFhYQ==","associated_data":"dGVuYW50PWEscHVycG9zZT1sb2Fk"}"#,
-);
-
-/// The associated data of [`BODY`].
-pub(super) const ASSOCIATED_DATA: &str = "dGVuYW50PWEscHVycG9zZT1sb2Fk";
-
-/// Measures the release build.
-pub(crate) fn measure(lab: &mut Lab) -> Outcome<Vec<Finding>> {
-    let ours = lab.server()?;
-    compare(lab, &ours)
-}
-
-/// Returns the Encrypt rate of `ours` relative to OpenBao's, with and without OpenBao's audit log.
-/// Strongroom always writes its own.
-pub(super) fn compare(lab: &mut Lab, ours: &Rc<Subject>) -> Outcome<Vec<Finding>> {
-    let plain = Rc::new(start(lab, "openbao", false)?);
-    let audited = Rc::new(start(lab, "openbao-audited", true)?);
-    let mut findings = Vec::new();
-    for connections in CONNECTIONS {
-        let load = Load::new("Encrypt", connections);
-        let transit = posting(load.clone(), "/v1/transit/encrypt/load", BODY, "ciphertext");
-        let variants = [
-            Variant::new("ours", ours, load),
-            Variant::new("without audit", &plain, transit.clone()),
-            Variant::new("with audit", &audited, transit),
-        ];
-        let series = lab.in_turns(&variants)?;
-        let (ours, theirs) = series.split_first().ok_or("nothing was run")?;
-        for (variant, runs) in variants.iter().skip(1).zip(theirs) {
-            let name = variant.name;
-            let what = format!("Encrypt, {connections} connections: rate / OpenBao {name}");
-            findings.push(of_base(what, ours, runs, RATE, GOAL)?);
-        }
-    }
-    Ok(findings)
-}
 
 /// Starts a server that stores `data`, a JSON object, and returns it with the load that reads it.
 pub(super) fn start_kv(
@@ -106,7 +62,7 @@ fn getting(load: Load, path: &str, member: &str) -> Load {
         .with("--expect", member)
 }
 
-/// Starts a development server with the transit key `load`.
+/// Starts a development server.
 fn start(lab: &Lab, name: &str, has_audit: bool) -> Outcome<Subject> {
     let (folder, bao) = (lab.folder().join(name), python_programs()?.join("bao"));
     empty(&folder)?;
@@ -124,14 +80,6 @@ fn start(lab: &Lab, name: &str, has_audit: bool) -> Outcome<Subject> {
     let ready = posting(ready, "/v1/sys/tools/random", "{}", "random_bytes");
     let load_generator = lab.program("strongroom-load");
     output(ready.command(&load_generator, &subject).arg("--await"))?;
-    for arguments in [
-        ["secrets", "enable", "transit"],
-        ["write", "-force", "transit/keys/load"],
-    ] {
-        let mut client = Command::new(&bao);
-        client.env("BAO_ADDR", &subject.endpoint);
-        output(client.env("BAO_TOKEN", TOKEN).args(arguments))?;
-    }
     Ok(subject)
 }
 

@@ -9,8 +9,9 @@ use std::rc::Rc;
 use super::finding::{Finding, Goal};
 use super::lab::{Lab, start_program};
 use super::load::{CPU, Load, RATE};
+use super::setup::{self, Port};
 use super::symmetric::{self, of_base, side_by_side};
-use super::{openbao, parameters, pkcs11, secrets, tls};
+use super::{parameters, pkcs11, secrets, transit};
 use crate::Outcome;
 use crate::run::{build_with_flags, cargo, compiler_detail, host, run, standard_library, target};
 use crate::server::{SERVER, build_tools, building, empty, library_of};
@@ -62,7 +63,7 @@ pub(crate) fn measure(lab: &mut Lab) -> Outcome<Vec<Finding>> {
     }
     findings.extend(symmetric::compare(lab, &profiled)?);
     findings.extend(symmetric::compare_latencies(lab, &profiled)?);
-    findings.extend(openbao::compare(lab, &profiled)?);
+    findings.extend(transit::compare_encrypt(lab, &program)?);
     let library = library_of(&program)?;
     findings.extend(pkcs11::compare(lab, &program, library)?);
     Ok(findings)
@@ -118,16 +119,16 @@ fn build_in(folder: &Path, flags: &[&str], building: &mut Command) -> Outcome<Pa
     Ok(built.join("dist").join("strongroom"))
 }
 
-/// Runs the training load: KMS with and without TLS, secrets, parameters and PKCS#11.
+/// Runs the training load: KMS with and without TLS, transit, secrets, parameters and PKCS#11.
 /// Other code is optimized for size.
 fn work(server: &Path, folder: &Path) -> Outcome<()> {
     let (programs, work) = (target()?.join("dist"), folder.join("work"));
     let program = programs.join("strongroom-load");
     empty(folder)?;
-    tls::certify(folder)?;
-    let production = tls::serve_program(server, folder, "tls")?;
+    let production = setup::serve(server, &folder.join("kms"), Port::Api)?;
     Load::new("Encrypt", 16).run(&program, &production, 4)?;
     drop(production);
+    transit::exercise(&program, server, &folder.join("transit"))?;
     let subject = start_program(server, &work)?;
     for (operation, connections, seconds) in WORK {
         Load::new(operation, *connections).run(&program, &subject, *seconds)?;

@@ -65,11 +65,7 @@ pub(super) fn certify(folder: &Path) -> Outcome<()> {
 
 /// A server as operators run it, initialised, started and unsealed; with TLS if it is called so.
 pub(super) fn serve(lab: &Lab, folder: &Path, name: &str) -> Outcome<Subject> {
-    serve_program(&lab.program("strongroom"), folder, name)
-}
-
-/// The same with any build of the server.
-pub(super) fn serve_program(program: &Path, folder: &Path, name: &str) -> Outcome<Subject> {
+    let program = &lab.program("strongroom");
     let address = free_address()?;
     let own = folder.join(name);
     empty(&own)?;

@@ -1,5 +1,5 @@
-//! Sends the same transit requests to the Vault port and to OpenBao, both with TLS and an audit log,
-//! and compares the port with KMS's own Encrypt.
+//! Compares KMS's Encrypt and the Vault port with the transit engine of OpenBao. All servers use TLS
+//! and write an audit log.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -8,7 +8,8 @@ use std::rc::Rc;
 use super::finding::{Finding, Goal};
 use super::lab::{Lab, Other, Subject, Variant, free_address};
 use super::load::{Load, RATE};
-use super::openbao::{ASSOCIATED_DATA, BODY, write_audit_config};
+use super::openbao::write_audit_config;
+use super::setup::{self, Port};
 use super::symmetric::of_base;
 use crate::Outcome;
 use crate::conform::python_programs;
@@ -16,10 +17,19 @@ use crate::run::output;
 use crate::server::empty;
 
 const CONNECTIONS: u64 = 64;
+const FEW_CONNECTIONS: u64 = 16;
+const TIMES_OPENBAO: Goal = Goal::AtLeast(10.0);
+/// The load generator's Encrypt in OpenBao's format: 64 bytes, and its context as associated data.
+const BODY: &str = concat!(
+    r#"{"plaintext":"YWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFh"#,
+    r#"YWFhYWFhYQ==","associated_data":"dGVuYW50PWEscHVycG9zZT1sb2Fk"}"#,
+);
+/// The associated data of [`BODY`].
+const ASSOCIATED_DATA: &str = "dGVuYW50PWEscHVycG9zZT1sb2Fk";
 /// How often OpenBao is asked whether it has started, with a process each time.
 const LOOKS_MAX: u32 = 200;
 /// Gives a user the key `load`, and prints its token. `$0` is the program.
-const SET_UP: &str = r#"set -e; . data/aws.env
+const SET_UP: &str = r#"set -e; . ./admin.env
 { "$0" key create --alias load; "$0" user add load; "$0" allow load --key load; } >&2
 . ./load.env; "$0" vault-token"#;
 
@@ -30,11 +40,48 @@ struct Transit {
     ca: PathBuf,
 }
 
+/// Measures the rate of KMS's Encrypt.
+pub(crate) fn measure_encrypt(lab: &mut Lab) -> Outcome<Vec<Finding>> {
+    compare_encrypt(lab, &lab.program("strongroom"))
+}
+
+/// Does the same for any build of the server.
+pub(super) fn compare_encrypt(lab: &mut Lab, program: &Path) -> Outcome<Vec<Finding>> {
+    let folder = lab.folder().join("encrypt");
+    let ours = Rc::new(setup::serve(program, &folder, Port::Api)?);
+    let theirs = start_openbao(lab)?;
+    let mut findings = Vec::new();
+    for connections in [FEW_CONNECTIONS, CONNECTIONS] {
+        let transit = theirs.load("encrypt")?.with_connections(connections);
+        let variants = [
+            Variant::new("KMS", &ours, Load::new("Encrypt", connections)),
+            Variant::new("OpenBao", &theirs.subject, transit),
+        ];
+        let series = lab.in_turns(&variants)?;
+        let [ours, theirs] = series.as_slice() else {
+            return Err("nothing was run".to_owned());
+        };
+        let what = format!("Encrypt, {connections} connections: rate / OpenBao");
+        findings.push(of_base(what, ours, theirs, RATE, TIMES_OPENBAO)?);
+    }
+    Ok(findings)
+}
+
+/// Sends `encrypt` and `decrypt` to a server that is being profiled.
+pub(super) fn exercise(generator: &Path, program: &Path, folder: &Path) -> Outcome<()> {
+    let port = start_port(program, folder)?;
+    for operation in ["encrypt", "decrypt"] {
+        port.load(operation)?.run(generator, &port.subject, 2)?;
+    }
+    Ok(())
+}
+
 /// Measures the rates of `encrypt` and `decrypt`.
 pub(crate) fn measure(lab: &mut Lab) -> Outcome<Vec<Finding>> {
-    let (kms, _) = start_ours(lab, "transit-kms", |api, _| api)?;
-    let (ours, theirs) = (start_port(lab)?, start_openbao(lab)?);
-    let kms = Rc::new(kms);
+    let (program, folder) = (lab.program("strongroom"), lab.folder());
+    let kms = Rc::new(setup::serve(&program, &folder.join("encrypt"), Port::Api)?);
+    let ours = start_port(&program, &folder.join("transit"))?;
+    let theirs = start_openbao(lab)?;
     let mut findings = Vec::new();
     for operation in ["encrypt", "decrypt"] {
         let variants = [
@@ -44,12 +91,13 @@ pub(crate) fn measure(lab: &mut Lab) -> Outcome<Vec<Finding>> {
         ];
         let series = lab.in_turns(&variants)?;
         let (port, bases) = series.split_first().ok_or("nothing was run")?;
-        for ((name, goal), base) in [("KMS's Encrypt", 0.9), ("OpenBao", 10.0)]
-            .iter()
-            .zip(bases)
-        {
+        let goals = [
+            ("KMS's Encrypt", Goal::AtLeast(0.9)),
+            ("OpenBao", TIMES_OPENBAO),
+        ];
+        for ((name, goal), base) in goals.into_iter().zip(bases) {
             let what = format!("transit {operation}, {CONNECTIONS} connections: rate / {name}");
-            findings.push(of_base(what, port, base, RATE, Goal::AtLeast(*goal))?);
+            findings.push(of_base(what, port, base, RATE, goal)?);
         }
     }
     Ok(findings)
@@ -89,32 +137,14 @@ impl Transit {
     }
 }
 
-/// Starts a server, and returns it with its folder. `select` chooses between the addresses of its
-/// API and its Vault port.
-fn start_ours(
-    lab: &Lab,
-    name: &str,
-    select: fn(String, String) -> String,
-) -> Outcome<(Subject, PathBuf)> {
-    let folder = lab.folder().join(name);
-    empty(&folder)?;
-    let (api, port) = (free_address()?, free_address()?);
-    let mut command = Command::new(lab.program("strongroom"));
-    command.args(["dev", "--json", "--tls", "--data", "data"]);
-    command.args(["--listen", &api, "--vault", &port]);
-    let (server, _) = Other::start_and_read_line(command.current_dir(&folder))?;
-    let subject = with_tls(server, &select(api, port), &folder.join("data/ca.pem"));
-    Ok((subject, folder))
-}
-
-fn start_port(lab: &Lab) -> Outcome<Transit> {
-    let (subject, folder) = start_ours(lab, "transit", |_, port| port)?;
+fn start_port(program: &Path, folder: &Path) -> Outcome<Transit> {
+    let subject = setup::serve(program, folder, Port::Vault)?;
     let mut shell = Command::new("sh");
-    shell.args(["-c", SET_UP]).arg(lab.program("strongroom"));
+    shell.args(["-c", SET_UP]).arg(program);
     Ok(Transit {
         subject: Rc::new(subject),
-        token: output(shell.current_dir(&folder))?.trim().to_owned(),
-        ca: folder.join("data/ca.pem"),
+        token: output(shell.current_dir(folder))?.trim().to_owned(),
+        ca: folder.join("ca.pem"),
     })
 }
 
