@@ -48,7 +48,7 @@ def test_the_shared_folder_is_not_recovered_after_a_leader_has_left_it(site: Sit
     first = site.begin(site.node("a"))
     site.admit(second := site.node("b"))
     new_key(first)
-    wait(first, lambda: '"is_unshared": false' in first.command("backup", "list", "--json"))
+    wait(first, lambda: '"doubts": []' in first.command("backup", "list", "--json"))
     second.stop()
     first.stop()
     second.settings["backup"]["folder"] = str(shutil.copytree(site.target, site.folder / "own"))

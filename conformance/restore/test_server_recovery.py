@@ -248,6 +248,9 @@ def test_a_newest_history_without_a_journal_is_the_default_unless_the_original_w
     (main := site.begin(site.single("a"))).stop()
     recover(node := site.single("b", journal="off"))
     assert max(site.target.glob("*.backup"), key=lambda file: file.stat().st_mtime).name in recover(node, "--drill")
+    # As in a target of version 0.5.0.
+    shutil.copytree(site.target, site.folder / "unrecorded", ignore=shutil.ignore_patterns("live-*"))
+    assert "only a backup was read" in recover(node, "--drill", "../unrecorded")
     main.start()
     main.reports("history_forked")
     assert "--journal NAME" in recover(node, "--drill", status=1)

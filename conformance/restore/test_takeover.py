@@ -107,7 +107,7 @@ def test_a_restore_of_the_past_names_what_it_loses(site: Site) -> None:
     destroy(main)
 
     printed = main.command("restore", "../backup")
-    assert "is newer than this backup" in printed
+    assert "later keys and revocations are omitted" in printed
     accept(main, printed)
     refusal = main.command("resume", "--yes", status=1)
     main.kill()

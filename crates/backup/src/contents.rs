@@ -21,12 +21,13 @@ pub use survey::Scope;
 
 use crate::journal::archive::Archive;
 use crate::journal::choice::{Candidates, JournalEnd, Undecided};
+use crate::journal::doubt::{self, Doubt};
 use crate::journal::fault::Fault;
 use crate::journal::file::peek;
 use crate::journal::follower::Until;
+use crate::journal::live::LiveRecord;
 use crate::journal::relocation;
 use crate::journal::restoring::unreadable;
-use crate::link::Sharing;
 use crate::schedule::unreadable::Unreadable;
 use crate::schedule::{Name, Series, Target};
 use survey::Survey;
@@ -59,8 +60,8 @@ pub struct History {
     pub is_live: bool,
     /// Whether a copy of the server wrote it.
     pub is_copy: bool,
-    /// Whether its cluster had not proven that all nodes share the target.
-    pub is_unshared: bool,
+    /// Why its journal may lack keys.
+    pub doubts: Vec<Doubt>,
     /// Whether a promotion has ended it.
     pub is_ended: bool,
     /// The target in which it continues.
@@ -115,7 +116,17 @@ impl Index {
 
     /// Returns the backup to restore from a `target` without a journal, unless that is in doubt. Blocks.
     pub fn newest_backup(&self, target: &Arc<dyn Target>) -> Result<&Name, String> {
-        let Some(newest) = self.backups.last() else {
+        // Without a sound record, the backups of a copy compete with those of its original.
+        let copies = self.backups.last().and_then(|any| {
+            let record = LiveRecord::read(&Archive::new(target, *any.series()), None);
+            Some(record.ok()??.copies)
+        });
+        let copies = copies.unwrap_or_default();
+        let mut backups = self
+            .backups
+            .iter()
+            .filter(|name| !copies.contains(&name.series().history.map_or([0; 8], |id| id.0)));
+        let Some(newest) = backups.next_back() else {
             return Err(format!(
                 "{target} has no usable backup and no journal\n  mount its disk, check the \
                  folder or prefix in [backup], or name a copy or one backup file"
@@ -126,7 +137,7 @@ impl Index {
             other.series() != newest.series()
                 && (other.domain() != newest.domain() || Some(other.time()) > start)
         };
-        if self.backups.iter().any(competes) || !self.illegible.is_empty() {
+        if backups.any(competes) || !self.illegible.is_empty() {
             return Err(format!(
                 "{target} may have the backups of several servers\n  name one backup file; \
                  `strongroom backup list` shows them"
@@ -275,10 +286,10 @@ impl Contents {
             restorable: periods.collect(),
             is_live: false,
             is_copy: false,
-            is_unshared: survey
-                .last
-                .as_ref()
-                .is_some_and(|file| file.link.sharing == Some(Sharing::Unproven)),
+            doubts: match &survey.last {
+                Some(file) => doubt::read(archive, file.link, file.summary.made, None)?,
+                None => Vec::new(),
+            },
             is_ended: survey.is_ended,
             moved_to: relocation::new_target(archive, survey.listed)?,
             reach: survey.reach(),

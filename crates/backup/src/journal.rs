@@ -3,6 +3,7 @@
 pub(crate) mod archive;
 pub(crate) mod choice;
 mod clock;
+pub(crate) mod doubt;
 pub(crate) mod draft;
 pub(crate) mod fault;
 pub(crate) mod file;
@@ -18,9 +19,10 @@ pub(crate) mod standby;
 pub(crate) mod status;
 pub(crate) mod store_progress;
 
+pub use doubt::Doubt;
 pub use follower::{STAGED_FILE, Until};
 pub use replayed::{Replayed, apply_intents};
-pub use restoring::{Doubt, Request, Restored, fill, newer_than};
+pub use restoring::{Request, Restored, fill};
 pub use rows::{Written, read_rows};
 pub use standby::{Lag, StandbyWorker};
 pub use status::JournalStatus;

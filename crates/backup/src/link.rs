@@ -18,10 +18,11 @@ const WAIT_MAX: Duration = Duration::from_secs(30);
 const SETTLED_MAX: usize = 4;
 
 /// The rows of a file.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
 #[cbor(index_only)]
 pub(super) enum Content {
     /// Those that have changed since the previous file.
+    #[default]
     #[n(0)]
     Changes,
     /// All rows.
@@ -47,7 +48,7 @@ pub(super) enum Sharing {
 }
 
 /// The place of a file in a journal.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub(super) struct Link {
     #[n(0)]
     pub(super) content: Content,
@@ -187,19 +188,10 @@ mod tests {
             content: Content::Full,
             history: Some([9; 8]),
             number: 2,
-            previous: None,
             writer: 3,
             log_segment: 4,
-            replaced: None,
-            setback: None,
-            change: None,
-            index: None,
-            retaken_from: None,
-            branch: None,
-            settled: None,
-            sharing: None,
-            home: None,
             cluster: Some(([5; 16], Position { index: 6, term: 7 })),
+            ..Link::default()
         };
         let expected = format!(
             "870148{}02f603048290{}820607",

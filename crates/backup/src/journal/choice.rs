@@ -130,7 +130,7 @@ pub(crate) struct Candidates {
     record: Result<Option<LiveRecord>, Fault>,
     /// The histories of that domain that have no journal, the oldest first.
     unjournaled: Vec<Archive>,
-    /// Whether the live history is one of them, and made its backups with the journal off.
+    /// Whether the recorded one of them, or else the last, made its backups with the journal off.
     is_journal_off: bool,
 }
 
@@ -166,7 +166,8 @@ impl Candidates {
             unjournaled.retain(|other| journals.iter().all(|(name, _)| *name != other.name));
         }
         let live = record.iter().flatten().next().map(|record| record.live);
-        let is_journal_off = match unjournaled.iter().find(|other| Some(other.id()) == live) {
+        let is_live = |other: &&Archive| live.is_none_or(|id| id == other.id());
+        let is_journal_off = match unjournaled.iter().rfind(is_live) {
             Some(live) => !live.backups()?.is_empty() && live.newest_base()?.is_none(),
             None => false,
         };
@@ -187,26 +188,6 @@ impl Candidates {
         names
             .filter(|name| self.journals.iter().any(|(listed, _)| listed == name))
             .collect()
-    }
-
-    /// Returns the journal of a copy that was still written at `time`.
-    pub(crate) fn copy_after(&self, time: UnixMillis) -> Option<String> {
-        let copies = self.copies();
-        let end = self
-            .legible()
-            .rfind(|end| end.time > time && copies.contains(&end.archive.name))?;
-        Some(end.archive.name.clone())
-    }
-
-    /// Returns an earlier journal that went on beside `archive`, in a version that cannot contest it.
-    pub(crate) fn overlap_with(&self, archive: &Archive) -> Option<String> {
-        let end = self.legible().rfind(|end| {
-            end.link.home.is_none()
-                && end.link.content != Content::End
-                && end.archive.id() < archive.id()
-                && end.time.seconds() > HistoryId(archive.id()).start().seconds()
-        })?;
-        Some(end.archive.name.clone())
     }
 
     /// Returns the `named` journal. By default, that is the live one, or the one before it that was
@@ -286,14 +267,19 @@ impl Candidates {
                 .iter()
                 .filter(|(name, _)| !copies.contains(name)),
         );
-        let mut complete = self.legible().filter(|end| {
+        let is_recorded = |end: &JournalEnd| {
+            recorded
+                .as_ref()
+                .is_none_or(|live| live.name == end.archive.name)
+        };
+        // A version without the record contests it by discarding the changes of the live history.
+        let mut complete = rivals.iter().flat_map(|(_, end)| end).filter(|end| {
             end.link.content != Content::End
-                && recorded
-                    .as_ref()
-                    .is_none_or(|live| live.name == end.archive.name)
+                && (is_recorded(end) || end.link.home.is_none())
                 && end.succeeds_all(&rivals)
         });
-        let (Some(live), None) = (complete.next(), complete.next()) else {
+        let first = complete.next().filter(|end| is_recorded(end));
+        let (Some(live), None) = (first, complete.next()) else {
             return Err(Undecided::Contested);
         };
         let is_successor = |later: &&Archive| {
@@ -303,6 +289,7 @@ impl Candidates {
                     .is_none_or(|record| !record.copies.contains(&later.id()))
         };
         match self.unjournaled.iter().rfind(is_successor) {
+            Some(_) if self.is_journal_off => Ok(None),
             Some(later) => Err(Undecided::Lacks(later.name.clone())),
             None => Ok(Some(live)),
         }

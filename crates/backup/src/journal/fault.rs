@@ -6,6 +6,7 @@ use strongroom_core::failure::Failure;
 use strongroom_health::{Condition, Finding};
 use strongroom_store::{BackupFault, StoreError};
 
+use super::doubt::Doubt;
 use crate::making::NotMade;
 use crate::schedule::target::Target;
 use crate::schedule::unreadable::{Obstacle, Unreadable};
@@ -17,18 +18,12 @@ pub(crate) enum Fault {
     Target(io::Error),
     /// The file with this name cannot be used.
     File(String, Flaw),
-    /// The standby follows a history that is not live, or that is contested.
-    NotLive,
-    /// Not every node of the cluster has proven that it uses the target.
-    Unshared,
+    /// The journal that a standby follows may lack keys.
+    Doubtful(Doubt),
     /// The journal in this former target has files that the store lacks.
     FormerAhead(String),
-    /// The main server has gone on in the journal or backup with this name.
-    Abandoned(String),
     /// The main server has started without the files that the standby has applied.
     Branched,
-    /// The main server has changed to this target.
-    Relocated(String),
     /// The journal does not end where the writer left it, or the writer no longer leads. On a standby,
     /// a command has taken over from the background task.
     Overtaken,
@@ -88,22 +83,20 @@ impl Fault {
                  copies its whole store; if the journal was begun again, create the standby again"
             }
             Self::Overtaken => "stop the copy of this server that uses the same target",
-            Self::NotLive => {
-                "resolve history_forked on the main server; `strongroom backup list` shows the histories"
+            Self::Doubtful(Doubt::Moved(_)) => {
+                "name that target in [backup], and create the standby again"
             }
-            Self::Unshared => "start all nodes, and resolve backup_target_unshared there",
+            Self::Doubtful(_) => {
+                "follow `strongroom status` on the main server; if this then remains, create the \
+                 standby again"
+            }
             Self::FormerAhead(_) => {
                 "name that folder in [backup] and restart, so that the server catches up"
-            }
-            Self::Abandoned(_) => {
-                "make sure that the main server's journal works, and create the standby again; if \
-                 a test copy wrote it, remove it"
             }
             Self::Branched => {
                 "if the main server was reverted, stop it and run `strongroom promote --force`; \
                  otherwise create the standby again"
             }
-            Self::Relocated(_) => "name that target in [backup], and create the standby again",
             Self::Local(_) => "check the data folder and the free space on its disk",
         }
     }
@@ -121,11 +114,7 @@ impl fmt::Display for Fault {
         match self {
             Self::Target(error) => error.fmt(out),
             Self::File(name, flaw) => write!(out, "{name} {flaw}"),
-            Self::NotLive => out.write_str("the standby's history is not known to be the live one"),
-            Self::Unshared => out.write_str(
-                "not all nodes of the cluster have proven that they share the target, so later keys \
-                 may be in another node's",
-            ),
+            Self::Doubtful(doubt) => doubt.fmt(out),
             Self::Overtaken => out.write_str("another server keeps writing to it"),
             Self::Branched => out.write_str(
                 "the main server started without its end, and may lack changes that this standby \
@@ -134,11 +123,6 @@ impl fmt::Display for Fault {
             Self::FormerAhead(folder) => write!(
                 out,
                 "the former target {folder} has changes that this store lacks"
-            ),
-            Self::Abandoned(name) => write!(out, "{name} is newer"),
-            Self::Relocated(target) => write!(
-                out,
-                "the main server has changed its backup target to {target}"
             ),
             Self::Local(cause) => out.write_str(cause),
         }

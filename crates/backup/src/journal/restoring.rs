@@ -1,33 +1,27 @@
 //! Creates a data folder from a backup and the journal after it.
 
+use std::io;
 use std::path::Path;
 use std::sync::Arc;
-use std::{fmt, io};
 
 use strongroom_aws::time::iso8601;
 use strongroom_base::{Env, UnixMillis};
 use strongroom_core::audit::audit_folder;
 use strongroom_core::audit::keys::PUBLIC_KEYS_FOLDER;
 use strongroom_core::state::hold;
-use strongroom_core::storage::records::lineage::BranchState;
 use strongroom_core::storage::records::restores::HoldCause;
 use strongroom_store::{FolderDraft, make_folder, replace_file};
 
 use super::archive::Archive;
-use super::choice::{Candidates, JournalEnd, Undecided};
-use super::clock;
+use super::choice::{Candidates, Undecided};
+use super::doubt::{self, Doubt};
 use super::fault::{Fault, Flaw};
 use super::file::JournalFile;
 use super::follower::{Follower, Stop, Until};
-use super::{live, relocation};
+use super::{clock, live};
 use crate::STANDBY_FILE;
-use crate::link::{Link, Sharing};
-use crate::schedule::name::Series;
 use crate::schedule::target::Target;
 use crate::{OmittedLog, Origin, Summary};
-
-/// A running server writes a file every minute.
-const SILENT_MILLIS_MAX: i64 = 120_000;
 
 /// What to restore.
 pub struct Request<'r> {
@@ -53,60 +47,10 @@ pub struct Restored {
     pub file: u64,
     /// Whether the journal is known to have no later change.
     pub is_at_end: bool,
-    /// Why the store may lack keys that nobody chose to omit.
+    /// Why the store may lack keys.
     pub doubts: Vec<Doubt>,
     /// The other journals that copies of the server have written.
     pub copies: Vec<String>,
-}
-
-/// A reason why a restored store may lack keys.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Doubt {
-    /// Only a backup was restored.
-    NoJournal,
-    /// The cluster's nodes had not all proven that they share the target.
-    Unshared,
-    /// A cluster of an earlier version wrote to this folder, and did not check that.
-    Unchecked,
-    /// The server started without the end of an earlier journal, and nobody has vouched for it.
-    Unconfirmed,
-    /// The target has this journal of a later history.
-    Successor(String),
-    /// The server of this other journal may be the one that clients used.
-    Rival(String),
-    /// The journal is that of a copy.
-    Copy,
-}
-
-impl Doubt {
-    /// Returns the doubt about a cluster's journal that ends with the file `link`.
-    fn of_cluster(link: &Link, target: &dyn Target) -> Option<Self> {
-        match link.sharing {
-            Some(Sharing::Proven(_)) => None,
-            Some(Sharing::Unproven) => Some(Self::Unshared),
-            None => link.cluster.and(target.folder()).map(|_| Self::Unchecked),
-        }
-    }
-}
-
-impl fmt::Display for Doubt {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::NoJournal => out.write_str("only a backup was read, so any later keys and revocations are omitted"),
-            Self::Unshared => Fault::Unshared.fmt(out),
-            Self::Unchecked => out.write_str(
-                "a cluster of an earlier version wrote this folder; if its nodes had separate \
-                 folders, later keys are in the others, so copy them all into one",
-            ),
-            Self::Unconfirmed => out.write_str(
-                "the server of this journal started without the end of an earlier one, and may lack \
-                 its keys and revocations; copy any earlier files back before you resume",
-            ),
-            Self::Successor(name) => write!(out, "the target also has the later history {name}, whose keys are omitted"),
-            Self::Rival(name) => write!(out, "another server went on in {name}; if clients used that one, name it with --journal"),
-            Self::Copy => out.write_str("a copy wrote this journal, so the keys of the live history are omitted"),
-        }
-    }
 }
 
 /// Fills `draft`, which the caller finishes. Returns `None` if the newest history has no journal. An
@@ -139,7 +83,13 @@ pub fn fill(
     };
     file.summary.lacks_local_store = pass.lacks_local_store;
     follower.finish().map_err(unwritten)?;
-    check_complete(&archive, request, &file, stop)?;
+    let limit = match request.until {
+        Until::Time(time) => Some(time),
+        Until::End | Until::File(_) => None,
+    };
+    let doubts = doubt::read(&archive, file.link, file.summary.made, limit)
+        .map_err(|fault| unusable(target, &fault))?;
+    check_complete(&archive, request, &file, stop, &doubts)?;
     let later = live::successors(&archive).map_err(|fault| unusable(target, &fault))?;
     let cause = match stop {
         Stop::Limit => HoldCause::Chosen {
@@ -151,61 +101,17 @@ pub fn fill(
     write_files(env, draft.content(), &file, request.is_standby)
         .and_then(|()| hold::mark_as(draft.content(), cause))
         .map_err(unwritten)?;
-    let (own, copies): (Vec<_>, _) = candidates
-        .copies()
-        .into_iter()
-        .partition(|name| *name == archive.name);
-    // A time can lie in a period in which another node led.
-    let is_exact = matches!(request.until, Until::File(_));
-    let doubts = [
-        Doubt::of_cluster(&file.link, target).filter(|_| !is_exact),
-        (file.link.branch == Some(BranchState::Unconfirmed)).then_some(Doubt::Unconfirmed),
-        later
-            .last()
-            .map(|later| Doubt::Successor(later.name.clone())),
-        candidates
-            .copy_after(UnixMillis(
-                file.summary.made.0.saturating_add(SILENT_MILLIS_MAX),
-            ))
-            .filter(|_| stop != Stop::Limit)
-            .or_else(|| candidates.overlap_with(&archive))
-            .map(Doubt::Rival),
-        own.first().map(|_| Doubt::Copy),
-    ];
+    let mut copies = candidates.copies();
+    copies.retain(|name| *name != archive.name);
     Ok(Some(Restored {
         summary: file.summary,
         base,
         journal: archive.name,
         file: file.link.number,
         is_at_end: stop != Stop::Limit,
-        doubts: doubts.into_iter().flatten().collect(),
+        doubts,
         copies,
     }))
-}
-
-/// Returns a journal of `target` that goes on after `backup`, with the time of its last file. Nothing is
-/// authenticated, so the result serves only for a warning.
-pub fn newer_than(target: &Arc<dyn Target>, backup: &Summary) -> Option<(String, UnixMillis)> {
-    let first = Archive::new(
-        target,
-        Series {
-            domain: backup.domain,
-            history: None,
-        },
-    );
-    for archive in live::successors(&first)
-        .unwrap_or_default()
-        .iter()
-        .rev()
-        .chain([&first])
-    {
-        if let Ok(Some(found)) = JournalEnd::read(target, &archive.name)
-            && found.time > backup.made
-        {
-            return Some((found.archive.name, found.time));
-        }
-    }
-    None
 }
 
 fn check_unambiguous(archive: &Archive, time: UnixMillis) -> Result<(), String> {
@@ -249,6 +155,7 @@ fn check_complete(
     request: &Request<'_>,
     file: &JournalFile,
     stop: Stop,
+    doubts: &[Doubt],
 ) -> Result<(), String> {
     let (name, number, time) = (&archive.name, file.link.number, iso8601(file.summary.made));
     if request.is_standby && matches!(stop, Stop::Ended(_)) {
@@ -256,41 +163,25 @@ fn check_complete(
             "a promotion has ended {name}\n  follow the journal of the promoted server"
         ));
     }
-    let limit = match request.until {
-        Until::File(wanted) if wanted == number => return Ok(()),
-        Until::File(_) => {
+    let (doubt, remedy) = match (request.until, doubts.first()) {
+        (Until::File(wanted), _) if wanted == number => return Ok(()),
+        (Until::File(_), _) => {
             return Err(format!(
                 "{name} ends with file {number}, of {time}\n  pass --until end"
             ));
         }
-        Until::Time(limit) => limit,
-        Until::End => UnixMillis(i64::MAX),
+        (_, Some(doubt @ Doubt::Moved(_))) => (doubt, "restore from that target"),
+        (_, Some(doubt @ Doubt::NewerBackup(_))) => (doubt, "restore that backup"),
+        _ => return Ok(()),
     };
-    let failed = |error| unreadable(&*archive.target, &error);
-    if let Some(target) = relocation::new_target(archive, number)
-        .map_err(|fault| unusable(&*archive.target, &fault))?
-    {
-        let alternative = match request.is_standby {
-            true => String::new(),
-            false => format!(", or pass --until {number} --journal {name} to omit those changes"),
-        };
-        return Err(format!(
-            "{} lacks the changes after {time}, because the server, or a copy of it, then changed \
-             its backup target to {target}\n  restore from that target{alternative}",
-            archive.target
-        ));
-    }
-    match archive
-        .backup_after(file.summary.made, limit)
-        .map_err(failed)?
-    {
-        Some(backup) => Err(format!(
-            "{name} reaches only {time}, because it was off or failing, and {} is newer\n  \
-             restore that backup, or pass --until {number} --journal {name}",
-            backup.as_str()
-        )),
-        _ => Ok(()),
-    }
+    let alternative = match request.is_standby {
+        true => String::new(),
+        false => format!(", or pass --until {number} --journal {name} to omit those changes"),
+    };
+    Err(format!(
+        "{name} in {} reaches only {time}: {doubt}\n  {remedy}{alternative}",
+        archive.target
+    ))
 }
 
 pub(crate) fn unreadable(target: &dyn Target, error: &io::Error) -> String {

@@ -8,7 +8,6 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use strongroom_audit::{Record, Value};
 use strongroom_aws::time::iso8601;
-use strongroom_base::UnixMillis;
 use strongroom_base::history::HistoryId;
 use strongroom_core::audit::server_events::{PROMOTION_EVENT, of_server};
 use strongroom_core::failure::Failure;
@@ -24,6 +23,7 @@ use tokio::time::timeout;
 
 use super::archive::{Archive, SILENCE_MAX};
 use super::choice::{Candidates, JournalEnd};
+use super::doubt::{self, Doubt};
 use super::draft::Draft;
 use super::fault::Fault;
 use super::file::peek;
@@ -33,7 +33,7 @@ use super::relocation;
 use crate::Backups;
 use crate::STANDBY_FILE;
 use crate::journal::replayed::Replayed;
-use crate::link::{Content, Link, Sharing};
+use crate::link::{Content, Link};
 use crate::making::read_domain;
 use crate::schedule::name::Series;
 use crate::schedule::target::Target;
@@ -374,10 +374,10 @@ impl Standby {
     async fn end_after_gap(&self, backups: &Backups) -> Result<(), Fault> {
         // The main server would never find an end in a folder that it has left.
         let (number, _) = self.follower.position();
-        self.follower
-            .archive()
-            .run(move |it| check_not_relocated(it, number))
-            .await?;
+        let find = move |archive: &Archive| relocation::new_target(archive, number);
+        if let Some(target) = self.follower.archive().run(find).await? {
+            return Err(Fault::Doubtful(Doubt::Moved(target)));
+        }
         for _ in 0..ATTEMPTS_MAX {
             let extent = self
                 .follower
@@ -401,19 +401,8 @@ impl Standby {
             content: Content::End,
             history: archive.history(),
             number,
-            previous: None,
             writer: self.id,
-            log_segment: 0,
-            cluster: None,
-            replaced: None,
-            setback: None,
-            change: None,
-            index: None,
-            retaken_from: None,
-            settled: None,
-            branch: None,
-            sharing: None,
-            home: None,
+            ..Link::default()
         };
         let (env, data, keys) = (
             backups.site.env.clone(),
@@ -462,7 +451,7 @@ fn follow_live(pass: &mut Pass<'_>, id: u64) -> Result<Stop, Fault> {
     }
     let record = LiveRecord::read_if_sound(&own, pass.keys)?;
     // If the target has lost files of its journal, the standby may have their only copy.
-    if let Some(record) = record.as_ref().filter(|record| record.live != own.id())
+    if let Some(record) = record.filter(|record| record.live != own.id())
         && (stop.is_ok() || record.copies.contains(&own.id()))
         && let Ok(Some(live)) = Candidates::read(&own.target, &own.of_history(None).name)
             .map_err(Fault::Target)?
@@ -472,32 +461,24 @@ fn follow_live(pass: &mut Pass<'_>, id: u64) -> Result<Stop, Fault> {
         pass.archive = own.of_id(record.live);
         stop = pass.run();
     }
-    let (archive, position @ (number, _)) = (&pass.follower.archive(), pass.follower.position());
+    let (archive, (number, time)) = (&pass.follower.archive(), pass.follower.position());
     if matches!(stop, Ok(Stop::Exhausted) | Err(Fault::File(..))) {
         check_not_branched(archive)?;
     }
     if let ended @ Stop::Ended(_) = stop? {
         return Ok(ended);
     }
-    check_not_abandoned(archive, position)?;
-    if record.is_some_and(|record| record.live != archive.id() || record.contested_by.is_some()) {
-        return Err(Fault::NotLive);
-    }
-    match peek(archive.open(number)?) {
-        Ok((_, Some(link))) if link.sharing == Some(Sharing::Unproven) => Err(Fault::Unshared),
-        _ => Ok(Stop::Exhausted),
-    }
-}
-
-/// Fails if the main server was restored, or has gone on elsewhere or without a journal after this file.
-fn check_not_abandoned(archive: &Archive, (number, time): (u64, UnixMillis)) -> Result<(), Fault> {
-    check_not_relocated(archive, number)?;
-    let backup = archive
-        .backup_after(time, UnixMillis(i64::MAX))
-        .map_err(Fault::Target)?;
-    let journal = live::successors(archive)?.pop().map(|it| it.name);
-    let newer = journal.or(backup.map(|name| name.as_str().to_owned()));
-    newer.map_or(Ok(()), |name| Err(Fault::Abandoned(name)))
+    // The standby no longer needs a file that it has applied.
+    let link = peek(archive.open(number)?).ok().and_then(|(_, link)| link);
+    let link = Link {
+        number,
+        ..link.unwrap_or_default()
+    };
+    // The target has no sign of later keys for these two, so only `resume` reports them.
+    let doubt = doubt::read(archive, link, time, None)?
+        .into_iter()
+        .find(|doubt| !matches!(doubt, Doubt::Unchecked | Doubt::Unconfirmed));
+    doubt.map_or(Ok(Stop::Exhausted), |doubt| Err(Fault::Doubtful(doubt)))
 }
 
 /// Fails if the main server has started without this journal, of which the standby may have the only copy.
@@ -509,9 +490,4 @@ fn check_not_branched(archive: &Archive) -> Result<(), Fault> {
         }
     }
     Ok(())
-}
-
-fn check_not_relocated(archive: &Archive, number: u64) -> Result<(), Fault> {
-    let target = relocation::new_target(archive, number)?;
-    target.map_or(Ok(()), |target| Err(Fault::Relocated(target)))
 }

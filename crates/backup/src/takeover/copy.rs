@@ -93,11 +93,7 @@ impl Backups {
         };
         let (only_in_journal, only_in_store) = archive.run(describe).await?;
         Ok(JournalCopy {
-            is_from_elsewhere: tip
-                .file
-                .link
-                .home
-                .is_some_and(|home| Some(home) != self.home),
+            is_from_elsewhere: tip.is_from_elsewhere(self.home),
             archive: archive.clone(),
             tip,
             lineage,

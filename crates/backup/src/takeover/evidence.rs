@@ -12,7 +12,7 @@ use crate::journal::fault::{Fault, Flaw};
 use crate::journal::file::JournalFile;
 use crate::journal::replayed::has_writes;
 use crate::journal::{numbering, relocation};
-use crate::link::{Content, Sharing};
+use crate::link::Content;
 use crate::schedule::name::Name;
 use crate::schedule::unreadable::SKIPPED_MAX;
 
@@ -43,8 +43,6 @@ pub(crate) struct History {
     pub(crate) failure: Option<String>,
     /// The target in which it continues, according to its own writer.
     pub(super) moved_to: Option<String>,
-    /// The same, according to another node, or to a server that may be a copy.
-    possible_target: Option<String>,
     time: Moment,
 }
 
@@ -92,18 +90,6 @@ impl History {
             .then(|| format!("{path} is unusable, so the store may lack keys and revocations"))
     }
 
-    /// Describes why its server may have stored later keys in another target.
-    pub(super) fn doubt(&self) -> Option<String> {
-        match (&self.possible_target, self.tip.as_ref()?.file.link.sharing) {
-            (Some(target), _) => Some(format!(
-                "the server, or a copy of it, changed its backup target to {target}, which may have \
-                 later keys"
-            )),
-            (None, Some(Sharing::Unproven)) => Some(Fault::Unshared.to_string()),
-            (None, _) => None,
-        }
-    }
-
     pub(super) fn has_bad_last_file(&self) -> bool {
         let last = self.end.as_ref().or(self.tip.as_ref().map(|tip| &tip.file));
         self.listed > last.map_or(0, |file| file.link.number)
@@ -125,7 +111,6 @@ impl History {
             end: None,
             failure: None,
             moved_to: None,
-            possible_target: None,
             time,
         }
     }
@@ -146,6 +131,11 @@ impl Tip {
     /// Returns the point of its rows, without its intents.
     pub(super) fn snapshot(&self) -> Point {
         self.file.link.point(self.file.sequence, false)
+    }
+
+    /// Returns whether a server on another machine, or in another folder, wrote it.
+    pub(super) fn is_from_elsewhere(&self, home: Option<u64>) -> bool {
+        self.file.link.home.is_some_and(|own| Some(own) != home)
     }
 
     /// Returns the earliest point that is known to have all of its changes.
@@ -275,12 +265,8 @@ impl Backups {
                         let listed = history.listed;
                         let finding = archive.run(move |archive| relocation::find(archive, listed));
                         history.tip = tip;
-                        match finding.await? {
-                            Some(entry) if entry.may_be_copy => {
-                                history.possible_target = Some(entry.target);
-                            }
-                            entry => history.moved_to = entry.map(|entry| entry.target),
-                        }
+                        let entry = finding.await?.filter(|entry| !entry.may_be_copy);
+                        history.moved_to = entry.map(|entry| entry.target);
                         return Ok(());
                     }
                     Ok(None) => {}

@@ -15,6 +15,7 @@ use super::losses::Listing;
 use super::subject::{Subject, continues_all};
 use crate::Backups;
 use crate::history::own_history;
+use crate::journal::doubt;
 use crate::journal::fault::Fault;
 use crate::link::Link;
 
@@ -57,11 +58,11 @@ impl Backups {
         let is_unconfirmed = kms.records.is_unconfirmed().unwrap_or(false);
         plan.comparison.is_unconfirmed = is_unconfirmed;
         plan.comparison.needs_settling = is_unconfirmed && !is_held;
-        let lineage = kms.records.lineage().await?.unwrap_or_default();
-        let needs_operator = is_held || is_unconfirmed || lineage.copy_of.is_some();
+        let needs_operator = is_held || is_unconfirmed || self.report().comparison.is_some();
         if self.journal.is_none() && !needs_operator && keep != Some(Side::Journal) {
             return Ok(plan);
         }
+        let lineage = kms.records.lineage().await?.unwrap_or_default();
         let had_journal = lineage.target.is_some() || lineage.branch.is_some();
         // If its journal cannot be read now, a writer compares it later.
         if is_held && let Ok(history) = own_history(kms.records.journal_keys()) {
@@ -148,12 +149,8 @@ impl Backups {
             }
             undecided.extend(self.weigh(&store, history, keep, comparison).await);
         }
-        let newest = evidence
-            .all()
-            .filter(|history| history.tip.is_some())
-            .max_by_key(|history| history.archive.id());
-        if let Some(newest) = newest.filter(|newest| store.is_held && !store.discards(newest)) {
-            comparison.warnings.extend(newest.doubt());
+        if store.is_held {
+            comparison.warnings.extend(read_doubts(&evidence).await);
         }
         if store.is_unconfirmed() {
             let doubt = describe_doubt(&store, &evidence);
@@ -266,6 +263,24 @@ impl Plan {
             newest,
         });
         self.source = source.map(|index| (copies.swap_remove(index), cause));
+    }
+}
+
+/// Describes why even the newest journal, from the store's own on, may lack keys.
+async fn read_doubts(evidence: &Evidence) -> Vec<String> {
+    let newest = evidence
+        .all()
+        .filter(|history| history.archive.id() >= evidence.own.archive.id())
+        .filter_map(|history| Some((&history.archive, &history.tip.as_ref()?.file)))
+        .max_by_key(|(archive, _)| archive.id());
+    let Some((archive, file)) = newest else {
+        return Vec::new();
+    };
+    let (link, time) = (file.link, file.summary.made);
+    let reading = archive.run(move |archive| doubt::read(archive, link, time, None));
+    match archive.unless_stalled(WAIT_MAX, reading).await {
+        Ok(doubts) => doubts.iter().map(ToString::to_string).collect(),
+        Err(fault) => vec![format!("{} may lack keys: {fault}", archive.name)],
     }
 }
 

@@ -16,7 +16,7 @@ use crate::progress::Progress;
 use crate::{Failed, data_folder, files, object_backup, output, ownership};
 
 pub(crate) use journal::{
-    JournalPoint, Scheduled, ask_target, find_scheduled, target, warn_if_newer, warn_if_old,
+    JournalPoint, Scheduled, ask_target, find_scheduled, target, warn_if_old,
 };
 
 #[derive(clap::Args)]
@@ -81,7 +81,6 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
         })?;
         writeln!(Standard, "Restored the S3 objects to {}.", folder.display())?;
     }
-    journal::warn_if_newer(server, &restored);
     warn_of_lost_samples(&restored);
     if restored.omitted_log.is_some() {
         writeln!(
@@ -92,8 +91,9 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     let (made, option) = (iso8601(restored.made), server.option());
     writeln!(
         Standard,
-        "Restored {} from the backup of {made}. The server will be on hold until you run \
-         `strongroom resume`. Start the server, unseal it, and accept the backup:\n\
+        "Restored {} from the backup of {made}. Any later keys and revocations are omitted; to get \
+         them from a journal, restore with --until end, or resume with --keep journal.\n\
+         The server will be on hold until you run `strongroom resume`. Start the server, unseal it, and accept the backup:\n\
          strongroom anchor accept {option} --backup {made}",
         data.display()
     )?;

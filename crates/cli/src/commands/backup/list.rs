@@ -4,7 +4,6 @@ use std::io::{self, Write};
 use std::path::PathBuf;
 
 use strongroom_backup::contents::{Contents, History, Scope};
-use strongroom_backup::journal::Doubt;
 use strongroom_base::Env;
 
 use crate::Failed;
@@ -69,8 +68,8 @@ fn show_history(history: &History) -> io::Result<()> {
         "history      {id}, of domain {}{role}",
         history.domain
     )?;
-    if history.is_unshared {
-        writeln!(Standard, "  caution    {}", Doubt::Unshared)?;
+    for doubt in history.doubts.iter().filter(|_| history.is_live) {
+        writeln!(Standard, "  caution    {doubt}")?;
     }
     for backup in &history.backups {
         writeln!(Standard, "  backup     {}  {}", backup.time, backup.name)?;

@@ -110,7 +110,7 @@ fn verify_target(
         )
         .into());
     }
-    if newest.is_unshared {
+    if newest.doubts.contains(&Doubt::Unshared) {
         return Err(format!(
             "{}\n  start all nodes, and follow `strongroom status`",
             Doubt::Unshared

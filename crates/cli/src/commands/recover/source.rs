@@ -14,8 +14,7 @@ use strongroom_core::key_process::anchor::stated_domain;
 use strongroom_store::{FolderDraft, Kind};
 
 use crate::commands::restore::{
-    JournalPoint, Scheduled, ask_target, find_scheduled, target, warn_if_newer,
-    warn_of_lost_samples,
+    JournalPoint, Scheduled, ask_target, find_scheduled, target, warn_of_lost_samples,
 };
 use crate::findings::Findings;
 use crate::operator::Server;
@@ -35,25 +34,25 @@ pub(super) struct Source<'s> {
 
 enum Place<'s> {
     Target(Arc<dyn Target>, &'s JournalPoint),
-    Backup(&'s Path, files::Input, &'s Server),
-    Scheduled(Scheduled, &'s Server),
+    Backup(&'s Path, files::Input),
+    Scheduled(Scheduled),
 }
 
 impl<'s> Source<'s> {
     pub(super) fn find(
-        server: &'s Server,
+        server: &Server,
         path: Option<&'s Path>,
         point: &'s JournalPoint,
     ) -> Result<Self, Failed> {
         let place = match path {
             Some(file) if !file.is_dir() && !point.is_given() => {
                 match find_scheduled(server, file)? {
-                    Some(found) => Place::Scheduled(found, server),
+                    Some(found) => Place::Scheduled(found),
                     None => {
                         let input = files::open(file).map_err(|error| {
                             format!("{error}\n  name a backup, or the folder of the backups")
                         })?;
-                        Place::Backup(file, input, server)
+                        Place::Backup(file, input)
                     }
                 }
             }
@@ -79,13 +78,11 @@ impl<'s> Source<'s> {
         let mut doubts = vec![Doubt::NoJournal];
         let summary = match self.place {
             Place::Target(target, point) => from_target(out, &target, point, draft, &mut doubts)?,
-            Place::Scheduled((target, name), server) => {
-                from_backup(out, name.as_str(), target.open(&name)?, draft)
-                    .inspect(|summary| warn_if_newer(server, summary))?
+            Place::Scheduled((target, name)) => {
+                from_backup(out, name.as_str(), target.open(&name)?, draft)?
             }
-            Place::Backup(path, file, server) => {
-                from_backup(out, &path.to_string_lossy(), file.content, draft)
-                    .inspect(|summary| warn_if_newer(server, summary))?
+            Place::Backup(path, file) => {
+                from_backup(out, &path.to_string_lossy(), file.content, draft)?
             }
         };
         if !self.expected.is_empty() && !self.expected.contains(&summary.domain) {

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
-use strongroom_aws::time::{iso8601, typed};
+use strongroom_aws::time::typed;
 use strongroom_backup::Summary;
 use strongroom_backup::contents::Index;
 use strongroom_backup::journal::{self, Request, Restored, Until};
@@ -130,20 +130,6 @@ pub(crate) fn warn_if_old(age: Duration) {
         "strongroom: warning: the journal ended {age} ago; if the server has run \
          since, its newer keys are missing\n  look for a newer copy, or for a later [backup] target"
     ));
-}
-
-/// Warns if the configured target has a journal that goes on after `backup`. `resume` decides, and
-/// reports a target that cannot be read.
-pub(crate) fn warn_if_newer(server: &Server, backup: &Summary) {
-    let backup = backup.clone();
-    if let Some((name, time)) =
-        ask_target(server, move |target| journal::newer_than(target, &backup))
-    {
-        output::note(&format!(
-            "strongroom: warning: {name} is newer than this backup, and reaches {}\n  to get its keys and revocations, restore with --until end, or resume with --keep journal",
-            iso8601(time)
-        ));
-    }
 }
 
 /// Returns the result of `read`, unless the configured target is absent or hangs.
