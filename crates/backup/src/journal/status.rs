@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use strongroom_aws::time::iso8601;
 use strongroom_base::{Instant, UnixMillis};
 use strongroom_core::restriction::Restriction;
-use strongroom_core::storage::journal::{Mode, WAIT_MAX};
+use strongroom_core::storage::journal::{Mode, Moment, WAIT_MAX};
 use strongroom_core::storage::records::restores::HoldCause;
 use strongroom_health::{Condition, Finding};
 
@@ -53,6 +53,8 @@ pub(crate) struct Report {
     pub(crate) read_back: ReadBack,
     /// Asks the writer for a file that names the histories that an operator has just settled.
     pub(crate) has_settled: bool,
+    /// The term and the time in which this node, without the leader's files, has marked its target.
+    pub(crate) marked: Option<(u64, Moment)>,
     /// The last backup, if the target has lost it.
     pub(crate) lost_backup: Option<String>,
     /// Whether one disk has both the data folder and the target.

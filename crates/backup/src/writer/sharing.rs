@@ -9,7 +9,7 @@ use strongroom_core::kms::Kms;
 use strongroom_core::nodes::{Message, NodeId};
 use strongroom_core::restriction::Activity;
 use strongroom_core::runner::{Next, Worker};
-use strongroom_core::storage::journal::WAIT_MAX;
+use strongroom_core::storage::journal::{Moment, WAIT_MAX};
 use strongroom_core::threads::sharded::locked;
 use strongroom_crypto::digest::sha256;
 use strongroom_health::{Condition, Finding};
@@ -28,6 +28,8 @@ const TICK: Duration = Duration::from_millis(200);
 const INTERVAL: Duration = Duration::from_secs(10);
 /// How many rounds in a row must give the same answers for that.
 const STEADY_ROUNDS: u32 = 10;
+/// How often a node marks its target in one term, in case a former leader has added a late file.
+const MARK_INTERVAL: Duration = Duration::from_mins(5);
 /// Completes "the server has changed its backup target to".
 const ELSEWHERE: &str = "that of another node";
 
@@ -89,17 +91,19 @@ impl Backups {
     pub(super) fn answer_examiner(self: &Arc<Self>, kms: &Arc<Kms>) {
         let backups = Arc::clone(self);
         kms.handle(move |kms, Sees { file, failed }| {
-            let has_failed = kms
+            let failed_term = kms
                 .nodes()
-                .is_some_and(|nodes| failed.contains(&nodes.id()));
+                .filter(|nodes| failed.contains(&nodes.id()))
+                .map(|nodes| nodes.term());
             *locked(&kms.extensions.get::<State>().answers) =
                 failed.into_iter().map(|id| (id, false)).collect();
             let backups = Arc::clone(&backups);
             async move {
                 let sees = backups.sees(file).await?;
-                if has_failed
-                    && !sees
-                    && let Err(fault) = backups.mark_outdated().await
+                if sees {
+                    backups.report().marked = None;
+                } else if let Some(term) = failed_term
+                    && let Err(fault) = backups.mark_outdated(term).await
                 {
                     tracing::warn!(%fault, "cannot mark this node's backup target as outdated");
                 }
@@ -109,8 +113,11 @@ impl Backups {
     }
 
     /// Marks this node's target, whose last file may still say that all nodes share it.
-    async fn mark_outdated(&self) -> Result<(), Fault> {
-        let Some(kms) = self.kms().filter(|_| self.journal.is_some()) else {
+    async fn mark_outdated(&self, term: u64) -> Result<(), Fault> {
+        let (clock, marked) = (&*self.site.env.clock, self.report().marked);
+        let is_due =
+            marked.is_none_or(|(last, time)| last != term || time.age(clock) >= MARK_INTERVAL);
+        let Some(kms) = self.kms().filter(|_| is_due && self.journal.is_some()) else {
             return Ok(());
         };
         let own = self.own_archive(kms.records.journal_keys())?;
@@ -134,7 +141,9 @@ impl Backups {
                 false => Ok(()),
             }
         };
-        own.unless_stalled(relocation::WAIT_MAX, marking).await
+        own.unless_stalled(relocation::WAIT_MAX, marking).await?;
+        self.report().marked = Some((term, Moment::now(clock)));
+        Ok(())
     }
 
     pub(crate) fn sharing_health(&self) -> Option<Finding> {
