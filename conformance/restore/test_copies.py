@@ -1,6 +1,7 @@
 """A copy is never taken for its original, and a move needs no operator."""
 
 import json
+import re
 import shutil
 import time
 
@@ -8,7 +9,7 @@ import pytest
 from copies import contents
 from journal_site import Site, assert_decrypts, destroy, encrypt, journal, keys, new_key, recovery, wait, wait_for_copy
 from nodes import Node
-from snapshots import revert, take_snapshot
+from snapshots import key_state, remedy, revert, take_snapshot
 from standbys import create_standby, promote
 
 
@@ -62,11 +63,27 @@ def test_a_reverted_server_does_not_adopt_the_history_of_another_machine(site: S
     assert keys(main) == {key}
     wait(main, lambda: not live_journals(main))
     assert "needs --journal" in main.command("backup", "verify", status=1)
-    assert "--keep store` again" in main.command("resume", "--keep", "store", "--yes")
+    assert "this server is a copy" in main.command("resume", "--keep", "store", "--yes")
     new_key(main)
     assert not live_journals(main)
+    assert "original server is running" in main.command("resume", "--keep", "store", "--yes", status=1)
+    staging.stop()
     main.command("resume", "--keep", "store", "--yes")
+    staging.start()
+    staging.reports("history_forked", "is a copy")
     assert live_journals(main) == [journal(main)["name"]]
+
+
+def test_a_discarded_history_has_only_copies_as_its_successors(site: Site) -> None:
+    (main := site.begin(site.single("a"))).stop()
+    recovery(staging := site.single("staging"))
+    main.start()
+    main.reports("history_forked")
+    main.command("resume", "--keep", "store", "--yes")
+    main.stop()
+    (staging.data / "restore-hold").touch()
+    staging.start()
+    assert "is a copy" in staging.command("resume", "--keep", "store", "--yes")
 
 
 def test_a_copy_that_is_moved_or_resumed_remains_a_copy(site: Site) -> None:
@@ -130,19 +147,44 @@ def test_a_copy_without_a_journal_replaces_its_stopped_original(site: Site) -> N
     recovery(copy := site.single("copy", journal="off"))
     main.stop()
     copy.start()
+    copy.reports("history_forked", "is a copy")
     copy.command("resume", "--keep", "store", "--yes")
+    copy.ends("history_forked")
     assert "only a backup was read" in str(recovery(copy, "--drill")["doubts"])
 
 
+def test_a_clone_that_turns_the_journal_on_has_its_own_history_which_its_original_contests(site: Site) -> None:
+    (main := site.begin(site.single("a", journal="off"))).stop()
+    [backup] = site.target.glob("*.backup")
+    clone, aside = copy_of(site, main), main.data.rename(main.folder / "aside")
+    clone.start()
+    wait(clone, lambda: list(site.target.glob("*-r*.backup")))
+    clone.stop()
+    assert list(site.target.glob("journal-*")) == list(site.target.glob("journal-*-r*"))
+    aside.rename(main.data)
+    main.start()
+    main.reports("history_forked")
+    assert "--journal NAME" in recovery(main, "--drill", status=1)["error"]
+    main.command("resume", "--keep", "store", "--yes")
+    assert backup.name in main.command("recover", "--drill", "--secret-file", "../secret")
+
+
 def test_a_journal_that_was_turned_off_does_not_pass_for_complete(site: Site) -> None:
-    (main := site.begin(site.single("a"))).stop()
+    new_key(main := site.begin(site.single("a")))
+    main.stop()
     # The names of backups have whole seconds.
     time.sleep(1)
     main.settings["backup"]["journal"] = "off"
     main.configure()
     main.start()
     wait(main, lambda: len(list(site.target.glob("*.backup"))) == 2)
-    assert "because it was off" in recovery(main, "--drill", status=1)["error"]
+    main.stop()
+    refusal = recovery(main, "--drill", status=1)["error"]
+    assert "because it was off" in refusal
+    [point] = re.findall(r"--until \d+ --journal \S+", refusal)
+    assert "because it was off" in str(recovery(main, "--drill", *point.split())["doubts"])
+    earlier = str(min(site.target.glob("*.backup")))
+    assert "because it was off" in str(recovery(site.single("b"), earlier, "--keep", "journal")["doubts"])
 
 
 def test_a_return_to_the_folder_from_before_a_move_in_place_catches_up(site: Site) -> None:
@@ -156,6 +198,24 @@ def test_a_return_to_the_folder_from_before_a_move_in_place_catches_up(site: Sit
     former.rename(main.data)
     main.start()
     assert keys(main) == {key}
+
+
+def test_a_return_to_the_folder_from_before_a_move_is_critical_until_its_remedy(site: Site) -> None:
+    revoked = new_key(main := site.begin(site.single("a")))
+    main.stop()
+    moved, aside = copy_of(site, main), main.data.rename(main.folder / "aside")
+    moved.start()
+    moved.connect("kms").disable_key(KeyId=revoked)
+    key = new_key(moved)
+    moved.stop()
+    aside.rename(main.data)
+    main.start()
+    assert main.reports("history_forked", "undone its revocations")["severity"] == "critical"
+    assert f"{revoked}: is Enabled instead of Disabled" in main.command(*remedy(main, "history_forked"))
+    main.command("resume", "--keep", "journal", "--yes")
+    assert keys(main) == {revoked, key} and key_state(main, revoked) == "Disabled"
+    wait(main, lambda: not main.status()["restrictions"])
+    assert live_journals(main) == [journal(main)["name"]]
 
 
 def test_a_move_to_another_target_stops_a_recovery_but_not_a_returning_original(site: Site) -> None:
@@ -230,6 +290,7 @@ def test_a_bad_record_leaves_no_default_until_the_server_has_replaced_it(site: S
     [record] = site.target.glob("live-*/*")
     record.write_bytes(record.read_bytes()[:-1])
     assert "is damaged" in recovery(main, "--drill", status=1)["error"]
+    assert recovery(main, "--drill", "--journal", site.files()[-1].parent.name)["may_lack_keys"]
     record.unlink()
     assert "is missing" in recovery(main, "--drill", status=1)["error"]
     main.start()

@@ -47,6 +47,8 @@ def test_request_metrics_outlast_a_restart_without_entering_the_journal(site: Si
         main.connect("cloudwatch").put_metric_data(Namespace="App", MetricData=[{"MetricName": "Jobs", "Value": 5}])
         main.stop()
         main.start()
+        # Turning the journal on makes a backup.
+        wait(main, lambda: len(list(site.target.glob("*.backup"))) == 2)
     new_key(main)
     for node, requests in (main, 2), (site.restored("b"), 1):
         assert encryptions(node, key) == requests

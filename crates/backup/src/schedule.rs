@@ -88,6 +88,7 @@ impl Backups {
             request: None,
             unpruned: None,
             series: None,
+            has_entered: false,
         })
     }
 }
@@ -118,6 +119,8 @@ pub struct Scheduler {
     unpruned: Option<Name>,
     /// The series of this server, once it has been unsealed and not on hold.
     series: Option<Series>,
+    /// Whether it has looked at the live record since it began to lead, and since the last backup.
+    has_entered: bool,
 }
 
 impl Worker for Scheduler {
@@ -158,12 +161,11 @@ impl Scheduler {
 
     async fn back_up_if_due(&mut self) -> Result<(), Fault> {
         let due = self.due()?;
-        if self.backups.provenance() >= Provenance::Moved
-            && self
-                .backups
-                .kms()
-                .is_some_and(|kms| kms.records.writes_journal())
-        {
+        let leads = self
+            .backups
+            .kms()
+            .is_some_and(|kms| kms.records.writes_journal());
+        if leads && self.backups.provenance() >= Provenance::Moved {
             // The series is still its original's. A journal's writer leaves it by itself.
             if self.journal.is_none()
                 && let Err(fault) = self.backups.begin_moved_history().await
@@ -172,6 +174,9 @@ impl Scheduler {
             }
             return Ok(());
         }
+        if self.journal.is_none() {
+            self.keep_standing(leads).await;
+        }
         if let Some(due) = due {
             let series = due.series;
             self.unpruned = match self.back_up(due).await {
@@ -179,6 +184,7 @@ impl Scheduler {
                 Err(_) if self.due()?.is_some_and(|next| next.series != series) => None,
                 made => Some(made?),
             };
+            self.has_entered = false;
         }
         if let Some(name) = &self.unpruned {
             self.prune(name).await?;
@@ -186,6 +192,20 @@ impl Scheduler {
         }
         self.unpruned = None;
         Ok(())
+    }
+
+    /// Does for a server without a journal what the writer does for any other.
+    async fn keep_standing(&mut self, leads: bool) {
+        let has_entered = std::mem::replace(&mut self.has_entered, leads);
+        if !leads {
+            self.backups.report().comparison = None;
+        } else if !has_entered {
+            let _deciding = self.backups.deciding.lock().await;
+            // The target's permissions need not cover journals.
+            if let Err(fault) = self.backups.enter_now().await {
+                tracing::debug!(%fault, "cannot check whether this history is the live one");
+            }
+        }
     }
 
     fn due(&mut self) -> Result<Option<Due>, Fault> {
@@ -222,8 +242,7 @@ impl Scheduler {
         let lost = backups.report().lost_backup.clone();
         let is_due = last.is_none_or(|last| {
             // Only a later backup shows a recovery that the journal was turned off.
-            let has_lost_journal = last.has_journal.is_some() && self.journal.is_none();
-            has_lost_journal
+            last.has_journal.is_some() != self.journal.is_some()
                 || lost.as_ref() == Some(&last.name)
                 || self.plan.is_due(&last, node_name(&kms), now)
         });

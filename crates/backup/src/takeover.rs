@@ -271,13 +271,8 @@ impl Backups {
     /// forked store has a condition of its own, and contests the live history instead.
     pub(crate) async fn check_held_store(&self) -> Option<Finding> {
         let store = self.describe_open_store().await.ok()?;
-        if store.cause == Some(HoldCause::Forked)
-            && let Err(fault) = store
-                .archive
-                .unless_stalled(WAIT_MAX, self.contest(&store))
-                .await
-        {
-            tracing::warn!(%fault, "cannot contest the live history; retrying");
+        if store.cause == Some(HoldCause::Forked) {
+            self.contest(&store).await;
         }
         if matches!(store.cause, Some(HoldCause::Behind | HoldCause::Forked)) {
             return None;

@@ -135,8 +135,6 @@ async fn end_hold(
     settled: &[Settled],
 ) -> Result<(), Failure> {
     let branch = skip_damage(kms.records.branch())?.flatten();
-    let branch = branch.map(|branch| branch.history);
-    let parent = branch.or(record.previous).unwrap_or_default();
     let discarded = match record.cause {
         Some(HoldCause::Chosen { newest, .. }) => Some(newest),
         _ => None,
@@ -146,7 +144,7 @@ async fn end_hold(
         .map(|journal| journal.history)
         .chain(record.previous)
         .chain(discarded)
-        .chain(branch);
+        .chain(branch.map(|branch| branch.history));
     let history = next_history(&kms.env, known);
     record.history = Some(history.0);
     let postponed = work.items.get(&Kind::PostponedDeletion);
@@ -164,7 +162,6 @@ async fn end_hold(
         .put_outbox(&event.event_id, &encoded(&event)?);
     let begin_history = |journal: &mut JournalRecord| {
         (journal.target, journal.first_file, journal.branch) = (None, None, None);
-        journal.parent = Some(parent);
         journal.settle(settled);
     };
     kms.records

@@ -118,7 +118,7 @@ conditions! {
     JournalFailing "journal_failing" Critical "Changes are not copied to the backup journal.";
     JournalInactive "journal_inactive" Warning "The backup journal waits for an upgrade to be finalized.";
     StandbyBehind "standby_behind" Critical "The standby does not receive the main server's changes.";
-    HistoryForked "history_forked" Critical "Another copy of this server has its own history, so nothing is destroyed.";
+    HistoryForked "history_forked" Critical "Another copy of this server has its own history, so a recovery can lack keys.";
     StoreBehind "store_behind" Critical "The store lacks changes of its backup journal, so calls are refused.";
     StoreForked "store_forked" Critical "The store and its backup journal have different changes, so new key material is refused.";
     BackupTargetUnusable "backup_target_unusable" Warning "This node could not write the backup journal if it led.";

@@ -269,7 +269,8 @@ pub(crate) enum Start {
 pub(crate) fn start(provenance: Provenance, end: End, original: Original) -> Start {
     use Provenance::*;
     match (end, provenance, original) {
-        (End::Settled, ..) | (End::Found, Same, _) => Start::Continue,
+        (End::Settled, Same | Rebooted, _) | (End::Found, Same, _) => Start::Continue,
+        (End::Settled, Moved | Copied, _) => Start::Move,
         (End::Found, _, Original::Unasked) => Start::Ask,
         (End::Found, _, Original::Running) => Start::Hold(HoldCause::CaughtUp),
         (End::Found, Rebooted, Original::Silent) => Start::Continue,
@@ -289,25 +290,14 @@ pub(crate) enum Standing {
     Contested,
 }
 
-/// The history from which a new one has begun.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Parent {
-    /// The live one, or an unknown one.
-    Live,
-    Copy,
-    /// One that the live history has replaced.
-    Former,
-}
-
 /// Returns the standing of a history that the record does not describe, or `None` to ask first.
-pub(super) fn enter(parent: Parent, is_replaced: bool, original: Original) -> Option<Standing> {
-    match (parent, original) {
-        (Parent::Copy, _) => Some(Standing::Copy),
+pub(super) fn enter(is_copy: bool, is_replaced: bool, original: Original) -> Option<Standing> {
+    match original {
+        _ if is_copy => Some(Standing::Copy),
         _ if is_replaced => Some(Standing::Contested),
-        (_, Original::Unasked) => None,
-        (_, Original::Silent) => Some(Standing::Live),
-        (Parent::Live, Original::Running) => Some(Standing::Copy),
-        (Parent::Former, Original::Running) => Some(Standing::Contested),
+        Original::Unasked => None,
+        Original::Silent => Some(Standing::Live),
+        Original::Running => Some(Standing::Copy),
     }
 }
 

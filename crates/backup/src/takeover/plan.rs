@@ -128,7 +128,7 @@ impl Backups {
                 .iter()
                 .any(|other| store.competes_with(other))
                 || archive
-                    .unless_stalled(WAIT_MAX, self.is_passed_over(archive))
+                    .unless_stalled(WAIT_MAX, self.is_passed_over(&store))
                     .await?);
         comparison.needs_settling |= comparison.has_other_history;
         plan.last_file = evidence.own.tip.as_ref().map(|tip| tip.file.link);

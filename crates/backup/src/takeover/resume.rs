@@ -121,6 +121,12 @@ impl Backups {
                 settled = next.settled;
             }
             self.keep_store(last_file).await?;
+            // Without a target, there is nothing to contest.
+            if let Ok(store) = self.describe_open_store().await
+                && store.is_held
+            {
+                self.contest(&store).await;
+            }
         }
         let mut work = resumption::review(&*self.unsealed()?, intent, &settled).await?;
         if intent == Intent::Resume && work.is_some() {
@@ -133,7 +139,7 @@ impl Backups {
         if intent == Intent::Resume && work.is_some() {
             self.report().comparison = None;
             self.report().has_settled = true;
-            match self.enter_new().await {
+            match self.enter_now().await {
                 Ok(Standing::Copy) => comparison.warnings.push(IS_COPY.to_owned()),
                 Ok(Standing::Contested) => comparison.warnings.push(IS_CONTESTED.to_owned()),
                 Err(fault) if self.journal.is_some() => comparison.warnings.push(format!(

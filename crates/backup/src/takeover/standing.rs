@@ -3,7 +3,7 @@
 use strongroom_core::storage::journal::WAIT_MAX;
 use strongroom_core::storage::repository::Changes;
 
-use super::decision::{self, Original, Parent, Standing};
+use super::decision::{self, Original, Standing};
 use super::evidence::History;
 use super::subject::Subject;
 use crate::Backups;
@@ -19,7 +19,9 @@ impl Backups {
         others: &[History],
     ) -> Result<Standing, Fault> {
         let own = store.archive.id();
-        let record = match self.read_record(&store.archive).await {
+        let keys = self.site.store().await?;
+        let read = move |archive: &Archive| LiveRecord::read(archive, Some(&keys));
+        let record = match store.archive.run(read).await {
             Ok(None) if own == [0; 8] && others.is_empty() => return Ok(Standing::Live),
             Err(fault) if fault.is_of_one_file() => None,
             read => read?,
@@ -36,28 +38,29 @@ impl Backups {
                 ..LiveRecord::default()
             }
         });
-        let standing = match known {
-            Some(standing) => standing,
-            None => self.find_standing(store, others, &record).await?,
+        let (is_copy, is_replaced) = (store.copy_of().is_some(), record.live > own);
+        let mut original = Original::Unasked;
+        let standing = loop {
+            if let Some(standing) = known.or(decision::enter(is_copy, is_replaced, original)) {
+                break standing;
+            }
+            let seniors = [Some(record.live), record.contested_by];
+            original = self.ask_any(store, others, seniors).await?;
         };
-        // In the store too, so that a copy remains one in a target without this record.
         let copy_of = (standing == Standing::Copy).then_some(record.live);
         if copy_of != store.copy_of() {
-            let kms = self.last_kms().ok_or(Fault::Overtaken)?;
-            kms.records
-                .commit_with_journal_record(Changes::default().using_reserve(), |lineage| {
-                    lineage.copy_of = copy_of;
-                })
-                .await?;
+            self.set_copy_of(copy_of).await?;
         }
         if known.is_some() {
             return Ok(standing);
         }
-        let settled = others
-            .iter()
-            .filter(|other| store.is_settled(other.archive.id()));
         match standing {
-            Standing::Live => make_live(&mut record, own, settled),
+            Standing::Live => {
+                // An earlier history stays evidence, because it may be the original's.
+                let ids = others.iter().map(|other| other.archive.id());
+                let discarded = ids.filter(|id| *id > own && store.is_settled(*id));
+                make_live(&mut record, own, discarded);
+            }
             Standing::Copy => record.copies.push(own),
             Standing::Contested => record.contested_by = Some(own),
         }
@@ -70,58 +73,43 @@ impl Backups {
         Ok(standing)
     }
 
-    /// Carries out [`decision::enter`].
-    async fn find_standing(
-        &self,
-        store: &Subject,
-        others: &[History],
-        record: &LiveRecord,
-    ) -> Result<Standing, Fault> {
-        let parent = match store.parent() {
-            _ if descends_from_copy(store, record) => Parent::Copy,
-            Some(id) if id != record.live => Parent::Former,
-            _ => Parent::Live,
-        };
-        let (seniors, is_replaced) = (
-            [Some(record.live), record.contested_by],
-            record.live > store.archive.id(),
-        );
-        let mut original = Original::Unasked;
-        loop {
-            match decision::enter(parent, is_replaced, original) {
-                Some(standing) => return Ok(standing),
-                None => original = self.ask_any(store, others, seniors).await?,
-            }
-        }
-    }
-
-    /// Enters the history that the server has just begun, also if it has no journal.
-    pub(crate) async fn enter_new(&self) -> Result<Standing, Fault> {
+    /// Enters the history of a server that has just been resumed, or has no journal.
+    pub(crate) async fn enter_now(&self) -> Result<Standing, Fault> {
         let store = self.describe_open_store().await?;
         let entering = async {
             let others = self.read_others(&store.archive, &[]).await?;
-            let is_compared =
-                store.copy_of().is_some() || others.iter().any(|other| other.tip.is_some());
-            match is_compared {
-                true => self.enter(&store, &others).await,
-                // A target without journals may lack conditional writes.
-                false => Ok(Standing::Live),
+            // A target without journals may lack conditional writes.
+            if store.copy_of().is_none() && others.iter().all(|other| other.tip.is_none()) {
+                self.report().comparison = None;
+                return Ok(Standing::Live);
             }
+            let standing = self.enter(&store, &others).await?;
+            self.report().comparison = store.other_history(standing, &others);
+            Ok(standing)
         };
         store.archive.unless_stalled(WAIT_MAX, entering).await
     }
 
-    /// Contests another live history for a forked store, which may be the original.
-    pub(super) async fn contest(&self, store: &Subject) -> Result<(), Fault> {
+    /// Contests the live history for a store that is forked, or is about to leave another history.
+    /// If that is a copy, it notes this instead, so that its next history is one too.
+    pub(crate) async fn contest(&self, store: &Subject) {
         let (archive, own) = (&store.archive, store.archive.id());
-        let is_unentered =
-            |record: &LiveRecord| standing_in(record, own).is_none() && store.copy_of().is_none();
-        match self.sound_record(archive).await?.filter(is_unentered) {
-            Some(mut record) => {
-                record.contested_by = Some(own);
-                self.write_record(archive, record).await
+        let contesting = async {
+            let record = self.sound_record(archive).await?;
+            let Some(mut record) = record.filter(|_| store.copy_of().is_none()) else {
+                return Ok(());
+            };
+            match standing_in(&record, own) {
+                Some(Standing::Copy) => self.set_copy_of(Some(record.live)).await,
+                Some(Standing::Live | Standing::Contested) => Ok(()),
+                None => {
+                    record.contested_by = Some(own);
+                    self.write_record(archive, record).await
+                }
             }
-            None => Ok(()),
+        };
+        if let Err(fault) = archive.unless_stalled(WAIT_MAX, contesting).await {
+            tracing::warn!(%fault, "cannot check whether this history is the live one");
         }
     }
 
@@ -131,37 +119,56 @@ impl Backups {
         let (archive, own) = (&store.archive, store.archive.id());
         let taking = async {
             let others = self.read_others(archive, &[]).await?;
-            let mut record = self.sound_record(archive).await?.unwrap_or_default();
-            let seniors = [
-                record.copies.contains(&own).then_some(record.live),
-                record.contested_by,
-            ];
+            let mut record = self.sound_record(archive).await?.unwrap_or(LiveRecord {
+                live: store.copy_of().unwrap_or(own),
+                ..LiveRecord::default()
+            });
+            let original = is_copy_in(&record, &store).then_some(record.live);
+            let seniors = [original, record.contested_by];
             if self.ask_any(&store, &others, seniors).await? == Original::Running {
                 return Ok(Standing::Copy);
             }
-            make_live(&mut record, own, others.iter());
+            // The loser of a contest must not begin it again. This server's own past cannot.
+            let contest = record.contested_by.map(|id| [record.live, id]);
+            let discarded = others.iter().filter_map(|other| {
+                let (id, tip) = (other.archive.id(), other.tip.as_ref());
+                let has_lost = contest.is_some_and(|ids| ids.contains(&id))
+                    && tip.is_some_and(|tip| tip.is_from_elsewhere(self.home));
+                (id > own || has_lost).then_some(id)
+            });
+            make_live(&mut record, own, discarded);
             self.write_record(archive, record).await?;
             Ok(Standing::Live)
         };
         archive.unless_stalled(2 * WAIT_MAX, taking).await
     }
 
-    /// Returns whether the record keeps a recovery from taking the history of `archive`.
-    pub(super) async fn is_passed_over(&self, archive: &Archive) -> Result<bool, Fault> {
-        let (record, own) = (self.sound_record(archive).await?, archive.id());
-        Ok(record.is_some_and(|record| {
-            standing_in(&record, own).map_or(record.live > own, |found| found != Standing::Live)
-        }))
+    /// Returns whether a recovery would not take the history of `store`.
+    pub(super) async fn is_passed_over(&self, store: &Subject) -> Result<bool, Fault> {
+        let (record, own) = (self.sound_record(&store.archive).await?, store.archive.id());
+        Ok(store.copy_of().is_some()
+            || record.is_some_and(|record| {
+                standing_in(&record, own).map_or(record.live > own, |found| found != Standing::Live)
+            }))
     }
 
     /// Returns whether `store` is a known copy, or is about to be entered as one.
     pub(super) async fn is_copy(&self, store: &Subject) -> bool {
-        let (archive, own) = (&store.archive, store.archive.id());
-        let reading = archive.unless_stalled(WAIT_MAX, self.sound_record(archive));
-        let Ok(Some(record)) = reading.await else {
-            return store.copy_of().is_some();
-        };
-        record.live != own && (record.copies.contains(&own) || descends_from_copy(store, &record))
+        let reading = self.sound_record(&store.archive);
+        match store.archive.unless_stalled(WAIT_MAX, reading).await {
+            Ok(Some(record)) => is_copy_in(&record, store),
+            _ => store.copy_of().is_some(),
+        }
+    }
+
+    /// Keeps that in the store, so that a copy remains one in a target without the record.
+    async fn set_copy_of(&self, original: Option<[u8; 8]>) -> Result<(), Fault> {
+        let kms = self.last_kms().ok_or(Fault::Overtaken)?;
+        let changes = Changes::default().using_reserve();
+        Ok(kms
+            .records
+            .commit_with_journal_record(changes, |lineage| lineage.copy_of = original)
+            .await?)
     }
 
     /// Returns the authentic record, if there is one.
@@ -172,13 +179,6 @@ impl Backups {
         let keys = self.site.store().await?;
         archive
             .run(move |archive| LiveRecord::read_if_sound(archive, Some(&keys)))
-            .await
-    }
-
-    async fn read_record(&self, archive: &Archive) -> Result<Option<LiveRecord>, Fault> {
-        let keys = self.site.store().await?;
-        archive
-            .run(move |archive| LiveRecord::read(archive, Some(&keys)))
             .await
     }
 
@@ -212,10 +212,9 @@ impl Backups {
     }
 }
 
-fn descends_from_copy(store: &Subject, record: &LiveRecord) -> bool {
-    // A history that has been live no longer depends on its parent.
-    let parent = store.parent().filter(|_| record.live < store.archive.id());
-    store.copy_of().is_some() || parent.is_some_and(|id| record.copies.contains(&id))
+fn is_copy_in(record: &LiveRecord, store: &Subject) -> bool {
+    let own = store.archive.id();
+    record.live != own && (record.copies.contains(&own) || store.copy_of().is_some())
 }
 
 fn standing_in(record: &LiveRecord, own: [u8; 8]) -> Option<Standing> {
@@ -231,14 +230,8 @@ fn standing_in(record: &LiveRecord, own: [u8; 8]) -> Option<Standing> {
     }
 }
 
-/// An earlier history stays evidence even if it is `discarded`, because it may be the original's.
-fn make_live<'h>(
-    record: &mut LiveRecord,
-    own: [u8; 8],
-    discarded: impl Iterator<Item = &'h History>,
-) {
-    let ids = discarded.map(|history| history.archive.id());
+fn make_live(record: &mut LiveRecord, own: [u8; 8], discarded: impl Iterator<Item = [u8; 8]>) {
     record.copies.retain(|id| *id != own);
-    record.copies.extend(ids.filter(|id| *id > own));
+    record.copies.extend(discarded);
     (record.live, record.contested_by) = (own, None);
 }

@@ -131,11 +131,6 @@ impl Subject {
         self.lineage.as_ref()?.target.as_deref()
     }
 
-    /// Returns the history from which its own began, if that is known.
-    pub(super) fn parent(&self) -> Option<[u8; 8]> {
-        self.lineage.as_ref()?.parent
-    }
-
     /// See [`JournalRecord::copy_of`].
     pub(super) fn copy_of(&self) -> Option<[u8; 8]> {
         self.lineage.as_ref()?.copy_of
@@ -359,8 +354,8 @@ impl Subject {
             )),
             (_, Some(other)) if other.id() > self.archive.id() => {
                 format!(
-                    "{target} has files of the later history {}, whose keys and revocations this \
-                     server may lack",
+                    "{target} has files of the later history {}; this server may lack its keys, and \
+                     may have undone its revocations",
                     other.series.history?
                 )
             }

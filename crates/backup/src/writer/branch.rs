@@ -96,8 +96,7 @@ impl Backups {
     /// Gives a moved server without a journal its own series of backups.
     pub(crate) async fn begin_moved_history(&self) -> Result<(), Fault> {
         self.begin_history(&self.describe_open_store().await?, &[], Start::Move)
-            .await?;
-        self.enter_new().await.map(drop)
+            .await
     }
 
     async fn begin_history(
@@ -106,6 +105,7 @@ impl Backups {
         others: &[History],
         start: Start,
     ) -> Result<(), Fault> {
+        self.contest(store).await;
         let settled = store
             .lineage
             .iter()

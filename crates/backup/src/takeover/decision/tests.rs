@@ -238,7 +238,9 @@ fn only_the_original_continues_a_journal_and_only_from_its_end() {
                 found == Start::Ask,
                 !is_alone && original == Original::Unasked
             );
-            assert_eq!(start(provenance, End::Settled, original), Start::Continue);
+            let settled = start(provenance, End::Settled, original);
+            assert_eq!(settled == Start::Continue, !is_moved);
+            assert_eq!(settled == Start::Move, is_moved);
             assert_eq!(start(provenance, End::Missing, original), Start::Branch);
             let ahead = start(provenance, End::FormerAhead, original);
             assert!(matches!(
@@ -252,18 +254,13 @@ fn only_the_original_continues_a_journal_and_only_from_its_end() {
 #[test]
 fn a_history_becomes_live_only_if_it_is_the_newest_and_no_copy_and_nobody_answers() {
     let [live, copy, contested] = [Standing::Live, Standing::Copy, Standing::Contested].map(Some);
-    for (parent, newest, replaced) in [
-        (Parent::Live, [None, live, copy], contested),
-        (Parent::Former, [None, live, contested], contested),
-        (Parent::Copy, [copy; 3], copy),
+    for (is_copy, is_replaced, expected) in [
+        (false, false, [None, live, copy]),
+        (false, true, [contested; 3]),
+        (true, false, [copy; 3]),
+        (true, true, [copy; 3]),
     ] {
-        assert_eq!(
-            ORIGINALS.map(|original| enter(parent, false, original)),
-            newest
-        );
-        assert_eq!(
-            ORIGINALS.map(|original| enter(parent, true, original)),
-            [replaced; 3]
-        );
+        let found = ORIGINALS.map(|original| enter(is_copy, is_replaced, original));
+        assert_eq!(found, expected);
     }
 }

@@ -175,7 +175,7 @@ impl JournalRecord {
             history: former,
             change: None,
         }]);
-        (self.target, self.first_file, self.parent) = (None, None, Some(former));
+        (self.target, self.first_file) = (None, None);
         self.branch = Some(Branch {
             history,
             left,

@@ -85,11 +85,8 @@ pub struct JournalRecord {
     /// If present, its history replaces that of the [`RestoreRecord`] for the journal and backups.
     #[n(8)]
     pub branch: Option<Branch>,
-    /// The history from which the present one began; zeros for the first one.
-    #[cbor(n(9), with = "minicbor::bytes")]
-    pub parent: Option<[u8; 8]>,
     /// The history that was live when this store, or one that it descends from, became a copy.
-    #[cbor(n(10), with = "minicbor::bytes")]
+    #[cbor(n(9), with = "minicbor::bytes")]
     pub copy_of: Option<[u8; 8]>,
 }
 
@@ -122,14 +119,13 @@ mod tests {
             hex::encode(&record.to_bytes()),
             "0184828201038202f607480909090909090909622f62"
         );
-        let child = JournalRecord {
-            parent: Some([9; 8]),
+        let copy = JournalRecord {
             copy_of: Some([0; 8]),
             ..JournalRecord::default()
         };
         assert_eq!(
-            hex::encode(&child.to_bytes()),
-            "018b80f6f6f6f6f6f6f6f6480909090909090909480000000000000000"
+            hex::encode(&copy.to_bytes()),
+            "018a80f6f6f6f6f6f6f6f6480000000000000000"
         );
     }
 

@@ -82,13 +82,8 @@ fn the_stored_form_is_stable() {
 fn the_stored_form_of_a_branch_is_stable() {
     let mut record = JournalRecord::default();
     record.begin_branch([0; 8], [9; 8]);
-    let fields = "80f6f6f6f68181480000000000000000f6f6834809090909090909098188000000000000000000";
     assert_eq!(
         hex::encode(&record.to_bytes()),
-        format!("018a{fields}480000000000000000")
+        "018980f6f6f6f68181480000000000000000f6f6834809090909090909098188000000000000000000"
     );
-    // Version 0.5.0 stored no parent.
-    record.parent = None;
-    let released = hex::decode(&format!("0189{fields}")).unwrap();
-    assert_eq!(JournalRecord::from_bytes(&released), Ok(record));
 }
