@@ -30,7 +30,7 @@ const INTERVAL: Duration = Duration::from_secs(10);
 const STEADY_ROUNDS: u32 = 10;
 /// How often a node marks its target in one term, in case a former leader has added a late file.
 const MARK_INTERVAL: Duration = Duration::from_mins(5);
-/// Completes "the server has changed its backup target to".
+/// Completes "changed its backup target to".
 const ELSEWHERE: &str = "that of another node";
 
 /// The last file that the leader has stored.

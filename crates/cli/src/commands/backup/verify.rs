@@ -104,18 +104,13 @@ fn verify_target(
         return Err(format!("{target} has no scheduled backup and no journal\n  name the folder that holds them, or one \
              backup file").into());
     };
-    if let Some(new) = &newest.moved_to {
-        return Err(format!(
-            "the server has changed its backup target to {new}\n  verify that one"
-        )
-        .into());
-    }
-    if newest.doubts.contains(&Doubt::Unshared) {
-        return Err(format!(
-            "{}\n  start all nodes, and follow `strongroom status`",
-            Doubt::Unshared
-        )
-        .into());
+    for doubt in &newest.doubts {
+        let remedy = match doubt {
+            Doubt::Moved(_) => "verify that one",
+            Doubt::Unshared => "start all nodes, and follow `strongroom status`",
+            _ => continue,
+        };
+        return Err(format!("{doubt}\n  {remedy}").into());
     }
     if newest.journal.is_some() {
         warn_if_old(start.since(reach));
