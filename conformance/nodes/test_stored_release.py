@@ -20,7 +20,6 @@ from release_checks import (
     check_trail,
     finalize,
     start_restored,
-    upgrade_state,
 )
 from release_site import Equipment
 from slots import Server
@@ -35,16 +34,11 @@ class StoredRelease(Stored):
     def __init__(self, nodes: Nodes, name: str, monkeypatch: pytest.MonkeyPatch) -> None:
         super().__init__(nodes, name)
         self.clock.sign_requests(monkeypatch)
-        version = VERSIONS[name.partition("-")[0]]
-        self.equipment, self.is_finalized = Equipment(nodes, version), version > 1
+        self.store_version = VERSIONS[name.partition("-")[0]]
+        self.equipment = Equipment(nodes, self.store_version)
 
     def add(self, name: str) -> Node:
         return self.equipment.attach(super().add(name))
-
-    def finalize(self, node: Node) -> None:
-        if not self.is_finalized:
-            finalize(node)
-        assert upgrade_state(node) == (2, "finalized")
 
     def check(self, api: Api, checkpoint: str = "audit_checkpoint") -> None:
         check_content(api, self.known)
@@ -82,9 +76,9 @@ def test_a_folder_works_before_and_after_finalizing(nodes: Nodes, monkeypatch: p
     stored = StoredRelease(nodes, f"{commit}-server", monkeypatch)
     api = stored.open()
     stored.check(api)
-    if not stored.is_finalized:
+    if stored.store_version == 1:
         assert ["upgrade finalize" in error for error in put_policies_with_a_repeated_sid(api)] == [True, True]
-    stored.finalize(api.node)
+    finalize(api.node)
     server = Server(api.node)
     server.configure(tpm=stored.equipment.tpm, token=stored.equipment.token)
     assert server.restart() in {"tpm", "token"}
@@ -104,7 +98,7 @@ def test_a_backup_works_before_and_after_finalizing(nodes: Nodes, monkeypatch: p
     node.command("resume", "--yes", "--keep", "store")
     api = stored.connect(node)
     stored.check(api, "backup_checkpoint")
-    stored.finalize(node)
+    finalize(node)
     stored.check(api, "backup_checkpoint")
 
 
@@ -122,7 +116,7 @@ def test_an_etcd_snapshot_works_before_and_after_finalizing(
     nodes.admit(joined := stored.add("b"))
     second = stored.connect(joined)
     check_reads(second, stored.known)
-    stored.finalize(joined)
+    finalize(joined)
     stored.check(first)
     check_changes(second, stored.known)
     check_journal(nodes.leader())

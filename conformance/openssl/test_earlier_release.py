@@ -45,7 +45,7 @@ def test_stored_keys_work_and_former_passwords_wait_for_finalization(guide: Guid
     hsm.tool("-O", pin="alice:second")
 
     switch_to(new)
-    if release.needs_finalizing:
+    if release.store_version == 1:
         assert not survives_retries()
         hsm.run(str(new), "upgrade", "finalize", "--data", str(hsm.data), "--yes")
     until(survives_retries, bool)

@@ -9,6 +9,9 @@ import pytest
 from machines import build_package
 from pages import ROOT
 
+# The stored version of the program under test.
+NEWEST_STORE_VERSION = 3
+
 
 @dataclasses.dataclass(frozen=True)
 class Release:
@@ -26,7 +29,7 @@ class Release:
 
     @property
     def needs_finalizing(self) -> bool:
-        return self.store_version <= PREVIOUS_FORMAT.store_version
+        return self.store_version < NEWEST_STORE_VERSION
 
     def program(self) -> str:
         """Its `strongroom`. The token program and the PKCS#11 library are in the same folder."""
@@ -43,6 +46,6 @@ class Release:
 
 
 PREVIOUS_RELEASE = Release("previous-release", "STRONGROOM_OLD", 2)
-# The last release with an earlier stored version. Only its program shows what finalizing protects against.
+# The last release of stored version 1, whose programs know no markers.
 PREVIOUS_FORMAT = Release("previous-format", "STRONGROOM_OLD_FORMAT", 1)
 RELEASES = [PREVIOUS_RELEASE, PREVIOUS_FORMAT]

@@ -16,6 +16,7 @@ from kmip_service import SOCKET
 from kmip_wire import Connection, connect
 from managed import Managed
 from nodes import Node
+from previous_release import NEWEST_STORE_VERSION
 from release_site import check_revoked, disk_command
 from slots import SHARES, Server
 from stored_checks import check_authority, check_key_store, check_reads, check_secrets
@@ -133,9 +134,10 @@ def upgrade_state(node: Node) -> tuple[int, str]:
 
 def finalize(node: Node) -> None:
     """Finalizes on this node, once it reports that all are ready."""
-    assert until(lambda: upgrade_state(node), lambda found: found[1] != "waiting") == (1, "ready")
+    version, state = until(lambda: upgrade_state(node), lambda found: found[1] != "waiting")
+    assert version < NEWEST_STORE_VERSION and state == "ready"
     node.command("upgrade", "finalize", "--yes")
-    assert {upgrade_state(one) for one in node.nodes if one.is_running} == {(2, "finalized")}
+    assert {upgrade_state(one) for one in node.nodes if one.is_running} == {(NEWEST_STORE_VERSION, "finalized")}
 
 
 def switch(node: Node, program: str) -> None:

@@ -16,7 +16,7 @@ pub(crate) static RELEASE: Release = Release {
     program: OnceLock::new(),
 };
 
-/// The last release with an earlier stored version, for the tests of finalizing.
+/// The last release of stored version 1, whose programs know no markers.
 static FORMAT: Release = Release {
     variable: "STRONGROOM_OLD_FORMAT",
     commit: include_str!("../../conformance/previous-format").trim_ascii(),

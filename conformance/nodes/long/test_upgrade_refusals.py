@@ -12,7 +12,7 @@ from cluster import until
 from copies import contents
 from joining import Joiners, decrypts, encrypt, prepared
 from nodes import Node, Nodes
-from previous_release import PREVIOUS_FORMAT
+from previous_release import NEWEST_STORE_VERSION, PREVIOUS_FORMAT
 from release_checks import finalize, start_restored, switch, upgrade_state
 from stored_services import add_node, site
 
@@ -162,7 +162,7 @@ def test_the_old_program_refuses_a_new_server(folder: pathlib.Path, store: str) 
         server = add_node(nodes, "a")
         server.program = NEW
         nodes.admit(server)
-        assert upgrade_state(server) == (2, "finalized")
+        assert upgrade_state(server) == (NEWEST_STORE_VERSION, "finalized")
         server.stop()
         check_folder_is_refused(server)
 

@@ -3,7 +3,7 @@
 //!
 //! `SRBACKUP` ‖ format u16, then frames: kind u8 ‖ length u32 ‖ payload ‖ check (16). Integers are big endian. The check
 //! is the first half of the frame's link, SHA-256(link before ‖ kind ‖ length ‖ payload), that before the first being
-//! zero: so no frame can be changed, left out or taken from another backup by accident. One who does it on purpose is
+//! fixed by the format: so no frame can be changed, left out or taken from another backup by accident. One who does it on purpose is
 //! found when the store is compared with its statement. The payloads, in their order:
 //!
 //! | kind | payload |
@@ -137,10 +137,17 @@ impl Kind {
 }
 
 /// Ties each frame to those before it.
-#[derive(Default)]
 struct Chain([u8; 32]);
 
 impl Chain {
+    /// Begins a chain that fits no other format. Formats 1 and 2 share theirs, but differ in two bits.
+    fn of(version: StoreVersion) -> Self {
+        match version <= StoreVersion::V2 {
+            true => Self([0; 32]),
+            false => Self([version.number(); 32]),
+        }
+    }
+
     /// The check of the next frame.
     fn next(&mut self, head: &[u8; FRAME_HEAD_BYTES], payload: &[u8]) -> [u8; CHECK_BYTES] {
         self.0 = sha256(&[&self.0, head, payload]);

@@ -15,8 +15,10 @@ pub enum StoreVersion {
     /// Strongroom 0.3.0 and earlier.
     #[default]
     V1 = 1,
-    /// Later releases.
+    /// Strongroom 0.4.0 and 0.5.0.
     V2 = 2,
+    /// Later releases.
+    V3 = 3,
 }
 
 /// A row that makes programs older than its version refuse the store. It is never removed.
@@ -30,13 +32,14 @@ pub enum Marker {
 
 impl StoreVersion {
     /// The newest version that this program supports.
-    pub const NEWEST: Self = Self::V2;
+    pub const NEWEST: Self = Self::V3;
 
     /// Returns the version with this number, if this program supports it.
     pub fn from_number(number: impl TryInto<u8>) -> Option<Self> {
         match number.try_into().ok()? {
             1 => Some(Self::V1),
             2 => Some(Self::V2),
+            3 => Some(Self::V3),
             _ => None,
         }
     }
@@ -65,7 +68,11 @@ impl fmt::Display for StoreVersion {
 }
 
 impl Marker {
-    pub(crate) const ALL: [Self; 2] = [Self::Finalized(StoreVersion::V2), Self::Restored];
+    pub(crate) const ALL: [Self; 3] = [
+        Self::Finalized(StoreVersion::V2),
+        Self::Restored,
+        Self::Finalized(StoreVersion::V3),
+    ];
 
     /// Returns the version that a program needs to open a store with this marker.
     pub fn version(self) -> StoreVersion {
@@ -97,7 +104,10 @@ mod tests {
 
     #[test]
     fn markers_have_fixed_keys() {
-        assert_eq!(Marker::ALL.map(Marker::key), [[63, 2, 0], [63, 2, 1]]);
+        assert_eq!(
+            Marker::ALL.map(Marker::key),
+            [[63, 2, 0], [63, 2, 1], [63, 3, 0]]
+        );
     }
 
     #[test]

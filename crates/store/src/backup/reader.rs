@@ -42,7 +42,7 @@ impl<R: Read> BackupReader<R> {
         let mut frames = Frames {
             source,
             offset: long(TITLE_BYTES),
-            chain: Chain::default(),
+            chain: Chain::of(version),
         };
         let first = frames.read()?;
         let head = Head::decode(version, &first.payload).filter(|_| first.kind == Kind::Head);

@@ -119,6 +119,25 @@ fn every_cut_and_every_changed_bit_is_found() {
     assert!(matches!(read(&longer), Err(BackupFault::Damaged { offset }) if offset == end));
 }
 
+#[test]
+fn a_changed_bit_never_turns_one_format_into_another() {
+    for number in 1..=BACKUP_FORMAT {
+        let mut head = head();
+        head.store.version = crate::StoreVersion::from_number(number).unwrap();
+        let mut start = Vec::new();
+        BackupWriter::begin(&mut start, &head).unwrap();
+        assert_eq!(BackupReader::open(start.as_slice()).unwrap().head(), &head);
+        for bit in 0..8 {
+            let mut changed = start.clone();
+            changed[TITLE_BYTES - 1] ^= 1 << bit;
+            assert!(
+                BackupReader::open(changed.as_slice()).is_err(),
+                "format {number}, bit {bit}"
+            );
+        }
+    }
+}
+
 /// Each frame is right by itself, but not where it stands.
 #[test]
 fn backups_that_are_mixed_up_are_found() {
@@ -168,8 +187,8 @@ fn another_format_is_refused_in_words() {
     check(b"", "this file is not a Strongroom backup");
     check(b"SRBACKUP\0\0", "this file is not a Strongroom backup");
     check(
-        b"SRBACKUP\0\x03",
-        "this backup was created by a newer version of Strongroom (format 3; this version supports 2); use that version",
+        b"SRBACKUP\0\x04",
+        "this backup was created by a newer version of Strongroom (format 4; this version supports 3); use that version",
     );
     check(
         b"SRBACKUP\0\x01\x01",
@@ -190,7 +209,7 @@ proptest! {
         frames in prop::collection::vec((0_u8..6, prop::collection::vec(any::<u8>(), 0..80)), 0..5),
     ) {
         let mut bytes = [&TITLE[..], &BACKUP_FORMAT.to_be_bytes()].concat();
-        let mut chain = Chain::default();
+        let mut chain = Chain::of(crate::StoreVersion::NEWEST);
         for (kind, payload) in frames {
             let length = u8::try_from(payload.len()).unwrap();
             let head = [kind, 0, 0, 0, length];

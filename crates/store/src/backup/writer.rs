@@ -20,7 +20,7 @@ impl BackupWriter {
         out.write_all(&TITLE)?;
         out.write_all(&u16::from(head.store.version.number()).to_be_bytes())?;
         let mut writer = Self {
-            chain: Chain::default(),
+            chain: Chain::of(head.store.version),
             rows: Vec::new(),
         };
         writer.frame(out, Kind::Head, &head.encode()?)?;

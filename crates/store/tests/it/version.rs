@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use strongroom_base::env::SystemRandom;
 use strongroom_base::{Secret, UnixMillis};
-use strongroom_store::StoreVersion::{V1, V2};
+use strongroom_store::StoreVersion::{V1, V2, V3};
 use strongroom_store::replica::transfer;
 use strongroom_store::{
     BackupReader, BackupWriter, Commit, Engine, Expect, Head, Marker, Memory, MemoryShared, Name,
@@ -27,7 +27,7 @@ fn sealed(engine: Arc<dyn Engine>) -> SealedStore {
 }
 
 /// Returns changes in order, each with the version that a program needs afterwards.
-fn steps() -> [(Transaction, u8); 5] {
+fn steps() -> [(Transaction, u8); 7] {
     let record =
         |name| Transaction::new().put(Name::new(Table::Keys, &[&[name]]), Expect::Absent, vec![]);
     [
@@ -36,6 +36,8 @@ fn steps() -> [(Transaction, u8); 5] {
         (record(3), 2),
         (Transaction::new().set_marker(FINALIZED), 2),
         (record(2), 2),
+        (Transaction::new().set_marker(Marker::Finalized(V3)), 3),
+        (record(4), 3),
     ]
 }
 
@@ -115,7 +117,7 @@ async fn the_head_and_every_copy_follow_the_markers() {
         assert_eq!(schema(folder.path()), needed + 1);
     }
     follower.lead().await;
-    assert_eq!(head_format(&shared, &follower).await, 2);
+    assert_eq!(head_format(&shared, &follower).await, 3);
 }
 
 #[tokio::test]
@@ -130,11 +132,11 @@ async fn a_new_store_keeps_the_newest_version_when_it_is_moved_and_copied() {
         .begin_history(Commit::default())
         .await
         .unwrap();
-    assert_eq!(head_format(&shared, &first).await, 2);
+    assert_eq!(head_format(&shared, &first).await, 3);
 
     let folder = scratch();
     let joined = Node::start(&shared, 2, anchored(open(folder.path())).await);
     joined.catch_up().await.unwrap();
-    assert_eq!(joined.replica.records().version(), Ok(V2));
-    assert_eq!(schema(folder.path()), 3);
+    assert_eq!(joined.replica.records().version(), Ok(V3));
+    assert_eq!(schema(folder.path()), 4);
 }

@@ -12,6 +12,23 @@ impl Repository {
         Ok(self.store.version()?)
     }
 
+    /// Refuses `feature` until the store has `version`. `refuse` turns the message into the error of
+    /// the calling service.
+    pub fn require_version(
+        &self,
+        version: StoreVersion,
+        feature: &str,
+        refuse: fn(String) -> Failure,
+    ) -> Result<(), Failure> {
+        if self.version()? < version {
+            return Err(refuse(format!(
+                "{feature} needs a finalized upgrade. Ask the operator to run `strongroom upgrade \
+                 finalize`."
+            )));
+        }
+        Ok(())
+    }
+
     /// Refuses a resource policy that programs of the stored version cannot read. `refuse` turns
     /// the message into the error of the calling service.
     pub fn require_storable(
