@@ -1,6 +1,7 @@
 //! Ends role sessions, which are not stored, by their [origin](super::Caller::origin).
 //!
 //! Only `strongroom user remove` does that. IAM's DeleteUser leaves them valid, as in AWS.
+//! The marks need stored version 3.
 
 use std::collections::BTreeSet;
 

@@ -54,15 +54,6 @@ pub async fn sessions_of(call: &Call<'_>, user_id: &str) -> Result<Sessions, Fai
     if search.pruned_before.max(call.kms.restore_time()) > Some(start) {
         search.gaps.insert(Gap::PrunedSignIn);
     }
-    // A node of 0.5.0 gives itself away by answering this without a summary.
-    let summary = Query {
-        start: now,
-        ..search.whole_history(Filter {
-            is_summary: true,
-            ..search.filter.clone()
-        })
-    };
-    search.read(summary, None, 1).await?;
     Ok(Sessions {
         access_key_ids: search.filter.synonyms.sessions,
         gaps: search.gaps,

@@ -76,6 +76,9 @@ impl Operation for RemovePrincipal {
                 .await
                 .map_err(|failure| with_remark(failure, "Nothing was changed."))?;
         }
+        if holder.kind() == HolderType::User {
+            sessions::require_endable(call)?;
+        }
         let notes = match is_on(input.is_dry_run) {
             true => Vec::new(),
             false => plan.run(&iam, &holder).await?,

@@ -5,12 +5,27 @@
 
 use std::collections::BTreeSet;
 
+use strongroom_aws::error::KmsException;
 use strongroom_core::call::Call;
-use strongroom_core::failure::{Failure, log_failure};
+use strongroom_core::failure::{Failure, log_failure, refuse_with};
 use strongroom_core::identity::ended_sessions;
 use strongroom_service_cloudtrail::search::{Gap, Sessions, sessions_of};
+use strongroom_store::StoreVersion;
 
-const REMEDY: &str = "To end them, revoke the sessions of each role that the user could assume.";
+const REMEDY: &str = "revoke the sessions of each role that the user could assume";
+
+/// Refuses the removal while a program that ignores ended sessions can use the store.
+pub(super) fn require_endable(call: &Call<'_>) -> Result<(), Failure> {
+    let refuse: fn(String) -> Failure = |cause| {
+        let message = format!(
+            "{cause} Nothing was changed. To end the access now, attach the policy AWSDenyAll to \
+             the user, and {REMEDY}."
+        );
+        refuse_with(KmsException::UnsupportedOperation, message)
+    };
+    let records = &call.kms.records;
+    records.require_version(StoreVersion::V3, "Ending a user's role sessions", refuse)
+}
 
 /// Returns a note if some may stay valid. The caller must be allowed to delete the user.
 pub(super) async fn end(call: &Call<'_>, user_id: &str) -> Result<Option<String>, Failure> {
@@ -27,13 +42,10 @@ pub(super) async fn end(call: &Call<'_>, user_id: &str) -> Result<Option<String>
     });
     origins.insert(user_id.to_owned());
     ended_sessions::end(&call.kms.records, &origins).await?;
-    let cause = if gaps.contains(&Gap::OutdatedNode) {
-        "A node runs an earlier version, which still accepts the user's role sessions."
-    } else if !gaps.is_empty() {
-        "The user's role sessions have ended, except any that version 0.5.0 or earlier issued: \
-         the audit log does not show them all."
-    } else {
-        return Ok(None);
-    };
-    Ok(Some(format!("{cause} {REMEDY}")))
+    Ok((!gaps.is_empty()).then(|| {
+        format!(
+            "The user's role sessions have ended, except any that version 0.5.0 or earlier issued: \
+             the audit log does not show them all. To end those, {REMEDY}."
+        )
+    }))
 }

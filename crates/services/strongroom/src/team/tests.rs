@@ -7,6 +7,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use strongroom_core::identity::{Caller, Session};
 use strongroom_core::storage::records::{SessionOf, SessionRecord};
+use strongroom_store::{Marker, StoreVersion};
 use strongroom_workbench::all_at_once;
 
 use super::policy::AccessPolicy;
@@ -570,10 +571,17 @@ async fn removing_a_user_ends_the_sessions_that_an_earlier_version_issued() {
     };
     let sessions = [direct, named_after_id, chained, late, other];
     let validity = || sessions.each_ref().map(|session| team.is_valid(session));
+    let (root, input) = (team.bench.root(), json!({"Principal": "dave"}));
+    let (records, before) = (&team.bench.kms.records, team.dave().await);
+    for next in [StoreVersion::V2, StoreVersion::V3] {
+        let refused = team.call(&root, "RemovePrincipal", input.clone()).await;
+        check(&refused.unwrap_err(), "`strongroom upgrade finalize`");
+        let finalized = records.setting_marker(Marker::Finalized(next)).unwrap();
+        records.commit(finalized).await.unwrap();
+    }
+    assert_eq!(team.dave().await, before);
     assert_eq!(validity(), [true; 5]);
-    let removed = team
-        .root("RemovePrincipal", json!({"Principal": "dave"}))
-        .await;
+    let removed = team.root("RemovePrincipal", input).await;
     assert_eq!(removed["Notes"], json!([]));
     assert_eq!(validity(), [false, false, false, false, true]);
 }
