@@ -9,6 +9,7 @@ import pytest
 from pages import Shell, block
 from secret_clients import allow, token, value
 from secret_server import SecretServer, Vault
+from workstation import Workstation
 
 
 @pytest.fixture(scope="module")
@@ -45,6 +46,18 @@ def test_the_requests_of_pg_tde(server: SecretServer) -> None:
     assert vault.status("pg_tde/data/principal-key", '{"data": {"key": "replaced"}}') == 200
     assert vault.data("pg_tde/data/principal-key?version=1")["data"] == key
     assert vault.status("other/data/principal-key", json.dumps({"data": key})) == 403
+
+
+def test_a_field_is_not_added_to_a_deleted_version(server: SecretServer) -> None:
+    vault, me = Vault(server, allow("secretsmanager:*")), Workstation(server.folder, server.endpoint)
+    me.environment["AWS_ACCESS_KEY_ID"] = server.root["AccessKeyId"]
+    me.environment["AWS_SECRET_ACCESS_KEY"] = server.root["SecretAccessKey"]
+    for _ in range(2):
+        assert vault.status("fields/data/key", '{"data": {"a": 1}}') == 200
+    assert vault.status("fields/delete/key", '{"versions": [2]}') == 204
+    assert "is deleted; undelete it" in me.refused("secret put fields/key --field b", b"x")
+    me.run("secret put fields/key", b"new")
+    assert me.run("secret get fields/key") == b"new"
 
 
 def test_both_apis_share_the_versions(server: SecretServer) -> None:

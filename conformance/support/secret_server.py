@@ -92,7 +92,7 @@ class Vault:
             headers = {"X-Vault-Token": self.token, "Content-Type": "application/json"}
             connection.request("GET" if body is None else "POST", f"/v1/{path}", body, headers)
             response = connection.getresponse()
-            return response.status, json.loads(response.read())
+            return response.status, json.loads(response.read() or "null")
 
     def status(self, path: str, body: str | None = None) -> int:
         return self.request(path, body)[0]

@@ -134,11 +134,13 @@ impl Arguments {
         let content = Content::of_text(&changed);
         let expected = current.as_ref().map(|current| text(current, "VersionId"));
         match secrets.replace(name, expected, &content)? {
-            Some(stored) => Ok(stored
-                .is_current
-                .then_some((stored.response, "stored the field"))),
+            Some(stored) if stored.is_current => Ok(Some((stored.response, "stored the field"))),
             None if current.is_none() => self.create(secrets, &content),
-            None => Ok(None),
+            // No other writer was first, so another attempt would end the same way.
+            Some(_) if current.is_none() && secrets.find_version(name, None)?.is_none() => Err(
+                format!("the current version of {name} is deleted; undelete it, or omit --field to replace it").into(),
+            ),
+            _ => Ok(None),
         }
     }
 
