@@ -4,7 +4,10 @@ The arguments are an empty folder, the program that fills a log, the number of e
 """
 
 import json
+import os
+import pty
 import re
+import select
 import statistics
 import subprocess
 import sys
@@ -65,6 +68,23 @@ def peak_mib(process: int) -> float:
     return int(found[1]) / 1024 if found else 0
 
 
+def review(me: Workstation) -> tuple[float, list[int]]:
+    """Runs `access --unused` on a terminal, and returns its peak MiB and the counts that it showed."""
+    screen, terminal = pty.openpty()
+    words, peak, shown = [me.program, "access", "--unused", "90d"], 0.0, b""
+    with subprocess.Popen(words, env=me.environment, stdout=terminal, stderr=terminal) as command:
+        is_running = True
+        while is_running:
+            peak = max(peak, peak_mib(command.pid))
+            is_running = command.poll() is None
+            while select.select([screen], [], [], 0.05)[0]:
+                shown += os.read(screen, 4096)
+    os.close(screen)
+    os.close(terminal)
+    assert b"strongroom revoke user/dave" in shown, shown
+    return peak, [int(count) for count in re.findall(rb"(\d+) audit events", shown)]
+
+
 def measure_unused(folder: Path, filler: str, events: int) -> None:
     folder.mkdir()
     with dev_server.running(folder):
@@ -76,14 +96,14 @@ def measure_unused(folder: Path, filler: str, events: int) -> None:
         me.environment["AWS_ACCESS_KEY_ID"] = FILLED_ACCOUNT
         me.run("user add dave")
         me.run("allow dave --secret shop/*")
-        start, client = time.monotonic(), 0.0
-        with me.start("access --unused 90d") as command:
-            while command.poll() is None:
-                client = max(client, peak_mib(command.pid))
-                time.sleep(0.05)
-            script, notes = command.communicate()
-            assert b"strongroom revoke user/dave" in script, notes
-        basis = f"{events} events in {time.monotonic() - start:.0f} s; the command has {client:.0f} MiB"
+        start = time.monotonic()
+        client, counts = review(me)
+        # The last count is shown shortly before the end.
+        assert max(counts, default=0) > events / 2, counts
+        basis = (
+            f"{events} events in {time.monotonic() - start:.0f} s; the command has {client:.0f} MiB; "
+            f"it showed its progress {len(counts)} times and last at {counts[-1]} events"
+        )
         report("access --unused: peak MiB of the command and the server", client + peak_mib(server), 256, basis)
 
 

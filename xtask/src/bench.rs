@@ -113,6 +113,7 @@ const ROWS: &[Row] = &[
     Row::asked("fairness", fairness::measure),
     Row::asked("overload", overload::measure),
     Row::asked("before", before::measure),
+    Row::asked("secrets-before", before::measure_secrets),
     Row::asked("tenants", tenants::measure),
     Row::asked("access", access::measure),
     Row::asked("audit-search", audit_search::measure),

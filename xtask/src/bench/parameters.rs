@@ -21,9 +21,7 @@ pub(crate) fn measure(lab: &mut Lab) -> Outcome<Vec<Finding>> {
     let mut findings = compare_with_openbao(lab, "GetParameter", ours, Goal::AtLeast(4.0))?;
     let large = start(lab, "parameters-large", many)?;
     for path in ["/rare", "/load"] {
-        // Without decryption, whose constant cost would hide that of the search.
-        let body = format!(r#"{{"Path":"{path}","Recursive":true}}"#);
-        let load = calling("GetParametersByPath", 1, &body, "NextToken");
+        let load = pages(path);
         let variants = [
             Variant::new("small", &small, load.clone()),
             Variant::new("large", &large, load),
@@ -56,6 +54,12 @@ pub(super) fn creations(path: &str) -> Load {
 pub(super) fn reads() -> Load {
     let body = r#"{"Name":"/rare/0","WithDecryption":true}"#;
     calling("GetParameter", CONNECTIONS, body, &quoted(VALUE))
+}
+
+/// Reads the first page of `path` without decryption, whose constant cost would hide that of the search.
+pub(super) fn pages(path: &str) -> Load {
+    let body = format!(r#"{{"Path":"{path}","Recursive":true}}"#);
+    calling("GetParametersByPath", 1, &body, "NextToken")
 }
 
 fn calling(operation: &str, connections: u64, body: &str, expected: &str) -> Load {
