@@ -1,6 +1,7 @@
 """ListKeyDependents, the report and `status` agree on what depends on a key."""
 
 import json
+import os
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path
@@ -172,10 +173,13 @@ def test_delivered_log_files_keep_their_key_needed(tmp_path: Path) -> None:
 
 
 @pytest.mark.long
-def test_the_objects_of_the_previous_release_count_under_their_default_or_once_read(tmp_path: Path) -> None:
+def test_the_objects_of_the_previous_release_count_under_their_default_or_once_read(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    current = os.environ["STRONGROOM"]
+    monkeypatch.setenv("STRONGROOM", PREVIOUS_RELEASE.program())
     with running(tmp_path) as server:
-        current, server.program = server.program, PREVIOUS_RELEASE.program()
-        account = restart(Account(server))
+        account = Account(server)
         default, named = account.key("default"), account.key("named")
         add_bucket(account, "alias/default")
         account.client("s3").put_object(Bucket="invoices", Key="object")

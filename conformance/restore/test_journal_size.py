@@ -118,7 +118,13 @@ def test_moved_metrics_outlast_the_first_node(site: Site) -> None:
 
 @pytest.mark.long
 def test_the_previous_release_restores_a_backup_with_metrics(site: Site) -> None:
-    main, key = stopped_after_one_encryption(site)
+    main = site.single("a")
+    current, main.program = main.program, PREVIOUS_RELEASE.program()
+    site.begin(main).stop()
+    main.program = current
+    main.start()
+    encrypt(main, key := new_key(main))
+    main.stop()
     main.command("backup", "create", "saved")
     shutil.rmtree(main.data)
     main.program = PREVIOUS_RELEASE.program()

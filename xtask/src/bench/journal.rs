@@ -99,14 +99,20 @@ pub(crate) fn compare_restores(lab: &mut Lab) -> Outcome<Vec<Finding>> {
         .clone()
         .ok_or("name the folder of an earlier build with --before")?;
     let keys = lab.plan().keys;
-    let (site, main) = Deployment::init(lab, "restore-before", None, &backup_table("required"))?;
+    let earlier =
+        std::path::absolute(earlier.join("strongroom")).map_err(|error| error.to_string())?;
+    // The earlier build writes the journal, because it may not read this one's stored version.
+    let (site, main) = Deployment::init_with(
+        earlier.clone(),
+        lab,
+        "restore-before",
+        None,
+        &backup_table("required"),
+    )?;
     site.fill(lab, &main, keys)?;
     drop(main);
     site.configure("copy")?;
-    let programs = [
-        ("before", earlier.join("strongroom")),
-        ("after", lab.program("strongroom")),
-    ];
+    let programs = [("before", earlier), ("after", lab.program("strongroom"))];
     let mut sides = [Vec::new(), Vec::new()];
     for round in 0..lab.plan().rounds {
         for ((name, program), runs) in programs.iter().zip(&mut sides) {
