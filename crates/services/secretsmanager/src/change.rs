@@ -16,7 +16,7 @@ use strongroom_core::threads::locks::{LockClass, WriteGuard};
 use super::draft::Draft;
 use super::queries::SecretQueries;
 use super::rules::{existing, limit_exceeded};
-use super::{replication, versions};
+use super::{deleted_versions, replication, versions};
 
 /// Locks a secret and its replicas in other Regions, by account and name.
 const SECRET_LOCK: LockClass = LockClass("secretsmanager:secret");
@@ -58,6 +58,7 @@ pub(super) async fn save<O: Operation>(
     let kms = request.kms();
     draft.record.changed = kms.env.clock.now().into();
     versions::enforce_limits(&mut draft.record, kms.deletion_time())?;
+    deleted_versions::require_storable(&kms.records, &draft.record)?;
     replication::prepare(request.call(), &mut draft).await?;
     if draft.record.to_bytes().len() > RECORD_BYTES_MAX {
         return Err(limit_exceeded(text::METADATA_TOO_LARGE));

@@ -44,13 +44,6 @@ impl Operation for AssociateCrossAccountReplica {
         let (_guard, request, secret) = lock(request).await?;
         require_writable(&secret.record)?;
         replication::require_reading(call, &secret.record)?;
-        // The replica has its own tags, so it would serve these versions.
-        if !super::deleted_versions::marked(&secret.record).is_empty() {
-            return Err(invalid_request(
-                "The secret has versions that were deleted through the Vault API. Undelete them, or \
-                 replicate a new secret.",
-            ));
-        }
         let mut draft = Draft::of(&secret);
         draft.record.replicas.retain(|replica| replica.arn != arn);
         let mut others = draft.record.replicas.iter();

@@ -155,7 +155,7 @@ impl Operation for RestoreSecret {
         if draft.record.deletion.take().is_some() {
             // A stored secret can be scheduled for deletion with its rotation still on.
             runs::turn_off(&mut draft.record);
-            deleted_versions::unmark_current(&mut draft.record)?;
+            deleted_versions::keep_one(&mut draft.record);
             save(&request, draft).await?;
         }
         Ok(RestoreSecretResponse {

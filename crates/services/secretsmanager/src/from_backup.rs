@@ -23,9 +23,9 @@ use super::draft::Draft;
 pub use super::encryption::{context, open};
 use super::queries::SecretQueries;
 use super::rules::is_regional_replica;
-use super::runs;
 use super::versions::{self, NO_VALUE, VERSIONS_KEPT, VERSIONS_MAX};
 use super::views::catalog::Catalog;
+use super::{deleted_versions, runs};
 
 /// So many of the largest values fit in one commit of a cluster.
 const VALUES_PER_COMMIT: usize = 8;
@@ -204,6 +204,7 @@ impl SavedSecret {
             .sort_by_key(|version| (version.created, version.number));
         draft.record.changed = kms.env.clock.now().into();
         draft.changes = draft.changes.with_key_material();
+        deleted_versions::require_storable(&kms.records, &draft.record)?;
         save_for_timer(kms, draft).await
     }
 }

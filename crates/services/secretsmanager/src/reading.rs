@@ -55,7 +55,9 @@ impl Operation for GetSecretValue {
         let record = &secret.record;
         require_active(record)?;
         let (version, value) = select(record, request.input())?;
-        deleted_versions::require_readable(record, version)?;
+        if version.deleted.is_some() {
+            return Err(not_found(deleted_versions::DELETED));
+        }
         let value = call.kms.records.secret_value(&secret, value)?;
         let mut plaintext = Keyring {
             call,

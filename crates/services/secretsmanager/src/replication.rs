@@ -4,6 +4,7 @@
 //! and commits them with the change. Copying then needs no KMS call, so a timer can finish it after
 //! a crash.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use strongroom_aws::text::secretsmanager as text;
@@ -434,6 +435,11 @@ fn copy_metadata(primary: &SecretRecord, copy: &mut SecretRecord) {
     copy.changed = primary.changed;
     copy.description.clone_from(&primary.description);
     copy.last_number = primary.last_number;
+    let versions = primary.versions.iter();
+    let deleted: BTreeMap<_, _> = versions.map(|one| (one.number, one.deleted)).collect();
+    for version in &mut copy.versions {
+        version.deleted = *deleted.get(&version.number).unwrap_or(&version.deleted);
+    }
     if let Some(link) = &mut copy.primary {
         link.was_associated = true;
     }

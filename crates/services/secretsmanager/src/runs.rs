@@ -67,8 +67,10 @@ pub(super) fn start_test(
     let original = secret
         .record
         .labelled(CURRENT)
-        .and_then(|id| secret.record.version(id)?.value);
+        .and_then(|id| secret.record.version(id))
+        .filter(|version| version.deleted.is_none());
     let original = original
+        .and_then(|version| version.value)
         .map(|value| kms.records.secret_value(secret, value))
         .transpose()?;
     let copy = original.map(|value| draft.add_value(&kms.env, &value));

@@ -11,9 +11,7 @@ use strongroom_core::failure::Failure;
 use strongroom_core::storage::records::secrets::{DeletionRecord, SecretRecord};
 
 use super::change::{lock, save};
-use super::deleted_versions::{
-    cancel_deletion, current_number, mark, marked, numbers, unmark_current,
-};
+use super::deleted_versions::{are_all_deleted, cancel_deletion, current_number, delete, keep_one};
 use super::deletion::{DAY, WINDOW_DAYS, require_unreplicated};
 use super::draft::Draft;
 use super::rules::{not_found, require_writable, targets};
@@ -48,20 +46,16 @@ impl Operation for DeleteVersions {
         require_unreplicated(kms, &secret)?;
         let mut draft = Draft::of(&secret);
         let record = &mut draft.record;
-        let is_all_deleted = if input.is_whole == Some(Flag(true)) {
-            unmark_current(record)?;
-            true
+        let (is_whole, now) = (input.is_whole == Some(Flag(true)), kms.env.clock.now());
+        if is_whole {
+            keep_one(record);
         } else if record.deletion.is_none() {
-            let mut deleted = marked(record);
-            deleted.extend(selected(record, input));
-            mark(record, &deleted)?;
-            !deleted.is_empty() && deleted == numbers(record)
-        } else {
-            true
-        };
-        if is_all_deleted && record.deletion.is_none() {
+            let deleted = selected(record, input);
+            delete(record, now.into(), |number| deleted.contains(&number));
+        }
+        if record.deletion.is_none() && (is_whole || are_all_deleted(record)) {
             record.deletion = Some(DeletionRecord {
-                requested: kms.env.clock.now().into(),
+                requested: now.into(),
                 due: kms.later_time().plus(DAY * *WINDOW_DAYS.end()).into(),
             });
             runs::turn_off(record);
@@ -91,10 +85,14 @@ impl Operation for RestoreVersions {
             return Err(not_found("The secret has none of these versions."));
         }
         let mut draft = Draft::of(&secret);
-        cancel_deletion(&mut draft.record)?;
+        cancel_deletion(&mut draft.record);
         require_writable(&draft.record)?;
-        let deleted = &marked(&draft.record) - &restored;
-        mark(&mut draft.record, &deleted)?;
+        let is_restored = |number: u32| restored.contains(&number);
+        for version in &mut draft.record.versions {
+            if version.number.is_some_and(is_restored) {
+                version.deleted = None;
+            }
+        }
         if draft.record != secret.record {
             save(&request, draft).await?;
         }
@@ -107,8 +105,10 @@ fn selected(record: &SecretRecord, input: &VersionsRequest) -> BTreeSet<u32> {
     let Some(VersionNumbers(versions)) = &input.versions else {
         return current_number(record).into_iter().collect();
     };
-    let listed = versions
+    let listed: BTreeSet<u32> = versions
         .iter()
-        .filter_map(|version| u32::try_from(version.0).ok());
-    &listed.collect::<BTreeSet<u32>>() & &numbers(record)
+        .filter_map(|version| u32::try_from(version.0).ok())
+        .collect();
+    let numbers = record.versions.iter().filter_map(|version| version.number);
+    numbers.filter(|number| listed.contains(number)).collect()
 }

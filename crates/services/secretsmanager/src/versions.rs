@@ -12,6 +12,7 @@ use strongroom_core::storage::records::secrets::{
 };
 use strongroom_core::storage::secrets::{CURRENT, PENDING, PREVIOUS};
 
+use super::deleted_versions::DELETED;
 use super::rules::{invalid_parameter, invalid_request, limit_exceeded};
 
 /// A secret with this tag keeps all its versions, as databases need for their old keys.
@@ -49,6 +50,7 @@ pub(super) fn add(record: &mut SecretRecord, id: &str, value: ValueId, created: 
         value: Some(value),
         number: Some(record.last_number),
         accessed: None,
+        deleted: None,
     });
 }
 
@@ -65,6 +67,7 @@ pub(super) fn add_pending(
         value,
         number: None,
         accessed: None,
+        deleted: None,
     });
     set_label(record, PENDING, id);
 }
@@ -80,6 +83,10 @@ pub(super) fn attach(record: &mut SecretRecord, label: &str, id: &str) -> Result
         .is_none_or(|version| version.number.is_none())
     {
         return Err(invalid_request(text::VERSION_WITHOUT_VALUE));
+    }
+    let is_deleted = |version: &VersionRecord| version.deleted.is_some();
+    if label == CURRENT && record.version(id).is_some_and(is_deleted) {
+        return Err(invalid_request(DELETED));
     }
     if label == PREVIOUS && record.labelled(CURRENT) == Some(id) {
         return Err(invalid_parameter(text::CURRENT_AND_PREVIOUS));

@@ -98,7 +98,7 @@ async fn put<O: Operation<Input = PutSecretValueRequest>>(
     let mut draft = Draft::of(&secret);
     if conditions.may_restore && secret.record.deletion.is_some() {
         require_on_secret(call, "secretsmanager:RestoreSecret", &secret, &|_| {})?;
-        deleted_versions::cancel_deletion(&mut draft.record)?;
+        deleted_versions::cancel_deletion(&mut draft.record);
     }
     require_writable(&draft.record)?;
     check_rotation_token(input, &secret.record)?;

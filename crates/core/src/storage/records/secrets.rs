@@ -81,6 +81,9 @@ pub struct VersionRecord {
     /// The start of the last day, in UTC, on which the value was read.
     #[n(4)]
     pub accessed: Option<Millis>,
+    /// When a Vault client deleted it. Only stored version 3 and later have this field.
+    #[n(5)]
+    pub deleted: Option<Millis>,
 }
 
 /// A staging label.

@@ -6,12 +6,13 @@ use strongroom_base::Secret;
 use strongroom_client::Endpoint;
 use strongroom_core::kms::{FunctionOptions, RotationFunctions};
 use strongroom_core::storage::repository::Changes;
-use strongroom_store::{Expect, Name, Table};
+use strongroom_store::{Expect, Marker, Name, StoreVersion, Table};
 use strongroom_workbench::{DAY, unreadable_record};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 
 use super::{HOME, allow, describe, read, stored_values, token};
+use crate::queries::SecretQueries;
 use crate::views::timers::SecretTimers;
 use crate::workbench::Bench;
 use crate::{invocations, timers};
@@ -325,6 +326,25 @@ async fn a_test_runs_on_a_copy_that_is_then_removed() {
         ),
         (1, 1)
     );
+}
+
+#[tokio::test]
+async fn a_test_copies_no_deleted_version() {
+    let mut bench = Bench::new().await;
+    let function = Function::start(&mut bench).await;
+    let (arn, records) = (bench.create_secret("s", "one").await, &bench.kms.records);
+    let secret = records.secret_with_arn(&arn).unwrap().unwrap();
+    let mut record = secret.record.clone();
+    record.versions[0].deleted = Some(record.created);
+    let finalized = records.setting_marker(Marker::Finalized(StoreVersion::V3));
+    let changes = records.change_secret(finalized.unwrap(), Some(&secret), Some(&record));
+    records.commit(changes.unwrap()).await.unwrap();
+    let input =
+        json!({"SecretId": "s", "RotationLambdaARN": function.arn, "RotateImmediately": false});
+    bench.secrets("RotateSecret", input).await.unwrap();
+    let _invocation = function.expect(&bench, "testSecret").await;
+    let pending = read(&bench, "AWSPENDING").await;
+    assert_eq!(pending, Err("ResourceNotFoundException"));
 }
 
 #[tokio::test]

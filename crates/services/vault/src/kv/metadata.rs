@@ -7,7 +7,7 @@ use strongroom_aws::time::iso8601;
 use strongroom_core::failure::Failure;
 use strongroom_core::storage::records::secrets::{SecretRecord, VersionRecord};
 use strongroom_core::storage::secrets::{Secret, SecretName};
-use strongroom_service_secretsmanager::deleted_versions::{current_number, is_deleted, is_removed};
+use strongroom_service_secretsmanager::deleted_versions::{current_number, is_removed};
 
 use crate::client::{Client, member, text};
 use crate::error::Error;
@@ -66,10 +66,10 @@ pub(super) fn write_version(out: &mut Writer, record: &SecretRecord, version: &V
     literal(out, "version", version.number.unwrap_or(0));
 }
 
-/// No time is stored for the deletion of a version, so the secret's last change stands for it.
 fn write_state(out: &mut Writer, record: &SecretRecord, version: &VersionRecord) {
-    let deleted = (record.deletion.is_some() || is_deleted(record, version))
-        .then(|| iso8601(record.changed.into()));
+    let scheduled = record.deletion.map(|deletion| deletion.requested);
+    let deleted = version.deleted.or(scheduled);
+    let deleted = deleted.map(|time| iso8601(time.into()));
     string(out, "created_time", &iso8601(version.created.into()));
     string(out, "deletion_time", &deleted.unwrap_or_default());
     literal(out, "destroyed", false);

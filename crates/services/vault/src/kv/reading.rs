@@ -4,7 +4,7 @@ use http::StatusCode;
 use strongroom_aws::error::SecretsException;
 use strongroom_aws::json::{self, Json};
 use strongroom_core::failure::Failure;
-use strongroom_service_secretsmanager::deleted_versions::{current_number, is_deleted, is_removed};
+use strongroom_service_secretsmanager::deleted_versions::{current_number, is_removed};
 
 use super::metadata::{peek, version_of, write_version};
 use crate::client::{Client, member, parse, text};
@@ -62,7 +62,7 @@ fn describe_deleted(
     let record = &secret.record;
     let number = number.or_else(|| current_number(record));
     let mut versions = record.versions.iter();
-    match versions.find(|version| version.number == number && is_deleted(record, version)) {
+    match versions.find(|version| version.number == number && version.deleted.is_some()) {
         Some(version) if !is_removed(record) => Ok(Response {
             status: StatusCode::NOT_FOUND,
             ..Response::data(client.request_id, |out| {

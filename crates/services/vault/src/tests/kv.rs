@@ -1,6 +1,7 @@
 use serde_json::{Value, json};
 use strongroom_aws::sigv4::BearerScope;
 use strongroom_service_iam as iam;
+use strongroom_store::StoreVersion;
 
 use super::Program;
 
@@ -119,6 +120,7 @@ async fn what_is_not_supported_is_refused() {
 #[tokio::test]
 async fn a_deleted_version_is_hidden_in_both_apis_until_it_is_undeleted() {
     let client = Program::new("secretsmanager:*").await;
+    client.finalize(StoreVersion::V3).await;
     for number in 1..=3 {
         let body = json!({"data": {"n": number}});
         client.post("db/data/a", body).await.unwrap();
@@ -165,6 +167,70 @@ async fn a_deleted_version_is_hidden_in_both_apis_until_it_is_undeleted() {
         .bench
         .secrets("GetSecretValue", json!({"SecretId": "db/a"}));
     assert_eq!(read.await, Err("ResourceNotFoundException"));
+}
+
+#[tokio::test]
+async fn no_version_is_deleted_while_an_older_program_could_serve_it() {
+    let client = Program::new("secretsmanager:*").await;
+    client.finalize(StoreVersion::V2).await;
+    let body = json!({"data": {}});
+    client.post("db/data/a", body.clone()).await.unwrap();
+    let (status, refusal) = client.exchange("DELETE db/data/a", Value::Null).await;
+    assert_eq!(status, 412);
+    assert!(
+        refusal.to_string().contains("upgrade finalize"),
+        "{refusal}"
+    );
+    let removed = client.send("DELETE db/metadata/a", Value::Null).await;
+    removed.unwrap();
+    assert_eq!(client.post("db/data/a", body.clone()).await, Err(412));
+    client.finalize(StoreVersion::V3).await;
+    client.post("db/data/a", body).await.unwrap();
+    assert_eq!(client.get("db/data/a?version=1").await, Err(404));
+}
+
+#[tokio::test]
+async fn secrets_manager_neither_revives_nor_selects_a_deleted_version() {
+    let client = Program::new("secretsmanager:*").await;
+    client.finalize(StoreVersion::V3).await;
+    let call = async |region: &str, operation: &str, mut input: Value| {
+        input["SecretId"] = "db/a".into();
+        let (bench, root) = (&client.bench, client.bench.root());
+        let result = bench.secrets_as(&root, region, operation, input).await;
+        result.map_err(|refusal| refusal.exception.name())
+    };
+    let (home, away) = ("us-east-1", "eu-west-1");
+    let mut ids = Vec::new();
+    for number in 1..=2 {
+        let body = json!({"data": {"n": number}});
+        client.post("db/data/a", body).await.unwrap();
+        let mut read = call(home, "GetSecretValue", json!({})).await.unwrap();
+        ids.push(read["VersionId"].take());
+    }
+    client.send("DELETE db/data/a", Value::Null).await.unwrap();
+    let removed = client.send("DELETE db/metadata/a", Value::Null).await;
+    removed.unwrap();
+    call(home, "RestoreSecret", json!({})).await.unwrap();
+    let regions = json!({"AddReplicaRegions": [{"Region": away}]});
+    let replicated = call(home, "ReplicateSecretToRegions", regions).await;
+    replicated.unwrap();
+    for region in [home, away] {
+        let read = call(region, "GetSecretValue", json!({})).await;
+        assert_eq!(read, Err("ResourceNotFoundException"), "{region}");
+    }
+    for (from, to, is_moved) in [(1, 0, true), (0, 1, false)] {
+        let input = json!({
+            "VersionStage": "AWSCURRENT",
+            "RemoveFromVersionId": ids[from],
+            "MoveToVersionId": ids[to],
+        });
+        let moved = call(home, "UpdateSecretVersionStage", input).await;
+        assert_eq!(moved.is_ok(), is_moved, "{moved:?}");
+    }
+    let second = json!({"versions": [2]});
+    client.post("db/undelete/a", second).await.unwrap();
+    let read = call(away, "GetSecretValue", json!({"VersionId": ids[1]})).await;
+    assert_eq!(read.unwrap()["SecretString"], r#"{"n":2}"#);
 }
 
 #[tokio::test]

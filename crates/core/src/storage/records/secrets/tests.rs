@@ -72,6 +72,7 @@ fn a_secret_has_fixed_bytes() {
             value: Some(ValueId([1; 16])),
             number: Some(5),
             accessed: Some(Millis(6)),
+            deleted: None,
         }],
         labels: vec![LabelRecord {
             label: "l".into(),
@@ -105,6 +106,20 @@ fn a_secret_has_fixed_bytes() {
         &secret,
         "01926c3131313132323232333333336975732d656173742d31616e61730102036164616b81826161616261708185617604500101010101010101010101010101010105068182616c61760782080986f56166830161656168028203048761766174030506f5f481866172616bf561658182617683616bf54101616b826170f5",
     );
+}
+
+#[test]
+fn a_deleted_version_has_fixed_bytes() {
+    let version = VersionRecord {
+        id: "v".into(),
+        created: Millis(4),
+        value: None,
+        number: Some(5),
+        accessed: None,
+        deleted: Some(Millis(7)),
+    };
+    let bytes = [0x86, 0x61, b'v', 4, 0xf6, 5, 0xf6, 7];
+    assert_eq!(minicbor::to_vec(&version).unwrap(), bytes);
 }
 
 #[test]
