@@ -16,7 +16,7 @@ use crate::keys::multi_region::{put_related, related, replicate};
 use crate::state::State;
 use crate::storage::key::Key;
 use crate::storage::records::{
-    KeyOrigin, KeyRecord, MaterialOwnerRecord, MaterialRecord, MaterialRole, RotationKind,
+    KeyOrigin, KeyRecord, MaterialOwnerRecord, MaterialRecord, MaterialRole, Millis, RotationKind,
     RotationMark, RotationRecord,
 };
 use crate::storage::repository::Changes;
@@ -40,15 +40,18 @@ pub async fn rotate(state: &State, key: &Arc<Key>, kind: RotationKind) -> Result
             return Err(Cause::Invariant("a key in a custom key store is rotated").into());
         }
     };
+    let date: Millis = state.later_time().into();
     for record in &mut rotated {
+        // The dates order the versions of a transit key, so none may stay where a wrong clock put it.
+        let materials = record.materials.iter_mut();
+        for mark in materials.filter_map(|material| material.rotated.as_mut()) {
+            mark.date = mark.date.min(date);
+        }
         let current = record
             .materials
             .last_mut()
             .ok_or(Cause::Invariant("a rotated key has no material"))?;
-        current.rotated = Some(RotationMark {
-            date: state.later_time().into(),
-            kind,
-        });
+        current.rotated = Some(RotationMark { date, kind });
         match kind {
             RotationKind::Automatic => record.rotation = record.rotation.map(|old| old.after(now)),
             RotationKind::OnDemand => record.on_demand_rotations += 1,

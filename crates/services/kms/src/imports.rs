@@ -28,6 +28,7 @@ use strongroom_hsm_api::key::{
     Attributes, MaterialId, Origin, Spec, State, TokenHeader, Usage, Wrapping,
 };
 use strongroom_hsm_api::scheme::WrappingScheme;
+use strongroom_store::StoreVersion;
 
 use crate::turns;
 
@@ -201,6 +202,7 @@ impl Operation for ImportKeyMaterial {
         key.require_state(CHANGEABLE)?;
         require_imported(key)?;
         require_fitting(key, input)?;
+        require_storable(kms, input)?;
         let expires = expiry(input, kms.later_time())?;
         material::import_turn(kms, key.record.spec).await?;
         let _making = kms.making_token();
@@ -224,6 +226,17 @@ impl Operation for ImportKeyMaterial {
         request.commit(changes).await?;
         Ok(answer)
     }
+}
+
+/// Refuses the material of a transit key while an older program, which cannot use it, can run.
+fn require_storable(kms: &Kms, input: &ImportKeyMaterialRequest) -> Result<(), Failure> {
+    let description = input.key_material_description.as_ref();
+    if !description.is_some_and(|text| text.as_str().starts_with(transit::MATERIAL_DESCRIPTION)) {
+        return Ok(());
+    }
+    let refusal = |message: String| refuse_with(KmsException::UnsupportedOperation, message);
+    kms.records
+        .require_version(StoreVersion::V3, "Importing a transit key", refusal)
 }
 
 /// Refuses members that do not fit the key, or each other.

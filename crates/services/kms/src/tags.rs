@@ -17,7 +17,7 @@ use strongroom_core::storage::repository::Changes;
 use strongroom_core::tags::{self, KeyCase, is_reserved, is_tag_character};
 use strongroom_store::Expect;
 
-use crate::paging;
+use crate::{paging, transit};
 
 /// KMS quotas: tags per key.
 pub(super) const TAGS_MAX: usize = 50;
@@ -87,6 +87,7 @@ impl Operation for TagResource {
         let added = records(Some(&request.input().tags));
         tags::merge(&mut record.tags, added, KeyCase::Sensitive, TAGS_MAX)
             .map_err(|_| refuse_with(KmsException::Tag, text::TOO_MANY_TAGS))?;
+        transit::require_settings_kept(key, &record.tags)?;
         request
             .commit(Changes::default().put_key(Expect::At(key.version), &record))
             .await?;
@@ -116,6 +117,7 @@ impl Operation for UntagResource {
         let removed = request.input().tag_keys.0.iter().map(|key| key.as_str());
         let mut record = key.record.clone();
         if tags::remove(&mut record.tags, removed, KeyCase::Sensitive) {
+            transit::require_settings_kept(key, &record.tags)?;
             request
                 .commit(Changes::default().put_key(Expect::At(key.version), &record))
                 .await?;

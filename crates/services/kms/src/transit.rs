@@ -13,7 +13,7 @@ use strongroom_aws::transit::{
 use strongroom_aws::{blob, integer};
 use strongroom_core::failure::{Failure, refuse, refuse_with};
 use strongroom_core::storage::key::Key;
-use strongroom_core::storage::records::{KeySpec, MaterialRecord};
+use strongroom_core::storage::records::{KeySpec, MaterialRecord, TagRecord};
 use strongroom_hsm_api::key::MaterialId;
 
 pub use crate::rotation::RotateTransit;
@@ -40,10 +40,7 @@ pub struct Settings {
 impl Settings {
     /// Reads the settings of `key`. A minimum that is no number allows no version.
     pub fn of(key: &Key) -> Self {
-        let tag = |name: &str| {
-            let found = key.record.tags.iter().find(|tag| tag.key == name);
-            found.map(|tag| tag.value.as_str())
-        };
+        let tag = |name: &str| value_of(&key.record.tags, name);
         let number = |name: &str| tag(name).map_or(1, |text| text.parse().unwrap_or(u32::MAX));
         let (current_version, latest_version) = match key.record.spec {
             KeySpec::SymmetricDefault => {
@@ -82,12 +79,43 @@ impl Settings {
     }
 }
 
+/// Refuses new `tags` that would stop the ciphertexts or signatures of `key`, or allow retired
+/// versions unasked: tools such as Terraform remove every tag that they do not know.
+pub(crate) fn require_settings_kept(key: &Key, tags: &[TagRecord]) -> Result<(), Failure> {
+    let values = |name: &str| (value_of(&key.record.tags, name), value_of(tags, name));
+    for name in [DERIVED_TAG, VERSION_TAG] {
+        let (old, new) = values(name);
+        if old != new {
+            let message = format!(
+                "The tag {name} is fixed when a key is created. Have your tool ignore it, or create \
+                 another key."
+            );
+            return Err(refuse_with(KmsException::Tag, message));
+        }
+    }
+    match values(MIN_DECRYPTION_VERSION_TAG) {
+        (Some(old), None) if old != "1" => {
+            let message = format!(
+                "Removing the tag {MIN_DECRYPTION_VERSION_TAG} would allow retired versions again. \
+                 Have your tool ignore it, or set it to 1 first."
+            );
+            Err(refuse_with(KmsException::Tag, message))
+        }
+        _ => Ok(()),
+    }
+}
+
 /// Returns the materials of a symmetric key in the order of their versions. That is the order of
 /// their rotations: `backup recover` stores later material before the current one.
 pub fn versions(key: &Key) -> Vec<&MaterialRecord> {
     let mut materials: Vec<&MaterialRecord> = key.record.permanent_materials().collect();
     materials.sort_by_key(|material| material.rotated.map(|mark| mark.date));
     materials
+}
+
+fn value_of<'t>(tags: &'t [TagRecord], name: &str) -> Option<&'t str> {
+    let found = tags.iter().find(|tag| tag.key == name);
+    found.map(|tag| tag.value.as_str())
 }
 
 fn number_of(versions: &[&MaterialRecord], id: &MaterialId) -> Option<u32> {
@@ -106,7 +134,7 @@ fn material(key: &Key, version: Option<Number>) -> Result<&MaterialRecord, Failu
 }
 
 /// Checks a ciphertext that names the material `id`, and was labelled with `version` when it was
-/// made. Material that was recovered or dated by a wrong clock since then may have moved it.
+/// made. Material that was recovered since then may have moved it.
 fn require_material(key: &Key, id: &MaterialId, version: Option<Number>) -> Result<(), Failure> {
     let versions = versions(key);
     let mismatch = || refuse(KmsException::InvalidCiphertext);

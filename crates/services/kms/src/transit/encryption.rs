@@ -133,7 +133,7 @@ impl Operation for GenerateDataKey {
         let (input, key) = (request.input(), symmetric_key(&request)?);
         let length = input.length.and_then(|length| u16::try_from(length.0).ok());
         let length = length.ok_or_else(|| invalid("the data key needs a length"))?;
-        require_current_allowed(key)?;
+        let version = current_version(key)?;
         let (_, cipher) = cipher_in_use(&request, key)?;
         let (plaintext, ciphertext) =
             ciphertext::seal_random(request.kms(), &cipher, input.context.as_ref(), length).await?;
@@ -141,7 +141,7 @@ impl Operation for GenerateDataKey {
         let is_shown = request.call().op.name == "GenerateDataKey";
         Ok(CipherResponse {
             plaintext: is_shown.then_some(SecretBytes(plaintext)),
-            ..encrypted(key, ciphertext)
+            ..encrypted(version, ciphertext)
         })
     }
 }
@@ -151,11 +151,11 @@ async fn encrypt<O: Operation<Input = CipherRequest>>(
     plaintext: &[u8],
 ) -> Result<CipherResponse, Failure> {
     let (key, context) = (symmetric_key(request)?, request.input().context.as_ref());
-    require_current_allowed(key)?;
+    let version = current_version(key)?;
     let (_, cipher) = cipher_in_use(request, key)?;
     let ciphertext = ciphertext::seal(request.kms(), &cipher, context, plaintext).await?;
     turns::confirm(request)?;
-    Ok(encrypted(key, ciphertext))
+    Ok(encrypted(version, ciphertext))
 }
 
 async fn decrypt<O: Operation<Input = CipherRequest>>(
@@ -217,24 +217,22 @@ fn symmetric_key<'r, O: Operation>(request: &'r Authorized<'_, O>) -> Result<&'r
     }
 }
 
-/// Refuses to make a ciphertext that would not decrypt.
-fn require_current_allowed(key: &Key) -> Result<(), Failure> {
+/// Returns the version that encrypts, unless its ciphertexts would not decrypt.
+fn current_version(key: &Key) -> Result<u32, Failure> {
     let settings = Settings::of(key);
     match settings.current_version >= settings.min_decryption_version {
-        true => Ok(()),
+        true => Ok(settings.current_version),
         false => Err(invalid(
             "the version that encrypts is below min_decryption_version; rotate the key",
         )),
     }
 }
 
-fn encrypted(key: &Key, ciphertext: Vec<u8>) -> CipherResponse {
+fn encrypted(version: u32, ciphertext: Vec<u8>) -> CipherResponse {
     CipherResponse {
         plaintext: None,
         ciphertext: Some(Bytes(ciphertext)),
-        version: i32::try_from(Settings::of(key).current_version)
-            .ok()
-            .map(Number),
+        version: i32::try_from(version).ok().map(Number),
     }
 }
 

@@ -4,10 +4,12 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 use strongroom_aws::sigv4::BearerScope;
-use strongroom_aws::transit::alias;
+use strongroom_aws::transit::{DERIVED_TAG, MIN_DECRYPTION_VERSION_TAG, alias};
 use strongroom_core::access::resolve::{self, Naming, Reference};
 use strongroom_core::storage::repository::Changes;
 use strongroom_service_kms::transit::PLAINTEXT_BYTES_MAX;
+use strongroom_store::StoreVersion;
+use strongroom_workbench::DAY;
 
 use super::Program;
 
@@ -64,6 +66,78 @@ async fn the_minimum_version_cannot_be_bypassed() {
     let input = json!({"CiphertextBlob": STANDARD.encode(ciphertext)});
     let result = client.bench.call("Decrypt", &input).await;
     assert_eq!(result, Err("InvalidCiphertextException"));
+}
+
+#[tokio::test]
+async fn a_tool_that_manages_tags_cannot_remove_a_setting() {
+    let client = Program::new("kms:*").await;
+    for (path, body) in [
+        ("transit/keys/k", json!({"derived": true})),
+        ("transit/keys/k/rotate", Value::Null),
+        (
+            "transit/keys/k/config",
+            json!({"min_decryption_version": 2}),
+        ),
+    ] {
+        client.post(path, body).await.unwrap();
+    }
+    let input = json!({"KeyId": "alias/k"});
+    let described = client.bench.call("DescribeKey", &input).await.unwrap();
+    let id = &described["KeyMetadata"]["KeyId"];
+    let tag = |name: &str, value: &str| {
+        let tags = json!([{"TagKey": name, "TagValue": value}]);
+        ("TagResource", json!({"KeyId": id, "Tags": tags}))
+    };
+    let untag = |name: &str| ("UntagResource", json!({"KeyId": id, "TagKeys": [name]}));
+    for ((operation, input), refusal) in [
+        (untag(DERIVED_TAG), Some("TagException")),
+        (tag(DERIVED_TAG, "false"), Some("TagException")),
+        (untag(MIN_DECRYPTION_VERSION_TAG), Some("TagException")),
+        (tag(MIN_DECRYPTION_VERSION_TAG, "1"), None),
+        (untag(MIN_DECRYPTION_VERSION_TAG), None),
+    ] {
+        let result = client.bench.call(operation, &input).await;
+        assert_eq!(result.err(), refusal, "{input}");
+    }
+}
+
+#[tokio::test]
+async fn a_rotation_under_a_wrong_clock_renumbers_no_version() {
+    let client = Program::new("kms:*").await;
+    encrypt(&client, b"creates the key").await.unwrap();
+    client.bench.clock.jump(400 * DAY);
+    let rotate = async || client.post("transit/keys/k/rotate", Value::Null).await;
+    rotate().await.unwrap();
+    let second = encrypt(&client, b"second").await.unwrap();
+    client.bench.clock.jump_back(400 * DAY);
+    rotate().await.unwrap();
+    let body = json!({"min_decryption_version": 3});
+    client.post("transit/keys/k/config", body).await.unwrap();
+    let third = encrypt(&client, b"third").await.unwrap();
+    assert_eq!(decrypt(&client, 3, &third).await, Ok(b"third".to_vec()));
+    assert_eq!(decrypt(&client, 2, &second).await, Err(400));
+}
+
+#[tokio::test]
+async fn no_transit_key_is_imported_while_an_older_program_could_lead() {
+    let client = Program::new("kms:*").await;
+    let input = json!({"Origin": "EXTERNAL"});
+    let created = client.bench.call("CreateKey", &input).await.unwrap();
+    let input = json!({
+        "KeyId": created["KeyMetadata"]["KeyId"],
+        "ImportToken": "AAAA",
+        "EncryptedKeyMaterial": "AAAA",
+        "ExpirationModel": "KEY_MATERIAL_DOES_NOT_EXPIRE",
+        "KeyMaterialDescription": "Vault transit version 1",
+    });
+    for (version, waits) in [(StoreVersion::V2, true), (StoreVersion::V3, false)] {
+        client.finalize(version).await;
+        let call = client
+            .bench
+            .call_in("us-east-1", "ImportKeyMaterial", &input);
+        let message = call.await.unwrap_err().message.unwrap_or_default();
+        assert_eq!(message.contains("upgrade finalize"), waits, "{message}");
+    }
 }
 
 #[tokio::test]
