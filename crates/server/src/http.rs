@@ -581,6 +581,10 @@ async fn respond(
         let _ = Box::pin(discarding).await;
         return Ok(rejection);
     }
+    if api == Api::Vault && request.body().size_hint().lower() > BODY_BYTES_MAX as u64 {
+        let reply = protocol::vault::refuse_size(&shared.server, request.method(), request.uri());
+        return Ok(response(reply));
+    }
     let (request, memory) = match receive(&shared, request, peer).await {
         Ok(received) => received,
         Err(fault) => return Ok(refusal(&shared.server, fault)),

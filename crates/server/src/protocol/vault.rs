@@ -4,7 +4,7 @@
 mod leader;
 mod status;
 
-use http::Method;
+use http::{Method, Uri};
 use strongroom_base::id::uuid;
 use strongroom_core::kms::Kms;
 use strongroom_core::metrics::Rejection;
@@ -22,9 +22,22 @@ pub(crate) async fn answer(server: &Server, logins: &Logins, request: &Request) 
         Some(result) => result.map(|(status, body)| Response { status, body }),
         None => answer_anywhere(server, logins, request, &request_id).await,
     };
-    let Response { status, mut body } = respond(server, request, result, &request_id);
+    let response = respond(server, request, result, &request_id);
+    reply(&request.method, response, request_id)
+}
+
+/// Answers a request whose body is too long to be received.
+pub(crate) fn refuse_size(server: &Server, method: &Method, uri: &Uri) -> Reply {
+    let request_id = uuid(&*server.env.random);
+    server.metrics().note_rejection(Rejection::Unreadable);
+    let response = vault::refuse(&Error::TooLarge, method, uri, &request_id);
+    reply(method, response, request_id)
+}
+
+fn reply(method: &Method, response: Response, request_id: String) -> Reply {
+    let Response { status, mut body } = response;
     // RFC 9110 §9.3.2, which hyper enforces only for HTTP/1.
-    if request.method == Method::HEAD {
+    if *method == Method::HEAD {
         body.clear();
     }
     Reply {
@@ -95,7 +108,9 @@ fn rejection(error: &Error) -> Option<Rejection> {
         Error::Unavailable(message) => Some(super::rejection_for(message)),
         Error::InvalidToken => Some(Rejection::Unauthenticated),
         Error::Unsupported => Some(Rejection::UnknownOperation),
-        Error::UnsupportedHeader | Error::Invalid(_) => Some(Rejection::Unreadable),
+        Error::UnsupportedHeader | Error::TooLarge | Error::Invalid(_) => {
+            Some(Rejection::Unreadable)
+        }
         Error::NotFound | Error::Call(_) => None,
     }
 }

@@ -20,6 +20,8 @@ pub enum Error {
     Unsupported,
     /// A header asks for a namespace or for response wrapping.
     UnsupportedHeader,
+    /// The body is too long to be received.
+    TooLarge,
     /// The client must correct the request, as the message says.
     Invalid(Cow<'static, str>),
     /// Nothing exists at the path.
@@ -78,6 +80,10 @@ impl Error {
             Self::UnsupportedHeader => (
                 StatusCode::BAD_REQUEST,
                 "namespaces and response wrapping are not supported",
+            ),
+            Self::TooLarge => (
+                StatusCode::PAYLOAD_TOO_LARGE,
+                "a request has at most 1 MiB; send less data, or fewer items",
             ),
             Self::Invalid(message) => (StatusCode::BAD_REQUEST, &**message),
             Self::NotFound => return (StatusCode::NOT_FOUND, None),

@@ -90,7 +90,7 @@ pub fn refuse(error: &Error, method: &Method, uri: &Uri, request_id: &str) -> Re
     let mut response = error.response(request_id);
     if matches!(method.as_str(), "POST" | "PUT" | "DELETE") && may_be_ignored(error, method, uri) {
         response.status = match response.status.as_u16() {
-            400 | 404 | 405 => StatusCode::PRECONDITION_FAILED,
+            400 | 404 | 405 | 413 => StatusCode::PRECONDITION_FAILED,
             429 => StatusCode::SERVICE_UNAVAILABLE,
             _ => response.status,
         };
@@ -99,7 +99,7 @@ pub fn refuse(error: &Error, method: &Method, uri: &Uri, request_id: &str) -> Re
 }
 
 /// Returns whether a failed change could be one of castellan, the client of OpenStack Barbican,
-/// which takes 400, 404, 405 and 429 for success. It sends no `cas`, and no malformed body.
+/// which takes 400, 404, 405, 413 and 429 for success. It sends no `cas`, and no malformed body.
 fn may_be_ignored(error: &Error, method: &Method, uri: &Uri) -> bool {
     match (Route::parse(method, uri), error) {
         (Ok(Route::Kv(_)), Error::Call(failure)) => {
