@@ -54,6 +54,10 @@ pub(crate) async fn log_in(kms: &Kms, request: Login<'_>) -> Result<Response, Er
         true => assume_role(kms, request, &name, &proof).await?,
         false => begin_user_session(kms, request, &name, &proof).await?,
     };
+    // Every node must be able to open the new session.
+    if let Some(nodes) = kms.nodes() {
+        nodes.settle_seal().await;
+    }
     let output = str::from_utf8(&output).map_err(|_| Cause::Encoding("the response of STS"))?;
     let token = BearerToken {
         session_token: Some(element(output, "SessionToken")?),
@@ -139,9 +143,6 @@ async fn begin_user_session<'c>(
         return Err(invalid());
     }
     let output = call_sts(&client, "GetSessionToken", &[]).await?;
-    if let Some(nodes) = kms.nodes() {
-        nodes.settle_seal().await;
-    }
     Ok((client, output))
 }
 
