@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from subprocess import check_output
 from typing import Any
 
+import hvac
 import pytest
 from cluster import until
 from etcd import Etcd
@@ -55,19 +56,45 @@ def test_a_read_at_a_follower_sets_the_access_date_everywhere(nodes: Nodes) -> N
     until(lambda: other.describe_secret(SecretId="read"), lambda secret: "LastAccessedDate" in secret)
 
 
-def test_every_vault_listener_writes_reads_and_honours_a_revocation(nodes: Nodes) -> None:
+def add_user(nodes: Nodes, name: str) -> tuple[str, str]:
+    """Returns the access key ID and the Vault token of a new user who may do anything."""
     iam = nodes.all[0].connect("iam")
-    iam.create_user(UserName="database")
-    iam.put_user_policy(UserName="database", PolicyName="all", PolicyDocument=ALLOW)
-    key = iam.create_access_key(UserName="database")["AccessKey"]
+    iam.create_user(UserName=name)
+    iam.put_user_policy(UserName=name, PolicyName="all", PolicyDocument=ALLOW)
+    key = iam.create_access_key(UserName=name)["AccessKey"]
     variables = {"AWS_ACCESS_KEY_ID": key["AccessKeyId"], "AWS_SECRET_ACCESS_KEY": key["SecretAccessKey"]}
-    token = check_output([nodes.all[0].program, "vault-token", "--region", REGION], env=variables, text=True).strip()
+    token = check_output([nodes.all[0].program, "vault-token", "--region", REGION], env=variables, text=True)
+    return key["AccessKeyId"], token.strip()
+
+
+def test_a_transit_key_and_a_login_of_one_node_work_on_the_others(nodes: Nodes) -> None:
+    _, token = add_user(nodes, "shop")
+    first, second = nodes.followers()
+    order = [first, second, *(node for node in nodes if node not in (first, second))]
+    clients = [hvac.Client(f"http://{node.settings['vault']['listen']}", "") for node in order]
+    session = clients[0].auth.approle.login("shop", token)["auth"]["client_token"]
+    for client in clients:
+        client.token = session
+    engines = [client.secrets.transit for client in clients]
+    # This creates the key, which a follower leaves to the leader.
+    old = engines[0].encrypt_data("k", "AAAA")["data"]["ciphertext"]
+    assert [engine.decrypt_data("k", old)["data"]["plaintext"] for engine in engines] == ["AAAA"] * 3
+    engines[1].rotate_key("k")
+    assert [engine.encrypt_data("k", "AAAA")["data"]["key_version"] for engine in engines] == [2] * 3
+    engines[1].update_key_configuration("k", min_decryption_version=2)
+    for engine in engines:
+        with pytest.raises(hvac.exceptions.InvalidRequest, match="too old"):
+            engine.decrypt_data("k", old)
+
+
+def test_every_vault_listener_writes_reads_and_honours_a_revocation(nodes: Nodes) -> None:
+    iam, (key_id, token) = nodes.all[0].connect("iam"), add_user(nodes, "database")
     for version, writer in enumerate(nodes, 1):
         assert vault(writer, token, "db/data/key", {"node": writer.name})["version"] == version
         assert [vault(reader, token, "db/data/key")["data"] for reader in nodes] == [{"node": writer.name}] * 3
-    used = iam.get_access_key_last_used(AccessKeyId=key["AccessKeyId"])["AccessKeyLastUsed"]
+    used = iam.get_access_key_last_used(AccessKeyId=key_id)["AccessKeyLastUsed"]
     assert used["ServiceName"] == "secretsmanager"
-    iam.delete_access_key(UserName="database", AccessKeyId=key["AccessKeyId"])
+    iam.delete_access_key(UserName="database", AccessKeyId=key_id)
     for node in nodes:
         with pytest.raises(OSError, match="403"):
             vault(node, token, "db/data/key")

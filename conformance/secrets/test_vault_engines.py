@@ -1,25 +1,24 @@
-"""Transit, KV deletion and logins. A real OpenBao gets the same requests, and is the oracle."""
+"""Transit and KV deletion. A real OpenBao gets the same requests, and is the oracle."""
 
 import base64
+import contextlib
 import hashlib
-import subprocess
+import http.client
+import json
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
 import hvac
-import identity_provider
 import openbao
 import pytest
 import vault_port
 from deployment import eventually
 from dev_server import Client
-from pages import Shell, block, free_ports, is_free, process_group
 from secret_clients import allow, policy
-from vault_port import Port, send, sops
+from vault_port import Port, send
 from workstation import Workstation
 
-PAGE = "docs/operations/vault.md"
 # Members that are random, or depend on the time or on the wording of a message.
 VARYING = {"created_time", "updated_time", "creation_time", "deletion_time", "public_key", "error"}
 VERSIONED = {"ciphertext", "signature", "hmac"}
@@ -174,20 +173,6 @@ def test_openbao_verifies_our_signatures_with_every_hash(bao: Client, ours: Clie
         assert send(bao, f"PUT transit/verify/our-{kind}/sha2-{bits}", body) == (200, {"valid": True})
 
 
-def test_hvac_encrypts_signs_and_deletes(ours: Client) -> None:
-    transit, secrets = ours.secrets.transit, ours.secrets.kv.v2
-    ciphertext = transit.encrypt_data("k", TEXT)["data"]["ciphertext"]
-    assert transit.decrypt_data("k", ciphertext)["data"]["plaintext"] == TEXT
-    transit.create_key("s", key_type="ecdsa-p256")
-    signature = transit.sign_data("s", TEXT)["data"]["signature"]
-    assert transit.verify_signed_data("s", TEXT, signature=signature)["data"]["valid"]
-    assert transit.list_keys()["data"]["keys"] == ["k", "s"]
-    secrets.create_or_update_secret("a", {"n": 1})
-    secrets.delete_metadata_and_all_versions("a")
-    with pytest.raises(hvac.exceptions.InvalidPath):
-        secrets.read_secret_version("a", raise_on_deleted_version=True)
-
-
 def test_what_is_lacking_is_refused_and_creates_nothing(ours: Client) -> None:
     for line, body, words in [
         ("POST transit/keys/k", {"exportable": True}, "exportable"),
@@ -204,7 +189,16 @@ def test_what_is_lacking_is_refused_and_creates_nothing(ours: Client) -> None:
     assert send(ours, "LIST transit/keys") == (404, [])
 
 
+def test_an_oversized_request_gets_a_status_that_its_client_notices(port: Port) -> None:
+    for path, status in [("transit/encrypt/k", 413), ("secret/data/a", 412)]:
+        with contextlib.closing(http.client.HTTPConnection(port.url.removeprefix("http://"))) as connection:
+            connection.request("POST", f"/v1/{path}", headers={"Content-Length": str(2 << 20)})
+            response = connection.getresponse()
+            assert (response.status, "1 MiB" in json.load(response)["errors"][0]) == (status, True)
+
+
 def test_the_calls_of_ceph_for_a_bucket(ours: Client) -> None:
+    """long/test_vault_consumers.py runs the program itself."""
     name, context = "0f3e-44d1.4137.1", encode(b'{"aws:s3:arn":"arn:aws:s3:::b/o"}')
     assert send(ours, f"POST transit/keys/{name}", {"type": "chacha20-poly1305", "derived": True})[0] == 200
     _, key = send(ours, f"POST transit/datakey/plaintext/{name}", {"context": context})
@@ -215,22 +209,6 @@ def test_the_calls_of_ceph_for_a_bucket(ours: Client) -> None:
     assert send(ours, "LIST other/keys") == (404, [])
     assert send(ours, f"POST transit/keys/{name}/config", {"deletion_allowed": True})[0] == 200
     assert send(ours, f"DELETE transit/keys/{name}")[0] == 204
-
-
-def test_the_guide_and_sops_need_only_the_key_until_it_is_disabled(port: Port, me: Workstation) -> None:
-    shell = Shell(me.folder)
-    shell.environment |= me.environment | {"PATH": shell.environment["PATH"], "BAO_ADDR": port.url}
-    assert shell.run(block(PAGE, "user add"), block(PAGE, "order.vault")).endswith("card 4111")
-    client = hvac.Client(port.url, (me.folder / "token").read_text().strip())
-    me.write("app.yaml", "password: hunter2\n")
-    sops(client, me.folder, "encrypt", "-i", "--hc-vault-transit", f"{port.url}/v1/transit/keys/orders", "app.yaml")
-    assert "hunter2" not in (me.folder / "app.yaml").read_text()
-    assert sops(client, me.folder, "decrypt", "app.yaml") == "password: hunter2\n"
-    for line in ["POST transit/keys/orders/rotate", "POST transit/keys/other", "LIST transit/keys"]:
-        assert send(client, line)[0] == 403
-    me.run("key disable orders")
-    status, errors = send(client, "POST transit/encrypt/orders", {"plaintext": TEXT})
-    assert (status, "disabled" in errors[0]) == (400, True)
 
 
 def test_each_item_is_authorized_and_audited(port: Port, me: Workstation, ours: Client) -> None:
@@ -256,71 +234,3 @@ def test_each_item_is_authorized_and_audited(port: Port, me: Workstation, ours: 
     outcomes = [(digests[0] in event, "AccessDenied" in event) for event in events() if TEXT not in event]
     assert sorted(denied for _, denied in outcomes) == [False, False, True]
     assert outcomes.count((True, False)) == 2
-
-
-def test_the_agent_logs_in_with_each_method(port: Port, tmp_path: Path) -> None:
-    me = Workstation(tmp_path, port.endpoint)
-    # The account of a development server's logins.
-    me.account = me.environment["AWS_ACCESS_KEY_ID"] = "000000000000"
-    provider = f"arn:aws:iam::{me.account}:oidc-provider/{identity_provider.HOST}"
-    trust = {
-        "Effect": "Allow",
-        "Principal": {"Federated": provider},
-        "Action": "sts:AssumeRoleWithWebIdentity",
-        "Condition": {"StringEquals": {f"{identity_provider.HOST}:sub": "shop"}},
-    }
-    me.client("iam").create_role(RoleName="pod", Path="/apps/", AssumeRolePolicyDocument=policy(trust))
-    me.client("secretsmanager").create_secret(Name="shop/db", SecretString='{"password": "hunter2"}')
-    me.run("user add job")
-    for name in ["pod", "job"]:
-        me.run(f"allow {name} --secret shop/db")
-    key = me.client("iam").create_access_key(UserName="job")["AccessKey"]
-    keys = {"AWS_ACCESS_KEY_ID": key["AccessKeyId"], "AWS_SECRET_ACCESS_KEY": key["SecretAccessKey"]}
-    me.write("role-id", "job")
-    me.write("secret-id", me.run("vault-token", **keys))
-    for method, settings in [
-        ("kubernetes", 'role = "pod", token_path = "jwt"'),
-        ("jwt", 'role = "pod", path = "jwt"'),
-        ("approle", 'role_id_file_path = "role-id", secret_id_file_path = "secret-id"'),
-    ]:
-        me.write("jwt", identity_provider.token("shop"))
-        template = '{{ with secret \\"shop/data/db\\" }}{{ .Data.data.password }}{{ end }}'
-        me.write(
-            "agent.hcl",
-            f'vault {{ address = "{port.url}" }}\nauto_auth {{ method "{method}" {{ config = {{ {settings} }} }} }}\n'
-            f'template {{\ncontents = "{template}"\ndestination = "{method}.txt"\n}}\n',
-        )
-        command = [openbao.BAO, "agent", "-config", "agent.hcl", "-exit-after-auth"]
-        subprocess.run(command, cwd=tmp_path, env={"HOME": str(tmp_path)}, check=True, timeout=60)
-        assert (tmp_path / f"{method}.txt").read_text() == "hunter2"
-    client = hvac.Client(port.url, "")
-    for role, token, status in [("pod", "other", 403), ("absent", "shop", 403)]:
-        body = {"role": role, "jwt": identity_provider.token(token)}
-        assert send(client, "POST auth/jwt/login", body)[0] == status
-    assert send(client, "POST auth/jwt/login", {"role": "pod", "jwt": identity_provider.token("shop")[:-4]})[0] == 400
-    assert 3500 < client.auth.jwt.jwt_login("pod", identity_provider.token("shop"))["auth"]["lease_duration"] <= 3600
-    assert client.auth.token.renew_self()["auth"]["client_token"] == client.token
-    assert send(client, "GET sys/mounts")[1]["secret/"]["options"] == {"version": "2"}
-    me.run("revoke pod --secret shop/db")
-    assert send(client, "GET shop/data/db")[0] == 403
-
-
-@pytest.mark.long
-def test_openbao_unseals_itself_through_the_port(ours: Client, tmp_path: Path) -> None:
-    [listen] = free_ports(1, span=1)
-    (tmp_path / "bao.hcl").write_text(
-        'storage "file" { path = "data" }\n'
-        f'listener "tcp" {{\naddress = "127.0.0.1:{listen}"\ntls_disable = true\n}}\n'
-        f'seal "transit" {{\naddress = "{ours.url}"\ntoken = "{ours.token}"\n'
-        'key_name = "seal"\nmount_path = "transit/"\n}\n'
-    )
-    system = hvac.Client(f"http://127.0.0.1:{listen}", "").sys
-    for is_first in [True, False]:
-        with process_group() as group:
-            command = [openbao.BAO, "server", "-config", "bao.hcl"]
-            server = subprocess.Popen(command, cwd=tmp_path, env={"HOME": str(tmp_path)}, process_group=group)
-            eventually(lambda: not is_free(listen))
-            if is_first:
-                system.initialize(recovery_shares=1, recovery_threshold=1)
-            eventually(lambda: not system.is_sealed())
-        server.wait()

@@ -4,7 +4,7 @@ import contextlib
 import socket
 import subprocess
 import uuid
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 import boto3
@@ -42,18 +42,19 @@ rgw crypt require ssl = false
 
 
 @contextlib.contextmanager
-def radosgw(folder: Path, settings: str) -> Iterator[Client]:
-    """Yields an S3 client that never retries."""
+def radosgw(folder: Path, settings: str, launcher: Sequence[str] = ()) -> Iterator[Client]:
+    """Yields an S3 client that never retries. `launcher` precedes each command."""
     (monitor, port), fsid, osd = free_ports(2), uuid.uuid4(), uuid.uuid4()
     (folder / "osd").mkdir()
     (folder / "ceph.conf").write_text(SETTINGS.format(fsid=fsid, monitor=monitor, port=port, folder=folder) + settings)
     configuration = ["--conf", str(folder / "ceph.conf")]
 
     def run(line: str) -> None:
-        subprocess.run([*line.split(), *configuration], cwd=folder, check=True, timeout=200)
+        subprocess.run([*launcher, *line.split(), *configuration], cwd=folder, check=True, timeout=200)
 
     def start(line: str) -> None:
-        stack.callback(stack.enter_context(subprocess.Popen([*line.split(), "-f", *configuration])).kill)
+        command = [*launcher, *line.split(), "-f", *configuration]
+        stack.callback(stack.enter_context(subprocess.Popen(command)).kill)
 
     def is_listening() -> bool:
         with socket.create_connection(("127.0.0.1", port)):

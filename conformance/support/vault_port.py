@@ -1,4 +1,4 @@
-"""A development server with a Vault port, and its users."""
+"""Servers with a Vault port, and their users."""
 
 import contextlib
 import dataclasses
@@ -14,8 +14,14 @@ import dev_server
 import hvac
 import requests
 from dev_server import Client
-from pages import free_ports
+from new_server import SHARES, NewServer, shares_in
+from pages import block, free_ports
+from secret_clients import allow, policy
 from workstation import Workstation
+
+PAGE = "docs/operations/vault.md"
+ACCOUNT = "111122223333"
+PROVIDERS = Path(__file__).with_name("oidc.toml")
 
 
 @dataclasses.dataclass
@@ -31,21 +37,72 @@ class Port:
 @contextlib.contextmanager
 def running(folder: Path) -> Iterator[Port]:
     url = f"http://127.0.0.1:{free_ports(1)[0]}"
-    with dev_server.running(folder, "--vault", url, "--oidc", Path(__file__).with_name("oidc.toml")) as endpoint:
+    with dev_server.running(folder, "--vault", url, "--oidc", PROVIDERS) as endpoint:
         yield Port(endpoint, url)
+
+
+@dataclasses.dataclass
+class Production:
+    """A server from `setup`, with TLS."""
+
+    server: NewServer
+    url: str
+
+    def administrator(self, folder: Path) -> Workstation:
+        me = Workstation(folder)
+        me.environment |= self.server.settings()
+        return me
+
+    def client(self, token: str) -> Client:
+        return hvac.Client(self.url, token, verify=self.server.settings()["AWS_CA_BUNDLE"])
+
+    def add_user(self, me: Workstation, name: str, access: str = "", *actions: str) -> Client:
+        """Returns hvac with the token of a new user, who has the options `access` of `allow`, and `actions`."""
+        me.run(f"user add {name}")
+        if access:
+            me.run(f"allow {name} {access}")
+        iam = self.server.client("iam")
+        if actions:
+            iam.put_user_policy(UserName=name, PolicyName="more", PolicyDocument=policy(allow(*actions)))
+        key = iam.create_access_key(UserName=name)["AccessKey"]
+        keys = {"AWS_ACCESS_KEY_ID": key["AccessKeyId"], "AWS_SECRET_ACCESS_KEY": key["SecretAccessKey"]}
+        return self.client(me.run("vault-token", **keys).decode().strip())
+
+
+@contextlib.contextmanager
+def from_setup() -> Iterator[Production]:
+    with NewServer() as server:
+        [port] = free_ports(1)
+        shares = shares_in(server.setup("--account", ACCOUNT, *SHARES))
+        table = block(PAGE, "[vault]", "toml").replace("8200", str(port))
+        providers = PROVIDERS.read_text().replace("oidc-keys.json", str(PROVIDERS.with_name("oidc-keys.json")))
+        with server.config.open("a") as config:
+            config.write(f'\n{table}\naccount = "{ACCOUNT}"\n{providers}')
+        server.start()
+        server.unseal(shares)
+        yield Production(server, f"https://localhost:{port}")
+
+
+def variables(client: Client) -> dict[str, str]:
+    """Returns the settings of `client` for other programs."""
+    settings = {"ADDR": client.url, "TOKEN": client.token}
+    if isinstance(client.session.verify, str):
+        settings["CACERT"] = client.session.verify
+    return {f"{prefix}_{name}": value for prefix in ["VAULT", "BAO"] for name, value in settings.items()}
 
 
 def send(client: Client, line: str, body: Any = None) -> tuple[int, Any]:  # noqa: ANN401 (JSON)
     """Returns the status and the `data` of a response, or its errors if it has no data."""
     method, path = line.split()
     headers = {"X-Vault-Token": client.token}
-    response = requests.request(method, f"{client.url}/v1/{path}", json=body, headers=headers, timeout=60)
+    url = f"{client.url}/v1/{path}"
+    response = requests.request(method, url, json=body, headers=headers, verify=client.session.verify, timeout=60)
     found = json.loads(response.content or "{}")
     return response.status_code, found.get("data") or found.get("errors")
 
 
 def sops(client: Client, folder: Path, *arguments: str) -> str:
-    environment = {"HOME": str(folder), "PATH": os.environ["PATH"], "VAULT_TOKEN": client.token}
+    environment = {"HOME": str(folder), "PATH": os.environ["PATH"], **variables(client)}
     command = [str(Path(sys.executable).with_name("sops")), *arguments]
     return subprocess.check_output(
         command, cwd=folder, env=environment | {"SOPS_DISABLE_VERSION_CHECK": "1"}, text=True

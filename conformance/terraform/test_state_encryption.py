@@ -4,7 +4,6 @@ import subprocess
 from pathlib import Path
 
 import vault_port
-from workstation import Workstation
 
 CONFIGURATION = """
 terraform {
@@ -27,14 +26,13 @@ output "password" {
 
 
 def test_the_state_opens_after_a_rotation(prefix: Path, tmp_path: Path) -> None:
-    with vault_port.running(tmp_path) as port:
-        me = Workstation(tmp_path / "work", port.endpoint)
+    with vault_port.from_setup() as port:
+        me = port.administrator(tmp_path)
         me.write("main.tf", CONFIGURATION)
         me.run("key create --alias state")
-        token = port.client(me, "kms:GenerateDataKey", "kms:Decrypt").token
+        environment = {"HOME": str(me.folder), **vault_port.variables(port.add_user(me, "tofu", "--key state"))}
 
         def tofu(*arguments: str) -> str:
-            environment = {"HOME": str(me.folder), "BAO_ADDR": port.url, "BAO_TOKEN": token}
             return subprocess.check_output([prefix / "bin/tofu", *arguments], cwd=me.folder, env=environment, text=True)
 
         tofu("apply", "-auto-approve")

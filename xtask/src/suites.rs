@@ -11,9 +11,10 @@ use std::path::{Path, PathBuf};
 pub(crate) use self::needs::Need;
 use self::needs::Need::{Programs, Value};
 use self::needs::{
-    BOOT_IMAGE, CONSOLE_PACKAGES, CRATE_SOURCES, EARLIER_RELEASES, HELM, JAVASCRIPT_SDK,
-    KUBE_APISERVER, MOTO_SERVER, MOTO_SOURCES, NEWEST_JAVA, NODE, OPENTOFU, PKCS11_PROVIDER,
-    PKCS11_SUITES, PODS, PROWLER, RUST_RECIPE, SEAWEEDFS, SECOND_ETCD, SLOW_CLIENTS, SYSTEMD_IMAGE,
+    BOOT_IMAGE, CONSOLE_PACKAGES, COSIGN, CRATE_SOURCES, EARLIER_RELEASES, HELM, JAVASCRIPT_SDK,
+    KUBE_APISERVER, MOTO_SERVER, MOTO_SOURCES, NEWER_CEPH, NEWEST_JAVA, NODE, OPENTOFU,
+    PKCS11_PROVIDER, PKCS11_SUITES, PODS, PROWLER, RUST_RECIPE, SEAWEEDFS, SECOND_ETCD,
+    SLOW_CLIENTS, SYSTEMD_IMAGE,
 };
 use crate::Outcome;
 use crate::run::root;
@@ -21,8 +22,8 @@ use crate::tidy;
 use crate::tools::{
     self, CEPH, CERTIFICATE_CLIENTS, CHROMIUM, DATABASES, EXPECT, FOR_BOOTING, FOR_CRYPTENROLL,
     FOR_DISKS, FOR_HARDWARE, FOR_JAVA_APPLICATIONS, FOR_NODES, FOR_OPENSSL, FOR_OPENTOFU,
-    FOR_RECIPES, FOR_SYSTEMD, FOR_TPM2_PKCS11, FOR_UNATTENDED, JDK, KEY_CONSUMERS, MICROMAMBA,
-    OPENSC, OPENSSL, PKCS11_CLIENTS, ROOT_ON_DEBIAN, TOMCAT, Tool,
+    FOR_RECIPES, FOR_SYSTEMD, FOR_TPM2_PKCS11, FOR_UNATTENDED, FOR_VAULT_CLIENTS, JDK,
+    KEY_CONSUMERS, MICROMAMBA, OPENSC, OPENSSL, PKCS11_CLIENTS, ROOT_ON_DEBIAN, TOMCAT, Tool,
 };
 
 /// The suites of a tier start in this order, so the longest come first.
@@ -106,6 +107,8 @@ pub(crate) const SUITES: &[Suite] = &[
         .needs(&[PODS, HELM, KUBE_APISERVER, EARLIER_RELEASES]),
     prove("hsm-long", "hsm/long", "PowerDNS and Barbican")
         .needs(&[Programs(KEY_CONSUMERS)]),
+    prove("secrets-long", "secrets/long", "cosign, castellan and Ceph on the Vault port")
+        .needs(&[Programs(FOR_VAULT_CLIENTS), COSIGN, NEWER_CEPH]),
     prove("java-long", "java/long", "leaks and the newest JDK")
         .needs(&[Programs(FOR_JAVA_APPLICATIONS), NEWEST_JAVA]).kind(Kind::ByFile),
     prove("console-long", "console/long", "sign-in through a proxy, and the tokens of Kubernetes")

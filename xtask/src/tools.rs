@@ -47,6 +47,7 @@ const KUBERNETES_VERSION: &str = "1.34.3";
 const COREDNS_VERSION: &str = "1.8.4";
 const TRAEFIK_VERSION: &str = "3.7.1";
 const OPENJDK_VERSION: &str = "25.0.2";
+const COSIGN_VERSION: &str = "3.0.4";
 const HELM_VERSION: &str = "4.2.0";
 const OPENTOFU_VERSION: &str = "1.11.5";
 const AWS_PROVIDER_VERSION: &str = "6.46.0";
@@ -200,6 +201,18 @@ pub(crate) const KEY_CONSUMERS: &[Tool] = &[
         "PyKMIP for the system's Python",
     ),
     OPENSC,
+];
+/// castellan, and the tools that provide cosign and a newer Ceph.
+pub(crate) const FOR_VAULT_CLIENTS: &[Tool] = &[
+    tool(
+        &["/usr/bin/python3", "-c", "import castellan"],
+        "python3-castellan",
+        "castellan",
+    ),
+    tool(&["mmdebstrap", "--version"], "mmdebstrap", "mmdebstrap"),
+    tool(&["mount", "--version"], "mount", "mount of util-linux"),
+    MICROMAMBA,
+    USER_NAMESPACES,
 ];
 /// Ceph's S3 gateway, and the smallest cluster behind it.
 pub(crate) const CEPH: &[Tool] = &[
@@ -497,6 +510,11 @@ pub(crate) fn install_for_pods() -> Outcome<Vec<(String, PathBuf)>> {
         variables.push((program.to_uppercase(), programs.join(program)));
     }
     Ok(variables)
+}
+
+/// Installs cosign, and returns the directory of its program.
+pub(crate) fn install_cosign() -> Outcome<PathBuf> {
+    install_from_conda_forge(&[("cosign", COSIGN_VERSION)], ["cosign", "version"])
 }
 
 /// Installs OpenTofu and the AWS provider, and returns the directory with `bin` and `plugins`.

@@ -46,6 +46,13 @@ pub(super) const NEWEST_JAVA: Need = Need::Located("NEWEST_JAVA", || {
     Ok(tools::install_newest_jdk()?.join("java"))
 });
 
+pub(super) const COSIGN: Need =
+    Need::Located("COSIGN", || Ok(tools::install_cosign()?.join("cosign")));
+
+pub(super) const NEWER_CEPH: Need = Need::Located("CEPH_TREE", || {
+    Ok(run_script("secrets/long/fetch-ceph", "ceph", &[])?.join("tree"))
+});
+
 pub(super) const PODS: Need = Need::Step(|tests| {
     tests.envs(tools::install_for_pods()?);
     Ok(())
