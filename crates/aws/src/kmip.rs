@@ -30,6 +30,8 @@ pub const KMS_OPERATIONS: [&str; 3] = ["Decrypt", "Encrypt", "GenerateDataKeyWit
 /// The Key Format Type of an opaque object, which has none. Its `SecretDataType` is its Opaque Data
 /// Type. A release without opaque objects refuses this format, and so cannot misread one.
 pub const NO_FORMAT: Enumeration = Enumeration(0);
+/// The upper bound of [`Material`].
+pub const MATERIAL_BYTES_MAX: usize = 32 << 10;
 
 pub(crate) const OBJECT: ResourceType = ResourceType {
     service: SIGNING_NAME,
@@ -59,7 +61,7 @@ service_exceptions! {
 }
 
 blob!(secret Data, 0..=65536);
-blob!(secret Material, 1..=4096);
+blob!(secret Material, 1..=32768);
 blob!(AssociatedData, 0..=16384);
 blob!(ShortBytes, 0..=256);
 boolean!(Flag);
@@ -140,6 +142,21 @@ structure! {
     CreateRequest {
         object_type: Enumeration = "ObjectType", required;
         attributes: AttributeList = "Attributes", required;
+    }
+}
+
+structure! {
+    CreateKeyPairRequest {
+        common: AttributeList = "CommonAttributes", required;
+        private: AttributeList = "PrivateKeyAttributes", required;
+        public: AttributeList = "PublicKeyAttributes", required;
+    }
+}
+
+structure! {
+    CreateKeyPairResponse {
+        private: UniqueIdentifier = "PrivateKeyUniqueIdentifier", required;
+        public: UniqueIdentifier = "PublicKeyUniqueIdentifier", required;
     }
 }
 
@@ -351,6 +368,7 @@ pub const OPERATIONS: &[OperationModel] = &[
     OperationModel::new::<ObjectAttribute, ObjectAttribute>("AddAttribute"),
     OperationModel::new::<CheckClientRequest, CheckClientResponse>("CheckClient"),
     OperationModel::new::<CreateRequest, ObjectResponse>("Create"),
+    OperationModel::new::<CreateKeyPairRequest, CreateKeyPairResponse>("CreateKeyPair"),
     OperationModel::new::<CipherRequest, CipherResponse>("Decrypt"),
     OperationModel::new::<DeleteAttributeRequest, ObjectAttribute>("DeleteAttribute"),
     OperationModel::new::<DescribeSpaceRequest, DescribeSpaceResponse>("DescribeSpace"),

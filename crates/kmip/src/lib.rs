@@ -4,7 +4,6 @@
 //! Requests may contain fields of a later version than they declare, but responses never do:
 //! libkmip sends such fields, and fails if it receives them. Section numbers refer to KMIP 1.4.
 
-pub mod shapes;
 pub mod tag;
 pub mod ttlv;
 

@@ -1,10 +1,11 @@
 //! Managed objects (§2.2), and key blocks (§2.1.3).
 
-use strongroom_aws::kmip::{Count, Enumeration, NO_FORMAT};
+use strongroom_aws::kmip::{
+    Count, Enumeration, ManagedObject, Material, NO_FORMAT, RegisterRequest,
+};
 
 use crate::attribute;
 use crate::failure::{Failure, Reason};
-use crate::shapes::{ManagedObject, Material, RegisterRequest};
 use crate::tag::{self, Tag};
 use crate::ttlv::{FromItem, Item, Structure, Writer};
 

@@ -1,15 +1,15 @@
 //! Translates request payloads (§4) to the service's input, and its output to response payloads.
 
 use strongroom_aws::kmip::{
-    AttributeNameList, Count, CreateRequest, DeleteAttributeRequest, GetAttributeListResponse,
-    GetAttributesRequest, GetAttributesResponse, GetRequest, LocateRequest, LocateResponse,
-    ObjectAttribute, ObjectRequest, ObjectResponse, RevokeRequest, UniqueIdentifier,
+    AttributeNameList, Count, CreateKeyPairRequest, CreateKeyPairResponse, CreateRequest,
+    DeleteAttributeRequest, GetAttributeListResponse, GetAttributesRequest, GetAttributesResponse,
+    GetRequest, GetResponse, LocateRequest, LocateResponse, ObjectAttribute, ObjectRequest,
+    ObjectResponse, RevokeRequest, UniqueIdentifier,
 };
 use strongroom_aws::shape::{self, Shape, encode};
 
 use crate::failure::{Failure, Reason};
 use crate::operation::Operation;
-use crate::shapes::{CreateKeyPairRequest, CreateKeyPairResponse, GetResponse};
 use crate::ttlv::{Structure, Writer};
 use crate::version::Version;
 use crate::{attribute, cipher, object, tag};

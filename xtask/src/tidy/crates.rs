@@ -104,7 +104,6 @@ const SERVER_LIBRARIES: &[&str] = &[
     "health",
     "hsm-api",
     "hsm-client",
-    "kmip",
     "pki",
     "policy",
     "store",

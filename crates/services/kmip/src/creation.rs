@@ -3,14 +3,15 @@
 use strongroom_aws::kmip::KmipException::{
     FeatureNotSupported, GeneralFailure, InvalidField, MissingData,
 };
-use strongroom_aws::kmip::{AttributeList, CreateRequest, ObjectResponse, Scalar};
+use strongroom_aws::kmip::{
+    AttributeList, CreateRequest, ManagedObject, ObjectResponse, RegisterRequest, Scalar,
+};
 use strongroom_base::id::uuid;
 use strongroom_core::access::authorize::{Authorized, Operation, Target};
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, refuse_with, skip_damage};
 use strongroom_core::restriction::Activity;
 use strongroom_core::storage::repository::Changes;
-use strongroom_kmip::shapes::{ManagedObject, RegisterRequest};
 
 use crate::attributes::{check_limits, enumeration, initialize};
 use crate::authorization::{note_names, space_target};

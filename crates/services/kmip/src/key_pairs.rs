@@ -1,10 +1,11 @@
 //! Create Key Pair. The key process generates the pair, and one commit stores both halves.
 
 use strongroom_aws::kmip::KmipException::{FeatureNotSupported, InvalidField};
-use strongroom_aws::kmip::{AttributeList, Scalar, Value};
+use strongroom_aws::kmip::{
+    AttributeList, CreateKeyPairRequest, CreateKeyPairResponse, Scalar, Value,
+};
 use strongroom_core::access::authorize::{Authorized, Operation, Target};
 use strongroom_core::failure::{Failure, refuse_with};
-use strongroom_kmip::shapes::{CreateKeyPairRequest, CreateKeyPairResponse};
 
 use crate::attributes::{check_limits, enumeration, is_multiple};
 use crate::authorization::{note_names, space_target};

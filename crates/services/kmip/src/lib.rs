@@ -40,7 +40,6 @@ use strongroom_core::operation::{ErrorForm, JsonForm, Limit, Most, Op, Place, Se
 use strongroom_core::request::json;
 use strongroom_core::storage_priority::StoragePriority::{Cancellation, Ordinary, Withdrawal};
 use strongroom_core::table;
-use strongroom_kmip::shapes::{self, MATERIAL_BYTES_MAX};
 
 pub use clients::authenticate;
 
@@ -112,7 +111,7 @@ pub static SERVICE: Service = Service {
     place: Place::Regions,
     changes_rights: false,
     serves_user_sessions: true,
-    shapes: shapes::OPERATIONS,
+    shapes: wire::OPERATIONS,
     differences: DIFFERENCES,
     limits: LIMITS,
 };
@@ -262,7 +261,7 @@ const LIMITS: &[Limit] = &[
     ),
     Limit(
         "size of registered material",
-        Most::Bytes(MATERIAL_BYTES_MAX),
+        Most::Bytes(wire::MATERIAL_BYTES_MAX),
         "Invalid Field",
     ),
     Limit(

@@ -1,10 +1,11 @@
 //! Get, the only operation that reveals material.
 
 use strongroom_aws::kmip::KmipException::{KeyFormatTypeNotSupported, NotExtractable, Sensitive};
-use strongroom_aws::kmip::{Count, Enumeration, GetRequest, NO_FORMAT};
+use strongroom_aws::kmip::{
+    Count, Enumeration, GetRequest, GetResponse, ManagedObject, Material, NO_FORMAT,
+};
 use strongroom_core::access::authorize::{Authorized, Operation, Target};
 use strongroom_core::failure::{Failure, refuse_with};
-use strongroom_kmip::shapes::{GetResponse, ManagedObject, Material};
 
 use crate::authorization::{object_target, read};
 use crate::records::ObjectRecord;
