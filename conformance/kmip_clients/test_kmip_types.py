@@ -5,7 +5,8 @@ import os
 import ssl
 
 import pytest
-from cryptography.hazmat.primitives import serialization
+from cryptography import x509
+from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat, PublicFormat
 from kmip.core import enums
@@ -36,6 +37,11 @@ def registration(kind: str, key_format: enums.KeyFormatType, value: bytes) -> di
 def opaque(value: bytes) -> dict[str, object]:
     data = {"opaque_data_type": enums.OpaqueDataType.NONE, "opaque_data_value": value}
     return {"object_type": TYPE.OPAQUE_DATA, "opaque_object": data}
+
+
+def x509_certificate(value: bytes) -> dict[str, object]:
+    fields = {"certificate_type": enums.CertificateType.X_509, "certificate_value": value}
+    return {"object_type": TYPE.CERTIFICATE, "certificate": fields}
 
 
 def templates(**values: dict[str, object]) -> dict[str, object]:
@@ -94,14 +100,15 @@ def test_another_algorithm_is_not_returned_as_pkcs_1(dev: Dev, identity: Identit
 
 def test_a_refused_object_leaves_nothing(dev: Dev) -> None:
     private = ENCODED["private_key", FORMAT.PKCS_1]
-    certificate = {"certificate_type": enums.CertificateType.X_509, "certificate_value": private}
+    request = x509.CertificateSigningRequestBuilder(x509.Name([])).sign(KEY, hashes.SHA256())
     with connect(dev.gateway, dev.enroll("refused")) as client:
         taken = client.call("register", **opaque(b"a"), template_attribute={"attribute": attributes({"Name": "taken"})})
         for operation, payload in [
             ("register", registration("private_key", FORMAT.PKCS_1, private[:-1])),
             ("register", registration("private_key", FORMAT.PKCS_8, private)),
             ("register", registration("public_key", FORMAT.PKCS_1, private)),
-            ("register", {"object_type": TYPE.CERTIFICATE, "certificate": certificate}),
+            ("register", x509_certificate(private)),
+            ("register", x509_certificate(request.public_bytes(Encoding.DER))),
             ("register", opaque(bytes(32769))),
             ("create_key_pair", templates(common=PAIR | {"Name": "both"})),
             ("create_key_pair", templates(common=PAIR | {"Cryptographic Length": 1024})),

@@ -12,6 +12,7 @@ use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, refuse_with, skip_damage};
 use strongroom_core::restriction::Activity;
 use strongroom_core::storage::repository::Changes;
+use strongroom_crypto::certificate::Certificate;
 
 use crate::attributes::{check_limits, enumeration, initialize};
 use crate::authorization::{note_names, space_target};
@@ -19,9 +20,9 @@ use crate::index::SpaceIndex;
 use crate::queries::SPACE_LOCK;
 use crate::records::{ObjectRecord, State, name_value};
 use crate::standard::{
-    ALGORITHM_AES, CERTIFICATE_X_509, FORMAT_RAW, FORMAT_X_509, TYPE_CERTIFICATE,
-    TYPE_OPAQUE_OBJECT, TYPE_PRIVATE_KEY, TYPE_PUBLIC_KEY, TYPE_SECRET_DATA, TYPE_SYMMETRIC_KEY,
-    USAGE_DECRYPT, USAGE_ENCRYPT, name,
+    ALGORITHM_AES, CERTIFICATE_X_509, FORMAT_RAW, TYPE_CERTIFICATE, TYPE_OPAQUE_OBJECT,
+    TYPE_PRIVATE_KEY, TYPE_PUBLIC_KEY, TYPE_SECRET_DATA, TYPE_SYMMETRIC_KEY, USAGE_DECRYPT,
+    USAGE_ENCRYPT, name,
 };
 use crate::{clients, encodings, lifecycle, material, protection, queries, retrieval, spaces};
 
@@ -212,12 +213,15 @@ fn apply_key_block(object: &mut ObjectRecord, block: &ManagedObject) -> Result<(
     }
     retrieval::require_format(object, block.key_format_type.0)?;
     object.format = enumeration(block.key_format_type.0)?;
-    let format = match block.object_type.0 {
-        TYPE_CERTIFICATE => FORMAT_X_509,
-        TYPE_PUBLIC_KEY | TYPE_PRIVATE_KEY => block.key_format_type.0,
-        _ => return Ok(()),
+    let value = block.material.0.expose();
+    let checked = match block.object_type.0 {
+        TYPE_CERTIFICATE => Certificate::read(value).map(drop),
+        kind @ (TYPE_PUBLIC_KEY | TYPE_PRIVATE_KEY) => {
+            encodings::check(kind, block.key_format_type.0, value)
+        }
+        _ => Ok(()),
     };
-    encodings::check(block.object_type.0, format, block.material.0.expose()).map_err(|_| {
+    checked.map_err(|_| {
         let message =
             "The value is not an object of this type and format. Send it in DER, not PEM.";
         refuse_with(InvalidField, message)

@@ -1,5 +1,5 @@
-//! The DER encodings of certificates, public keys and private keys. Only their outline is checked,
-//! because the service stores keys of any algorithm and never uses them.
+//! The DER encodings of public and private keys. Only their outline is checked, because the service
+//! stores keys of any algorithm and never uses them.
 
 use strongroom_base::Secret;
 use strongroom_crypto::der::{
@@ -7,8 +7,8 @@ use strongroom_crypto::der::{
 };
 
 use crate::standard::{
-    FORMAT_EC_PRIVATE_KEY, FORMAT_PKCS_1, FORMAT_PKCS_8, FORMAT_X_509, TYPE_CERTIFICATE,
-    TYPE_PRIVATE_KEY, TYPE_PUBLIC_KEY,
+    FORMAT_EC_PRIVATE_KEY, FORMAT_PKCS_1, FORMAT_PKCS_8, FORMAT_X_509, TYPE_PRIVATE_KEY,
+    TYPE_PUBLIC_KEY,
 };
 
 /// The content of the OID rsaEncryption (RFC 3279 §2.3.1).
@@ -18,7 +18,6 @@ const RSA: &[u8] = &[0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 0x01, 0x01, 0x01];
 pub(crate) fn outline(object_type: i64, format: i64) -> Option<&'static [u8]> {
     match (object_type, format) {
         // RFC 5280 §4.1.
-        (TYPE_CERTIFICATE, FORMAT_X_509) => Some(&[SEQUENCE, SEQUENCE, BIT_STRING]),
         (TYPE_PUBLIC_KEY, FORMAT_X_509) => Some(&[SEQUENCE, BIT_STRING]),
         // RFC 8017 §A.1.
         (TYPE_PUBLIC_KEY, FORMAT_PKCS_1) => Some(&[INTEGER; 2]),
@@ -31,7 +30,7 @@ pub(crate) fn outline(object_type: i64, format: i64) -> Option<&'static [u8]> {
     }
 }
 
-/// Checks that `material` is an object of this type in this format.
+/// Checks that `material` is a key of this type in this format.
 pub(crate) fn check(object_type: i64, format: i64, material: &[u8]) -> Result<(), NotDer> {
     let mut fields = der::Reader::new(der::read_one(SEQUENCE, material)?);
     for tag in outline(object_type, format).ok_or(NotDer)? {
