@@ -22,8 +22,9 @@ KINDS = ("SKLC", "AKLC", "OMOS")
 CASES = sorted(path for kind in KINDS for path in Path(FOLDER).rglob(f"{kind}?M*.xml")) if FOLDER else []
 DATE_TIME = 9
 PYKMIP_NAMES = {"OpaqueObject": "OpaqueData"}
-# The server chooses the format of a key pair, and so that of its digest.
-VARIABLE_FIELDS = ("digest_value", "key_format_type", "result_message")
+VARIABLE_FIELDS = ("digest_value", "result_message")
+# The server chooses the format of a key pair, which its digest names. The cases show PKCS#1.
+PAIR_FORMATS = {"PrivateKey": "PKCS_8", "PublicKey": "X_509"}
 # The cases expect one server's generator. Strongroom does not report this optional attribute.
 GENERATOR = "Random Number Generator"
 
@@ -72,6 +73,11 @@ def without_variables(fields: Fields) -> Fields:
 @pytest.mark.parametrize("case", CASES, ids=[case.stem for case in CASES])
 def test_case(dev: Dev, identity: Identity, case: Path) -> None:
     messages = ElementTree.parse(case).getroot()
+    for payload in messages.iter("ResponsePayload"):
+        for kind, key_format in PAIR_FORMATS.items():
+            if payload.find(f".//*[@value='{kind}']") is not None:
+                for field in payload.iter("KeyFormatType"):
+                    field.set("value", key_format)
     identifiers: list[str] = []
     minor = int(next(messages.iter("ProtocolVersionMinor")).attrib["value"])
     with connect(dev.gateway, identity, minor) as client:
