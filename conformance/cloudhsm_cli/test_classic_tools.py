@@ -18,6 +18,7 @@ def hsm(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ClassicHsm]:
     hsm = ClassicHsm(tmp_path_factory.mktemp("classic"))
     (hsm.folder / "key").write_bytes(KEY)
     (hsm.folder / "message").write_text("not a key")
+    (hsm.folder / "hollow.pem").write_text("-----BEGIN RSA PRIVATE KEY-----\nMAA=\n-----END RSA PRIVATE KEY-----\n")
     hsm.start()
     yield hsm
     hsm.stop()
@@ -63,6 +64,7 @@ def test_five_wrong_passwords_lock_a_user(hsm: ClassicHsm) -> None:
         (["createUser secret-word dave CU", "y"], "CO or CU"),
         (["secret-word"], "Unknown command"),
         (["loginHSM CO nobody secret-word", "createUser CU dave secret-word", "y"], "No user is logged in"),
+        (["loginHSM CO nobody", "createUser CU dave secret-word", "y"], "No user is logged in"),
         (["loginHSM PRECO admin password"], "RET_USER_LOGIN_FAILURE"),
         (["changePswd PRECO admin secret-word", "y"], "already activated"),
         (["deleteUser CO admin"], "cannot delete yourself"),
@@ -76,6 +78,12 @@ def test_bad_input_changes_no_user_and_repeats_no_password(hsm: ClassicHsm, line
     assert "HSM Error" in printed
     assert "secret-word" not in printed
     assert users(hsm) == before
+
+
+@pytest.mark.parametrize("role", ["", "crypto-user"])
+def test_credentials_in_the_environment_have_no_effect(hsm: ClassicHsm, role: str) -> None:
+    tool = ("env", f"CLOUDHSM_ROLE={role}", "CLOUDHSM_PIN=user:1234", str(hsm.program), "cloudhsm", "key_mgmt_util")
+    assert "No user is logged in" in hsm.run(*tool, "singlecmd", "findKey", status=1)
 
 
 def test_only_the_owner_manages_a_shared_key(hsm: ClassicHsm, kek: str) -> None:
@@ -170,11 +178,13 @@ def test_a_private_key_of_openssl_is_imported_and_exported(hsm: ClassicHsm, kek:
         ("exportPrivateKey -k KEK -w KEK -out refused", "another class"),
         ("imSymKey -f message -w KEK -t 31 -l a", "16, 24 or 32"),
         ("importPrivateKey -f message -w KEK -l a", "in PEM"),
+        ("importPrivateKey -f hollow.pem -w KEK -l a", "-f is malformed"),
         ("importPubKey -f message -l a", "not a PEM public key"),
         ("unWrapKey -f key -w KEK", "-noheader"),
         ("unWrapKey -f key -w KEK -noheader -l a -kc 3 -kt 0", "wrapped key is invalid"),
         ("genSymKey -t 21 -s 24 -l a", "31 (AES)"),
         ("genSymKey -t 31 -s 32 -l a -attest", "not supported"),
+        ("genSymKey -t 31 -s 32 -l -nex", "-l needs a value"),
         ("genSymKey -t 31 -s 32 -l a -u 999", "No crypto user"),
         ("genRSAKeyPair -m 2048 -e 3 -l a", "65537"),
         ("getCaviumPrivKey -k KEK -out refused", "reference-pem"),

@@ -80,7 +80,8 @@ impl KeyManagementArguments {
 
 /// Runs the `single` command, or else the shell.
 fn run(tool: &Tool, cluster: Option<String>, single: Option<&[&str]>) -> ExitCode {
-    let mut context = match Session::open(cluster) {
+    // After a failed loginHSM, a script must not continue as the user of the environment.
+    let mut context = match Session::without_credentials(cluster) {
         Ok(session) => Context::new(session),
         Err(error) => {
             output::note(&error.to_string());

@@ -27,6 +27,13 @@ struct ClusterEntry {
 impl Session {
     /// Reads the configuration. `default` is the cluster of commands that name none.
     pub(super) fn open(default: Option<String>) -> Result<Self, CommandError> {
+        let mut session = Self::without_credentials(default)?;
+        session.credentials = Credentials::from_environment()?;
+        Ok(session)
+    }
+
+    /// Like [`Session::open`], for commands that never log in from the environment.
+    pub(super) fn without_credentials(default: Option<String>) -> Result<Self, CommandError> {
         let configuration = Configuration::read(&Configuration::default_path()).map_err(|error| {
             CommandError::new(format!(
                 "The configuration cannot be used: {error}. {PATH_VARIABLE} names the file; configure add-cluster and `strongroom dev` write one"
@@ -43,7 +50,7 @@ impl Session {
             entries: entries.collect(),
             default,
             selected: None,
-            credentials: Credentials::from_environment()?,
+            credentials: None,
         })
     }
 

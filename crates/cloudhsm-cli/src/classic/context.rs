@@ -22,9 +22,7 @@ pub(super) struct Context {
 }
 
 impl Context {
-    pub(super) fn new(mut session: Session) -> Self {
-        // After a failed loginHSM, a script must not continue as the user of the environment.
-        session.discard_credentials();
+    pub(super) fn new(session: Session) -> Self {
         Self {
             session,
             servers: Vec::new(),

@@ -36,19 +36,24 @@ impl<'w> Options<'w> {
                 words = rest;
             }
         }
+        let option = |word: &str| {
+            parameters
+                .iter()
+                .find(|one| one.is_option() && one.name == word)
+        };
         while let [word, rest @ ..] = words
             && word.starts_with('-')
         {
-            let known = parameters.iter().find(|one| one.name == *word);
-            let known = known.ok_or_else(|| Failure::new("An option is not supported"))?;
+            let known = option(word).ok_or_else(|| Failure::new("An option is not supported"))?;
             let name = known.name;
             if options.has(name) {
                 return Err(Failure::new(format!("{name} is repeated")));
             }
             let (value, rest) = match (known.has_value, rest) {
                 (false, _) => ("", rest),
-                (true, [value, rest @ ..]) => (*value, rest),
-                (true, []) => return Err(Failure::new(format!("{name} needs a value"))),
+                // After an empty variable, `-l $LABEL -nex` must not create an extractable key.
+                (true, [value, rest @ ..]) if option(value).is_none() => (*value, rest),
+                (true, _) => return Err(Failure::new(format!("{name} needs a value"))),
             };
             options.values.push((name, value));
             words = rest;

@@ -6,6 +6,7 @@ use std::io::{self, BufRead, IsTerminal};
 use super::context::Context;
 use super::options::Options;
 use super::status::{Failure, Outcome, Status};
+use super::users;
 use crate::{output, terminal};
 
 /// The command that `singlecmd` accepts in front of another.
@@ -125,6 +126,10 @@ impl Command {
     }
 
     fn execute(&self, context: &mut Context, arguments: &[&str]) -> Outcome {
+        // A script must not continue as the previous user, even after a malformed login.
+        if self.name == LOGIN {
+            users::log_out(context)?;
+        }
         let with_usage =
             |cause: &str| Failure::new(format!("{cause}. Usage: {}", self.help().trim_end()));
         let options = match Options::parse(self.usage, arguments) {

@@ -158,7 +158,21 @@ fn import(
     let template = generate::new_key(connection, options, class, kind)?;
     let wrapped = encrypt(connection, options, key)?;
     let mechanism = (ckm::AES_KEY_WRAP_PKCS7, Parameter::None);
-    wrapping::unwrap_key(connection, options, mechanism, wrapped.expose(), &template)
+    let unwrapping = options.number("-w")?;
+    let handle = wrapping::unwrap_key(
+        connection,
+        unwrapping,
+        mechanism,
+        wrapped.expose(),
+        &template,
+    );
+    handle.map_err(|error| match error.code {
+        // The wrapping is this tool's own, so the fault is in the key.
+        Some(ErrorCode::WrappedKeyInvalid | ErrorCode::WrappedKeyLengthRange) => Failure::new(
+            "The key in -f is malformed, or the HSM does not support its size, exponent or curve",
+        ),
+        _ => error.into(),
+    })
 }
 
 fn encrypt(

@@ -180,14 +180,12 @@ pub(super) fn succeeded(context: &mut Context, command: &str) -> Outcome {
     }))
 }
 
-/// Ends the current login first, so that a script never continues as the previous user.
 fn log_in(
     context: &mut Context,
     role_name: &str,
     name: &str,
     password: Secret<String>,
 ) -> Result<(), Failure> {
-    log_out(context)?;
     let connection = context.session.cluster()?;
     if role_name.eq_ignore_ascii_case(PRECO) {
         let is_preco = name.eq_ignore_ascii_case(FIRST_ADMIN)

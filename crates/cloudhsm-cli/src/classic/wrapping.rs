@@ -11,6 +11,7 @@ use super::status::{Failure, Outcome};
 use super::{generate, header};
 use crate::connection::Connection;
 use crate::files;
+use crate::response::CommandError;
 
 /// AES key wrap with PKCS #5 padding, the default of `-m`.
 pub(super) const DEFAULT_MECHANISM: u64 = 4;
@@ -65,7 +66,7 @@ pub(super) fn unwrap(context: &mut Context, options: &Options<'_>) -> Outcome {
     generate::apply_options(connection, options, &mut template)?;
     let handle = unwrap_key(
         connection,
-        options,
+        options.number("-w")?,
         (mechanism, parameter),
         wrapped,
         &template,
@@ -73,21 +74,21 @@ pub(super) fn unwrap(context: &mut Context, options: &Options<'_>) -> Outcome {
     Ok(format!("\tKey Unwrapped.  Key Handle: {handle}\n"))
 }
 
-/// Unwraps a key with the key in `-w`, and returns its handle.
+/// Unwraps a key, and returns its handle.
 pub(super) fn unwrap_key(
     connection: &Connection,
-    options: &Options<'_>,
+    unwrapping: u64,
     (mechanism, parameter): (u32, Parameter<'_>),
     wrapped: &[u8],
     template: &AttributeSet,
-) -> Result<u64, Failure> {
+) -> Result<u64, CommandError> {
     if wrapped.len() > api::DATA_LENGTH_MAX {
         return Err(ErrorCode::WrappedKeyLengthRange.into());
     }
     let key = connection.call(&api::UnwrapKey {
         mechanism,
         parameter,
-        unwrapping: options.number("-w")?,
+        unwrapping,
         wrapped,
         template: Attributes::from_encoded(&template.encode()),
     })?;

@@ -12,7 +12,8 @@ fn check(usage: &'static str, line: &str) -> String {
 fn arguments_follow_the_usage_line_and_errors_repeat_no_word() {
     let (options, positional) = ("-s NAME [-p PASSWORD] [-hpswd]", "NAME PASSWORD [FILE]");
     for (usage, line, expected) in [
-        (options, "-p -hpswd -s a", "[(-p, -hpswd), (-s, a)] []"),
+        (options, "-p -b -s a", "[(-p, -b), (-s, a)] []"),
+        (options, "-p -hpswd -s a", "-p needs a value"),
         (options, "-s a -hpswd b -k", "[(-s, a), (-hpswd, )] [b, -k]"),
         (options, "-s a -secret", "An option is not supported"),
         (options, "-s a -s b", "-s is repeated"),
