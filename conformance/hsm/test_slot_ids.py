@@ -1,4 +1,4 @@
-"""A slot ID keeps naming its cluster."""
+"""A slot ID, and an index in the list of slots, keep naming their cluster."""
 
 import pathlib
 
@@ -12,5 +12,8 @@ def test_removing_a_cluster_gives_its_slot_to_no_other(token: Hsm, tmp_path: pat
     configured = ("env", f"STRONGROOM_PKCS11={file}")
     token.run(*configured, str(token.program), "cloudhsm", "configure", "remove-cluster", "--cluster-id", "first")
     login = (*configured, "pkcs11-tool", "--module", token.module, "--login", "--pin", "1234", "--list-objects")
-    token.run(*login, "--slot", "1")
-    assert "SLOT_ID_INVALID" in token.run(*login, "--slot", "0", status=1)
+    for selector in (["--slot"], ["--slot-index"], ["--list-token-slots", "--slot-index"]):
+        token.run(*login, *selector, "1")
+        assert "TOKEN_NOT_RECOGNIZED" in token.run(*login, *selector, "0", status=1)
+    assert "TOKEN_NOT_RECOGNIZED" in token.run(*login, status=1)
+    assert "SLOT_ID_INVALID" in token.run(*login, "--slot", "2", status=1)

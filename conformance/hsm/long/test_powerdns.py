@@ -52,9 +52,12 @@ def test_a_signed_zone_validates(tmp_path_factory: pytest.TempPathFactory, key_t
     hsm.start()
     try:
         hsm.tool("--keypairgen", "--key-type", key_type, "--label", "zone", "--id", "01")
+        # PowerDNS searches all slots for the label, and must get past an unused one.
+        with pathlib.Path(hsm.environment()["STRONGROOM_PKCS11"]).open("a") as file:
+            file.write("slot = 1\n")
         util = (*REGISTERED, "pdnsutil", f"--config-dir={folder}")
         hsm.run(*util, "load-zone", ZONE, "zone")
-        hsm.run(*util, "hsm", "assign", ZONE, algorithm, "ksk", "strongroom", "0", "1234", "zone", "zone")
+        hsm.run(*util, "hsm", "assign", ZONE, algorithm, "ksk", "strongroom", "development", "1234", "zone", "zone")
         hsm.run(*util, "rectify-zone", ZONE)
         serve = [*REGISTERED, "/usr/sbin/pdns_server", f"--config-dir={folder}"]
         with subprocess.Popen(serve, cwd=folder, env=hsm.environment()) as server:

@@ -94,7 +94,7 @@ impl Arguments {
                         )));
                     }
                 }
-                let slot = added.slot_setting(&existing)?;
+                let slot = added.slot_setting(&existing);
                 let text = format!("{text}{}", added.to_toml(folder_of(path), slot)?);
                 validate(path, &text)?;
                 replace(path, &text)?;
@@ -183,14 +183,12 @@ fn replace(path: &Path, text: &str) -> Result<(), CommandError> {
 
 impl AddCluster {
     /// Returns the `slot` to write. Slot 0 of a first cluster needs none, and cannot move.
-    fn slot_setting(&self, existing: &[Entry]) -> Result<Option<u32>, CommandError> {
+    fn slot_setting(&self, existing: &[Entry]) -> Option<u32> {
         let highest = slots(existing).into_iter().map(|(slot, _)| slot).max();
         match (self.slot, highest) {
-            (None | Some(0), None) => Ok(None),
-            (Some(slot), _) => Ok(Some(slot)),
-            (None, Some(highest)) => highest.checked_add(1).map(Some).ok_or_else(|| {
-                CommandError::new("The highest slot ID is in use: choose another with --slot")
-            }),
+            (None | Some(0), None) => None,
+            (Some(slot), _) => Some(slot),
+            (None, Some(highest)) => Some(highest.saturating_add(1)),
         }
     }
 

@@ -17,7 +17,7 @@ use crate::{Identity, files};
 pub const PATH_VARIABLE: &str = "STRONGROOM_PKCS11";
 /// The default port, as in AWS CloudHSM.
 const DEFAULT_PORT: u16 = 2223;
-/// The maximum number of clusters in a file.
+/// The maximum number of clusters in a file, and of slots, which the library lists without gaps.
 const CLUSTERS_MAX: usize = 64;
 /// The maximum number of HSMs per cluster, as in AWS CloudHSM.
 const ENDPOINTS_MAX: usize = 28;
@@ -113,6 +113,8 @@ pub enum ConfigurationError {
     Unauthenticated(String),
     /// Two clusters, named here, have the same slot ID.
     Slot(u32, String, String),
+    /// The slot ID of the named cluster is too high.
+    SlotRange(String),
     /// The file lists too many clusters.
     TooMany,
 }
@@ -151,6 +153,10 @@ impl fmt::Display for ConfigurationError {
             Self::Slot(slot, first, second) => write!(
                 out,
                 "clusters {first} and {second} both have slot {slot}; give each its own `slot`, which defaults to its position in the file"
+            ),
+            Self::SlotRange(name) => write!(
+                out,
+                "cluster {name} needs a slot below {CLUSTERS_MAX}; choose a free one with `slot` or --slot"
             ),
             Self::TooMany => write!(out, "the file may list at most {CLUSTERS_MAX} clusters"),
         }
@@ -271,6 +277,9 @@ impl RawCluster {
 fn check_slots(clusters: &[Cluster]) -> Result<(), ConfigurationError> {
     let mut names = BTreeMap::new();
     for Cluster { slot, name, .. } in clusters {
+        if !usize::try_from(*slot).is_ok_and(|slot| slot < CLUSTERS_MAX) {
+            return Err(ConfigurationError::SlotRange(name.clone()));
+        }
         if let Some(first) = names.insert(*slot, name) {
             return Err(ConfigurationError::Slot(*slot, first.clone(), name.clone()));
         }

@@ -108,8 +108,8 @@ fn open(request: &mut Reader<'_>) -> Result<u64, Failure> {
     Ok(id)
 }
 
-/// Returns the cluster with this name or ID, or the first if `name` is empty. An empty `toml`
-/// stands for the library's configuration file.
+/// Returns the cluster with this name or ID, or that of slot 0 if `name` is empty. An empty
+/// `toml` stands for the library's configuration file.
 fn select_cluster(toml: &str, name: &str) -> Result<Cluster, Failure> {
     let path = Configuration::default_path();
     let configuration = match toml {
@@ -120,14 +120,15 @@ fn select_cluster(toml: &str, name: &str) -> Result<Cluster, Failure> {
         .map_err(Failure::configuration)?
         .clusters
         .into_iter();
-    let found = clusters.find(|cluster| {
-        name.is_empty() || cluster.name == name || cluster.id.as_deref() == Some(name)
+    let found = clusters.find(|cluster| match name {
+        "" => cluster.slot == 0,
+        _ => cluster.name == name || cluster.id.as_deref() == Some(name),
     });
     found.ok_or_else(|| {
-        let missing = format!("{} lists no cluster {name}", path.display());
+        let wanted = if name.is_empty() { "in slot 0" } else { name };
         Failure::configuration(format!(
-            "{}; add it with `strongroom cloudhsm configure add-cluster`",
-            missing.trim_end()
+            "{} lists no cluster {wanted}; add it with `strongroom cloudhsm configure add-cluster`, or name another in a CloudHsmProviderConfig",
+            path.display()
         ))
     })
 }

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, PoisonError, RwLock};
 
 use cryptoki_sys::{
     CK_SESSION_HANDLE, CK_SLOT_ID, CKR_GENERAL_ERROR, CKR_SESSION_COUNT,
-    CKR_SESSION_HANDLE_INVALID, CKR_SLOT_ID_INVALID,
+    CKR_SESSION_HANDLE_INVALID, CKR_SLOT_ID_INVALID, CKR_TOKEN_NOT_RECOGNIZED,
 };
 use strongroom_hsm_client::{Cluster, Configuration};
 
@@ -53,18 +53,33 @@ impl Library {
         })
     }
 
-    /// Returns all slots, in the order of the configuration.
+    /// Returns the slots of all clusters, in the order of the configuration.
     pub(crate) fn slots(&self) -> &[Arc<Slot>] {
         &self.slots
     }
 
-    /// Looks up a slot.
+    /// Returns the number of slots, including unused ones. Their IDs count from 0.
+    pub(crate) fn slot_count(&self) -> CK_SLOT_ID {
+        let ends = self.slots.iter().map(|slot| slot.id + 1);
+        ends.max().unwrap_or(0)
+    }
+
+    /// Returns whether this slot only holds its place in the list, so that a program that selects
+    /// a slot by its index does not reach the next cluster.
+    pub(crate) fn is_unused(&self, id: CK_SLOT_ID) -> bool {
+        id < self.slot_count() && self.slots.iter().all(|slot| slot.id != id)
+    }
+
+    /// Looks up the slot of a cluster.
     ///
     /// # Errors
-    /// `CKR_SLOT_ID_INVALID`.
+    /// `CKR_SLOT_ID_INVALID`, or `CKR_TOKEN_NOT_RECOGNIZED` for an unused slot.
     pub(crate) fn slot(&self, id: CK_SLOT_ID) -> Result<&Arc<Slot>> {
         let slot = self.slots.iter().find(|slot| slot.id == id);
-        slot.ok_or(Rv(CKR_SLOT_ID_INVALID))
+        slot.ok_or_else(|| match self.is_unused(id) {
+            true => Rv(CKR_TOKEN_NOT_RECOGNIZED),
+            false => Rv(CKR_SLOT_ID_INVALID),
+        })
     }
 
     /// Looks up a session.

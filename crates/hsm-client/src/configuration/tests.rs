@@ -114,7 +114,8 @@ fn an_empty_variable_selects_the_default_file() {
 fn a_slot_is_configured_or_positional_and_never_shared() {
     for (settings, expected) in [
         (["", ""], Ok([0, 1])),
-        (["slot = 7", ""], Ok([7, 1])),
+        (["slot = 63", ""], Ok([63, 1])),
+        (["slot = 64", ""], Err("a slot below 64")),
         (["slot = 1", "slot = 0"], Ok([1, 0])),
         (["slot = 1", ""], Err("both have slot 1")),
         (["", "slot = 0"], Err("both have slot 0")),

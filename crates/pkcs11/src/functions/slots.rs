@@ -1,11 +1,11 @@
 //! Information about slots, tokens and mechanisms (§5.5).
 
 use cryptoki_sys::{
-    CK_FLAGS, CK_MECHANISM_INFO, CK_MECHANISM_TYPE, CK_SLOT_INFO, CK_TOKEN_INFO, CK_ULONG,
-    CK_UNAVAILABLE_INFORMATION, CK_VERSION, CKF_LOGIN_REQUIRED, CKF_REMOVABLE_DEVICE, CKF_RNG,
-    CKF_SO_PIN_COUNT_LOW, CKF_SO_PIN_FINAL_TRY, CKF_SO_PIN_LOCKED, CKF_TOKEN_INITIALIZED,
+    CK_FLAGS, CK_MECHANISM_INFO, CK_MECHANISM_TYPE, CK_SLOT_ID, CK_SLOT_INFO, CK_TOKEN_INFO,
+    CK_ULONG, CK_UNAVAILABLE_INFORMATION, CK_VERSION, CKF_LOGIN_REQUIRED, CKF_REMOVABLE_DEVICE,
+    CKF_RNG, CKF_SO_PIN_COUNT_LOW, CKF_SO_PIN_FINAL_TRY, CKF_SO_PIN_LOCKED, CKF_TOKEN_INITIALIZED,
     CKF_TOKEN_PRESENT, CKF_USER_PIN_COUNT_LOW, CKF_USER_PIN_FINAL_TRY, CKF_USER_PIN_INITIALIZED,
-    CKF_USER_PIN_LOCKED, CKR_MECHANISM_INVALID,
+    CKF_USER_PIN_LOCKED, CKF_WRITE_PROTECTED, CKR_MECHANISM_INVALID,
 };
 use strongroom_hsm_api::application::{
     ATTEMPTS_MAX, PASSWORD_LENGTH_MAX, PASSWORD_LENGTH_MIN, PASSWORD_LENGTH_MIN_IN_DEVELOPMENT,
@@ -20,6 +20,7 @@ use crate::slot::Slot;
 
 const MANUFACTURER: &str = "Strongroom";
 const MODEL: &str = "Software HSM";
+const UNUSED: &str = "Unused slot";
 pub(crate) const VERSION: CK_VERSION = CK_VERSION {
     major: version_part(env!("CARGO_PKG_VERSION_MAJOR")),
     minor: version_part(env!("CARGO_PKG_VERSION_MINOR")),
@@ -37,34 +38,46 @@ const fn version_part(digits: &str) -> u8 {
 /// # Errors
 /// `CKR_BUFFER_TOO_SMALL`.
 pub(crate) fn list(library: &Library, token_present: bool, out: &mut ListOutput<'_>) -> Result<()> {
-    let slots = library.slots().iter();
-    let slots = slots.filter(|slot| !token_present || slot.probe().is_ok());
-    let ids: Vec<CK_ULONG> = slots.map(|slot| slot.id).collect();
+    let is_down = |id| library.slot(id).is_ok_and(|slot| slot.probe().is_err());
+    let ids = (0..library.slot_count()).filter(|id| !(token_present && is_down(*id)));
+    let ids: Vec<CK_ULONG> = ids.collect();
     out.write(&ids)
 }
 
 /// Implements C_GetSlotInfo.
-pub(crate) fn slot_info(slot: &Slot) -> CK_SLOT_INFO {
+///
+/// # Errors
+/// `CKR_SLOT_ID_INVALID`.
+pub(crate) fn slot_info(library: &Library, id: CK_SLOT_ID) -> Result<CK_SLOT_INFO> {
+    let info = |description: &str, flags: CK_FLAGS| CK_SLOT_INFO {
+        slotDescription: padded(description),
+        manufacturerID: padded(MANUFACTURER),
+        flags,
+        hardwareVersion: VERSION,
+        firmwareVersion: VERSION,
+    };
+    if library.is_unused(id) {
+        return Ok(info(UNUSED, CKF_TOKEN_PRESENT));
+    }
+    let slot = library.slot(id)?;
     // §3.2 allows only a removable slot to be empty. The flag makes applications poll, so it is
     // set only while the token is absent.
     let flags = match slot.probe() {
         Ok(_) => CKF_TOKEN_PRESENT,
         Err(_) => CKF_REMOVABLE_DEVICE,
     };
-    CK_SLOT_INFO {
-        slotDescription: padded(&format!("Cluster {}", slot.name)),
-        manufacturerID: padded(MANUFACTURER),
-        flags,
-        hardwareVersion: VERSION,
-        firmwareVersion: VERSION,
-    }
+    Ok(info(&format!("Cluster {}", slot.name), flags))
 }
 
 /// Implements C_GetTokenInfo.
 ///
 /// # Errors
-/// `CKR_TOKEN_NOT_PRESENT` if the HSM is unreachable.
-pub(crate) fn token_info(library: &Library, slot: &Slot) -> Result<CK_TOKEN_INFO> {
+/// `CKR_SLOT_ID_INVALID`, or `CKR_TOKEN_NOT_PRESENT` if the HSM is unreachable.
+pub(crate) fn token_info(library: &Library, id: CK_SLOT_ID) -> Result<CK_TOKEN_INFO> {
+    if library.is_unused(id) {
+        return Ok(uninitialized_token());
+    }
+    let slot = library.slot(id)?;
     let (greeting, state) = slot.probe()?;
     let (label, is_activated, pins) = match &state {
         Some(state) => (&state.label, state.is_activated, pin_flags(state)),
@@ -79,20 +92,34 @@ pub(crate) fn token_info(library: &Library, slot: &Slot) -> Result<CK_TOKEN_INFO
         false => PASSWORD_LENGTH_MIN,
     };
     let (sessions, read_write) = library.session_counts(slot);
-    let unknown = CK_UNAVAILABLE_INFORMATION;
     Ok(CK_TOKEN_INFO {
         label: padded(&slot.hsm().token_label(label)?),
-        manufacturerID: padded(MANUFACTURER),
-        model: padded(MODEL),
         serialNumber: padded(&greeting.serial),
         flags: CKF_RNG | CKF_LOGIN_REQUIRED | initialized | pins,
-        ulMaxSessionCount: ulong(SESSIONS_MAX),
         ulSessionCount: ulong(sessions),
-        ulMaxRwSessionCount: ulong(SESSIONS_MAX),
         ulRwSessionCount: ulong(read_write),
+        ulMinPinLen: ulong(pin_length_min),
+        ..uninitialized_token()
+    })
+}
+
+/// Returns the token of an unused slot. Without one, the slot would be missing from the list of
+/// present tokens, and PowerDNS would end its search for a label there.
+fn uninitialized_token() -> CK_TOKEN_INFO {
+    let unknown = CK_UNAVAILABLE_INFORMATION;
+    CK_TOKEN_INFO {
+        label: padded(UNUSED),
+        manufacturerID: padded(MANUFACTURER),
+        model: padded(MODEL),
+        serialNumber: padded(""),
+        flags: CKF_WRITE_PROTECTED,
+        ulMaxSessionCount: ulong(SESSIONS_MAX),
+        ulSessionCount: 0,
+        ulMaxRwSessionCount: ulong(SESSIONS_MAX),
+        ulRwSessionCount: 0,
         // A PIN may have the form `name:password`.
         ulMaxPinLen: ulong(USER_NAME_LENGTH_MAX + 1 + PASSWORD_LENGTH_MAX),
-        ulMinPinLen: ulong(pin_length_min),
+        ulMinPinLen: ulong(PASSWORD_LENGTH_MIN),
         ulTotalPublicMemory: unknown,
         ulFreePublicMemory: unknown,
         ulTotalPrivateMemory: unknown,
@@ -100,15 +127,22 @@ pub(crate) fn token_info(library: &Library, slot: &Slot) -> Result<CK_TOKEN_INFO
         hardwareVersion: VERSION,
         firmwareVersion: VERSION,
         utcTime: padded(""),
-    })
+    }
 }
 
 /// Implements C_GetMechanismList.
 ///
 /// # Errors
-/// `CKR_BUFFER_TOO_SMALL`.
-pub(crate) fn mechanisms(slot: &Slot, out: &mut ListOutput<'_>) -> Result<()> {
-    let mode = slot.listed_mode();
+/// `CKR_SLOT_ID_INVALID`, `CKR_BUFFER_TOO_SMALL`.
+pub(crate) fn mechanisms(
+    library: &Library,
+    id: CK_SLOT_ID,
+    out: &mut ListOutput<'_>,
+) -> Result<()> {
+    if library.is_unused(id) {
+        return out.write(&[]);
+    }
+    let mode = library.slot(id)?.listed_mode();
     let all = mechanism::TABLE.iter().filter(|row| mode.uses(row) != 0);
     let all: Vec<CK_ULONG> = all.map(|mechanism| mechanism.number.into()).collect();
     out.write(&all)

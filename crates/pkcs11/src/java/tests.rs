@@ -34,6 +34,10 @@ fn an_unusable_configuration_is_explained() {
     for (request, cause) in [
         (open(VERSION + 1, CLUSTER, ""), "different versions"),
         (open(VERSION, CLUSTER, "other"), "no cluster other"),
+        (
+            open(VERSION, &format!("{CLUSTER}\nslot = 1"), ""),
+            "no cluster in slot 0",
+        ),
         (open(VERSION, "[[cluster]]\nname = 'a'", ""), "a socket"),
     ] {
         let detail = String::from_utf8(check(&request, CKR_GENERAL_ERROR)).unwrap();

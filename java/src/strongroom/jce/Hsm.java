@@ -79,7 +79,7 @@ public final class Hsm {
      * Loads the library and reads the configuration, without connecting.
      *
      * @param toml the content of a configuration file, or empty for the library's own
-     * @param cluster the name or ID of a cluster in it, or empty for the first
+     * @param cluster the name or ID of a cluster in it, or empty for that of slot 0
      */
     public static Hsm open(String toml, String cluster, Log log) throws HsmException {
         NativeLibrary.load();

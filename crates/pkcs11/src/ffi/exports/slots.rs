@@ -11,7 +11,7 @@ use crate::ffi::macros::guarded;
 use crate::functions::{login, slots};
 
 export! {
-    /// Lists the slots, one per configured cluster.
+    /// Lists the slots in the order of their IDs, up to the highest of a configured cluster.
     fn C_GetSlotList(token_present: CK_BBOOL, list: *mut CK_SLOT_ID, count: *mut CK_ULONG) {
         let mut out = from_c!(list_output(list, count))?;
         slots::list(&*current()?, token_present != 0, &mut out)
@@ -20,15 +20,14 @@ export! {
     /// Returns information about a slot.
     fn C_GetSlotInfo(slot: CK_SLOT_ID, info: *mut CK_SLOT_INFO) {
         let info = from_c!(value_mut(info))?;
-        info.0 = slots::slot_info(current()?.slot(slot)?);
+        info.0 = slots::slot_info(&*current()?, slot)?;
         Ok(())
     }
 
     /// Returns information about a token.
     fn C_GetTokenInfo(slot: CK_SLOT_ID, info: *mut CK_TOKEN_INFO) {
         let info = from_c!(value_mut(info))?;
-        let library = current()?;
-        info.0 = slots::token_info(&library, library.slot(slot)?)?;
+        info.0 = slots::token_info(&*current()?, slot)?;
         Ok(())
     }
 
@@ -44,7 +43,7 @@ export! {
     /// Lists the supported mechanisms.
     fn C_GetMechanismList(slot: CK_SLOT_ID, list: *mut CK_MECHANISM_TYPE, count: *mut CK_ULONG) {
         let mut out = from_c!(list_output(list, count))?;
-        slots::mechanisms(current()?.slot(slot)?, &mut out)
+        slots::mechanisms(&*current()?, slot, &mut out)
     }
 
     /// Returns a mechanism's key sizes and flags.

@@ -29,7 +29,7 @@ public class CloudHsmProvider extends AuthProvider {
     private transient volatile CallbackHandler defaultHandler;
 
     /**
-     * Creates the provider for the first cluster in the PKCS#11 library's configuration.
+     * Creates the provider for the cluster in slot 0 of the PKCS#11 library's configuration.
      *
      * @throws IOException never; programs written for AWS catch it
      * @throws ProviderInitializationException if the library or its configuration is unusable
