@@ -71,6 +71,8 @@ object Run(string[] words)
             return signer.ExportPkcs8PrivateKey();
         case ("private", [var format]):
             return key.Export(new(format));
+        case ("usage", []):
+            return key.KeyUsage.ToString();
         case ("decrypt", []):
             return ((RSA)signer).Decrypt(new byte[key.KeySize / 8], RSAEncryptionPadding.OaepSHA256);
         case ("sign", [var hash, var padding]):

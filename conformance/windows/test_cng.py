@@ -121,6 +121,14 @@ def test_a_key_from_the_cli_signs_unless_its_label_is_ambiguous(server: Operator
     verify(server, public, b64decode(ask("sign", "twice", "SHA256", "")))
 
 
+def test_a_key_that_decrypts_through_pkcs11_reports_only_signing(shell: Shell, ask: Ask) -> None:
+    shell.run(
+        "strongroom cloudhsm key generate-asymmetric-pair rsa --modulus-size-bits 2048 --public-exponent 65537"
+        " --public-label both --private-label both --private-attributes sign=true decrypt=true"
+    )
+    assert (ask("usage", "both"), ask("decrypt", "both")) == ("Signing", NTE_NOT_SUPPORTED)
+
+
 def test_eight_threads_sign_across_a_restart(server: Operator, ask: Ask) -> None:
     def wait_for_signatures() -> None:
         before = ask("progress")["signatures"]
