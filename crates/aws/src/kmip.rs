@@ -311,6 +311,19 @@ structure! {
 }
 
 structure! {
+    ListSpacesRequest {
+        marker: Text = "Marker";
+    }
+}
+
+structure! {
+    ListSpacesResponse {
+        spaces: TextList = "Spaces", required;
+        next_marker: Text = "NextMarker";
+    }
+}
+
+structure! {
     DescribeSpaceRequest {
         space: Text = "Space", required;
     }
@@ -379,6 +392,7 @@ pub const OPERATIONS: &[OperationModel] = &[
     OperationModel::new::<ObjectRequest, GetAttributeListResponse>("GetAttributeList"),
     OperationModel::new::<GetAttributesRequest, GetAttributesResponse>("GetAttributes"),
     OperationModel::new::<ListObjectsRequest, ListObjectsResponse>("ListObjects"),
+    OperationModel::new::<ListSpacesRequest, ListSpacesResponse>("ListSpaces"),
     OperationModel::new::<LocateRequest, LocateResponse>("Locate"),
     OperationModel::new::<ObjectAttribute, ObjectAttribute>("ModifyAttribute"),
     OperationModel::new::<ObjectReference, ObjectSummaryResponse>("MoveObject"),

@@ -52,6 +52,8 @@ fn every_row_needs_the_action_of_its_name() {
             (ResourceKind::Account, ["kms:ListKeys"]) => {}
             // So does ListKeyDependents with each kind of resource.
             (ResourceKind::Named(_), ["kms:DescribeKey"]) => {}
+            // ListObjects names the spaces too.
+            (ResourceKind::Account, ["kmip:ListObjects"]) => {}
             (ResourceKind::TwoKeys, ["kms:ReEncryptFrom", "kms:ReEncryptTo"]) => {}
             // A session with a source identity needs an action of its own.
             (ResourceKind::Role, ["sts:AssumeRole", "sts:TagSession", "sts:SetSourceIdentity"])

@@ -31,6 +31,11 @@ const PAUSE_MAX: Duration = Duration::from_secs(60);
 pub(crate) struct KeyIndex(HashMap<Space, BTreeMap<String, HashSet<u64>>>);
 
 impl KeyIndex {
+    /// Returns the spaces of all accounts that have objects.
+    pub(crate) fn spaces(&self) -> impl Iterator<Item = &Space> {
+        self.0.keys()
+    }
+
     pub(crate) fn keys(&self, space: &Space) -> BTreeSet<String> {
         self.0
             .get(space)

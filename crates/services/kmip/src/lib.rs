@@ -158,6 +158,7 @@ table! {
     "GetAttributeList" json::<attribute_operations::GetAttributeList>, Named(OBJECT) ["kmip:GetAttributeList"], Read;
     "GetAttributes" json::<attribute_operations::GetAttributes>, Named(OBJECT) ["kmip:GetAttributes"], Read;
     "ListObjects" json::<administration::ListObjects>, Account ["kmip:ListObjects"], Read;
+    "ListSpaces" json::<spaces::ListSpaces>, Account ["kmip:ListObjects"], Read;
     "Locate" json::<locate::Locate>, Named(SPACE) ["kmip:Locate"], Read;
     "ModifyAttribute" json::<attribute_operations::ModifyAttribute>, Named(OBJECT) ["kmip:ModifyAttribute", "kmip:Activate", "kmip:Revoke"], Mutation;
     "MoveObject" json::<administration::MoveObject>, Named(OBJECT) ["kmip:MoveObject"], Mutation;
@@ -203,6 +204,7 @@ const DIFFERENCES: &[(&str, &str)] = &[
         "ListObjects",
         "A signed request, which `strongroom kmip objects` sends.",
     ),
+    ("ListSpaces", "A signed request, which the console sends."),
     (
         "ModifyAttribute",
         "A date that changes the state also needs kmip:Activate and kmip:Revoke.",

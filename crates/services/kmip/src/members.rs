@@ -1,6 +1,6 @@
 //! The clients of each space, and the keys that their tags select.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::ops::ControlFlow;
 
 use strongroom_aws::kmip::{DEFAULT_KEY, KEY_TAG, PRINCIPAL, SPACE_TAG};
@@ -12,6 +12,7 @@ use strongroom_core::storage::key::KeyName;
 use strongroom_core::storage::records::UserRecord;
 use strongroom_core::storage::repository::Repository;
 use strongroom_core::storage::scan;
+use strongroom_core::threads::aside::aside;
 use strongroom_service_iam::certificate_index::CertificateIndex;
 use strongroom_store::{Cursor, StoreVersion};
 
@@ -56,11 +57,7 @@ pub(crate) async fn of_account(
     records: &Repository,
     account: AccountId,
 ) -> Result<HashMap<String, Vec<Member>>, Failure> {
-    let mut certified = HashSet::new();
-    if records.version()? >= StoreVersion::V2 {
-        let index = records.view::<CertificateIndex>(&()).await?;
-        certified.extend(index.expiries().map(|(owner, _)| owner.to_owned()));
-    }
+    let certified = certificate_owners(records).await?;
     let mut spaces = HashMap::<String, Vec<Member>>::new();
     let read = |after: Option<&Cursor>, limit| records.list_entities(&account, after, limit);
     scan::each(None, read, |user: UserRecord| {
@@ -79,8 +76,34 @@ pub(crate) async fn of_account(
     Ok(spaces)
 }
 
+/// Returns the spaces of the users of an account who have a certificate. It reads no other user.
+pub(crate) async fn spaces(
+    records: &Repository,
+    account: AccountId,
+) -> Result<BTreeSet<String>, Failure> {
+    let mut spaces = BTreeSet::new();
+    for owner in certificate_owners(records).await? {
+        aside().await;
+        if let Some(user) = records.user_with_id(&owner)?
+            && user.record.entity.account == account
+        {
+            spaces.insert(space_of(&user.record).to_owned());
+        }
+    }
+    Ok(spaces)
+}
+
 pub(crate) fn space_of(user: &UserRecord) -> &str {
     tag(user, SPACE_TAG).unwrap_or(&user.entity.name)
+}
+
+async fn certificate_owners(records: &Repository) -> Result<HashSet<String>, Failure> {
+    let mut owners = HashSet::new();
+    if records.version()? >= StoreVersion::V2 {
+        let index = records.view::<CertificateIndex>(&()).await?;
+        owners.extend(index.expiries().map(|(owner, _)| owner.to_owned()));
+    }
+    Ok(owners)
 }
 
 fn tag<'u>(user: &'u UserRecord, key: &str) -> Option<&'u str> {

@@ -1,10 +1,10 @@
-//! The KMS key of a space, and the operations with which administrators choose it.
+//! The KMS key of a space, and the operations with which administrators list spaces and choose it.
 
 use strongroom_aws::kmip::KmipException::{IllegalOperation, InvalidField, ItemNotFound};
 use strongroom_aws::kmip::{
     CheckClientRequest, CheckClientResponse, ClientSummary, ClientSummaryList, DEFAULT_KEY,
-    DescribeSpaceRequest, DescribeSpaceResponse, KEY_TAG, KMS_OPERATIONS, Text, TextList,
-    UpdateSpaceRequest, UpdateSpaceResponse,
+    DescribeSpaceRequest, DescribeSpaceResponse, KEY_TAG, KMS_OPERATIONS, ListSpacesRequest,
+    ListSpacesResponse, Text, TextList, UpdateSpaceRequest, UpdateSpaceResponse,
 };
 use strongroom_core::access::authorize::{Authorized, Entity, Operation, Target};
 use strongroom_core::call::Call;
@@ -19,6 +19,8 @@ use crate::key_index::KeyIndex;
 use crate::queries::{self, SPACE_LOCK};
 use crate::records::{Space, SpaceRecord};
 use crate::{material, members, regions};
+
+const PAGE_SPACES: usize = 500;
 
 /// Returns the key of the space, or else that of the client.
 pub(crate) fn key_for_new_objects(call: &Call<'_>, space: &Space) -> Result<String, Failure> {
@@ -37,6 +39,40 @@ pub(crate) fn named(call: &Call<'_>, name: &str) -> Result<Space, Failure> {
         region: call.region.clone(),
         name: name.to_owned(),
     })
+}
+
+/// Lists the names of the spaces that have a client, or an object in the Region.
+pub(crate) struct ListSpaces;
+
+impl Operation for ListSpaces {
+    type Input = ListSpacesRequest;
+    type Output = ListSpacesResponse;
+
+    fn targets(_: &ListSpacesRequest) -> Vec<Target<'_>> {
+        vec![Target::Account]
+    }
+
+    async fn run(request: Authorized<'_, Self>) -> Result<ListSpacesResponse, Failure> {
+        let (call, records) = (request.call(), &request.kms().records);
+        let account = call.caller.account;
+        let mut names = members::spaces(records, account).await?;
+        // A tag can have a value that no space can have.
+        names.retain(|name| is_space_name(name));
+        let index = records.view::<KeyIndex>(&()).await?;
+        for space in index.spaces() {
+            if space.account == account && space.region == call.region {
+                names.insert(space.name.clone());
+            }
+        }
+        // The marker is the last name of the previous page.
+        let after = request.input().marker.as_ref().map_or("", Text::as_str);
+        let page = names.into_iter().filter(|name| name.as_str() > after);
+        let spaces: Vec<Text> = page.take(PAGE_SPACES).map(Into::into).collect();
+        Ok(ListSpacesResponse {
+            next_marker: spaces.get(PAGE_SPACES - 1).cloned(),
+            spaces: TextList(spaces),
+        })
+    }
 }
 
 /// Returns the keys and clients of a space, and the Regions in which gateways run.

@@ -89,6 +89,32 @@ async fn a_disabled_kms_key_stops_every_use_but_leaves_the_state() {
 }
 
 #[tokio::test]
+async fn a_space_is_listed_if_it_has_a_client_or_an_object() {
+    let bench = Bench::new().await;
+    let records = &bench.kms.records;
+    let finalized = records.setting_marker(Marker::Finalized(StoreVersion::V2));
+    records.commit(finalized.unwrap()).await.unwrap();
+    let certificate = CertificateParams::default().self_signed(&KeyPair::generate().unwrap());
+    let body = STANDARD.encode(certificate.unwrap().der());
+    let pem = format!("-----BEGIN CERTIFICATE-----\n{body}\n-----END CERTIFICATE-----\n");
+    for (user, space) in [("a", "empty"), ("b", "not/a/space")] {
+        bench.tagged_client(user, "kmip:space", space).await;
+        let upload = [("UserName", user), ("CertificateBody", pem.as_str())];
+        bench.iam("UploadSigningCertificate", &upload).await;
+    }
+    bench.client("used").await.create(vec![]).await.unwrap();
+    bench.client("no-client").await;
+    let administrator = Peer(&bench, bench.root());
+    for (input, expected) in [
+        (json!({}), json!(["empty", "used"])),
+        (json!({"Marker": "empty"}), json!(["used"])),
+    ] {
+        let listed = administrator.call("ListSpaces", input).await.unwrap();
+        assert_eq!(listed["Spaces"], expected);
+    }
+}
+
+#[tokio::test]
 async fn a_certificate_identifies_its_first_user_while_it_is_active_and_valid() {
     let bench = Bench::new().await;
     let mut parameters = CertificateParams::default();
