@@ -104,8 +104,13 @@ impl<'r> Sent<'r> {
                     Unverified::Failed(failure) => Unanswered::Failed(failure),
                 },
             )?;
-        // The key inventory shows only what these sessions can read through other services.
-        let is_inventory = |op: &Op| matches!(op.name, "SearchKeys" | "ListKeyDependents");
+        // These operations show only what such sessions can use through other services.
+        let is_inventory = |op: &Op| {
+            matches!(
+                op.name,
+                "SearchKeys" | "ListKeyDependents" | "DescribeOwnAccess" | "ListOwnNames"
+            )
+        };
         let is_served = |caller: &Caller| {
             self.service.serves_user_sessions
                 || !caller.is_user_session()

@@ -136,6 +136,10 @@ fn given_to_caller(call: &Call<'_>) -> Result<Vec<Given>, Failure> {
 fn in_effect(call: &Call<'_>, given: &Given) -> Result<Option<HeldPermission>, Failure> {
     let (right, pattern) = &given.permission;
     let mut held = given.describe(call)?;
+    if call.caller.is_user_session() {
+        // IAM does not tell such a session the groups of its user.
+        held.holder = None;
+    }
     let name = match right.kind {
         AssetType::Key => pattern.as_str(),
         AssetType::Secret | AssetType::Parameter => held.name.as_str(),
@@ -226,9 +230,15 @@ fn is_usable(call: &Call<'_>, scope: &Scope, rights: &[&'static Right]) -> Resul
 }
 
 fn denied_actions(call: &Call<'_>) -> Result<Vec<String>, Failure> {
+    // Neither IAM nor this service serves these actions to such a session, whatever its policies say.
+    let is_unserved = |action: &str| {
+        call.caller.is_user_session()
+            && (action.starts_with("iam:") || action.starts_with("strongroom:"))
+    };
     let mut denied = Vec::new();
     for action in ACCOUNT_ACTIONS {
-        let is_withheld = action == READ_STATUS && !is_account_listed(call);
+        let is_withheld =
+            is_unserved(action) || (action == READ_STATUS && !is_account_listed(call));
         if is_withheld || !may(call, action, &Thing::Own("*", &[]))? {
             denied.push(action.to_owned());
         }
@@ -243,8 +253,9 @@ fn denied_actions(call: &Call<'_>) -> Result<Vec<String>, Failure> {
     }
     let iam = Iam::new(call)?;
     for kind in HolderType::ALL {
-        if !holder::may_list(&iam, *kind)? {
-            denied.push(holder::list_action(*kind));
+        let action = holder::list_action(*kind);
+        if is_unserved(&action) || !holder::may_list(&iam, *kind)? {
+            denied.push(action);
         }
     }
     Ok(denied)
