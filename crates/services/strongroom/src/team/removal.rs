@@ -238,14 +238,16 @@ impl Plan {
 
     /// Returns a note for each grant that is left, and for sessions that may be.
     async fn run(&self, iam: &Iam<'_>, holder: &Holder) -> Result<Vec<String>, Failure> {
-        for step in &self.steps {
-            iam.run(step).await?;
+        for (done, step) in self.steps.iter().enumerate() {
+            let result = iam.run(step).await;
+            result.map_err(|failure| self.with_progress(failure, holder, done))?;
         }
         let mut notes = Vec::new();
         if let Holder::User(user) = holder {
             notes.extend(sessions::end(iam.call, &user.entity.id).await?);
         }
-        iam.run(&holder.step("Delete{}", &[])).await?;
+        let result = iam.run(&holder.step("Delete{}", &[])).await;
+        result.map_err(|failure| self.with_progress(failure, holder, self.steps.len()))?;
         for grant in &self.grants {
             if let Err(failure) = revoke(iam.call, grant).await {
                 notes.push(format!(
@@ -256,6 +258,18 @@ impl Plan {
             }
         }
         Ok(notes)
+    }
+
+    /// Adds the effects of the first `done` steps to a refusal.
+    fn with_progress(&self, failure: Failure, holder: &Holder, done: usize) -> Failure {
+        let boundary = (holder.kind() != HolderType::Group).then(|| "set AWSDenyAll".to_owned());
+        // Each further step removes the holding at its position.
+        let removals = self.holdings.iter().map(|held| format!("removed {held}"));
+        let effects = Vec::from_iter(boundary.into_iter().chain(removals).take(done));
+        match effects.is_empty() {
+            true => with_remark(failure, "Nothing was changed."),
+            false => with_remark(failure, &format!("Done so far: {}.", effects.join("; "))),
+        }
     }
 }
 
