@@ -12,10 +12,11 @@ from clients import refused
 from console_page import Console, Visitor, opened
 from console_page import check_accessible_in_light_and_dark_and_narrow as check_accessible
 from deployment import eventually
-from journal_site import Site, wait
+from journal_site import Site, journal, wait
 from nodes import ACCOUNT, Node, credentials_in
 from pages import ROOT, free_ports
 from playwright.sync_api import Browser, expect
+from standbys import create_standby
 
 # The parts that change from one second to the next.
 AGES = re.compile(r"just now|\d+ \w+ ago|[\d.,]+ s$", re.MULTILINE)
@@ -27,9 +28,9 @@ def site(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
         yield started
 
 
-def add_console(node: Node) -> Node:
+def add_console(node: Node, **settings: object) -> Node:
     [port] = free_ports(1)
-    node.settings["console"] = {"listen": f"127.0.0.1:{port}", "status_accounts": [ACCOUNT]}
+    node.settings["console"] = {"listen": f"127.0.0.1:{port}", "status_accounts": [ACCOUNT], **settings}
     node.configure()
     return node
 
@@ -85,6 +86,45 @@ def test_a_broken_or_stopped_node_looks_the_same_through_the_others(
         eventually(lambda: status_text(one) == status_text(two))
         expect(one.rows("Nodes").filter(has_text="Unreachable").locator("strong")).to_have_text([broken.name])
         expect(one.rows("Conditions").filter(has_text="node_unreachable")).to_contain_text("node remove")
+
+
+def test_a_standby_shows_its_lag_or_why_that_is_unknown(browser: Browser, site: Site, tmp_path: Path) -> None:
+    main, standby = site.single("a"), site.single("b")
+    add_console(main, standby_metrics=["http://127.0.0.1:4600"])
+    assert "[console] standby_metrics: expected a URL" in main.command("config", "check", status=1)
+    address = f"127.0.0.1:{standby.metrics_port}"
+    site.begin(add_console(main, standby_metrics=[f"http://{address}/metrics"]))
+    create_standby(standby)
+
+    with console_of(browser, main) as console:
+
+        def check_unknown(state: str, cause: str) -> None:
+            console.open("status")
+            expect(row).to_contain_text(state)
+            expect(console.value("Standby lag")).to_contain_text("Unknown")
+            expect(console.rows("Conditions").filter(has_text="standby_unknown")).to_contain_text(f"{address} {cause}")
+
+        row = console.rows("Nodes").filter(has_text=address)
+        console.sign_in(site.root)
+        before = journal(standby)
+        console.open("status")
+        expect(row).to_contain_text("Following")
+        lag, after = float(console.value("Standby lag").inner_text().split(" s")[0]), journal(standby)
+        # The lag grows until the next file arrives.
+        assert before["file"] != after["file"] or before["lag_seconds"] - 0.1 <= lag <= after["lag_seconds"] + 0.1
+        assert "standby_" not in console.main.inner_text()
+        console.page.screenshot(path=tmp_path / "standby.png", full_page=True)
+
+        with site.outage():
+            standby.reports("standby_behind")
+            assert f"a condition of the standby {address}" in status_text(console)
+        standby.stop()
+        check_unknown("Unreachable", "is unreachable")
+        del standby.settings["seal"]
+        standby.configure()
+        standby.spawn()
+        wait(standby, lambda: standby.status().get("state") == "sealed")
+        check_unknown("Sealed", "is sealed")
 
 
 def test_a_tenant_learns_nothing_and_the_operator_misses_no_backup(browser: Browser, site: Site) -> None:

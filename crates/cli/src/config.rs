@@ -222,6 +222,9 @@ pub(crate) struct Console {
     /// The accounts that may read the status of the server.
     #[serde(default)]
     pub(crate) status_accounts: Vec<String>,
+    /// The URLs of the metrics of the standbys that the status includes.
+    #[serde(default)]
+    pub(crate) standby_metrics: Vec<String>,
 }
 
 /// The log on standard error.

@@ -8,6 +8,7 @@ use arc_swap::ArcSwap;
 use strongroom_attestation::TrustRoots;
 use strongroom_base::id::{AccountId, Region};
 use strongroom_base::{Env, UnixMillis};
+use strongroom_client::Endpoint;
 use strongroom_health::Board;
 use strongroom_store::{SealedStore, StoreError};
 
@@ -89,6 +90,8 @@ pub struct Settings {
     pub disks_url: Option<Arc<str>>,
     /// The accounts that may read the status of the server, which describes the operator's hosts.
     pub status_accounts: Arc<[AccountId]>,
+    /// The metrics of the standbys that the status includes.
+    pub standby_metrics: Arc<[Endpoint]>,
     /// The proxies that external key stores may use.
     pub xks_endpoints: Arc<XksEndpoints>,
     /// The PKCS#11 tokens that custom key stores may use.
@@ -127,6 +130,7 @@ impl Settings {
             acme_url: None,
             disks_url: None,
             status_accounts: Arc::default(),
+            standby_metrics: Arc::default(),
             xks_endpoints: Arc::default(),
             tokens: Arc::default(),
             enforces_fips_mode: false,

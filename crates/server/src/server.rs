@@ -19,6 +19,7 @@ pub mod retention;
 mod seal_hold;
 pub mod sensor;
 mod standby;
+mod standby_status;
 pub mod tamper;
 pub mod tls_review;
 mod unsealing;

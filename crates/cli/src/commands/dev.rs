@@ -242,6 +242,7 @@ async fn start(arguments: &Arguments, env: Env, data: &Path) -> Result<(), Faile
             acme_url: None,
             disks_url: None,
             status_accounts: Arc::default(),
+            standby_metrics: Arc::default(),
             xks_endpoints,
             tokens,
             enforces_fips_mode: false,

@@ -1,5 +1,5 @@
-//! Gathers the status of every node for DescribeClusterStatus. Each node describes itself, so the
-//! result does not depend on the node that is asked.
+//! Gathers the status of every node and standby for DescribeClusterStatus. Each describes itself, so
+//! the result does not depend on the node that is asked.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -17,9 +17,10 @@ use strongroom_backup::schedule::BackupStatus;
 use strongroom_core::kms::Kms;
 use strongroom_core::nodes::{Message, NodeStatus};
 use strongroom_health::Condition;
+use tokio::task::JoinSet;
 
-use super::Server;
 use super::health::{self, ListedFinding};
+use super::{Server, standby_status};
 use crate::services::StatusSource;
 
 const REPLY_TIMEOUT: Duration = Duration::from_secs(3);
@@ -50,6 +51,16 @@ impl Server {
 }
 
 async fn describe_all(server: Arc<Server>) -> Vec<NodeDescription> {
+    let endpoints = server.settings.standby_metrics.iter().cloned();
+    let standbys = JoinSet::from_iter(endpoints.map(standby_status::describe));
+    let mut nodes = describe_nodes(server).await;
+    let mut standbys = standbys.join_all().await;
+    standbys.sort_by_key(|standby| standby.name.as_ref().map(|name| name.as_str().to_owned()));
+    nodes.append(&mut standbys);
+    nodes
+}
+
+async fn describe_nodes(server: Arc<Server>) -> Vec<NodeDescription> {
     let Some(nodes) = server.nodes() else {
         return vec![NodeDescription {
             name: None,

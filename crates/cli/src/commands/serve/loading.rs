@@ -9,6 +9,7 @@ use strongroom_backup::schedule::Schedule;
 use strongroom_base::Env;
 use strongroom_base::id::AccountId;
 use strongroom_base::input::account_id;
+use strongroom_client::Endpoint;
 use strongroom_core::kms::{Heartbeat, Machine, Settings};
 use strongroom_core::state::AccountRule;
 use strongroom_health::EXPIRY_NOTICE;
@@ -28,8 +29,8 @@ use crate::secret_source::Sources;
 use crate::server::{self, Listen};
 use crate::xks_proxy::{self, XksProxy};
 use crate::{
-    Failed, console, data_folder, disk_listener, pki_listeners, retention, rotation_functions,
-    tokens, webhooks, xks_endpoints,
+    Failed, console, data_folder, disk_listener, input, pki_listeners, retention,
+    rotation_functions, tokens, webhooks, xks_endpoints,
 };
 
 /// The parts of a server that depend only on its configuration.
@@ -147,6 +148,8 @@ fn settings(config: &Config, key_sets: &KeySets) -> Result<Settings, Failed> {
         acme_url: None,
         disks_url: None,
         status_accounts: status_accounts(config)?,
+        standby_metrics: standby_metrics(config)
+            .map_err(|reason| format!("[console] standby_metrics: {reason}"))?,
         xks_endpoints: xks_endpoints::open(&config.xks_endpoint)?,
         tokens: tokens::open(&config.token)?,
         journal: config
@@ -169,6 +172,19 @@ fn status_accounts(config: &Config) -> Result<Arc<[AccountId]>, Failed> {
         .flat_map(|table| &table.status_accounts);
     let accounts: Result<_, _> = listed.map(|text| account_id(text)).collect();
     accounts.map_err(|reason| format!("[console] status_accounts: {reason}").into())
+}
+
+fn standby_metrics(config: &Config) -> Result<Arc<[Endpoint]>, Failed> {
+    let tables = config.console.iter();
+    let mut endpoints = Vec::new();
+    for url in tables.flat_map(|table| &table.standby_metrics) {
+        let endpoint = Endpoint::new(input::url(url)?, None)?;
+        if !endpoint.uri().path().ends_with("/metrics") || endpoint.authority().contains('@') {
+            return Err("expected a URL such as http://standby.example.com:4600/metrics".into());
+        }
+        endpoints.push(endpoint);
+    }
+    Ok(endpoints.into())
 }
 
 /// Returns what reloads the keys of identity providers, if there are any.

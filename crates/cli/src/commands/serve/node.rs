@@ -152,6 +152,9 @@ fn settings(config: &Config) -> impl Fn() -> BTreeMap<String, String> + use<> {
     let console = config.console.iter();
     let readers = BTreeSet::from_iter(console.flat_map(|table| &table.status_accounts));
     let readers = (!readers.is_empty()).then(|| ("[console] status_accounts", json!(readers)));
+    let console = config.console.iter();
+    let standbys = BTreeSet::from_iter(console.flat_map(|table| &table.standby_metrics));
+    let standbys = (!standbys.is_empty()).then(|| ("[console] standby_metrics", json!(standbys)));
     let backup = config.backup.as_ref().map(|_| ("[backup]", json!(true)));
     let providers = config.oidc.iter();
     let providers =
@@ -175,6 +178,7 @@ fn settings(config: &Config) -> impl Fn() -> BTreeMap<String, String> + use<> {
             .iter()
             .chain(&tokens)
             .chain(&readers)
+            .chain(&standbys)
             .chain(&backup)
             .chain(&credential)
             .chain(&from_files);

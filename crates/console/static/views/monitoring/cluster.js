@@ -1,8 +1,11 @@
-// The status of all nodes, and their conditions as one list.
+// The status of all nodes and standbys, and their conditions as one list.
 
 import { call } from "../../api/client.js";
 
 export const readNodes = async () => (await call("strongroom:DescribeClusterStatus")).Nodes;
+
+/** @param {ClusterNode} node */
+export const isStandby = ({ Role }) => Role === "standby";
 
 /**
  * Lists each condition once, with the nodes that report it. A node without a report is a condition itself.
@@ -13,7 +16,8 @@ export function clusterConditions(nodes) {
   const reported = nodes.flatMap((node) => node.Report?.Conditions.map((condition) => ({ node, condition })) ?? []);
   const merged = [...Map.groupBy(reported, ({ condition }) => JSON.stringify(condition)).values()].map((group) => ({
     ...group[0].condition,
-    Nodes: group.flatMap(({ node }) => node.Name ?? []),
+    // The cause names a standby.
+    Nodes: group.flatMap(({ node }) => (isStandby(node) ? [] : (node.Name ?? []))),
   }));
   /** @param {ClusterNode} node */
   const isExplained = (node) =>

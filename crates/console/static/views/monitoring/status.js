@@ -16,20 +16,22 @@ import {
 } from "../../ui/content.js";
 import { h } from "../../ui/dom.js";
 import { refreshButton } from "../../ui/filters.js";
-import { count, dateTime, humanize, nowSeconds, number, relativeTime } from "../../ui/format.js";
+import { DAY_SECONDS, count, dateTime, humanize, nowSeconds, number, relativeTime } from "../../ui/format.js";
 import { table } from "../../ui/table.js";
-import { clusterConditions, readNodes } from "./cluster.js";
+import { clusterConditions, isStandby, readNodes } from "./cluster.js";
 import { CONDITION_COLUMNS } from "./health.js";
 
 /** @type {Record<string, Tone>} */
-const STATE_TONES = { serving: "success", invited: "info" };
+const STATE_TONES = { serving: "success", following: "success", invited: "info" };
 /** @type {Record<string, string>} */
 const USAGES = { listener: "Shown to clients", client: "Shown to other servers", trusted: "Trusted CAs" };
 const NO_BACKUPS = "Without them, the loss of the store loses all keys. Check the [backup] table of the configuration.";
+const STANDBY_LAG = "A standby's lag is the age of the last file that it applied. An idle server writes one a minute.";
+const NO_STANDBY = "If you have a standby, list it under standby_metrics in the [console] table to see its lag.";
 
 export async function statusPage() {
   const nodes = await readNodes();
-  const reports = nodes.flatMap((node) => node.Report ?? []);
+  const reports = nodes.filter((node) => !isStandby(node)).flatMap((node) => node.Report ?? []);
   const lacksBackups = reports.length > 0 && reports.every((report) => !report.Backup);
   const allClear = lacksBackups ? note("No conditions.") : emptyState("Nothing needs attention");
   return page(
@@ -60,7 +62,8 @@ function nodeTable(nodes) {
 /** Only the leader writes, so the newest of each time is the cluster's. @param {ClusterNode[]} nodes */
 function backupPanel(nodes) {
   const backups = nodes.flatMap((node) => node.Report?.Backup ?? []);
-  const journals = nodes.flatMap((node) => node.Report?.Journal ?? []);
+  const journals = nodes.filter((node) => !isStandby(node)).flatMap((node) => node.Report?.Journal ?? []);
+  const standbys = nodes.filter(isStandby);
   const last = Math.max(...backups.map((backup) => backup.LastBackup ?? 0));
   const [{ Checked, RestorableUntil }] = backups.toSorted((a, b) => (b.Checked ?? 0) - (a.Checked ?? 0));
   const restorable = [
@@ -69,7 +72,7 @@ function backupPanel(nodes) {
   ];
   const writer = journals.find((journal) => journal.LagMilliseconds !== undefined);
   const copied = writer && [
-    `${number((writer.LagMilliseconds ?? 0) / 1000)} s`,
+    lagText(writer.LagMilliseconds ?? 0),
     h("small", {}, `${count(writer.UncopiedKeys ?? 0, "new key or value", "new keys or values")} only at this site`),
   ];
   return panel(
@@ -83,15 +86,23 @@ function backupPanel(nodes) {
         "Journal lag",
         h("span", {}, journals.length > 0 ? copied || status("danger", "No node writes it") : "No journal"),
       ],
+      standbys.length > 0 && ["Standby lag", lines(standbys.map(standbyLag))],
       ["Target", lines([...new Set(backups.map((backup) => backup.Target))].map(mono))],
     ),
-    journals.length > 0 &&
-      note(
-        "A standby lags by at least the journal's lag. It reads the target and never contacts this site, so ",
-        h("code", {}, "strongroom status"),
-        " on the standby shows the rest.",
-      ),
+    journals.length > 0 && note(standbys.length > 0 ? STANDBY_LAG : NO_STANDBY),
   );
+}
+
+/** @param {ClusterNode} standby */
+function standbyLag({ Name, Report }) {
+  const lag = Report?.Journal?.LagMilliseconds;
+  return [lag === undefined ? status("warning", "Unknown") : lagText(lag), h("small", {}, Name)];
+}
+
+/** The server's count ends at 24 days. @param {number} milliseconds */
+function lagText(milliseconds) {
+  const seconds = milliseconds / 1000;
+  return seconds > DAY_SECONDS ? "More than a day" : `${number(seconds)} s`;
 }
 
 /** @param {ClusterNode[]} nodes */
