@@ -2,10 +2,10 @@
 
 import base64
 import datetime
+import re
 import subprocess
 import time
 
-import pytest
 from clients import refused
 from console_page import Console
 from console_page import check_accessible_in_light_and_dark_and_narrow as check_accessible
@@ -43,58 +43,89 @@ def confirm(console: Console, button: str, name: str) -> None:
     console.click(button)
 
 
-def test_one_dialog_deletes_a_user_with_every_kind_of_attachment(console: Console, account: Account) -> None:
-    list_keys = account.client("kms", account.user("bob", allow("kms:*"))).list_keys
+def test_one_dialog_deletes_a_user_with_every_attachment_and_role_session(console: Console, account: Account) -> None:
+    bob, role = account.user("bob", allow("kms:*", "sts:*")), account.role("deploy", allow("kms:*"))
+    session = account.client("sts", bob).assume_role(RoleArn=role, RoleSessionName="job")["Credentials"]
+    clients = [account.client("kms", caller) for caller in (bob, session)]
     attach_everything(account.iam, "bob")
-    list_keys()
     console.sign_in(account.root, "users/bob")
     console.click("Delete user")
-    types = ["Access key", "Password", "Signing certificate", "SSH key", "MFA device", "Group", "Policy", "Policy"]
-    expect(console.rows("Attachments")).to_contain_text(types)
-    expect(console.rows("Attachments").nth(1).locator("time")).to_be_visible()
+    for kind in ("access key", "password", "signing certificate", "SSH key", "MFA device", "staff", "ReadOnlyAccess"):
+        expect(console.rows("Attachments").filter(has_text=kind)).to_have_count(1)
     check_accessible(console)
+    for kms in clients:
+        kms.list_keys()
     confirm(console, "Delete user", "bob")
-    expect(console.heading).to_have_text("Users")
-    assert account.iam.list_users()["Users"] == account.iam.list_virtual_mfa_devices()["VirtualMFADevices"] == []
-    assert account.iam.get_group(GroupName="staff")["Users"] == []
-    refused(list_keys, "UnrecognizedClientException")
+    expect(console.flash).to_have_text("Deleted bob, and ended its sessions.")
+    assert account.iam.list_users()["Users"] == account.iam.get_group(GroupName="staff")["Users"] == []
+    for kms in clients:
+        refused(kms.list_keys, "UnrecognizedClientException")
 
 
-def test_a_deletion_removes_only_what_it_listed_and_continues_after_a_failure(
+def test_a_user_s_deletion_is_refused_as_a_whole_or_says_what_was_done(console: Console, account: Account) -> None:
+    bob = account.user("bob", allow("*"))
+    account.iam.create_group(GroupName="staff")
+    account.iam.put_group_policy(GroupName="staff", PolicyName="limit", PolicyDocument=policy(deny("kms:DescribeKey")))
+    account.iam.add_user_to_group(GroupName="staff", UserName="bob")
+    kms = account.client("kms", account.client("sts", bob).get_session_token()["Credentials"])
+    key = account.key("shared", Policy=policy(allow("kms:*", Principal="*")))
+    console.sign_in(account.user("alice", allow("*"), deny("iam:DeleteUserPolicy")), "users/bob")
+    console.click("Delete user")
+    expect(console.alert).to_contain_text(re.compile("iam:DeleteUserPolicy.*Nothing was changed"))
+    kms.list_keys()
+    console.open("users/alice")
+    console.click("Delete user")
+    expect(console.alert).to_contain_text("You cannot remove yourself")
+
+    # This applies only after the first step, which sets a boundary.
+    late = deny("iam:DeleteUserPolicy", Condition={"Null": {"iam:PermissionsBoundary": "false"}})
+    account.iam.put_user_policy(UserName="alice", PolicyName="inline", PolicyDocument=policy(allow("*"), late))
+    console.open("users/bob")
+    console.click("Delete user")
+    confirm(console, "Delete user", "bob")
+    expect(console.dialog).to_contain_text("The deletion may be incomplete")
+    done = f"set AWSDenyAll; removed access key {bob['AccessKeyId']}; removed membership in staff."
+    expect(console.alert).to_contain_text(f"Done so far: {done}")
+    # The Deny is gone, and the key's policy allows everybody.
+    refused(kms.describe_key, "AccessDeniedException", KeyId=key)
+    account.iam.put_user_policy(UserName="alice", PolicyName="inline", PolicyDocument=policy(allow("*")))
+    console.click("Delete user")
+    refused(account.iam.get_user, "NoSuchEntity", UserName="bob")
+
+
+def test_a_role_s_deletion_removes_only_what_it_listed_and_continues_after_a_failure(
     console: Console, account: Account
 ) -> None:
     def forbid(*actions: str) -> None:
         account.iam.put_role_policy(RoleName="admin", PolicyName="limit", PolicyDocument=policy(deny(*actions)))
 
-    list_keys = account.client("kms", account.user("bob", allow("kms:*"))).list_keys
+    account.role("batch", allow("kms:*"))
     account.role("admin", allow("*"))
-    forbid("iam:DeleteUser", "iam:ListSSHPublicKeys")
-    console.sign_in(account.user("alice", allow("*")), "users/alice")
-    console.click("Delete user")
-    expect(console.dialog).to_contain_text("You are signed in as this user")
-    console.open("roles/admin")
+    forbid("iam:DeleteRole", "iam:ListInstanceProfilesForRole")
+    console.sign_in(account.user("alice", allow("*")), "roles/admin")
     console.click("Switch to this role", "Switch role")
     expect(console.page.get_by_role("button", name="Account:")).to_contain_text("admin")
-    console.open("users/bob")
-    console.click("Delete user")
-    confirm(console, "Delete user", "bob")
-    expect(console.alert).to_contain_text("iam:DeleteUser")
-    list_keys()
+    console.open("roles/batch")
+    console.click("Delete role")
+    confirm(console, "Delete role", "batch")
+    expect(console.alert).to_contain_text("iam:DeleteRole")
+    assert "PermissionsBoundary" not in account.iam.get_role(RoleName="batch")["Role"]
 
-    forbid("iam:DeleteUserPolicy")
-    console.click("Delete user")
-    expect(console.alert).to_contain_text("iam:DeleteUserPolicy")
-    expect(console.rows("Attachments")).to_contain_text(["Done", "iam:ListSSHPublicKeys is denied", "Delete"])
+    forbid("iam:DeleteRolePolicy")
+    console.click("Delete role")
+    expect(console.alert).to_contain_text("iam:DeleteRolePolicy")
+    expect(console.rows("Attachments")).to_contain_text(["Done", "iam:ListInstanceProfilesForRole is denied", "Delete"])
 
-    forbid("iam:DeleteAccessKey")
-    account.iam.attach_user_policy(UserName="bob", PolicyArn=READ_ONLY)
-    console.click("Delete user")
-    expect(console.alert).to_contain_text("bob was not deleted")
+    forbid("iam:PutRolePermissionsBoundary")
+    account.iam.attach_role_policy(RoleName="batch", PolicyArn=READ_ONLY)
+    console.click("Delete role")
+    expect(console.alert).to_contain_text("batch was not deleted")
     console.click("Cancel")
     expect(console.rows("Permissions policies")).to_contain_text(["ReadOnlyAccess"])
-    console.click("Delete user")
-    confirm(console, "Delete user", "bob")
-    refused(account.iam.get_user, "NoSuchEntity", UserName="bob")
+    forbid("s3:*")
+    console.click("Delete role")
+    confirm(console, "Delete role", "batch")
+    refused(account.iam.get_role, "NoSuchEntity", RoleName="batch")
     console.open("roles/admin")
     console.click("Delete role")
     expect(console.dialog).to_contain_text("You are signed in as this role")
@@ -128,40 +159,32 @@ def test_sessions_are_revoked_by_the_server_s_clock_and_the_role_is_deleted(cons
     refused(new.list_keys, "UnrecognizedClientException")
 
 
-@pytest.mark.parametrize("kind", ["role", "user"])
-def test_no_step_of_a_deletion_gives_back_a_right(console: Console, account: Account, kind: str) -> None:
+def test_no_step_of_a_role_s_deletion_gives_back_a_right(console: Console, account: Account) -> None:
     def forbid(action: str) -> None:
         account.iam.put_user_policy(UserName="alice", PolicyName="limit", PolicyDocument=policy(deny(action)))
 
     def check_denied() -> None:
-        for kms in clients:
-            refused(kms.list_keys, "AccessDeniedException")
-            refused(kms.describe_key, "AccessDeniedException", KeyId=key)
+        refused(kms.list_keys, "AccessDeniedException")
+        refused(kms.describe_key, "AccessDeniedException", KeyId=key)
 
-    alice, owner = account.user("alice", allow("*")), {f"{kind.title()}Name": "bob"}
-    if kind == "role":
-        arn = account.role("bob", allow("*"), deny("kms:*"))
-        sessions = [account.client("sts", alice).assume_role(RoleArn=arn, RoleSessionName="job")]
-    else:
-        bob = account.user("bob", allow("*"), deny("kms:*"))
-        arn, sts = bob["Arn"], account.client("sts", bob)
-        sessions = [sts.get_session_token(), sts.get_federation_token(Name="job", Policy=policy(allow("*")))]
-    clients = [account.client("kms", session["Credentials"]) for session in sessions]
-    # These rights outlast every policy of the user or role.
+    alice, arn = account.user("alice", allow("*")), account.role("bob", allow("*"), deny("kms:*"))
+    session = account.client("sts", alice).assume_role(RoleArn=arn, RoleSessionName="job")
+    kms = account.client("kms", session["Credentials"])
+    # These rights outlast every policy of the role.
     key = account.key("shared", Policy=policy(allow("kms:*", Principal="*")))
     account.kms.create_grant(KeyId=key, GranteePrincipal=arn, Operations=["DescribeKey"])
 
-    forbid("iam:Put*PermissionsBoundary")
-    console.sign_in(alice, f"{kind}s/bob")
-    console.click(f"Delete {kind}")
-    confirm(console, f"Delete {kind}", "bob")
+    forbid("iam:PutRolePermissionsBoundary")
+    console.sign_in(alice, "roles/bob")
+    console.click("Delete role")
+    confirm(console, "Delete role", "bob")
     expect(console.alert).to_contain_text("PermissionsBoundary")
     check_denied()
 
     # A policy that the dialog does not list makes the last step fail.
     forbid("s3:*")
-    getattr(account.iam, f"attach_{kind}_policy")(**owner, PolicyArn=READ_ONLY)
-    console.click(f"Delete {kind}")
+    account.iam.attach_role_policy(RoleName="bob", PolicyArn=READ_ONLY)
+    console.click("Delete role")
     expect(console.alert).to_contain_text("bob was not deleted")
-    assert getattr(account.iam, f"list_{kind}_policies")(**owner)["PolicyNames"] == []
+    assert account.iam.list_role_policies(RoleName="bob")["PolicyNames"] == []
     check_denied()

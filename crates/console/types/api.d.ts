@@ -393,6 +393,7 @@ interface Identity {
 }
 
 interface User extends Identity {
+  UserId: string;
   UserName: string;
 }
 
@@ -537,14 +538,10 @@ interface Responses {
   "iam:DeleteAccessKey": object;
   "iam:DeleteGroup": object;
   "iam:DeleteGroupPolicy": object;
-  "iam:DeleteLoginProfile": object;
   "iam:DeletePolicy": object;
   "iam:DeletePolicyVersion": object;
   "iam:DeleteRole": object;
   "iam:DeleteRolePolicy": object;
-  "iam:DeleteSSHPublicKey": object;
-  "iam:DeleteSigningCertificate": object;
-  "iam:DeleteUser": object;
   "iam:DeleteUserPolicy": object;
   "iam:DeleteVirtualMFADevice": object;
   "iam:DetachGroupPolicy": object;
@@ -554,7 +551,6 @@ interface Responses {
   "iam:GetAccessKeyLastUsed": { AccessKeyLastUsed?: { LastUsedDate?: string } };
   "iam:GetGroup": { Group: Group; Users: User[] };
   "iam:GetGroupPolicy": { PolicyDocument: string };
-  "iam:GetLoginProfile": object;
   "iam:GetOpenIDConnectProvider": { ClientIDList?: string[]; CreateDate?: string };
   "iam:GetPolicy": { Policy: ManagedPolicy };
   "iam:GetPolicyVersion": { PolicyVersion: { Document: string } };
@@ -581,14 +577,12 @@ interface Responses {
   "iam:ListPolicyVersions": { Versions: PolicyVersion[] };
   "iam:ListRolePolicies": { PolicyNames: string[] };
   "iam:ListRoles": { Roles: Role[] };
-  "iam:ListSSHPublicKeys": { SSHPublicKeys: { SSHPublicKeyId: string }[] };
   "iam:ListSigningCertificates": { Certificates: { CertificateId: string; CertificateBody: string; Status: string }[] };
   "iam:ListUserPolicies": { PolicyNames: string[] };
   "iam:ListUsers": { Users: User[] };
   "iam:PutGroupPolicy": object;
   "iam:PutRolePermissionsBoundary": object;
   "iam:PutRolePolicy": object;
-  "iam:PutUserPermissionsBoundary": object;
   "iam:PutUserPolicy": object;
   "iam:RemoveRoleFromInstanceProfile": object;
   "iam:RemoveUserFromGroup": object;
@@ -596,6 +590,7 @@ interface Responses {
   "iam:UpdateAssumeRolePolicy": object;
   "kmip:DescribeSpace": { ObjectKeyArns: string[]; Clients: { UserName: string }[] };
   "kmip:ListObjects": { Objects: { UniqueIdentifier: string; Space: string; Names: string[] }[]; NextMarker?: string };
+  "kmip:ListSpaces": { Spaces: string[]; NextMarker?: string };
   "kms:CancelKeyDeletion": object;
   "kms:CreateAlias": object;
   "kms:CreateGrant": { GrantId: string };
@@ -700,6 +695,7 @@ interface Responses {
     Principals: PrincipalSummary[];
     Levels: { Type: AssetType; Level: string; Actions: string[] }[];
   };
+  "strongroom:RemovePrincipal": { Holdings: string[]; Notes: string[] };
   "strongroom:RevokeAccess": AccessChange;
   "strongroom:SearchEvents": {
     Uses?: ResourceUse[];

@@ -175,7 +175,7 @@ function changeDialog({ operation, title, content, request, region = route().reg
 }
 
 /** A dry run changes nothing, so its outcome is never in doubt. @param {unknown} error @returns {never} */
-function asFailedRead(error) {
+export function asFailedRead(error) {
   const isInDoubt = error instanceof ApiError && isOutcomeUnknown(error);
   throw isInDoubt ? new ApiError({ ...error.details, operation: undefined }) : error;
 }

@@ -12,7 +12,7 @@ import { tabs } from "../../ui/tabs.js";
 import { principalAccessTab } from "../access/principal.js";
 import { tagsPanel } from "../tags.js";
 import { accessKeys, credentialsTab, mfaDevices } from "./credentials.js";
-import { deleteUser } from "./deletion.js";
+import { deleteUser } from "./delete-user.js";
 import { userPages } from "./directory.js";
 import { membershipPanel } from "./groups.js";
 import { addUser } from "./new-user.js";

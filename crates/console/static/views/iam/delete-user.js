@@ -1,0 +1,62 @@
+// Deletes a user with the operation of `strongroom user remove`, which also ends the person's role sessions.
+
+import { call } from "../../api/client.js";
+import { href, navigate, reload } from "../../app/router.js";
+import { button, submitButton } from "../../ui/buttons.js";
+import { lines, note, notice, withCode } from "../../ui/content.js";
+import { openDialog } from "../../ui/dialog.js";
+import { fill, h } from "../../ui/dom.js";
+import { confirmationField } from "../../ui/fields.js";
+import { flash } from "../../ui/flash.js";
+import { form } from "../../ui/form.js";
+import { loaded } from "../../ui/loading.js";
+import { table } from "../../ui/table.js";
+import { asFailedRead } from "../access/change.js";
+import { clientWarning } from "./kmip.js";
+
+/** @param {User} user */
+export function deleteUser(user) {
+  const name = user.UserName;
+  // The ID keeps a new user of the same name from being deleted instead.
+  const input = { Principal: `user/${name}`, Id: user.UserId };
+  const doubt = h("div", { role: "status", hidden: true });
+
+  async function submit() {
+    // The message of a refusal says what was done. Other failures cannot.
+    const { Notes } = await call("strongroom:RemovePrincipal", input).catch((error) => {
+      dialog.addEventListener("close", reload);
+      const remedy = `${name} may have lost its own access, but not its role sessions. Delete it again to finish.`;
+      fill(doubt, notice("warning", "The deletion may be incomplete", remedy));
+      doubt.hidden = false;
+      throw error;
+    });
+    dialog.removeEventListener("close", reload);
+    dialog.close();
+    navigate(href(["users"]));
+    // A note can say that some sessions stay valid.
+    if (Notes.length > 0) flash(lines([`Deleted ${name}.`, ...Notes.map(withCode)]), "warning");
+    else flash(`Deleted ${name}, and ended its sessions.`);
+  }
+
+  const dialog = openDialog("Delete user", (close) =>
+    loaded(async () => {
+      const [{ Holdings }, warning] = await Promise.all([
+        call("strongroom:RemovePrincipal", { ...input, DryRun: true }).catch(asFailedRead),
+        clientWarning(user),
+      ]);
+      return form({
+        content: [
+          warning,
+          note(`This deletes ${name} and ends its sessions, also those of roles. You cannot undo a deletion.`),
+          Holdings.length > 0 && table("Attachments", [["It loses", (holding) => holding]], Holdings),
+          note("Key policies that name it do not apply to a new user with the same name."),
+          note(withCode("`strongroom user remove` does the same, and also lists the secrets to rotate.")),
+          confirmationField("Confirm the name", name),
+          doubt,
+        ],
+        actions: [button("Cancel", close, "plain"), submitButton("Delete user", "danger")],
+        submit,
+      });
+    }),
+  );
+}
