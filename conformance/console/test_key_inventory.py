@@ -182,3 +182,9 @@ def test_deletion_warns_of_kmip_objects(browser: Browser, tmp_path: pathlib.Path
         expect(console.dialog).to_contain_text("This user is a KMIP client")
         expect(console.dialog).to_contain_text("The space has 1 object")
         console.page.screenshot(path=tmp_path / "deletion.png")
+
+        kmip_service.Client.enroll(account.iam, server.data / kmip_service.SOCKET, "empty")
+        console.open("kmip-spaces")
+        expect(console.rows("KMIP spaces").locator("strong")).to_have_text(["db", "empty"])
+        console.go_to("empty")
+        expect(console.rows("Matches")).to_have_text(["User empty", "KMIP space empty"])

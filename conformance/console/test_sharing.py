@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 from aws_cli import AWS
 from clients import refused
-from console_example import MARKUP
+from console_example import MARKUP, Example
 from console_page import Console, Visitor, opened
 from console_page import check_accessible_in_light_and_dark_and_narrow as check_accessible
 from console_server import Account, Json, allow, deny, policy
@@ -141,6 +141,45 @@ def test_a_shared_folder_shows_its_names_and_no_others(browser: Browser, console
     expect(console.dialog).to_contain_text("every secret in shop/*")
     console.click("Remove access")
     check_unreadable(account, erin, "shop/prod/token")
+
+
+def test_go_to_offers_only_those_parameters_of_a_shared_folder_that_exist(console: Console, account: Account) -> None:
+    add_secrets(account, "shop/db")
+    account.client("ssm").put_parameter(Name="/shop/url", Value="https://shop.example", Type="String")
+    erin = account.user("erin")
+    account.access.allow("erin", "secret", "shop/db")
+    account.access.allow("erin", "parameter", "/shop/*")
+    console.sign_in(erin, "home")
+    for typed, heading, kind in [("shop/db", "shop/db", "Secret"), ("shop/url", "/shop/url", "Parameter")]:
+        console.go_to(typed)
+        expect(console.main).to_contain_text(f"{kind} value")
+        expect(console.heading).to_have_text(heading)
+    assert denials(account) == []
+    console.go_to("/shop/ur")
+    expect(console.main).to_contain_text("Nothing was found")
+
+
+@pytest.mark.parametrize("kind", ["user", "federated"])
+def test_a_session_without_mfa_gets_a_home_without_denials(console: Console, account: Account, kind: str) -> None:
+    add_secrets(account, "shop/db", "shop/token", "other")
+    sts = account.client("sts", account.user("erin", allow("sts:*", "iam:*", "strongroom:*")))
+    for name in ("shop/*", "other"):
+        account.access.allow("erin", "secret", name)
+    if kind == "user":
+        session, shared, names = sts.get_session_token(), ["other", "shop/*"], ["shop/db", "shop/token"]
+    else:
+        hidden = [f"arn:aws:secretsmanager:*:*:secret:{name}-*" for name in ("other", "shop/token")]
+        limit = policy(allow("*"), deny("*", Resource=hidden))
+        session, shared, names = sts.get_federation_token(Name="guest", Policy=limit), ["shop/*"], ["shop/db"]
+    console.page.get_by_text("More options").click()
+    console.field("Session token").fill(session["Credentials"]["SessionToken"])
+    console.sign_in(session["Credentials"], "home")
+    expect(console.rows("Shared with you").get_by_role("link")).to_have_text(shared)
+    expect(console.navigation.locator("a")).to_have_text(["Home"])
+    assert (console.alert.count(), "user/erin" in console.main.inner_text()) == (0, False)
+    console.link("shop/*").click()
+    expect(console.rows("Names")).to_have_text(names)
+    assert denials(account) == []
 
 
 def test_a_user_s_page_marks_unused_permissions_and_says_what_remains(console: Console, account: Account) -> None:
@@ -302,3 +341,15 @@ def test_go_to_finds_each_kind_and_offers_a_choice(console: Console, account: Ac
         console.open("find/shop")
     expect(console.rows("Matches")).to_have_text(["Secret shop"])
     expect(console.alert).to_contain_text("kms:DescribeKey")
+
+
+def test_go_to_finds_the_resources_that_have_only_a_list(console: Console, example: Example) -> None:
+    console.sign_in(example.root)
+    for name, heading, shown in [
+        ("shop.example.com", "Certificates", "shop.example.com"),
+        ("https://login.example.com", "Identity providers", "shop-clients"),
+        ("web-1", "disks/web-1", "ECC_NIST_P521"),
+    ]:
+        console.go_to(name)
+        expect(console.heading).to_have_text(heading)
+        expect(console.main).to_contain_text(shown)

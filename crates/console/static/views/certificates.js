@@ -9,8 +9,12 @@ import { date, humanize, relativeTime } from "../ui/format.js";
 /** ACM API, ListCertificates: without this filter, it lists only RSA_2048 certificates. */
 const KEY_TYPES = ["RSA_1024", "RSA_2048", "RSA_3072", "RSA_4096", "EC_prime256v1", "EC_secp384r1", "EC_secp521r1"];
 
-export function certificateList() {
+export function certificatePages() {
   const input = { Includes: { keyTypes: KEY_TYPES }, SortBy: "CREATED_AT", SortOrder: "DESCENDING" };
+  return pages("acm:ListCertificates", input, (response) => response.CertificateSummaryList);
+}
+
+export function certificateList() {
   const list = searchableTable({
     label: "Certificates",
     searchLabel: "Search by domain or ARN",
@@ -26,7 +30,7 @@ export function certificateList() {
       ["Expires", ({ NotAfter }) => NotAfter && [date(NotAfter), h("small", {}, relativeTime(NotAfter))], "nowrap"],
       ["Renewal", (certificate) => humanize(certificate.RenewalEligibility)],
     ],
-    source: () => pages("acm:ListCertificates", input, (response) => response.CertificateSummaryList),
+    source: certificatePages,
     text: (certificate) =>
       [certificate.CertificateArn, certificate.DomainName, certificate.SubjectAlternativeNameSummaries].join("\n"),
     empty: () =>

@@ -7,7 +7,7 @@ import { h } from "../ui/dom.js";
 import { noMatches, refreshButton, searchFilter } from "../ui/filters.js";
 import { inventoryTable, lastUseCell, statusCell, unreadable } from "./keys/search.js";
 
-const DISK_ALIAS_PREFIX = "alias/disks/";
+export const DISK_ALIAS_PREFIX = "alias/disks/";
 const DISK_NAME_TAG = "strongroom:disk";
 const NETWORKS_TAG = "strongroom:disk-networks";
 

@@ -17,6 +17,9 @@ import { problem } from "../ui/problem.js";
 import { table } from "../ui/table.js";
 import { isPrefix } from "./access/permission.js";
 import { sharedHref } from "./access/shared.js";
+import { certificatePages } from "./certificates.js";
+import { DISK_ALIAS_PREFIX } from "./disks.js";
+import { issuerOf } from "./iam/providers.js";
 import { describeParameter } from "./parameters/parameter.js";
 
 /** @typedef {{ kind: string, address: string }} Match */
@@ -96,20 +99,19 @@ function lookups(name) {
   const KeyId = keyReference(name);
   const isKeyLikely = may("kms:ListKeys") || isOnlyShared("key", KeyId);
   const isSecretLikely = may("secretsmanager:ListSecrets") || isOnlyShared("secret", name);
-  const isSharedParameter = isOnlyShared("parameter", name);
+  const path = name.replace(/^\/?/, "/");
   const PolicyArn = `arn:${session().partition}:iam::${session().account}:policy/${name}`;
   const filter = { search: name };
+  const [diskAlias, issuer] = [DISK_ALIAS_PREFIX + name, name.replace(/^https:\/\//, "")];
   return [
     lookup("Key", href(["keys", KeyId]), isKeyLikely, () => call("kms:DescribeKey", { KeyId })),
     lookup("Secret", href(["secrets", name]), isSecretLikely, () =>
       call("secretsmanager:DescribeSecret", { SecretId: name }),
     ),
-    lookup(
-      "Parameter",
-      href(["parameters", name]),
-      may("ssm:DescribeParameters") || isSharedParameter,
-      async () => isSharedParameter || describeParameter(name),
-    ),
+    isOnlyShared("parameter", name)
+      ? lookup("Parameter", href(["parameters", path]), true, () => sharedParameterExists(path))
+      : lookup("Parameter", href(["parameters", name]), may("ssm:DescribeParameters"), () => describeParameter(name)),
+    lookup("Disk", href(["keys", diskAlias]), may("kms:ListKeys"), () => call("kms:DescribeKey", { KeyId: diskAlias })),
     lookup("User", href(["users", name]), may("iam:ListUsers"), () => call("iam:GetUser", { UserName: name })),
     lookup("Role", href(["roles", name]), may("iam:ListRoles"), () => call("iam:GetRole", { RoleName: name })),
     lookup("Group", href(["groups", name]), may("iam:ListGroups"), () =>
@@ -134,8 +136,18 @@ function lookups(name) {
         list.CertificateAuthorities.map((ca) => ca.Arn.replace(/.*\//, "")),
       ),
     ),
-    lookup("KMIP space", href(["kmip-spaces"], filter), may("kmip:ListObjects"), async () =>
-      (await call("kmip:ListObjects", { Space: name })).Objects.at(0),
+    lookup("KMIP space", href(["kmip-spaces"], filter), may("kmip:ListObjects"), () =>
+      isAmong(name, "kmip:ListSpaces", (list) => list.Spaces),
+    ),
+    lookup("Certificate", href(["certificates"], filter), may("acm:ListCertificates"), async () =>
+      (await collect(certificatePages())).some((each) =>
+        [each.CertificateArn.replace(/.*\//, ""), each.DomainName, each.SubjectAlternativeNameSummaries]
+          .flat()
+          .includes(name),
+      ),
+    ),
+    lookup("Identity provider", href(["providers"], { search: issuer }), may("iam:ListOpenIDConnectProviders"), () =>
+      isAmong(issuer, "iam:ListOpenIDConnectProviders", (list) => list.OpenIDConnectProviderList?.map(issuerOf)),
     ),
     lookup("Trail", href(["trails"], filter), may("cloudtrail:DescribeTrails"), () =>
       isAmong(name, "cloudtrail:DescribeTrails", (list) => list.trailList.map((trail) => trail.Name)),
@@ -150,11 +162,25 @@ function lookups(name) {
 }
 
 /**
+ * The person may not describe parameters, and a read would be recorded as a use of the value.
+ * @param {string} path It begins with a slash.
+ */
+async function sharedParameterExists(path) {
+  const given = ownAccess().Permissions.filter((held) => held.Type === "parameter");
+  const folder = given.find((held) => isPrefix(held) && path.startsWith(held.Name.slice(0, -1)));
+  if (!folder || given.some((held) => held.Name === path)) return true;
+  // This sorts just before the path, because "~" follows every character of a name.
+  const Marker = `${path.slice(0, -1)}${String.fromCharCode(path.charCodeAt(path.length - 1) - 1)}~`;
+  const { Names } = await call("strongroom:ListOwnNames", { Type: "parameter", Prefix: folder.Name, Marker });
+  return Names.includes(path);
+}
+
+/**
  * Searches a list that a quota keeps short.
  * @template {Operation} O
  * @param {string} name
  * @param {O} operation
- * @param {(response: Responses[O]) => string[]} names
+ * @param {(response: Responses[O]) => string[] | undefined} names
  */
 async function isAmong(name, operation, names) {
   return (await collect(pages(operation, {}, names))).includes(name);

@@ -1,7 +1,7 @@
-// The KMIP spaces that have objects. No operation lists spaces, so they are collected from their objects.
+// The KMIP spaces that have a client or an object.
 
 import { call } from "../api/client.js";
-import { mapPages, pages } from "../api/pages.js";
+import { pages } from "../api/pages.js";
 import { resourceLink } from "../app/links.js";
 import { href } from "../app/router.js";
 import { link } from "../ui/buttons.js";
@@ -26,7 +26,7 @@ export function spaceList() {
     ],
     source: spaces,
     text: (space) => space.name,
-    empty: () => emptyState("No KMIP spaces", "A space appears here once a client has stored an object in it."),
+    empty: () => emptyState("No KMIP spaces", ["Add a client with ", h("code", {}, "strongroom kmip enroll"), "."]),
     requestsMax: REQUESTS_MAX,
   });
   const description = "Databases and other KMIP clients keep their keys in spaces.";
@@ -34,14 +34,8 @@ export function spaceList() {
 }
 
 function spaces() {
-  const seen = new Set();
-  return mapPages(
-    pages("kmip:ListObjects", {}, (response) => response.Objects.map((object) => object.Space)),
-    (names) =>
-      names
-        .filter((name) => !seen.has(name) && seen.add(name))
-        .sort()
-        .map((name) => ({ name, details: shared(() => call("kmip:DescribeSpace", { Space: name })) })),
+  return pages("kmip:ListSpaces", {}, (response) =>
+    response.Spaces.map((name) => ({ name, details: shared(() => call("kmip:DescribeSpace", { Space: name })) })),
   );
 }
 

@@ -7,12 +7,15 @@ import { h } from "../../ui/dom.js";
 import { searchableTable } from "../../ui/filters.js";
 import { lazy } from "../../ui/loading.js";
 
+/** Returns the issuer without its scheme. @param {{ Arn: string }} provider */
+export const issuerOf = ({ Arn }) => Arn.replace(/^.*?:oidc-provider\//, "");
+
 export function providerList() {
   const list = searchableTable({
     label: "Identity providers",
     searchLabel: "Search providers",
     columns: [
-      ["Issuer", ({ Arn }) => [h("strong", {}, Arn.replace(/^.*?:oidc-provider\//, "")), h("small", {}, mono(Arn))]],
+      ["Issuer", (provider) => [h("strong", {}, issuerOf(provider)), h("small", {}, mono(provider.Arn))]],
       ["Audiences", ({ Arn }) => lazy(audiences(Arn))],
     ],
     source: () => pages("iam:ListOpenIDConnectProviders", {}, (response) => response.OpenIDConnectProviderList),
