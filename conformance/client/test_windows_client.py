@@ -114,6 +114,16 @@ def test_a_plaintext_is_private_and_replaces_nothing_unasked(shell: Shell) -> No
     assert public == ["note.encrypted"]
 
 
+def test_a_login_that_others_can_read_is_refused(shell: Shell) -> None:
+    login = shell.folder / "strongroom/login.json"
+    login.parent.mkdir()
+    login.touch()
+    whoami = 'unset "${!AWS_@}"; ! wine cmd /c "set LOCALAPPDATA=Z:$PWD&& strongroom whoami"'
+    for mode, expected in [(0o600, "is damaged"), (0o600 | EVERYONE, "is accessible to other users")]:
+        login.chmod(mode)
+        assert expected in shell.run(whoami)
+
+
 def test_run_passes_on_the_exit_status_and_ctrl_c(shell: Shell, wine: Wine) -> None:
     shell.run("printf value | strongroom secret put api-key")
     (wine.system / "task.cmd").write_text("@echo %API_KEY%\n@exit 7\n", newline="\r\n")

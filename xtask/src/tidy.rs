@@ -22,6 +22,7 @@ const UNSAFE_ALLOWED: &[&str] = &[
     "crates/cli-client/src/name_lookups.rs",
     // System calls of the client that std lacks: ACLs, the console, jobs and signals.
     "crates/base/src/durable/windows.rs",
+    "crates/base/src/windows/private.rs",
     "crates/cli-client/src/platform/",
     "crates/cli-common/src/terminal/windows.rs",
     // The function table of the key storage provider, and its own test as a caller.

@@ -1,4 +1,6 @@
-//! Converts the arguments and results of Windows functions.
+//! Converts the arguments and results of Windows functions, and creates private files.
+
+pub mod private;
 
 use std::io;
 use std::os::windows::ffi::OsStrExt;

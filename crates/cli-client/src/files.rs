@@ -5,7 +5,7 @@ use std::io::{self, BufWriter, ErrorKind, IsTerminal, Read, Write};
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use strongroom_base::durable::{Draft, folder_of};
+use strongroom_base::durable::{Draft, PRIVATE_MODE, folder_of};
 use strongroom_base::{FileFault, Secret, access};
 use tokio::runtime::Handle;
 
@@ -191,17 +191,30 @@ pub fn make(
     existing: Existing,
     runtime: &Handle,
 ) -> Result<Output, Failed> {
-    let mode = match readers {
-        Readers::Owner => 0o600,
-        Readers::Usual => 0o666,
+    let draft = match readers {
+        Readers::Owner => private_draft(target),
+        Readers::Usual => Draft::beside(target, 0o666),
     };
-    let draft = Draft::beside(target, mode).map_err(|error| not_created(target, &error))?;
+    let draft = draft.map_err(|error| not_created(target, &error))?;
     remove_when_ended(runtime, draft.path())?;
     Ok(Output::File(Unfinished {
         content: BufWriter::new(draft),
         target: target.to_owned(),
         existing,
     }))
+}
+
+/// Begins a file that only this user can read.
+pub(crate) fn private_draft(target: &Path) -> io::Result<Draft> {
+    let mut draft = Draft::beside(target, PRIVATE_MODE)?;
+    // Elsewhere, the options of a mount decide who can read a file system without permissions.
+    if cfg!(windows) && !platform::is_private(draft.file())? {
+        return Err(io::Error::other(
+            "this drive did not keep the file's ACL, so other users could read it; choose a local \
+             folder on NTFS",
+        ));
+    }
+    Ok(draft)
 }
 
 /// What is written.

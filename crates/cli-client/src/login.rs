@@ -10,10 +10,9 @@ use std::io::{ErrorKind, Write};
 
 use jiff::Timestamp;
 use serde_json::{Value, json};
-use strongroom_base::durable::{Draft, PRIVATE_MODE};
 use strongroom_base::{Env, FileFault, Secret, input, saved};
 
-use crate::{Failed, platform};
+use crate::{Failed, files, platform};
 
 const FILE_BYTES_MAX: u64 = 64 * 1024;
 const FILE_NAME: &str = "login.json";
@@ -68,7 +67,7 @@ impl Login {
         });
         let write = || -> std::io::Result<()> {
             platform::create_private_folder(&folder)?;
-            let mut file = Draft::beside(&folder.join(FILE_NAME), PRIVATE_MODE)?;
+            let mut file = files::private_draft(&folder.join(FILE_NAME))?;
             file.write_all(content.to_string().as_bytes())?;
             file.replace()
         };

@@ -1,5 +1,5 @@
 //! The functions that depend on the operating system. Each has the same signature on Linux, macOS
-//! and Windows. A private file needs none of them: see `files::make`.
+//! and Windows.
 
 #[cfg_attr(unix, path = "platform/unix/files.rs")]
 #[cfg_attr(windows, path = "platform/windows/files.rs")]

@@ -6,8 +6,9 @@ use std::os::windows::fs::MetadataExt;
 use std::os::windows::io::AsRawHandle;
 use std::path::{Path, PathBuf};
 
-use strongroom_base::durable::Draft;
-use strongroom_base::windows::{check, wide_path};
+use strongroom_base::durable::{Draft, folder_of};
+pub(crate) use strongroom_base::windows::private::is_private;
+use strongroom_base::windows::{check, private, wide_path};
 use windows_sys::Win32::Security::{
     DACL_SECURITY_INFORMATION, GetFileSecurityW, OWNER_SECURITY_INFORMATION, SetFileSecurityW,
 };
@@ -29,17 +30,16 @@ pub(crate) fn cache_folder() -> Result<PathBuf, Failed> {
     Ok(local.join("strongroom"))
 }
 
-/// Creates a folder within the user's own, whose ACL it inherits, and any missing parents.
+/// Creates a folder that only this user can use, and any missing parents.
 pub(crate) fn create_private_folder(path: &Path) -> io::Result<()> {
-    fs::create_dir_all(path)
+    fs::create_dir_all(folder_of(path))?;
+    match private::create_folder(path) {
+        Err(_) if path.is_dir() => Ok(()),
+        created => created,
+    }
 }
 
-/// Windows keeps other users out of [`cache_folder`], so the ACL is not examined.
-pub(crate) fn is_private(_file: &File) -> io::Result<bool> {
-    Ok(true)
-}
-
-/// Elsewhere, all users can write by default, so no file is trusted unasked.
+/// Outside a profile, all users can write by default, so no file is trusted unasked.
 pub(crate) fn is_write_protected(_file: &File) -> io::Result<bool> {
     Ok(false)
 }
