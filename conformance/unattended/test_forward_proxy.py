@@ -74,6 +74,8 @@ def test_commands_follow_the_environment(site: Deployment, remote: Remote, monke
     monkeypatch.setenv("HTTPS_PROXY", remote.proxy.url.replace("//", f"//ann:{PASSWORD}@"))
     assert key.split("/")[1] in list_keys(remote.url, 0)
     assert "SPACE" in site.run("kmip", "objects", "--endpoint-url", remote.url, "--ca", remote.ca)
+    for command in (["audit", "list"], ["explain", "--request", "1"]):
+        assert "no tunnel" in site.run(*command, "--endpoint-url", "https://other.corp.test", status=1)
     assert "no tunnel to other.corp.test:443: HTTP status 403" in list_keys("https://other.corp.test", 1)
     assert "not issued by a trusted" in site.run("key", "list", "--endpoint-url", remote.url, status=1)
 

@@ -27,9 +27,8 @@ mod vault;
 use strongroom_cli_common::{Failed, input, output, terminal};
 use strongroom_client::{Proxy, set_proxy};
 
-/// Applies `HTTPS_PROXY` and `NO_PROXY`, and sets up name lookups. Call it before any thread starts.
-pub fn prepare_network() {
-    name_lookups::stay_inside();
+/// Applies `HTTPS_PROXY` and `NO_PROXY` to the connections of this process.
+pub fn apply_proxy_variables() {
     set_proxy(Proxy::from_variables(|name| {
         std::env::var_os(name).map(|value| value.to_string_lossy().into_owned())
     }));

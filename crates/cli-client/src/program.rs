@@ -9,7 +9,7 @@ use clap::{CommandFactory, Parser, Subcommand};
 
 use crate::commands::{self, audit, explain};
 use crate::help::{self, GroupCommands};
-use crate::{input, output};
+use crate::{input, name_lookups, output};
 
 /// The parts of `audit` and `explain` that need a data folder.
 const LOCAL_FORMS: [&str; 7] = [
@@ -65,6 +65,7 @@ enum Audit {
 
 /// Runs the command of this process's arguments.
 pub fn run() -> ExitCode {
+    name_lookups::stay_inside();
     if !cfg!(windows) {
         return dispatch();
     }
@@ -85,7 +86,7 @@ fn dispatch() -> ExitCode {
         Ok(arguments) => arguments.command,
         Err(error) => return refuse(&error, &words),
     };
-    crate::prepare_network();
+    crate::apply_proxy_variables();
     let result = match command {
         Command::Shared(command) => return command.run(Arguments::command),
         Command::Explain(arguments) => explain::run(&arguments),

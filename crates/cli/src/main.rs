@@ -294,7 +294,10 @@ enum Command {
 impl Command {
     /// Returns whether it calls a server over the network, for a person or a script.
     fn is_api_client(&self) -> bool {
-        matches!(self, Self::Client(_) | Self::Disk(_) | Self::Kmip(_))
+        matches!(
+            self,
+            Self::Client(_) | Self::Audit(_) | Self::Disk(_) | Self::Explain(_) | Self::Kmip(_)
+        )
     }
 }
 
@@ -314,6 +317,7 @@ fn main() -> ExitCode {
     {
         supervision::defer_reloads();
     }
+    name_lookups::stay_inside();
     if is_started_as(secret_source::errand::COMMAND) {
         return secret_source::errand::run();
     }
@@ -329,7 +333,7 @@ fn main() -> ExitCode {
         Err(error) => return output::unparsed(&error),
     };
     if command.is_api_client() {
-        strongroom_cli_client::prepare_network();
+        strongroom_cli_client::apply_proxy_variables();
     }
     let result = match command {
         Command::Client(ClientCommand::Login(arguments)) => commands::login::run(&arguments),

@@ -30,7 +30,7 @@ use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
 
 use crate::xks_proxy::XksProxy;
-use crate::{Failed, console, log_filter, name_lookups, pki_listeners, ports, supervision};
+use crate::{Failed, console, log_filter, pki_listeners, ports, supervision};
 
 /// How long a start waits for auto-unseal, and then for a node's lease.
 const START_WAIT_MAX: Duration = Duration::from_secs(10);
@@ -107,7 +107,6 @@ pub(crate) fn metrics_told(addresses: Addresses) -> String {
 
 /// Runs `work` on a runtime of its own.
 pub(crate) fn block_on<T>(work: impl Future<Output = Result<T, Failed>>) -> Result<T, Failed> {
-    name_lookups::stay_inside();
     tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         .build()?
