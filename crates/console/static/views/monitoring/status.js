@@ -86,7 +86,7 @@ function backupPanel(nodes) {
         "Journal lag",
         h("span", {}, journals.length > 0 ? copied || status("danger", "No node writes it") : "No journal"),
       ],
-      standbys.length > 0 && ["Standby lag", lines(standbys.map(standbyLag))],
+      standbys.length > 0 && ["Standby lag", h("span", {}, standbys.map(standbyLag))],
       ["Target", lines([...new Set(backups.map((backup) => backup.Target))].map(mono))],
     ),
     journals.length > 0 && note(standbys.length > 0 ? STANDBY_LAG : NO_STANDBY),
