@@ -125,6 +125,12 @@ fn a_secret_sets_a_protected_variable_only_with_consent() {
         "SHOP_OPTIONS",
         "RES_OPTIONS",
         "UV_PROJECT_ENVIRONMENT",
+        "GIT_PYTHON_GIT_EXECUTABLE",
+        "JAVA_ENDORSED_DIRS",
+        "PULUMI_HOME",
+        "PHP_OPCACHE_PRELOAD",
+        "REACT_EDITOR",
+        "PERLBREW_ROOT",
         "AWS_DEFAULT_PROFILE",
         "AWS_CONTAINER_CREDENTIALS_FULL_URI",
     ] {
