@@ -1,5 +1,7 @@
+use rcgen::{CertificateParams, KeyPair};
 use strongroom_base::hex;
 use strongroom_core::storage::records::{Millis, Record};
+use strongroom_store::{Marker, StoreVersion};
 use strongroom_workbench::all_at_once;
 
 use super::*;
@@ -191,6 +193,44 @@ async fn a_destroyed_object_can_be_restored_for_30_days() {
     let listed = administrator.call("ListObjects", json!({})).await.unwrap();
     assert_eq!(listed["Objects"].as_array().unwrap().len(), 2);
     assert!(!bench.kms.records.has_any(tables::DELETIONS, &[]).unwrap());
+}
+
+#[tokio::test]
+async fn objects_that_older_programs_misread_wait_for_finalizing() {
+    let bench = Bench::new().await;
+    let (client, records) = (bench.client("a").await, &bench.kms.records);
+    let register = async |object: &Json| {
+        let input = json!({"Object": object, "Attributes": []});
+        client.call("Register", input).await.map(drop)
+    };
+    let secret = |length: usize| {
+        let material = STANDARD.encode(vec![1; length]);
+        json!({"ObjectType": 7, "SecretDataType": 1, "KeyFormatType": 2, "Material": material})
+    };
+    let pair = KeyPair::generate().unwrap();
+    let certificate = CertificateParams::default().self_signed(&pair).unwrap();
+    let objects = [
+        secret(4097),
+        json!({
+            "ObjectType": 1, "SecretDataType": 1, "KeyFormatType": 1,
+            "Material": STANDARD.encode(certificate.der()),
+        }),
+        json!({
+            "ObjectType": 4, "KeyFormatType": 4, "Algorithm": 26, "Length": 256,
+            "Material": STANDARD.encode(pair.serialize_der()),
+        }),
+    ];
+    for (version, outcome) in [
+        (StoreVersion::V2, Err("FeatureNotSupported")),
+        (StoreVersion::V3, Ok(())),
+    ] {
+        let finalized = records.setting_marker(Marker::Finalized(version));
+        records.commit(finalized.unwrap()).await.unwrap();
+        register(&secret(4096)).await.unwrap();
+        for object in &objects {
+            assert_eq!(register(object).await, outcome, "{}", object["ObjectType"]);
+        }
+    }
 }
 
 #[test]
