@@ -93,6 +93,19 @@ def test_a_user_s_deletion_is_refused_as_a_whole_or_says_what_was_done(console: 
     refused(account.iam.get_user, "NoSuchEntity", UserName="bob")
 
 
+def test_the_permissions_of_iam_are_enough_to_delete_a_user(console: Console, account: Account) -> None:
+    list_keys = account.client("kms", account.user("bob", allow("kms:*"))).list_keys
+    attach_everything(account.iam, "bob")
+    console.sign_in(account.user("alice", allow("iam:*")), "users/bob")
+    console.click("Delete user")
+    expect(console.dialog).to_contain_text("Sessions of roles that it has assumed continue")
+    list_keys()
+    confirm(console, "Delete user", "bob")
+    expect(console.flash).to_have_text("Deleted bob.")
+    refused(account.iam.get_user, "NoSuchEntity", UserName="bob")
+    refused(list_keys, "UnrecognizedClientException")
+
+
 def test_a_role_s_deletion_removes_only_what_it_listed_and_continues_after_a_failure(
     console: Console, account: Account
 ) -> None:

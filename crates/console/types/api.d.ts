@@ -538,10 +538,14 @@ interface Responses {
   "iam:DeleteAccessKey": object;
   "iam:DeleteGroup": object;
   "iam:DeleteGroupPolicy": object;
+  "iam:DeleteLoginProfile": object;
   "iam:DeletePolicy": object;
   "iam:DeletePolicyVersion": object;
   "iam:DeleteRole": object;
   "iam:DeleteRolePolicy": object;
+  "iam:DeleteSSHPublicKey": object;
+  "iam:DeleteSigningCertificate": object;
+  "iam:DeleteUser": object;
   "iam:DeleteUserPolicy": object;
   "iam:DeleteVirtualMFADevice": object;
   "iam:DetachGroupPolicy": object;
@@ -551,6 +555,7 @@ interface Responses {
   "iam:GetAccessKeyLastUsed": { AccessKeyLastUsed?: { LastUsedDate?: string } };
   "iam:GetGroup": { Group: Group; Users: User[] };
   "iam:GetGroupPolicy": { PolicyDocument: string };
+  "iam:GetLoginProfile": object;
   "iam:GetOpenIDConnectProvider": { ClientIDList?: string[]; CreateDate?: string };
   "iam:GetPolicy": { Policy: ManagedPolicy };
   "iam:GetPolicyVersion": { PolicyVersion: { Document: string } };
@@ -577,12 +582,14 @@ interface Responses {
   "iam:ListPolicyVersions": { Versions: PolicyVersion[] };
   "iam:ListRolePolicies": { PolicyNames: string[] };
   "iam:ListRoles": { Roles: Role[] };
+  "iam:ListSSHPublicKeys": { SSHPublicKeys: { SSHPublicKeyId: string }[] };
   "iam:ListSigningCertificates": { Certificates: { CertificateId: string; CertificateBody: string; Status: string }[] };
   "iam:ListUserPolicies": { PolicyNames: string[] };
   "iam:ListUsers": { Users: User[] };
   "iam:PutGroupPolicy": object;
   "iam:PutRolePermissionsBoundary": object;
   "iam:PutRolePolicy": object;
+  "iam:PutUserPermissionsBoundary": object;
   "iam:PutUserPolicy": object;
   "iam:RemoveRoleFromInstanceProfile": object;
   "iam:RemoveUserFromGroup": object;

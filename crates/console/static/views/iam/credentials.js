@@ -58,7 +58,7 @@ export function credentialsTab(user) {
 }
 
 /** @param {string} AccessKeyId */
-async function lastUsed(AccessKeyId) {
+export async function lastUsed(AccessKeyId) {
   const { AccessKeyLastUsed } = await call("iam:GetAccessKeyLastUsed", { AccessKeyId });
   return relativeTime(AccessKeyLastUsed?.LastUsedDate) ?? muted("None recorded");
 }

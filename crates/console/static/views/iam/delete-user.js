@@ -1,6 +1,7 @@
 // Deletes a user with the operation of `strongroom user remove`, which also ends the person's role sessions.
 
 import { call } from "../../api/client.js";
+import { hasCode, isDenied } from "../../api/error.js";
 import { href, navigate, reload } from "../../app/router.js";
 import { button, submitButton } from "../../ui/buttons.js";
 import { lines, note, notice, withCode } from "../../ui/content.js";
@@ -12,6 +13,7 @@ import { form } from "../../ui/form.js";
 import { loaded } from "../../ui/loading.js";
 import { table } from "../../ui/table.js";
 import { asFailedRead } from "../access/change.js";
+import { deleteIamUser } from "./deletion.js";
 import { clientWarning } from "./kmip.js";
 
 /** @param {User} user */
@@ -40,10 +42,17 @@ export function deleteUser(user) {
 
   const dialog = openDialog("Delete user", (close) =>
     loaded(async () => {
-      const [{ Holdings }, warning] = await Promise.all([
-        call("strongroom:RemovePrincipal", { ...input, DryRun: true }).catch(asFailedRead),
+      const [plan, warning] = await Promise.all([
+        call("strongroom:RemovePrincipal", { ...input, DryRun: true }).catch((error) =>
+          isUnavailable(error) ? undefined : asFailedRead(error),
+        ),
         clientWarning(user),
       ]);
+      if (!plan) {
+        if (dialog.open) deleteIamUser(user);
+        return undefined;
+      }
+      const { Holdings } = plan;
       return form({
         content: [
           warning,
@@ -59,4 +68,13 @@ export function deleteUser(user) {
       });
     }),
   );
+}
+
+/**
+ * Returns whether the operation waits for the end of an upgrade, or the caller may use only IAM's calls.
+ * @param {Error} error
+ */
+function isUnavailable(error) {
+  const lacksAction = isDenied(error) && error.message.includes("perform: strongroom:RemovePrincipal");
+  return lacksAction || hasCode(error, /^(Unsupported|Unknown)Operation/);
 }

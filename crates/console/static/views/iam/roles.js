@@ -13,7 +13,7 @@ import { tabs } from "../../ui/tabs.js";
 import { principalAccessTab } from "../access/principal.js";
 import { allowedPrincipals } from "../access/statements.js";
 import { tagsPanel } from "../tags.js";
-import { deleteRole } from "./delete-role.js";
+import { deleteRole } from "./deletion.js";
 import { rolePages } from "./directory.js";
 import { policiesOf, policiesPanel } from "./policies.js";
 import { revokeSessions, roleLastUsed } from "./sessions.js";

@@ -1,4 +1,4 @@
-// Deletes a role with its attachments. It removes only what the dialog lists.
+// Deletes a user or a role with its attachments. It removes only what the dialog lists.
 
 import { call } from "../../api/client.js";
 import { isDenied, optional } from "../../api/error.js";
@@ -14,24 +14,45 @@ import { form } from "../../ui/form.js";
 import { loaded } from "../../ui/loading.js";
 import { InputError, unknown } from "../../ui/problem.js";
 import { table } from "../../ui/table.js";
-import { roleAttachments } from "./attachments.js";
+import { roleAttachments, userAttachments } from "./attachments.js";
+import { SECTIONS } from "./entity.js";
+import { clientWarning } from "./kmip.js";
 import { isOwnRole, roleLastUsed } from "./sessions.js";
 
 /** @typedef {import("./attachments.js").AttachmentList} AttachmentList */
 /** @typedef {{ type: string, name: Child, state: HTMLElement, changes: Change[] }} Row */
 
-/** @param {Role} role */
-export function deleteRole(role) {
-  const remedy = "You would lose your permissions before the deletion is complete. Sign in as another administrator.";
-  if (isOwnRole(role)) openDialog("Delete role", () => notice("warning", "You are signed in as this role", remedy));
-  else confirmDeletion(role);
+const SESSIONS_REMEDY =
+  "Revoke them on each role's page. Ending them here needs strongroom:RemovePrincipal and a finalized upgrade.";
+
+/** Unlike `deleteUser`, this leaves the person's role sessions valid. @param {User} user */
+export function deleteIamUser(user) {
+  if (user.Arn === session().arn) refuseOwn("user");
+  else confirmDeletion("User", user.UserName, userAttachments, clientWarning(user));
 }
 
 /** @param {Role} role */
-function confirmDeletion(role) {
-  const [label, name] = ["Delete role", role.RoleName];
+export function deleteRole(role) {
+  if (isOwnRole(role)) refuseOwn("role");
+  else confirmDeletion("Role", role.RoleName, roleAttachments, properties(["Last used", roleLastUsed(role)]));
+}
+
+/** @param {string} noun */
+function refuseOwn(noun) {
+  const remedy = "You would lose your permissions before the deletion is complete. Sign in as another administrator.";
+  openDialog(`Delete ${noun}`, () => notice("warning", `You are signed in as this ${noun}`, remedy));
+}
+
+/**
+ * @param {"User" | "Role"} kind
+ * @param {string} name
+ * @param {(name: string) => AttachmentList[]} attachments
+ * @param {Child | Promise<Child>} summary
+ */
+function confirmDeletion(kind, name, attachments, summary) {
+  const label = `Delete ${kind.toLowerCase()}`;
   /** @type {Change} */
-  const deletion = { operation: "iam:DeleteRole", input: { RoleName: name } };
+  const deletion = { operation: `iam:Delete${kind}`, input: { [`${kind}Name`]: name } };
   const tryDelete = () =>
     optional(
       call(deletion.operation, deletion.input).then(() => true),
@@ -53,21 +74,22 @@ function confirmDeletion(role) {
     }
     dialog.removeEventListener("close", reload);
     dialog.close();
-    navigate(href(["roles"]));
+    navigate(href([SECTIONS[kind]]));
     flash(`Deleted ${name}.`);
   }
 
   const dialog = openDialog(label, (close) =>
     loaded(async () => {
-      const rows = (await Promise.all(roleAttachments(name).map(toRows))).flat();
-      const removesPolicy = rows.some(({ type, changes }) => type === "Policy" && changes.length > 0);
-      if (removesPolicy) rows.unshift(denyAll(name));
+      const rows = (await Promise.all(attachments(name).map(toRows))).flat();
+      const removesPolicy = rows.some(({ type, changes }) => ["Group", "Policy"].includes(type) && changes.length > 0);
+      if (removesPolicy) rows.unshift(denyAll(kind, name));
       return form({
         content: [
-          properties(["Last used", roleLastUsed(role)]),
+          await summary,
           note(`This deletes ${name} and ends its sessions. You cannot undo a deletion.`),
           rows.length > 0 && attachmentTable(rows),
           note("Key policies and grants that name it do not apply to a new one with the same name."),
+          kind === "User" && notice("warning", "Sessions of roles that it has assumed continue", SESSIONS_REMEDY),
           confirmationField("Confirm the name", name),
           commandPreview(() => [...rows.flatMap((row) => row.changes), deletion]),
         ],
@@ -81,16 +103,19 @@ function confirmDeletion(role) {
 /**
  * Removing a Deny would give sessions what other policies, key policies or grants allow. A boundary prevents that,
  * and is the only policy that IAM lets stay until the deletion.
- * @param {string} RoleName
+ * @param {"User" | "Role"} kind
+ * @param {string} name
  * @returns {Row}
  */
-function denyAll(RoleName) {
+function denyAll(kind, name) {
   const PermissionsBoundary = `arn:${session().partition}:iam::aws:policy/AWSDenyAll`;
   return {
     type: "Boundary",
     name: ["AWSDenyAll", h("small", {}, "Blocks all access during the deletion")],
     state: h("span", {}, "Set"),
-    changes: [{ operation: "iam:PutRolePermissionsBoundary", input: { RoleName, PermissionsBoundary } }],
+    changes: [
+      { operation: `iam:Put${kind}PermissionsBoundary`, input: { [`${kind}Name`]: name, PermissionsBoundary } },
+    ],
   };
 }
 
