@@ -115,10 +115,9 @@ fn end_hold(
     {
         DISCARD.require()?;
     }
-    let (work, applied) = resume::ask(
-        server,
-        &resume::question(keep, false, Some(listed.lost_keys())),
-    )?;
+    // With --yes, nobody has agreed to that list, and the final one is reported below.
+    let agreed_keys = (!arguments.yes).then_some(listed.lost_keys());
+    let (work, applied) = resume::ask(server, &resume::question(keep, false, agreed_keys))?;
     if applied
         .differences
         .iter()
