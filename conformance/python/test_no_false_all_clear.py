@@ -127,7 +127,9 @@ def test_a_use_of_the_vault_port_is_found_by_person_and_by_resource(tmp_path: Pa
             assert send(client, "POST transit/encrypt/orders", {"plaintext": "YQ=="})[0] == 200
             for resource, operation in [("shop/db", "GetSecretValue"), ("orders", "Encrypt")]:
                 assert search(account.access, Principal=person, Resource=resource, Operations=[operation]), person
-        assert "assumed-role/pods/shop-pod as " in command(account, "access", "--secret=shop/db")
+        # Every login of the port has the same session name.
+        for words in (["access", "--secret=shop/db"], ["audit", "list", "--key=shop/db"]):
+            assert f"{identity_provider.HOST}:shop-pod as " in command(account, *words)
 
 
 def test_summaries_name_each_person_behind_a_role(server: ConsoleServer) -> None:

@@ -117,7 +117,7 @@ class NamedEvents:
         role = self.account.iam.create_role(RoleName="staff", AssumeRolePolicyDocument=policy(trust))["Role"]
         assume = self.client("sts").assume_role_with_web_identity
         assume(RoleArn=role["Arn"], RoleSessionName="other", WebIdentityToken=identity_provider.token())
-        request = {"RoleSessionName": SESSION, "WebIdentityToken": identity_provider.token(SUBJECT)}
+        request = {"RoleSessionName": SESSION, "WebIdentityToken": identity_provider.token(SUBJECT, email=EMAIL)}
         shown = f"{provider['Federated']}:{identity_provider.AUDIENCE}:{SUBJECT}"
         with self.named("Principal", EMAIL, SESSION.upper(), SUBJECT, shown):
             refused(assume, "AccessDenied", RoleArn=self.account.role("closed"), **request)

@@ -91,7 +91,7 @@ impl Event<'_> {
             .as_text()
     }
 
-    /// A session that a token started has the name of its person.
+    /// A session that a token started records its person only if it has another name.
     fn person_in_role(&self) -> Option<&str> {
         let identity = self.identity()?;
         let session = identity.session.as_ref()?;

@@ -59,6 +59,10 @@ pub struct WebIdentity {
 }
 
 impl WebIdentity {
+    /// The claims that can name a person, in order of preference.
+    pub const NAME_CLAIMS: [&'static str; 4] =
+        [SESSION_NAME_CLAIM, "email", "preferred_username", "sub"];
+
     /// Errors: InvalidIdentityToken and IDPRejectedClaim for claims that no session could have.
     pub(super) fn new(
         issuer: String,
@@ -99,6 +103,21 @@ impl WebIdentity {
     /// The ARN of the provider in `account`.
     pub fn provider_arn(&self, partition: &str, account: &AccountId) -> String {
         super::provider_arn(partition, account, self.host())
+    }
+
+    /// Returns how audit records name the person, unless the session's name already does. A client
+    /// can choose any name.
+    pub fn person_behind(&self, session_name: &str) -> Option<String> {
+        let mut names =
+            Self::NAME_CLAIMS
+                .into_iter()
+                .filter_map(|name| match claim(&self.claims, name)? {
+                    Json::String(text) => Some(text.to_string()),
+                    _ => None,
+                });
+        let person = names.find(|name| (1..=SUBJECT_LENGTH_MAX).contains(&name.chars().count()))?;
+        (strongroom_audit::cloudtrail::session_name(&person) != session_name)
+            .then(|| format!("{}:{person}", self.host()))
     }
 
     /// Whether the provider lets the token begin sessions of `role` by naming it; nothing when it names no roles.

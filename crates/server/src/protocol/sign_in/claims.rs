@@ -3,18 +3,11 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde_json::Value;
-use strongroom_core::identity::oidc::issuer_url;
+use strongroom_core::identity::oidc::{WebIdentity, issuer_url};
 
 use super::{Interruption, failure, mismatch};
 use strongroom_aws::strongroom::sign_in::{Role, Settings};
 
-/// The claims that can name a session, in order of preference.
-const NAME_CLAIMS: [&str; 4] = [
-    "https://aws.amazon.com/role_session_name",
-    "email",
-    "preferred_username",
-    "sub",
-];
 const GROUPS_SHOWN_MAX: usize = 20;
 
 /// The payload of a token. Reading it does not verify the signature.
@@ -48,7 +41,9 @@ impl Claims {
     }
 
     pub(super) fn person(&self) -> &str {
-        let mut names = NAME_CLAIMS.iter().filter_map(|claim| self.text(claim));
+        let mut names = WebIdentity::NAME_CLAIMS
+            .into_iter()
+            .filter_map(|claim| self.text(claim));
         names.find(|name| !name.is_empty()).unwrap_or_default()
     }
 

@@ -114,10 +114,11 @@ pub(super) async fn begin<O: Operation>(
     let started_by = request.caller().origin().filter(|_| session.role.is_some());
     let mut record = SessionRecord {
         started_by: started_by.map(str::to_owned),
-        person: session
-            .role
-            .as_ref()
-            .and_then(|_| person_for(request.caller(), session.account)),
+        person: match (&session.role, request.call().web_identity.get()) {
+            (None, _) => None,
+            (Some(_), Some(who)) => who.person_behind(&session.name),
+            (Some(_), None) => person_for(request.caller(), session.account),
+        },
         access_key_id,
         secret: made.token,
         of: session.of,
