@@ -132,7 +132,7 @@ class Shell:
 def user_of_key(shell: Shell, program: str, *create: str) -> dict[str, str]:
     """The key that the commands create, and credentials for what the table of recipes says that the program needs."""
     table = (ROOT / "recipes/README.md").read_text()
-    [operations] = re.findall(rf"^\| \[.*\]\({program}\.md\) \|.*\| (.*) \|$", table, re.MULTILINE)
+    [operations] = re.findall(rf"^\| \[.*\]\({program}\.md\) \| (.*) \|$", table, re.MULTILINE)
     [user] = blocks("recipes/README.md")
     assert "DescribeKey Encrypt Decrypt\n" in user
     user = user.replace("DescribeKey Encrypt Decrypt", operations.replace(",", ""))

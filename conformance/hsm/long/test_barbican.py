@@ -18,6 +18,7 @@ from hsm import Hsm
 from kmip_gateway import development
 from pages import block, free_ports, is_free
 
+RECIPE = "recipes/barbican.md"
 PYTHON = "/usr/bin/python3"
 RSA: dict[str, object] = {"algorithm": "rsa", "bit_length": 2048}
 AES: dict[str, object] = {"algorithm": "aes", "bit_length": 256}
@@ -77,7 +78,7 @@ def test_every_secret_type_is_stored_through_kmip(tmp_path_factory: pytest.TempP
     with development(folder) as dev:
         identity = dev.enroll("barbican")
         identity.key.chmod(0o400)
-        settings = block("docs/operations/kmip.md", "kmip_plugin", "ini").replace("kms.example.com", "127.0.0.1")
+        settings = block(RECIPE, "kmip_plugin", "ini").replace("kms.example.com", "127.0.0.1")
         configure(
             folder, settings.replace("5696", str(dev.gateway.port)).replace("/etc/kmip", str(identity.key.parent))
         )
@@ -101,15 +102,14 @@ def test_every_secret_type_is_stored_through_kmip(tmp_path_factory: pytest.TempP
 
 def test_keys_are_stored_through_pkcs11_in_the_default_slot(tmp_path_factory: pytest.TempPathFactory) -> None:
     hsm, value = Hsm(tmp_path_factory.mktemp("b")), os.urandom(32)
-    plugin = f"library_path = {hsm.module}\nlogin = 1234\nmkek_label = mkek\nmkek_length = 32\nhmac_label = hmac"
-    configure(hsm.folder, f"[crypto]\nenabled_crypto_plugins = p11_crypto\n[p11_crypto_plugin]\n{plugin}\n")
+    settings = block(RECIPE, "p11_crypto", "ini").replace("USER:PASSWORD", "user:1234")
+    configure(hsm.folder, settings.replace("/usr/lib/strongroom/libstrongroom_pkcs11.so", hsm.module))
     hsm.start()
     try:
         with pathlib.Path(hsm.environment()["STRONGROOM_PKCS11"]).open("a") as file:
             file.write("slot = 1\n")
-        for name in ("mkek", "hmac"):
-            manage = (PYTHON, "-m", "barbican.cmd.barbican_manage", "hsm", f"gen_{name}", "--label", name)
-            hsm.run("env", f"HOME={hsm.folder}", *manage)
+        commands = block(RECIPE, "gen_mkek").replace("barbican-manage", f"{PYTHON} -m barbican.cmd.barbican_manage")
+        hsm.run("env", f"HOME={hsm.folder}", "sh", "-ec", commands)
         with serving(hsm.folder, hsm.environment()) as barbican:
             assert barbican.read(barbican.store("symmetric", value, AES)) == value
             assert len(barbican.read(barbican.order("key", AES)["secret_ref"])) == 32

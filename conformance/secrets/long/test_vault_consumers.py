@@ -1,4 +1,4 @@
-"""cosign, castellan and Ceph use the Vault port of a server from `setup`."""
+"""cosign, castellan and Ceph use the Vault port of a server from `setup`, and cosign also its KMS API."""
 
 import os
 import subprocess
@@ -9,6 +9,7 @@ import pytest
 import vault_port
 from botocore.exceptions import ClientError
 from ceph import radosgw
+from pages import blocks
 from vault_port import Production, send
 from workstation import Workstation
 
@@ -44,6 +45,21 @@ def test_cosign_signs_and_verifies(port: Production, me: Workstation) -> None:
     for key in ["hashivault://signing", "key.pub"]:
         verify = f"verify-blob --key {key} --insecure-ignore-tlog --signature sig"
         assert [cosign(f"{verify} {file}") for file in ["signed", "changed"]] == [0, 1]
+
+
+def test_cosign_follows_its_recipe(me: Workstation) -> None:
+    create, sign, verify = blocks("recipes/cosign.md")
+    environment = me.environment | {"PATH": f"{Path(os.environ['COSIGN']).parent}:{me.environment['PATH']}"}
+
+    def run(commands: str) -> int:
+        return subprocess.run(["bash", "-ec", commands], cwd=me.folder, env=environment, check=False).returncode
+
+    me.write("release.tar.gz", "release")
+    assert [run(create), run(sign), run(verify)] == [0, 0, 0]
+    me.write("release.tar.gz", "releases")
+    assert run(verify) == 1
+    me.run("key disable releases")
+    assert run(sign) == 1
 
 
 def test_castellan_notices_every_failure_and_its_deleted_key_is_gone(port: Production, me: Workstation) -> None:
