@@ -8,11 +8,13 @@ import select
 import shutil
 import subprocess
 import termios
+import tty
 from collections.abc import Iterator
 from pathlib import Path
 
 import identity_provider
 import pytest
+from deployment import eventually
 from pages import Shell, blocks, development
 from wine import Wine
 from workload import SUBJECT, Pod
@@ -71,6 +73,9 @@ def converse(shell: Shell, command: str, prompt: str, keys: str) -> tuple[int, s
     )
     try:
         read_until(prompt)
+        if keys.endswith("\r"):
+            # Wine takes over the terminal only at the first read. Until then, Linux would turn Enter into a line feed.
+            eventually(lambda: not termios.tcgetattr(terminal)[tty.LFLAG] & termios.ICANON)
         os.write(keyboard, keys.encode())
         status = process.wait(60)
         os.write(terminal, b"<end>")
@@ -90,6 +95,8 @@ def test_getting_started(shell: Shell) -> None:
     assert "Verified OK" in printed
     assert printed.count("correct horse") == 3
     assert "GetPublicKey" in printed
+    [ca] = re.findall(r"\$env:AWS_CA_BUNDLE = '(C:.*)'", shell.run("strongroom env dave.env"))
+    assert "BEGIN CERTIFICATE" in shell.run(f"wine cmd /c type '{ca}'")
 
 
 @pytest.mark.parametrize(("writer", "reader"), [("strongroom", "$STRONGROOM"), ("$STRONGROOM", "strongroom")])
@@ -146,7 +153,23 @@ def test_a_typed_secret_is_hidden(shell: Shell) -> None:
     status, screen = converse(shell, "secret put typed", "Value", "hunter2ä\r")
     assert status == 0 and "hunter2" not in screen
     assert shell.run("strongroom secret get typed") == "hunter2ä"
+    status, screen = converse(shell, "secret put typed", "Value", "two\rlines\r")
+    assert status == 1 and "takes one short line" in screen
     assert "hunter2ä" in converse(shell, "secret get typed", "hunter2", "")[1]
+
+
+def test_a_secret_is_edited_in_a_private_folder(shell: Shell, wine: Wine) -> None:
+    (wine.system / "editor.cmd").write_text("@echo editing\n@set /p done=\n@copy /y new %1\n", newline="\r\n")
+    shell.run("printf old | strongroom secret put edited; printf new > new")
+    words, pipe = ["strongroom", "secret", "edit", "edited"], subprocess.PIPE
+    environment = shell.environment | {"VISUAL": "editor"}
+    with subprocess.Popen(words, cwd=shell.folder, env=environment, stdin=pipe, stdout=pipe) as process:
+        assert process.stdout and b"editing" in process.stdout.readline()
+        [folder] = wine.drive.glob("users/*/AppData/Local/strongroom/strongroom-edit-*")
+        assert not folder.stat().st_mode & EVERYONE
+        process.communicate(b"done\r\n", timeout=60)
+    assert process.returncode == 0 and not folder.exists()
+    assert shell.run("strongroom secret get edited") == "new"
 
 
 def test_a_token_that_powershell_saved_is_accepted(pod: Pod) -> None:
