@@ -52,6 +52,10 @@ impl Operation for DeleteVersions {
         } else if record.deletion.is_none() {
             let deleted = selected(record, input);
             delete(record, now.into(), |number| deleted.contains(&number));
+            if !deleted.is_empty() {
+                // A test of the rotation function may hold a copy of one of these values.
+                runs::end_test(record);
+            }
         }
         if record.deletion.is_none() && (is_whole || are_all_deleted(record)) {
             record.deletion = Some(DeletionRecord {

@@ -2,9 +2,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde_json::{Value, json};
+use strongroom_aws::json::parse;
 use strongroom_base::Secret;
 use strongroom_client::Endpoint;
+use strongroom_core::call::{Call, Source};
 use strongroom_core::kms::{FunctionOptions, RotationFunctions};
+use strongroom_core::operation::Input;
+use strongroom_core::request;
 use strongroom_core::storage::repository::Changes;
 use strongroom_store::{Expect, Marker, Name, StoreVersion, Table};
 use strongroom_workbench::{DAY, unreadable_record};
@@ -13,9 +17,10 @@ use tokio::net::{TcpListener, TcpStream};
 
 use super::{HOME, allow, describe, read, stored_values, token};
 use crate::queries::SecretQueries;
+use crate::version_deletion::DeleteVersions;
 use crate::views::timers::SecretTimers;
 use crate::workbench::Bench;
-use crate::{invocations, timers};
+use crate::{SERVICE, invocations, timers};
 
 const TIMEOUT: Duration = Duration::from_secs(900);
 const STEPS: [&str; 4] = ["createSecret", "setSecret", "testSecret", "finishSecret"];
@@ -345,6 +350,40 @@ async fn a_test_copies_no_deleted_version() {
     let _invocation = function.expect(&bench, "testSecret").await;
     let pending = read(&bench, "AWSPENDING").await;
     assert_eq!(pending, Err("ResourceNotFoundException"));
+}
+
+#[tokio::test]
+async fn the_copy_of_a_test_does_not_outlive_its_version() {
+    let (bench, function) = rotating(json!({"RotateImmediately": false})).await;
+    let _invocation = function.expect(&bench, "testSecret").await;
+    let records = &bench.kms.records;
+    let finalized = records.setting_marker(Marker::Finalized(StoreVersion::V3));
+    records.commit(finalized.unwrap()).await.unwrap();
+    let input = json!({"SecretId": "s", "SecretString": "two"});
+    bench.secrets("PutSecretValue", input).await.unwrap();
+    assert_eq!(read(&bench, "AWSPENDING").await.unwrap(), "one");
+    let input = parse(br#"{"SecretId": "s", "Versions": [1]}"#).ok();
+    let call = Call::new(
+        &bench.kms,
+        &bench.kms.catalog.find(&SERVICE, "DeleteSecret").unwrap().op,
+        bench.root(),
+        HOME.parse().unwrap(),
+        "00000000-0000-4000-8000-000000000000",
+        Source {
+            address: [127, 0, 0, 1].into(),
+            user_agent: String::new(),
+            is_secure: false,
+            tls: None,
+            condition_keys: Vec::new(),
+            via: None,
+        },
+        Input::Json(input.unwrap()),
+    );
+    let deleted = request::answer(&call, request::json::<DeleteVersions>).await;
+    assert!(deleted.is_ok());
+    let pending = read(&bench, "AWSPENDING").await;
+    assert_eq!(pending, Err("ResourceNotFoundException"));
+    assert_eq!(read(&bench, "AWSCURRENT").await.unwrap(), "two");
 }
 
 #[tokio::test]
