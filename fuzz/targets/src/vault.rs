@@ -1,13 +1,15 @@
 //! Paths, tokens and ciphertexts of the Vault listener. The input is a method and a target on two
-//! lines, a token, or a ciphertext.
+//! lines, a token, or a ciphertext as text or as bytes.
 
 use strongroom_aws::sigv4::BearerToken;
 use strongroom_aws::transit::{key_name, split_version};
+use strongroom_service_kms::transit::Parts;
 use strongroom_service_vault::route::{KvRoute, Route, TransitRoute};
 
 use crate::split::text;
 
 pub(crate) fn run(data: &[u8]) {
+    check_envelope(data);
     let Some(text) = text(data) else { return };
     let mut lines = text.lines();
     let (first, second) = (lines.next().unwrap_or_default(), lines.next());
@@ -23,6 +25,18 @@ pub(crate) fn run(data: &[u8]) {
         let canonical = format!("vault:v{version}:{rest}");
         assert!(version > 0 && first.ends_with(rest));
         assert_eq!(split_version(&canonical), Some((version, rest)));
+    }
+}
+
+/// No byte of a ciphertext may be outside its parts, because only those are authenticated.
+fn check_envelope(data: &[u8]) {
+    let Some(parts) = Parts::of(data) else { return };
+    match parts.content {
+        None => assert_eq!(parts.wrapped, data),
+        Some(content) => {
+            let length = u16::try_from(parts.wrapped.len()).unwrap().to_be_bytes();
+            assert_eq!([&[2][..], &length, parts.wrapped, content].concat(), data);
+        }
     }
 }
 

@@ -17,7 +17,7 @@ use strongroom_core::storage::records::{KeySpec, MaterialRecord, TagRecord};
 use strongroom_hsm_api::key::MaterialId;
 
 pub use crate::rotation::RotateTransit;
-pub use ciphertext::PLAINTEXT_BYTES_MAX;
+pub use ciphertext::{PLAINTEXT_BYTES_MAX, Parts};
 pub use encryption::{Decrypt, Encrypt, GenerateDataKey, Rewrap};
 pub use macs::Mac;
 pub use signatures::VerifyPss;

@@ -30,15 +30,16 @@ const ENVELOPE_LABEL: &[u8] = b"\xff\xff\xff\xffstrongroom transit envelope v1";
 const NONCE: [u8; aead::NONCE_BYTES] = [0; aead::NONCE_BYTES];
 
 /// A ciphertext in its parts.
-pub(super) struct Parts<'c> {
+pub struct Parts<'c> {
     /// What KMS encrypted.
     pub wrapped: &'c [u8],
     /// What the data key encrypted, in an envelope.
-    content: Option<&'c [u8]>,
+    pub content: Option<&'c [u8]>,
 }
 
 impl<'c> Parts<'c> {
-    pub(super) fn of(ciphertext: &'c [u8]) -> Option<Self> {
+    /// Splits a ciphertext, unless it is an envelope that ends too early.
+    pub fn of(ciphertext: &'c [u8]) -> Option<Self> {
         let Some(rest) = ciphertext.strip_prefix(&[ENVELOPE]) else {
             return Some(Self {
                 wrapped: ciphertext,
