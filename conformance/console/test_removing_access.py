@@ -6,6 +6,7 @@ import re
 import subprocess
 import time
 
+import pytest
 from clients import refused
 from console_page import Console
 from console_page import check_accessible_in_light_and_dark_and_narrow as check_accessible
@@ -58,6 +59,7 @@ def test_one_dialog_deletes_a_user_with_every_attachment_and_role_session(consol
     confirm(console, "Delete user", "bob")
     expect(console.flash).to_have_text("Deleted bob, and ended its sessions.")
     assert account.iam.list_users()["Users"] == account.iam.get_group(GroupName="staff")["Users"] == []
+    assert account.iam.list_virtual_mfa_devices()["VirtualMFADevices"] == []
     for kms in clients:
         refused(kms.list_keys, "UnrecognizedClientException")
 
@@ -104,6 +106,29 @@ def test_the_permissions_of_iam_are_enough_to_delete_a_user(console: Console, ac
     expect(console.flash).to_have_text("Deleted bob.")
     refused(account.iam.get_user, "NoSuchEntity", UserName="bob")
     refused(list_keys, "UnrecognizedClientException")
+    assert account.iam.list_virtual_mfa_devices()["VirtualMFADevices"] == []
+
+
+@pytest.mark.parametrize("action", ["iam:GetUserPolicy", "iam:PutUserPermissionsBoundary"])
+def test_a_user_without_policies_is_deleted_without_actions_on_policies(
+    console: Console, account: Account, action: str
+) -> None:
+    account.user("bob")
+    console.sign_in(account.user("alice", allow("*"), deny(action)), "users/bob")
+    console.click("Delete user")
+    expect(console.dialog).to_contain_text("Sessions of roles that it has assumed continue")
+    confirm(console, "Delete user", "bob")
+    refused(account.iam.get_user, "NoSuchEntity", UserName="bob")
+
+
+def test_an_mfa_device_that_outlives_its_user_is_reported(console: Console, account: Account) -> None:
+    account.user("bob")
+    attach_everything(account.iam, "bob")
+    console.sign_in(account.user("alice", allow("*"), deny("iam:DeleteVirtualMFADevice")), "users/bob")
+    console.click("Delete user")
+    confirm(console, "Delete user", "bob")
+    expect(console.flash).to_contain_text(re.compile("Deleted bob.*mfa/bob could not be deleted"))
+    refused(account.iam.get_user, "NoSuchEntity", UserName="bob")
 
 
 def test_a_role_s_deletion_removes_only_what_it_listed_and_continues_after_a_failure(

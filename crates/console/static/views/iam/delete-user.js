@@ -1,7 +1,7 @@
 // Deletes a user with the operation of `strongroom user remove`, which also ends the person's role sessions.
 
 import { call } from "../../api/client.js";
-import { hasCode, isDenied } from "../../api/error.js";
+import { hasCode, isDenied, optional } from "../../api/error.js";
 import { href, navigate, reload } from "../../app/router.js";
 import { button, submitButton } from "../../ui/buttons.js";
 import { lines, note, notice, withCode } from "../../ui/content.js";
@@ -13,8 +13,12 @@ import { form } from "../../ui/form.js";
 import { loaded } from "../../ui/loading.js";
 import { table } from "../../ui/table.js";
 import { asFailedRead } from "../access/change.js";
+import { mfaDevices } from "./credentials.js";
 import { deleteIamUser } from "./deletion.js";
 import { clientWarning } from "./kmip.js";
+
+/** RemovePrincipal needs these actions for every user. IAM's calls can do without them. */
+const EXTRA_ACTION = /perform: (strongroom:RemovePrincipal|iam:GetUserPolicy|iam:PutUserPermissionsBoundary)\b/;
 
 /** @param {User} user */
 export function deleteUser(user) {
@@ -23,7 +27,8 @@ export function deleteUser(user) {
   const input = { Principal: `user/${name}`, Id: user.UserId };
   const doubt = h("div", { role: "status", hidden: true });
 
-  async function submit() {
+  /** @param {string[]} devices */
+  async function submit(devices) {
     // The message of a refusal says what was done. Other failures cannot.
     const { Notes } = await call("strongroom:RemovePrincipal", input).catch((error) => {
       dialog.addEventListener("close", reload);
@@ -32,6 +37,7 @@ export function deleteUser(user) {
       doubt.hidden = false;
       throw error;
     });
+    for (const device of devices) Notes.push(...(await deleteDevice(device)));
     dialog.removeEventListener("close", reload);
     dialog.close();
     navigate(href(["users"]));
@@ -42,11 +48,12 @@ export function deleteUser(user) {
 
   const dialog = openDialog("Delete user", (close) =>
     loaded(async () => {
-      const [plan, warning] = await Promise.all([
+      const [plan, warning, devices = []] = await Promise.all([
         call("strongroom:RemovePrincipal", { ...input, DryRun: true }).catch((error) =>
           isUnavailable(error) ? undefined : asFailedRead(error),
         ),
         clientWarning(user),
+        optional(mfaDevices(name), /^AccessDenied/),
       ]);
       if (!plan) {
         if (dialog.open) deleteIamUser(user);
@@ -64,9 +71,20 @@ export function deleteUser(user) {
           doubt,
         ],
         actions: [button("Cancel", close, "plain"), submitButton("Delete user", "danger")],
-        submit,
+        submit: () => submit(devices.map((device) => device.SerialNumber)),
       });
     }),
+  );
+}
+
+/**
+ * RemovePrincipal only unassigns an MFA device. Returns a note if it remains.
+ * @param {string} SerialNumber
+ */
+function deleteDevice(SerialNumber) {
+  return optional(call("iam:DeleteVirtualMFADevice", { SerialNumber }), /^NoSuchEntity/).then(
+    () => [],
+    (error) => [`The unassigned MFA device ${SerialNumber} could not be deleted: ${error.message}`],
   );
 }
 
@@ -75,6 +93,5 @@ export function deleteUser(user) {
  * @param {Error} error
  */
 function isUnavailable(error) {
-  const lacksAction = isDenied(error) && error.message.includes("perform: strongroom:RemovePrincipal");
-  return lacksAction || hasCode(error, /^(Unsupported|Unknown)Operation/);
+  return (isDenied(error) && EXTRA_ACTION.test(error.message)) || hasCode(error, /^(Unsupported|Unknown)Operation/);
 }

@@ -23,7 +23,8 @@ import { isOwnRole, roleLastUsed } from "./sessions.js";
 /** @typedef {{ type: string, name: Child, state: HTMLElement, changes: Change[] }} Row */
 
 const SESSIONS_REMEDY =
-  "Revoke them on each role's page. Ending them here needs strongroom:RemovePrincipal and a finalized upgrade.";
+  "They last until they expire, or until you revoke them on each role's page. Ending them here needs a finalized " +
+  "upgrade, strongroom:RemovePrincipal, iam:GetUserPolicy and iam:PutUserPermissionsBoundary.";
 
 /** Unlike `deleteUser`, this leaves the person's role sessions valid. @param {User} user */
 export function deleteIamUser(user) {
