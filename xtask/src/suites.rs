@@ -12,7 +12,7 @@ pub(crate) use self::needs::Need;
 use self::needs::Need::{Programs, Value};
 use self::needs::{
     BOOT_IMAGE, CONSOLE_PACKAGES, COSIGN, CRATE_SOURCES, EARLIER_RELEASES, HELM, JAVASCRIPT_SDK,
-    KUBE_APISERVER, MOTO_SERVER, MOTO_SOURCES, NEWER_CEPH, NEWEST_JAVA, NODE, OPENTOFU,
+    KUBE_APISERVER, MOTO_SERVER, MOTO_SOURCES, NEWER_CEPH, NEWEST_JAVA, NODE, OPENTOFU, PIPELINES,
     PKCS11_PROVIDER, PKCS11_SUITES, PODS, PROWLER, RUST_RECIPE, SEAWEEDFS, SECOND_ETCD,
     SLOW_CLIENTS, SYSTEMD_IMAGE,
 };
@@ -107,8 +107,10 @@ pub(crate) const SUITES: &[Suite] = &[
         .needs(&[PODS, HELM, KUBE_APISERVER, EARLIER_RELEASES]),
     prove("hsm-long", "hsm/long", "PowerDNS and Barbican")
         .needs(&[Programs(KEY_CONSUMERS)]),
-    prove("secrets-long", "secrets/long", "cosign, castellan and Ceph on the Vault port")
+    prove("secrets-long", "secrets/long", "cosign, and castellan and Ceph on the Vault port")
         .needs(&[Programs(FOR_VAULT_CLIENTS), COSIGN, NEWER_CEPH]),
+    prove("pipelines", "pipelines", "Airflow, and Confluent's field encryption for Kafka")
+        .needs(&[PIPELINES]),
     prove("java-long", "java/long", "leaks and the newest JDK")
         .needs(&[Programs(FOR_JAVA_APPLICATIONS), NEWEST_JAVA]).kind(Kind::ByFile),
     prove("console-long", "console/long", "sign-in through a proxy, and the tokens of Kubernetes")

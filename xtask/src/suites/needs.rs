@@ -98,6 +98,11 @@ pub(super) const PROWLER: Need = Need::Located("PROWLER", || {
     Ok(programs.join("prowler"))
 });
 
+pub(super) const PIPELINES: Need = Need::Located("PIPELINE_PROGRAMS", || {
+    let list = folder_of("pipelines/requirements.txt");
+    environment(&target()?.join("pipelines"), &list, &["python3"])
+});
+
 pub(super) const MOTO_SERVER: Need = Need::Located("MOTO_SERVER", || {
     let list = root().join(MOTO_LIST);
     Ok(environment(&target()?.join("moto"), &list, &["python3"])?.join("moto_server"))
