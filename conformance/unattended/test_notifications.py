@@ -187,6 +187,10 @@ def test_each_default_event_arrives_and_harmless_changes_do_not(server: Node, we
     assert len(kms.list_grants(KeyId=key)["Grants"]) == 1
     assert iam.get_policy(PolicyArn=later["Arn"])["Policy"]["DefaultVersionId"] == "v1"
     assert trails.get_trail_status(Name="main")["IsLogging"]
+    trails.delete_trail(Name=trails.get_trail(Name="main")["Trail"]["TrailARN"])
+    deleted = wait_for(webhook, containing="was deleted", Name="trail_stopped")
+    undo(server, {"Undo": deleted["Undo"].replace("BUCKET", "logs")})
+    assert trails.get_trail_status(Name="main")["IsLogging"]
 
     wait_for(webhook, "other", Name="key_disabled")
     assert {message["Account"] for message in accepted(webhook, "other")} == {OTHER}
@@ -204,6 +208,12 @@ def test_an_undo_removes_no_more_than_the_change(server: Node, webhook: Webhook)
         iam.put_user_policy(UserName="bob", PolicyName="work", PolicyDocument=policy(allow(action)))
     assert "enable-key" not in wait_for(webhook, Name="key_deletion_scheduled")["Undo"]
     assert "put-user-policy" in wait_for(webhook, Name="administrator_added")["Undo"]
+
+    other = kms.create_key()["KeyMetadata"]["Arn"]
+    for _ in range(2):
+        kms.disable_key(KeyId=other)
+    eventually(lambda: len(accepted(webhook, containing=other, Name="key_disabled")) == 2)
+    assert sum("Undo" in message for message in accepted(webhook, containing=other, Name="key_disabled")) == 1
 
 
 def test_deleted_material_an_hsm_lockout_and_a_restore_arrive(server: Node, webhook: Webhook) -> None:

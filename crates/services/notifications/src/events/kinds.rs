@@ -135,7 +135,9 @@ fn scheduled_deletion(subject: &Subject<'_>) -> Option<Description> {
 }
 
 fn disabled_key(subject: &Subject<'_>) -> Option<Description> {
-    let undo = subject.aws("kms enable-key", &[("key-id", subject.arn())]);
+    // A call on a key that is already disabled commits nothing, and so has no former key.
+    let undo =
+        former_key(subject).map(|_| subject.aws("kms enable-key", &[("key-id", subject.arn())]));
     Some(Description::new(
         format!("The key {} was disabled.", key_name(subject)),
         undo,
@@ -207,6 +209,8 @@ fn changed_slot(subject: &Subject<'_>) -> Option<Description> {
 
 fn stopped_trail(subject: &Subject<'_>) -> Option<Description> {
     let name = subject.parameter("name").unwrap_or_default();
+    // The caller can have passed an ARN, which CreateTrail refuses.
+    let name = name.rsplit('/').next().unwrap_or(name);
     let start = subject.aws("cloudtrail start-logging", &[("name", name)]);
     Some(match subject.operation() {
         "StopLogging" => Description::new(format!("The trail {name} was stopped."), start),
@@ -216,7 +220,9 @@ fn stopped_trail(subject: &Subject<'_>) -> Option<Description> {
                 &[("name", name), ("s3-bucket-name", "BUCKET")],
             );
             Description::new(
-                format!("The trail {name} was deleted."),
+                format!(
+                    "The trail {name} was deleted. A new one lacks its settings, such as its Regions and event selectors."
+                ),
                 format!("{create} && {start}"),
             )
         }
