@@ -35,8 +35,8 @@ const USES: [&str; 10] = [
     "Verify",
 ];
 
-/// The time and operation of each user's last use.
-type Users = BTreeMap<String, (UnixMillis, String)>;
+/// The time and operation of the last use, by principal and the person behind it.
+type Users = BTreeMap<(String, Option<String>), (UnixMillis, String)>;
 
 /// Shows the last use and the users, and returns their number.
 pub(super) fn report(customer: &mut Customer, arn: &str) -> usize {
@@ -56,6 +56,12 @@ pub(super) fn report(customer: &mut Customer, arn: &str) -> usize {
     };
     let mut users = Vec::from_iter(users);
     users.sort_by_key(|(_, (time, _))| Reverse(*time));
+    // The many people or sessions of one role must not displace the other principals.
+    let mut principals = BTreeSet::new();
+    let (mut users, further): (Vec<_>, Vec<_>) = users
+        .into_iter()
+        .partition(|((principal, _), _)| principals.insert(principal.clone()));
+    users.extend(further);
     if users.is_empty() {
         let since = iso8601(start);
         show(
@@ -63,7 +69,11 @@ pub(super) fn report(customer: &mut Customer, arn: &str) -> usize {
             &format!("no use found in the audit log since {since}"),
         );
     }
-    for (user, (time, action)) in users.iter().take(NAMES_SHOWN_MAX) {
+    for ((principal, person), (time, action)) in users.iter().take(NAMES_SHOWN_MAX) {
+        let user = match person {
+            Some(person) => format!("{person} as {principal}"),
+            None => principal.clone(),
+        };
         show(
             "used by",
             &format!("{user}, last {action} at {}", iso8601(*time)),
@@ -122,10 +132,8 @@ fn find_users(
         if used.resource.as_str() != arn || !USES.iter().any(|verb| action.starts_with(verb)) {
             return;
         }
-        let user = match &used.person {
-            Some(person) => format!("{} as {}", person.as_str(), used.principal.as_str()),
-            None => used.principal.as_str().to_owned(),
-        };
+        let person = used.person.as_ref().map(|name| name.as_str().to_owned());
+        let user = (used.principal.as_str().to_owned(), person);
         let this = (used.time.0, action.to_owned());
         let last = users.entry(user).or_insert_with(|| this.clone());
         *last = this.max(last.clone());
