@@ -130,6 +130,10 @@ def test_a_use_of_the_vault_port_is_found_by_person_and_by_resource(tmp_path: Pa
         # Every login of the port has the same session name.
         for words in (["access", "--secret=shop/db"], ["audit", "list", "--key=shop/db"]):
             assert f"{identity_provider.HOST}:shop-pod as " in command(account, *words)
+        clients["shop-pod"].auth.jwt.jwt_login("pods", identity_provider.token("shop-pod", email="x as\u202e user/job"))
+        assert send(clients["shop-pod"], "GET shop/data/db")[0] == 200
+        assert f"{identity_provider.HOST}:x-as--user/job as " in command(account, "audit", "list", "--key=shop/db")
+        assert "the token's subject" in command(account, "audit", "list", "--principal=ann@example.com")
 
 
 def test_summaries_name_each_person_behind_a_role(server: ConsoleServer) -> None:
@@ -146,6 +150,17 @@ def test_summaries_name_each_person_behind_a_role(server: ConsoleServer) -> None
         assert all(f"{person['Arn']} as {role}" in printed for person in people), printed
     own = command(account, "access", "nina")
     assert f"user/nina as {role}  payroll" in own and "mallory" not in own
+
+
+def test_the_people_of_one_role_hide_no_other_user_of_a_key(server: ConsoleServer) -> None:
+    account = Account(server)
+    key, role, host = account.key("shared"), account.role("staff", allow("*")), account.user("host", allow("kms:*"))
+    sessions = [assume(account, account.user(f"person-{number}", allow("sts:*")), role) for number in range(10)]
+    account.client("kms", host).encrypt(KeyId=key, Plaintext=b"a")
+    for session in sessions:
+        account.client("kms", session).encrypt(KeyId=key, Plaintext=b"a")
+    printed = command(account, "key", "delete", key)
+    assert host["Arn"] in printed and "and 1 more" in printed, printed
 
 
 def test_an_empty_search_says_which_uses_are_not_recorded(server: ConsoleServer) -> None:

@@ -90,6 +90,12 @@ pub(super) fn note<S: Shape>(call: &Call<'_>, credentials: &Credentials, rest: &
     call.note_response(Value::Object(members));
 }
 
+/// Keeps a claim, which its owner may be able to edit, from adding a second name to a line.
+fn one_word(person: &str) -> String {
+    let is_kept = |letter: char| letter.is_ascii_graphic() || letter.is_alphanumeric();
+    person.replace(|letter| !is_kept(letter), "-")
+}
+
 /// Begins `session` now, if the caller still may.
 pub(super) async fn begin<O: Operation>(
     request: &Authorized<'_, O>,
@@ -116,7 +122,7 @@ pub(super) async fn begin<O: Operation>(
         started_by: started_by.map(str::to_owned),
         person: match (&session.role, request.call().web_identity.get()) {
             (None, _) => None,
-            (Some(_), Some(who)) => who.person_behind(&session.name),
+            (Some(_), Some(who)) => who.person_behind(&session.name).as_deref().map(one_word),
             (Some(_), None) => person_for(request.caller(), session.account),
         },
         access_key_id,
