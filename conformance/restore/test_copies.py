@@ -86,6 +86,26 @@ def test_a_discarded_history_has_only_copies_as_its_successors(site: Site) -> No
     assert "is a copy" in staging.command("resume", "--keep", "store", "--yes")
 
 
+def test_the_first_history_remains_a_copy_in_a_new_target(site: Site) -> None:
+    (former := site.begin(site.single("a"))).stop()
+    recovery(main := site.single("b"))
+    former.start()
+    former.reports("history_forked")
+    former.stop()
+    main.start()
+    main.command("resume", "--keep", "store", "--yes")
+    former.start()
+    former.reports("history_forked", "is a copy")
+    for node in (former, main):
+        node.stop()
+        node.settings["backup"]["folder"] = str(site.folder / "new")
+        node.configure()
+        node.start()
+        new_key(node)
+    assert live_journals(main) == [journal(main)["name"]]
+    former.reports("history_forked", "is a copy")
+
+
 def test_a_copy_that_is_moved_or_resumed_remains_a_copy(site: Site) -> None:
     main = site.begin(site.single("a"))
     recovery(staging := site.single("staging"))

@@ -21,15 +21,18 @@ impl Backups {
         let own = store.archive.id();
         let keys = self.site.store().await?;
         let read = move |archive: &Archive| LiveRecord::read(archive, Some(&keys));
+        let is_copy = store.copy_of().is_some();
         let record = match store.archive.run(read).await {
-            Ok(None) if own == [0; 8] && others.is_empty() => return Ok(Standing::Live),
+            Ok(None) if own == [0; 8] && others.is_empty() && !is_copy => {
+                return Ok(Standing::Live);
+            }
             Err(fault) if fault.is_of_one_file() => None,
             read => read?,
         };
         let known = record
             .as_ref()
             .and_then(|record| standing_in(record, own))
-            .filter(|known| *known != Standing::Contested || store.copy_of().is_none());
+            .filter(|known| *known != Standing::Contested || !is_copy);
         let mut record = record.unwrap_or_else(|| {
             let ids = others.iter().map(|other| other.archive.id());
             let newest = ids.filter(|id| *id < own || !store.is_settled(*id)).max();
@@ -38,7 +41,7 @@ impl Backups {
                 ..LiveRecord::default()
             }
         });
-        let (is_copy, is_replaced) = (store.copy_of().is_some(), record.live > own);
+        let is_replaced = record.live > own;
         let mut original = Original::Unasked;
         let standing = loop {
             if let Some(standing) = known.or(decision::enter(is_copy, is_replaced, original)) {
