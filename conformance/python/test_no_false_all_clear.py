@@ -133,7 +133,10 @@ def test_a_use_of_the_vault_port_is_found_by_person_and_by_resource(tmp_path: Pa
         clients["shop-pod"].auth.jwt.jwt_login("pods", identity_provider.token("shop-pod", email="x as\u202e user/job"))
         assert send(clients["shop-pod"], "GET shop/data/db")[0] == 200
         assert f"{identity_provider.HOST}:x-as--user/job as " in command(account, "audit", "list", "--key=shop/db")
-        assert "the token's subject" in command(account, "audit", "list", "--principal=ann@example.com")
+        clients["shop-pod"].auth.jwt.jwt_login("pods", identity_provider.token("shop-pod", email="ann@example.com"))
+        assert send(clients["shop-pod"], "GET shop/data/db")[0] == 200
+        for name in ("ann@example.com", f"{identity_provider.HOST}:ann@example.com"):
+            assert len(search(account.access, Principal=name, Operations=["GetSecretValue"])) == 1, name
 
 
 def test_summaries_name_each_person_behind_a_role(server: ConsoleServer) -> None:

@@ -66,7 +66,17 @@ impl Event<'_> {
             .details
             .as_ref()
             .filter(|_| record.service == "cloudhsm");
+        let provider = session.and_then(|session| session.provider.as_deref());
+        let person = provider.and(self.started_by());
+        // Without its provider, a claim must not pass for the ARN or path of an IAM user.
+        let claim = provider.and_then(|arn| {
+            let (_, host) = arn.split_once(":oidc-provider/")?;
+            let claim = person?.strip_prefix(host)?.strip_prefix(':')?;
+            Some(claim).filter(|claim| !claim.contains(['/', ':']))
+        });
         let names = [
+            person,
+            claim,
             Some(identity.arn.as_str()),
             self.access_key_id(),
             session.and_then(|session| session.role.as_deref()),

@@ -279,15 +279,6 @@ impl Arguments {
                 "this server misses the calls of roles that {name} assumed; upgrade it"
             )),
         }
-        if self
-            .principal
-            .as_ref()
-            .is_some_and(|name| name.contains('@'))
-        {
-            note(
-                "an address finds only the sessions that have it as their name; search for the token's subject to find the others",
-            );
-        }
         if let Some(start) = coverage.start {
             let time = iso8601(start);
             match remote {
