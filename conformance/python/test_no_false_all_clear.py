@@ -133,10 +133,21 @@ def test_a_use_of_the_vault_port_is_found_by_person_and_by_resource(tmp_path: Pa
         clients["shop-pod"].auth.jwt.jwt_login("pods", identity_provider.token("shop-pod", email="x as\u202e user/job"))
         assert send(clients["shop-pod"], "GET shop/data/db")[0] == 200
         assert f"{identity_provider.HOST}:x-as--user/job as " in command(account, "audit", "list", "--key=shop/db")
-        clients["shop-pod"].auth.jwt.jwt_login("pods", identity_provider.token("shop-pod", email="ann@example.com"))
+        token = identity_provider.token("shop-pod", email="o'brien@example.com")
+        clients["shop-pod"].auth.jwt.jwt_login("pods", token)
         assert send(clients["shop-pod"], "GET shop/data/db")[0] == 200
-        for name in ("ann@example.com", f"{identity_provider.HOST}:ann@example.com"):
-            assert len(search(account.access, Principal=name, Operations=["GetSecretValue"])) == 1, name
+        # The console names a session after its person.
+        session = account.client("sts").assume_role_with_web_identity(
+            RoleArn=f"arn:aws:iam::{account.id}:role/pods",
+            RoleSessionName="o-brien@example.com",
+            WebIdentityToken=identity_provider.token("shop-pod", email="o'brien@example.com"),
+        )
+        account.client("secretsmanager", session["Credentials"]).get_secret_value(SecretId="shop/db")
+        for name in ("o'brien@example.com", f"{identity_provider.HOST}:o'brien@example.com"):
+            for operation in ("AssumeRoleWithWebIdentity", "GetSecretValue"):
+                assert len(search(account.access, Principal=name, Operations=[operation])) == 2, (name, operation)
+        refused = command(account, "audit", "list", "--principal=o'brien@example.com", "--outcome=denied")
+        assert "only the token's subject finds every call" in refused
 
 
 def test_summaries_name_each_person_behind_a_role(server: ConsoleServer) -> None:

@@ -169,10 +169,11 @@ impl Event<'_> {
         self.user_identity().arn
     }
 
-    /// Returns the person behind the caller's session, if the session's own ARN does not name them.
-    /// Other accounts do not see it.
+    /// Returns the person behind the caller's session or sign-in, if the session's ARN does not name
+    /// them. Other accounts do not see it.
     pub fn started_by(&self) -> Option<&str> {
-        match &self.identity()?.session.as_ref()?.federated_by {
+        let session = self.identity()?.session.as_ref();
+        match session.and_then(|session| session.federated_by.as_ref()) {
             Some(issuer) => Some(&issuer.arn),
             None => self.record.additional.as_ref()?.get(STARTED_BY)?.as_text(),
         }

@@ -144,11 +144,13 @@ impl Filter {
     }
 
     pub(super) fn session_spelling(&self) -> Option<String> {
-        let person = self
-            .principal
-            .as_ref()
-            .filter(|name| !name.contains(['/', ':']))?;
-        Some(session_name(person)).filter(|session| session != person)
+        let name = self.principal.as_deref()?;
+        let person = name.rsplit(':').next()?;
+        if name.starts_with("arn:") || person.contains('/') {
+            return None;
+        }
+        let (host, session) = (name.strip_suffix(person)?, session_name(person));
+        (session != person).then(|| format!("{host}{session}"))
     }
 
     pub(super) fn handle_spelling(&self) -> Option<String> {

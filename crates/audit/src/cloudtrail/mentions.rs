@@ -3,7 +3,9 @@
 use strongroom_aws::RESOURCE_TYPES;
 
 use super::Event;
-use crate::name::{Name, OBJECT_CONTEXT, bucket_of, denied_resource, is_unsearched, role_id};
+use crate::name::{
+    Name, OBJECT_CONTEXT, after_slash, bucket_of, denied_resource, is_unsearched, role_id,
+};
 use crate::record::{IdentityKind, Outcome, Value};
 
 /// A condition on a name.
@@ -66,17 +68,7 @@ impl Event<'_> {
             .details
             .as_ref()
             .filter(|_| record.service == "cloudhsm");
-        let provider = session.and_then(|session| session.provider.as_deref());
-        let person = provider.and(self.started_by());
-        // Without its provider, a claim must not pass for the ARN or path of an IAM user.
-        let claim = provider.and_then(|arn| {
-            let (_, host) = arn.split_once(":oidc-provider/")?;
-            let claim = person?.strip_prefix(host)?.strip_prefix(':')?;
-            Some(claim).filter(|claim| !claim.contains(['/', ':']))
-        });
         let names = [
-            person,
-            claim,
             Some(identity.arn.as_str()),
             self.access_key_id(),
             session.and_then(|session| session.role.as_deref()),
@@ -86,7 +78,37 @@ impl Event<'_> {
             self.signed_in_as(),
             hsm.and_then(|details| details.get("user")?.as_text()),
         ];
-        names.into_iter().flatten().map(Name::of).any(test)
+        names.into_iter().flatten().map(Name::of).any(test) || self.has_token_person(test)
+    }
+
+    /// Tests `HOST:claim` and the claim, for a sign-in with a token and the calls of its session.
+    fn has_token_person(&self, test: Test<'_>) -> bool {
+        let Some((host, session)) = self.token_session() else {
+            return false;
+        };
+        let Some(person) = self.started_by() else {
+            // The session is named after its person.
+            let person = format!("{host}:{}", after_slash(session));
+            return test(Name::plain(&person));
+        };
+        // Without its provider, a claim must not pass for the ARN or path of an IAM user.
+        let claim = person
+            .strip_prefix(host)
+            .and_then(|rest| rest.strip_prefix(':'))
+            .filter(|claim| !claim.contains(['/', ':']));
+        test(Name::plain(person)) || claim.map(Name::plain).is_some_and(test)
+    }
+
+    /// Returns the provider's host and the ARN of the session that a token began.
+    fn token_session(&self) -> Option<(&str, &str)> {
+        let identity = self.identity()?;
+        if let Some(session) = &identity.session {
+            let (_, host) = session.provider.as_deref()?.split_once(":oidc-provider/")?;
+            return Some((host, identity.arn.as_str()));
+        }
+        let session = self.signed_in_as()?;
+        let issuer = self.told_response()?.get("provider")?.as_text()?;
+        Some((issuer.strip_prefix("https://")?, session))
     }
 
     /// Returns the ARN of the session that a sign-in began, or the name that a refused one requested.

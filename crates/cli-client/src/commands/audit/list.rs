@@ -30,6 +30,10 @@ const HISTORY: Duration = Duration::from_secs((90 * 24 - 1) * 60 * 60);
 const UNRECORDED: &str = "not recorded: the use of HSM keys, calls without a valid signature, and \
     calls on S3 objects unless a trail selects them; read those in the trail's files";
 
+/// A session's name and a token's other claims are labels, which not every record has.
+const ONLY_SUBJECT: &str = "for a person who signs in with a token, only the token's subject finds \
+    every call, including refused sign-ins";
+
 const LAST_SECOND_OF_DAY: Duration = Duration::from_secs(24 * 60 * 60 - 1);
 
 #[derive(clap::Args)]
@@ -305,6 +309,11 @@ impl Arguments {
         }
         if !coverage.has_events || self.has_names() {
             note(UNRECORDED);
+        }
+        if let Some(name) = &self.principal
+            && (name.contains('@') || !coverage.has_events)
+        {
+            note(ONLY_SUBJECT);
         }
         for gap in &coverage.gaps {
             note(&format!("events may be missing: {gap}"));

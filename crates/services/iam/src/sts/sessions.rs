@@ -4,6 +4,7 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use strongroom_audit::Value;
+use strongroom_audit::cloudtrail::STARTED_BY;
 use strongroom_aws::shape::Shape;
 use strongroom_aws::sts::{
     AccessKeySecretType, Credentials, DateType, MinimumSessionTokenSizeType, TokenType,
@@ -151,6 +152,9 @@ pub(super) async fn begin<O: Operation>(
             .map(|clocks| clocks.domain.0.saturating_sub(clocks.system.0)),
         root_resets: recovery::resets_for_session(request.call())?,
     };
+    if let (Some(_), Some(person)) = (request.call().web_identity.get(), record.person.as_deref()) {
+        request.call().note_additional(STARTED_BY, person.into());
+    }
     kms.signers
         .note_session(kms, &record, "sts", &request.call().region);
     let mut sealed = kms.records.seal_session(&record);
