@@ -132,6 +132,7 @@ fn a_secret_sets_a_protected_variable_only_with_consent() {
         "REACT_EDITOR",
         "PERLBREW_ROOT",
         "AWS_DEFAULT_PROFILE",
+        "AWS_ENDPOINT_URL_VOICE_ID",
         "AWS_CONTAINER_CREDENTIALS_FULL_URI",
     ] {
         let object = format!(r#"{{"{name}": "x"}}"#);
@@ -159,7 +160,7 @@ fn ordinary_variables_need_no_consent() {
     let names = "GIT_SHA GIT_BRANCH GIT_SSH_KEY LANG LC_ALL UID PYTHONUNBUFFERED JAVA_VERSION \
                  DB_OPTIONS HSTS_PRELOAD LD_SDK_KEY DOTNET_ENVIRONMENT MALLOC_ARENA_MAX \
                  JAVA_SERVICE_URL PYTHON_API_URL RUBY_ENV GIT_REPO_DIR URL_HOME ONCALL_PAGER \
-                 TRUST_PROXY BEHIND_PROXY";
+                 TRUST_PROXY BEHIND_PROXY USE_HTTP_PROXY BEHIND_HTTPS_PROXY GIT_COMMIT_ID";
     for name in names.split(' ') {
         assert_eq!(variables(name, "1", &[]), Some(vec![name.to_owned()]));
     }
@@ -171,6 +172,8 @@ fn an_ambiguous_name_needs_consent_only_for_a_dangerous_value() {
         ("ENV", "eu-production", true),
         ("ENV", "/tmp/script", false),
         ("ENV", "$(id)", false),
+        ("GOENV", "production", true),
+        ("GOENV", "/tmp/settings", false),
         ("COLUMNS", "80", true),
         ("COLUMNS", "a[$(id)]", false),
     ] {
