@@ -27,8 +27,8 @@ const PAGE_SIZE: i32 = 500;
 const HISTORY: Duration = Duration::from_secs((90 * 24 - 1) * 60 * 60);
 
 /// The calls that a complete search can lack.
-const UNRECORDED: &str = "not recorded: the use of HSM keys, calls without a valid signature, and \
-    calls on S3 objects unless a trail selects them; read those in the trail's files";
+const UNRECORDED: &str = "not recorded: the use of HSM keys, calls without a valid signature or \
+    token, and calls on S3 objects unless a trail selects them; read those in the trail's files";
 
 /// A session's name and a token's other claims are labels, which not every record has.
 const ONLY_SUBJECT: &str = "for a person who signs in with a token, only the token's subject finds \

@@ -53,7 +53,7 @@ export function historyPage() {
     empty: () =>
       emptyState(
         "No events",
-        "No event matches these filters. IAM events are in us-east-1. This history omits calls on S3 objects, the use of HSM keys, and calls without a valid signature. For a person who signs in with a token, only the token's subject finds every call.",
+        "No event matches these filters. IAM events are in us-east-1. This history omits calls on S3 objects, the use of HSM keys, and calls without a valid signature or token. For a person who signs in with a token, only the token's subject finds every call.",
       ),
   });
   return page(
