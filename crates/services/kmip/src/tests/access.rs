@@ -94,10 +94,10 @@ async fn a_space_is_listed_if_it_has_a_client_or_an_object() {
     let records = &bench.kms.records;
     let finalized = records.setting_marker(Marker::Finalized(StoreVersion::V2));
     records.commit(finalized.unwrap()).await.unwrap();
-    let certificate = CertificateParams::default().self_signed(&KeyPair::generate().unwrap());
-    let body = STANDARD.encode(certificate.unwrap().der());
-    let pem = format!("-----BEGIN CERTIFICATE-----\n{body}\n-----END CERTIFICATE-----\n");
     for (user, space) in [("a", "empty"), ("b", "not/a/space")] {
+        let certificate = CertificateParams::default().self_signed(&KeyPair::generate().unwrap());
+        let body = STANDARD.encode(certificate.unwrap().der());
+        let pem = format!("-----BEGIN CERTIFICATE-----\n{body}\n-----END CERTIFICATE-----\n");
         bench.tagged_client(user, "kmip:space", space).await;
         let upload = [("UserName", user), ("CertificateBody", pem.as_str())];
         bench.iam("UploadSigningCertificate", &upload).await;
