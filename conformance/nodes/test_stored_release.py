@@ -27,7 +27,7 @@ from stored_checks import Stored, check_audit_log, check_reads
 from stored_services import Api, site
 
 # The stored version that each commit wrote.
-VERSIONS = {"56d01280": 1, "e282cf23": 2}
+VERSIONS = {"56d01280": 1, "e282cf23": 2, "c308656c": 2}
 
 
 class StoredRelease(Stored):
@@ -126,9 +126,12 @@ def test_an_etcd_snapshot_works_before_and_after_finalizing(
     check_audit_log(first.node, stored.known)
 
 
-@pytest.mark.parametrize("name", ["e282cf23-server", "e282cf23-etcd"])
-def test_a_journal_recovers_every_resource(nodes: Nodes, monkeypatch: pytest.MonkeyPatch, name: str) -> None:
-    stored = StoredRelease(nodes, name, monkeypatch)
+@pytest.mark.parametrize("kind", ["server", "etcd"])
+@pytest.mark.parametrize("commit", [commit for commit, version in VERSIONS.items() if version > 1])
+def test_a_journal_recovers_every_resource(
+    nodes: Nodes, monkeypatch: pytest.MonkeyPatch, commit: str, kind: str
+) -> None:
+    stored = StoredRelease(nodes, f"{commit}-{kind}", monkeypatch)
     node = stored.add("a")
     node.command("recover", "--yes", "--secret-file", "../secret-officers")
     node.start()

@@ -13,7 +13,7 @@ from alarms import refused
 from cluster import until
 from console_server import DEVELOPMENT_ACCOUNT, Account, ConsoleServer, Json, allow, deny, policy, running
 from key_report import auditor, environment, key_policy, report
-from previous_release import PREVIOUS_RELEASE
+from previous_release import PREVIOUS_FORMAT
 
 CONDITION = "needed_key_pending_deletion"
 
@@ -173,11 +173,11 @@ def test_delivered_log_files_keep_their_key_needed(tmp_path: Path) -> None:
 
 
 @pytest.mark.long
-def test_the_objects_of_the_previous_release_count_under_their_default_or_once_read(
+def test_the_objects_of_a_release_that_noted_no_keys_count_under_their_default_or_once_read(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     current = os.environ["STRONGROOM"]
-    monkeypatch.setenv("STRONGROOM", PREVIOUS_RELEASE.program())
+    monkeypatch.setenv("STRONGROOM", PREVIOUS_FORMAT.program())
     with running(tmp_path) as server:
         account = Account(server)
         default, named = account.key("default"), account.key("named")

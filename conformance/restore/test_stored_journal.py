@@ -1,27 +1,33 @@
-"""The data folders and journals of commit e282cf23 restore and continue."""
+"""The data folders and journals of earlier releases restore and continue."""
 
 from typing import Any
 
 import pytest
-from journal_site import Site, accept, assert_decrypts, destroy, encrypt, journal, new_key, wait
+from journal_site import Site, accept, assert_decrypts, destroy, encrypt, journal, new_key, recovery, wait
 from nodes import Node
+from release_checks import finalize
 from snapshots import key_state
-from stored_checks import Stored
+from stored_checks import Stored, install
 from stored_journal import STAGES
 
 Stage = tuple[Node, dict[str, Any]]
 
+# Version 0.4.0 had no branches.
+ALL = [*(f"e282cf23-{name}" for name in STAGES[:2]), *(f"c308656c-{name}" for name in STAGES)]
+UNCONFIRMED = "c308656c-branched"
 
-@pytest.fixture(params=STAGES)
+
+@pytest.fixture
 def stage(request: pytest.FixtureRequest, site: Site, monkeypatch: pytest.MonkeyPatch) -> Stage:
     """A stopped server with the stored folder and target, and what is known about them."""
-    stored = Stored(site, "e282cf23-journal")
+    commit, name = request.param.split("-")
+    stored = Stored(site, f"{commit}-journal")
     stored.clock.sign_requests(monkeypatch)
     node = site.single("a", folder="../backup-disk/target")
     node.program = stored.clock.program
-    for folder in (node.data, site.target):
-        (site.folder / request.param / folder.name).rename(folder)
-    return node, stored.known[request.param]
+    install(site.folder / name / node.data.name, node)
+    (site.folder / name / site.target.name).rename(site.target)
+    return node, stored.known[name]
 
 
 def restore(node: Node, name: str) -> None:
@@ -29,16 +35,19 @@ def restore(node: Node, name: str) -> None:
 
 
 def check_continues(node: Node, known: dict[str, Any]) -> str:
-    """Adds a key, loses the disk, and restores everything. Returns the journal's name."""
+    """Finalizes, adds a key, loses the disk, and recovers everything. Returns the journal's name."""
     wait(node, lambda: not node.status()["restrictions"])
+    finalize(node)
     ciphertext, name = encrypt(node, new_key(node)), str(journal(node)["name"])
     destroy(node)
-    restore(node, name)
+    recovery(node)
+    node.start()
     assert_decrypts(node, ciphertext, *map(bytes.fromhex, known["ciphertexts"]))
     assert key_state(node, known["disabled"]) == "Disabled"
     return name
 
 
+@pytest.mark.parametrize("stage", [name for name in ALL if name != UNCONFIRMED], indirect=True)
 def test_an_upgraded_server_is_not_held_and_continues_its_journal(stage: Stage) -> None:
     node, known = stage
     node.start()
@@ -46,6 +55,18 @@ def test_an_upgraded_server_is_not_held_and_continues_its_journal(stage: Stage) 
     assert check_continues(node, known) == known["journal"]
 
 
+@pytest.mark.parametrize("stage", [UNCONFIRMED], indirect=True)
+def test_an_upgrade_does_not_confirm_a_branch(stage: Stage) -> None:
+    node, known = stage
+    node.start()
+    # New key material waits until the server has compared its store with the journal.
+    new_key(node)
+    assert node.status()["restrictions"] == {"destroy": "uncompared"}
+    node.command("resume", "--keep", "store", "--yes")
+    assert check_continues(node, known) == known["journal"]
+
+
+@pytest.mark.parametrize("stage", ALL, indirect=True)
 def test_a_journal_restores_and_resumes(stage: Stage) -> None:
     node, known = stage
     node.data.rename(node.folder / "lost")

@@ -13,9 +13,10 @@ from kmip_gateway import Identity, gateway
 from kmip_nodes import administrator
 from kmip_objects import create, locate, material
 from kmip_service import SOCKET
-from kmip_wire import Connection, connect
+from kmip_wire import Connection, connect, only
 from managed import Managed
 from nodes import Node
+from parameter_clients import history, put, value
 from previous_release import NEWEST_STORE_VERSION
 from release_site import check_revoked, disk_command
 from slots import SHARES, Server
@@ -41,8 +42,13 @@ def check_content(api: Api, known: Json) -> None:
         check_revoked(node, credential)
     if objects := known.get("kmip"):
         with kmip_client(node) as client:
-            assert locate(client) == locate(client, "active") == [objects["active"]["id"]]
+            live = {name: found["id"] for name, found in objects.items() if name != "destroyed"}
+            assert sorted(locate(client)) == sorted(live.values())
+            assert all(locate(client, name) == [found] for name, found in live.items())
             assert material(client, objects["active"]["id"]) == objects["active"]["material"]
+            if "opaque" in live:
+                fetched = client.call("get", unique_identifier=live["opaque"])
+                assert only(fetched, "opaque_object", "opaque_data_value") == MESSAGE
 
 
 @contextlib.contextmanager
@@ -113,6 +119,12 @@ def check_changes(api: Api, known: Json) -> None:
         with kmip_client(node) as client:
             assert material(client, objects["destroyed"]["id"]) == objects["destroyed"]["material"]
             assert len(material(client, create(client, "new"))) == 32
+
+    if name := known.get("parameter"):
+        ssm = api.client("ssm")
+        assert put(ssm, name, "new") == 3
+        assert [version["Value"] for version in history(ssm, name)] == ["first", "drei Äpfel", "new"]
+        assert value(ssm, f"{name}:tested") == "first"
 
     server = Server(node)
     server.add("successors", *SHARES, by="officers")

@@ -1,6 +1,7 @@
 """Opens the data that `stored_services` wrote, and checks that it still works."""
 
 import json
+import pathlib
 import subprocess
 import time
 import urllib.parse
@@ -50,7 +51,7 @@ class Stored:
     def open(self) -> Api:
         """Starts a server on the stored folder."""
         node = self.add("a")
-        (self.nodes.folder / "data").rename(node.data)
+        install(self.nodes.folder / "data", node)
         node.start()
         return self.connect(node)
 
@@ -58,6 +59,12 @@ class Stored:
         api = Api(node, self.known["credentials"])
         wait_for_key_store(api)
         return api
+
+
+def install(data: pathlib.Path, node: Node) -> None:
+    """Gives a node an unpacked data folder as its own. Files that are older than their inodes would reveal a move."""
+    for file in data.rename(node.data).iterdir():
+        file.touch()
 
 
 def check_reads(api: Api, known: Json) -> None:

@@ -1,6 +1,6 @@
 """The data of `stored_services`, with slots, token keys, HSM keys, ACM certificates, disks, a trail and a pruned log.
 
-From stored version 2 on, it also has KMIP objects and a backup target with a journal.
+From stored version 2 on, it also has parameters, KMIP objects and a backup target with a journal.
 
 To add one, with the variables of a development server in the environment:
 STRONGROOM=BINARY python stored_release.py NAME
@@ -21,11 +21,12 @@ from authorities import Authority, csr, days, new_key, pem
 from cluster import Cluster, until
 from importing import imported
 from key_stores import Store
+from kmip.core import enums
 from kmip_gateway import enroll, gateway
 from kmip_nodes import administrator
 from kmip_objects import create, material
 from kmip_service import SOCKET
-from kmip_wire import connect
+from kmip_wire import attributes, connect
 from managed import Managed, permit_renewal, private_pem
 from nodes import ACCOUNT, Node, Nodes
 from previous_release import PREVIOUS_RELEASE
@@ -54,6 +55,7 @@ class ReleaseWriter(Writer):
         known["disks"] = self.write_disks()
         if "[service]" in self.node.settings:
             known["kmip"] = self.write_kmip_objects(key)
+            known["parameter"] = self.write_parameters(key)
         known["slots"] = self.write_slots()
         known["revoked_credentials"] = [revoke_credential(self.node)] if self.node.settings["cluster"] else []
         self.write_alarm()
@@ -137,7 +139,34 @@ class ReleaseWriter(Writer):
                     objects[name] = {"id": created, "material": material(client, created)}
                 client.call("activate", unique_identifier=objects["active"]["id"])
                 client.call("destroy", unique_identifier=objects["destroyed"]["id"])
-        return objects
+                [opaque] = client.call(
+                    "register",
+                    object_type=enums.ObjectType.OPAQUE_DATA,
+                    opaque_object={"opaque_data_type": enums.OpaqueDataType.NONE, "opaque_data_value": MESSAGE},
+                    template_attribute={"attribute": attributes({"Name": "opaque"})},
+                )["unique_identifier"]
+        return objects | {"opaque": {"id": opaque}}
+
+    def write_parameters(self, key: str) -> str:
+        """Returns the name of one with two versions, the first of which has the label `tested`."""
+        ssm, name = self.api.client("ssm"), "/shop/db/password"
+        secure = {"Type": "SecureString", "KeyId": key}
+        ssm.put_parameter(Name=name, Value="first", Description="orders", Tags=tags(), **secure)
+        ssm.label_parameter_version(Name=name, Labels=["tested"])
+        ssm.put_parameter(Name=name, Value="drei Äpfel", Overwrite=True, **secure)
+        ssm.put_parameter(Name="/shop/advanced", Value="long " * 820, Tier="Advanced", **secure)
+        ssm.put_parameter(Name="/shop/default-key", Value="value", Type="SecureString")
+        ssm.put_parameter(Name="/shop/hosts", Value="a,b", Type="StringList", AllowedPattern="[a-z,]+")
+        ssm.put_parameter(Name="plain", Value="text", Type="String")
+        for selector in (name, f"{name}:1", f"{name}:tested", "/shop/advanced", "plain"):
+            self.read("ssm", "get_parameter", Name=selector, WithDecryption=True)
+        self.read("ssm", "get_parameter", Name=name)
+        self.read("ssm", "describe_parameters")
+        self.read("ssm", "list_tags_for_resource", ResourceType="Parameter", ResourceId=name)
+        paging = {"WithDecryption": True, "MaxResults": 1}
+        self.page("ssm", "get_parameter_history", "Parameters", Name=name, **paging)
+        self.page("ssm", "get_parameters_by_path", "Parameters", Path="/shop", Recursive=True, **paging)
+        return name
 
     def write_slots(self) -> Json:
         server = Server(self.node)

@@ -1,4 +1,4 @@
-"""A release without Parameter Store refuses its calls, and keeps its data while it leads or makes a backup."""
+"""This version and the previous release read and change each other's parameters, under either leader."""
 
 import os
 import pathlib
@@ -20,30 +20,28 @@ def test_parameters_survive_a_cluster_of_mixed_versions(folder: pathlib.Path, mo
     with nodes.running(folder, "ab") as cluster:
         old, [new] = cluster.leader(), cluster.followers()
         switch(new, NEW)
-        ssm, kms = new.connect("ssm"), old.connect("kms")
+        kms, clients = old.connect("kms"), [node.connect("ssm") for node in (old, new)]
         key = kms.create_key()["KeyMetadata"]["Arn"]
-        refused(put, "UnsupportedService", ssm=old.connect("ssm"), name="/a/b")
-        with pytest.raises(ssm.exceptions.ClientError):
-            put(ssm, "/a/b")
+        written: list[str] = []
 
-        old.stop()
-        until(new.is_leader, bool)
-        old.start()
-        assert [put(ssm, "/a/b", text, KeyId=key) for text in ["first", "second"]] == [1, 2]
+        for leader, follower in [(old, new), (new, old)]:
+            follower.stop()
+            until(leader.is_leader, bool)
+            follower.start()
+            for writer in clients:
+                written.append(f"value {len(written)}")
+                assert put(writer, "/a/b", written[-1], KeyId=key) == len(written)
+                assert [below(reader, "/a") for reader in clients] == [{"/a/b": written[-1]}] * 2
+
         kms.disable_key(KeyId=key)
-        refused(value, "InvalidKeyId", ssm=ssm, name="/a/b")
-
-        new.stop()
-        switch(old, PREVIOUS_RELEASE.program())
-        until(old.is_leader, bool)
+        for reader in clients:
+            refused(value, "InvalidKeyId", ssm=reader, name="/a/b")
         kms.enable_key(KeyId=key)
         old.command("backup", "saved")
-        new.start()
-        assert below(ssm, "/a") == {"/a/b": "second"}
 
         switch(old, NEW)
         cluster.leader()
-        ssm.delete_parameter(Name="/a/b")
+        new.connect("ssm").delete_parameter(Name="/a/b")
         recover(old, "/a/b")
         for node in cluster:
-            assert [version["Value"] for version in history(node.connect("ssm"), "/a/b")] == ["first", "second"]
+            assert [version["Value"] for version in history(node.connect("ssm"), "/a/b")] == written
