@@ -71,6 +71,8 @@ fn run_script(lab: &Lab, script: &str, size: u64, rounds: u64) -> Outcome<String
     let mut command = Command::new(python_programs()?.join("python"));
     command.current_dir(root().join("conformance"));
     command.env("PYTHONPATH", "support");
+    // The support modules require it, but the scripts call only servers of their own.
+    command.env("AWS_ENDPOINT_URL", "");
     command.env("STRONGROOM", lab.program("strongroom"));
     command.arg(script).arg(&folder);
     output(command.args([size.to_string(), rounds.to_string()]))
