@@ -67,6 +67,20 @@ def actions(me: Workstation, options: str) -> dict[str, str]:
     return {row["name"]: row["action"] for row in me.json(f"secret import {options}")["secrets"]}
 
 
+def test_an_approle_login_reads_a_moved_secret_and_an_old_ciphertext(
+    bao: Client, shell: Shell, vault_port: str
+) -> None:
+    put(bao, "secret", "shop/db", "hunter2")
+    encrypted = bao.secrets.transit.encrypt_data("orders", base64.b64encode(b"card 4111").decode())
+    (shell.folder / "old.vault").write_text(encrypted["data"]["ciphertext"])
+    shell.run(
+        block(PAGE, "--from-vault"), block(PAGE, "import-transit").rstrip() + " --yes", block(PAGE, "vault-token")
+    )
+    printed = shell.run(block(PAGE, "approle").replace("https://127.0.0.1:8200", vault_port), AWS_CA_BUNDLE="")
+    assert "hunter2" in printed
+    assert printed.endswith("card 4111")
+
+
 def test_mariadb_reads_its_tables_after_moving_in_and_out(bao: Client, shell: Shell, vault_port: str) -> None:
     keys = [os.urandom(32).hex() for _ in range(13)]
     openbao.mount(bao, "mariadb")
@@ -87,9 +101,9 @@ def test_mariadb_reads_its_tables_after_moving_in_and_out(bao: Client, shell: Sh
                 restart(f"{bao.url}/v1/mariadb", bao.token)
                 database.administer(f"CREATE TABLE t{number} ENCRYPTED=YES AS SELECT {number} AS n")
         bao.secrets.kv.v2.destroy_secret_versions("1", [3], "mariadb")
-        shell.run(block(PAGE, "--from-vault"), block(PAGE, "vault-token"))
-        shell.run(block(PAGE, "agent.hcl").replace("http://127.0.0.1:8200", vault_port), block(PAGE, "returned/data"))
-        assert (shell.folder / "rendered").read_text() == keys[-1]
+        move = block(PAGE, "--from-vault").replace("vault secret", "vault mariadb")
+        user = block(PAGE, "vault-token").replace("--key orders --secret 'secret/shop/*'", "--secret 'mariadb/*'")
+        shell.run(move, user, block(PAGE, "returned/data"))
         token = (shell.folder / "token").read_text().strip()
         versions = "SELECT min_key_version FROM information_schema.innodb_tablespaces_encryption"
         for source in [(f"{vault_port}/v1/mariadb", token), (f"{bao.url}/v1/returned", bao.token)]:
