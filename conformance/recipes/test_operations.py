@@ -108,16 +108,21 @@ def test_s3_in_production(reader: Reader) -> None:
     assert (reader.folder / "fetched").read_text() == "an invoice\n"
 
 
-def test_a_cluster_and_its_backup(reader: Reader) -> None:
+def test_a_cluster_signs_a_file_and_is_restored(reader: Reader) -> None:
     page = "docs/operations/cloudhsm.md"
-    folders, create, verify, sign, activate, *later = (reader.step("cloudhsm", text) for text in blocks(page))
+    folders, create, unseal, verify, certify, activate, users, sign, *later = (
+        reader.step("cloudhsm", text) for text in blocks(page)
+    )
+    sign = re.sub(r"^MODULE=\S+", f"MODULE='{hsm.module()}'", sign).replace("--login", f"-l --pin 'alice:{SECRET}'")
     cipher = f"pkcs11-tool --module '{hsm.module()}' --login --pin '{SECRET}' --id 01 --mechanism AES-ECB"
     restored = "aws cloudhsmv2 describe-clusters --query 'Clusters[?SourceBackupId].ClusterId' --output text"
-    reader.follow(
+    printed = reader.follow(
         development(blocks("docs/start.md")[0]),
         folders.replace("var/lib/strongroom/data", "strongroom-data"),
-        *(create, verify, sign, activate),
-        f"export CLOUDHSM_ROLE=admin CLOUDHSM_PIN='admin:{SECRET}'",
+        create,
+        # A development server unseals its HSMs itself.
+        """until [ "$(cluster "length(Hsms[?State=='ACTIVE'])")" = 2 ]; do sleep 0.2; done""",
+        *(unseal, verify, certify, activate, users.replace("read -rsp", "read < typed -rsp"), sign),
         "strongroom cloudhsm user create --username user --role crypto-user",
         cipher.replace("--mechanism AES-ECB", "--keygen --key-type AES:32"),
         f"printf 'sixteen bytes...' > plain; {cipher} --encrypt -i plain -o cipher",
@@ -128,6 +133,8 @@ def test_a_cluster_and_its_backup(reader: Reader) -> None:
         f"{cipher} --decrypt -i cipher -o recovered",
     )
     assert (reader.folder / "recovered").read_text() == "sixteen bytes..."
+    assert "never extractable" in printed
+    assert "Verified OK" in printed
 
 
 def test_the_hsm_command_line(reader: Reader) -> None:
