@@ -61,10 +61,14 @@ class Site:
         own = {"=a\n": f"={machine.name}\n", "=10.0.0.1\n": f"={machine.address}\n{lines}"}
         self.follow(machine, "STRONGROOM_NODE_NAME", own)
 
-    def replace(self, lost: Machine, source: Machine, *more: str) -> Machine:
-        """Steps 1, 6, 7 and 8, for a machine that was destroyed."""
+    def reinstall(self, lost: Machine) -> Machine:
         machine = self.install(lost.name)
         setattr(self, lost.name, machine)
+        return machine
+
+    def replace(self, lost: Machine, source: Machine, *more: str) -> Machine:
+        """Steps 1, 6, 7 and 8, for a machine that was destroyed."""
+        machine = self.reinstall(lost)
         self.copy(source, machine)
         self.describe(machine, *more)
         self.follow(machine, "enable --now")
@@ -99,8 +103,15 @@ def commands_in(text: str) -> list[str]:
 
 
 def set_up_three_nodes(site: Site) -> None:
+    site.follow(site.a, "strongroom setup")
+    form_the_cluster(site)
+    site.a.run("cp /etc/strongroom/{admin.env,ca.pem} /shared")
+
+
+def form_the_cluster(site: Site) -> None:
+    """Steps 3 to 9."""
     a, *others = site
-    for text in ("strongroom setup", "etcd CA", "openssl rand", "[cluster]"):
+    for text in ("etcd CA", "openssl rand", "[cluster]"):
         site.follow(a, text)
     site.copy(a, *others)
     for machine in site:
@@ -110,7 +121,6 @@ def set_up_three_nodes(site: Site) -> None:
     site.wait_for_etcd(*others)
     site.follow(a, "2379/strongroom")
     site.follow(a, "enable --now")
-    a.run("cp /etc/strongroom/{admin.env,ca.pem} /shared")
 
 
 def replace_etcd(site: Site) -> None:

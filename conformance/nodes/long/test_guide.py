@@ -5,15 +5,15 @@ import re
 from collections.abc import Iterator
 
 import pytest
-from cluster_guide import PAGE, PASSPHRASE, Site, commands_in, replace_etcd, set_up_three_nodes
+from cluster_guide import PAGE, PASSPHRASE, Site, commands_in, form_the_cluster, replace_etcd, set_up_three_nodes
 from deployment import eventually
+from installed import at_terminal
 from machines import Machine, Network, package_under_test
 from pages import ROOT, block, blocks
 
 pytestmark = pytest.mark.timeout(1800)
 
 CONFIG = "/etc/strongroom/strongroom.toml"
-AS_SERVER = "runuser -u strongroom -- strongroom"
 
 
 @pytest.fixture
@@ -27,7 +27,7 @@ def test_three_nodes_from_the_package_and_every_runbook(site: Site) -> None:
     site.verify()
     start_haproxy(site)
     for runbook in [
-        list_the_nodes,
+        try_the_nodes,
         stop_the_leader,
         renew_the_certificate,
         disarm_the_space_alarm,
@@ -38,7 +38,8 @@ def test_three_nodes_from_the_package_and_every_runbook(site: Site) -> None:
         regain_quorum,
         replace_two_machines,
         replace_etcd,
-        restore_a_backup,
+        recover_on_the_same_machines,
+        recover_on_new_machines,
         return_to_one_machine,
     ]:
         runbook(site)
@@ -56,8 +57,9 @@ def start_haproxy(site: Site) -> None:
     site.network.destroy(client)
 
 
-def list_the_nodes(site: Site) -> None:
+def try_the_nodes(site: Site) -> None:
     assert site.follow(site.b, "status --all").count("serving") >= 3
+    site.b.run("mkdir /shared/kept\ncp note.encrypted /shared/kept")
 
 
 def stop_the_leader(site: Site) -> None:
@@ -163,22 +165,36 @@ def remove_cluster_tables(machine: Machine) -> None:
     path.write_text(text)
 
 
-def restore_a_backup(site: Site) -> None:
-    a, *others = site
-    backup = "/var/lib/strongroom/backup"
-    a.run(f"{AS_SERVER} backup {backup} --config {CONFIG}")
+def recover_on_the_same_machines(site: Site) -> None:
+    site.follow(site.a, "tar -cPf")
     for machine in site:
-        machine.run("systemctl stop strongroom\nmv /var/lib/strongroom/data /var/lib/strongroom/data.old")
-    remove_cluster_tables(a)
-    [accept] = re.findall("strongroom (anchor accept .*)", a.run(f"{AS_SERVER} restore {backup} --config {CONFIG}"))
-    a.run("systemctl start strongroom")
-    assert "anchor" in a.attempt(f"{AS_SERVER} unseal --config {CONFIG}", PASSPHRASE).stderr
-    a.run(f"{AS_SERVER} {accept}\nstrongroom resume --yes\nsystemctl stop strongroom")
-    site.follow(a, "[cluster]")
-    for machine in others:
-        site.follow(machine, "enable --now")
-    site.follow(a, "2379/strongroom")
-    site.follow(a, "enable --now")
+        machine.run("systemctl stop strongroom")
+    for machine in site:
+        machine.run("systemctl stop strongroom-etcd\nmv /var/lib/strongroom/data /var/lib/strongroom-etcd /var/tmp")
+    recover(site)
+
+
+def recover_on_new_machines(site: Site) -> None:
+    site.follow(site.a, "tar -cPf")
+    site.a.run("cp settings.tar /shared/kept")
+    for machine in site:
+        site.network.destroy(machine)
+    for machine in site:
+        site.reinstall(machine)
+    recover(site)
+
+
+def recover(site: Site) -> None:
+    a = site.a
+    a.run("cp /shared/kept/* .")
+    for text, answer in (("tar -xPf", PASSPHRASE.strip()), ("strongroom recover", "y")):
+        site.followed.add(block(PAGE, text))
+        at_terminal(a, block(PAGE, text), answer)
+    a.run("systemctl stop strongroom")
+    form_the_cluster(site)
+    site.verify()
+    assert site.follow(a, "accept-gaps").count("a secret") == 2
+    a.wait("strongroom status --all --check")
 
 
 def return_to_one_machine(site: Site) -> None:

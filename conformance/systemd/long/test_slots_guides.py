@@ -119,13 +119,7 @@ def test_unseal_slots(machine: Machine) -> None:
 def test_recovery(machine: Machine) -> None:
     attach_tpm(machine)
     reader = Reader("recovery", machine)
-    shares = SHARE.findall(reader.follow("--shares", *set_up_with_shares(machine)))
-    reader.follow("slot test officers", *shares[:3], *shares[:3])
-    enough = " ".join(shares[:3])
-
-    at_terminal(machine, "strongroom slot add forgotten --passphrase", enough, FIRST, FIRST)
-    reader.follow("--passphrase", enough, SECOND, SECOND, SECOND, enough)
-    assert slots(machine) == ["officers", "replacement"]
+    enough = " ".join(set_up_with_shares(machine))
 
     without_tpm, tpm = machine.path(CONFIG).read_text(), Reader("slots", machine)
     tpm.follow("install", enough)
@@ -151,8 +145,10 @@ def test_recovery(machine: Machine) -> None:
     machine.run(f"systemctl stop strongroom\nrm {DATA}/anchor")
     machine.write(CONFIG, without_tpm)
     restart_sealed(machine)
-    [reader.replacements["--store 1234 "]] = re.findall(r"--store \d+ ", reader.follow("anchor show", enough))
-    reader.follow("--store")
+    assert "anchor" in machine.attempt("strongroom unseal --secret-file -", enough.replace(" ", "\n")).stderr
+    anchor = Reader("anchor", machine)
+    [anchor.replacements["--store 1234 "]] = re.findall(r"--store \d+ ", machine.run("strongroom anchor show"))
+    anchor.follow("--store")
     machine.run(f"{READ_BACK}\nstrongroom resume --yes\nstrongroom key create")
 
     machine.run(block("docs/operations/production.md", "settings.tar"))
