@@ -27,8 +27,7 @@ def test_an_adopted_key_signs_and_outlives_its_kms_key(
 ) -> None:
     store, kms = faulty_store, faulty_store.kms
     faulty.generate_pair("release")
-    faulty.tool("--read-object --type pubkey --label release --output-file public")
-    before, public = sorted(faulty.objects("release")), (faulty.folder / "public").read_bytes()
+    before, public = sorted(faulty.objects("release")), faulty.public_key("release")
     faulty.start(PIN, *offers("release"))
     printed = faulty.check("--offers-only")
     assert "/release ECC_NIST_P256 with ECDSA_SHA_256" in printed and "Not checked: whether an unseal slot" in printed
@@ -73,7 +72,7 @@ def test_the_migration_guide_adopts_a_key(
     faulty: FaultyToken, dev: DevServer, faulty_store: Store, tmp_path_factory: pytest.TempPathFactory
 ) -> None:
     faulty.generate_pair("release")
-    faulty.tool("--read-object --type pubkey --label release --output-file public")
+    (faulty.folder / "public").write_bytes(faulty.public_key("release"))
     faulty.start(PIN, *offers("release"))
     verify = f"openssl dgst -sha256 -verify {faulty.folder}/public -keyform DER -signature release.tar.sig release.tar"
     steps = ["echo data > release.tar", block("docs/operations/migration.md", "--xks-key-id"), verify]

@@ -8,6 +8,8 @@ import signal
 import subprocess
 from collections.abc import Iterator, Sequence
 
+from cryptography.hazmat.primitives.asymmetric import ec
+from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 from key_stores import Client, Read, Store
 from nodes import ACCOUNT
 from pages import ROOT
@@ -72,6 +74,14 @@ class FaultyToken(SoftToken):
     def generate_pair(self, label: str, kind: str = "EC:prime256v1") -> None:
         """Generates a key pair as another application would."""
         self.tool(f"--keypairgen --key-type {kind} --label {label} --id {label.encode().hex()}")
+
+    def public_key(self, label: str) -> bytes:
+        """The public key of a P-256 pair, as a SubjectPublicKeyInfo in DER."""
+        # For an EC key, `--read-object` of OpenSC 0.23 reads freed memory and fails at random.
+        # 0441 is the header of the OCTET STRING around the point.
+        [point] = re.findall(r"EC_POINT: +0441([0-9a-f]+)", "".join(self.objects(label)))
+        key = ec.EllipticCurvePublicKey.from_encoded_point(ec.SECP256R1(), bytes.fromhex(point))
+        return key.public_bytes(Encoding.DER, PublicFormat.SubjectPublicKeyInfo)
 
     @contextlib.contextmanager
     def unplugged(self) -> Iterator[None]:
