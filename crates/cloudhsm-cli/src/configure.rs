@@ -15,6 +15,7 @@ use super::files;
 use super::response::{CommandError, CommandResult, Response};
 use crate::output;
 
+mod reservations;
 #[cfg(test)]
 mod tests;
 
@@ -54,7 +55,7 @@ struct AddCluster {
     /// The PKCS#11 token label, such as hsm1; defaults to the cluster's own
     #[arg(long)]
     label: Option<String>,
-    /// The PKCS#11 slot ID; defaults to one more than the highest in the file, or 0
+    /// The PKCS#11 slot ID; defaults to the cluster's former one, or else one that no cluster had
     #[arg(long, value_name = "NUMBER")]
     slot: Option<u32>,
     /// The address of an HSM: HOST, HOST:PORT, a socket, or a folder of sockets. May be repeated
@@ -94,20 +95,32 @@ impl Arguments {
                         )));
                     }
                 }
-                let slot = added.slot_setting(&existing);
-                let text = format!("{text}{}", added.to_toml(folder_of(path), slot)?);
+                let slot = added.choose_slot(&existing, &text);
+                // Slot 0 of a first cluster needs no setting, and cannot move.
+                let setting = (slot != 0 || !existing.is_empty()).then_some(slot);
+                let table = added.to_toml(folder_of(path), setting)?;
+                let text = format!("{}{table}", reservations::release(&text, slot));
                 validate(path, &text)?;
                 replace(path, &text)?;
                 Response::message("Cluster added successfully")
             }
             Action::RemoveCluster { cluster_id } => {
-                let index = existing.iter().position(|cluster| cluster.is(cluster_id));
-                let index = index.ok_or_else(|| {
+                let found = existing
+                    .iter()
+                    .enumerate()
+                    .find(|(_, cluster)| cluster.is(cluster_id));
+                let (index, removed) = found.ok_or_else(|| {
                     CommandError::new(format!("There is no cluster {cluster_id}"))
                 })?;
-                let text = remove_table(&text, &existing, index);
+                let is_only_slot = highest_slot(&existing, &text) == Some(0);
+                let mut text = remove_table(&text, &existing, index);
                 let mut expected = slots(&existing);
-                expected.remove(index);
+                let (slot, name) = expected.remove(index);
+                // The successor of a file's only cluster needs slot 0: programs take the first slot.
+                if !is_only_slot {
+                    text =
+                        reservations::reserve(&text, slot, removed.id.as_deref().unwrap_or(name));
+                }
                 if slots(&entries(path, &text)?) != expected {
                     return Err(CommandError::new(
                         "The cluster is not in a [[cluster]] table: edit the file manually",
@@ -148,6 +161,12 @@ fn slots(entries: &[Entry]) -> Vec<(u32, &str)> {
         .collect()
 }
 
+/// Returns the highest slot ID that a cluster has, or had until its removal.
+fn highest_slot(entries: &[Entry], text: &str) -> Option<u32> {
+    let used = slots(entries).into_iter().map(|(slot, _)| slot);
+    used.chain(reservations::slots(text)).max()
+}
+
 /// Lists the clusters without opening their certificates, so that a broken one can be removed.
 fn entries(path: &Path, text: &str) -> Result<Vec<Entry>, CommandError> {
     match toml::from_str::<Entries>(text) {
@@ -182,14 +201,13 @@ fn replace(path: &Path, text: &str) -> Result<(), CommandError> {
 }
 
 impl AddCluster {
-    /// Returns the `slot` to write. Slot 0 of a first cluster needs none, and cannot move.
-    fn slot_setting(&self, existing: &[Entry]) -> Option<u32> {
-        let highest = slots(existing).into_iter().map(|(slot, _)| slot).max();
-        match (self.slot, highest) {
-            (None | Some(0), None) => None,
-            (Some(slot), _) => Some(slot),
-            (None, Some(highest)) => Some(highest.saturating_add(1)),
-        }
+    /// Returns the slot ID. Unless asked, it is never that of another cluster, even a removed one,
+    /// because programs can still send their PIN there.
+    fn choose_slot(&self, existing: &[Entry], text: &str) -> u32 {
+        let next = highest_slot(existing, text).map_or(0, |highest| highest.saturating_add(1));
+        self.slot
+            .or_else(|| reservations::slot_of(text, &self.cluster_id))
+            .unwrap_or(next)
     }
 
     /// Returns the cluster's TOML table, for a file in `folder`.

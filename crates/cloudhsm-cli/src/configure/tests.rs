@@ -48,7 +48,7 @@ fn adding_and_removing_clusters_preserves_the_rest_of_the_file() {
     run(&path, remove("two")).unwrap();
     assert_eq!(
         std::fs::read_to_string(&path).unwrap().trim_end(),
-        first.trim_end()
+        format!("# Slot 1 is reserved for the removed cluster \"two\"\n{first}").trim_end()
     );
     assert!(run(&path, remove("two")).is_err());
 }
@@ -93,6 +93,13 @@ fn clusters_keep_their_slots_when_others_come_and_go() {
         (add("e", Some(2)), false, "b1 c2 d3"),
         (add("e", Some(0)), true, "b1 c2 d3 e0"),
         (remove("c"), true, "b1 d3 e0"),
+        (remove("d"), true, "b1 e0"),
+        (add("f", None), true, "b1 e0 f4"),
+        (add("d", None), true, "b1 e0 f4 d3"),
+        (add("a", None), true, "b1 e0 f4 d3 a5"),
+        (remove("a"), true, "b1 e0 f4 d3"),
+        (remove("f"), true, "b1 e0 d3"),
+        (add("g", None), true, "b1 e0 d3 g6"),
     ] {
         assert_eq!(run(&path, action).is_ok(), succeeds, "{expected}");
         let clusters = Configuration::read(&path).unwrap().clusters;
@@ -101,4 +108,14 @@ fn clusters_keep_their_slots_when_others_come_and_go() {
             .map(|one| format!("{}{}", one.name, one.slot));
         assert_eq!(found.collect::<Vec<_>>().join(" "), expected);
     }
+}
+
+#[test]
+fn the_successor_of_the_only_cluster_is_in_the_first_slot() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("pkcs11.toml");
+    run(&path, Action::AddCluster(new("one", "/run/one"))).unwrap();
+    run(&path, remove("one")).unwrap();
+    run(&path, Action::AddCluster(new("two", "/run/two"))).unwrap();
+    assert_eq!(Configuration::read(&path).unwrap().clusters[0].slot, 0);
 }
