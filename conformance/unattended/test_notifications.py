@@ -13,10 +13,11 @@ import pytest
 from access_api import AccessApi
 from alarms import Json, Webhook, topic
 from aws_cli import AWS
-from cluster import Cluster
+from cluster import ZONES, Cluster
 from console_server import allow, policy
 from deployment import eventually
 from etcd import Etcd
+from key_stores import Store, add_kmsuser, cluster_settings
 from nodes import ACCOUNT, Node, Nodes, credentials_in
 from pages import block
 from subscriptions import EVERYTHING, accepted, table, wait_for
@@ -146,6 +147,8 @@ def test_each_default_event_arrives_and_harmless_changes_do_not(server: Node, we
     secrets.create_secret(Name="shared", SecretString="the value")
     sharing = policy(allow("secretsmanager:GetSecretValue", Principal={"AWS": OTHER}))
     secrets.put_resource_policy(SecretId="shared", ResourcePolicy=sharing)
+    kms.enable_key_rotation(KeyId=key)
+    kms.disable_key_rotation(KeyId=key)
     kms.disable_key(KeyId=key)
     iam.create_group(GroupName="admins")
     iam.put_group_policy(GroupName="admins", PolicyName="all", PolicyDocument=policy(allow("*")))
@@ -156,6 +159,8 @@ def test_each_default_event_arrives_and_harmless_changes_do_not(server: Node, we
     trails.create_trail(Name="main", S3BucketName="logs")
     trails.start_logging(Name="main")
     trails.stop_logging(Name="main")
+    trails.put_event_selectors(TrailName="main", EventSelectors=[{"ReadWriteType": "ReadOnly"}])
+    trails.update_trail(Name="main", S3BucketName="elsewhere")
     server.command("slot", "add", "spare", "--shares", "2", "--threshold", "2", "--secret-file", "../secret")
     theirs = server.connect("kms", stranger)
     theirs.disable_key(KeyId=theirs.create_key()["KeyMetadata"]["Arn"])
@@ -174,6 +179,9 @@ def test_each_default_event_arrives_and_harmless_changes_do_not(server: Node, we
         ("slot_changed", "spare"),
         ("root_used", OTHER),
         ("key_disabled", f":{OTHER}:key/"),
+        ("key_rotation_disabled", key),
+        ("trail_changed", "event selectors of the trail main"),
+        ("trail_changed", "settings of the trail main"),
     ]
     found = [wait_for(webhook, containing=text, Name=name) for name, text in expected]
     assert [message for message in accepted(webhook, Type="Event") if message not in found] == []
@@ -195,6 +203,36 @@ def test_each_default_event_arrives_and_harmless_changes_do_not(server: Node, we
     wait_for(webhook, "other", Name="key_disabled")
     assert {message["Account"] for message in accepted(webhook, "other")} == {OTHER}
     assert ACCOUNT not in json.dumps(accepted(webhook, "other"))
+
+
+def test_the_loss_of_a_key_store_an_hsm_or_a_ca_is_a_default_event(server: Node, webhook: Webhook) -> None:
+    server.start()
+    kms, hsms, pca = (server.connect(name) for name in ("kms", "cloudhsmv2", "acm-pca"))
+    cluster = Cluster(server)
+    cluster.begin(ZONES)
+    add_kmsuser(cluster)
+    store = Store(kms, **cluster_settings(cluster))
+    store.connect()
+    store.disconnect()
+    kms.update_custom_key_store(CustomKeyStoreId=store.id, NewCustomKeyStoreName="renamed")
+    wait_for(webhook, containing=f"{store.id} were changed", Name="key_store_changed")
+    undo(server, wait_for(webhook, containing="was disconnected", Name="key_store_changed"))
+
+    hsms.delete_hsm(ClusterId=cluster.id, HsmId=hsms.describe_clusters()["Clusters"][0]["Hsms"][0]["HsmId"])
+    ready = {"states": ["READY"]}
+    eventually(lambda: hsms.describe_backups(Filters=ready)["Backups"])
+    backup = hsms.describe_backups(Filters=ready)["Backups"][0]["BackupId"]
+    hsms.delete_backup(BackupId=backup)
+    undo(server, wait_for(webhook, containing=backup, Name="hsm_deleted"))
+    empty = Cluster(server).id
+    eventually(lambda: hsms.describe_clusters(Filters={"states": ["UNINITIALIZED"]})["Clusters"])
+    hsms.delete_cluster(ClusterId=empty)
+    wait_for(webhook, containing=f"cluster {empty} was deleted", Name="hsm_deleted")
+
+    settings = {"KeyAlgorithm": "EC_prime256v1", "SigningAlgorithm": "SHA256WITHECDSA", "Subject": {"CommonName": "A"}}
+    ca = pca.create_certificate_authority(CertificateAuthorityConfiguration=settings, CertificateAuthorityType="ROOT")
+    pca.delete_certificate_authority(CertificateAuthorityArn=ca["CertificateAuthorityArn"])
+    undo(server, wait_for(webhook, containing=ca["CertificateAuthorityArn"], Name="ca_deleted"))
 
 
 def test_an_undo_removes_no_more_than_the_change(server: Node, webhook: Webhook) -> None:

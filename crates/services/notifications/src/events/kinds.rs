@@ -26,7 +26,7 @@ pub(crate) struct Kind {
 /// Returns `None` if the record is not of the kind after all.
 type Describe = fn(&Subject<'_>) -> Option<Description>;
 
-pub(crate) static KINDS: [Kind; 11] = [
+pub(crate) static KINDS: [Kind; 16] = [
     Kind::new(
         "key_deletion_scheduled",
         &["ScheduleKeyDeletion"],
@@ -41,6 +41,26 @@ pub(crate) static KINDS: [Kind; 11] = [
             "DeleteKey",
         ],
         deleted_material,
+    ),
+    Kind::new(
+        "key_rotation_disabled",
+        &["DisableKeyRotation"],
+        disabled_rotation,
+    ),
+    Kind::new(
+        "key_store_changed",
+        &["DisconnectCustomKeyStore", "UpdateCustomKeyStore"],
+        changed_key_store,
+    ),
+    Kind::new(
+        "hsm_deleted",
+        &["DeleteBackup", "DeleteCluster"],
+        deleted_hsm,
+    ),
+    Kind::new(
+        "ca_deleted",
+        &["DeleteCertificateAuthority"],
+        deleted_authority,
     ),
     Kind::new("resource_opened", exposure::OPERATIONS, exposure::describe),
     Kind {
@@ -65,6 +85,11 @@ pub(crate) static KINDS: [Kind; 11] = [
         "trail_stopped",
         &["DeleteTrail", "StopLogging"],
         stopped_trail,
+    ),
+    Kind::new(
+        "trail_changed",
+        &["PutEventSelectors", "UpdateTrail"],
+        changed_trail,
     ),
     Kind::new("restored", &["RecoverFromBackup", "ResumeServer"], restore),
     Kind {
@@ -158,6 +183,61 @@ fn deleted_material(subject: &Subject<'_>) -> Option<Description> {
     })
 }
 
+fn disabled_rotation(subject: &Subject<'_>) -> Option<Description> {
+    Some(Description::new(
+        format!(
+            "Automatic rotation of the key {} was disabled.",
+            key_name(subject)
+        ),
+        None,
+    ))
+}
+
+fn changed_key_store(subject: &Subject<'_>) -> Option<Description> {
+    let id = subject.parameter("customKeyStoreId")?;
+    Some(match subject.operation() {
+        "DisconnectCustomKeyStore" => Description::new(
+            format!("The key store {id} was disconnected, and its keys have stopped working."),
+            subject.aws(
+                "kms connect-custom-key-store",
+                &[("custom-key-store-id", id)],
+            ),
+        ),
+        _ => Description::new(
+            format!("The settings of the key store {id} were changed."),
+            None,
+        ),
+    })
+}
+
+fn deleted_hsm(subject: &Subject<'_>) -> Option<Description> {
+    // A backup that expires has no parameters, and is no event.
+    Some(match subject.parameter("backupId") {
+        Some(id) => Description::new(
+            format!("The HSM backup {id} will be deleted."),
+            subject.aws("cloudhsmv2 restore-backup", &[("backup-id", id)]),
+        ),
+        None => Description::new(
+            format!(
+                "The HSM cluster {} was deleted.",
+                subject.parameter("clusterId")?
+            ),
+            None,
+        ),
+    })
+}
+
+fn deleted_authority(subject: &Subject<'_>) -> Option<Description> {
+    let arn = subject.parameter("certificateAuthorityArn")?;
+    Some(Description::new(
+        "A certificate authority was deleted.",
+        subject.aws(
+            "acm-pca restore-certificate-authority",
+            &[("certificate-authority-arn", arn)],
+        ),
+    ))
+}
+
 fn root_use(subject: &Subject<'_>) -> Option<Description> {
     let similar = match subject.record.read_only {
         true => "reads and cryptographic calls",
@@ -208,9 +288,7 @@ fn changed_slot(subject: &Subject<'_>) -> Option<Description> {
 }
 
 fn stopped_trail(subject: &Subject<'_>) -> Option<Description> {
-    let name = subject.parameter("name").unwrap_or_default();
-    // The caller can have passed an ARN, which CreateTrail refuses.
-    let name = name.rsplit('/').next().unwrap_or(name);
+    let name = trail_name(subject);
     let start = subject.aws("cloudtrail start-logging", &[("name", name)]);
     Some(match subject.operation() {
         "StopLogging" => Description::new(format!("The trail {name} was stopped."), start),
@@ -229,6 +307,18 @@ fn stopped_trail(subject: &Subject<'_>) -> Option<Description> {
     })
 }
 
+fn changed_trail(subject: &Subject<'_>) -> Option<Description> {
+    let part = match subject.operation() {
+        "PutEventSelectors" => "event selectors",
+        _ => "settings",
+    };
+    let sentence = format!(
+        "The {part} of the trail {} were changed. Check that it still delivers the events that you need.",
+        trail_name(subject)
+    );
+    Some(Description::new(sentence, None))
+}
+
 fn restore(subject: &Subject<'_>) -> Option<Description> {
     let sentence = match subject.operation() {
         "ResumeServer" => {
@@ -237,6 +327,15 @@ fn restore(subject: &Subject<'_>) -> Option<Description> {
         _ => "A key, secret or parameter was recovered from a backup.",
     };
     Some(Description::new(sentence, None))
+}
+
+fn trail_name<'s>(subject: &'s Subject<'_>) -> &'s str {
+    let name = subject
+        .parameter("name")
+        .or_else(|| subject.parameter("trailName"));
+    // The caller can have passed an ARN, which CreateTrail refuses.
+    name.and_then(|name| name.rsplit('/').next())
+        .unwrap_or_default()
 }
 
 /// Returns an alias of the key, or else its ID.
