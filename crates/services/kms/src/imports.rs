@@ -202,20 +202,21 @@ impl Operation for ImportKeyMaterial {
         key.require_state(CHANGEABLE)?;
         require_imported(key)?;
         require_fitting(key, input)?;
-        require_storable(kms, input)?;
+        let description = input.key_material_description.as_ref();
+        let description = description.map(|text| text.as_str().to_owned());
+        require_storable(kms, description.as_deref())?;
         let expires = expiry(input, kms.later_time())?;
         material::import_turn(kms, key.record.spec).await?;
         let _making = kms.making_token();
         let unwrapped = unwrap(kms, key, input).await?;
         request.call().note_material(key, &unwrapped.material_id);
-        let description = input.key_material_description.as_ref();
         let incoming = Incoming {
             id: unwrapped.material_id,
             token: unwrapped.token,
             import_type: input.import_type,
             expected: (input.key_material_id.as_ref()).map(|id| id.as_str().to_owned()),
             expires,
-            description: description.map(|text| text.as_str().to_owned()),
+            description,
         };
         let changes = imports::take_in(kms, key, incoming).await?;
         let answer = ImportKeyMaterialResponse {
@@ -228,10 +229,10 @@ impl Operation for ImportKeyMaterial {
     }
 }
 
-/// Refuses the material of a transit key while an older program, which cannot use it, can run.
-fn require_storable(kms: &Kms, input: &ImportKeyMaterialRequest) -> Result<(), Failure> {
-    let description = input.key_material_description.as_ref();
-    if !description.is_some_and(|text| text.as_str().starts_with(transit::MATERIAL_DESCRIPTION)) {
+/// Refuses an imported transit key or its material, by its description, while an older program,
+/// which cannot use it, can run.
+pub(super) fn require_storable(kms: &Kms, description: Option<&str>) -> Result<(), Failure> {
+    if !description.is_some_and(|text| text.starts_with(transit::MATERIAL_DESCRIPTION)) {
         return Ok(());
     }
     let refusal = |message: String| refuse_with(KmsException::UnsupportedOperation, message);

@@ -137,6 +137,15 @@ async fn no_transit_key_is_imported_while_an_older_program_could_lead() {
             .call_in("us-east-1", "ImportKeyMaterial", &input);
         let message = call.await.unwrap_err().message.unwrap_or_default();
         assert_eq!(message.contains("upgrade finalize"), waits, "{message}");
+        // `key import-transit` begins with this call, and must leave no empty key behind.
+        let key =
+            json!({"Origin": "EXTERNAL", "Description": "Vault transit versions from transit/k"});
+        let created = client.bench.call_in("us-east-1", "CreateKey", &key).await;
+        let message = created.err().and_then(|error| error.message);
+        assert_eq!(
+            message.map(|text| text.contains("upgrade finalize")),
+            waits.then_some(true)
+        );
     }
 }
 

@@ -3,7 +3,9 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
-use strongroom_aws::transit::{KEY_TYPES, KeyType, SYMMETRIC, VERSIONS_MAX, alias, split_version};
+use strongroom_aws::transit::{
+    KEY_TYPES, KeyType, MATERIAL_DESCRIPTION, SYMMETRIC, VERSIONS_MAX, alias, split_version,
+};
 use strongroom_base::Secret;
 
 use crate::Failed;
@@ -97,7 +99,8 @@ impl Mount {
         Ok(SourceKey {
             name: name.to_owned(),
             alias,
-            description: format!("Imported from the transit key {}/{name}", self.path),
+            // By this start, a server that cannot take the material yet refuses CreateKey.
+            description: format!("{MATERIAL_DESCRIPTION}s from {}/{name}", self.path),
             kind,
             is_derived: flag("derived"),
             is_exportable: flag("exportable"),
