@@ -32,6 +32,8 @@ const SOURCE_IDENTITY_CLAIM: &str = "https://aws.amazon.com/source_identity";
 const ROLES_CLAIM: &str = "https://aws.amazon.com/roles";
 const SESSION_DURATION_CLAIM: &str = "https://aws.amazon.com/session_duration";
 const SESSION_NAME_CLAIM: &str = "https://aws.amazon.com/role_session_name";
+/// The claims that can name a person, in order of preference.
+const NAME_CLAIMS: [&str; 4] = [SESSION_NAME_CLAIM, "email", "preferred_username", "sub"];
 
 type Claims = [(Cow<'static, str>, Json<'static>)];
 
@@ -59,9 +61,13 @@ pub struct WebIdentity {
 }
 
 impl WebIdentity {
-    /// The claims that can name a person, in order of preference.
-    pub const NAME_CLAIMS: [&'static str; 4] =
-        [SESSION_NAME_CLAIM, "email", "preferred_username", "sub"];
+    /// Chooses the claim that names a person. `text` returns a claim if it is a string.
+    pub fn choose_person<'c>(text: impl Fn(&str) -> Option<&'c str>) -> Option<&'c str> {
+        NAME_CLAIMS
+            .into_iter()
+            .filter_map(text)
+            .find(|name| (1..=SUBJECT_LENGTH_MAX).contains(&name.chars().count()))
+    }
 
     /// Errors: InvalidIdentityToken and IDPRejectedClaim for claims that no session could have.
     pub(super) fn new(
@@ -108,15 +114,11 @@ impl WebIdentity {
     /// Returns how audit records name the person, unless the session's name already does. A client
     /// can choose any name.
     pub fn person_behind(&self, session_name: &str) -> Option<String> {
-        let mut names =
-            Self::NAME_CLAIMS
-                .into_iter()
-                .filter_map(|name| match claim(&self.claims, name)? {
-                    Json::String(text) => Some(text.to_string()),
-                    _ => None,
-                });
-        let person = names.find(|name| (1..=SUBJECT_LENGTH_MAX).contains(&name.chars().count()))?;
-        (strongroom_audit::cloudtrail::session_name(&person) != session_name)
+        let person = Self::choose_person(|name| match claim(&self.claims, name)? {
+            Json::String(text) => Some(&**text),
+            _ => None,
+        })?;
+        (strongroom_audit::cloudtrail::session_name(person) != session_name)
             .then(|| format!("{}:{person}", self.host()))
     }
 

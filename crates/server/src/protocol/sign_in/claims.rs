@@ -41,10 +41,7 @@ impl Claims {
     }
 
     pub(super) fn person(&self) -> &str {
-        let mut names = WebIdentity::NAME_CLAIMS
-            .into_iter()
-            .filter_map(|claim| self.text(claim));
-        names.find(|name| !name.is_empty()).unwrap_or_default()
+        WebIdentity::choose_person(|claim| self.text(claim)).unwrap_or_default()
     }
 
     pub(super) fn session_name(&self) -> String {
