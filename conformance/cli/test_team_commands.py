@@ -283,7 +283,11 @@ def test_access_names_unknown_actions_that_another_client_has_saved(me: Workstat
 def test_the_guide(me: Workstation) -> None:
     me.run("user remove dave --yes")
     (me.folder / "dave.env").unlink()
-    script = "".join(blocks("docs/operations/access.md")).replace("user remove dave", "user remove dave --yes")
-    subprocess.run(["sh", "-ec", script], cwd=me.folder, env=me.environment, check=True)
-    assert [row["Name"] for row in me.json("access orders")["Access"]] == ["shop/db"]
+    # Dave's commands run on his laptop, so his credentials end with their block.
+    steps = [f"({text})\n" if text.startswith(". ./dave.env") else text for text in blocks("docs/operations/access.md")]
+    script = "".join(steps).replace("user remove dave", "user remove dave --yes")
+    printed = subprocess.check_output(["sh", "-ec", script], cwd=me.folder, env=me.environment, text=True)
+    assert "correct horse" in printed.splitlines()
+    assert re.search("Rotate these values.*shop/api-key", printed, re.DOTALL)
+    assert me.run("decrypt note.encrypted --output -") == b"a secret\n"
     assert me.json("user list") == []

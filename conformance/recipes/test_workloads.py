@@ -10,7 +10,7 @@ import identity_provider
 import kubernetes_plugin
 import pytest
 from authorities import policy
-from pages import ROOT, Shell, development
+from pages import ROOT, Shell, block, development
 from secret_clients import create_user
 from workload import SUBJECT, Pod
 
@@ -34,6 +34,20 @@ def test_the_container_recipe_needs_no_static_key(pod: Pod) -> None:
     printed = pod.run(shlex.join(["strongroom", *words]))
     assert "PASSWORD=correct horse" in printed.splitlines()
     assert "AWS_SECRET_ACCESS_KEY" not in printed and "AWS_WEB_IDENTITY_TOKEN_FILE" not in printed
+
+
+def test_the_container_recipe_creates_a_role_and_variables_that_suffice(pod: Pod) -> None:
+    pod.iam.delete_role_policy(RoleName="orders", PolicyName="use")
+    pod.iam.delete_role(RoleName="orders")
+    kubectl = 'kubectl() { [ "$3" != strongroom ] || cat > variables; }'
+    settings = {"AWS_CA_BUNDLE": pod.variables["AWS_CA_BUNDLE"], "AWS_REGION": "us-east-1"}
+    create = block("recipes/containers.md", "--from-env-file")
+    pod.shell.run(kubectl, create, ISSUER=f"https://{identity_provider.HOST}", **settings)
+    text = (pod.shell.folder / "variables").read_text()
+    text = text.replace("/run/strongroom/ca.crt", settings["AWS_CA_BUNDLE"])
+    text = text.replace("/run/strongroom/token", str(pod.token))
+    pod.variables = dict(re.findall("(.+?)=(.*)", text))
+    assert pod.run("strongroom run --secret shop/env -- printenv PASSWORD") == "correct horse\n"
 
 
 def test_run_assumes_its_role_once(pod: Pod) -> None:

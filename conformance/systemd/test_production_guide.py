@@ -40,9 +40,10 @@ def test_the_guide(machine: Machine) -> None:
     curl = "curl --silent --fail --cacert /etc/strongroom/ca.pem"
     assert "<html" in machine.run(f"{curl} https://kms.example.com:4598")
     machine.wait("ls /var/lib/strongroom/backups/{*.backup,journal-*/*.journal}")
+    assert "The drill succeeded" in machine.run(IN_FOLDER + step("recover --drill"), TYPED)
 
     before = machine.path("/etc/strongroom/server.pem").read_text()
-    machine.run(f"umask 077\n{IN_FOLDER}{step('tls renew')}")
+    machine.run(f"umask 077\n{IN_FOLDER}strongroom tls renew")
     assert machine.path("/etc/strongroom/server.pem").read_text() != before
     machine.run(f"{IN_FOLDER}openssl verify -x509_strict -purpose sslserver -CAfile ca.pem server.pem")
     machine.run(IN_FOLDER + step("domain rotate"))
@@ -71,6 +72,7 @@ def test_the_guide(machine: Machine) -> None:
     machine.run(IN_FOLDER + step("encrypt-secret"), TYPED)
     restart_with(table)
 
-    machine.run(f"echo {PASSPHRASE} > passphrase\n{step('--folder kms')}")
+    # The first server has the default port.
+    machine.run(f"echo {PASSPHRASE} > passphrase\n{step('--folder kms').strip()} --listen 0.0.0.0:8443")
     # test_life_cycle.py keeps the settings.
     assert set(blocks(PAGE)) - followed == {block(PAGE, "settings.tar")}
