@@ -159,7 +159,7 @@ const DIFFERENCES: &[(&str, &str)] = &[
     ),
     (
         "UpdateSecret",
-        "Type is refused. Changing the key requires kms:Decrypt on the old key, unless it is deleted. Naming the same key again re-encrypts the versions that were skipped. A new value fails if a replica cannot receive it. To change the key of a replica, remove the replica and add it again.",
+        "Type is refused. Changing the key requires kms:Decrypt on the old key, unless it is deleted. Naming the same key again re-encrypts the versions that were skipped. A new value fails if a replica cannot receive it.",
     ),
     (
         "UpdateSecretVersionStage",
