@@ -100,6 +100,11 @@ impl Filled {
     fn measure(&self, round: usize) -> Outcome<Value> {
         let mut figures = Map::new();
         for list in LISTS {
+            // A lookup first reads the records that are new since the last one. The other lists
+            // have just written ten times as many on the larger server.
+            if list.name == "LookupEvents" {
+                list.walk(&self.endpoint, &self.signer, &self.key)?;
+            }
             let took = list.walk(&self.endpoint, &self.signer, &self.key)?;
             figures.insert(list.name.to_owned(), micros(took));
         }
