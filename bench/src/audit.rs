@@ -1,26 +1,21 @@
-//! Writes a large audit log without a server, and times the search for its one denied call.
+//! Writes a large audit log without a server.
 
 use std::fs::{self, File};
 use std::io::BufReader;
 use std::path::Path;
-use std::time::{Duration, Instant, SystemTime};
+use std::time::SystemTime;
 
-use serde_json::{Value, json};
 use strongroom_audit::log::{Interner, SEGMENT_BYTES_MAX};
-use strongroom_audit::{Chain, Header, LogReader, Outcome as CallOutcome};
+use strongroom_audit::{Chain, Header, LogReader};
 use strongroom_base::UnixMillis;
 use strongroom_base::id::uuid_of_hash;
 use strongroom_core::audit::log::segments;
 
 use crate::micro::encrypt_record;
-use crate::request::{Call, STRONGROOM, Signer};
-use crate::set_up::exchange;
-use crate::stream::Endpoint;
 use crate::{Outcome, fault};
 
-/// Appends full segments with `count` Encrypts to the log of a stopped server. With `has_denial`,
-/// the first is denied, so a search must pass all others.
-pub fn fill(folder: &Path, count: u64, has_denial: bool) -> Outcome<()> {
+/// Appends full segments with `count` Encrypts to the log of a stopped server.
+pub fn fill(folder: &Path, count: u64) -> Outcome<()> {
     let (mut number, mut chain) = end_of(folder)?;
     let mut record = encrypt_record()?;
     let mut written = 0;
@@ -34,13 +29,6 @@ pub fn fill(folder: &Path, count: u64, has_denial: bool) -> Outcome<()> {
         let mut interner = Interner::new(&chain);
         while written < count && bytes.len() as u64 + 4096 < SEGMENT_BYTES_MAX {
             record.event_id = uuid_of_hash(u128::from(chain.sequence()).to_le_bytes());
-            record.outcome = match has_denial && written == 0 {
-                true => CallOutcome::Exception {
-                    code: "AccessDeniedException".to_owned(),
-                    message: String::new(),
-                },
-                false => CallOutcome::Success,
-            };
             let payload = record.encode().map_err(fault("a record"))?;
             let appended = interner.append(&mut chain, &payload, &mut bytes);
             appended.map_err(|_| "a record is invalid")?;
@@ -67,25 +55,4 @@ fn end_of(folder: &Path) -> Outcome<(u64, Chain)> {
     let records = frames.iter().filter(|frame| frame.is_record()).count() as u64;
     let chain = Chain::resume(header.writer, header.sequence + records, link);
     Ok((number, chain))
-}
-
-/// Returns how long all pages of the search for denied calls take. Fails unless it finds one.
-pub fn search(endpoint: &Endpoint, signer: &Signer) -> Outcome<Duration> {
-    let (mut request, mut took, mut found) = (json!({"Outcome": "denied"}), Duration::ZERO, 0);
-    loop {
-        let mut stream = endpoint.connect().map_err(fault("connecting"))?;
-        let call = Call::Aws(STRONGROOM, "SearchEvents".to_owned(), request.to_string());
-        let bytes = signer.bytes(&call)?;
-        let begun = Instant::now();
-        let (page, _) = exchange(&mut stream, &bytes)?;
-        took += begun.elapsed();
-        let page: Value = serde_json::from_str(&page).map_err(fault("SearchEvents"))?;
-        let events = page.get("Events").and_then(Value::as_array);
-        found += events.map_or(0, Vec::len);
-        match page.get("NextMarker") {
-            Some(marker) => request = json!({"Outcome": "denied", "Marker": marker}),
-            None if found == 1 => return Ok(took),
-            None => return Err(format!("the search found {found} denied calls, not one")),
-        }
-    }
 }

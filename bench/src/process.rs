@@ -37,22 +37,6 @@ pub fn used_by_itself() -> Outcome<Used> {
     used_by("self")
 }
 
-/// The most that each of `processes` had in memory since [`forget_peaks`], in KiB, together.
-pub fn peak_kib(processes: &[u32]) -> Outcome<u64> {
-    let peaks = processes.iter().map(|id| {
-        let path = format!("/proc/{id}/status");
-        let status = fs::read_to_string(&path).map_err(fault(path))?;
-        Ok(kib(&status, "VmHWM:"))
-    });
-    peaks.sum()
-}
-
-/// Begins to look for peaks (proc_pid_clear_refs(5)).
-pub fn forget_peaks(processes: &[u32]) -> Outcome<()> {
-    let mut paths = processes.iter().map(|id| format!("/proc/{id}/clear_refs"));
-    paths.try_for_each(|path| fs::write(&path, "5").map_err(fault(path)))
-}
-
 fn used_by(process: &str) -> Outcome<Used> {
     let read = |name: &str| {
         let path = format!("/proc/{process}/{name}");

@@ -5,7 +5,7 @@ mod tests;
 
 use std::time::{Duration, Instant, SystemTime};
 
-use http::header::{CONTENT_LENGTH, CONTENT_TYPE, HOST};
+use http::header::{CONTENT_TYPE, HOST};
 use http::{HeaderMap, HeaderValue, Method, Uri};
 use strongroom_aws::{cloudtrail, cloudwatch, kms, sigv4};
 use strongroom_crypto::digest::sha256;
@@ -76,18 +76,6 @@ pub const PARAMETER_STORE: Api = Api {
     content_type: kms::CONTENT_TYPE,
     target_prefix: Some("AmazonSSM"),
 };
-/// Private CA.
-pub const PRIVATE_CA: Api = Api {
-    service: "acm-pca",
-    content_type: kms::CONTENT_TYPE,
-    target_prefix: Some("ACMPrivateCA"),
-};
-/// Strongroom's own API.
-pub const STRONGROOM: Api = Api {
-    service: "strongroom",
-    content_type: kms::CONTENT_TYPE,
-    target_prefix: Some("Strongroom"),
-};
 /// The Resource Groups Tagging API.
 pub const TAGGING: Api = Api {
     service: "tagging",
@@ -113,8 +101,6 @@ pub enum Call {
     Xks(String, String),
     /// An unsigned POST, or GET if the body is empty: path, additional headers as `NAME: VALUE`, and body.
     Raw(String, Vec<String>, String),
-    /// A request for an object: method, path and body, signed.
-    Object(Method, String, String),
 }
 
 impl Signer {
@@ -125,47 +111,7 @@ impl Signer {
             Call::Aws(api, action, body) => self.signed(api, "/", action, body),
             Call::Xks(path, body) => self.signed(&XKS, path, "", body),
             Call::Raw(path, headers, body) => Ok(raw(&self.host, path, headers, body)),
-            Call::Object(method, path, body) => {
-                let mut bytes = self.object(method, path, body.len() as u64)?;
-                bytes.extend_from_slice(body.as_bytes());
-                Ok(bytes)
-            }
         }
-    }
-
-    /// The head of a request for an object, whose body is not signed.
-    pub fn object(&self, method: &Method, path: &str, length: u64) -> Outcome<Vec<u8>> {
-        let mut headers = HeaderMap::new();
-        let host = HeaderValue::from_str(&self.host).map_err(fault(&self.host))?;
-        headers.insert(HOST, host);
-        let unsigned = HeaderValue::from_static("UNSIGNED-PAYLOAD");
-        headers.insert("x-amz-content-sha256", unsigned);
-        headers.insert(CONTENT_LENGTH, HeaderValue::from(length));
-        let uri = Uri::try_from(path).map_err(fault(path))?;
-        let service = (self.region.as_str(), sigv4::S3);
-        self.sign(method, &uri, &mut headers, [0; 32], service)?;
-        let mut bytes = format!("{method} {path} HTTP/1.1\r\n").into_bytes();
-        write_headers(&headers, &mut bytes);
-        bytes.extend_from_slice(b"\r\n");
-        Ok(bytes)
-    }
-
-    fn sign(
-        &self,
-        method: &Method,
-        uri: &Uri,
-        headers: &mut HeaderMap,
-        body_sha256: [u8; 32],
-        scope: (&str, &str),
-    ) -> Outcome<()> {
-        let credentials = sigv4::Credentials {
-            access_key_id: &self.access_key_id,
-            secret_access_key: self.secret_access_key.as_bytes(),
-            session_token: None,
-        };
-        let now = wall_seconds()?;
-        let signed = sigv4::sign(method, uri, headers, body_sha256, &credentials, scope, now);
-        signed.map(drop).map_err(|error| error.message())
     }
 
     fn signed(&self, api: &Api, path: &str, action: &str, body: &str) -> Outcome<Vec<u8>> {
@@ -178,7 +124,22 @@ impl Signer {
         }
         let (digest, scope) = (sha256(&[body.as_bytes()]), (&*self.region, api.service));
         let uri = Uri::try_from(path).map_err(fault(path))?;
-        self.sign(&Method::POST, &uri, &mut headers, digest, scope)?;
+        let credentials = sigv4::Credentials {
+            access_key_id: &self.access_key_id,
+            secret_access_key: self.secret_access_key.as_bytes(),
+            session_token: None,
+        };
+        let now = wall_seconds()?;
+        sigv4::sign(
+            &Method::POST,
+            &uri,
+            &mut headers,
+            digest,
+            &credentials,
+            scope,
+            now,
+        )
+        .map_err(|error| error.message())?;
         let mut bytes = format!("POST {path} HTTP/1.1\r\n").into_bytes();
         write_headers(&headers, &mut bytes);
         // What SDKs send beside it.

@@ -89,7 +89,7 @@ def measure_unused(folder: Path, filler: str, events: int) -> None:
     folder.mkdir()
     with dev_server.running(folder):
         pass
-    subprocess.run([filler, "fill", folder / "data/audit", str(events)], check=True)
+    subprocess.run([filler, folder / "data/audit", str(events)], check=True)
     with dev_server.running(folder) as endpoint:
         [server] = map(int, Path("/proc/thread-self/children").read_text().split())
         me = Workstation(folder, endpoint)

@@ -3,6 +3,7 @@
 Arguments: an empty folder, the number of secrets, the rounds. An account has a tenth as many users as secrets.
 """
 
+import json
 import pathlib
 import statistics
 import sys
@@ -13,7 +14,6 @@ import console_server
 import kmip_service
 from console_page import TIMEOUT_MILLISECONDS, Console, chromium, opened
 from console_server import Account, ConsoleServer, Json, allow
-from inventory_benchmark import report
 from playwright.sync_api import Browser
 
 GROWTH_MAX = 1.3
@@ -63,6 +63,11 @@ class Load(NamedTuple):
     calls: float
     all_milliseconds: float
     all_calls: float
+
+
+def report(what: str, figure: float, basis: str, at_most: float) -> None:
+    finding = {"what": what, "figure": round(figure, 3), "basis": basis, "at_most": at_most}
+    print(json.dumps(finding, separators=(",", ":")), flush=True)
 
 
 def fill(server: ConsoleServer, owner: str, count: int) -> dict[str, Json]:

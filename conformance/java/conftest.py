@@ -25,7 +25,6 @@ def java(jar: pathlib.Path) -> list[str]:
     """The command that runs a class of `programs`, with the JVM's checks of JNI calls."""
     classes = jar.with_name("classes")
     sources = sorted((ROOT / "conformance/java/programs").glob("*.java"))
-    sources.append(ROOT / "bench/java/Times.java")
     javac = ["javac", f"-J{QUICK_START}", "-Xlint:all", "-Werror"]
     subprocess.run([*javac, "-cp", jar, "-d", classes, *sources], check=True)
     options = ["-Xcheck:jni", QUICK_START, "--enable-native-access=ALL-UNNAMED"]

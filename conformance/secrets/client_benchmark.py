@@ -5,14 +5,34 @@ Usage: client_benchmark.py FOLDER ROUNDS
 STRONGROOM_OLD may name the program of an earlier release, from `cargo install`.
 """
 
+import json
 import os
+import statistics
 import subprocess
 import sys
+import time
 from pathlib import Path
 
-from command_benchmark import READS_PER_ROUND, compare, report, seconds
 from pages import ROOT
 from workstation import Workstation
+
+READS_PER_ROUND = 20
+
+
+def report(what: str, figure: float, at_most: float, basis: str) -> None:
+    finding = {"what": what, "figure": figure, "at_most": at_most, "basis": basis}
+    sys.stdout.write(json.dumps(finding, separators=(",", ":")) + "\n")
+
+
+def compare(what: str, pairs: list[tuple[float, float]], at_most: float) -> None:
+    first, second = (statistics.median(times) for times in zip(*pairs, strict=True))
+    report(what, statistics.median(a / b for a, b in pairs), at_most, f"{first:.3f} s and {second:.3f} s")
+
+
+def seconds(me: Workstation, program: str, command: str) -> float:
+    start = time.perf_counter()
+    subprocess.run([program, *command.split()], cwd=me.folder, env=me.environment, capture_output=True, check=True)
+    return time.perf_counter() - start
 
 
 def cpu_seconds() -> float:

@@ -3,20 +3,14 @@
 
 mod access;
 mod audit;
-mod audit_search;
 mod before;
-mod certificates;
-mod clusters;
-mod commands;
+mod client;
 mod console;
+mod crash;
 mod deployment;
-mod disks;
 mod fairness;
 mod finding;
-mod inventory;
-mod java;
 mod journal;
-mod key_stores;
 mod keys;
 mod kmip;
 mod lab;
@@ -28,21 +22,15 @@ mod notifications;
 mod openbao;
 mod overload;
 mod parameters;
-mod peers;
 mod pkcs11;
 mod profiled;
-mod read_back;
-mod s3;
+mod rates;
 mod secrets;
 mod setup;
-mod signing;
 mod sizing;
-mod soak;
 mod start;
 mod symmetric;
 mod tenants;
-mod tls;
-mod token_keys;
 mod transit;
 mod xks_proxy;
 
@@ -84,65 +72,34 @@ impl Row {
 }
 
 const ROWS: &[Row] = &[
-    Row::always("symmetric", symmetric::measure),
-    Row::always("open-loop", symmetric::open_loop),
-    Row::always("strict", audit::strict),
-    Row::always("audit-bytes", audit::bytes),
-    Row::always("sign-p256", signing::p256),
-    Row::always("sign-rsa2048", signing::rsa2048),
-    Row::always("slow-beside-fast", signing::beside),
-    Row::always("create-key", keys::create),
-    Row::always("memory-empty", start::memory_empty),
-    Row::always("start-empty", start::empty),
-    Row::always("start-first", start::first),
-    Row::always("memory-keys", start::memory_keys),
-    Row::always("start-keys", start::keys),
-    Row::always("growth", lists::growth),
-    Row::always("tls", tls::measure),
-    Row::always("peers", peers::measure),
+    Row::always("rates", rates::measure),
     Row::always("openbao", transit::measure_encrypt),
     Row::always("transit", transit::measure),
-    Row::always("s3", s3::measure),
     Row::always("secrets", secrets::measure),
     Row::always("parameters", parameters::measure),
-    Row::always("certificates", certificates::measure),
-    Row::always("disks", disks::measure),
     Row::always("pkcs11", pkcs11::measure),
-    Row::always("clusters", clusters::measure),
-    Row::always("console", console::measure),
-    Row::asked("fairness", fairness::measure),
-    Row::asked("overload", overload::measure),
+    Row::always("symmetric", symmetric::measure),
+    Row::always("open-loop", symmetric::open_loop),
+    Row::always("audit-bytes", audit::bytes),
+    Row::always("memory-empty", start::memory_empty),
+    Row::always("start-first", start::first),
+    Row::always("growth", lists::growth),
     Row::asked("before", before::measure),
     Row::asked("secrets-before", before::measure_secrets),
-    Row::asked("tenants", tenants::measure),
+    Row::asked("crash-before", crash::compare_crashes),
+    Row::asked("fairness", fairness::measure),
+    Row::asked("overload", overload::measure),
     Row::asked("access", access::measure),
-    Row::asked("audit-search", audit_search::measure),
-    Row::asked("client", commands::measure_client),
-    Row::asked("commands", commands::measure),
+    Row::asked("client", client::measure),
     Row::asked("console-access", console::measure_access),
-    Row::asked("inventory", inventory::measure),
     Row::asked("kmip", kmip::measure),
-    Row::asked("java", java::measure),
-    Row::asked("nodes", nodes::measure),
-    Row::asked("audit-copies", nodes::copying::measure),
     Row::asked("notifications", notifications::measure),
-    Row::asked("read-back", read_back::measure),
-    Row::asked("journal", journal::measure_calls),
+    Row::asked("xks-proxy", xks_proxy::measure),
+    Row::asked("nodes", nodes::measure),
     Row::asked("promotion", journal::measure_promotion),
     Row::asked("restore", journal::measure_restores),
-    Row::asked("restore-before", journal::compare_restores),
-    Row::asked("restore-latency", journal::traffic::measure_latency),
-    Row::asked("crash-before", journal::traffic::compare_crashes),
-    Row::asked("journal-size", journal::traffic::measure_size),
-    Row::asked("key-stores", key_stores::measure),
-    Row::asked("token-keys", token_keys::measure),
-    Row::asked("xks-proxy", xks_proxy::measure),
-    Row::asked("lists", lists::measure),
-    Row::asked("floor", symmetric::floor),
-    Row::asked("profiled", profiled::measure),
     Row::asked("sizing", sizing::measure),
     Row::asked("memory-limit", sizing::measure_limited),
-    Row::asked("soak", soak::measure),
 ];
 
 /// Measures the rows that `words` name, or all but those that take long, with `--rounds N`, `--seconds N` a run and
@@ -223,10 +180,10 @@ mod tests {
             let rows = choose(named).ok()?;
             Some(rows.iter().map(|row| row.name).collect())
         };
-        assert_eq!(names(&["soak", "tls"]), Some(vec!["soak", "tls"]));
-        assert_eq!(names(&["sok"]), None);
+        assert_eq!(names(&["nodes", "rates"]), Some(vec!["nodes", "rates"]));
+        assert_eq!(names(&["node"]), None);
         let all = names(&[]).unwrap_or_default();
-        assert!(all.contains(&"symmetric") && !all.contains(&"soak"));
+        assert!(all.contains(&"symmetric") && !all.contains(&"nodes"));
     }
 
     #[test]

@@ -235,7 +235,6 @@ pub(crate) const FOR_DISKS: &[Tool] = &[
         "tang-common",
         "tangd of Tang",
     ),
-    tool(&["socat", "-V"], "socat", "socat"),
 ];
 /// What `disks-long` needs to build a machine.
 pub(crate) const FOR_BOOTING: &[Tool] = &[
@@ -465,11 +464,6 @@ pub(crate) fn npm() -> Outcome<Command> {
 pub(crate) fn install_for_isolation() -> Outcome<()> {
     static INSTALLED: OnceLock<Outcome<()>> = OnceLock::new();
     INSTALLED.get_or_init(|| install(&[UNSHARE, IP])).clone()
-}
-
-/// Installs what the benchmark `disks` runs.
-pub(crate) fn install_for_disks() -> Outcome<()> {
-    install(FOR_DISKS)
 }
 
 /// Installs conda-forge's SeaweedFS, which Debian lacks, and returns the directory of `weed`.

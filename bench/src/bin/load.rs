@@ -13,16 +13,13 @@ use std::thread;
 use std::time::{Duration, Instant, SystemTime};
 
 use clap::Parser;
-use http::Method;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use strongroom_bench::drive::{Group, Window, drive};
 use strongroom_bench::lists;
 use strongroom_bench::operation::{Operation, Places, fill, operation};
 use strongroom_bench::process::{Used, used, used_by_itself};
 use strongroom_bench::report::{Costs, Figures, Report};
-use strongroom_bench::request::{
-    Call, PARAMETER_STORE, PRIVATE_CA, Prepared, SECRETS_MANAGER, STRONGROOM, Signer,
-};
+use strongroom_bench::request::{Call, PARAMETER_STORE, Prepared, SECRETS_MANAGER, Signer};
 use strongroom_bench::set_up::{await_answer, call_each, calls, make_keys};
 use strongroom_bench::stream::Endpoint;
 use strongroom_bench::tally::Tally;
@@ -52,7 +49,7 @@ struct Arguments {
     #[arg(long)]
     expect: Option<String>,
     /// Instead of KMS: the service of the operation
-    #[arg(long, requires = "body", value_parser = ["secretsmanager", "ssm", "acm-pca", "strongroom"], conflicts_with_all = ["create", "path", "object"])]
+    #[arg(long, requires = "body", value_parser = ["secretsmanager", "ssm"], conflicts_with_all = ["create", "path"])]
     service: Option<String>,
     /// Instead of a load: a list of secrets that is read to its end, again and again
     #[arg(long, conflicts_with = "body")]
@@ -63,11 +60,8 @@ struct Arguments {
     /// A header to send with --path, as NAME: VALUE. Can be repeated
     #[arg(long, requires = "path")]
     header: Vec<String>,
-    /// Instead of a KMS: an object, /BUCKET/KEY, that is read, or written if there is a body. ${number} in it is replaced
-    #[arg(long, conflicts_with = "path")]
-    object: Option<String>,
     /// Instead of a KMS: the path of an XKS proxy's operation that the body is posted to
-    #[arg(long, requires = "body", conflicts_with_all = ["create", "service", "path", "object"])]
+    #[arg(long, requires = "body", conflicts_with_all = ["create", "service", "path"])]
     xks: Option<String>,
     /// Connections, each with one request under way
     #[arg(long, default_value_t = 16)]
@@ -247,7 +241,7 @@ fn main_load(arguments: &Arguments, endpoint: &Endpoint, signer: &Signer) -> Out
         return Ok(load(vec![Call::Xks(path.clone(), body.clone())], expect));
     }
     if let (Some(service), Some(body)) = (&arguments.service, &body) {
-        let api = [PARAMETER_STORE, PRIVATE_CA, SECRETS_MANAGER, STRONGROOM]
+        let api = [PARAMETER_STORE, SECRETS_MANAGER]
             .into_iter()
             .find(|api| api.service == service)
             .ok_or("no such service")?;
@@ -255,16 +249,6 @@ fn main_load(arguments: &Arguments, endpoint: &Endpoint, signer: &Signer) -> Out
             let (key, first) = ("", "");
             let body = fill(body, Places { key, number, first });
             Call::Aws(api, arguments.operation.clone(), body)
-        });
-        return Ok(load(calls.collect(), expect));
-    }
-    if let Some(path) = &arguments.object {
-        let method = body.as_ref().map_or(Method::GET, |_| Method::PUT);
-        let body = body.unwrap_or_default();
-        let numbers = 0..arguments.calls.unwrap_or(arguments.prepared);
-        let calls = numbers.map(|number| {
-            let path = path.replace("${number}", &number.to_string());
-            Call::Object(method.clone(), path, body.clone())
         });
         return Ok(load(calls.collect(), expect));
     }

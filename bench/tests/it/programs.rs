@@ -79,20 +79,3 @@ fn the_load_spares_other_machines() {
     let told = String::from_utf8(done.unwrap().stderr).unwrap();
     assert!(told.contains("only loopback"), "{told}");
 }
-
-#[test]
-fn what_the_machine_does_is_measured() {
-    for what in ["sign-p256", "fdatasync"] {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_strongroom-raw"));
-        command.args([
-            what,
-            "--seconds",
-            "0.1",
-            "--folder",
-            env!("CARGO_TARGET_TMPDIR"),
-        ]);
-        let done = command.output().unwrap();
-        let told: Value = serde_json::from_slice(&done.stdout).unwrap();
-        assert!(told["per_second"].as_f64().unwrap() > 0.0, "{told}");
-    }
-}

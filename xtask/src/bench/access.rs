@@ -2,8 +2,7 @@
 
 use std::process::Command;
 
-use super::finding::Finding;
-use super::inventory::findings;
+use super::finding::{Finding, findings};
 use super::lab::Lab;
 use crate::Outcome;
 use crate::conform::python_programs;
@@ -23,7 +22,7 @@ pub(crate) fn measure(lab: &mut Lab) -> Outcome<Vec<Finding>> {
     command.env("AWS_ENDPOINT_URL", "http://127.0.0.1:9");
     command.env("STRONGROOM", lab.program("strongroom"));
     command.arg("cli/access_benchmark.py").arg(&folder);
-    command.arg(lab.program("strongroom-audit-search"));
+    command.arg(lab.program("strongroom-audit-fill"));
     command.args([EVENTS, lab.plan().rounds].map(|number| number.to_string()));
     let printed = output(&mut command)?;
     empty(&folder)?;

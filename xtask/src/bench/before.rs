@@ -5,7 +5,6 @@ use std::path::Path;
 use super::finding::{Finding, Goal, shown};
 use super::lab::{Lab, Subject, in_turn, start_program};
 use super::load::{Load, RATE};
-use super::nodes::copying::{STANDARD_ERRORS, statistics};
 use super::{parameters, secrets};
 use crate::Outcome;
 
@@ -16,6 +15,8 @@ const VALUES: u64 = 50;
 /// Short turns expose both builds to the same noise.
 const TURNS_PER_SECOND: u32 = 5;
 const WARM_UP_SECONDS: f64 = 0.05;
+/// Student's t for a confidence of 95% with at least 20 turns.
+const STANDARD_ERRORS: f64 = 2.1;
 
 /// Takes the load generator, a new server and its folder, and returns the load to measure.
 type Prepare<'p> = &'p dyn Fn(&Path, &Subject, &Path) -> Outcome<Load>;
@@ -74,7 +75,7 @@ fn measure_one(lab: &mut Lab, operation: &str, prepare: Prepare<'_>) -> Outcome<
     for round in 0..lab.plan().rounds {
         logarithms.extend(compare(lab, &folder, prepare, round)?);
     }
-    let (mean, _, error) = statistics(&logarithms);
+    let (mean, error) = statistics(&logarithms);
     let [low, high] =
         [-STANDARD_ERRORS, STANDARD_ERRORS].map(|errors| shown((mean + errors * error).exp()));
     let turns = logarithms.len();
@@ -112,4 +113,20 @@ fn compare(lab: &mut Lab, earlier: &Path, prepare: Prepare<'_>, round: u64) -> O
         logarithms.push(logarithm);
     }
     Ok(logarithms)
+}
+
+/// Returns the mean of a sample, and its standard error.
+fn statistics(values: &[f64]) -> (f64, f64) {
+    let count = f64::from(u32::try_from(values.len()).unwrap_or(u32::MAX));
+    let mean = values.iter().sum::<f64>() / count;
+    let squares: f64 = values.iter().map(|value| (value - mean).powi(2)).sum();
+    (mean, (squares / (count - 1.0) / count).sqrt())
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn the_spread_is_that_of_a_sample() {
+        assert_eq!(super::statistics(&[2.0, 2.0, 2.0, 6.0]), (3.0, 1.0));
+    }
 }

@@ -121,19 +121,8 @@ impl Deployment {
         etcd: Option<&Etcd>,
         settings: &str,
     ) -> Outcome<(Self, Subject)> {
-        Self::init_with(lab.program("strongroom"), lab, name, etcd, settings)
-    }
-
-    /// As [`Self::init`], with the program of another build.
-    pub(super) fn init_with(
-        program: PathBuf,
-        lab: &Lab,
-        name: &str,
-        etcd: Option<&Etcd>,
-        settings: &str,
-    ) -> Outcome<(Self, Subject)> {
         let mut deployment = Self {
-            program,
+            program: lab.program("strongroom"),
             folder: lab.folder().join(name),
             is_cluster: etcd.is_some(),
             settings: settings.to_owned(),

@@ -7,7 +7,7 @@ use std::time::Duration;
 use super::finding::{Finding, Goal, median, shown};
 use super::lab::{Lab, Subject};
 use super::load::{Load, RATE, Run, middle};
-use super::{certificates, secrets};
+use super::secrets;
 use crate::Outcome;
 
 const BUSY_ACCOUNT: &str = "111111111111";
@@ -29,7 +29,6 @@ enum Work {
     CreateKey,
     ListKeys,
     GetSecretValue,
-    IssueCertificate,
 }
 
 struct Case {
@@ -52,7 +51,6 @@ const CASES: &[Case] = &[
     Case::new(Work::CreateKey, Work::CreateKey),
     Case::new(Work::ListKeys, Work::ListKeys),
     Case::new(Work::GetSecretValue, Work::GetSecretValue),
-    Case::new(Work::IssueCertificate, Work::IssueCertificate),
 ];
 
 /// Measures each case on a fresh server. Any error but the busy account's throttling fails the run.
@@ -167,7 +165,6 @@ impl Work {
             Self::CreateKey => "CreateKey",
             Self::ListKeys => "ListKeys",
             Self::GetSecretValue => "GetSecretValue",
-            Self::IssueCertificate => "IssueCertificate",
         }
     }
 
@@ -196,10 +193,6 @@ impl Work {
             Self::GetSecretValue => {
                 call(secrets::creations("load"), RESOURCES)?;
                 secrets::reads().with("--prepared", RESOURCES)
-            }
-            Self::IssueCertificate => {
-                let csr = certificates::create_csr(lab)?;
-                certificates::prepare_issuing(lab, server, &csr, account)?
             }
         };
         Ok(signed(load).with_connections(1))

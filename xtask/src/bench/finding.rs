@@ -1,6 +1,8 @@
 //! What a row found: a figure, the goal it is held to, and whether it is met. A figure that could not be had is said to be so.
 
 use super::lab::Plan;
+use crate::Outcome;
+use crate::server::{self, member};
 
 /// What a figure is held to.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -101,6 +103,24 @@ impl Finding {
             (Some(_), None) => "",
         }
     }
+}
+
+/// Reads the output of a script that prints one finding on each line.
+pub(super) fn findings(printed: &str) -> Outcome<Vec<Finding>> {
+    printed
+        .lines()
+        .map(|line| finding(line).ok_or_else(|| format!("not a finding: {line}")))
+        .collect()
+}
+
+fn finding(line: &str) -> Option<Finding> {
+    let goal = server::number(line, "at_most").map_or(Goal::Nothing, Goal::AtMost);
+    Some(Finding::new(
+        member(line, "what")?,
+        server::number(line, "figure")?,
+        goal,
+        member(line, "basis")?,
+    ))
 }
 
 /// `findings` as a table in Markdown.

@@ -1,51 +1,30 @@
-//! The backup journal in a folder: its cost for calls, and the time to restore or promote.
-
-pub(crate) mod traffic;
+//! The time to restore from a journal in a folder, or to promote a standby.
 
 use std::fs;
 use std::process::{Command, Stdio};
-use std::rc::Rc;
 use std::thread;
 use std::time::{Duration, Instant};
 
 use super::deployment::Deployment;
-use super::finding::{Finding, Goal, shown};
+use super::finding::{Finding, Goal};
 use super::lab::{Lab, Subject};
-use super::load::{CPU, Load, RATE, Run};
+use super::load::{Load, Run};
 use super::nodes::peak_kib;
-use super::symmetric::{of_base, side_by_side};
+use super::symmetric::of_base;
 use crate::Outcome;
 use crate::run::output;
 
-const CONNECTIONS: u64 = 16;
+const BACKUP_TABLE: &str = "[backup]\nfolder = \"backups\"\njournal = \"required\"\n";
 /// The large store has this many times the keys of the small one.
 const GROWTH: u64 = 10;
 /// Linear growth, with half as much again for deeper indexes and noise.
 const LINEAR: Goal = Goal::AtMost(15.0);
 const MEMORY_POLL_INTERVAL: Duration = Duration::from_millis(10);
 
-/// Compares a server with a required journal to one with only scheduled backups.
-pub(crate) fn measure_calls(lab: &mut Lab) -> Outcome<Vec<Finding>> {
-    let start = |mode| {
-        let name = format!("journal-{mode}");
-        let (_, server) = Deployment::init(lab, &name, None, &backup_table(mode))?;
-        Ok::<_, String>(Rc::new(server))
-    };
-    let (off, required) = (start("off")?, start("required")?);
-    let pair = [("off", &off), ("required", &required)];
-    let encrypts = side_by_side(lab, &Load::new("Encrypt", CONNECTIONS), pair)?;
-    let creations = side_by_side(lab, &Load::new("CreateKey", CONNECTIONS), pair)?;
-    Ok(vec![
-        compare("Encrypt's rate", &encrypts, RATE, Goal::AtLeast(0.98))?,
-        compare("Encrypt's CPU", &encrypts, CPU, Goal::AtMost(1.02))?,
-        compare("CreateKey's rate", &creations, RATE, Goal::AtLeast(0.5))?,
-    ])
-}
-
 /// Promotes a standby that has followed the creation of the last tenth of its keys.
 pub(crate) fn measure_promotion(lab: &mut Lab) -> Outcome<Vec<Finding>> {
     let keys = lab.plan().keys;
-    let (site, main) = Deployment::init(lab, "promotion", None, &backup_table("required"))?;
+    let (site, main) = Deployment::init(lab, "promotion", None, BACKUP_TABLE)?;
     site.fill(lab, &main, keys - keys / 10)?;
     let addresses = site.configure("standby")?;
     output(&mut site.command("standby", &["restore", "--standby"]))?;
@@ -73,7 +52,7 @@ pub(crate) fn measure_promotion(lab: &mut Lab) -> Outcome<Vec<Finding>> {
 /// Restores a store at two sizes. All its keys are in the journal, and none in a backup.
 pub(crate) fn measure_restores(lab: &mut Lab) -> Outcome<Vec<Finding>> {
     let (few, many) = (lab.plan().keys, lab.plan().keys.saturating_mul(GROWTH));
-    let (site, main) = Deployment::init(lab, "restore", None, &backup_table("required"))?;
+    let (site, main) = Deployment::init(lab, "restore", None, BACKUP_TABLE)?;
     let small = restore(lab, &site, &main, few)?;
     let large = restore(lab, &site, &main, many)?;
     drop(main);
@@ -90,78 +69,6 @@ pub(crate) fn measure_restores(lab: &mut Lab) -> Outcome<Vec<Finding>> {
         of_base(what, &large, &small, name, LINEAR)
     });
     findings.collect()
-}
-
-/// Restores one journal of `--keys` keys with this build and with that in the folder `--before`.
-pub(crate) fn compare_restores(lab: &mut Lab) -> Outcome<Vec<Finding>> {
-    let earlier = lab
-        .before
-        .clone()
-        .ok_or("name the folder of an earlier build with --before")?;
-    let keys = lab.plan().keys;
-    let earlier =
-        std::path::absolute(earlier.join("strongroom")).map_err(|error| error.to_string())?;
-    // The earlier build writes the journal, because it may not read this one's stored version.
-    let (site, main) = Deployment::init_with(
-        earlier.clone(),
-        lab,
-        "restore-before",
-        None,
-        &backup_table("required"),
-    )?;
-    site.fill(lab, &main, keys)?;
-    drop(main);
-    site.configure("copy")?;
-    let programs = [("before", earlier), ("after", lab.program("strongroom"))];
-    let mut sides = [Vec::new(), Vec::new()];
-    for round in 0..lab.plan().rounds {
-        for ((name, program), runs) in programs.iter().zip(&mut sides) {
-            let program = fs::canonicalize(program)
-                .map_err(|error| format!("{}: {error}", program.display()))?;
-            let mut command = Command::new(program);
-            command.current_dir(site.folder());
-            command.args(["restore", "--until", "end", "--config=copy.toml"]);
-            let start = Instant::now();
-            let (_, mib) = output_and_peak_mib(command)?;
-            let seconds = start.elapsed().as_secs_f64();
-            fs::remove_dir_all(site.folder().join("copy"))
-                .map_err(|error| format!("the copy: {error}"))?;
-            let line = format!("{{\"seconds\":{seconds},\"MiB\":{mib}}}");
-            lab.keep(name, round, &line);
-            runs.push(Run::new(&line));
-        }
-    }
-    fs::remove_dir_all(site.folder()).map_err(|error| format!("the store: {error}"))?;
-    let [before, after] = &sides;
-    let finding = |(name, limit)| {
-        let what = format!("`restore` of {keys} keys: {name} / before");
-        of_base(what, after, before, name, Goal::AtMost(limit))
-    };
-    [("seconds", 1.0 / 3.0), ("MiB", 1.0)]
-        .into_iter()
-        .map(finding)
-        .collect()
-}
-
-fn backup_table(mode: &str) -> String {
-    format!("[backup]\nfolder = \"backups\"\njournal = \"{mode}\"\n")
-}
-
-/// Returns the median ratio of the rounds, with its quartiles.
-fn compare(what: &str, [off, on]: &[Vec<Run>; 2], name: &str, goal: Goal) -> Outcome<Finding> {
-    let what = format!("{what} with the journal, of that without");
-    let mut finding = of_base(what, on, off, name, goal)?;
-    let ratios = on
-        .iter()
-        .zip(off)
-        .map(|(on, off)| Ok(on.number(name)? / off.number(name)?));
-    let mut ratios = ratios.collect::<Outcome<Vec<f64>>>()?;
-    ratios.sort_by(f64::total_cmp);
-    let quarter = ratios.len() / 4;
-    if let Some((low, high)) = ratios.get(quarter).zip(ratios.iter().nth_back(quarter)) {
-        finding.basis += &format!("; quartiles {} and {}", shown(*low), shown(*high));
-    }
-    Ok(finding)
 }
 
 /// Fills the store to `keys` keys, and restores a copy, which must serve the last one.

@@ -1,4 +1,4 @@
-//! Keys: how fast they are made, and how little the cost of using one grows with how many there are, with grants and with policies.
+//! How the cost of using a key grows with how many there are, with grants and with policies.
 
 use std::fs;
 use std::path::PathBuf;
@@ -6,7 +6,7 @@ use std::rc::Rc;
 
 use super::finding::{Finding, Goal, quoted};
 use super::lab::{Lab, Subject, Variant};
-use super::load::{CPU, Load, RATE};
+use super::load::{CPU, Load};
 use super::symmetric::of_base;
 use super::tenants;
 use crate::Outcome;
@@ -18,21 +18,6 @@ const GRANTS: u64 = 10_000;
 const POLICY_BYTES: usize = 20_000;
 /// Of `strongroom dev`, the account of the key `test`.
 pub(super) const ROOT: &str = "arn:aws:iam::000000000000:root";
-
-/// How commits of several connections go together.
-pub(crate) fn create(lab: &mut Lab) -> Outcome<Vec<Finding>> {
-    let server = Rc::new(lab.start("create-key", &[])?);
-    let variants = [
-        Variant::new("1", &server, Load::new("CreateKey", 1)),
-        Variant::new("16", &server, Load::new("CreateKey", CONNECTIONS)),
-    ];
-    let series = lab.in_turns(&variants)?;
-    let [one, many] = series.as_slice() else {
-        return Err("nothing was run".to_owned());
-    };
-    let what = "CreateKey on 16 connections: rate of one connection's".to_owned();
-    Ok(vec![of_base(what, many, one, RATE, Goal::AtLeast(10.0))?])
-}
 
 /// How Encrypt's CPU grows.
 pub(crate) fn growth(lab: &mut Lab) -> Outcome<Vec<Finding>> {
@@ -88,7 +73,7 @@ fn one_among_many(lab: &mut Lab) -> Outcome<Finding> {
 
 /// The name of a folder with the data of a server that has as many keys as the plan says, and the file of their ids. It is kept
 /// from run to run: making a million keys takes a quarter of an hour.
-pub(crate) fn many(lab: &Lab) -> Outcome<(String, PathBuf)> {
+fn many(lab: &Lab) -> Outcome<(String, PathBuf)> {
     let count = lab.plan().keys;
     let name = format!("keys-{count}");
     let folder = lab.folder().join(&name);

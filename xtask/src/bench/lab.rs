@@ -103,14 +103,6 @@ impl Subject {
         }
     }
 
-    /// Where a server of ours tells its metrics.
-    pub(crate) fn metrics(&self) -> Option<&str> {
-        match &self.held {
-            Held::Strongroom(server) => Some(&server.metrics),
-            Held::Other(_) => None,
-        }
-    }
-
     /// What its processes have in memory, in KiB.
     pub(crate) fn resident_kib(&self) -> Outcome<u64> {
         server::resident_kib(&self.processes)
@@ -118,19 +110,6 @@ impl Subject {
 }
 
 impl Other {
-    /// Starts `command`, and returns the first line that it prints.
-    pub(crate) fn start_and_read_line(command: &mut Command) -> Outcome<(Self, String)> {
-        let child = command.stdout(Stdio::piped()).spawn();
-        let child = child.map_err(|error| format!("{}: {error}", command.get_program().display()));
-        let mut other = Self(child?);
-        let line = other.0.stdout.take().map(first_line).unwrap_or_default();
-        Ok((other, line))
-    }
-
-    pub(crate) fn is_running(&mut self) -> bool {
-        matches!(self.0.try_wait(), Ok(None))
-    }
-
     /// Starts `command`; what it prints goes to `log`.
     pub(crate) fn start(command: &mut Command, log: &Path) -> Outcome<Self> {
         let fault = |error| format!("{}: {error}", log.display());
@@ -329,15 +308,12 @@ pub(super) fn in_turn(count: usize, round: u64) -> impl Iterator<Item = usize> {
 /// Builds the programs that measure whole servers.
 fn build_measuring() -> Outcome<()> {
     build_tools(&[
-        "strongroom-audit-search",
+        "strongroom-audit-fill",
         "strongroom-hello",
         "strongroom-lists",
         "strongroom-load",
         "strongroom-pkcs11-times",
-        "strongroom-raw",
         "strongroom-seed",
-        "strongroom-transfer",
-        "strongroom-certificates",
     ])
 }
 

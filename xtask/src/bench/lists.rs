@@ -53,7 +53,7 @@ pub(crate) fn growth(lab: &mut Lab) -> Outcome<Vec<Finding>> {
 }
 
 /// Lists and starts of two servers, and Encrypt beside each list of the larger one.
-pub(crate) fn measure(lab: &mut Lab) -> Outcome<Vec<Finding>> {
+fn measure(lab: &mut Lab) -> Outcome<Vec<Finding>> {
     let small = lab.start(SMALL, &[])?;
     let large = Rc::new(lab.start(LARGE, &[])?);
     let rounds = lab.plan().rounds;
@@ -109,8 +109,8 @@ fn beside(lab: &mut Lab, server: &Rc<Subject>, key: &str) -> Outcome<Vec<Finding
 }
 
 fn starts(lab: &mut Lab) -> Outcome<Finding> {
-    let few = first_answers(lab, SMALL, "GenerateRandom")?;
-    let many = first_answers(lab, LARGE, "GenerateRandom")?;
+    let few = first_answers(lab, SMALL)?;
+    let many = first_answers(lab, LARGE)?;
     Ok(Finding::new(
         "start: time with ten times as much".to_owned(),
         many / few,

@@ -119,17 +119,12 @@ pub(crate) fn middle(runs: &[Run], name: &str) -> Outcome<f64> {
 
 /// The median of what a figure of `runs` is of that of `base` in the same round.
 pub(crate) fn ratio(runs: &[Run], base: &[Run], name: &str) -> Outcome<f64> {
-    ratio_of((runs, name), (base, name))
-}
-
-/// The same of two figures.
-pub(crate) fn ratio_of((runs, name): (&[Run], &str), base: (&[Run], &str)) -> Outcome<f64> {
-    median(ratios((runs, name), base)?).ok_or_else(|| format!("no run has {name}"))
+    median(ratios(runs, base, name)?).ok_or_else(|| format!("no run has {name}"))
 }
 
 /// Returns the lowest and the highest of the ratios whose median is [`ratio`].
 pub(crate) fn spread(runs: &[Run], base: &[Run], name: &str) -> Outcome<[f64; 2]> {
-    let mut ratios = ratios((runs, name), (base, name))?;
+    let mut ratios = ratios(runs, base, name)?;
     ratios.sort_by(f64::total_cmp);
     match (ratios.first(), ratios.last()) {
         (Some(lowest), Some(highest)) => Ok([*lowest, *highest]),
@@ -137,11 +132,11 @@ pub(crate) fn spread(runs: &[Run], base: &[Run], name: &str) -> Outcome<[f64; 2]
     }
 }
 
-fn ratios((runs, name): (&[Run], &str), (base, base_name): (&[Run], &str)) -> Outcome<Vec<f64>> {
+fn ratios(runs: &[Run], base: &[Run], name: &str) -> Outcome<Vec<f64>> {
     let ratios = runs
         .iter()
         .zip(base)
-        .map(|(run, base)| Ok(run.number(name)? / base.number(base_name)?));
+        .map(|(run, base)| Ok(run.number(name)? / base.number(name)?));
     ratios.collect()
 }
 

@@ -1,8 +1,6 @@
 //! Three nodes on etcd beside a single production server: the cost of an Encrypt, the latency of a
 //! change, and the time and memory that a new node needs.
 
-pub(super) mod copying;
-
 use std::fs;
 use std::rc::Rc;
 use std::thread;

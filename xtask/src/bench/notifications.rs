@@ -6,8 +6,7 @@ use std::process::Command;
 use std::rc::Rc;
 
 use super::deployment::Deployment;
-use super::finding::{Finding, Goal};
-use super::inventory::findings;
+use super::finding::{Finding, Goal, findings};
 use super::lab::{Lab, Variant};
 use super::load::{CPU, Load, RATE};
 use super::symmetric::{of_base, side_by_side};

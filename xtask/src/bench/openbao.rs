@@ -1,10 +1,9 @@
-//! Provides the KV and PKI engines of OpenBao to the `secrets` and `certificates` rows.
+//! Provides the KV engine of OpenBao to the `secrets` and `parameters` rows.
 
 use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use super::finding::quoted;
 use super::lab::{Lab, Other, Subject, free_address};
 use super::load::Load;
 use crate::Outcome;
@@ -31,24 +30,6 @@ pub(super) fn start_kv(
         .with("--calls", 1)
         .prepare(&lab.program("strongroom-load"), &subject)?;
     Ok((subject, getting(load, KV_PATH, data)))
-}
-
-/// Starts a server with an audit log and a P-256 root, and returns it with the load that has `csr`
-/// signed and stored.
-pub(super) fn start_pki(lab: &Lab, csr: &str, load: Load) -> Outcome<(Subject, Load)> {
-    let subject = start(lab, "pki", true)?;
-    for arguments in [
-        "secrets enable pki",
-        "write pki/root/generate/internal common_name=Load key_type=ec key_bits=256 ttl=720h",
-        "write pki/roles/load allow_any_name=true key_type=ec no_store=false ttl=24h",
-    ] {
-        let mut client = Command::new(python_programs()?.join("bao"));
-        client.env("BAO_ADDR", &subject.endpoint);
-        output(client.env("BAO_TOKEN", TOKEN).args(arguments.split(' ')))?;
-    }
-    let body = format!(r#"{{"csr":{}}}"#, quoted(csr));
-    let load = posting(load, "/v1/pki/sign/load", &body, "BEGIN CERTIFICATE");
-    Ok((subject, load))
 }
 
 /// Makes `load` post `body` to `path` with the root token, and expect `member` in each response.

@@ -14,8 +14,8 @@ use crate::run::output;
 use crate::server::{LIBRARY, empty};
 use crate::tools::install_softhsm;
 
-pub(super) const TIMES: &str = "strongroom-pkcs11-times";
-pub(super) const PIN: &str = "1234";
+const TIMES: &str = "strongroom-pkcs11-times";
+const PIN: &str = "1234";
 /// Other keys that lie beside the one that is looked for.
 const OBJECTS: u64 = 1000;
 /// The time for a search among as many keys as `--keys` specifies, in microseconds.
@@ -58,25 +58,19 @@ const OVERHEAD: &[(&str, &str, &str, Option<f64>)] = &[
 ];
 
 /// A module, and the variable that names its configuration.
-pub(super) struct Module {
+struct Module {
     name: &'static str,
-    pub(super) library: PathBuf,
-    pub(super) variable: (&'static str, PathBuf),
+    library: PathBuf,
+    variable: (&'static str, PathBuf),
 }
 
 /// Times of ours, of SoftHSM's and of the least possible.
 pub(crate) fn measure(lab: &mut Lab) -> Outcome<Vec<Finding>> {
-    let (server, library) = (lab.program("strongroom"), lab.program(LIBRARY));
-    compare(lab, &server, library)
-}
-
-/// The same for any build of the server and the library.
-pub(super) fn compare(lab: &mut Lab, server: &Path, library: PathBuf) -> Outcome<Vec<Finding>> {
     install_softhsm()?;
     let folder = lab.folder().join("pkcs11");
     // Its HSM starts with the first application, and ends with it.
-    let _server = start_program(server, &folder)?;
-    let ours = Module::of_server(&folder, library);
+    let _server = start_program(&lab.program("strongroom"), &folder)?;
+    let ours = Module::of_server(&folder, lab.program(LIBRARY));
     let theirs = softhsm(&lab.folder().join("softhsm"))?;
     for module in [&ours, &theirs] {
         let mut preparing = module.command(lab, "prepare");
@@ -138,7 +132,7 @@ pub(super) fn exercise(programs: &Path, library: PathBuf, folder: &Path) -> Outc
 }
 
 /// SoftHSM with a new token in `folder`.
-pub(super) fn softhsm(folder: &Path) -> Outcome<Module> {
+fn softhsm(folder: &Path) -> Outcome<Module> {
     empty(folder)?;
     let (configuration, tokens) = (folder.join("softhsm2.conf"), folder.join("tokens"));
     let fault = |error| format!("{}: {error}", folder.display());
@@ -171,7 +165,7 @@ impl Module {
         }
     }
 
-    pub(super) fn command(&self, lab: &Lab, what: &str) -> Command {
+    fn command(&self, lab: &Lab, what: &str) -> Command {
         self.command_of(&lab.program(TIMES), what)
     }
 

@@ -4,20 +4,16 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::rc::Rc;
 
-use super::finding::{Finding, Goal};
-use super::lab::{Lab, start_program};
-use super::load::{CPU, Load, RATE};
+use super::lab::start_program;
+use super::load::Load;
 use super::setup::{self, Port};
-use super::symmetric::{self, of_base, side_by_side};
 use super::{parameters, pkcs11, secrets, transit};
 use crate::Outcome;
 use crate::run::{build_with_flags, cargo, compiler_detail, host, run, standard_library, target};
 use crate::server::{SERVER, build_tools, building, empty, library_of};
 use crate::tools::{has_micromamba, install_from_conda_forge};
 
-const CONNECTIONS: [u64; 2] = [16, 64];
 /// What the build that counts is asked: an operation, by how many, for how many seconds. What is called most weighs most.
 const WORK: &[(&str, u64, u64)] = &[
     ("Encrypt", 64, 4),
@@ -45,29 +41,6 @@ const WITH_ORDER: &str = "-Cllvm-args=-pgo-temporal-instrumentation";
 /// Counters are inserted before link-time optimization, so it would only lengthen the first build.
 /// Another Cargo profile would change the names of the functions.
 const WITHOUT_LTO: &[&str] = &["-Clto=off", "-Clinker-plugin-lto=no"];
-
-/// What is gained by compiling the server for what it does (`cargo xtask release --profiled`).
-pub(crate) fn measure(lab: &mut Lab) -> Outcome<Vec<Finding>> {
-    let program = build()?;
-    let profiled = Rc::new(start_program(&program, &lab.folder().join("profiled"))?);
-    let usual = lab.server()?;
-    let mut findings = Vec::new();
-    for connections in CONNECTIONS {
-        let load = Load::new("Encrypt", connections);
-        let pair = [("usual", &usual), ("profiled", &profiled)];
-        let [usual, profiled] = side_by_side(lab, &load, pair)?;
-        for (name, figure) in [("rate", RATE), ("CPU", CPU)] {
-            let what = format!("Encrypt, {connections} connections: {name} of the usual build's");
-            findings.push(of_base(what, &profiled, &usual, figure, Goal::Nothing)?);
-        }
-    }
-    findings.extend(symmetric::compare(lab, &profiled)?);
-    findings.extend(symmetric::compare_latencies(lab, &profiled)?);
-    findings.extend(transit::compare_encrypt(lab, &program)?);
-    let library = library_of(&program)?;
-    findings.extend(pkcs11::compare(lab, &program, library)?);
-    Ok(findings)
-}
 
 /// Builds it, and returns where it is.
 pub(crate) fn build() -> Outcome<PathBuf> {

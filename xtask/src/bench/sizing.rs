@@ -16,7 +16,7 @@ use crate::Outcome;
 use crate::run::output;
 use crate::server::{Server, empty};
 use cgroup::Cgroup;
-pub(super) use seeding::seeded;
+use seeding::seeded;
 
 /// The folder of the copy that is measured. The seeded folder stays unchanged.
 const COPY: &str = "sizing";
@@ -96,7 +96,7 @@ pub(crate) fn measure_limited(lab: &mut Lab) -> Outcome<Vec<Finding>> {
 }
 
 /// Starts a copy of the seeded server in a cgroup, which must outlive it.
-pub(super) fn start_limited(lab: &Lab, keys: u64) -> Outcome<(Cgroup, Subject)> {
+fn start_limited(lab: &Lab, keys: u64) -> Outcome<(Cgroup, Subject)> {
     let folder = lab.folder().join(COPY);
     seeding::copy(&lab.folder().join(seeded(lab, keys)?), &folder)?;
     let cgroup = Cgroup::create(LIMIT_MIB << 20)?;

@@ -14,44 +14,25 @@ const OPEN_LOOP_CONNECTIONS: u64 = 64;
 /// Rate and CPU of symmetric operations, of the bound's.
 pub(crate) fn measure(lab: &mut Lab) -> Outcome<Vec<Finding>> {
     let server = lab.server()?;
-    compare(lab, &server)
-}
-
-/// The same for any build of the server.
-pub(super) fn compare(lab: &mut Lab, server: &Rc<Subject>) -> Outcome<Vec<Finding>> {
-    let goals = (Goal::AtLeast(0.65), Goal::AtMost(1.8));
     let mut findings = Vec::new();
     for connections in CONNECTIONS {
-        findings.extend(against_hello(lab, server, &OPERATIONS, connections, goals)?);
+        findings.extend(against_hello(lab, &server, connections)?);
     }
     Ok(findings)
 }
 
-/// Encrypt alone, held to what it must never fall below.
-pub(crate) fn floor(lab: &mut Lab) -> Outcome<Vec<Finding>> {
-    let goals = (Goal::NeverBelow(0.45), Goal::NeverAbove(2.4));
-    let server = lab.server()?;
-    against_hello(lab, &server, &["Encrypt"], 16, goals)
-}
-
-fn against_hello(
-    lab: &mut Lab,
-    server: &Rc<Subject>,
-    operations: &[&'static str],
-    connections: u64,
-    (rate, cpu): (Goal, Goal),
-) -> Outcome<Vec<Finding>> {
+fn against_hello(lab: &mut Lab, server: &Rc<Subject>, connections: u64) -> Outcome<Vec<Finding>> {
+    let (rate, cpu) = (Goal::AtLeast(0.65), Goal::AtMost(1.8));
     let hello = lab.hello()?;
     let bound = Variant::new("hello", &hello, Load::new("Encrypt", connections));
-    let ours = operations
-        .iter()
-        .copied()
+    let ours = OPERATIONS
+        .into_iter()
         .map(|operation| Variant::new(operation, server, Load::new(operation, connections)));
     let variants: Vec<Variant> = std::iter::once(bound).chain(ours).collect();
     let series = lab.in_turns(&variants)?;
     let (bound, ours) = series.split_first().ok_or("nothing was run")?;
     let mut findings = Vec::new();
-    for (operation, runs) in operations.iter().zip(ours) {
+    for (operation, runs) in OPERATIONS.iter().zip(ours) {
         let what = format!("{operation}, {connections} connections");
         findings.push(of_base(
             format!("{what}: rate of hello's"),
@@ -91,12 +72,7 @@ pub(crate) fn of_base(
 
 /// Latencies at a quarter and at half of the server's highest rate, of the bound's at the same rate.
 pub(crate) fn open_loop(lab: &mut Lab) -> Outcome<Vec<Finding>> {
-    let server = lab.server()?;
-    compare_latencies(lab, &server)
-}
-
-/// The same for any build of the server.
-pub(super) fn compare_latencies(lab: &mut Lab, server: &Rc<Subject>) -> Outcome<Vec<Finding>> {
+    let server = &lab.server()?;
     let load = Load::new("Encrypt", OPEN_LOOP_CONNECTIONS);
     let highest = lab.in_turns(&[Variant::new("highest rate", server, load.clone())])?;
     let highest = middle(&highest.concat(), RATE)?;

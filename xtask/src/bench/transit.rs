@@ -42,13 +42,8 @@ struct Transit {
 
 /// Measures the rate of KMS's Encrypt.
 pub(crate) fn measure_encrypt(lab: &mut Lab) -> Outcome<Vec<Finding>> {
-    compare_encrypt(lab, &lab.program("strongroom"))
-}
-
-/// Does the same for any build of the server.
-pub(super) fn compare_encrypt(lab: &mut Lab, program: &Path) -> Outcome<Vec<Finding>> {
-    let folder = lab.folder().join("encrypt");
-    let ours = Rc::new(setup::serve(program, &folder, Port::Api)?);
+    let (program, folder) = (lab.program("strongroom"), lab.folder().join("encrypt"));
+    let ours = Rc::new(setup::serve(&program, &folder, Port::Api)?);
     let theirs = start_openbao(lab)?;
     let mut findings = Vec::new();
     for connections in [FEW_CONNECTIONS, CONNECTIONS] {

@@ -2,6 +2,7 @@
 //! and with a server that does nothing.
 
 use std::fs;
+use std::path::Path;
 use std::process::Command;
 use std::rc::Rc;
 
@@ -9,7 +10,6 @@ use super::finding::{Finding, Goal, shown};
 use super::lab::{Lab, Subject, Variant, free_address};
 use super::load::{Load, Run, middle};
 use super::symmetric::of_base;
-use super::tls::certify;
 use crate::Outcome;
 use crate::run::output;
 use crate::server::empty;
@@ -28,6 +28,18 @@ const ACCESS_KEY_ID: &str = "ONLYFORMEASURING2345";
 const SECRET_ACCESS_KEY: &str = "OnlyForMeasuringOnlyForMeasuringOnlyForMeasuring";
 /// The most expensive request: for the integrity value, the HSM also decrypts.
 const BODY: &str = r#"{"requestMetadata":{"awsPrincipalArn":"arn:aws:iam::111122223333:role/app","kmsKeyArn":"arn:aws:kms:us-east-1:111122223333:key/1234abcd-12ab-34cd-56ef-1234567890ab","kmsOperation":"GenerateDataKey","kmsRequestId":"1234abcd-12ab-34cd-56ef-1234567890ab"},"plaintext":"MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWYwMTIzNDU2Nzg5YWJjZGVmMDEyMzQ1Njc4OWFiY2RlZg==","additionalAuthenticatedData":"cHVycG9zZT1iZW5jaG1hcms=","encryptionAlgorithm":"AES_GCM","ciphertextDataIntegrityValueAlgorithm":"SHA_256"}"#;
+/// What openssl is to make.
+const CERTIFICATE: &str = "\
+[req]
+distinguished_name = name
+x509_extensions = extensions
+prompt = no
+[name]
+CN = localhost
+[extensions]
+basicConstraints = critical, CA:FALSE
+subjectAltName = DNS:localhost, IP:127.0.0.1
+";
 
 /// Measures Encrypt over TLS at a fixed rate. Latency counts from when each request was due.
 pub(crate) fn measure(lab: &mut Lab) -> Outcome<Vec<Finding>> {
@@ -109,5 +121,26 @@ fn generate_key(lab: &Lab) -> Outcome<()> {
         .env("STRONGROOM_PKCS11", configuration)
         .env("CLOUDHSM_ROLE", "crypto-user")
         .env("CLOUDHSM_PIN", format!("user:{PASSWORD}"));
+    output(&mut command).map(drop)
+}
+
+/// A certificate that vouches for itself, on this machine alone.
+fn certify(folder: &Path) -> Outcome<()> {
+    fs::write(folder.join("openssl.cnf"), CERTIFICATE)
+        .map_err(|error| format!("openssl.cnf: {error}"))?;
+    let mut command = Command::new("openssl");
+    command
+        .args([
+            "req",
+            "-x509",
+            "-config",
+            "openssl.cnf",
+            "-days",
+            "2",
+            "-nodes",
+        ])
+        .args(["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256"])
+        .args(["-keyout", "key.pem", "-out", "certificate.pem"])
+        .current_dir(folder);
     output(&mut command).map(drop)
 }

@@ -1,30 +1,19 @@
-//! The command line: `secret get` beside `bao kv get`, the growth of `secret import`, and the memory
-//! of `reencrypt`.
+//! The client-only program: the time to build it, its size, and the time of `secret get`.
 
 use std::process::Command;
 
-use super::finding::Finding;
-use super::inventory::findings;
+use super::finding::{Finding, findings};
 use super::lab::Lab;
 use crate::Outcome;
 use crate::conform::python_programs;
 use crate::run::{output, root};
 use crate::server::empty;
 
-pub(crate) fn measure(lab: &mut Lab) -> Outcome<Vec<Finding>> {
-    run_script(lab, "secrets/command_benchmark.py")
-}
-
 /// Installs the client and the server's program from nothing, and compares them. With `--before`, it
 /// also compares `secret get` with that of an earlier release.
-pub(crate) fn measure_client(lab: &mut Lab) -> Outcome<Vec<Finding>> {
-    run_script(lab, "secrets/client_benchmark.py")
-}
-
-/// Runs a script of `conformance/` against a server of its own.
-fn run_script(lab: &mut Lab, script: &str) -> Outcome<Vec<Finding>> {
-    let server = lab.start("commands-server", &[])?;
-    let folder = lab.folder().join("commands");
+pub(crate) fn measure(lab: &mut Lab) -> Outcome<Vec<Finding>> {
+    let server = lab.start("client-server", &[])?;
+    let folder = lab.folder().join("client");
     empty(&folder)?;
     let mut command = Command::new(python_programs()?.join("python"));
     command.current_dir(root().join("conformance"));
@@ -38,7 +27,7 @@ fn run_script(lab: &mut Lab, script: &str) -> Outcome<Vec<Finding>> {
             program.map_err(|error| error.to_string())?,
         );
     }
-    command.arg(script).arg(&folder);
+    command.arg("secrets/client_benchmark.py").arg(&folder);
     let printed = output(command.arg(lab.plan().rounds.to_string()))?;
     server.stop()?;
     findings(&printed)
