@@ -12,9 +12,9 @@ use super::{parameters, pkcs11, secrets, transit};
 use crate::Outcome;
 use crate::run::{build_with_flags, cargo, compiler_detail, host, run, standard_library, target};
 use crate::server::{SERVER, build_tools, building, empty, library_of};
-use crate::tools::{has_micromamba, install_from_conda_forge};
+use crate::tools::{CURL, has_micromamba, install, install_from_conda_forge};
 
-/// What the build that counts is asked: an operation, by how many, for how many seconds. What is called most weighs most.
+/// What a server from `setup` is asked: an operation, by how many, for how many seconds. What is called most weighs most.
 const WORK: &[(&str, u64, u64)] = &[
     ("Encrypt", 64, 4),
     ("Encrypt", 16, 4),
@@ -41,10 +41,15 @@ const WITH_ORDER: &str = "-Cllvm-args=-pgo-temporal-instrumentation";
 /// Counters are inserted before link-time optimization, so it would only lengthen the first build.
 /// Another Cargo profile would change the names of the functions.
 const WITHOUT_LTO: &[&str] = &["-Clto=off", "-Clinker-plugin-lto=no"];
+/// Without link-time optimization, LLVM specializes the functions of a program before it inserts
+/// counters, so they would not match the second build. Libraries are unaffected.
+const WITHOUT_SPECIALIZATION: &str = "-Cllvm-args=-funcspec-max-iters=0";
 
 /// Builds it, and returns where it is.
 pub(crate) fn build() -> Outcome<PathBuf> {
     let merger = provide_merger()?;
+    // The training waits for servers with it.
+    install(&[CURL])?;
     build_tools(&["strongroom-load", "strongroom-pkcs11-times"])?;
     let folder = target()?.join("profiled");
     let (counts, profile) = (folder.join("counts"), folder.join("profile"));
@@ -61,8 +66,8 @@ pub(crate) fn build() -> Outcome<PathBuf> {
     .concat();
     // Instrumentation keeps unused functions of `nix`, whose versioned symbols the static C library lacks.
     let mut dynamic = cargo();
-    dynamic.args(["build", "--profile=dist", "--locked", "--package", SERVER]);
-    dynamic.args(["--bin", "strongroom"]);
+    dynamic.args(["rustc", "--profile=dist", "--locked", "--package", SERVER]);
+    dynamic.args(["--bin", "strongroom", "--", WITHOUT_SPECIALIZATION]);
     // Otherwise every commit would compile it again.
     dynamic.env("STRONGROOM_COMMIT", "instrumented build");
     let counter = build_in(&folder.join("counting"), &counting, &mut dynamic)?;
@@ -99,13 +104,14 @@ fn work(server: &Path, folder: &Path) -> Outcome<()> {
     let program = programs.join("strongroom-load");
     empty(folder)?;
     let production = setup::serve(server, &folder.join("kms"), Port::Api)?;
-    Load::new("Encrypt", 16).run(&program, &production, 4)?;
+    for (operation, connections, seconds) in WORK {
+        Load::new(operation, *connections).run(&program, &production, *seconds)?;
+    }
+    // This kills it, but its counts are already in mapped files.
     drop(production);
     transit::exercise(&program, server, &folder.join("transit"))?;
     let subject = start_program(server, &work)?;
-    for (operation, connections, seconds) in WORK {
-        Load::new(operation, *connections).run(&program, &subject, *seconds)?;
-    }
+    Load::new("Encrypt", 16).run(&program, &subject, 2)?;
     Load::new("Decrypt", 16)
         .with("--keys", MANY_KEYS)
         .with("--prepared", MANY_KEYS)

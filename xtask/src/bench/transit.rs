@@ -66,7 +66,7 @@ pub(crate) fn measure_encrypt(lab: &mut Lab) -> Outcome<Vec<Finding>> {
 pub(super) fn exercise(generator: &Path, program: &Path, folder: &Path) -> Outcome<()> {
     let port = start_port(program, folder)?;
     for operation in ["encrypt", "decrypt"] {
-        port.load(operation)?.run(generator, &port.subject, 2)?;
+        port.load(operation)?.run(generator, &port.subject, 4)?;
     }
     Ok(())
 }
