@@ -167,6 +167,22 @@ fn whoever_unseals_is_told_what_clients_need() {
     created.succeeded();
 }
 
+#[test]
+fn clients_are_told_to_trust_the_ca_file_only_if_it_vouches_for_the_certificate() {
+    for (vouches, expected) in [(true, "ca.pem"), (false, "server.pem")] {
+        let made = with_tls();
+        let ca = match vouches {
+            true => fs::read_to_string(made.path("server.pem")).unwrap(),
+            false => certificate().cert.pem(),
+        };
+        fs::write(made.path("ca.pem"), ca).unwrap();
+        let _server = made.serve();
+        let told = made.unseal(PASSPHRASE).succeeded();
+        let export = format!("export AWS_CA_BUNDLE={}\n", made.path(expected).display());
+        assert!(told.contains(&export), "{told}");
+    }
+}
+
 /// A JWK set with keys of these ids.
 fn key_set(ids: &[&str]) -> String {
     let keys = ids.iter().map(|id| {

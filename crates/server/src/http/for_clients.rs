@@ -8,6 +8,7 @@ use webpki::EndEntityCert;
 
 use crate::http::tls::Certificate;
 use crate::server::notices::ForClients;
+use crate::server::tls_review::{CA_FILE, Review};
 
 /// What clients need for the endpoint at `address`, with TLS if there is a `certificate`.
 pub fn for_clients(address: SocketAddr, certificate: Option<&Certificate>) -> ForClients {
@@ -25,10 +26,14 @@ pub fn for_clients(address: SocketAddr, certificate: Option<&Certificate>) -> Fo
     let (chain, [file, _]) = (certificate.shown(), certificate.files());
     let name = chain.first().and_then(|own| name_in(own, address.ip()));
     let place = name.map_or(place, |name| format!("{name}:{port}"));
-    let has_root = chain.last().is_some_and(is_root);
+    // Only the CA's file announces a new CA before the chain uses it.
+    let ca = match Review::leads_to_ca(file, &chain) {
+        true => Some(absolute(&file.with_file_name(CA_FILE))),
+        false => chain.last().is_some_and(is_root).then(|| absolute(file)),
+    };
     ForClients {
         endpoint: format!("https://{place}"),
-        ca: has_root.then(|| absolute(file)),
+        ca,
     }
 }
 

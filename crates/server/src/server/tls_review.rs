@@ -83,6 +83,11 @@ impl Review {
         review
     }
 
+    /// Returns whether the [`CA_FILE`] beside `file` vouches for its `chain`.
+    pub(crate) fn leads_to_ca(file: &Path, chain: &[CertificateDer<'static>]) -> bool {
+        Self::new(file, chain, &Self::default()).expects_ca
+    }
+
     /// Returns why every client rejects the chain at `now`.
     pub(crate) fn rejection(&self, now: UnixMillis) -> Option<String> {
         match self.validity {

@@ -8,7 +8,7 @@ use rustls::pki_types::{ServerName, UnixTime};
 use rustls::{CertificateError, Error as TlsError};
 use strongroom_base::{Env, Secret, UnixMillis};
 use strongroom_client::{Trusted, certificates, read_pem, roots};
-use strongroom_server::http::for_clients;
+use strongroom_server::http::root_of;
 use strongroom_server::http::tls::Certificate;
 use strongroom_server::server::tls_review::CA_FILE;
 
@@ -32,7 +32,7 @@ pub(super) fn draft(
     };
     let certificate = Certificate::read_for("the file named by --key", chain_file, key_file)?;
     let chain = certificates(chain_file)?;
-    let ends_with_root = for_clients(plan.listen, Some(&certificate)).ca.is_some();
+    let ends_with_root = root_of(&certificate).is_some();
     let mut trusted = Trusted::default();
     let mut authorities = Vec::new();
     match (&arguments.ca, chain.last()) {
