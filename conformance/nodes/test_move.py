@@ -73,7 +73,8 @@ def move_there_and_back(archive: pathlib.Path, first: Node, second: Node, check:
     """Moves back from the node that joined, whose copy came entirely through etcd."""
     nodes = first.nodes
     subprocess.run(["tar", "-xzf", archive], cwd=first.folder, check=True)
-    first.command("move", "--to", nodes.location())
+    printed = first.command("move", "--to", nodes.location())
+    assert "strongroom serve" in printed and "strongroom unseal" not in printed
     first.start()
     nodes.admit(second)
     check(first)
@@ -81,7 +82,10 @@ def move_there_and_back(archive: pathlib.Path, first: Node, second: Node, check:
     assert "stop" in second.command("move", "--to", "sqlite", status=1)
     first.stop()
     second.stop()
-    second.command("move", "--to", "sqlite")
+    seal, second.settings["seal"] = second.settings["seal"], {}
+    second.configure()
+    assert "strongroom unseal" in second.command("move", "--to", "sqlite")
+    second.settings["seal"] = seal
     nodes.etcd.kill()
     second.settings["cluster"] = {}
     second.configure()

@@ -30,9 +30,10 @@ pub(crate) async fn members(members: &Members, keys: &Keys) -> Result<Vec<String
     let outdated = outdated.map(|version| {
         format!("etcd {version} is outdated; upgrade to 3.5.36, 3.6.16 or a later release")
     });
-    Ok(outdated
-        .chain(down.last().map(|_| down.to_string()))
-        .collect())
+    let down = down.last().map(|_| {
+        format!("{down}\n  continuing with the other members; you can start the rest afterwards")
+    });
+    Ok(outdated.chain(down).collect())
 }
 
 /// Returns the member's version.

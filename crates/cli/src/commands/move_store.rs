@@ -83,10 +83,12 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     let done = server::block_on(move_store(arguments, &config, &copy, old.as_ref()))?;
     forget_members(folder.path())?;
     let next = |name| operator::command(name, &arguments.config);
-    let (serve, unseal) = (next("serve"), next("unseal"));
-    Ok(output::print(&format!(
-        "{done} Next, run:\n{serve}\n{unseal}\n"
-    ))?)
+    let mut steps = vec![next("serve")];
+    if config.seal.is_none() {
+        steps.push(next("unseal"));
+    }
+    let steps = steps.join("\n");
+    Ok(output::print(&format!("{done} Next, run:\n{steps}\n"))?)
 }
 
 /// Moves the store, and returns what operators are told.

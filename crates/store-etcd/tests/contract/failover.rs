@@ -65,7 +65,8 @@ async fn a_commit_skips_members_that_it_cannot_connect_to() {
     let revision = write(&etcd, &[put("x", "1")]).await;
     let warnings = etcd.check().await.unwrap();
     let expected = format!("127.0.0.1:{} is unreachable", closed.number);
-    assert!(warnings.iter().any(|warning| warning.contains(&expected)));
+    let warning = warnings.iter().find(|warning| warning.contains(&expected));
+    assert!(warning.unwrap().ends_with("start the rest afterwards"));
     assert_eq!(etcd.confirm(&[]).await.unwrap().revision, revision);
 }
 
