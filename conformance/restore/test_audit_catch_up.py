@@ -64,3 +64,4 @@ def test_a_second_catch_up_keeps_the_log_that_the_first_replaced(site: Site, mai
     history.wait_until_listed(copy)
     wait_for_gap(copy, "lacks the newest records")
     assert [condition["name"] for condition in copy.status()["conditions"]].count("audit_gap") == 2
+    assert "start " not in copy.reports("audit_gap")["next_step"]

@@ -56,11 +56,12 @@ pub(super) fn lags(kms: &Kms) -> Vec<Finding> {
 }
 
 /// Reports the gap in the log of a former node, if it has one.
-pub(super) fn gap(source: &Source) -> Option<Finding> {
+pub(super) fn gap(kms: &Kms, source: &Source) -> Option<Finding> {
     let (owner, cause) = (source.log.owner(), source.gap()?);
     let recovery = match source.log.coverage {
         Coverage::Copied => format!(
-            "start any stopped node, or put the log's segments into audit/copies/{}; if this lasts,",
+            "{}put the log's segments into audit/copies/{}; if this lasts,",
+            start_absent_nodes(kms).unwrap_or_default(),
             hex::encode(&source.log.id)
         ),
         _ => "keep its data folder if you have it, and".to_owned(),
@@ -73,6 +74,15 @@ pub(super) fn gap(source: &Source) -> Option<Finding> {
         format!("the audit log of the {owner} is incomplete: {cause}{last}"),
         format!("{recovery} run `strongroom audit accept-gaps`"),
     ))
+}
+
+/// An absent member may have a longer copy. Former nodes must stay off, so the advice has names.
+fn start_absent_nodes(kms: &Kms) -> Option<String> {
+    let nodes = kms.nodes()?;
+    let (members, present) = (nodes.members(), nodes.present());
+    let absent = members.iter().filter(|it| !present.contains(&it.id));
+    let names: Vec<_> = absent.map(|it| format!("node {}", it.name)).collect();
+    (!names.is_empty()).then(|| format!("start {}, or ", names.join(" and ")))
 }
 
 /// Reports this server's copy of a log if it is flawed, and another node's is not.

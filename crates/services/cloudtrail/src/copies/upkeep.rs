@@ -216,7 +216,7 @@ async fn inspect(kms: &Kms) -> Result<(), Failure> {
         "audit gaps",
         sources
             .iter()
-            .filter_map(|source| health::gap(source).or_else(|| health::flaw(source))),
+            .filter_map(|source| health::gap(kms, source).or_else(|| health::flaw(source))),
     );
     for source in sources.iter().filter(|_| is_writable(kms)) {
         let held = source.extent.filter(|_| source.holder.is_none());
