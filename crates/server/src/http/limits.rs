@@ -133,7 +133,9 @@ pub fn page() -> String {
     // Writing to a String cannot fail.
     let _ = write_table(&mut page, "Requests", REQUESTS);
     for service in services() {
-        let _ = write_table(&mut page, service.title, service.limits);
+        if !service.limits.is_empty() {
+            let _ = write_table(&mut page, service.title, service.limits);
+        }
     }
     page
 }

@@ -10,6 +10,13 @@ fn the_page_says_the_numbers_that_count() {
 }
 
 #[test]
+fn no_table_is_empty() {
+    let page = page();
+    let mut tables = page.split("|---|---|---|\n").skip(1);
+    assert!(tables.all(|rows| rows.starts_with('|')));
+}
+
+#[test]
 fn long_numbers_are_written_in_thousands() {
     for (digits, shown) in [
         ("8", "8"),
