@@ -7,8 +7,9 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from journal_site import Site, assert_decrypts, destroy, encrypt, new_key, recovery, wait, wait_for_copy
+from journal_site import Site, assert_decrypts, destroy, encrypt, journal, new_key, recovery, wait, wait_for_copy
 from node_cli import Cli
+from standbys import create_standby, start_standby
 
 UNSHARED = "backup_target_unshared"
 
@@ -41,6 +42,23 @@ def test_one_of_several_folders_is_not_recovered_as_if_it_had_all_keys(site: Sit
     assert recovery(new, "--accept-risk")["may_lack_keys"]
     new.start()
     assert_decrypts(new, *ciphertexts)
+
+
+def test_a_standby_remembers_that_the_target_is_unshared_although_that_file_is_damaged(site: Site) -> None:
+    first = site.begin(site.node("a"))
+    site.admit(second := site.node("b", folder="own"))
+    first.reports(UNSHARED)
+    standby, key = create_standby(site.single("c")), new_key(first)
+    destroy(first, second)
+    last = site.files()[-1]
+    wait(standby, lambda: journal(standby).get("file") == int(last.stem))
+    last.write_bytes(b"")
+    assert "share the target" in standby.command("promote", "--yes", status=1)
+    standby.stop()
+    start_standby(standby)
+    assert "share the target" in standby.command("promote", "--yes", status=1)
+    standby.command("promote", "--force", "--yes")
+    assert_decrypts(standby, encrypt(standby, key))
 
 
 @pytest.mark.parametrize("has_target", [True, False])

@@ -117,6 +117,7 @@ impl JournalFile {
                 digest,
                 proof,
                 progress: Some(link.progress(reader.head().store.sequence)),
+                link: Some(link),
             },
             sequence: reader.head().store.sequence,
             summary,

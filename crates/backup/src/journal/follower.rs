@@ -17,9 +17,9 @@ use super::archive::Archive;
 use super::fault::{Fault, Flaw};
 use super::file::{JournalFile, MEMORY_BYTES_MAX, peek};
 use crate::journal::replayed::Replayed;
-use crate::link::Content;
-use crate::local_store;
+use crate::link::{Content, Link};
 use crate::schedule::name::Name;
+use crate::{Summary, local_store};
 
 /// The file that a standby is applying. Rows and seal change in separate steps, and the target may be
 /// gone after a crash between them.
@@ -173,6 +173,16 @@ impl Follower {
             .map_or((0, UnixMillis(0)), |it| (it.number, it.time.into()))
     }
 
+    /// Returns the link of the last applied file. Only after an upgrade does that need the target.
+    pub(crate) fn link(&self) -> Result<Link, Fault> {
+        if let Some(link) = locked(&self.position).as_ref().and_then(|file| file.link) {
+            return Ok(link);
+        }
+        let (archive, (number, _)) = (self.archive(), self.position());
+        let (_, link) = read_head(&archive, number)?;
+        link.ok_or_else(|| archive.flawed(number, Flaw::Damaged))
+    }
+
     /// Waits for the file that is being applied, and then applies no other until it is thawed.
     pub(crate) fn set_frozen(&self, is_frozen: bool) {
         *locked(&self.is_frozen) = is_frozen;
@@ -297,7 +307,7 @@ impl Pass<'_> {
                 Ok(Stop::Exhausted) if listed.numbers.is_empty() => {
                     archive.flawed(position, Flaw::Missing)
                 }
-                Ok(Stop::Exhausted) if self.is_position_reused() => {
+                Ok(Stop::Exhausted) if self.is_position_reused()? => {
                     archive.flawed(position, Flaw::Disconnected)
                 }
                 Ok(Stop::Ended(_)) if newest > position + 1 => {
@@ -315,9 +325,13 @@ impl Pass<'_> {
     }
 
     /// Returns whether a journal that was begun again has another file at the position.
-    fn is_position_reused(&self) -> bool {
+    fn is_position_reused(&self) -> Result<bool, Fault> {
         let (number, time) = self.position();
-        matches!(self.archive.open(number).map(peek), Ok(Ok((summary, _))) if summary.made != time)
+        match read_head(&self.archive, number) {
+            // The store no longer needs a file that it has applied.
+            Err(fault) if fault.is_of_one_file() => Ok(false),
+            head => Ok(head?.0.made != time),
+        }
     }
 
     /// Applies the files that follow without a gap. It lists nothing.
@@ -490,4 +504,8 @@ impl Pass<'_> {
         (self.applied, self.base) = (Some(file), base.or(self.base.take()));
         Ok(())
     }
+}
+
+fn read_head(archive: &Archive, number: u64) -> Result<(Summary, Option<Link>), Fault> {
+    peek(archive.open(number)?).map_err(|fault| Fault::of_file(&archive.path(number), fault))
 }

@@ -14,6 +14,7 @@ use strongroom_store::{
 
 use super::store_progress;
 use crate::Backups;
+use crate::link::Link;
 
 const FILE: &str = "journal-position";
 const PROOF_PURPOSE: &[u8] = b"strongroom journal v1";
@@ -39,6 +40,9 @@ pub struct Replayed {
     /// Its snapshot's position in the writer's span.
     #[n(5)]
     pub(crate) progress: Option<Progress>,
+    /// Its place in the journal. Versions up to 0.5.0 kept none.
+    #[n(6)]
+    pub(crate) link: Option<Link>,
 }
 
 /// Returns the proof of the file with `digest`, whose snapshot has `root`.

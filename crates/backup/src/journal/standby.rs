@@ -26,7 +26,6 @@ use super::choice::{Candidates, JournalEnd};
 use super::doubt::{self, Doubt};
 use super::draft::Draft;
 use super::fault::Fault;
-use super::file::peek;
 use super::follower::{Follower, Pass, Stop, Until};
 use super::live::{self, LiveRecord};
 use super::relocation;
@@ -461,21 +460,15 @@ fn follow_live(pass: &mut Pass<'_>, id: u64) -> Result<Stop, Fault> {
         pass.archive = own.of_id(record.live);
         stop = pass.run();
     }
-    let (archive, (number, time)) = (&pass.follower.archive(), pass.follower.position());
+    let (archive, (_, time)) = (&pass.follower.archive(), pass.follower.position());
     if matches!(stop, Ok(Stop::Exhausted) | Err(Fault::File(..))) {
         check_not_branched(archive)?;
     }
     if let ended @ Stop::Ended(_) = stop? {
         return Ok(ended);
     }
-    // The standby no longer needs a file that it has applied.
-    let link = peek(archive.open(number)?).ok().and_then(|(_, link)| link);
-    let link = Link {
-        number,
-        ..link.unwrap_or_default()
-    };
     // The target has no sign of later keys for these two, so only `resume` reports them.
-    let doubt = doubt::read(archive, link, time, None)?
+    let doubt = doubt::read(archive, pass.follower.link()?, time, None)?
         .into_iter()
         .find(|doubt| !matches!(doubt, Doubt::Unchecked | Doubt::Unconfirmed));
     doubt.map_or(Ok(Stop::Exhausted), |doubt| Err(Fault::Doubtful(doubt)))
