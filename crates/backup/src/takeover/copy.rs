@@ -89,7 +89,7 @@ impl Backups {
                 &*own,
                 rows,
                 has_other_seal,
-            ))
+            )?)
         };
         let (only_in_journal, only_in_store) = archive.run(describe).await?;
         Ok(JournalCopy {

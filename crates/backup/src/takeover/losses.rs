@@ -59,7 +59,7 @@ pub(super) fn describe(
     own: &dyn Engine,
     rows: BTreeMap<Vec<u8>, Option<Entry>>,
     has_other_seal: bool,
-) -> (Losses, Losses) {
+) -> Result<(Losses, Losses), StoreError> {
     let tables = &catalog.store_tables();
     let mut sides = [Losses::default(), Losses::default()];
     let policy_owners = policy_owners(journal, &rows).unwrap_or_default();
@@ -76,7 +76,11 @@ pub(super) fn describe(
             let Entry { version, value } = entry?;
             Some(journal.open(&key, version, &value).ok()?.bytes)
         };
-        let (ours, theirs) = (open(own.get(&key).unwrap_or_default()), open(theirs));
+        let ours = match own.get(&key) {
+            Err(StoreError::Damaged) => None,
+            read => read?,
+        };
+        let (ours, theirs) = (open(ours), open(theirs));
         if ours == theirs {
             continue;
         }
@@ -103,7 +107,7 @@ pub(super) fn describe(
                 .add("hsm.seal: the slots or domain keys differ".to_owned());
         }
     }
-    sides.into()
+    Ok(sides.into())
 }
 
 /// Returns the ARN of the key of each differing key policy, whose record does not name it.
