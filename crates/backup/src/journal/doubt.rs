@@ -22,8 +22,8 @@ pub enum Doubt {
     Moved(String),
     /// This backup was made later, and without the journal.
     NewerBackup(String),
-    /// The target has this later history.
-    Successor(String),
+    /// The target has later histories. This is the newest, with its journal's name and its ID.
+    Successor(String, [u8; 8]),
     /// The record names another history as live, is contested, or is damaged.
     NotLive,
     /// The cluster's nodes had not all proven that they share the target.
@@ -42,7 +42,7 @@ struct Facts {
     is_live: bool,
     new_target: Option<String>,
     newer_backup: Option<String>,
-    successor: Option<String>,
+    successor: Option<(String, [u8; 8])>,
 }
 
 /// Returns the doubts of a reader that stops at the file `link`, which was made at `time`. It ignores
@@ -61,13 +61,14 @@ pub(crate) fn read(
     let backup = archive
         .backup_after(time, limit.unwrap_or(UnixMillis(i64::MAX)))
         .map_err(Fault::Target)?;
+    let successor = live::successors(archive)?.pop();
     Ok(judge(Facts {
         link,
         is_in_folder: archive.target.folder().is_some(),
         is_live,
         new_target: relocation::new_target(archive, link.number)?,
         newer_backup: backup.map(|name| name.as_str().to_owned()),
-        successor: live::successors(archive)?.pop().map(|later| later.name),
+        successor: successor.map(|later| (later.name.clone(), later.id())),
     }))
 }
 
@@ -78,7 +79,7 @@ fn judge(facts: Facts) -> Vec<Doubt> {
         facts.new_target.map(Doubt::Moved),
         facts.newer_backup.map(Doubt::NewerBackup),
         match facts.successor {
-            Some(name) => Some(Doubt::Successor(name)),
+            Some((name, id)) => Some(Doubt::Successor(name, id)),
             None => (!facts.is_live).then_some(Doubt::NotLive),
         },
         match link.sharing {
@@ -105,7 +106,7 @@ impl fmt::Display for Doubt {
                 out,
                 "the journal may lack keys, because it was off or failing, and {name} is newer"
             ),
-            Self::Successor(name) => write!(
+            Self::Successor(name, _) => write!(
                 out,
                 "the target also has the later history {name}, which may have later keys"
             ),
@@ -153,8 +154,8 @@ mod tests {
                 Some(NewerBackup(name())),
             ),
             (
-                |it| it.successor = Some("x".into()),
-                Some(Successor(name())),
+                |it| it.successor = Some(("x".into(), [7; 8])),
+                Some(Successor(name(), [7; 8])),
             ),
             (|it| it.is_live = false, Some(NotLive)),
             (

@@ -14,11 +14,11 @@ use strongroom_store::{FolderDraft, make_folder, replace_file};
 
 use super::archive::Archive;
 use super::choice::{Candidates, Undecided};
+use super::clock;
 use super::doubt::{self, Doubt};
 use super::fault::{Fault, Flaw};
 use super::file::JournalFile;
 use super::follower::{Follower, Stop, Until};
-use super::{clock, live};
 use crate::STANDBY_FILE;
 use crate::schedule::target::Target;
 use crate::{OmittedLog, Origin, Summary};
@@ -90,11 +90,14 @@ pub fn fill(
     let doubts = doubt::read(&archive, file.link, file.summary.made, limit)
         .map_err(|fault| unusable(target, &fault))?;
     check_complete(&archive, request, &file, stop, &doubts)?;
-    let later = live::successors(&archive).map_err(|fault| unusable(target, &fault))?;
+    let successor = doubts.iter().find_map(|doubt| match doubt {
+        Doubt::Successor(_, id) => Some(*id),
+        _ => None,
+    });
     let cause = match stop {
         Stop::Limit => HoldCause::Chosen {
             is_end: false,
-            newest: later.last().unwrap_or(&archive).id(),
+            newest: successor.unwrap_or_else(|| archive.id()),
         },
         Stop::Exhausted | Stop::Ended(_) => HoldCause::Following,
     };
