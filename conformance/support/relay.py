@@ -18,6 +18,7 @@ class Relay:
 
     def __init__(self, target: int, port: int = 0) -> None:
         self.target = target
+        self.delay_seconds = 0.0
         self._listener = socket.create_server(("127.0.0.1", port))
         self.port: int = self._listener.getsockname()[1]
         self._is_whole = threading.Event()
@@ -60,6 +61,8 @@ class Relay:
             sink.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             while data := source.recv(CHUNK_BYTES):
                 held = [] if self._is_whole.is_set() else self._hold(source)
+                if self.delay_seconds:
+                    time.sleep(self.delay_seconds)
                 sink.sendall(data)
                 for seconds, late in held:
                     time.sleep(seconds / REPLAY_SPEED)

@@ -5,18 +5,42 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from cluster import until
+from deployment import STORE_KEYS, client
 from journal_site import (
+    BUCKET,
     Site,
     assert_decrypts,
     clone,
     destroy,
     encrypt,
+    journal,
     keys,
     new_key,
     wait,
     wait_for_copy,
     wait_for_digest_key,
 )
+from relay import Relay
+
+
+def test_a_new_key_waits_while_many_histories_are_read(site: Site, store_port: int) -> None:
+    with Relay(store_port) as link:
+        site.use_bucket(link.port)
+        main = site.begin(site.single("a"))
+        first = journal(main)["name"]
+        main.stop()
+        (main.data / "restore-hold").touch()
+        main.start()
+        main.command("resume", "--yes")
+        new_key(main)
+        main.stop()
+        # Two listings of each take more than the five seconds that a call waits for a silent target.
+        store = client(f"http://127.0.0.1:{store_port}", STORE_KEYS)
+        for number in range(1, 81):
+            store.put_object(Bucket=BUCKET, Key=f"{site.folder.name}/{first}-r{number:016x}/probe", Body=b"probe")
+        link.delay_seconds = 0.025
+        main.start()
+        assert new_key(main) in keys(main)
 
 
 @pytest.mark.parametrize("site", ["bucket"], indirect=True)

@@ -179,6 +179,10 @@ impl Backups {
             archives.retain(|archive| !record.copies.contains(&archive.id()));
         }
         for archive in archives {
+            // Many histories take long even in a fast target, and no file can be written meanwhile.
+            if let Some(journal) = &self.journal {
+                journal.restart_waits();
+            }
             let known = known
                 .iter()
                 .find(|known| known.archive.id() == archive.id());
