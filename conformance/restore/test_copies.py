@@ -8,6 +8,7 @@ import time
 import pytest
 from copies import contents
 from journal_site import Site, assert_decrypts, destroy, encrypt, journal, keys, new_key, recovery, wait, wait_for_copy
+from moved_clock import MovedClock
 from nodes import Node
 from snapshots import key_state, remedy, revert, take_snapshot
 from standbys import create_standby, promote
@@ -171,6 +172,42 @@ def test_a_copy_without_a_journal_replaces_its_stopped_original(site: Site) -> N
     copy.command("resume", "--keep", "store", "--yes")
     copy.ends("history_forked")
     assert "only a backup was read" in str(recovery(copy, "--drill")["doubts"])
+
+
+def test_a_server_without_a_journal_deletes_no_key_that_another_history_has_saved(
+    site: Site, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    main, clock = site.single("a", journal="off"), MovedClock(site.folder)
+    main.program = clock.program
+    clock.sign_requests(monkeypatch)
+    kms, key = site.begin(main).connect("kms"), new_key(main)
+    date = kms.schedule_key_deletion(KeyId=key, PendingWindowInDays=7)["DeletionDate"]
+    main.stop()
+    main.command("backup", "create", "saved")
+    recovery(successor := site.single("b"), "../a/saved")
+    successor.start()
+    successor.connect("kms").cancel_key_deletion(KeyId=key)
+    successor.stop()
+
+    clock.set_ahead(8 * 86400)
+    main.start()
+    main.command("domain", "confirm-clock")
+    # Now the deletion is due before the server has looked at its target.
+    main.stop()
+    main.start()
+    main.reports("history_forked")
+    wait(main, lambda: main.status()["restrictions"] == {"destroy": "other_history"})
+    assert key in main.command("resume", "--keep", "store", "--yes")
+    wait(main, lambda: not main.status()["restrictions"])
+    assert (main.connect("kms").describe_key(KeyId=key)["KeyMetadata"]["DeletionDate"] - date).days >= 30
+
+    # Without a journal, a target that fails holds nothing up.
+    main.stop()
+    with site.outage():
+        clock.set_ahead(40 * 86400)
+        main.start()
+        main.command("domain", "confirm-clock")
+        wait(main, lambda: not keys(main))
 
 
 def test_a_clone_that_turns_the_journal_on_has_its_own_history_which_its_original_contests(site: Site) -> None:

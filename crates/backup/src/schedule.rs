@@ -197,9 +197,13 @@ impl Scheduler {
     /// Does for a server without a journal what the writer does for any other.
     async fn keep_standing(&mut self, leads: bool) {
         let has_entered = std::mem::replace(&mut self.has_entered, leads);
+        let is_awaited = self
+            .backups
+            .kms()
+            .is_some_and(|kms| kms.records.awaits_target_check());
         if !leads {
             self.backups.report().comparison = None;
-        } else if !has_entered {
+        } else if !has_entered || is_awaited {
             let _deciding = self.backups.deciding.lock().await;
             // The target's permissions need not cover journals.
             if let Err(fault) = self.backups.enter_now().await {

@@ -17,6 +17,7 @@ use std::collections::BTreeMap;
 
 use strongroom_core::audit::server_events::put_hold;
 use strongroom_core::failure::{Cause, Failure};
+use strongroom_core::kms::Kms;
 use strongroom_core::state::hold;
 use strongroom_core::storage::journal::WAIT_MAX;
 use strongroom_core::storage::records::restores::HoldCause;
@@ -70,6 +71,14 @@ pub struct Opening {
 }
 
 impl Backups {
+    /// Keeps a server without a journal from destroying anything before it has looked at its target.
+    /// Call it before the timers of `kms` start.
+    pub fn require_target_check(&self, kms: &Kms) {
+        if self.schedule.is_some() && self.journal.is_none() {
+            kms.records.set_target_check(None, false);
+        }
+    }
+
     /// Brings the anchored store of a single server up to its journal, or marks it for a hold. Call it
     /// before the records are opened. A node is compared when it leads.
     pub async fn prepare_opening(&self, is_node: bool) -> Result<Opening, Failure> {

@@ -1,5 +1,7 @@
 //! Keeps the target's record of the live history true for this server.
 
+use std::sync::Arc;
+
 use strongroom_core::storage::journal::WAIT_MAX;
 use strongroom_core::storage::repository::Changes;
 
@@ -78,6 +80,22 @@ impl Backups {
 
     /// Enters the history of a server that has just been resumed, or has no journal.
     pub(crate) async fn enter_now(&self) -> Result<Standing, Fault> {
+        let without_writer = self
+            .kms()
+            .filter(|_| self.schedule.is_some() && self.journal.is_none())
+            .map(|kms| (Arc::downgrade(&kms), kms.records.leading_term()));
+        let standing = self.enter_open_store().await;
+        // Also after a failure, because the target's permissions need not cover journals.
+        if let Some((kms, term)) = without_writer
+            && let Some(kms) = kms.upgrade()
+        {
+            let has_other_history = self.report().comparison.is_some();
+            kms.records.set_target_check(term, has_other_history);
+        }
+        standing
+    }
+
+    async fn enter_open_store(&self) -> Result<Standing, Fault> {
         let store = self.describe_open_store().await?;
         let entering = async {
             let others = self.read_others(&store.archive, &[]).await?;

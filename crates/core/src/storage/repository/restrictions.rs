@@ -29,6 +29,16 @@ pub(crate) struct Gate {
     /// Spares calls that read. The timers repeat it twice a second.
     was_behind: AtomicBool,
     is_cut_off: AtomicBool,
+    /// Present on a server that has a backup target, but no journal.
+    target_check: Mutex<Option<TargetCheck>>,
+}
+
+/// The last search for a competing history.
+#[derive(Clone, Copy)]
+struct TargetCheck {
+    /// The term in which it began; absent before the first one.
+    term: Option<u64>,
+    has_other_history: bool,
 }
 
 struct Held {
@@ -72,7 +82,11 @@ impl Repository {
                     .journal
                     .get()
                     .and_then(|journal| journal.confirmation());
+                let check = *locked(&self.gate.target_check);
                 confirmation.is_some_and(|found| found.has_other_history)
+                    || check.is_some_and(|check| {
+                        check.has_other_history && check.term == self.leading_term()
+                    })
             }
         }
     }
@@ -80,6 +94,21 @@ impl Repository {
     /// Fails all calls from now on, including those that are waiting or running.
     pub fn cut_off(&self) {
         self.gate.is_cut_off.store(true, Ordering::SeqCst);
+    }
+
+    /// Records whether a server without a journal has found a competing history in its backup target.
+    /// After the first call, a leader destroys nothing until a call names its `term`.
+    pub fn set_target_check(&self, term: Option<u64>, has_other_history: bool) {
+        *locked(&self.gate.target_check) = Some(TargetCheck {
+            term,
+            has_other_history,
+        });
+    }
+
+    /// Returns whether the present term needs a call of [`Self::set_target_check`].
+    pub fn awaits_target_check(&self) -> bool {
+        let check = *locked(&self.gate.target_check);
+        check.is_some_and(|check| check.term != self.leading_term())
     }
 
     /// Returns why the server is on hold, if it is and that is known.
@@ -160,7 +189,7 @@ impl Repository {
                 age.is_none_or(|age| age > CONFIRMATION_AGE_MAX) || is_unconfirmed.unwrap_or(true)
             }
             // Only the journal's writer would replace a damaged record.
-            None => is_unconfirmed.unwrap_or(false),
+            None => is_unconfirmed.unwrap_or(false) || self.awaits_target_check(),
         };
         is_in_doubt && self.leading_term().is_some() && self.is_finalized()
     }
