@@ -346,6 +346,10 @@ impl Shared {
     async fn send_all(&self, socket: &UnixDatagram) {
         loop {
             self.outgoing.notified().await;
+            if strongroom_workers::number() != 0 {
+                // Requests that have arrived in the meantime join this message.
+                tokio::task::yield_now().await;
+            }
             if self.flush(socket).await.is_err() {
                 return;
             }
