@@ -144,7 +144,9 @@ impl fmt::Display for Arn {
 }
 
 fn has_control(text: &str) -> bool {
-    text.chars().any(char::is_control)
+    // Without an early exit, the compiler checks many bytes at once.
+    let is_printable = |all, byte| all & matches!(byte, b' '..=b'~');
+    !text.bytes().fold(true, is_printable) && text.chars().any(char::is_control)
 }
 
 #[cfg(test)]

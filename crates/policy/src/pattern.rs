@@ -62,6 +62,9 @@ pub fn matches(pattern: &str, text: &str) -> bool {
     if is_literal(pattern) {
         return pattern == text;
     }
+    if let Some(prefix) = literal_prefix(pattern) {
+        return text.starts_with(prefix);
+    }
     fits(symbols(pattern), text, |wanted, found| wanted == found)
 }
 
@@ -69,6 +72,10 @@ pub fn matches(pattern: &str, text: &str) -> bool {
 pub(crate) fn matches_ignoring_case(pattern: &str, text: &str) -> bool {
     if is_literal(pattern) {
         return pattern.eq_ignore_ascii_case(text);
+    }
+    if let Some(prefix) = literal_prefix(pattern) {
+        let start = text.get(..prefix.len());
+        return start.is_some_and(|start| start.eq_ignore_ascii_case(prefix));
     }
     fits(symbols(pattern), text, |wanted, found| {
         wanted.eq_ignore_ascii_case(&found)
@@ -78,6 +85,11 @@ pub(crate) fn matches_ignoring_case(pattern: &str, text: &str) -> bool {
 /// Whether `pattern` has no wildcards, as most have none.
 fn is_literal(pattern: &str) -> bool {
     !pattern.bytes().any(|byte| matches!(byte, b'*' | b'?'))
+}
+
+/// Returns the text before a final `*`, if that is the only wildcard, as in `kms:*`.
+fn literal_prefix(pattern: &str) -> Option<&str> {
+    pattern.strip_suffix('*').filter(|start| is_literal(start))
 }
 
 /// Whether `pattern` consists of `*` alone and so fits everything.

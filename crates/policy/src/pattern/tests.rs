@@ -1,6 +1,6 @@
 use proptest::prelude::{prop_assert_eq, proptest};
 
-use super::matches_ignoring_case;
+use super::{matches, matches_ignoring_case};
 
 #[test]
 fn wildcards_fit_whole_texts() {
@@ -10,6 +10,9 @@ fn wildcards_fit_whole_texts() {
         ("", "a", false),
         ("kms:*", "kms:PutKeyPolicy", true),
         ("KMS:put*", "kms:PutKeyPolicy", true),
+        ("kms:*", "kms", false),
+        ("a*", "é", false),
+        ("é*", "éa", true),
         ("kms:Put?eyPolicy", "kms:PutKeyPolicy", true),
         ("kms:Put??eyPolicy", "kms:PutKeyPolicy", false),
         ("*Policy", "kms:PutKeyPolicy", true),
@@ -42,5 +45,6 @@ proptest! {
         let wanted: Vec<char> = pattern.chars().collect();
         let found: Vec<char> = text.chars().collect();
         prop_assert_eq!(matches_ignoring_case(&pattern, &text), model(&wanted, &found));
+        prop_assert_eq!(matches(&pattern, &text), model(&wanted, &found));
     }
 }
