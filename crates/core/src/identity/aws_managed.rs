@@ -61,7 +61,7 @@ impl AwsManagedPolicy {
 
     /// Its ARN.
     pub fn arn(&self, partition: &str) -> String {
-        format!("arn:{partition}:iam::aws:policy{}{}", self.path, self.name)
+        ["arn:", partition, ":iam::aws:policy", self.path, self.name].concat()
     }
 
     /// The document, compiled; none if it were broken, which a test excludes.

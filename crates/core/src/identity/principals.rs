@@ -255,5 +255,5 @@ fn entity_arn(partition: &str, kind: &str, entity: &Entity) -> String {
 }
 
 fn resource_part(kind: &str, entity: &Entity) -> String {
-    format!("{kind}{}{}", entity.path, entity.name)
+    [kind, &entity.path, &entity.name].concat()
 }

@@ -116,5 +116,5 @@ pub(crate) fn service_endpoint(service: &str, region: &Region) -> String {
         "aws-cn" => "amazonaws.com.cn",
         _ => "amazonaws.com",
     };
-    format!("{service}.{region}.{suffix}")
+    [service, region.as_str(), suffix].join(".")
 }
