@@ -5,6 +5,7 @@ import contextlib
 import hashlib
 import http.client
 import json
+import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -195,6 +196,10 @@ def test_an_oversized_request_gets_a_status_that_its_client_notices(port: Port) 
             connection.request("POST", f"/v1/{path}", headers={"Content-Length": str(2 << 20)})
             response = connection.getresponse()
             assert (response.status, "1 MiB" in json.load(response)["errors"][0]) == (status, True)
+        # HTTP/2 needs no length, so the server finds the size only as it receives the body.
+        streamed = ["curl", "-s", "--http2-prior-knowledge", "-T", "-", "-w", "%{http_code}", f"{port.url}/v1/{path}"]
+        output = subprocess.run(streamed, input=bytes((1 << 20) + 1), capture_output=True, check=True).stdout
+        assert (int(output[-3:]), "1 MiB" in json.loads(output[:-3])["errors"][0]) == (status, True)
 
 
 def test_the_calls_of_ceph_for_a_bucket(ours: Client) -> None:

@@ -581,13 +581,19 @@ async fn respond(
         let _ = Box::pin(discarding).await;
         return Ok(rejection);
     }
-    if api == Api::Vault && request.body().size_hint().lower() > BODY_BYTES_MAX as u64 {
-        let reply = protocol::vault::refuse_size(&shared.server, request.method(), request.uri());
-        return Ok(response(reply));
-    }
+    // Boxed, so that it does not enlarge the future of every API call.
+    let vault_target =
+        (api == Api::Vault).then(|| Box::new((request.method().clone(), request.uri().clone())));
     let (request, memory) = match receive(&shared, request, peer).await {
         Ok(received) => received,
-        Err(fault) => return Ok(refusal(&shared.server, fault)),
+        Err(fault) => {
+            return Ok(match (fault, vault_target.as_deref()) {
+                (Fault::TooLarge, Some((method, uri))) => {
+                    response(protocol::vault::refuse_size(&shared.server, method, uri))
+                }
+                _ => refusal(&shared.server, fault),
+            });
+        }
     };
     let server = Arc::clone(&shared.server);
     let vault_logins = (api == Api::Vault).then(|| shared.vault_logins.clone());
