@@ -7,6 +7,7 @@ mod nodes;
 use std::io::{self, Write};
 use std::time::Duration;
 
+use strongroom_core::restriction::Restriction;
 use strongroom_hsm_api::launch::SECRET_MEMORY;
 use strongroom_server::operators::admin::{Answer, AuditAnswer, Question, StatusAnswer};
 use strongroom_server::operators::clock::ClockStatus;
@@ -104,6 +105,14 @@ fn show(status: &StatusAnswer) -> io::Result<()> {
             "may not      {}",
             Vec::from_iter(reasons).join(", ")
         )?;
+        // It is usual after a start, so no condition explains it.
+        let uncompared = Restriction::Uncompared.name();
+        if status.restrictions.values().any(|it| it == uncompared) {
+            writeln!(
+                Standard,
+                "  effect     deletions and scheduled rotations wait until the server has read its backup target"
+            )?;
+        }
     }
     if let Some(clients) = &status.clients {
         writeln!(Standard, "endpoint     {}", clients.endpoint)?;
@@ -241,8 +250,22 @@ fn show_processes(status: &StatusAnswer) -> io::Result<()> {
         .hsms
         .iter()
         .flat_map(|hsm| &hsm.protections);
-    let mut protections = status.protections.iter().chain(of_hsms);
-    if protections.any(|(name, held)| name == SECRET_MEMORY && !held) {
+    let protections = status.protections.iter().chain(of_hsms);
+    let absent: Vec<_> = protections.filter(|(_, held)| !held).collect();
+    if absent
+        .iter()
+        .any(|(name, _)| name.starts_with("full-memory"))
+    {
+        writeln!(
+            Standard,
+            "memory       the limit on locked memory is low, so fewer keys are cached"
+        )?;
+        writeln!(
+            Standard,
+            "  next step  raise it and restart; see docs/operations/memory.md#raise-the-limit"
+        )?;
+    }
+    if absent.iter().any(|(name, _)| name == SECRET_MEMORY) {
         writeln!(
             Standard,
             "memory       some keys are outside secret memory, where root can read them"

@@ -94,5 +94,6 @@ fn with_room_for_some_keys_a_server_starts_and_its_status_tells() {
         for words in told.iter().chain(&["holds  never-swapped"]) {
             assert!(status.contains(words), "{mib} MiB: {words} not in {status}");
         }
+        assert_eq!(status.contains("#raise-the-limit"), mib < 200, "{status}");
     }
 }
