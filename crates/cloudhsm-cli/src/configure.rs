@@ -112,12 +112,13 @@ impl Arguments {
                 let (index, removed) = found.ok_or_else(|| {
                     CommandError::new(format!("There is no cluster {cluster_id}"))
                 })?;
-                let is_only_slot = highest_slot(&existing, &text) == Some(0);
                 let mut text = remove_table(&text, &existing, index);
                 let mut expected = slots(&existing);
                 let (slot, name) = expected.remove(index);
-                // The successor of a file's only cluster needs slot 0: programs take the first slot.
-                if !is_only_slot {
+                if expected.is_empty() {
+                    // The next cluster needs slot 0, because programs take the first slot.
+                    text = reservations::release_all(&text);
+                } else {
                     text =
                         reservations::reserve(&text, slot, removed.id.as_deref().unwrap_or(name));
                 }

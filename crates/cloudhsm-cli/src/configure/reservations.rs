@@ -16,6 +16,13 @@ pub(super) fn release(text: &str, slot: u32) -> String {
         .collect()
 }
 
+/// Returns `text` without reservations.
+pub(super) fn release_all(text: &str) -> String {
+    text.split_inclusive('\n')
+        .filter(|line| parse(line).is_none())
+        .collect()
+}
+
 /// Returns the reserved slots.
 pub(super) fn slots(text: &str) -> impl Iterator<Item = u32> {
     text.lines().filter_map(parse).map(|(slot, _)| slot)

@@ -111,11 +111,16 @@ fn clusters_keep_their_slots_when_others_come_and_go() {
 }
 
 #[test]
-fn the_successor_of_the_only_cluster_is_in_the_first_slot() {
+fn the_successor_of_all_clusters_is_in_the_first_slot() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("pkcs11.toml");
-    run(&path, Action::AddCluster(new("one", "/run/one"))).unwrap();
-    run(&path, remove("one")).unwrap();
-    run(&path, Action::AddCluster(new("two", "/run/two"))).unwrap();
-    assert_eq!(Configuration::read(&path).unwrap().clusters[0].slot, 0);
+    for names in [&["a"][..], &["b", "c"], &["d"]] {
+        for name in names {
+            run(&path, Action::AddCluster(new(name, "/run/hsm"))).unwrap();
+        }
+        assert_eq!(Configuration::read(&path).unwrap().clusters[0].slot, 0);
+        for name in names {
+            run(&path, remove(name)).unwrap();
+        }
+    }
 }
