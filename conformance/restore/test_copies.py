@@ -192,11 +192,16 @@ def test_a_server_without_a_journal_deletes_no_key_that_another_history_has_save
     clock.set_ahead(8 * 86400)
     main.start()
     main.command("domain", "confirm-clock")
-    # Now the deletion is due before the server has looked at its target.
+    # Now the deletion is due before the server has looked at its target, where it cannot use the record.
     main.stop()
+    [record] = site.target.glob("live-*")
+    saved = record.rename(site.folder / "record")
+    record.touch()
     main.start()
     main.reports("history_forked")
     wait(main, lambda: main.status()["restrictions"] == {"destroy": "other_history"})
+    record.unlink()
+    saved.rename(record)
     assert key in main.command("resume", "--keep", "store", "--yes")
     wait(main, lambda: not main.status()["restrictions"])
     assert (main.connect("kms").describe_key(KeyId=key)["KeyMetadata"]["DeletionDate"] - date).days >= 30

@@ -104,6 +104,10 @@ impl Backups {
                 self.report().comparison = None;
                 return Ok(Standing::Live);
             }
+            // The other history holds deletions up even if the record cannot be written.
+            if let Some(found) = store.other_history(Standing::Live, &others) {
+                self.report().comparison = Some(found);
+            }
             let standing = self.enter(&store, &others).await?;
             self.report().comparison = store.other_history(standing, &others);
             Ok(standing)
