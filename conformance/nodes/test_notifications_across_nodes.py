@@ -5,6 +5,7 @@ import pathlib
 import alarms
 import nodes
 import troubles
+from deployment import eventually
 from subscriptions import accepted, table, wait_for
 
 NEEDED = "needed_key_pending_deletion"
@@ -42,6 +43,7 @@ def test_messages_arrive_once_after_an_outage_and_the_loss_of_the_leader(folder:
             wait_for(webhook, Name=NEEDED, State="ended")
             leader.start()
             wait_for(webhook, Name="node_unreachable", State="ended")
+            eventually(lambda: NEEDED not in (leader.data / "notifications.json").read_text())
             # A sender can die before the others have learned of its delivery.
             repeats = [[], ["began"]] if first["Server"] == leader.name else [[]]
             *between, last = (message["State"] for message in accepted(webhook, Name=NEEDED)[1:])
