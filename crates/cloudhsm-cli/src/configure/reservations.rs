@@ -11,16 +11,12 @@ pub(super) fn reserve(text: &str, slot: u32, cluster: &str) -> String {
 
 /// Returns `text` without a reservation of `slot`.
 pub(super) fn release(text: &str, slot: u32) -> String {
-    text.split_inclusive('\n')
-        .filter(|line| parse(line).is_none_or(|(reserved, _)| reserved != slot))
-        .collect()
+    release_if(text, |reserved| reserved == slot)
 }
 
 /// Returns `text` without reservations.
 pub(super) fn release_all(text: &str) -> String {
-    text.split_inclusive('\n')
-        .filter(|line| parse(line).is_none())
-        .collect()
+    release_if(text, |_| true)
 }
 
 /// Returns the reserved slots.
@@ -34,6 +30,12 @@ pub(super) fn slot_of(text: &str, cluster: &str) -> Option<u32> {
     text.lines()
         .filter_map(parse)
         .find_map(|(slot, owner)| (owner == quoted).then_some(slot))
+}
+
+fn release_if(text: &str, is_released: impl Fn(u32) -> bool) -> String {
+    text.split_inclusive('\n')
+        .filter(|line| !parse(line).is_some_and(|(slot, _)| is_released(slot)))
+        .collect()
 }
 
 /// Returns the slot and the quoted cluster of a reservation.
