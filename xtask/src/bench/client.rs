@@ -1,24 +1,16 @@
 //! The client-only program: the time to build it, its size, and the time of `secret get`.
 
-use std::process::Command;
-
 use super::finding::{Finding, findings};
 use super::lab::Lab;
 use crate::Outcome;
-use crate::conform::python_programs;
-use crate::run::{output, root};
-use crate::server::empty;
+use crate::run::output;
 
 /// Installs the client and the server's program from nothing, and compares them. With `--before`, it
 /// also compares `secret get` with that of an earlier release.
 pub(crate) fn measure(lab: &mut Lab) -> Outcome<Vec<Finding>> {
     let server = lab.start("client-server", &[])?;
     let folder = lab.folder().join("client");
-    empty(&folder)?;
-    let mut command = Command::new(python_programs()?.join("python"));
-    command.current_dir(root().join("conformance"));
-    command.env("PYTHONPATH", "support");
-    command.env("STRONGROOM", lab.program("strongroom"));
+    let mut command = lab.script("secrets/client_benchmark.py", &folder)?;
     command.env("AWS_ENDPOINT_URL", &server.endpoint);
     if let Some(before) = &lab.before {
         let program = std::path::absolute(before.join("strongroom"));
@@ -27,7 +19,6 @@ pub(crate) fn measure(lab: &mut Lab) -> Outcome<Vec<Finding>> {
             program.map_err(|error| error.to_string())?,
         );
     }
-    command.arg("secrets/client_benchmark.py").arg(&folder);
     let printed = output(command.arg(lab.plan().rounds.to_string()))?;
     server.stop()?;
     findings(&printed)

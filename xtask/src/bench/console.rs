@@ -1,14 +1,10 @@
 //! The time that the web console takes to open its pages about access, in Chromium, in a large
 //! account and in a small one on the same server.
 
-use std::process::Command;
-
 use super::finding::{Finding, findings};
 use super::lab::Lab;
 use crate::Outcome;
-use crate::conform::python_programs;
-use crate::run::{output, root};
-use crate::server::empty;
+use crate::run::output;
 use crate::tools::install_browser;
 
 const NAME: &str = "console";
@@ -21,14 +17,7 @@ pub(crate) fn measure_access(lab: &mut Lab) -> Outcome<Vec<Finding>> {
     let rounds = lab.plan().rounds * OPENINGS_PER_ROUND;
     install_browser()?;
     let folder = lab.folder().join(NAME);
-    empty(&folder)?;
-    let mut command = Command::new(python_programs()?.join("python"));
-    command.current_dir(root().join("conformance"));
-    command.env("PYTHONPATH", "support");
-    // The support modules require it, but the script calls only a server of its own.
-    command.env("AWS_ENDPOINT_URL", "");
-    command.env("STRONGROOM", lab.program("strongroom"));
-    command.arg("console/access_benchmark.py").arg(&folder);
+    let mut command = lab.script("console/access_benchmark.py", &folder)?;
     command.args([SECRETS.to_string(), rounds.to_string()]);
     findings(&output(&mut command)?)
 }

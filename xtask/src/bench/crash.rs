@@ -6,9 +6,7 @@ use super::finding::{Finding, Goal, shown};
 use super::lab::Lab;
 use super::load::{Run, middle};
 use crate::Outcome;
-use crate::conform::python_programs;
-use crate::run::{output, root};
-use crate::server::empty;
+use crate::run::output;
 
 const KEYS_MAX: u64 = 1000;
 
@@ -51,14 +49,7 @@ pub(crate) fn compare_crashes(lab: &mut Lab) -> Outcome<Vec<Finding>> {
 
 fn script(lab: &Lab) -> Outcome<Command> {
     let folder = lab.folder().join("crash");
-    empty(&folder)?;
-    let mut command = Command::new(python_programs()?.join("python"));
-    command.current_dir(root().join("conformance"));
-    command.env("PYTHONPATH", "support");
-    // The support modules require it, but the script calls only servers of its own.
-    command.env("AWS_ENDPOINT_URL", "");
-    command.env("STRONGROOM", lab.program("strongroom"));
-    command.arg("restore/benchmark.py").arg(folder);
+    let mut command = lab.script("restore/benchmark.py", &folder)?;
     let numbers = [lab.plan().keys.min(KEYS_MAX), lab.plan().rounds];
     command.args(numbers.map(|number| number.to_string()));
     Ok(command)

@@ -1,14 +1,10 @@
 //! KMIP's Get, compared with PyKMIP's server, and Locate by name in a large and a small space.
 
-use std::process::Command;
-
 use super::finding::{Finding, Goal, shown};
 use super::lab::Lab;
 use super::load::{Run, middle};
 use crate::Outcome;
-use crate::conform::python_programs;
-use crate::run::{output, root};
-use crate::server::empty;
+use crate::run::output;
 
 const NAME: &str = "kmip";
 const OBJECTS_MAX: u64 = 100_000;
@@ -16,13 +12,8 @@ const OBJECTS_MAX: u64 = 100_000;
 /// Runs `conformance/kmip_clients/benchmark.py`, which prints a line for each round.
 pub(crate) fn measure(lab: &mut Lab) -> Outcome<Vec<Finding>> {
     let folder = lab.folder().join(NAME);
-    empty(&folder)?;
     let objects = lab.plan().keys.min(OBJECTS_MAX);
-    let mut command = Command::new(python_programs()?.join("python"));
-    command.current_dir(root().join("conformance"));
-    command.env("PYTHONPATH", "support");
-    command.env("STRONGROOM", lab.program("strongroom"));
-    command.arg("kmip_clients/benchmark.py").arg(&folder);
+    let mut command = lab.script("kmip_clients/benchmark.py", &folder)?;
     command.args([
         objects.to_string(),
         lab.plan().rounds.to_string(),

@@ -10,8 +10,9 @@ use std::time::Duration;
 
 use super::load::{Load, Run};
 use crate::Outcome;
+use crate::conform::python_programs;
 use crate::options::Options;
-use crate::run::target;
+use crate::run::{root, target};
 use crate::server::{self, Server, build_tools, descendants, first_line, member};
 
 /// Fewer rounds say nothing on a machine that does other things, too.
@@ -191,6 +192,19 @@ impl Lab {
     /// A program that was built.
     pub(crate) fn program(&self, name: &str) -> PathBuf {
         self.programs.join(name)
+    }
+
+    /// Empties `folder`, and returns a command that passes it to the script at `path` in `conformance`.
+    pub(crate) fn script(&self, path: &str, folder: &Path) -> Outcome<Command> {
+        server::empty(folder)?;
+        let mut command = Command::new(python_programs()?.join("python"));
+        command.current_dir(root().join("conformance"));
+        command.env("PYTHONPATH", "support");
+        // The support modules require a default, but the scripts call only servers of their own.
+        command.env("AWS_ENDPOINT_URL", "http://127.0.0.1:9");
+        command.env("STRONGROOM", self.program("strongroom"));
+        command.arg(path).arg(folder);
+        Ok(command)
     }
 
     /// Every run since this was asked last, as data.

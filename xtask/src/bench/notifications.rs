@@ -2,7 +2,6 @@
 //! time in which a webhook that answers hears of trouble.
 
 use std::net::TcpListener;
-use std::process::Command;
 use std::rc::Rc;
 
 use super::deployment::Deployment;
@@ -11,9 +10,7 @@ use super::lab::{Lab, Variant};
 use super::load::{CPU, Load, RATE};
 use super::symmetric::{of_base, side_by_side};
 use crate::Outcome;
-use crate::conform::python_programs;
-use crate::run::{output, root};
-use crate::server::empty;
+use crate::run::output;
 use crate::tools::install_for_notifications;
 
 const CONNECTIONS: u64 = 16;
@@ -27,7 +24,7 @@ pub(crate) fn measure(lab: &mut Lab) -> Outcome<Vec<Finding>> {
     let url = format!("http://{address}/");
     let mut all = measure_calls(lab, &url)?;
     all.push(measure_flood(lab, &url)?);
-    all.extend(measure_arrivals(lab, &url)?);
+    all.extend(measure_arrivals(lab)?);
     Ok(all)
 }
 
@@ -69,16 +66,9 @@ fn measure_flood(lab: &mut Lab, url: &str) -> Outcome<Finding> {
 }
 
 /// Runs `conformance/nodes/notification_benchmark.py`, which starts its own clusters and receiver.
-fn measure_arrivals(lab: &Lab, url: &str) -> Outcome<Vec<Finding>> {
+fn measure_arrivals(lab: &Lab) -> Outcome<Vec<Finding>> {
     let folder = lab.folder().join("arrivals");
-    empty(&folder)?;
-    let mut command = Command::new(python_programs()?.join("python"));
-    command.current_dir(root().join("conformance"));
-    command.env("PYTHONPATH", "support");
-    // The support modules require a default, which this script never calls.
-    command.env("AWS_ENDPOINT_URL", url);
-    command.env("STRONGROOM", lab.program("strongroom"));
-    command.arg("nodes/notification_benchmark.py").arg(&folder);
+    let mut command = lab.script("nodes/notification_benchmark.py", &folder)?;
     findings(&output(&mut command)?)
 }
 

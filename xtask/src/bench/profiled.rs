@@ -14,7 +14,8 @@ use crate::run::{build_with_flags, cargo, compiler_detail, host, run, standard_l
 use crate::server::{SERVER, build_tools, building, empty, library_of};
 use crate::tools::{CURL, has_micromamba, install, install_from_conda_forge};
 
-/// What a server from `setup` is asked: an operation, by how many, for how many seconds. What is called most weighs most.
+/// The training load of a server from `setup`: each operation, with its connections and seconds.
+/// The compiler favours the code that runs most often.
 const WORK: &[(&str, u64, u64)] = &[
     ("Encrypt", 64, 4),
     ("Encrypt", 16, 4),
