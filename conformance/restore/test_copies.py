@@ -215,6 +215,22 @@ def test_a_server_without_a_journal_deletes_no_key_that_another_history_has_save
         wait(main, lambda: not keys(main))
 
 
+def test_a_running_server_without_a_journal_finds_another_history_and_does_not_forget_it(site: Site) -> None:
+    main, clock = site.single("a", journal="off"), MovedClock(site.folder)
+    main.program = clock.program
+    site.begin(main).command("backup", "create", "saved")
+    recovery(successor := site.single("b"), "../a/saved")
+    successor.start()
+    new_key(successor)
+    clock.set_ahead(60)
+    main.reports("history_forked")
+    with site.outage():
+        clock.set_ahead(120)
+        # The schedule has a round each second.
+        time.sleep(2.5)
+        assert main.status()["restrictions"] == {"destroy": "other_history"}
+
+
 def test_a_clone_that_turns_the_journal_on_has_its_own_history_which_its_original_contests(site: Site) -> None:
     (main := site.begin(site.single("a", journal="off"))).stop()
     [backup] = site.target.glob("*.backup")
@@ -275,9 +291,11 @@ def test_a_return_to_the_folder_from_before_a_move_is_critical_until_its_remedy(
     assert main.reports("history_forked", "undone its revocations")["severity"] == "critical"
     assert f"{revoked}: is Enabled instead of Disabled" in main.command(*remedy(main, "history_forked"))
     main.command("resume", "--keep", "journal", "--yes")
+    with main.paused():
+        live = live_journals(main)
+    assert live == [journal(main)["name"]]
     assert keys(main) == {revoked, key} and key_state(main, revoked) == "Disabled"
     wait(main, lambda: not main.status()["restrictions"])
-    assert live_journals(main) == [journal(main)["name"]]
 
 
 def test_a_move_to_another_target_stops_a_recovery_but_not_a_returning_original(site: Site) -> None:

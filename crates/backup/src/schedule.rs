@@ -26,6 +26,7 @@ use strongroom_core::kms::Kms;
 use strongroom_core::restriction::Activity;
 use strongroom_core::runner::{Next, Worker};
 use strongroom_core::state::Clocks;
+use strongroom_core::storage::journal::Moment;
 use strongroom_core::storage::repository::Changes;
 use strongroom_core::threads::aside::aside;
 use strongroom_health::Finding;
@@ -47,6 +48,7 @@ use crate::Backups;
 use crate::history::own_history;
 use crate::identity::Provenance;
 use crate::schedule::status::{BackupRecord, Plan, read_clocks};
+use crate::takeover::HISTORY_CHECK_INTERVAL;
 use fault::Fault;
 
 /// The time between two rounds, and the first pause after a failure.
@@ -88,7 +90,7 @@ impl Backups {
             request: None,
             unpruned: None,
             series: None,
-            has_entered: false,
+            entered: None,
         })
     }
 }
@@ -119,8 +121,8 @@ pub struct Scheduler {
     unpruned: Option<Name>,
     /// The series of this server, once it has been unsealed and not on hold.
     series: Option<Series>,
-    /// Whether it has looked at the live record since it began to lead, and since the last backup.
-    has_entered: bool,
+    /// When it last looked at the live record, if it has since it began to lead and since the last backup.
+    entered: Option<Moment>,
 }
 
 impl Worker for Scheduler {
@@ -184,7 +186,7 @@ impl Scheduler {
                 Err(_) if self.due()?.is_some_and(|next| next.series != series) => None,
                 made => Some(made?),
             };
-            self.has_entered = false;
+            self.entered = None;
         }
         if let Some(name) = &self.unpruned {
             self.prune(name).await?;
@@ -196,14 +198,18 @@ impl Scheduler {
 
     /// Does for a server without a journal what the writer does for any other.
     async fn keep_standing(&mut self, leads: bool) {
-        let has_entered = std::mem::replace(&mut self.has_entered, leads);
+        let clock = &*self.backups.site.env.clock;
+        let is_due = self
+            .entered
+            .is_none_or(|time| time.age(clock) >= HISTORY_CHECK_INTERVAL);
         let is_awaited = self
             .backups
             .kms()
             .is_some_and(|kms| kms.records.awaits_target_check());
         if !leads {
-            self.backups.report().comparison = None;
-        } else if !has_entered || is_awaited {
+            (self.entered, self.backups.report().comparison) = (None, None);
+        } else if is_due || is_awaited {
+            self.entered = Some(Moment::now(clock));
             let _deciding = self.backups.deciding.lock().await;
             // The target's permissions need not cover journals.
             if let Err(fault) = self.backups.enter_now().await {

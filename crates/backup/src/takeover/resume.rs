@@ -34,6 +34,9 @@ const IS_CONTESTED: &str = "another server still writes the live history; if thi
 const ORIGINAL_RUNS: &str = "the original server is running; to replace it, stop it, and run \
                              `strongroom resume --keep store`";
 
+const NOT_COPIED: &str = "the journal does not have the resumed server's store yet, so a recovery \
+                          may refuse or lack it; wait until `strongroom status` shows no lag";
+
 /// The result of [`Backups::resume`].
 pub struct Review {
     /// The comparison that was, or would be, acted on.
@@ -52,7 +55,7 @@ impl Backups {
         listed_keys: Option<usize>,
     ) -> Result<Review, Unchanged> {
         let deciding = tokio::time::timeout(2 * WAIT_MAX, self.deciding.lock()).await;
-        let _deciding = deciding
+        let deciding = deciding
             .map_err(|_| refused("another comparison with the journal is under way; try again"))?;
         self.unsealed()?.store_hold(put_hold).await?;
         if self.unsealed()?.records.is(Restriction::Superseded) {
@@ -139,7 +142,13 @@ impl Backups {
         if intent == Intent::Resume && work.is_some() {
             self.report().comparison = None;
             self.report().has_settled = true;
-            match self.enter_now().await {
+            let entered = self.enter_now().await;
+            // The writer needs it to begin a history.
+            drop(deciding);
+            if entered.is_ok() && !self.wait_for_journal().await {
+                comparison.warnings.push(NOT_COPIED.to_owned());
+            }
+            match entered {
                 Ok(Standing::Copy) => comparison.warnings.push(IS_COPY.to_owned()),
                 Ok(Standing::Contested) => comparison.warnings.push(IS_CONTESTED.to_owned()),
                 Err(fault) if self.journal.is_some() => comparison.warnings.push(format!(
@@ -150,6 +159,16 @@ impl Backups {
             }
         }
         Ok(Review { comparison, work })
+    }
+
+    /// Returns false if the server writes a journal, and its next file is late. Until that file
+    /// exists, a recovery cannot follow the record of the live history.
+    async fn wait_for_journal(&self) -> bool {
+        let is_writer = self.kms().is_some_and(|kms| kms.records.writes_journal());
+        match self.journal.as_ref().filter(|_| is_writer) {
+            Some(journal) => journal.wait_for_next_file(2 * WAIT_MAX).await,
+            None => true,
+        }
     }
 
     /// Keeps the store of a server that is not on hold. Its deletions may have been cancelled elsewhere.

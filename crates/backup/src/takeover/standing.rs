@@ -98,6 +98,9 @@ impl Backups {
     async fn enter_open_store(&self) -> Result<Standing, Fault> {
         let store = self.describe_open_store().await?;
         let entering = async {
+            // A disk that is not mounted must not pass for a target without other histories.
+            let list = |archive: &Archive| archive.backups().map_err(Fault::Target);
+            store.archive.run(list).await?;
             let others = self.read_others(&store.archive, &[]).await?;
             // A target without journals may lack conditional writes.
             if store.copy_of().is_none() && others.iter().all(|other| other.tip.is_none()) {

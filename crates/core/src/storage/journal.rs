@@ -216,6 +216,20 @@ impl Journal {
         }
     }
 
+    /// Asks for a file that begins after this call, and returns whether it was stored within `limit`.
+    /// Unlike a commit, it also waits while the journal is down, and does not declare it down.
+    pub async fn wait_for_next_file(&self, limit: Duration) -> bool {
+        let (mut states, mut ticket) = (self.state.subscribe(), 0);
+        self.state.send_if_modified(|state| {
+            state.last_ticket += 1;
+            ticket = state.last_ticket;
+            false
+        });
+        self.wake.notify_one();
+        let stored = states.wait_for(|state| state.copied_ticket >= ticket);
+        timeout(limit, stored).await.is_ok()
+    }
+
     /// A restore could not tell which of two overlapping intents has won, so they take turns.
     fn admit(self: &Arc<Self>, payer: Option<Party>, commit: &Arc<Commit>) -> Option<Intent> {
         let (mut ticket, bytes) = (None, commit.size());
@@ -428,6 +442,21 @@ mod tests {
         journal.confirm(&journal.intents());
         assert!(overlapping.await.unwrap().is_some() && late.await.unwrap().is_some());
         assert!(journal.intents().commits.is_empty());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_wait_for_the_next_file_needs_a_later_one_and_refuses_no_commit() {
+        let journal = Arc::new(Journal::new(Mode::Required));
+        assert!(!journal.wait_for_next_file(WAIT_MAX).await && !journal.is_down());
+
+        let (earlier, shared) = (journal.intents(), Arc::clone(&journal));
+        let waiting = tokio::spawn(async move { shared.wait_for_next_file(WAIT_MAX).await });
+        settle().await;
+        journal.confirm(&earlier);
+        settle().await;
+        assert!(journal.is_awaited() && !waiting.is_finished());
+        journal.confirm(&journal.intents());
+        assert!(waiting.await.unwrap());
     }
 
     #[tokio::test(start_paused = true)]
