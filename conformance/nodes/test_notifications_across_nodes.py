@@ -5,7 +5,6 @@ import pathlib
 import alarms
 import nodes
 import troubles
-from deployment import eventually
 from subscriptions import accepted, table, wait_for
 
 NEEDED = "needed_key_pending_deletion"
@@ -43,11 +42,15 @@ def test_messages_arrive_once_after_an_outage_and_the_loss_of_the_leader(folder:
             wait_for(webhook, Name=NEEDED, State="ended")
             leader.start()
             wait_for(webhook, Name="node_unreachable", State="ended")
-            eventually(lambda: NEEDED not in (leader.data / "notifications.json").read_text())
-            # A sender can die before the others have learned of its delivery.
-            repeats = [[], ["began"]] if first["Server"] == leader.name else [[]]
-            *between, last = (message["State"] for message in accepted(webhook, Name=NEEDED)[1:])
-            assert between in repeats and last == "ended"
+            later = accepted(webhook, Name=NEEDED)[1:]
+            allowed = [["ended"]]
+            if first["Server"] == leader.name:
+                # The others may not have learned of its delivery, and it cannot know of theirs.
+                allowed.append(["began", "ended"])
+                own = [message for message in later if message["Server"] == leader.name]
+                assert [message["State"] for message in own if message["Id"] != first["Id"]] in ([], ["ended"])
+                later = [message for message in later if message not in own]
+            assert [message["State"] for message in later] in allowed
             assert len(accepted(webhook, containing=f"node {leader.name}", Name="node_unreachable", State="began")) == 1
             assert len(accepted(webhook, containing=other, Name="key_deletion_scheduled")) == 1
             assert len(accepted(webhook, Name="value_read")) == 1

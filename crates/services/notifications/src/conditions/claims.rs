@@ -1,7 +1,7 @@
 //! Decides which node reports an occurrence that several of them see: the one that has claimed it,
 //! or else the lowest. A node that reaches no other reports all that it sees.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -44,8 +44,6 @@ pub(super) enum Role {
     Inherited,
     /// Another node reports it.
     Foreign,
-    /// Another node has claimed it since it last heard from this one. It may be over by now.
-    TakenOver,
 }
 
 /// How far a node has come with an occurrence that it sees.
@@ -67,23 +65,14 @@ struct ListClaims;
 
 impl Message for ListClaims {
     const KIND: &'static str = "list-condition-claims";
-    /// The node's report, and what it has taken over from the asking node.
-    type Reply = (Report, BTreeSet<Occurrence>);
-}
-
-/// What a node tells the others.
-#[derive(Default)]
-struct Shared {
-    report: Report,
-    /// For each node, the occurrences that it saw and this one then claimed. Each is told once, so
-    /// that it cannot be mistaken for a later beginning.
-    taken_over: BTreeMap<NodeId, BTreeSet<Occurrence>>,
+    type Reply = Report;
 }
 
 #[derive(Default)]
 pub(super) struct Claims {
     held: BTreeMap<Occurrence, Held>,
-    shared: Arc<Mutex<Shared>>,
+    /// The reply to other nodes.
+    report: Arc<Mutex<Report>>,
     replies: BTreeMap<NodeId, (Instant, Report)>,
 }
 
@@ -91,8 +80,6 @@ struct Held {
     since: Instant,
     is_claimed: bool,
     was_delivered_elsewhere: bool,
-    /// The other nodes that saw it before this one claimed it.
-    witnesses: BTreeSet<NodeId>,
 }
 
 impl Claims {
@@ -107,19 +94,15 @@ impl Claims {
     ) -> Vec<(Occurrence, Role)> {
         self.replies
             .retain(|_, (time, _)| now.since(*time) < REPLY_AGE_MAX);
-        let mut roles = Vec::new();
         if let Some(nodes) = &nodes {
-            let shared = Arc::clone(&self.shared);
-            nodes.handle(move |id, ListClaims| std::future::ready(locked(&shared).reply_to(id)));
+            let report = Arc::clone(&self.report);
+            nodes.handle(move |_, ListClaims| std::future::ready(locked(&report).clone()));
             for (id, reply) in nodes.ask_others(&ListClaims, REPLY_TIME_MAX).await {
-                if let Ok((report, taken_over)) = reply {
-                    self.replies.insert(id, (now, report));
-                    roles.extend(taken_over.into_iter().map(|one| (one, Role::TakenOver)));
-                }
+                self.replies
+                    .extend(reply.ok().map(|report| (id, (now, report))));
             }
         }
-        roles.extend(self.decide(now, findings, waiting, nodes.map(|nodes| nodes.id())));
-        roles
+        self.decide(now, findings, waiting, nodes.map(|nodes| nodes.id()))
     }
 
     fn decide(
@@ -129,13 +112,15 @@ impl Claims {
         waiting: &[Condition],
         own_id: Option<NodeId>,
     ) -> Vec<(Occurrence, Role)> {
-        let mut elsewhere: BTreeMap<&Occurrence, BTreeMap<NodeId, Stage>> = BTreeMap::new();
+        // For each occurrence of other nodes: their highest stage, and whether one precedes this node.
+        let mut elsewhere: BTreeMap<&Occurrence, (Stage, bool)> = BTreeMap::new();
         for (id, (_, report)) in &self.replies {
             for (occurrence, stage) in report {
-                elsewhere.entry(occurrence).or_default().insert(*id, *stage);
+                let (highest, precedes) = elsewhere.entry(occurrence).or_insert((*stage, false));
+                *highest = (*stage).max(*highest);
+                *precedes |= Some(*id) < own_id;
             }
         }
-        let mut shared = locked(&self.shared);
         let (mut before, mut roles, mut report) =
             (std::mem::take(&mut self.held), Vec::new(), Report::new());
         for occurrence in occurrences(findings) {
@@ -143,12 +128,9 @@ impl Claims {
                 since: now,
                 is_claimed: false,
                 was_delivered_elsewhere: false,
-                witnesses: BTreeSet::new(),
             });
-            let others = elsewhere.remove(&occurrence).unwrap_or_default();
-            let highest = others.values().copied().max();
-            let is_taken =
-                highest > Some(Stage::Seen) || others.keys().any(|id| Some(*id) < own_id);
+            let other = elsewhere.remove(&occurrence);
+            let is_taken = other.is_some_and(|(stage, precedes)| stage > Stage::Seen || precedes);
             let is_waiting = waiting
                 .iter()
                 .any(|condition| condition.name() == occurrence.name);
@@ -160,32 +142,17 @@ impl Claims {
                 _ => Stage::Seen,
             };
             held.is_claimed = stage > Stage::Seen;
-            held.was_delivered_elsewhere |= highest == Some(Stage::Delivered);
-            if held.is_claimed {
-                for id in std::mem::take(&mut held.witnesses) {
-                    let taken_over = shared.taken_over.entry(id).or_default();
-                    taken_over.insert(occurrence.clone());
-                }
-            } else {
-                held.witnesses.extend(others.keys());
-            }
-            roles.push((occurrence.clone(), held.role(highest)));
+            held.was_delivered_elsewhere |= matches!(other, Some((Stage::Delivered, _)));
+            roles.push((occurrence.clone(), held.role(other.map(|(stage, _)| stage))));
             report.push((occurrence.clone(), stage));
             self.held.insert(occurrence, held);
         }
-        for (occurrence, others) in elsewhere {
-            roles.push((occurrence.clone(), role_beside(others.into_values().max())));
+        for (occurrence, (stage, _)) in elsewhere {
+            roles.push((occurrence.clone(), role_beside(Some(stage))));
         }
         report.truncate(SHARED_MAX);
-        shared.report = report;
+        *locked(&self.report) = report;
         roles
-    }
-}
-
-impl Shared {
-    fn reply_to(&mut self, id: NodeId) -> (Report, BTreeSet<Occurrence>) {
-        let taken_over = self.taken_over.remove(&id).unwrap_or_default();
-        (self.report.clone(), taken_over)
     }
 }
 

@@ -138,13 +138,7 @@ impl Tracker {
             .retain(|_, (time, _)| now.since(*time) < REMINDER);
         let mut by_name: BTreeMap<&str, Vec<&Sighting>> = BTreeMap::new();
         for sighting in &view.sightings {
-            let open = self.open.get(&sighting.name);
-            if sighting.role != Role::TakenOver {
-                by_name.entry(&sighting.name).or_default().push(sighting);
-            } else if open.is_some_and(|open| open.told.is_none()) {
-                // It is from before a restart, and the other node reports its end.
-                self.open.remove(&sighting.name);
-            }
+            by_name.entry(&sighting.name).or_default().push(sighting);
         }
         let mut decisions = Vec::from_iter(
             by_name

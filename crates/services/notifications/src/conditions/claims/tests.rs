@@ -21,7 +21,7 @@ impl Cluster {
                     .map(|other| {
                         (
                             *other,
-                            (now, locked(&self.nodes[index(other)].shared).report.clone()),
+                            (now, locked(&self.nodes[index(other)].report).clone()),
                         )
                     })
                     .collect();
@@ -52,21 +52,6 @@ fn one_node_reports_a_shared_occurrence_and_its_successor_repeats_only_what_was_
         cluster.nodes[0] = Claims::default();
         assert_eq!(cluster.run(5, &[1, 2], waiting), [Role::Foreign, successor]);
     }
-}
-
-#[test]
-fn a_node_that_returns_hears_once_of_what_was_taken_over() {
-    let mut cluster = Cluster {
-        nodes: Default::default(),
-        second: 0,
-    };
-    let taken_from_first = |cluster: &Cluster| locked(&cluster.nodes[1].shared).reply_to(1).1;
-    cluster.run(5, &[1, 2], &[]);
-    assert!(taken_from_first(&cluster).is_empty());
-    cluster.run(1, &[2], &[]);
-    cluster.nodes[1].decide(Instant(Duration::from_secs(7)), &[], &[], Some(2));
-    assert_eq!(taken_from_first(&cluster).len(), 1);
-    assert!(taken_from_first(&cluster).is_empty());
 }
 
 #[test]

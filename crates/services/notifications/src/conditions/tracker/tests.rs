@@ -1,4 +1,4 @@
-use Role::{Foreign, Inherited, Own, TakenOver};
+use Role::{Foreign, Inherited, Own};
 use State::{Began, Continues, Ended};
 
 use super::*;
@@ -110,20 +110,6 @@ fn the_last_node_that_sees_a_condition_reports_its_end() {
         (99, Some(0), &[], Some(Ended)),
     ];
     check(&mut Tracker::default(), "disk_full", &last);
-}
-
-#[test]
-fn a_restarted_node_leaves_the_end_to_its_successor_but_a_running_one_reports_it() {
-    let mut running = Tracker::default();
-    check(&mut running, "disk_full", &[(10, Some(0), A, Some(Began))]);
-    let restarted = serde_json::from_value(serde_json::to_value(&running).unwrap()).unwrap();
-    for (mut tracker, expected) in [(restarted, None), (running, Some(Ended))] {
-        let steps: [Step; 2] = [
-            (11, Some(0), &[("a", TakenOver)], None),
-            (99, Some(0), &[], expected),
-        ];
-        check(&mut tracker, "disk_full", &steps);
-    }
 }
 
 #[test]
