@@ -7,7 +7,19 @@ import time
 
 import pytest
 from copies import contents
-from journal_site import Site, assert_decrypts, destroy, encrypt, journal, keys, new_key, recovery, wait, wait_for_copy
+from journal_site import (
+    Site,
+    accept,
+    assert_decrypts,
+    destroy,
+    encrypt,
+    journal,
+    keys,
+    new_key,
+    recovery,
+    wait,
+    wait_for_copy,
+)
 from moved_clock import MovedClock
 from nodes import Node
 from snapshots import key_state, remedy, revert, take_snapshot
@@ -224,11 +236,30 @@ def test_a_running_server_without_a_journal_finds_another_history_and_does_not_f
     new_key(successor)
     clock.set_ahead(60)
     main.reports("history_forked")
-    with site.outage():
-        clock.set_ahead(120)
+    successor.stop()
+
+    def assert_remembers(minutes: int) -> None:
+        clock.set_ahead(60 * minutes)
         # The schedule has a round each second.
-        time.sleep(2.5)
+        time.sleep(2)
         assert main.status()["restrictions"] == {"destroy": "other_history"}
+
+    for file in site.target.glob("journal-*/*"):
+        file.write_bytes(b"damaged")
+    assert_remembers(minutes=2)
+    with site.outage():
+        assert_remembers(minutes=3)
+
+
+def test_a_resumed_server_without_a_journal_has_a_backup_to_recover(site: Site) -> None:
+    key = new_key(main := site.begin(site.single("a")))
+    main.stop()
+    successor = site.single("b", journal="off")
+    accept(successor, site.restore(successor, "--until", "end"))
+    successor.command("resume", "--yes")
+    with successor.paused():
+        assert "FAULT" not in successor.command("backup", "list")
+    assert keys(successor) == {key}
 
 
 def test_a_clone_that_turns_the_journal_on_has_its_own_history_which_its_original_contests(site: Site) -> None:

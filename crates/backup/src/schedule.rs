@@ -121,8 +121,9 @@ pub struct Scheduler {
     unpruned: Option<Name>,
     /// The series of this server, once it has been unsealed and not on hold.
     series: Option<Series>,
-    /// When it last looked at the live record, if it has since it began to lead and since the last backup.
-    entered: Option<Moment>,
+    /// When it last looked at the live record, and the pause until it does so again. Absent if it has
+    /// not since it began to lead, or since the last backup.
+    entered: Option<(Moment, Duration)>,
 }
 
 impl Worker for Scheduler {
@@ -201,7 +202,7 @@ impl Scheduler {
         let clock = &*self.backups.site.env.clock;
         let is_due = self
             .entered
-            .is_none_or(|time| time.age(clock) >= HISTORY_CHECK_INTERVAL);
+            .is_none_or(|(time, pause)| time.age(clock) >= pause);
         let is_awaited = self
             .backups
             .kms()
@@ -209,12 +210,17 @@ impl Scheduler {
         if !leads {
             (self.entered, self.backups.report().comparison) = (None, None);
         } else if is_due || is_awaited {
-            self.entered = Some(Moment::now(clock));
             let _deciding = self.backups.deciding.lock().await;
             // The target's permissions need not cover journals.
+            let mut pause = HISTORY_CHECK_INTERVAL;
             if let Err(fault) = self.backups.enter_now().await {
                 tracing::debug!(%fault, "cannot check whether this history is the live one");
+                // Each attempt leaves a thread behind while the target hangs.
+                pause = self
+                    .entered
+                    .map_or(pause, |(_, last)| last.saturating_mul(2));
             }
+            self.entered = Some((Moment::now(clock), pause));
         }
     }
 

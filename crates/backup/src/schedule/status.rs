@@ -30,7 +30,7 @@ use crate::history::own_history;
 const LATENESS_MAX: Duration = Duration::from_secs(60 * 60);
 /// How long a backup may take after a start, an election or a jump of the clock made it late.
 const PATIENCE: Duration = Duration::from_secs(30);
-/// How long a move of the development clock waits for the backup that it made due.
+/// The longest wait for a backup that is due.
 const CATCH_UP_TIME_MAX: Duration = Duration::from_secs(60);
 /// How long a stop waits for the removal of an old backup, because the target may hang.
 const REMOVAL_TIME_MAX: Duration = Duration::from_secs(3);

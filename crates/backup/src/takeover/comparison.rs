@@ -29,6 +29,9 @@ pub struct Comparison {
     pub is_unconfirmed: bool,
     /// Whether resuming concerns a server that is not on hold.
     pub needs_settling: bool,
+    /// Whether the server is resumed, but its target does not have the store yet.
+    #[serde(default)]
+    pub is_copy_pending: bool,
 }
 
 impl Comparison {

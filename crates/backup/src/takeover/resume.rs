@@ -1,6 +1,7 @@
 //! Carries out `strongroom resume`, with the operator's choice between a store and a journal.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use strongroom_audit::{Record, Value};
 use strongroom_core::access::guardrails::Unchanged;
@@ -34,8 +35,8 @@ const IS_CONTESTED: &str = "another server still writes the live history; if thi
 const ORIGINAL_RUNS: &str = "the original server is running; to replace it, stop it, and run \
                              `strongroom resume --keep store`";
 
-const NOT_COPIED: &str = "the journal does not have the resumed server's store yet, so a recovery \
-                          may refuse or lack it; wait until `strongroom status` shows no lag";
+/// How long `resume` waits for the first journal file or backup.
+const COPY_TIME_MAX: Duration = Duration::from_secs(10);
 
 /// The result of [`Backups::resume`].
 pub struct Review {
@@ -145,9 +146,7 @@ impl Backups {
             let entered = self.enter_now().await;
             // The writer needs it to begin a history.
             drop(deciding);
-            if entered.is_ok() && !self.wait_for_journal().await {
-                comparison.warnings.push(NOT_COPIED.to_owned());
-            }
+            comparison.is_copy_pending = entered.is_ok() && !self.wait_for_copy().await;
             match entered {
                 Ok(Standing::Copy) => comparison.warnings.push(IS_COPY.to_owned()),
                 Ok(Standing::Contested) => comparison.warnings.push(IS_CONTESTED.to_owned()),
@@ -161,14 +160,15 @@ impl Backups {
         Ok(Review { comparison, work })
     }
 
-    /// Returns false if the server writes a journal, and its next file is late. Until that file
-    /// exists, a recovery cannot follow the record of the live history.
-    async fn wait_for_journal(&self) -> bool {
+    /// Returns false if the next journal file, or else a backup that is due, fails or is late. Until
+    /// the live history has either, a recovery cannot follow the record that names it.
+    async fn wait_for_copy(&self) -> bool {
+        let Some(journal) = &self.journal else {
+            let waited = tokio::time::timeout(COPY_TIME_MAX, self.wait_for_due_backup()).await;
+            return waited.is_ok() && self.schedule_health().is_empty();
+        };
         let is_writer = self.kms().is_some_and(|kms| kms.records.writes_journal());
-        match self.journal.as_ref().filter(|_| is_writer) {
-            Some(journal) => journal.wait_for_next_file(2 * WAIT_MAX).await,
-            None => true,
-        }
+        !is_writer || journal.wait_for_next_file(COPY_TIME_MAX).await
     }
 
     /// Keeps the store of a server that is not on hold. Its deletions may have been cancelled elsewhere.
