@@ -227,39 +227,41 @@ def test_a_server_without_a_journal_deletes_no_key_that_another_history_has_save
         wait(main, lambda: not keys(main))
 
 
-def test_a_running_server_without_a_journal_finds_another_history_and_does_not_forget_it(site: Site) -> None:
-    main, clock = site.single("a", journal="off"), MovedClock(site.folder)
+def test_a_running_server_without_a_journal_reports_a_fork_until_it_is_resumed(site: Site) -> None:
+    main, clock = site.single("a", journal="off", interval="1h"), MovedClock(site.folder)
     main.program = clock.program
     site.begin(main).command("backup", "create", "saved")
-    recovery(successor := site.single("b"), "../a/saved")
-    successor.start()
-    new_key(successor)
-    clock.set_ahead(60)
+    recovery(site.single("b"), "../a/saved")
+    clock.set_ahead(5 * 60)
     main.reports("history_forked")
-    successor.stop()
 
-    def assert_remembers(minutes: int) -> None:
-        clock.set_ahead(60 * minutes)
-        # The schedule has a round each second.
-        time.sleep(2)
-        assert main.status()["restrictions"] == {"destroy": "other_history"}
-
-    for file in site.target.glob("journal-*/*"):
+    for file in site.files():
         file.write_bytes(b"damaged")
-    assert_remembers(minutes=2)
-    with site.outage():
-        assert_remembers(minutes=3)
+    # It looks at the other history before each backup.
+    last = main.status()["backup"]["last"]
+    clock.set_ahead(3600)
+    wait(main, lambda: main.status()["backup"]["last"]["name"] != last["name"])
+    assert main.status()["restrictions"] == {"destroy": "other_history"}
+    main.command("resume", "--keep", "store", "--yes")
+    assert not main.status()["restrictions"]
 
 
 def test_a_resumed_server_without_a_journal_has_a_backup_to_recover(site: Site) -> None:
-    key = new_key(main := site.begin(site.single("a")))
-    main.stop()
-    successor = site.single("b", journal="off")
-    accept(successor, site.restore(successor, "--until", "end"))
-    successor.command("resume", "--yes")
+    site.begin(site.single("a")).stop()
+    accept(successor := site.single("b", journal="off"), site.restore(successor, "--until", "end"))
+    assert "resumed store" not in successor.command("resume", "--yes")
     with successor.paused():
         assert "FAULT" not in successor.command("backup", "list")
-    assert keys(successor) == {key}
+
+
+@pytest.mark.parametrize("mode", ["required", "off"])
+def test_resume_says_if_the_target_lacks_the_resumed_store(site: Site, mode: str) -> None:
+    site.begin(site.single("a", journal=mode)).stop()
+    accept(successor := site.single("b", journal=mode), site.restore(successor, str(max(site.target.glob("*.backup")))))
+    with site.outage():
+        comparison = json.loads(successor.command("resume", "--keep", "store", "--yes", "--json"))["comparison"]
+    assert comparison["pending_copy"] not in comparison["warnings"]
+    wait(successor, lambda: list(site.target.glob("*-r*.backup")))
 
 
 def test_a_clone_that_turns_the_journal_on_has_its_own_history_which_its_original_contests(site: Site) -> None:

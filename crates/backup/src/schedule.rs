@@ -48,13 +48,15 @@ use crate::Backups;
 use crate::history::own_history;
 use crate::identity::Provenance;
 use crate::schedule::status::{BackupRecord, Plan, read_clocks};
-use crate::takeover::HISTORY_CHECK_INTERVAL;
 use fault::Fault;
 
 /// The time between two rounds, and the first pause after a failure.
 const TICK: Duration = Duration::from_secs(1);
 /// The longest pause after a failure, unless the interval is shorter.
 const PAUSE_MAX: Duration = Duration::from_secs(5 * 60);
+/// How often a server without a journal looks for other histories. Each look reads all their ends,
+/// and leaves a thread waiting while the target hangs.
+const HISTORY_CHECK_INTERVAL: Duration = Duration::from_secs(5 * 60);
 
 const CREATE_EVENT: &str = "CreateServerBackup";
 const DELETE_EVENT: &str = "DeleteServerBackup";
@@ -121,9 +123,8 @@ pub struct Scheduler {
     unpruned: Option<Name>,
     /// The series of this server, once it has been unsealed and not on hold.
     series: Option<Series>,
-    /// When it last looked at the live record, and the pause until it does so again. Absent if it has
-    /// not since it began to lead, or since the last backup.
-    entered: Option<(Moment, Duration)>,
+    /// When it last looked at the live record, if it has since it began to lead and since the last backup.
+    entered: Option<Moment>,
 }
 
 impl Worker for Scheduler {
@@ -202,7 +203,7 @@ impl Scheduler {
         let clock = &*self.backups.site.env.clock;
         let is_due = self
             .entered
-            .is_none_or(|(time, pause)| time.age(clock) >= pause);
+            .is_none_or(|time| time.age(clock) >= HISTORY_CHECK_INTERVAL);
         let is_awaited = self
             .backups
             .kms()
@@ -210,17 +211,12 @@ impl Scheduler {
         if !leads {
             (self.entered, self.backups.report().comparison) = (None, None);
         } else if is_due || is_awaited {
+            self.entered = Some(Moment::now(clock));
             let _deciding = self.backups.deciding.lock().await;
             // The target's permissions need not cover journals.
-            let mut pause = HISTORY_CHECK_INTERVAL;
             if let Err(fault) = self.backups.enter_now().await {
                 tracing::debug!(%fault, "cannot check whether this history is the live one");
-                // Each attempt leaves a thread behind while the target hangs.
-                pause = self
-                    .entered
-                    .map_or(pause, |(_, last)| last.saturating_mul(2));
             }
-            self.entered = Some((Moment::now(clock), pause));
         }
     }
 

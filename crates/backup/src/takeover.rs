@@ -14,7 +14,6 @@ mod standing;
 mod subject;
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use strongroom_core::audit::server_events::put_hold;
 use strongroom_core::failure::{Cause, Failure};
@@ -42,9 +41,6 @@ use crate::journal::store_progress;
 use copy::JournalCopy;
 use decision::{Facts, Outcome, Rival, Role, Rows};
 use evidence::{Evidence, History};
-
-/// How often a server looks at the other histories in its target.
-pub(crate) const HISTORY_CHECK_INTERVAL: Duration = Duration::from_secs(30);
 
 /// The result of a comparison.
 pub(crate) enum Verdict {

@@ -32,7 +32,7 @@ use crate::link::{Content, Link, SharedSnapshot, Sharing};
 use crate::schedule::target::Target;
 use crate::takeover::decision::Standing;
 use crate::takeover::evidence::History;
-use crate::takeover::{HISTORY_CHECK_INTERVAL, Step, question, settled_changes};
+use crate::takeover::{Step, question, settled_changes};
 use claim::{Claim, Interrupted};
 
 const TICK: Duration = Duration::from_millis(200);
@@ -42,6 +42,8 @@ const CHANGES_INTERVAL: Duration = Duration::from_millis(800);
 const IDLE_INTERVAL: Duration = Duration::from_secs(60);
 /// How often the writer checks that the journal still ends with its own file.
 const END_CHECK_INTERVAL: Duration = Duration::from_secs(2);
+/// How often it looks at other histories.
+const HISTORY_CHECK_INTERVAL: Duration = Duration::from_secs(30);
 /// How often a server on hold is compared.
 const HOLD_CHECK_INTERVAL: Duration = Duration::from_secs(5 * 60);
 const RETRY: Next = Next::Retry {

@@ -29,9 +29,10 @@ pub struct Comparison {
     pub is_unconfirmed: bool,
     /// Whether resuming concerns a server that is not on hold.
     pub needs_settling: bool,
-    /// Whether the server is resumed, but its target does not have the store yet.
-    #[serde(default)]
-    pub is_copy_pending: bool,
+    /// Why the target does not have the store of the resumed server yet. The store lacks nothing
+    /// because of that.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub pending_copy: Option<String>,
 }
 
 impl Comparison {

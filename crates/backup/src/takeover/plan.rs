@@ -57,8 +57,10 @@ impl Backups {
         let is_held = kms.records.is(Restriction::Restored);
         let is_unconfirmed = kms.records.is_unconfirmed().unwrap_or(false);
         plan.comparison.is_unconfirmed = is_unconfirmed;
-        plan.comparison.needs_settling = is_unconfirmed && !is_held;
-        let needs_operator = is_held || is_unconfirmed || self.report().comparison.is_some();
+        // Without a writer, nothing else ends that condition.
+        let reports_fork = self.journal.is_none() && self.report().comparison.is_some();
+        plan.comparison.needs_settling = (is_unconfirmed || reports_fork) && !is_held;
+        let needs_operator = is_held || plan.comparison.needs_settling;
         if self.journal.is_none() && !needs_operator && keep != Some(Side::Journal) {
             return Ok(plan);
         }

@@ -146,29 +146,34 @@ impl Backups {
             let entered = self.enter_now().await;
             // The writer needs it to begin a history.
             drop(deciding);
-            comparison.is_copy_pending = entered.is_ok() && !self.wait_for_copy().await;
             match entered {
                 Ok(Standing::Copy) => comparison.warnings.push(IS_COPY.to_owned()),
                 Ok(Standing::Contested) => comparison.warnings.push(IS_CONTESTED.to_owned()),
-                Err(fault) if self.journal.is_some() => comparison.warnings.push(format!(
-                    "the backup target does not name this history as live yet ({fault}); the \
-                     server tries again, and `strongroom status` shows the result"
-                )),
                 Ok(Standing::Live) | Err(_) => {}
             }
+            comparison.pending_copy = match entered {
+                Err(fault) if self.journal.is_some() => Some(fault.to_string()),
+                _ => self.wait_for_copy().await.err(),
+            };
         }
         Ok(Review { comparison, work })
     }
 
-    /// Returns false if the next journal file, or else a backup that is due, fails or is late. Until
-    /// the live history has either, a recovery cannot follow the record that names it.
-    async fn wait_for_copy(&self) -> bool {
+    /// Waits for the next journal file, or else for a backup that is due. Until the live history has
+    /// either, a recovery cannot follow the record that names it.
+    async fn wait_for_copy(&self) -> Result<(), String> {
+        let late = || format!("it takes longer than {} seconds", COPY_TIME_MAX.as_secs());
         let Some(journal) = &self.journal else {
             let waited = tokio::time::timeout(COPY_TIME_MAX, self.wait_for_due_backup()).await;
-            return waited.is_ok() && self.schedule_health().is_empty();
+            waited.map_err(|_| late())?;
+            let failure = self.schedule_health().into_iter().next();
+            return failure.map_or(Ok(()), |failure| Err(failure.cause));
         };
         let is_writer = self.kms().is_some_and(|kms| kms.records.writes_journal());
-        !is_writer || journal.wait_for_next_file(COPY_TIME_MAX).await
+        if is_writer && !journal.wait_for_next_file(COPY_TIME_MAX).await {
+            return Err(late());
+        }
+        Ok(())
     }
 
     /// Keeps the store of a server that is not on hold. Its deletions may have been cancelled elsewhere.

@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use strongroom_core::storage::journal::WAIT_MAX;
 use strongroom_core::storage::repository::Changes;
-use strongroom_health::Finding;
 
 use super::decision::{self, Original, Standing};
 use super::evidence::History;
@@ -96,32 +95,25 @@ impl Backups {
         standing
     }
 
+    /// Never withdraws a finding, because damage or an outage can hide the other history. Only
+    /// `resume` does.
     async fn enter_open_store(&self) -> Result<Standing, Fault> {
         let store = self.describe_open_store().await?;
         let entering = async {
-            // Neither an unmounted disk nor an unreadable journal shows that a fork is over.
-            let list = |archive: &Archive| archive.backups().map_err(Fault::Target);
-            store.archive.run(list).await?;
             let others = self.read_others(&store.archive, &[]).await?;
-            let is_legible = |other: &History| {
-                other.failure.is_none() && (other.tip.is_some() || other.listed == 0)
-            };
-            let report = |found: Option<Finding>| {
-                if found.is_some() || others.iter().all(is_legible) {
-                    self.report().comparison = found;
-                }
-            };
             // A target without journals may lack conditional writes.
             if store.copy_of().is_none() && others.iter().all(|other| other.tip.is_none()) {
-                report(None);
                 return Ok(Standing::Live);
             }
             // The other history holds deletions up even if the record cannot be written.
-            if let Some(found) = store.other_history(Standing::Live, &others) {
-                report(Some(found));
-            }
+            let report = |standing| {
+                if let Some(found) = store.other_history(standing, &others) {
+                    self.report().comparison = Some(found);
+                }
+            };
+            report(Standing::Live);
             let standing = self.enter(&store, &others).await?;
-            report(store.other_history(standing, &others));
+            report(standing);
             Ok(standing)
         };
         store.archive.unless_stalled(WAIT_MAX, entering).await

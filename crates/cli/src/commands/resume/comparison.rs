@@ -11,11 +11,12 @@ pub(in crate::commands) fn show(comparison: &Comparison) -> io::Result<()> {
     for warning in &comparison.warnings {
         output::note(&format!("strongroom: warning: {}", printable(warning)));
     }
-    if comparison.is_copy_pending {
-        output::note(
-            "strongroom: warning: the backup target does not have the resumed store yet, so a \
-             recovery may refuse; `strongroom status` shows the journal and the last backup",
-        );
+    if let Some(cause) = &comparison.pending_copy {
+        output::note(&format!(
+            "strongroom: warning: the backup target does not have the resumed store yet ({}); the \
+             server keeps trying, and `strongroom status` shows the result",
+            printable(cause)
+        ));
     }
     if comparison.is_unconfirmed && comparison.differences.is_empty() {
         writeln!(
