@@ -242,6 +242,13 @@ def test_a_running_server_without_a_journal_reports_a_fork_until_it_is_resumed(s
     clock.set_ahead(3600)
     wait(main, lambda: main.status()["backup"]["last"]["name"] != last["name"])
     assert main.status()["restrictions"] == {"destroy": "other_history"}
+    with site.outage():
+        assert "cannot be compared" in main.command("resume", "--keep", "store", "--yes", status=1)
+    for path in [*site.target.glob("journal-*"), *site.target.glob("live-*")]:
+        shutil.rmtree(path)
+    for path in site.target.glob("*-r*.backup"):
+        path.unlink()
+    assert "no longer shows" in main.command("resume", "--yes", status=1)
     main.command("resume", "--keep", "store", "--yes")
     assert not main.status()["restrictions"]
 

@@ -36,6 +36,8 @@ const UNCONFIRMED: &str = "if it wrote later files, copy them back, or promote a
 const NODE: &str = "a node cannot take the journal's records; stop all nodes, the leader last, \
                     run `strongroom move --to sqlite` on it, start it as a single server, and \
                     repeat this command there";
+const VANISHED: &str = "the backup target no longer shows the other history; put its files back, or \
+                        go on without it: `strongroom resume --keep store`";
 
 /// A comparison, with the steps that follow from it.
 #[derive(Default)]
@@ -77,6 +79,13 @@ impl Backups {
         // Turning the journal off stops its writing, but its files remain evidence.
         let is_compared = match self.compare(&mut plan, keep).await {
             Ok(is_compared) => is_compared,
+            // The choice could be neither explained nor recorded.
+            Err(fault) if reports_fork && !is_held => {
+                plan.comparison.refusal = Some(format!(
+                    "the other history cannot be compared: {fault}; fix that, and repeat the command"
+                ));
+                return Ok(plan);
+            }
             Err(_) if self.journal.is_none() && !had_journal => false,
             Err(fault) => {
                 plan.comparison.warnings.push(format!(
@@ -94,9 +103,11 @@ impl Backups {
             |side| side == Side::Journal,
         );
         if !is_compared && needs_journal {
-            plan.comparison.refusal = Some(format!(
-                "the journal is missing, unreadable or turned off; {UNREADABLE}"
-            ));
+            let is_gone = reports_fork && !plan.comparison.has_other_history;
+            plan.comparison.refusal = Some(match is_gone {
+                true => VANISHED.to_owned(),
+                false => format!("the journal is missing, unreadable or turned off; {UNREADABLE}"),
+            });
         }
         Ok(plan)
     }
