@@ -12,7 +12,8 @@ TITLE_BYTES, FRAME_HEAD_BYTES, CHECK_BYTES = 10, 5, 16
 def alter_time(file: pathlib.Path) -> None:
     content = bytearray(file.read_bytes())
     content[TITLE_BYTES + FRAME_HEAD_BYTES + 7] ^= 1
-    start, digest = TITLE_BYTES, bytes(32)
+    # Since format 3, the chain begins with the format's number.
+    start, digest = TITLE_BYTES, bytes([content[TITLE_BYTES - 1]]) * 32
     while start < len(content):
         end = start + FRAME_HEAD_BYTES + int.from_bytes(content[start + 1 : start + FRAME_HEAD_BYTES], "big")
         digest = hashlib.sha256(digest + content[start:end]).digest()
