@@ -345,7 +345,17 @@ pub(super) fn runtime() -> Runtime {
 
 async fn copy_wanted(journal: &Journal) {
     while !journal.is_awaited() || journal.is_down() || journal.intents().commits.is_empty() {
+        release_resume(journal);
         journal.wake.notified().await;
+    }
+}
+
+/// Ends the wait of `resume` without a file, as its timeout would, so that a disaster can come first.
+fn release_resume(journal: &Journal) {
+    let (intents, is_down) = (journal.intents(), journal.is_down());
+    if journal.is_awaited() && intents.commits.is_empty() {
+        journal.confirm(&intents);
+        journal.set_down(is_down);
     }
 }
 
