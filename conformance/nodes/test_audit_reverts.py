@@ -6,6 +6,7 @@ import pathlib
 import shutil
 import socketserver
 import threading
+import time
 from collections.abc import Iterator
 
 from audit_history import History, accept_gap, cluster, search, segments, verify, wait_for_copy, wait_for_gap
@@ -82,7 +83,9 @@ def test_a_revert_is_found_when_the_only_witness_returns(folder: pathlib.Path) -
         history = History(witness)
         history.encrypt(node)
         history.check_trail(node)
-        # Nothing more is delivered, so only the copy reveals the revert.
+        # An earlier delivery may have taken those calls, and then another follows within a second.
+        # It has no visible effect, but must precede the snapshot, so that only the copy reveals the revert.
+        time.sleep(4)
         snapshot = nodes.clone(node, "snapshot")
         history.encrypt(node)
         old = wait_for_copy(node, witness)
