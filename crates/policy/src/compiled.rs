@@ -9,7 +9,7 @@ use crate::clause::Clause;
 use crate::context::{Context, Undetermined};
 use crate::document::{Effect, Listed, Statement};
 use crate::names::Names;
-use crate::pattern::matches_ignoring_case;
+use crate::pattern::{ActionPattern, matches_ignoring_case};
 use crate::policy::{Grammar, Policy};
 use crate::resource::{Cut, ResourcePattern, cut};
 use crate::spellings;
@@ -25,7 +25,7 @@ struct CompiledStatement {
     sid: Option<Box<str>>,
     effect: Effect,
     principals: Option<Names>,
-    actions: Option<Listed<Box<str>>>,
+    actions: Option<Listed<ActionPattern>>,
     resources: Resources,
     clauses: Box<[Clause]>,
 }
@@ -98,17 +98,16 @@ impl CompiledPolicy {
 
     /// Returns whether an Allow covers an action of `service` that does more than list or describe.
     pub fn could_allow_in(&self, service: &str) -> bool {
-        let is_of_service = |pattern: &str| {
+        let is_of_service = |pattern: &ActionPattern| {
+            let pattern = pattern.as_str();
             let (prefix, name) = pattern.split_once(':').unwrap_or((pattern, ""));
             matches_ignoring_case(prefix, service)
-                && !name.starts_with("list")
-                && !name.starts_with("describe")
+                && !matches_ignoring_case("list*", name)
+                && !matches_ignoring_case("describe*", name)
         };
         self.of(Effect::Allow)
             .any(|(_, statement)| match &statement.actions {
-                Some(Listed::These(patterns)) => {
-                    patterns.iter().any(|pattern| is_of_service(pattern))
-                }
+                Some(Listed::These(patterns)) => patterns.iter().any(is_of_service),
                 _ => statement.has_action(&format!("{service}:*")),
             })
     }
@@ -218,7 +217,7 @@ impl CompiledStatement {
             sid: statement.sid.as_deref().map(Box::from),
             effect: statement.effect,
             principals: statement.principals.as_ref().map(Names::new),
-            actions: statement.actions.as_ref().map(lower_case),
+            actions: statement.actions.as_ref().map(action_patterns),
             resources: resources(policy, statement),
             clauses: clauses
                 .map(|condition| Clause::new(condition, policy.version()))
@@ -259,9 +258,9 @@ impl CompiledStatement {
     }
 
     fn has_action(&self, action: &str) -> bool {
-        let fits = |patterns: &[Box<str>]| {
+        let fits = |patterns: &[ActionPattern]| {
             let mut patterns = patterns.iter();
-            patterns.any(|pattern| matches_ignoring_case(pattern, action))
+            patterns.any(|pattern| pattern.matches(action))
         };
         match &self.actions {
             None => false,
@@ -320,6 +319,6 @@ fn resources(policy: &Policy, statement: &Statement) -> Resources {
     }
 }
 
-fn lower_case(actions: &Listed<String>) -> Listed<Box<str>> {
-    actions.map(|action| action.to_ascii_lowercase().into())
+fn action_patterns(actions: &Listed<String>) -> Listed<ActionPattern> {
+    actions.map(|action| ActionPattern::new(action))
 }

@@ -12,6 +12,34 @@ pub(crate) enum Symbol {
     Char(char),
 }
 
+/// A pattern of actions. It is searched for wildcards once, instead of in every decision.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(crate) struct ActionPattern {
+    text: Box<str>,
+    is_literal: bool,
+}
+
+impl ActionPattern {
+    pub(crate) fn new(text: &str) -> Self {
+        Self {
+            text: text.into(),
+            is_literal: is_literal(text),
+        }
+    }
+
+    pub(crate) fn as_str(&self) -> &str {
+        &self.text
+    }
+
+    pub(crate) fn matches(&self, action: &str) -> bool {
+        if self.is_literal {
+            // Most policies use the action's own spelling, and the exact comparison is faster.
+            return *self.text == *action || self.text.eq_ignore_ascii_case(action);
+        }
+        matches_ignoring_case(&self.text, action)
+    }
+}
+
 /// The symbols of a pattern as written.
 pub(crate) fn symbols(pattern: &str) -> impl Iterator<Item = Symbol> + Clone {
     pattern.chars().map(|character| match character {

@@ -12,6 +12,7 @@ use crate::answers::Answers;
 use crate::case::{Caller, Word};
 use crate::context::{Context, Undetermined};
 use crate::document::{Effect, Listed, Statement};
+use crate::pattern::ActionPattern;
 use crate::policy::Policy;
 use crate::resource::{ResourcePattern, cut};
 
@@ -88,10 +89,9 @@ impl Excerpt {
     pub fn policy(&self, actions: &[&str]) -> CompiledPolicy {
         let statements = self.0.iter().map(|rule| {
             let covered = with_bits(actions).filter(|(bit, _)| rule.actions & bit != 0);
+            let patterns = covered.map(|(_, action)| ActionPattern::new(action));
             CompiledStatement {
-                actions: Some(Listed::These(
-                    covered.map(|(_, action)| action.into()).collect(),
-                )),
+                actions: Some(Listed::These(patterns.collect())),
                 ..rule.statement.clone()
             }
         });

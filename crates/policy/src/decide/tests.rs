@@ -1022,3 +1022,19 @@ fn a_statement_is_found_again_by_its_number() {
     });
     assert_eq!(matched.identity, Some(at(PolicyType::Identity, 0, 0)));
 }
+
+#[test]
+fn listing_and_describing_are_no_use_of_a_service_in_any_spelling() {
+    for (action, is_use) in [
+        ("rds:CreateDBInstance", true),
+        ("RDS:*", true),
+        ("*", true),
+        ("rds:ListTagsForResource", false),
+        ("rds:DESCRIBE*", false),
+        ("rds:describedbinstances", false),
+        ("ec2:RunInstances", false),
+    ] {
+        let policy = identity(&json!({"Effect": "Allow", "Action": action, "Resource": "*"}));
+        assert_eq!(policy.could_allow_in("rds"), is_use, "{action}");
+    }
+}

@@ -1,6 +1,6 @@
 use proptest::prelude::{prop_assert_eq, proptest};
 
-use super::{matches, matches_ignoring_case};
+use super::{ActionPattern, matches, matches_ignoring_case};
 
 #[test]
 fn wildcards_fit_whole_texts() {
@@ -46,5 +46,12 @@ proptest! {
         let found: Vec<char> = text.chars().collect();
         prop_assert_eq!(matches_ignoring_case(&pattern, &text), model(&wanted, &found));
         prop_assert_eq!(matches(&pattern, &text), model(&wanted, &found));
+    }
+
+    #[test]
+    fn actions_match_in_any_case(pattern in "[aAb*?]{0,3}", action in "[aAb]{0,3}") {
+        let folded = |text: &str| Vec::from_iter(text.to_ascii_lowercase().chars());
+        let expected = model(&folded(&pattern), &folded(&action));
+        prop_assert_eq!(ActionPattern::new(&pattern).matches(&action), expected);
     }
 }
