@@ -234,6 +234,12 @@ def test_a_running_server_without_a_journal_reports_a_fork_until_it_is_resumed(s
     recovery(site.single("b"), "../a/saved")
     clock.set_ahead(5 * 60)
     main.reports("history_forked")
+    with site.outage():
+        assert "shows no changes" in main.command("resume", "--yes", status=1)
+        assert "reported again" in main.command("resume", "--keep", "store", "--yes")
+        assert "other_history" not in main.status()["restrictions"].values()
+    clock.set_ahead(10 * 60)
+    main.reports("history_forked")
 
     for file in site.files():
         file.write_bytes(b"damaged")
@@ -242,14 +248,30 @@ def test_a_running_server_without_a_journal_reports_a_fork_until_it_is_resumed(s
     clock.set_ahead(3600)
     wait(main, lambda: main.status()["backup"]["last"]["name"] != last["name"])
     assert main.status()["restrictions"] == {"destroy": "other_history"}
-    with site.outage():
-        assert "cannot be compared" in main.command("resume", "--keep", "store", "--yes", status=1)
     for path in [*site.target.glob("journal-*"), *site.target.glob("live-*")]:
         shutil.rmtree(path)
     for path in site.target.glob("*-r*.backup"):
         path.unlink()
-    assert "no longer shows" in main.command("resume", "--yes", status=1)
+    assert "shows no changes" in main.command("resume", "--yes", status=1)
     main.command("resume", "--keep", "store", "--yes")
+    assert not main.status()["restrictions"]
+
+
+def test_a_servers_own_old_journal_does_not_stand_in_for_a_vanished_history(site: Site) -> None:
+    (main := site.begin(site.single("a"))).stop()
+    own = set(site.target.iterdir())
+    recovery(site.single("b"))
+    main.settings["backup"]["journal"] = "off"
+    main.configure()
+    main.start()
+    main.reports("history_forked")
+    for pattern in ("journal-*", "*.backup", "live-*"):
+        for path in set(site.target.glob(pattern)) - own:
+            path.rename(site.folder / path.name)
+        assert "shows no changes" in main.command("resume", "--keep", "journal", "--yes", status=1)
+        assert "--keep store" in main.command("resume", "--yes", status=1)
+        assert "may lack its keys" in main.command("resume", "--keep", "store", "--dry-run")
+    assert "may lack its keys" in main.command("resume", "--keep", "store", "--yes")
     assert not main.status()["restrictions"]
 
 

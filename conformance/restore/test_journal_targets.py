@@ -15,6 +15,7 @@ from journal_site import (
     journal,
     keys,
     new_key,
+    recovery,
     wait,
     wait_for_copy,
     wait_for_digest_key,
@@ -120,6 +121,22 @@ def test_a_resumed_server_does_not_write_into_an_empty_mount_point(site: Site) -
     copy.command("resume", "--yes", "--keep", "store")
     copy.reports("journal_failing", "no disk is mounted")
     assert_refuses_keys(copy)
+
+
+def test_an_empty_mount_point_does_not_end_a_fork_of_a_server_without_a_journal(site: Site) -> None:
+    disk = site.enter_context(SmallDisk(site.target, 8))
+    main, other = site.single("a", journal="off"), site.single("b")
+    main.program = other.program = disk.program
+    site.begin(main).command("backup", "create", "saved")
+    main.stop()
+    recovery(other, "../a/saved")
+    main.start()
+    main.reports("history_forked")
+    disk.unmount()
+    assert "shows no changes" in main.command("resume", "--yes", status=1)
+    assert main.status()["restrictions"] == {"destroy": "other_history"}
+    assert "reported again" in main.command("resume", "--keep", "store", "--yes")
+    assert list(site.target.iterdir()) == []
 
 
 @pytest.mark.skipif(os.geteuid() != 0 or not os.path.exists("/dev/fuse"), reason="a hanging disk needs root and FUSE")

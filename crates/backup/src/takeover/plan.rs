@@ -36,8 +36,12 @@ const UNCONFIRMED: &str = "if it wrote later files, copy them back, or promote a
 const NODE: &str = "a node cannot take the journal's records; stop all nodes, the leader last, \
                     run `strongroom move --to sqlite` on it, start it as a single server, and \
                     repeat this command there";
-const VANISHED: &str = "the backup target no longer shows the other history; put its files back, or \
-                        go on without it: `strongroom resume --keep store`";
+const NO_CHANGES: &str = "the backup target shows no changes of the other history; if the target is \
+                          away or lacks files, fix that and repeat the command, or go on without \
+                          them: `strongroom resume --keep store`";
+const UNLISTED: &str = "the backup target shows no changes of the other history, so the store may \
+                        lack its keys and revocations; if the target is only away, the fork is \
+                        reported again after its return";
 
 /// A comparison, with the steps that follow from it.
 #[derive(Default)]
@@ -59,10 +63,12 @@ impl Backups {
         let is_held = kms.records.is(Restriction::Restored);
         let is_unconfirmed = kms.records.is_unconfirmed().unwrap_or(false);
         plan.comparison.is_unconfirmed = is_unconfirmed;
-        // Without a writer, nothing else ends that condition.
-        let reports_fork = self.journal.is_none() && self.report().comparison.is_some();
-        plan.comparison.needs_settling = (is_unconfirmed || reports_fork) && !is_held;
-        let needs_operator = is_held || plan.comparison.needs_settling;
+        if self.journal.is_none() && self.report().comparison.is_some() && !is_held {
+            drop(kms);
+            return Ok(self.plan_end_of_fork(plan, keep).await);
+        }
+        plan.comparison.needs_settling = is_unconfirmed && !is_held;
+        let needs_operator = is_held || is_unconfirmed;
         if self.journal.is_none() && !needs_operator && keep != Some(Side::Journal) {
             return Ok(plan);
         }
@@ -79,13 +85,6 @@ impl Backups {
         // Turning the journal off stops its writing, but its files remain evidence.
         let is_compared = match self.compare(&mut plan, keep).await {
             Ok(is_compared) => is_compared,
-            // The choice could be neither explained nor recorded.
-            Err(fault) if reports_fork && !is_held => {
-                plan.comparison.refusal = Some(format!(
-                    "the other history cannot be compared: {fault}; fix that, and repeat the command"
-                ));
-                return Ok(plan);
-            }
             Err(_) if self.journal.is_none() && !had_journal => false,
             Err(fault) => {
                 plan.comparison.warnings.push(format!(
@@ -103,13 +102,30 @@ impl Backups {
             |side| side == Side::Journal,
         );
         if !is_compared && needs_journal {
-            let is_gone = reports_fork && !plan.comparison.has_other_history;
-            plan.comparison.refusal = Some(match is_gone {
-                true => VANISHED.to_owned(),
-                false => format!("the journal is missing, unreadable or turned off; {UNREADABLE}"),
-            });
+            plan.comparison.refusal = Some(format!(
+                "the journal is missing, unreadable or turned off; {UNREADABLE}"
+            ));
         }
         Ok(plan)
+    }
+
+    /// Plans for a server without a journal that reports a fork, which no writer will end. The other
+    /// history may have become unreadable in many ways, and then only `--keep store` goes on.
+    async fn plan_end_of_fork(&self, mut plan: Plan, keep: Option<Side>) -> Plan {
+        plan.comparison.needs_settling = true;
+        let fault = self.compare(&mut plan, keep).await.err();
+        let comparison = &mut plan.comparison;
+        comparison
+            .warnings
+            .extend(fault.map(|fault| format!("the backup target cannot be read: {fault}")));
+        if comparison.differences.is_empty() {
+            if keep == Some(Side::Store) {
+                comparison.warnings.push(UNLISTED.to_owned());
+            } else {
+                comparison.refusal.get_or_insert(NO_CHANGES.to_owned());
+            }
+        }
+        plan
     }
 
     /// Fills `plan`, and returns whether the target has a journal to compare with.
