@@ -214,11 +214,18 @@ def test_a_server_without_a_journal_deletes_no_key_that_another_history_has_save
     wait(main, lambda: main.status()["restrictions"] == {"destroy": "other_history"})
     record.unlink()
     saved.rename(record)
+    # It remembers the fork.
+    main.stop()
+    with site.outage():
+        main.start()
+        main.reports("history_forked", "does not show it now")
+        wait(main, lambda: main.status()["restrictions"] == {"destroy": "other_history"})
+        assert "shows no changes" in main.command("resume", "--yes", status=1)
     assert key in main.command("resume", "--keep", "store", "--yes")
     wait(main, lambda: not main.status()["restrictions"])
     assert (main.connect("kms").describe_key(KeyId=key)["KeyMetadata"]["DeletionDate"] - date).days >= 30
 
-    # Without a journal, a target that fails holds nothing up.
+    # Without a journal or a fork, a target that fails holds nothing up.
     main.stop()
     with site.outage():
         clock.set_ahead(40 * 86400)
@@ -255,6 +262,23 @@ def test_a_running_server_without_a_journal_reports_a_fork_until_it_is_resumed(s
     assert "shows no changes" in main.command("resume", "--yes", status=1)
     main.command("resume", "--keep", "store", "--yes")
     assert not main.status()["restrictions"]
+
+
+def test_a_restored_store_warns_of_the_fork_that_it_remembers(site: Site) -> None:
+    main = site.single("a", journal="off")
+    site.begin(main).command("backup", "create", "saved")
+    main.stop()
+    recovery(site.single("b"), "../a/saved")
+    main.start()
+    wait(main, lambda: main.status()["restrictions"] == {"destroy": "other_history"})
+    main.stop()
+    main.command("backup", "create", "forked")
+
+    restored = site.single("c", journal="off")
+    accept(restored, site.restore(restored, "../a/forked"))
+    with site.outage():
+        assert "may lack its keys" in restored.command("resume", "--yes")
+        wait(restored, lambda: not restored.status()["restrictions"])
 
 
 def test_a_servers_own_old_journal_does_not_stand_in_for_a_vanished_history(site: Site) -> None:

@@ -162,6 +162,7 @@ async fn end_hold(
         .put_outbox(&event.event_id, &encoded(&event)?);
     let begin_history = |journal: &mut JournalRecord| {
         (journal.target, journal.first_file, journal.branch) = (None, None, None);
+        journal.fork_found = None;
         journal.settle(settled);
     };
     kms.records

@@ -12,7 +12,7 @@ pub(crate) enum Symbol {
     Char(char),
 }
 
-/// A pattern of actions. It is searched for wildcards once, instead of in every decision.
+/// A pattern of actions. One without wildcards is only compared in a decision, not scanned.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct ActionPattern {
     text: Box<str>,

@@ -63,7 +63,10 @@ impl Backups {
         let is_held = kms.records.is(Restriction::Restored);
         let is_unconfirmed = kms.records.is_unconfirmed().unwrap_or(false);
         plan.comparison.is_unconfirmed = is_unconfirmed;
-        if self.journal.is_none() && self.report().comparison.is_some() && !is_held {
+        let lineage = kms.records.lineage().await?.unwrap_or_default();
+        let is_forked = self.journal.is_none()
+            && (lineage.fork_found.is_some() || self.report().comparison.is_some());
+        if is_forked && !is_held {
             drop(kms);
             return Ok(self.plan_end_of_fork(plan, keep).await);
         }
@@ -72,7 +75,6 @@ impl Backups {
         if self.journal.is_none() && !needs_operator && keep != Some(Side::Journal) {
             return Ok(plan);
         }
-        let lineage = kms.records.lineage().await?.unwrap_or_default();
         let had_journal = lineage.target.is_some() || lineage.branch.is_some();
         // If its journal cannot be read now, a writer compares it later.
         if is_held && let Ok(history) = own_history(kms.records.journal_keys()) {
@@ -94,6 +96,9 @@ impl Backups {
                 false
             }
         };
+        if is_held && lineage.fork_found.is_some() && plan.comparison.differences.is_empty() {
+            plan.comparison.warnings.push(UNLISTED.to_owned());
+        }
         let needs_journal = keep.map_or(
             matches!(
                 cause,
@@ -103,7 +108,8 @@ impl Backups {
         );
         if !is_compared && needs_journal {
             plan.comparison.refusal = Some(format!(
-                "the journal is missing, unreadable or turned off; {UNREADABLE}"
+                "the journal is missing, unreadable or turned off, so the store may lack keys and \
+                 revocations; {UNREADABLE}"
             ));
         }
         Ok(plan)

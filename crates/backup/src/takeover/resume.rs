@@ -193,6 +193,7 @@ impl Backups {
             let changes = Changes::default().put_outbox(&event.event_id, &encoded(&event)?);
             kms.records
                 .commit_with_journal_record(changes.using_reserve(), |record| {
+                    record.fork_found = None;
                     record.settle(settled);
                     if let Some(branch) = &mut record.branch {
                         branch.state = BranchState::Confirmed;

@@ -2,8 +2,13 @@
 
 use std::sync::Arc;
 
+use strongroom_aws::time::iso8601;
+use strongroom_core::failure::Failure;
+use strongroom_core::kms::Kms;
 use strongroom_core::storage::journal::WAIT_MAX;
+use strongroom_core::storage::records::Millis;
 use strongroom_core::storage::repository::Changes;
+use strongroom_health::{Condition, Finding};
 
 use super::decision::{self, Original, Standing};
 use super::evidence::History;
@@ -88,11 +93,31 @@ impl Backups {
         // Also after a failure, because the target's permissions need not cover journals.
         if let Some((kms, term)) = without_writer
             && let Some(kms) = kms.upgrade()
+            && let Err(failure) = self.end_target_check(&kms, term).await
         {
-            let has_other_history = self.report().comparison.is_some();
-            kms.records.set_target_check(term, has_other_history);
+            tracing::warn!(%failure, "cannot read or store whether another history exists");
         }
         standing
+    }
+
+    /// Keeps a fork in the store, so that it outlasts a restart or an election without the target.
+    async fn end_target_check(&self, kms: &Kms, term: Option<u64>) -> Result<(), Failure> {
+        let lineage = kms.records.lineage().await?;
+        if let Some(time) = lineage.as_ref().and_then(|lineage| lineage.fork_found) {
+            self.report().comparison.get_or_insert(earlier_fork(time));
+        }
+        let is_forked = self.report().comparison.is_some();
+        kms.records.set_target_check(term, is_forked);
+        // A damaged record stays as it is.
+        if is_forked && lineage.is_some_and(|lineage| lineage.fork_found.is_none()) {
+            let (changes, now) = (Changes::default().using_reserve(), kms.env.clock.now());
+            kms.records
+                .commit_with_journal_record(changes, |lineage| {
+                    lineage.fork_found = Some(now.into())
+                })
+                .await?;
+        }
+        Ok(())
     }
 
     /// Never withdraws a finding, because damage or an outage can hide the other history. Only
@@ -239,6 +264,17 @@ impl Backups {
         }
         Ok(Original::Silent)
     }
+}
+
+fn earlier_fork(time: Millis) -> Finding {
+    Condition::HistoryForked.found(
+        format!(
+            "another history was found at {}, although the backup target does not show it now",
+            iso8601(time.into())
+        ),
+        "if the target is away or lacks files, fix that; then run `strongroom resume --dry-run`, \
+         and choose with --keep",
+    )
 }
 
 fn is_copy_in(record: &LiveRecord, store: &Subject) -> bool {

@@ -88,6 +88,9 @@ pub struct JournalRecord {
     /// The history that was live when this store, or one that it descends from, became a copy.
     #[cbor(n(9), with = "minicbor::bytes")]
     pub copy_of: Option<[u8; 8]>,
+    /// When a server without a journal found another history, unless an operator has resumed it since.
+    #[n(10)]
+    pub fork_found: Option<Millis>,
 }
 
 impl JournalRecord {
@@ -126,6 +129,14 @@ mod tests {
         assert_eq!(
             hex::encode(&copy.to_bytes()),
             "018a80f6f6f6f6f6f6f6f6480000000000000000"
+        );
+        let forked = JournalRecord {
+            fork_found: Some(Millis(7)),
+            ..JournalRecord::default()
+        };
+        assert_eq!(
+            hex::encode(&forked.to_bytes()),
+            "018b80f6f6f6f6f6f6f6f6f607"
         );
     }
 
