@@ -127,8 +127,13 @@ class Deployment(contextlib.ExitStack):
         (self.folder / "storage").mkdir()
         # It names Unix sockets after its ports, so those in other network namespaces must differ too.
         master, volume, filer, s3 = free_ports(4, span=10_000, first=20_000 + os.getpid() % 600 * 4)
-        command = f"""weed server -dir=storage -ip=127.0.0.1 -ip.bind=127.0.0.1 -master.telemetry=false
-            -master.port={master} -master.peers=none -master.volumeSizeLimitMB=64 -volume.port={volume}
+        # A master in the same process redirects the other parts, and can then occupy a core for good
+        # (SeaweedFS issue 9045).
+        command = f"""weed master -mdir=storage -ip=127.0.0.1 -ip.bind=127.0.0.1 -telemetry=false
+            -port={master} -peers=none -volumeSizeLimitMB=64"""
+        self.start(*command.split())
+        command = f"""weed server -dir=storage -ip=127.0.0.1 -ip.bind=127.0.0.1 -master=false
+            -master.peers=127.0.0.1:{master}.{master + 10_000} -volume.port={volume}
             -volume.max=5000 -filer -filer.port={filer} -s3 -s3.port={s3} -s3.port.iceberg=0
             -s3.config=identities.json"""
         process = self.start(*command.split())
