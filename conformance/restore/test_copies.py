@@ -186,6 +186,14 @@ def test_a_copy_without_a_journal_replaces_its_stopped_original(site: Site) -> N
     assert "only a backup was read" in str(recovery(copy, "--drill")["doubts"])
 
 
+def assert_remembers_fork(node: Node) -> None:
+    node.start()
+    node.reports("history_forked", "nobody has chosen a side")
+    assert node.status()["restrictions"] == {"destroy": "other_history"}
+    assert "shows no changes" in node.command("resume", "--yes", status=1)
+    node.stop()
+
+
 def test_a_server_without_a_journal_deletes_no_key_that_another_history_has_saved(
     site: Site, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -214,13 +222,19 @@ def test_a_server_without_a_journal_deletes_no_key_that_another_history_has_save
     wait(main, lambda: main.status()["restrictions"] == {"destroy": "other_history"})
     record.unlink()
     saved.rename(record)
-    # It remembers the fork.
+    # It remembers the fork, wherever its backups go.
     main.stop()
     with site.outage():
-        main.start()
-        main.reports("history_forked", "does not show it now")
-        wait(main, lambda: main.status()["restrictions"] == {"destroy": "other_history"})
-        assert "shows no changes" in main.command("resume", "--yes", status=1)
+        assert_remembers_fork(main)
+    backup = main.settings.pop("backup")
+    main.configure()
+    assert_remembers_fork(main)
+    main.settings["backup"] = backup | {"journal": "preferred", "folder": str(site.folder / "new")}
+    main.configure()
+    assert_remembers_fork(main)
+    main.settings["backup"] = backup
+    main.configure()
+    main.start()
     assert key in main.command("resume", "--keep", "store", "--yes")
     wait(main, lambda: not main.status()["restrictions"])
     assert (main.connect("kms").describe_key(KeyId=key)["KeyMetadata"]["DeletionDate"] - date).days >= 30

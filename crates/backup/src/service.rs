@@ -125,6 +125,7 @@ impl Backups {
         let mut findings = self.schedule_health();
         findings.extend(self.journal_health());
         findings.extend(self.branch_health());
+        findings.extend(self.fork_health());
         findings.extend(self.sharing_health());
         let report = self.report();
         findings.extend(

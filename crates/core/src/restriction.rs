@@ -52,7 +52,7 @@ pub enum Restriction {
     JournalRequired,
     /// The store has not been compared with its journal recently.
     Uncompared,
-    /// The backup target has a competing history.
+    /// The backup target has a competing history, or the store remembers one.
     OtherHistory,
 }
 

@@ -64,8 +64,8 @@ impl Backups {
         let is_unconfirmed = kms.records.is_unconfirmed().unwrap_or(false);
         plan.comparison.is_unconfirmed = is_unconfirmed;
         let lineage = kms.records.lineage().await?.unwrap_or_default();
-        let is_forked = self.journal.is_none()
-            && (lineage.fork_found.is_some() || self.report().comparison.is_some());
+        let is_forked = lineage.fork_found.is_some()
+            || (self.journal.is_none() && self.report().comparison.is_some());
         if is_forked && !is_held {
             drop(kms);
             return Ok(self.plan_end_of_fork(plan, keep).await);
@@ -115,7 +115,7 @@ impl Backups {
         Ok(plan)
     }
 
-    /// Plans for a server without a journal that reports a fork, which no writer will end. The other
+    /// Plans for a fork that was found without a journal, and that no writer will end. The other
     /// history may have become unreadable in many ways, and then only `--keep store` goes on.
     async fn plan_end_of_fork(&self, mut plan: Plan, keep: Option<Side>) -> Plan {
         plan.comparison.needs_settling = true;

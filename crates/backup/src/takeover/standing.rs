@@ -5,8 +5,8 @@ use std::sync::Arc;
 use strongroom_aws::time::iso8601;
 use strongroom_core::failure::Failure;
 use strongroom_core::kms::Kms;
+use strongroom_core::restriction::Restriction;
 use strongroom_core::storage::journal::WAIT_MAX;
-use strongroom_core::storage::records::Millis;
 use strongroom_core::storage::repository::Changes;
 use strongroom_health::{Condition, Finding};
 
@@ -93,31 +93,33 @@ impl Backups {
         // Also after a failure, because the target's permissions need not cover journals.
         if let Some((kms, term)) = without_writer
             && let Some(kms) = kms.upgrade()
-            && let Err(failure) = self.end_target_check(&kms, term).await
         {
-            tracing::warn!(%failure, "cannot read or store whether another history exists");
+            let has_other_history = self.report().comparison.is_some();
+            kms.records.set_target_check(term, has_other_history);
+            if has_other_history && let Err(failure) = remember_fork(&kms).await {
+                tracing::warn!(%failure, "cannot store that another history exists");
+            }
         }
         standing
     }
 
-    /// Keeps a fork in the store, so that it outlasts a restart or an election without the target.
-    async fn end_target_check(&self, kms: &Kms, term: Option<u64>) -> Result<(), Failure> {
-        let lineage = kms.records.lineage().await?;
-        if let Some(time) = lineage.as_ref().and_then(|lineage| lineage.fork_found) {
-            self.report().comparison.get_or_insert(earlier_fork(time));
-        }
-        let is_forked = self.report().comparison.is_some();
-        kms.records.set_target_check(term, is_forked);
-        // A damaged record stays as it is.
-        if is_forked && lineage.is_some_and(|lineage| lineage.fork_found.is_none()) {
-            let (changes, now) = (Changes::default().using_reserve(), kms.env.clock.now());
-            kms.records
-                .commit_with_journal_record(changes, |lineage| {
-                    lineage.fork_found = Some(now.into())
-                })
-                .await?;
-        }
-        Ok(())
+    /// Reports the fork that the store remembers, unless the target has shown it since the start.
+    pub(crate) fn fork_health(&self) -> Option<Finding> {
+        let kms = self.kms()?;
+        let time = kms.records.fork_found().ok()??;
+        let is_due = kms.records.leading_term().is_some()
+            && !kms.records.is(Restriction::Restored)
+            && self.report().comparison.is_none();
+        is_due.then(|| {
+            Condition::HistoryForked.found(
+                format!(
+                    "another history was found at {}, and nobody has chosen a side",
+                    iso8601(time.into())
+                ),
+                "if the backup target is away or lacks files, fix that; then run `strongroom \
+                 resume --dry-run`, and choose with --keep",
+            )
+        })
     }
 
     /// Never withdraws a finding, because damage or an outage can hide the other history. Only
@@ -266,15 +268,16 @@ impl Backups {
     }
 }
 
-fn earlier_fork(time: Millis) -> Finding {
-    Condition::HistoryForked.found(
-        format!(
-            "another history was found at {}, although the backup target does not show it now",
-            iso8601(time.into())
-        ),
-        "if the target is away or lacks files, fix that; then run `strongroom resume --dry-run`, \
-         and choose with --keep",
-    )
+/// Lets a fork outlast restarts, elections and changes of the configuration. A damaged record stays.
+async fn remember_fork(kms: &Kms) -> Result<(), Failure> {
+    let lineage = kms.records.lineage().await?;
+    if lineage.is_none_or(|lineage| lineage.fork_found.is_some()) {
+        return Ok(());
+    }
+    let (changes, now) = (Changes::default().using_reserve(), kms.env.clock.now());
+    kms.records
+        .commit_with_journal_record(changes, |lineage| lineage.fork_found = Some(now.into()))
+        .await
 }
 
 fn is_copy_in(record: &LiveRecord, store: &Subject) -> bool {

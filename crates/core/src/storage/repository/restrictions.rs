@@ -8,9 +8,10 @@ use std::time::Duration;
 use strongroom_base::Clock;
 
 use super::{Changes, Repository};
-use crate::failure::Failure;
+use crate::failure::{Failure, skip_damage};
 use crate::restriction::{Activity, Restriction};
 use crate::storage::journal::{Mode, is_bookkeeping};
+use crate::storage::records::Millis;
 use crate::storage::records::lineage::{Branch, BranchState};
 use crate::storage::records::restores::{HoldCause, JournalRecord, RestoreRecord};
 use crate::threads::sharded::locked;
@@ -87,6 +88,7 @@ impl Repository {
                     || check.is_some_and(|check| {
                         check.has_other_history && check.term == self.leading_term()
                     })
+                    || !matches!(self.fork_found(), Ok(None))
             }
         }
     }
@@ -120,6 +122,12 @@ impl Repository {
     pub fn branch(&self) -> Result<Option<Branch>, Failure> {
         let stored = self.read::<JournalRecord>(&JournalRecord::name())?;
         Ok(stored.and_then(|stored| stored.record.branch))
+    }
+
+    /// Returns the [`JournalRecord::fork_found`], unless that record is damaged.
+    pub fn fork_found(&self) -> Result<Option<Millis>, Failure> {
+        let stored = skip_damage(self.read::<JournalRecord>(&JournalRecord::name()))?.flatten();
+        Ok(stored.and_then(|stored| stored.record.fork_found))
     }
 
     /// Returns whether the store has a branch for which no operator has vouched.
