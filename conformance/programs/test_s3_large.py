@@ -39,7 +39,7 @@ def test_five_gigabytes_there_and_back() -> None:
             received.update(part)
     assert download.returncode == 0
     assert received.digest() == sent.digest()
-    # The most that one copy takes: the content stays where it is.
+    # The most that one copy takes.
     s3.copy_object(Bucket=bucket, Key="copy", CopySource={"Bucket": bucket, "Key": "large"})
     last = s3.get_object(Bucket=bucket, Key="copy", Range="bytes=-8")["Body"].read()
     assert last == (BYTES // PIECE - 1).to_bytes(8, "big")
