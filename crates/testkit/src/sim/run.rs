@@ -219,6 +219,8 @@ impl Run {
                     self.machine.clock.run(part);
                     self.life().tick(ALL_TICKS);
                 }
+                // One tick need not include a whole round of the timers.
+                self.life().tick(ALL_TICKS);
                 self.pass_time();
                 self.look_at_lists()
             }
