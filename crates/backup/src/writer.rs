@@ -250,6 +250,10 @@ impl Writer {
 
     async fn advance(&self, session: &mut Session) -> Result<(), Fault> {
         let has_settled = std::mem::take(&mut self.backups.report().has_settled);
+        if has_settled {
+            // The next file must name the ends that the operator saw, also of a repaired journal.
+            session.others.clear();
+        }
         if has_settled
             || self.journal.is_down()
             || self.age(session.others_checked) >= HISTORY_CHECK_INTERVAL

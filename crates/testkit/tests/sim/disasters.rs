@@ -192,6 +192,16 @@ fn a_start_on_an_empty_target_buries_no_key() {
     check_script(&[CreateStandby, RevertWithoutEvidence, Promote], &[]);
 }
 
+/// With this seed, the last file is damaged at the start, and repaired before `resume`.
+#[test]
+fn a_recovery_accepts_the_choice_about_a_repaired_journal() {
+    let outcomes = check(&History {
+        seed: 102_273,
+        steps: vec![(2, RevertWithoutEvidence), (3, RecoverLost)],
+    });
+    assert_eq!(outcomes, ["--keep store", "losses listed", "restored"]);
+}
+
 #[test]
 fn a_crash_needs_no_operator_even_if_the_target_returns_late() {
     check_script(&[LosePower, LoseDisk], &["restored"]);
