@@ -287,7 +287,7 @@ impl Contents {
             is_live: false,
             is_copy: false,
             doubts: match &survey.last {
-                Some(file) => doubt::read(archive, file.link, file.summary.made, None)?,
+                Some(file) => doubt::read(archive, &file.link, file.summary.made, None)?,
                 None => Vec::new(),
             },
             is_ended: survey.is_ended,

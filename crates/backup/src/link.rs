@@ -14,8 +14,8 @@ use strongroom_store::{BackupFault, BackupReader, BackupWriter, Snapshot};
 /// How long a backup waits for the journal's snapshot, and then for its file.
 const WAIT_MAX: Duration = Duration::from_secs(30);
 
-/// The most other histories that a file names. Their own files name earlier ones.
-const SETTLED_MAX: usize = 4;
+/// The length of [`Link::settled`], which version 0.5.0 requires.
+const NEWEST_SETTLED: usize = 4;
 
 /// The rows of a file.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
@@ -48,7 +48,7 @@ pub(super) enum Sharing {
 }
 
 /// The place of a file in a journal.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub(super) struct Link {
     #[n(0)]
     pub(super) content: Content,
@@ -87,18 +87,28 @@ pub(super) struct Link {
     pub(super) branch: Option<BranchState>,
     /// The last changes of the newest other histories that the store has adopted or discarded.
     #[n(14)]
-    pub(super) settled: Option<[Option<Point>; SETTLED_MAX]>,
+    pub(super) settled: Option<[Option<Point>; NEWEST_SETTLED]>,
     /// Present if the writer is a node. Versions up to 0.5.0 wrote none.
     #[n(15)]
     pub(super) sharing: Option<Sharing>,
     /// The writer's [place](crate::identity::home). Versions that wrote none kept no live record either.
     #[n(16)]
     pub(super) home: Option<u64>,
+    /// Continues `settled` with all older histories. Versions up to 0.5.0 wrote none.
+    #[n(17)]
+    pub(super) older_settled: Option<Vec<Point>>,
 }
 
 impl Link {
-    pub(super) fn settled_changes(&self) -> impl Iterator<Item = Point> + use<> {
-        self.settled.into_iter().flatten().flatten()
+    pub(super) fn settled_changes(&self) -> impl Iterator<Item = Point> {
+        let newest = self.settled.iter().flatten().flatten();
+        newest.chain(self.older_settled.iter().flatten()).copied()
+    }
+
+    /// Names all `changes`, which begin with the newest history.
+    pub(super) fn set_settled_changes(&mut self, mut changes: impl Iterator<Item = Point>) {
+        self.settled = Some(std::array::from_fn(|_| changes.next()));
+        self.older_settled = Some(Vec::from_iter(changes)).filter(|older| !older.is_empty());
     }
 
     /// Returns the position of a snapshot with `sequence` in the writer's span.
@@ -198,7 +208,7 @@ mod tests {
             "09".repeat(8),
             "05".repeat(16)
         );
-        assert_eq!(hex::encode(&minicbor::to_vec(link).unwrap()), expected);
+        assert_eq!(hex::encode(&minicbor::to_vec(&link).unwrap()), expected);
         let link = Link {
             change: Some(link.point(0, true)),
             index: Some(6),
@@ -207,7 +217,7 @@ mod tests {
             ..link
         };
         assert_eq!(
-            hex::encode(&minicbor::to_vec(link).unwrap()),
+            hex::encode(&minicbor::to_vec(&link).unwrap()),
             format!("8e{}f6f68203830600020608f601", &expected[2..])
         );
         for (sharing, end) in [
@@ -216,9 +226,23 @@ mod tests {
         ] {
             let link = Link {
                 sharing: Some(sharing),
-                ..link
+                ..link.clone()
             };
-            assert!(hex::encode(&minicbor::to_vec(link).unwrap()).ends_with(end));
+            assert!(hex::encode(&minicbor::to_vec(&link).unwrap()).ends_with(end));
+        }
+    }
+
+    #[test]
+    fn a_link_names_any_number_of_settled_changes() {
+        for count in 0..=10 {
+            let changes = Vec::from_iter((0..count).map(|span| Point {
+                span,
+                progress: Progress::of_server(1),
+            }));
+            let mut link = Link::default();
+            link.set_settled_changes(changes.iter().copied());
+            let read: Link = minicbor::decode(&minicbor::to_vec(&link).unwrap()).unwrap();
+            assert_eq!(Vec::from_iter(read.settled_changes()), changes);
         }
     }
 }

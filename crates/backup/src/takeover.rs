@@ -170,7 +170,7 @@ impl Backups {
         };
         // The store lacks no change, but the log lacks the calls that made none.
         if let (Step::Hold(HoldCause::CaughtUp), Some(tip)) = (&step, &evidence.own.tip) {
-            self.replace_audit_log(tip.file.link).await?;
+            self.replace_audit_log(&tip.file.link).await?;
         }
         Ok(Some(step))
     }

@@ -428,7 +428,7 @@ impl Writer {
 
         let claim = &mut session.claim;
         self.journal.changes.forget_until(file.root());
-        let _unwanted = stored.send(file.link);
+        let _unwanted = stored.send(file.link.clone());
         if file.link.content == Content::Full {
             (claim.full, claim.has_gap) = (number, false);
             backups.report().full_file = number;
@@ -460,7 +460,7 @@ impl Writer {
             .flatten()
             .map(|stored| stored.record)
             .unwrap_or_default();
-        let link = Link {
+        let mut link = Link {
             content: Content::Changes,
             history: claim.archive.history(),
             number: claim.next,
@@ -481,11 +481,12 @@ impl Writer {
                 .map(|branch| branch.state),
             sharing: self.sharing(claim)?,
             home: self.backups.home,
-            settled: (!others.is_empty()).then(|| {
-                let mut changes = settled_changes(&lineage, others);
-                std::array::from_fn(|_| changes.next())
-            }),
+            settled: None,
+            older_settled: None,
         };
+        if !others.is_empty() {
+            link.set_settled_changes(settled_changes(&lineage, others));
+        }
         drop(kms);
         let (env, data) = (
             self.backups.site.env.clone(),

@@ -49,7 +49,7 @@ struct Facts {
 /// backups after `limit`. Blocks.
 pub(crate) fn read(
     archive: &Archive,
-    link: Link,
+    link: &Link,
     time: UnixMillis,
     limit: Option<UnixMillis>,
 ) -> Result<Vec<Doubt>, Fault> {
@@ -63,7 +63,7 @@ pub(crate) fn read(
         .map_err(Fault::Target)?;
     let successor = live::successors(archive)?.pop();
     Ok(judge(Facts {
-        link,
+        link: link.clone(),
         is_in_folder: archive.target.folder().is_some(),
         is_live,
         new_target: relocation::new_target(archive, link.number)?,

@@ -93,7 +93,7 @@ impl Draft {
             digest: writer.digest(),
             proof: Vec::new(),
             progress: Some(link.progress(head.store.sequence)),
-            link: Some(link),
+            link: Some(link.clone()),
         };
         let file = JournalFile {
             summary,

@@ -117,7 +117,7 @@ impl JournalFile {
                 digest,
                 proof,
                 progress: Some(link.progress(reader.head().store.sequence)),
-                link: Some(link),
+                link: Some(link.clone()),
             },
             sequence: reader.head().store.sequence,
             summary,

@@ -175,7 +175,10 @@ impl Follower {
 
     /// Returns the link of the last applied file. Only after an upgrade does that need the target.
     pub(crate) fn link(&self) -> Result<Link, Fault> {
-        if let Some(link) = locked(&self.position).as_ref().and_then(|file| file.link) {
+        if let Some(link) = locked(&self.position)
+            .as_ref()
+            .and_then(|file| file.link.clone())
+        {
             return Ok(link);
         }
         let (archive, (number, _)) = (self.archive(), self.position());
@@ -467,7 +470,7 @@ impl Pass<'_> {
         mut content: SpooledTempFile,
         backup: Option<(&Name, SpooledTempFile)>,
     ) -> Result<(), Fault> {
-        let (follower, link) = (self.follower, file.link);
+        let (follower, link) = (self.follower, &file.link);
         let _local = self.archive.pulse.local_step();
         let is_frozen = locked(&follower.is_frozen);
         if *is_frozen || ![self.origin, self.archive.id()].contains(&follower.archive().id()) {

@@ -87,7 +87,7 @@ pub fn fill(
         Until::Time(time) => Some(time),
         Until::End | Until::File(_) => None,
     };
-    let doubts = doubt::read(&archive, file.link, file.summary.made, limit)
+    let doubts = doubt::read(&archive, &file.link, file.summary.made, limit)
         .map_err(|fault| unusable(target, &fault))?;
     check_complete(&archive, request, &file, stop, &doubts)?;
     let successor = doubts.iter().find_map(|doubt| match doubt {

@@ -255,7 +255,7 @@ impl Standby {
         };
         let (stop, applied) = self.follower.archive().run(update).await?;
         if let Some(file) = applied {
-            backups.keep_audit_log_after(file.link).await?;
+            backups.keep_audit_log_after(&file.link).await?;
         }
         if backups.is_unsealed_standby() {
             backups.host()?.adopt_seal().await.map_err(Fault::Local)?;
@@ -468,7 +468,7 @@ fn follow_live(pass: &mut Pass<'_>, id: u64) -> Result<Stop, Fault> {
         return Ok(ended);
     }
     // The target has no sign of later keys for these two, so only `resume` reports them.
-    let doubt = doubt::read(archive, pass.follower.link()?, time, None)?
+    let doubt = doubt::read(archive, &pass.follower.link()?, time, None)?
         .into_iter()
         .find(|doubt| !matches!(doubt, Doubt::Unchecked | Doubt::Unconfirmed));
     doubt.map_or(Ok(Stop::Exhausted), |doubt| Err(Fault::Doubtful(doubt)))

@@ -85,9 +85,9 @@ impl Backups {
         let file = copy.tip.file;
         match self.describe_closed_store().await?.cause {
             Some(HoldCause::Behind | HoldCause::Forked) => {
-                self.replace_audit_log(file.link).await?
+                self.replace_audit_log(&file.link).await?
             }
-            _ => self.keep_audit_log_after(file.link).await?,
+            _ => self.keep_audit_log_after(&file.link).await?,
         }
         tracing::warn!(
             file = copy.archive.path(file.link.number),
@@ -108,7 +108,7 @@ impl Backups {
     }
 
     /// The delivery positions in the file `link` must all precede this server's log.
-    pub(crate) async fn keep_audit_log_after(&self, link: Link) -> Result<(), Fault> {
+    pub(crate) async fn keep_audit_log_after(&self, link: &Link) -> Result<(), Fault> {
         let segments = segments(self.site.audit.folder()).map_err(Fault::local)?;
         match segments.first() {
             Some((first, _)) if *first <= link.log_segment => self.replace_audit_log(link).await,
@@ -118,12 +118,13 @@ impl Backups {
 
     /// Begins a new audit log, because the writer of the file `link` has continued this one. The log of a
     /// node is compared with its copies instead. The records must be closed.
-    pub(super) async fn replace_audit_log(&self, link: Link) -> Result<(), Fault> {
+    pub(super) async fn replace_audit_log(&self, link: &Link) -> Result<(), Fault> {
         if link.cluster.is_some() {
             return Ok(());
         }
         let (log, env) = (Arc::clone(&self.site.audit), self.site.env.clone());
-        let replaced = detach(move || log.replace_reverted(&env, link.log_segment)).await;
+        let segment = link.log_segment;
+        let replaced = detach(move || log.replace_reverted(&env, segment)).await;
         replaced
             .flatten()
             .map_err(|error| Fault::local(format!("no new audit log can be begun: {error}")))

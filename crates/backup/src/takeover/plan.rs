@@ -166,7 +166,7 @@ impl Backups {
                     .unless_stalled(WAIT_MAX, self.is_passed_over(&store))
                     .await?);
         comparison.needs_settling |= comparison.has_other_history;
-        plan.last_file = evidence.own.tip.as_ref().map(|tip| tip.file.link);
+        plan.last_file = evidence.own.tip.as_ref().map(|tip| tip.file.link.clone());
         let mut undecided = Vec::new();
         for history in evidence.all().skip(usize::from(!store.is_held)) {
             plan.settled.push(history.settled());
@@ -311,8 +311,8 @@ async fn read_doubts(evidence: &Evidence) -> Vec<String> {
     let Some((archive, file)) = newest else {
         return Vec::new();
     };
-    let (link, time) = (file.link, file.summary.made);
-    let reading = archive.run(move |archive| doubt::read(archive, link, time, None));
+    let (link, time) = (file.link.clone(), file.summary.made);
+    let reading = archive.run(move |archive| doubt::read(archive, &link, time, None));
     match archive.unless_stalled(WAIT_MAX, reading).await {
         Ok(doubts) => doubts.iter().map(ToString::to_string).collect(),
         Err(fault) => vec![format!("{} may lack keys: {fault}", archive.name)],

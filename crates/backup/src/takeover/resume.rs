@@ -219,7 +219,7 @@ impl Backups {
         drop(kms);
         let replace_log = async {
             match last_file {
-                Some(link) => self.replace_audit_log(link).await,
+                Some(link) => self.replace_audit_log(&link).await,
                 None => Ok(()),
             }
         };

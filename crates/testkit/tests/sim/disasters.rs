@@ -202,6 +202,23 @@ fn a_recovery_accepts_the_choice_about_a_repaired_journal() {
     assert_eq!(outcomes, ["--keep store", "losses listed", "restored"]);
 }
 
+/// With this seed, the target loses its record of the copies, and ends with seven journals.
+#[test]
+fn a_recovery_accepts_the_choice_about_many_journals() {
+    let outcomes = check(&History {
+        seed: 200_048,
+        steps: vec![
+            (10, Stage),
+            (17, Move),
+            (19, Stage),
+            (28, Move),
+            (30, RevertWithoutEvidence),
+            (31, RecoverLost),
+        ],
+    });
+    assert!(outcomes.ends_with(&["losses listed", "restored"]));
+}
+
 #[test]
 fn a_crash_needs_no_operator_even_if_the_target_returns_late() {
     check_script(&[LosePower, LoseDisk], &["restored"]);
