@@ -8,13 +8,14 @@ use base64::engine::general_purpose::STANDARD;
 use http::HeaderName;
 use strongroom_aws::s3::address::percent_decode;
 use strongroom_aws::s3::admission::{FindRegion, Outcome};
-use strongroom_aws::s3::{Address, Code, Error, Executor, control, header_value};
+use strongroom_aws::s3::{Address, Code, Error, Executor, Operation, control, header_value};
 use strongroom_aws::{sigv4, unsupported};
 use strongroom_base::hex;
 
 use crate::body::Incoming;
 use crate::drain::ReclaimableBody;
 use crate::gateway::Gateway;
+use crate::keep_alive;
 use crate::operations;
 use crate::outcome::OutcomeGuard;
 use crate::owner::Reservation;
@@ -47,6 +48,11 @@ pub(crate) async fn handle(
         return rejection;
     }
     let reply = match Request::parse(&parts, peer, host_bucket.clone(), &ids) {
+        Ok(request) if may_take_long(&request) => {
+            let (gateway, progress) = (Arc::clone(gateway), Arc::clone(&request.progress));
+            let work = Box::pin(async move { execute(&gateway, &request, body).await });
+            keep_alive::run(work, &progress, resource(&parts), ids.clone()).await
+        }
         Ok(request) => execute(gateway, &request, body).await,
         Err(error) => {
             drop(body);
@@ -62,9 +68,7 @@ pub(crate) async fn handle(
         Err(error) if is_for_control => reply::control_error(&error, &ids),
         Err(error) => {
             let error = with_region(gateway, error, parts.uri.path(), host_bucket.as_deref()).await;
-            let resource = percent_decode(parts.uri.path());
-            let resource = resource.unwrap_or_default();
-            reply::error(&error, &resource, &ids)
+            reply::error(&error, &resource(&parts), &ids)
         }
     };
     for (name, id) in [
@@ -84,6 +88,20 @@ pub(crate) async fn handle(
         drainer.drain().await;
     }
     reply
+}
+
+/// S3 API: clients look for an error in the status 200 of only these operations.
+fn may_take_long(request: &Request) -> bool {
+    matches!(
+        request.route.operation,
+        Operation::CopyObject | Operation::UploadPartCopy | Operation::CompleteMultipartUpload
+    )
+}
+
+fn resource(parts: &http::request::Parts) -> String {
+    percent_decode(parts.uri.path())
+        .unwrap_or_default()
+        .into_owned()
 }
 
 /// Frees the place of a refused request, which may never have been counted for its account.

@@ -13,6 +13,7 @@ pub mod fuzzing;
 mod gateway;
 mod headers;
 pub mod http;
+mod keep_alive;
 mod keys;
 mod locks;
 pub mod object;

@@ -20,6 +20,7 @@ struct State {
     is_audited: bool,
     failed_deletions: BTreeMap<usize, Code>,
     response_headers: Vec<(String, String)>,
+    announced: Option<HeaderMap>,
 }
 
 impl Progress {
@@ -49,6 +50,16 @@ impl Progress {
             };
             state.response_headers = AUDITED_RESPONSE_HEADERS.iter().filter_map(header).collect();
         }
+    }
+
+    /// Lets the response [begin early](crate::keep_alive) with `headers`, which are those of a success.
+    /// The request must be authorized.
+    pub(crate) fn announce(&self, headers: HeaderMap) {
+        self.lock().announced = Some(headers);
+    }
+
+    pub(crate) fn announced(&self) -> Option<HeaderMap> {
+        self.lock().announced.clone()
     }
 
     /// Returns the bucket's Region if the request was admitted.

@@ -251,6 +251,10 @@ pub trait Store: Send + Sync {
     /// Returns whether the store keeps the ETags that it is given, rather than assigning its own.
     fn stores_etags(&self) -> bool;
 
+    /// Returns the version ID that a write of `object` will get, if that is known before.
+    /// Its bucket must have had versioning.
+    fn future_version(&self, object: &NewObject<'_>) -> Option<String>;
+
     /// Returns whether clients may use `key`. Some stores reserve a few keys.
     fn allows_key(&self, key: &str) -> bool;
 

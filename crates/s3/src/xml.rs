@@ -4,6 +4,8 @@
 use strongroom_aws::s3::document::{Event, scan};
 use strongroom_aws::s3::{Error, NAMESPACE};
 
+/// The first line of every response document.
+pub(crate) const DECLARATION: &str = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n";
 /// Maximum nesting depth. No S3 request is deeper than five elements.
 const DEPTH_MAX: usize = 9;
 
@@ -17,9 +19,7 @@ impl Xml {
     /// Starts a document whose root element is in S3's namespace.
     pub(crate) fn result(root: &'static str) -> Self {
         Self {
-            text: format!(
-                "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<{root} xmlns=\"{NAMESPACE}\">"
-            ),
+            text: format!("{DECLARATION}<{root} xmlns=\"{NAMESPACE}\">"),
             open: vec![root],
         }
     }
@@ -27,7 +27,7 @@ impl Xml {
     /// Starts a document whose root element has no namespace.
     pub(crate) fn without_namespace(root: &'static str) -> Self {
         Self {
-            text: format!("<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<{root}>"),
+            text: format!("{DECLARATION}<{root}>"),
             open: vec![root],
         }
     }

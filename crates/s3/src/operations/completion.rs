@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use http::HeaderMap;
 use strongroom_aws::s3::admission::{Admitted, Versioning};
 use strongroom_aws::s3::{Code, Error};
 use strongroom_base::hex;
@@ -12,7 +13,7 @@ use super::conditions;
 use super::elements::{set_once, unquoted};
 use super::parts;
 use super::upload_admission::admit_completed;
-use super::write::{add_write_headers, needs_md5, new_object};
+use super::write::{add_write_headers, announce_write, needs_md5, new_object};
 use crate::body::{Incoming, mismatch};
 use crate::checksum::{Algorithm, Checksum, ChecksumType};
 use crate::documents::{self, DOCUMENT_BYTES_MAX};
@@ -115,6 +116,13 @@ pub(super) async fn complete(
         content,
         condition,
     );
+    announce_write(
+        gateway,
+        request,
+        &open.envelope,
+        &new_object,
+        HeaderMap::new(),
+    )?;
     let completion = Completion {
         new_object,
         parts: &selected,

@@ -3,7 +3,8 @@
 
 use std::sync::Arc;
 
-use strongroom_aws::s3::admission::{Admitted, Details};
+use http::HeaderMap;
+use strongroom_aws::s3::admission::{Admitted, Details, Versioning};
 use strongroom_aws::s3::input::{Directive, Tagging};
 use strongroom_aws::s3::{Code, Error, Source};
 use strongroom_base::hex;
@@ -12,7 +13,7 @@ use super::checksums::{object_checksum, unknown_algorithm, write_checksum};
 use super::conditions::{self, Outcome};
 use super::lookup::{Admission, admit_change, missing, object_to_read, read_access};
 use super::metadata;
-use super::write::{add_write_headers, needs_md5, new_object};
+use super::write::{add_write_headers, announce_write, needs_md5, new_object};
 use crate::body::{Content, Declared};
 use crate::checksum::{Algorithm, Checksum, ChecksumType};
 use crate::gateway::{Gateway, envelope};
@@ -154,6 +155,13 @@ async fn copy_ciphertext(
     let condition = conditions::for_write(request)?;
     let content = stored.size;
     let new_object = new_object(request, admitted, attributes, &envelope, content, condition);
+    announce_write(
+        gateway,
+        request,
+        &envelope,
+        &new_object,
+        source_headers(source)?,
+    )?;
     let written = gateway.store.copy(new_object, stored, summary).await;
     let written = written.map_err(|it| request.store_error(it))?;
     Ok((written, envelope))
@@ -182,6 +190,13 @@ async fn rewrite(
     let mut stream = Sealing::new(&gateway.env, &key, Piece::Whole, content);
     let condition = conditions::for_write(request)?;
     let new_object = new_object(request, admitted, attributes, &envelope, length, condition);
+    announce_write(
+        gateway,
+        request,
+        &envelope,
+        &new_object,
+        source_headers(source)?,
+    )?;
     let written = gateway.store.put(new_object, &mut stream).await;
     let written = written.map_err(|it| request.store_error(it))?;
     Ok((written, envelope, stream.checksum().cloned()))
@@ -253,24 +268,16 @@ fn respond(
     let headers = reply.headers_mut();
     add_write_headers(headers, request, envelope, written)?;
     headers.remove(http::header::ETAG);
-    add_source_version(headers, source)?;
+    headers.extend(source_headers(source)?);
     Ok(reply)
 }
 
-/// Adds `x-amz-copy-source-version-id` if the source bucket has ever had versioning.
-pub(super) fn add_source_version(
-    headers: &mut http::HeaderMap,
-    source: &OpenSource,
-) -> Result<(), Error> {
-    let Some(bucket) = &source.admitted.source else {
-        return Ok(());
-    };
-    match bucket.versioning {
-        strongroom_aws::s3::admission::Versioning::Never => Ok(()),
-        _ => insert_header(
-            headers,
-            "x-amz-copy-source-version-id",
-            &source.stored.version,
-        ),
+/// Returns `x-amz-copy-source-version-id` if the source bucket has ever had versioning.
+pub(super) fn source_headers(source: &OpenSource) -> Result<HeaderMap, Error> {
+    let (mut headers, bucket) = (HeaderMap::new(), source.admitted.source.as_ref());
+    if bucket.is_some_and(|bucket| bucket.versioning != Versioning::Never) {
+        let version = &source.stored.version;
+        insert_header(&mut headers, "x-amz-copy-source-version-id", version)?;
     }
+    Ok(headers)
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use http::{HeaderMap, StatusCode};
+use http::StatusCode;
 use strongroom_aws::s3::admission::Admitted;
 use strongroom_aws::s3::{Code, Error};
 
@@ -141,6 +141,9 @@ pub(super) async fn copy(gateway: &Arc<Gateway>, request: &Request) -> Result<Re
     let reader = ObjectReader::new(&source.stored, &source.opened, range).await;
     let reader = reader.map_err(|it| request.store_error(it))?;
     let content = Content::new(Box::new(reader), declared);
+    let mut headers = copy::source_headers(&source)?;
+    reply::encryption(&mut headers, &open.envelope.wrapped, request)?;
+    request.progress.announce(headers.clone());
     let (part, stream) = store(gateway, request, &open, number, content).await?;
     let mut xml = Xml::result("CopyPartResult");
     xml.text("LastModified", iso8601(part.modified));
@@ -149,9 +152,7 @@ pub(super) async fn copy(gateway: &Arc<Gateway>, request: &Request) -> Result<Re
         write_checksum(&mut xml, checksum);
     }
     let mut reply = reply::result(xml);
-    let headers: &mut HeaderMap = reply.headers_mut();
-    reply::encryption(headers, &open.envelope.wrapped, request)?;
-    copy::add_source_version(headers, &source)?;
+    reply.headers_mut().extend(headers);
     Ok(reply)
 }
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use http::{HeaderMap, StatusCode};
 use strongroom_aws::s3::Error;
-use strongroom_aws::s3::admission::Admitted;
+use strongroom_aws::s3::admission::{Admitted, Versioning};
 use strongroom_base::hex;
 
 use super::checksums::add_checksum_headers;
@@ -137,7 +137,36 @@ pub(super) fn add_write_headers(
     written: &WriteResult,
 ) -> Result<(), Error> {
     reply::etag(headers, &written.etag)?;
-    if let Some(version) = &written.version {
+    add_object_headers(headers, request, envelope, written.version.as_deref())
+}
+
+/// Announces `headers` with the version and encryption of `object`, unless its version is unknown.
+pub(super) fn announce_write(
+    gateway: &Gateway,
+    request: &Request,
+    envelope: &Envelope,
+    object: &NewObject<'_>,
+    mut headers: HeaderMap,
+) -> Result<(), Error> {
+    let version = match object.bucket.versioning {
+        Versioning::Never => None,
+        Versioning::Enabled | Versioning::Suspended => match gateway.store.future_version(object) {
+            None => return Ok(()),
+            known => known,
+        },
+    };
+    add_object_headers(&mut headers, request, envelope, version.as_deref())?;
+    request.progress.announce(headers);
+    Ok(())
+}
+
+fn add_object_headers(
+    headers: &mut HeaderMap,
+    request: &Request,
+    envelope: &Envelope,
+    version: Option<&str>,
+) -> Result<(), Error> {
+    if let Some(version) = version {
         insert_header(headers, "x-amz-version-id", version)?;
     }
     reply::encryption(headers, &envelope.wrapped, request)?;

@@ -36,8 +36,8 @@ pub use self::snapshot::{Snapshot, bindings};
 use self::writer::Writer;
 use super::{
     Attributes, Completion, DeleteRequest, DeleteResult, ListOptions, ListedObject, ListedVersion,
-    Lookup, NewObject, Page, SealedStream, Source, Store, StoreError, StoreFuture, StoredObject,
-    StoredPart, Summary, Upload, WritePause, WriteResult,
+    Lookup, NULL_VERSION, NewObject, Page, SealedStream, Source, Store, StoreError, StoreFuture,
+    StoredObject, StoredPart, Summary, Upload, WritePause, WriteResult,
 };
 
 /// Writes are rejected below this much free space, so that the index can still be updated.
@@ -243,6 +243,13 @@ impl Store for Folder {
 
     fn stores_etags(&self) -> bool {
         true
+    }
+
+    fn future_version(&self, object: &NewObject<'_>) -> Option<String> {
+        Some(match object.bucket.versioning {
+            Versioning::Enabled => object.version.clone(),
+            Versioning::Never | Versioning::Suspended => NULL_VERSION.to_owned(),
+        })
     }
 
     fn allows_key(&self, _: &str) -> bool {

@@ -190,6 +190,10 @@ impl Store for Remote {
         false
     }
 
+    fn future_version(&self, _: &NewObject<'_>) -> Option<String> {
+        None
+    }
+
     fn allows_key(&self, key: &str) -> bool {
         !key.starts_with(OWN_PREFIX)
     }

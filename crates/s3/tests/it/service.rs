@@ -10,6 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -23,7 +24,7 @@ use serde_json::{Value, json};
 use strongroom_aws::s3::admission::{
     Admit, AdmitAll, Admitted, Bucket, BucketRequest, BucketResponse, Caller, ChunkContext,
     Details, Done, DryRun, Encryption, FindRegion, GenerateOwnedKey, KmsKey, Message, OwnedKey,
-    UnwrapOwnedKey, VerifyChunks, Versioning,
+    ReportOutcome, UnwrapOwnedKey, VerifyChunks, Versioning,
 };
 use strongroom_aws::s3::{Address, Code, Error};
 use strongroom_base::hex;
@@ -48,6 +49,8 @@ pub(crate) struct State {
     pub(crate) admitted: Vec<Admit<'static>>,
     /// The number of [`VerifyChunks`] messages received.
     pub(crate) verifications: usize,
+    /// If present, requests are audited, and recording an outcome takes this long.
+    pub(crate) audit_delay: Option<Duration>,
     keys: BTreeMap<String, (String, Value)>,
     buckets_created: u32,
 }
@@ -103,8 +106,13 @@ impl Service {
     ) -> Result<Response<Full<Bytes>>, std::convert::Infallible> {
         let (parts, body) = request.into_parts();
         let body = body.collect().await.unwrap().to_bytes();
+        if parts.uri.path() == ReportOutcome::PATH {
+            let delay = self.state().audit_delay;
+            tokio::time::sleep(delay.unwrap()).await;
+        }
         let mut state = self.state();
         let (status, body) = match parts.uri.path() {
+            ReportOutcome::PATH => reply::<ReportOutcome>(&body, |_| Ok(Done {})),
             AdmitAll::PATH => reply::<AdmitAll>(&body, |AdmitAll(sent)| {
                 Ok(sent.into_iter().map(|one| state.admit(one)).collect())
             }),
@@ -227,7 +235,7 @@ impl State {
             may_list: may("list"),
             may_count_tags: true,
             has_key_access: true,
-            is_audited: false,
+            is_audited: self.audit_delay.is_some(),
             bucket,
         })
     }

@@ -1,3 +1,5 @@
+use std::time::Duration;
+
 use strongroom_aws::s3::admission::Versioning;
 use strongroom_s3::checksum::{Algorithm, Hasher};
 
@@ -189,5 +191,64 @@ async fn parts_are_copied_and_checksums_chosen() {
         ("Size", "100001"),
     ] {
         assert_eq!(attributes.element(name).as_deref(), Some(value));
+    }
+}
+
+#[tokio::test]
+async fn slow_copies_and_completions_begin_their_responses_early() {
+    let gateway = TestGateway::new().await;
+    gateway
+        .service
+        .state()
+        .create_bucket("kept", Versioning::Enabled, Rule::Kms);
+    let original = gateway.put("/kept/source", &[], b"text").await;
+    let (copied, completed) = (
+        begin(&gateway, "/orders/part", &[]).await,
+        begin(&gateway, "/kept/whole", &[]).await,
+    );
+    let part = gateway
+        .put(
+            &format!("/kept/whole?partNumber=1&uploadId={completed}"),
+            &[],
+            b"text",
+        )
+        .await;
+    let parts = [(1, part.header("etag").unwrap())];
+
+    gateway.service.state().audit_delay = Some(Duration::from_secs(12));
+    let source = ("x-amz-copy-source", "kept/source");
+    let (reusing, rewriting) = ([source], [source, ("x-amz-checksum-algorithm", "SHA256")]);
+    let part_target = format!("/orders/part?partNumber=1&uploadId={copied}");
+    let (reused, rewritten, part, whole, refused) = tokio::join!(
+        gateway.put("/orders/reused", &reusing, b""),
+        gateway.put("/kept/rewritten", &rewriting, b""),
+        gateway.put(&part_target, &reusing, b""),
+        complete(&gateway, "/kept/whole", &completed, &parts),
+        gateway.send(
+            "PUT",
+            "/orders/refused",
+            &[("x-amz-copy-source", "kept/missing")],
+            ""
+        ),
+    );
+    gateway.service.state().audit_delay = None;
+
+    assert_eq!(refused.error(), (404, "NoSuchKey".to_owned()));
+    for reply in [&reused, &rewritten, &part, &whole] {
+        assert_eq!(reply.header("transfer-encoding"), Some("chunked"));
+        assert!(reply.element("ETag").is_some(), "{}", reply.text());
+    }
+    for copy in [&reused, &rewritten, &part] {
+        assert_eq!(
+            copy.header("x-amz-copy-source-version-id"),
+            original.header("x-amz-version-id")
+        );
+    }
+    for (key, reply) in [("rewritten", &rewritten), ("whole", &whole)] {
+        let version = reply.header("x-amz-version-id").unwrap();
+        let read = gateway
+            .get(&format!("/kept/{key}?versionId={version}"), &[])
+            .await;
+        assert_eq!(read.text(), "text");
     }
 }
