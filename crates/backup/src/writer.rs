@@ -251,7 +251,7 @@ impl Writer {
     async fn advance(&self, session: &mut Session) -> Result<(), Fault> {
         let has_settled = std::mem::take(&mut self.backups.report().has_settled);
         if has_settled {
-            // The next file must name the ends that the operator saw, also of a repaired journal.
+            // The next file must name the ends that the operator saw, which may be newer than these.
             session.others.clear();
         }
         if has_settled

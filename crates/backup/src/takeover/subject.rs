@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use strongroom_core::failure::skip_damage;
 use strongroom_core::state::hold;
-use strongroom_core::storage::records::lineage::{Branch, BranchState, Point};
+use strongroom_core::storage::records::lineage::{Branch, BranchState, Point, Settled};
 use strongroom_core::storage::records::restores::{HoldCause, JournalRecord, RestoreRecord};
 use strongroom_health::{Condition, Finding};
 use strongroom_store::replica::{Relation, Replica};
@@ -218,6 +218,12 @@ impl Subject {
             && other.end.is_none()
             && other.unusable_end().is_none()
             && other.tip.as_ref().is_some_and(|tip| self.has_file(tip))
+    }
+
+    /// Returns the last change of `history`, if the store has it.
+    pub(crate) fn adopted(&self, history: &History) -> Option<Settled> {
+        let (lineage, settled) = (self.lineage.as_ref()?, history.settled());
+        lineage.has(settled.change?).then_some(settled)
     }
 
     /// Returns whether `other` shows that the store was behind when it branched.

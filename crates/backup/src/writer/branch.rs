@@ -5,7 +5,7 @@ use strongroom_base::UnixMillis;
 use strongroom_base::history::HistoryId;
 use strongroom_core::restriction::{Activity, Restriction};
 use strongroom_core::resumption::next_history;
-use strongroom_core::storage::records::lineage::{Branch, BranchState};
+use strongroom_core::storage::records::lineage::{Branch, BranchState, Settled};
 use strongroom_core::storage::records::restores::JournalRecord;
 use strongroom_core::storage::repository::Changes;
 use strongroom_health::{Condition, Finding};
@@ -56,7 +56,9 @@ impl Backups {
                         .map(|()| false);
                 }
                 start @ (Start::Move | Start::Branch) => {
-                    self.begin_history(store, &evidence.others, start).await?;
+                    let adopted = store.adopted(history);
+                    self.begin_history(store, &evidence.others, adopted, start)
+                        .await?;
                     return Err(Fault::Overtaken);
                 }
             }
@@ -95,7 +97,7 @@ impl Backups {
 
     /// Gives a moved server without a journal its own series of backups.
     pub(crate) async fn begin_moved_history(&self) -> Result<(), Fault> {
-        self.begin_history(&self.describe_open_store().await?, &[], Start::Move)
+        self.begin_history(&self.describe_open_store().await?, &[], None, Start::Move)
             .await
     }
 
@@ -103,6 +105,7 @@ impl Backups {
         &self,
         store: &Subject,
         others: &[History],
+        adopted: Option<Settled>,
         start: Start,
     ) -> Result<(), Fault> {
         self.contest(store).await;
@@ -119,6 +122,8 @@ impl Backups {
         let begin = |record: &mut JournalRecord| {
             record.begin_branch(store.archive.id(), id);
             if start == Start::Move && !store.is_unconfirmed() {
+                // The former journal outlasts the span that shows that the store has its changes.
+                record.settle(adopted.as_slice());
                 // It may be a copy, so its retention must not remove the former history.
                 record.branch = Some(Branch {
                     history: id,

@@ -71,6 +71,8 @@ pub enum Step {
     ChangeTarget,
     /// The journal is restored on another machine, while the original still takes calls.
     Move,
+    /// The data folder is moved, and the server runs for years there. Only scripts have this step.
+    MoveFolder,
     /// An earlier journal file is restored.
     RestorePoint,
     /// One backup file is restored.

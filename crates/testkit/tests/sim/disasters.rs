@@ -220,6 +220,14 @@ fn a_recovery_accepts_the_choice_about_many_journals() {
 }
 
 #[test]
+fn the_journal_from_before_a_move_never_becomes_a_fork() {
+    check_script(
+        &[CreateKey, MoveFolder, CreateKey, RecoverLost],
+        &["restored"],
+    );
+}
+
+#[test]
 fn a_crash_needs_no_operator_even_if_the_target_returns_late() {
     check_script(&[LosePower, LoseDisk], &["restored"]);
 }

@@ -15,6 +15,7 @@ use strongroom_core::nodes::files::NodeFile;
 use strongroom_core::nodes::{Handlers, NodeOptions};
 use strongroom_core::restriction::Activity;
 use strongroom_core::storage::records::restores::HoldCause;
+use strongroom_core::storage::repository::Changes;
 use strongroom_health::Condition;
 use strongroom_server::operators::admin::Question;
 use strongroom_store::replica::transfer;
@@ -149,6 +150,28 @@ impl World {
         }
         self.replace_main(&data);
         self.resume();
+    }
+
+    /// Drops the former spans directly, because the real limit would take over a thousand restarts.
+    pub(super) fn move_folder(&mut self) {
+        self.copy();
+        let main = self.main.take().unwrap();
+        let former = main.data();
+        main.stop();
+        let data = self.duplicate(&former);
+        fs::remove_dir_all(former).unwrap();
+        self.start(&data);
+        self.restart(|main, _| main.stop());
+        let main = self.main();
+        let kms = main.server.kms().unwrap();
+        let forget = kms
+            .records
+            .commit_with_journal_record(Changes::default(), |record| {
+                record.writers.drain(..record.writers.len() - 1);
+            });
+        main.run(forget).unwrap();
+        self.look_around();
+        assert!(self.is_healthy(), "the former journal passes for a fork");
     }
 
     pub(super) fn restore_point(&mut self) {

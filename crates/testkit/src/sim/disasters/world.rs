@@ -144,6 +144,7 @@ impl World {
             Step::ChangeTarget => self.change_target(),
             Step::LoseDisk => self.lose_disk(),
             Step::Move => self.move_machine(),
+            Step::MoveFolder => self.move_folder(),
             Step::RestorePoint => self.restore_point(),
             Step::RestoreFile => self.restore_file(),
             Step::CreateStandby => self.create_standby(),
