@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use http::HeaderName;
+use http::{HeaderName, Version};
 use strongroom_aws::s3::address::percent_decode;
 use strongroom_aws::s3::admission::{FindRegion, Outcome};
 use strongroom_aws::s3::{Address, Code, Error, Executor, Operation, control, header_value};
@@ -48,7 +48,8 @@ pub(crate) async fn handle(
         return rejection;
     }
     let reply = match Request::parse(&parts, peer, host_bucket.clone(), &ids) {
-        Ok(request) if may_take_long(&request) => {
+        // With HTTP/1.0, which front ends may use, an interrupted body would look complete.
+        Ok(request) if may_take_long(&request) && parts.version >= Version::HTTP_11 => {
             let (gateway, progress) = (Arc::clone(gateway), Arc::clone(&request.progress));
             let work = Box::pin(async move { execute(&gateway, &request, body).await });
             keep_alive::run(work, &progress, resource(&parts), ids.clone()).await

@@ -6,7 +6,7 @@ use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use bytes::Bytes;
-use http::{HeaderMap, StatusCode};
+use http::{HeaderMap, HeaderValue, StatusCode};
 use http_body::{Body, Frame};
 use http_body_util::BodyExt;
 use strongroom_aws::s3::{Code, Error};
@@ -46,6 +46,12 @@ pub(crate) async fn run(
     let mut reply = reply::with_xml(StatusCode::OK, String::new());
     reply.headers_mut().extend(headers);
     let sent = reply.headers().clone();
+    // nginx must pass the spaces on, and the retry of a late error should be free to reach another node.
+    for (name, value) in [("x-accel-buffering", "no"), ("connection", "close")] {
+        reply
+            .headers_mut()
+            .insert(name, HeaderValue::from_static(value));
+    }
     let document = async move {
         let reply = result.await.and_then(|reply| check_headers(reply, &sent));
         let reply = reply.unwrap_or_else(|error| reply::error(&error, &resource, &ids));
@@ -106,7 +112,6 @@ impl Body for LateBody {
 
 #[cfg(test)]
 mod tests {
-    use http::HeaderValue;
     use tokio::sync::oneshot;
     use tokio::time::sleep;
 

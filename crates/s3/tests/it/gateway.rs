@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use http::{HeaderMap, Method, StatusCode};
+use http::{HeaderMap, Method, StatusCode, Version};
 use http_body_util::combinators::UnsyncBoxBody;
 use http_body_util::{BodyExt, Full};
 use hyper_util::rt::TokioIo;
@@ -24,6 +24,8 @@ use crate::service::{PEER, Rule, Service};
 pub(crate) struct TestGateway {
     pub(crate) folder: TempDir,
     pub(crate) service: Service,
+    /// The protocol of the client's requests.
+    pub(crate) version: Version,
     socket: PathBuf,
     serving: tokio::task::JoinHandle<()>,
 }
@@ -67,6 +69,7 @@ impl TestGateway {
         Self {
             folder,
             service,
+            version: Version::HTTP_11,
             socket,
             serving,
         }
@@ -110,6 +113,7 @@ impl TestGateway {
         let mut request = http::Request::builder()
             .method(Method::from_bytes(method.as_bytes()).unwrap())
             .uri(target)
+            .version(self.version)
             .header("host", "localhost")
             .header("x-strongroom-peer", PEER.to_string());
         for (name, value) in headers {

@@ -7,6 +7,8 @@ use crate::gateway::{Reply, TestGateway};
 use crate::service::Rule;
 
 const PART: usize = 5 << 20;
+/// Longer than the gateway stays silent.
+const SLOW: Duration = Duration::from_secs(12);
 
 async fn begin(gateway: &TestGateway, target: &str, headers: &[(&str, &str)]) -> String {
     let started = gateway
@@ -215,7 +217,7 @@ async fn slow_copies_and_completions_begin_their_responses_early() {
         .await;
     let parts = [(1, part.header("etag").unwrap())];
 
-    gateway.service.state().audit_delay = Some(Duration::from_secs(12));
+    gateway.service.state().audit_delay = Some(SLOW);
     let source = ("x-amz-copy-source", "kept/source");
     let (reusing, rewriting) = ([source], [source, ("x-amz-checksum-algorithm", "SHA256")]);
     let part_target = format!("/orders/part?partNumber=1&uploadId={copied}");
@@ -236,6 +238,7 @@ async fn slow_copies_and_completions_begin_their_responses_early() {
     assert_eq!(refused.error(), (404, "NoSuchKey".to_owned()));
     for reply in [&reused, &rewritten, &part, &whole] {
         assert_eq!(reply.header("transfer-encoding"), Some("chunked"));
+        assert_eq!(reply.header("x-accel-buffering"), Some("no"));
         assert!(reply.element("ETag").is_some(), "{}", reply.text());
     }
     for copy in [&reused, &rewritten, &part] {
@@ -251,4 +254,16 @@ async fn slow_copies_and_completions_begin_their_responses_early() {
             .await;
         assert_eq!(read.text(), "text");
     }
+}
+
+#[tokio::test]
+async fn a_slow_copy_over_http_1_0_has_a_length() {
+    let mut gateway = TestGateway::new().await;
+    gateway.put("/orders/source", &[], b"text").await;
+    gateway.service.state().audit_delay = Some(SLOW);
+    gateway.version = http::Version::HTTP_10;
+    let source = [("x-amz-copy-source", "orders/source")];
+    let copied = gateway.put("/orders/copy", &source, b"").await;
+    let length = copied.body.len().to_string();
+    assert_eq!(copied.header("content-length"), Some(length.as_str()));
 }
