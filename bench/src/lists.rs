@@ -15,8 +15,6 @@ use crate::{Outcome, fault};
 
 /// Who has the grants of a long list; `strongroom dev` knows every account.
 const GRANTEE: &str = "arn:aws:iam::000000000000:root";
-/// Users that are created one after another to see how long that takes.
-const USERS_MORE: usize = 20;
 
 /// A list of an API.
 #[derive(Clone, Copy, Debug)]
@@ -240,20 +238,18 @@ pub fn fill(endpoint: &Endpoint, signer: &Signer, amount: Amount) -> Outcome<Str
     Ok(first.clone())
 }
 
-/// Creates some users one after another, whose names begin with `start`; how long that took.
-pub fn create_users(endpoint: &Endpoint, signer: &Signer, start: &str) -> Outcome<Duration> {
+/// Creates the user `number` of those whose names begin with `start`, and returns how long that took.
+pub fn create_user(
+    endpoint: &Endpoint,
+    signer: &Signer,
+    start: &str,
+    number: usize,
+) -> Outcome<Duration> {
     let mut stream = endpoint.connect().map_err(fault("connecting"))?;
-    let mut took = Duration::ZERO;
-    for number in 0..USERS_MORE {
-        let request = signer.bytes(&new_user(start, number))?;
-        let begun = Instant::now();
-        let (_, stays_open) = exchange(&mut stream, &request)?;
-        took += begun.elapsed();
-        if !stays_open {
-            stream = endpoint.connect().map_err(fault("connecting"))?;
-        }
-    }
-    Ok(took)
+    let request = signer.bytes(&new_user(start, number))?;
+    let begun = Instant::now();
+    exchange(&mut stream, &request)?;
+    Ok(begun.elapsed())
 }
 
 fn new_user(start: &str, number: usize) -> Call {

@@ -13,12 +13,14 @@ use std::time::Duration;
 use clap::Parser;
 use serde_json::{Map, Value, json};
 use strongroom_bench::Outcome;
-use strongroom_bench::lists::{Amount, LISTS, create_users, fill};
+use strongroom_bench::lists::{Amount, LISTS, List, create_user, fill};
 use strongroom_bench::request::Signer;
 use strongroom_bench::stream::Endpoint;
 
 /// How much more the larger server has.
 const TIMES: usize = 10;
+/// The number of users that each round creates.
+const NEW_USERS: usize = 20;
 
 /// Lists of two servers, one with ten times as much as the other
 #[derive(Parser)]
@@ -64,12 +66,32 @@ fn run(arguments: &Arguments) -> Outcome<()> {
     println!("{}", json!({ "key": large.key }));
     // What is read for the first time takes longer: that round does not count.
     for round in 0..=arguments.rounds {
-        let measured = [small.measure(round)?, large.measure(round)?];
+        let measured = measure([&small, &large], round)?.map(Value::Object);
         for figures in measured.iter().filter(|_| round > 0) {
             println!("{figures}");
         }
     }
     Ok(())
+}
+
+/// Alternates between the servers at every step, because the speed of a shared machine varies.
+fn measure(servers: [&Filled; 2], round: usize) -> Outcome<[Map<String, Value>; 2]> {
+    let mut figures = [Map::new(), Map::new()];
+    for list in LISTS {
+        for (server, figures) in servers.iter().zip(&mut figures) {
+            figures.insert(list.name.to_owned(), micros(server.walk(list)?));
+        }
+    }
+    let (start, mut times) = (format!("round-{round}"), [Duration::ZERO; 2]);
+    for number in 0..NEW_USERS {
+        for (server, time) in servers.iter().zip(&mut times) {
+            *time += create_user(&server.endpoint, &server.signer, &start, number)?;
+        }
+    }
+    for (figures, time) in figures.iter_mut().zip(times) {
+        figures.insert("CreateUser".to_owned(), micros(time));
+    }
+    Ok(figures)
 }
 
 /// A server that has something to list.
@@ -97,20 +119,13 @@ impl Filled {
         })
     }
 
-    fn measure(&self, round: usize) -> Outcome<Value> {
-        let mut figures = Map::new();
-        for list in LISTS {
-            // A lookup first reads the records that are new since the last one. The other lists
-            // have just written ten times as many on the larger server.
-            if list.name == "LookupEvents" {
-                list.walk(&self.endpoint, &self.signer, &self.key)?;
-            }
-            let took = list.walk(&self.endpoint, &self.signer, &self.key)?;
-            figures.insert(list.name.to_owned(), micros(took));
+    fn walk(&self, list: &List) -> Outcome<Duration> {
+        // A lookup first reads the records that are new since the last one. The other lists
+        // have just written ten times as many on the larger server.
+        if list.name == "LookupEvents" {
+            list.walk(&self.endpoint, &self.signer, &self.key)?;
         }
-        let took = create_users(&self.endpoint, &self.signer, &format!("round-{round}"))?;
-        figures.insert("CreateUser".to_owned(), micros(took));
-        Ok(Value::Object(figures))
+        list.walk(&self.endpoint, &self.signer, &self.key)
     }
 }
 

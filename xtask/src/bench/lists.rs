@@ -16,6 +16,8 @@ use crate::server::member;
 /// What the smaller server has; the larger one has ten times as much. Of users an account has 5,000 at most, and some more are
 /// created while it is measured.
 const AMOUNT: &[(&str, &str)] = &[("--users", "480"), ("--keys", "5000"), ("--grants", "1000")];
+/// The rounds of the lists are short and noisy. The users of more rounds would exceed that quota.
+const ROUNDS_MIN: u64 = 9;
 const CONNECTIONS: u64 = 16;
 const SMALL: &str = "lists-small";
 const LARGE: &str = "lists-large";
@@ -56,7 +58,7 @@ pub(crate) fn growth(lab: &mut Lab) -> Outcome<Vec<Finding>> {
 fn measure(lab: &mut Lab) -> Outcome<Vec<Finding>> {
     let small = lab.start(SMALL, &[])?;
     let large = Rc::new(lab.start(LARGE, &[])?);
-    let rounds = lab.plan().rounds;
+    let rounds = lab.plan().rounds.max(ROUNDS_MIN);
     let mut command = Command::new(lab.program("strongroom-lists"));
     command.args(["--small", &small.endpoint, "--large", &large.endpoint]);
     command.args(AMOUNT.iter().flat_map(|(option, count)| [option, count]));
