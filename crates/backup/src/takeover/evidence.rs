@@ -165,8 +165,7 @@ impl Backups {
         numbering::last_stored(&self.site.data, archive.id())
     }
 
-    /// Reads the histories other than `own` and known copies, and reuses those of `known` that are sound
-    /// and have not grown.
+    /// Reads the histories other than `own` and known copies, and reuses those of `known` that have not grown.
     pub(crate) async fn read_others(
         &self,
         own: &Archive,
@@ -191,8 +190,7 @@ impl Backups {
             let is_end =
                 move |archive: &Archive| Ok(archive.has(listed)? && !archive.has(listed + 1)?);
             if let Some(known) = known
-                .filter(|known| known.failure.is_none() && !known.has_bad_last_file())
-                .filter(|known| known.time.age(clock) < LISTING_AGE_MAX)
+                .filter(|known| known.failure.is_none() && known.time.age(clock) < LISTING_AGE_MAX)
                 && matches!(archive.run(is_end).await, Ok(true))
             {
                 others.push(known.clone());
