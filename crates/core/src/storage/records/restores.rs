@@ -76,7 +76,7 @@ pub struct JournalRecord {
     /// a program that begins no span before a change.
     #[n(4)]
     pub ends: Option<Vec<Point>>,
-    /// The other histories that an operator has adopted or discarded.
+    /// The other histories that an operator has adopted or discarded, or that the store has left.
     #[n(5)]
     pub settled: Option<Vec<Settled>>,
     /// The number at which the journal continued after its target last lacked files.
