@@ -37,5 +37,7 @@ pub use source::Source;
 pub const SIGNING_NAME: &str = "s3";
 /// The service principal of the gateway's socket.
 pub const PRINCIPAL: &str = "s3.amazonaws.com";
+/// The first line of every response document.
+pub const DECLARATION: &str = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n";
 /// The XML namespace of results. Errors have none.
 pub const NAMESPACE: &str = "http://s3.amazonaws.com/doc/2006-03-01/";

@@ -9,14 +9,13 @@ use bytes::Bytes;
 use http::{HeaderMap, HeaderValue, StatusCode};
 use http_body::{Body, Frame};
 use http_body_util::BodyExt;
-use strongroom_aws::s3::{Code, Error};
+use strongroom_aws::s3::{Code, DECLARATION, Error};
 use strongroom_workers::BoxFuture;
 use tokio::time::{Instant, Interval, MissedTickBehavior, interval_at};
 
 use crate::outcome::Progress;
 use crate::reply::{self, Reply, StreamAborted};
 use crate::request::Ids;
-use crate::xml::DECLARATION;
 
 /// The longest silence. The AWS CLI and boto3 give up after 60 seconds.
 const INTERVAL: Duration = Duration::from_secs(10);

@@ -2,10 +2,8 @@
 //! round trip.
 
 use strongroom_aws::s3::document::{Event, scan};
-use strongroom_aws::s3::{Error, NAMESPACE};
+use strongroom_aws::s3::{DECLARATION, Error, NAMESPACE};
 
-/// The first line of every response document.
-pub(crate) const DECLARATION: &str = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n";
 /// Maximum nesting depth. No S3 request is deeper than five elements.
 const DEPTH_MAX: usize = 9;
 

@@ -4,9 +4,8 @@ use std::fmt::Write as _;
 
 use serde::{Deserialize, Serialize};
 
+use super::DECLARATION;
 use crate::xml::escape;
-
-const DECLARATION: &str = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n";
 
 macro_rules! codes {
     ($($name:ident $(= $text:literal)? $status:literal $message:literal;)*) => {
