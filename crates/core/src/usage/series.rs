@@ -58,10 +58,10 @@ pub fn dimension(name: MetricDimension, value: impl Into<String>) -> DimensionRe
 #[derive(Clone, PartialEq, Eq, Hash)]
 struct Request {
     operation: Operation,
-    /// The key; of ReEncrypt the source.
-    first: KeyName,
-    /// The same key; of ReEncrypt the destination.
-    last: KeyName,
+    /// The key; of ReEncrypt the destination.
+    key: KeyName,
+    /// The source of ReEncrypt, if it is another key. The box keeps all other entries small.
+    other_source: Option<Box<KeyName>>,
 }
 
 /// How many requests there were in a minute, which may still go on.
@@ -71,16 +71,20 @@ struct Count {
 }
 
 impl Request {
+    fn source(&self) -> &KeyName {
+        self.other_source.as_deref().unwrap_or(&self.key)
+    }
+
     fn dimensions(&self) -> Vec<DimensionRecord> {
         let operation = dimension(MetricDimension::Operation, self.operation.as_str());
         match self.operation {
             Operation::ReEncrypt => vec![
-                dimension(MetricDimension::DestinationKeyArn, self.last.arn()),
+                dimension(MetricDimension::DestinationKeyArn, self.key.arn()),
                 operation,
-                dimension(MetricDimension::SourceKeyArn, self.first.arn()),
+                dimension(MetricDimension::SourceKeyArn, self.source().arn()),
             ],
             _ => vec![
-                dimension(MetricDimension::KeyArn, self.first.arn()),
+                dimension(MetricDimension::KeyArn, self.source().arn()),
                 operation,
             ],
         }
@@ -197,7 +201,7 @@ impl Measurements {
     }
 
     fn settle(&self, request: &Request, count: &Count) {
-        let Request { first, last, .. } = request;
+        let (first, last) = (request.source(), &request.key);
         let sample = Sample::equal(count.requests.into(), 1.0);
         let metric = MetricKind::SuccessfulRequest;
         if first.account != last.account {
@@ -270,8 +274,8 @@ pub fn note_request(
     };
     let request = Request {
         operation,
-        first: first.clone(),
-        last: last.clone(),
+        key: last.clone(),
+        other_source: (first != last).then(|| Box::new(first.clone())),
     };
     measurements.note_request(request, Minute::of(time));
 }
