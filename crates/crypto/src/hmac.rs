@@ -62,11 +62,13 @@ impl HmacSha256 {
     }
 
     /// The same key, whose tags are of `beginning` and what follows.
-    pub fn begun(&self, beginning: &[u8]) -> Self {
+    pub fn begun<'p>(&self, beginning: impl IntoIterator<Item = &'p [u8]>) -> Self {
         let mut pads = Pads::unkeyed();
         pads.inner.become_copy_of(&self.0.inner);
         pads.outer.become_copy_of(&self.0.outer);
-        pads.inner.update(beginning);
+        for part in beginning {
+            pads.inner.update(part);
+        }
         Self(pads)
     }
 
@@ -91,9 +93,20 @@ impl HmacSha256 {
 
     /// Writes the tag of the concatenation of `parts` to `out` without leaving a copy of it: for tags that are keys.
     pub fn derive(&self, parts: &[&[u8]], out: &mut [u8; TAG_BYTES]) {
+        self.derive_from(&[], parts.iter().copied(), out);
+    }
+
+    /// As [`Self::derive`], for `first` followed by `rest`.
+    pub(crate) fn derive_from<'p>(
+        &self,
+        first: &[u8],
+        rest: impl IntoIterator<Item = &'p [u8]>,
+        out: &mut [u8; TAG_BYTES],
+    ) {
         let mut state = State::new();
         state.become_copy_of(&self.0.inner);
-        parts.iter().for_each(|part| state.update(part));
+        state.update(first);
+        rest.into_iter().for_each(|part| state.update(part));
         state.finish(out);
         state.become_copy_of(&self.0.outer);
         state.update(out);

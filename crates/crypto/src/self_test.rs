@@ -310,7 +310,7 @@ fn kbkdf(answer: Answer) -> bool {
     let expected = bytes(known::KBKDF_OUT);
     let mut out = vec![0; expected.len()];
     let key = HmacSha256::new(&bytes(known::KBKDF_KEY));
-    counter_mode(&key, &bytes(known::KBKDF_FIXED), &mut out);
+    counter_mode(&key, [bytes(known::KBKDF_FIXED).as_slice()], &mut out);
     answer.equals(out, &expected)
 }
 

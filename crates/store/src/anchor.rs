@@ -115,7 +115,7 @@ impl Rooted {
     /// The same again, for another thread.
     pub(crate) fn another(&self) -> Self {
         Self {
-            key: self.key.begun(&[]),
+            key: self.key.begun([]),
             root: self.root,
         }
     }

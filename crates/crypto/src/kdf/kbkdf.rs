@@ -17,8 +17,9 @@ pub fn kbkdf(key: &HmacSha256, label: &[u8], context: &[&[u8]], out: &mut [u8]) 
         length_bits != 0 || out.is_empty(),
         "the length in bits must fit [L]_32"
     );
-    let fixed = [label, &[0], &context.concat(), &length_bits.to_be_bytes()].concat();
-    counter_mode(key, &fixed, out);
+    let (head, length) = ([label, &[0]], length_bits.to_be_bytes());
+    let fixed = head.iter().chain(context).copied();
+    counter_mode(key, fixed.chain([length.as_slice()]), out);
 }
 
 /// Derives a 256-bit key with [`kbkdf`].
@@ -28,11 +29,15 @@ pub fn derive_key(key: &HmacSha256, label: &[u8], context: &[&[u8]]) -> Secret<[
     derived
 }
 
-/// The KDF over fixed input data of any form, as the NIST CAVP vectors state it.
-pub(crate) fn counter_mode(key: &HmacSha256, fixed: &[u8], out: &mut [u8]) {
+/// The KDF over the concatenation of any fixed input data, as the NIST CAVP vectors state it.
+pub(crate) fn counter_mode<'p>(
+    key: &HmacSha256,
+    fixed: impl IntoIterator<Item = &'p [u8]> + Clone,
+    out: &mut [u8],
+) {
     let mut block = Secret::<[u8; TAG_BYTES]>::zeroed();
     for (counter, chunk) in (1u32..).zip(out.chunks_mut(TAG_BYTES)) {
-        key.derive(&[&counter.to_be_bytes(), fixed], block.expose_mut());
+        key.derive_from(&counter.to_be_bytes(), fixed.clone(), block.expose_mut());
         for (byte, derived) in chunk.iter_mut().zip(block.expose()) {
             *byte = *derived;
         }
@@ -51,9 +56,10 @@ impl Kbkdf512 {
     /// Derives what [`kbkdf`] does. Panics when `label` contains a zero byte.
     pub fn new(key: &HmacSha256, label: &[u8], beginning: &[&[u8]]) -> Self {
         check(label);
-        let beginning = [label, &[0], &beginning.concat()].concat();
-        let begun =
-            |counter: u32| key.begun(&[&counter.to_be_bytes(), beginning.as_slice()].concat());
+        let begun = |counter: u32| {
+            let head = [&counter.to_be_bytes(), label, &[0]];
+            key.begun(head.iter().chain(beginning).copied())
+        };
         Self([begun(1), begun(2)])
     }
 

@@ -10,6 +10,8 @@ use strongroom_hsm_api::ciphertext::{
 };
 use strongroom_hsm_api::key::MaterialId;
 
+use super::material::derive_material_id;
+
 const LABEL: &[u8] = b"strongroom message v1";
 
 /// A symmetric backing key, ready to derive message keys.
@@ -24,12 +26,14 @@ struct Derived {
 }
 
 impl MessageKey {
-    /// The key that `material` is under `identity`, which give `material_id`.
-    pub(super) fn new(material: &[u8], identity: &[u8], material_id: MaterialId) -> Self {
+    /// The key that `material` is under `identity`.
+    pub(super) fn new(material: &[u8], identity: &[u8]) -> Self {
+        let material = HmacSha256::new(material);
+        let material_id = derive_material_id(&material, identity);
         let length = u32::try_from(identity.len()).unwrap_or(u32::MAX);
         let bound = [&length.to_be_bytes(), identity, material_id.as_slice()];
         Self {
-            derivation: Kbkdf512::new(&HmacSha256::new(material), LABEL, &bound),
+            derivation: Kbkdf512::new(&material, LABEL, &bound),
             material_id,
         }
     }

@@ -14,7 +14,6 @@ use strongroom_hsm_api::key::{Attributes, State, Usage};
 
 use super::cipher::MessageKey;
 use super::kind::Kind;
-use super::material::material_id;
 use crate::keys::cache::{PLACE_BYTES, Weigh};
 
 /// An unwrapped key.
@@ -97,11 +96,7 @@ impl Weigh for Key {
 impl Form {
     fn load(attributes: &Attributes<'_>, bytes: &[u8]) -> Result<Self, KeyRejected> {
         Ok(match Kind::of(attributes.spec) {
-            Kind::Symmetric => {
-                let identity = attributes.identity;
-                let material_id = material_id(attributes.spec, bytes, identity);
-                Self::Symmetric(MessageKey::new(bytes, identity, material_id))
-            }
+            Kind::Symmetric => Self::Symmetric(MessageKey::new(bytes, attributes.identity)),
             Kind::SigningSecret => Self::SigningSecret(bytes.to_vec().into()),
             Kind::CodeSeed => Self::Codes(OneTimeCodes::new(bytes)),
             Kind::Hmac(hash) => Self::Hmac(HmacKey::new(hash, bytes)),

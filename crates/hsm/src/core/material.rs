@@ -161,7 +161,7 @@ pub(super) fn material_id(spec: Spec, material: &[u8], identity: &[u8]) -> Mater
         // HMACs that callers ask for, and HMAC takes a long key for the hash of it.
         Kind::Hmac(_) => {
             let hashed = Secret::new(digest::sha256(&[HMAC_MATERIAL_LABEL, material]));
-            named(hashed.expose(), identity)
+            derive_material_id(&HmacSha256::new(hashed.expose()), identity)
         }
         Kind::Symmetric
         | Kind::SigningSecret
@@ -171,13 +171,13 @@ pub(super) fn material_id(spec: Spec, material: &[u8], identity: &[u8]) -> Mater
         | Kind::Sm2
         | Kind::Ed25519
         | Kind::MlDsa(_)
-        | Kind::MlKem(_) => named(material, identity),
+        | Kind::MlKem(_) => derive_material_id(&HmacSha256::new(material), identity),
     }
 }
 
-fn named(secret: &[u8], identity: &[u8]) -> MaterialId {
+/// The identifier of the material that is prepared in `key`. See [`material_id`] for HMAC keys.
+pub(super) fn derive_material_id(key: &HmacSha256, identity: &[u8]) -> MaterialId {
     let mut id = [0; 32];
-    let key = HmacSha256::new(secret);
-    kdf::kbkdf(&key, MATERIAL_ID_LABEL, &[identity], &mut id);
+    kdf::kbkdf(key, MATERIAL_ID_LABEL, &[identity], &mut id);
     id
 }

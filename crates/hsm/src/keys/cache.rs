@@ -20,7 +20,7 @@ const SHARDS: usize = 32;
 
 /// A full cache admits one in this many small keys. Replacing an entry costs about as much as
 /// unwrapping such a key again, and a key that is used often still gets in soon.
-const SMALL_KEYS_PER_ADMISSION: usize = 8;
+const SMALL_KEYS_PER_ADMISSION: usize = 32;
 
 /// Unwrapped keys by the salt of their token.
 pub struct KeyCache<K> {

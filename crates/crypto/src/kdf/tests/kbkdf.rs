@@ -36,7 +36,8 @@ fn nist_cavp_counter_mode() {
 fn check_cavp(key: &str, fixed: &str, expected: &str) {
     let expected = bytes(expected);
     let mut out = vec![0; expected.len()];
-    counter_mode(&HmacSha256::new(&bytes(key)), &bytes(fixed), &mut out);
+    let key = HmacSha256::new(&bytes(key));
+    counter_mode(&key, [bytes(fixed).as_slice()], &mut out);
     assert_eq!(out, expected);
 }
 

@@ -20,7 +20,7 @@ impl Random for Sevens {
 }
 
 fn message_key() -> MessageKey {
-    MessageKey::new(&[1; 32], b"key", [2; 32])
+    MessageKey::new(&[1; 32], b"key")
 }
 
 /// The ciphertext with another header, and the tag that GCM gives to that header.
