@@ -61,7 +61,7 @@ impl HmacSha256 {
         Self(pads)
     }
 
-    /// The same key, whose tags are of `beginning` and what follows.
+    /// The same key, whose tags are of the parts of `beginning` and what follows.
     pub fn begun<'p>(&self, beginning: impl IntoIterator<Item = &'p [u8]>) -> Self {
         let mut pads = Pads::unkeyed();
         pads.inner.become_copy_of(&self.0.inner);

@@ -58,9 +58,10 @@ pub fn dimension(name: MetricDimension, value: impl Into<String>) -> DimensionRe
 #[derive(Clone, PartialEq, Eq, Hash)]
 struct Request {
     operation: Operation,
-    /// The key; of ReEncrypt the destination.
+    /// The key, or the destination of ReEncrypt.
     key: KeyName,
-    /// The source of ReEncrypt, if it is another key. The box keeps all other entries small.
+    /// The first key of the call, such as the source of ReEncrypt, if it differs from `key`. The box
+    /// keeps all other entries small.
     other_source: Option<Box<KeyName>>,
 }
 

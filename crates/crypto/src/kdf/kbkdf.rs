@@ -29,7 +29,7 @@ pub fn derive_key(key: &HmacSha256, label: &[u8], context: &[&[u8]]) -> Secret<[
     derived
 }
 
-/// The KDF over the concatenation of any fixed input data, as the NIST CAVP vectors state it.
+/// The KDF over fixed input data of any form, given in parts, as the NIST CAVP vectors state it.
 pub(crate) fn counter_mode<'p>(
     key: &HmacSha256,
     fixed: impl IntoIterator<Item = &'p [u8]> + Clone,

@@ -175,7 +175,8 @@ pub(super) fn material_id(spec: Spec, material: &[u8], identity: &[u8]) -> Mater
     }
 }
 
-/// The identifier of the material that is prepared in `key`. See [`material_id`] for HMAC keys.
+/// The identifier of the material that is prepared in `key`. Never pass the material of an HMAC key,
+/// which [`material_id`] hashes first.
 pub(super) fn derive_material_id(key: &HmacSha256, identity: &[u8]) -> MaterialId {
     let mut id = [0; 32];
     kdf::kbkdf(key, MATERIAL_ID_LABEL, &[identity], &mut id);

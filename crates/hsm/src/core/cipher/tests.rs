@@ -1,13 +1,15 @@
 //! What only somebody with the message key could forge.
 
-use strongroom_base::Random;
+use strongroom_base::{Random, hex};
 use strongroom_crypto::{Unauthentic, aead};
 
 use strongroom_hsm_api::ciphertext::{
     COMMITMENT_LENGTH, HEADER_LENGTH, Header, Maker, NONCE_LENGTH,
 };
+use strongroom_hsm_api::key::Spec;
 
 use super::{MessageKey, open, seal};
+use crate::core::material::material_id;
 
 const CONTEXT: &[u8] = b"context";
 
@@ -35,6 +37,22 @@ fn with_header(key: &MessageKey, header: &[u8]) -> Vec<u8> {
         &mut forged,
     );
     forged
+}
+
+/// Stored ciphertexts name their key by these. The values were computed with Python's `hmac`.
+#[test]
+fn material_ids_are_fixed_and_ciphertexts_use_them() {
+    const PLAIN: &str = "e53e4441b8fe53ed35e44867f5a3501b76f80d5d836a595c692c8e11dbd5023c";
+    // Like the material of a transit key, it exceeds a block of SHA-256.
+    const LONG: &str = "271ecb62255f04e780f32db1672cd41db5408c8b8c070fb99e55635556da8906";
+    const HMAC: &str = "f73dda35973fbd291490c097d393d45653d3183980dd3bd89286df5539c93572";
+    for (material, expected) in [(&[1; 32][..], PLAIN), (&[1; 90], LONG)] {
+        let id = material_id(Spec::Symmetric, material, b"key");
+        assert_eq!(hex::encode(&id), expected);
+        assert_eq!(MessageKey::new(material, b"key").material_id, id);
+    }
+    let id = material_id(Spec::Hmac256, &[1; 32], b"key");
+    assert_eq!(hex::encode(&id), HMAC);
 }
 
 /// The tag of GCM fits under more than one key; the commitment is what names the key that was meant.
