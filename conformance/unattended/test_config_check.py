@@ -27,7 +27,7 @@ def test_the_check_refuses_what_stops_a_start_and_writes_nothing(server: Supervi
     taken = server.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1]
     for text, expected in [
         (valid + "colour = 1", "unknown field"),
-        (valid.replace("400d", "soon"), "max_age"),
+        (valid.replace('"400d"', '"soon"'), "max_age"),
         (valid.replace("keep = 7", "keep = 0"), "[backup] keep"),
         (valid.replace("server.key", "ca.key"), "does not match"),
         (valid.replace("server.pem", "missing.pem"), "missing.pem"),

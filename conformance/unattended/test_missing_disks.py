@@ -29,7 +29,9 @@ def test_backups_and_trails_wait_for_their_disk(server: Supervised, evidence: st
     disk = server.home / "disk"
     server.isolate_mounts()
     server.set_up_with_auto_unseal()
-    server.config.write_text(server.config.read_text().replace('"backups"', f'"{disk}/backups"').replace("1d", "2s"))
+    server.config.write_text(
+        server.config.read_text().replace('"backups"', f'"{disk}/backups"').replace('"1d"', '"2s"')
+    )
     server.configure(f'[delivery]\nfolder = "{disk}/trails"\ninterval_seconds = 1')
     if evidence == "fstab":
         disk.mkdir()
