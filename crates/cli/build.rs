@@ -1,4 +1,4 @@
-//! Finds the commit that `strongroom --version` names.
+//! Finds the commit that `strongroom --version` names, and makes debug builds start faster.
 
 #![allow(
     clippy::disallowed_methods,
@@ -15,8 +15,13 @@ const VARIABLE: &str = "STRONGROOM_COMMIT";
 fn main() {
     println!("cargo::rerun-if-env-changed={VARIABLE}");
     let given = env::var(VARIABLE).ok().filter(|commit| !commit.is_empty());
+    let is_debug = env::var_os("CARGO_CFG_DEBUG_ASSERTIONS").is_some();
+    if is_debug && links_glibc_dynamically() {
+        // Relocating an unoptimized program takes a third of each start, and tests start thousands.
+        println!("cargo::rustc-link-arg-bins=-no-pie");
+    }
     // Otherwise every commit would rebuild the program and its tests.
-    let origin = if env::var_os("CARGO_CFG_DEBUG_ASSERTIONS").is_some() {
+    let origin = if is_debug {
         "debug build".to_owned()
     } else {
         given
@@ -24,6 +29,12 @@ fn main() {
             .unwrap_or_else(|| "unknown commit".to_owned())
     };
     println!("cargo::rustc-env=STRONGROOM_ORIGIN={origin}");
+}
+
+fn links_glibc_dynamically() -> bool {
+    let variable = |name| env::var(name).unwrap_or_default();
+    variable("TARGET").ends_with("-linux-gnu")
+        && !variable("CARGO_CFG_TARGET_FEATURE").contains("crt-static")
 }
 
 fn checked_out() -> Option<String> {

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use aho_corasick::AhoCorasick;
+use aho_corasick::{AhoCorasick, AhoCorasickKind};
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use strongroom_base::hex;
@@ -93,9 +93,12 @@ impl Needles {
     }
 
     pub(crate) fn search(&self) -> Search<'_> {
+        let mut builder = AhoCorasick::builder();
+        // For this many patterns, the default is smaller but slower.
+        builder.kind(Some(AhoCorasickKind::DFA));
         Search {
             needles: self,
-            automaton: AhoCorasick::new(&self.patterns).unwrap(),
+            automaton: builder.build(&self.patterns).unwrap(),
         }
     }
 
