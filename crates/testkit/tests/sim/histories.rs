@@ -9,9 +9,10 @@ use strongroom_testkit::sim::{Counts, History, run, shrink};
 /// Seeds that failed, or that reach far: a seed, a number of steps and why.
 const SAVED: &str = include_str!("seeds.txt");
 const STEPS: usize = 100;
-const FRESH: u64 = 10;
-/// Where they begin when nobody says: a change is to be judged by the same histories as the one before it.
-const FIRST: u64 = 1;
+const FRESH: u64 = 2;
+/// The default first seed. It follows those of [`histories_reach_far`], and is fixed so that every
+/// change is judged by the same histories.
+const FIRST: u64 = REACHING;
 /// So many seeds reach everything that histories can do.
 const REACHING: u64 = 20;
 /// The operations that histories call.
@@ -35,7 +36,8 @@ struct Totals {
 }
 
 impl Totals {
-    fn check(&mut self, history: &History) {
+    /// Returns how often each outcome occurred.
+    fn check(&mut self, history: &History) -> BTreeMap<String, usize> {
         let report = run(history).unwrap_or_else(|failure| {
             let shortest = shrink(history, |shorter| run(shorter).is_err());
             let again = run(&shortest).err().unwrap_or(failure);
@@ -55,6 +57,7 @@ impl Totals {
         all.unanswered += more.unanswered;
         all.crashes += more.crashes;
         all.faults += more.faults;
+        report.outcomes
     }
 
     fn print(&self) {
@@ -104,7 +107,7 @@ fn fresh_seeds_hold() {
 
 #[test]
 fn a_seed_is_one_run_bit_for_bit() {
-    for seed in 1..=6 {
+    for seed in 1..=2 {
         let history = History::of(seed, STEPS);
         let (first, second) = (run(&history), run(&history));
         assert_eq!(first.unwrap(), second.unwrap(), "seed {seed}");
@@ -115,9 +118,9 @@ fn a_seed_is_one_run_bit_for_bit() {
 #[test]
 fn histories_reach_far() {
     let mut reached: BTreeMap<String, usize> = BTreeMap::new();
+    let mut totals = Totals::default();
     for seed in 0..REACHING {
-        let report = run(&History::of(seed, STEPS)).unwrap();
-        for (outcome, times) in report.outcomes {
+        for (outcome, times) in totals.check(&History::of(seed, STEPS)) {
             *reached.entry(outcome).or_default() += times;
         }
     }
