@@ -8,7 +8,7 @@ use crate::counts::Proof;
 use crate::options::{Options, split_names};
 use crate::parts::{Part, run_all};
 use crate::queue::{self, Job, job, step};
-use crate::run::{cargo, run};
+use crate::run::{cargo, run, run_buffered};
 use crate::rust_tests::{self, Class};
 use crate::suites::{self, Tier};
 use crate::{Outcome, campaign, conform, console, python, specification, tidy, tools};
@@ -29,14 +29,8 @@ pub(crate) fn ci(words: &[&str]) -> Outcome<()> {
     let minutes = Options::read(options, &["--minutes"])?.number("--minutes")?;
     let (lints, tests) = select(names)?;
     provide_programs()?;
-    let mut parts = Vec::new();
-    if !lints.is_empty() {
-        parts.push(Part::new(LINTS, || queue::run(LINT_LANES, lints)));
-    }
-    if !tests.is_empty() {
-        parts.push(Part::new("tests", || run_tests(tests)));
-    }
-    run_all(parts, minutes, "")
+    let part = Part::new("ci", || run_jobs(lints, tests));
+    run_all(vec![part], minutes, "")
 }
 
 /// Restarts xtask with the programs of this tier.
@@ -108,10 +102,20 @@ fn select(names: &[&str]) -> Outcome<(Vec<Job<'static>>, Vec<Job<'static>>)> {
 
 fn clippy() -> Outcome<()> {
     let clippy = ["clippy", "--workspace", "--all-targets", "--locked"];
-    run(cargo().args(clippy).args(["--", "-D", "warnings"]))
+    run_buffered(cargo().args(clippy).args(["--", "-D", "warnings"]))
 }
 
-fn run_tests(jobs: Vec<Job<'_>>) -> Outcome<Proof> {
-    rust_tests::build()?;
-    queue::run_tests(jobs)
+/// Tests often wait, and the lints use that time.
+fn run_jobs(lints: Vec<Job<'_>>, tests: Vec<Job<'_>>) -> Outcome<Proof> {
+    if tests.is_empty() {
+        return queue::run(LINT_LANES, lints);
+    }
+    // Clippy locks the target folder, so the tests must be built before it starts. Campaigns
+    // call Cargo themselves, and wait for it.
+    let built = rust_tests::build();
+    let mut jobs = vec![job("tests", || built.and_then(|_| queue::run_tests(tests)))];
+    if !lints.is_empty() {
+        jobs.push(job(LINTS, || queue::run_in_background(LINT_LANES, lints)));
+    }
+    queue::run_together(jobs)
 }

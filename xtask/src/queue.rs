@@ -2,7 +2,7 @@
 
 use std::num::NonZero;
 use std::process::Command;
-use std::thread;
+use std::{fs, thread};
 
 use crate::Outcome;
 use crate::counts::Proof;
@@ -12,6 +12,7 @@ use crate::run::exists;
 
 /// The niceness of a key process's cryptographic threads (`crates/hsm/src/process.rs`).
 const KEY_THREAD_NICENESS: &str = "10";
+const NICENESS_MAX: &str = "19";
 
 /// Named work that prints its totals and duration when it ends.
 pub(crate) struct Job<'a> {
@@ -57,11 +58,24 @@ pub(crate) fn run_tests(jobs: Vec<Job<'_>>) -> Outcome<Proof> {
     run(concurrency(), jobs)
 }
 
-/// Lowers the priority of this process for good. Otherwise the clients would keep all processors
-/// busy and starve the cryptographic threads of the servers, which lower their own priority.
+/// Runs `jobs` mostly in the processor time that tests leave idle.
+pub(crate) fn run_in_background(concurrency: usize, jobs: Vec<Job<'_>>) -> Outcome<Proof> {
+    renice(NICENESS_MAX);
+    run(concurrency, jobs)
+}
+
+/// Lowers the priority of tests. Otherwise the clients would keep all processors busy and starve
+/// the cryptographic threads of the servers, which lower their own priority.
 pub(crate) fn lower_priority() {
-    let process = std::process::id().to_string();
-    if !exists(Command::new("renice").args([KEY_THREAD_NICENESS, "-p", &process])) {
+    renice(KEY_THREAD_NICENESS);
+}
+
+/// Sets the niceness of the calling thread, and of the threads and processes that it starts later.
+fn renice(niceness: &str) {
+    // The link is PID/task/TID.
+    let link = fs::read_link("/proc/thread-self").unwrap_or_default();
+    let thread = link.file_name().unwrap_or_default();
+    if !exists(Command::new("renice").args([niceness, "-p"]).arg(thread)) {
         eprintln!("renice failed, so tests that generate keys may be slow");
     }
 }
@@ -77,8 +91,28 @@ pub(crate) fn run(concurrency: usize, jobs: Vec<Job<'_>>) -> Outcome<Proof> {
 
 #[cfg(test)]
 mod tests {
-    use super::{job, run};
+    use std::process::Command;
+
+    use super::{NICENESS_MAX, job, run, run_in_background, run_together};
     use crate::count::Count;
+    use crate::limit::SERIAL;
+    use crate::run::output;
+
+    fn niceness() -> String {
+        output(&mut Command::new("nice")).unwrap().trim().to_owned()
+    }
+
+    #[test]
+    fn background_jobs_lower_only_their_own_priority() {
+        let _serial = SERIAL.lock();
+        let (before, mut inside) = (niceness(), String::new());
+        let lint = job("lint", || {
+            inside = niceness();
+            Ok(Count::default().into())
+        });
+        run_together(vec![job("lints", || run_in_background(1, vec![lint]))]).unwrap();
+        assert_eq!((inside.as_str(), niceness()), (NICENESS_MAX, before));
+    }
 
     #[test]
     fn a_failed_job_is_counted_and_stops_no_other() {
