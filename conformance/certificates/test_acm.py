@@ -66,6 +66,7 @@ def test_the_validity_fits_the_ca(acm: Client, pca: Client, root: Authority) -> 
     assert 7 * DAY < found["NotAfter"] - found["NotBefore"] < 8 * DAY
 
 
+@pytest.mark.long
 def test_openssl_and_keytool_open_the_export(acm: Client, root: Authority, tmp_path: Path) -> None:
     exported = Managed.request(acm, root).export()
     (tmp_path / "key.pem").write_text(exported["PrivateKey"])

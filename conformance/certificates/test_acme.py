@@ -367,6 +367,7 @@ def test_an_account_lists_its_orders(endpoint: Endpoint) -> None:
     assert order.headers["Link"] == refusal.headers["Link"] == f'<{endpoint.url}>;rel="index"'
 
 
+@pytest.mark.long
 def test_orders_are_limited(endpoint: Endpoint) -> None:
     account = endpoint.account()
     assert account.order("-a.example.com").problem == "rejectedIdentifier"

@@ -124,6 +124,7 @@ def test_the_guide(shell: Shell, tls_server: Deployment) -> None:
     assert "certificate revoked" in shell.run(end, check)
 
 
+@pytest.mark.long
 def test_the_aws_cli_alone_creates_a_root_and_a_subordinate(shell: Shell) -> None:
     printed = shell.run(
         """

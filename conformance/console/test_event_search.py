@@ -184,6 +184,7 @@ def test_a_foreign_caller_is_found_by_its_account(server: ConsoleServer, account
         assert events.export(*options) == (set(events.requests), "")
 
 
+@pytest.mark.long
 def test_a_revocation_is_found_by_its_serial_and_its_certificate_only(account: Account) -> None:
     events, acm, key = NamedEvents(account), account.client("acm"), new_key()
     authority = Authority.root(events.client("acm-pca"))

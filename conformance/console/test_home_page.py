@@ -29,6 +29,7 @@ def all_clear(console: Console) -> list[str]:
     return console.main.locator(".status.success").all_inner_texts()
 
 
+@pytest.mark.long
 def test_each_entry_leads_to_its_remedy(console: Console, account: Account) -> None:
     account.kms.schedule_key_deletion(KeyId=account.key("later"))
     account.kms.schedule_key_deletion(KeyId=account.key("sooner", Description=MARKUP), PendingWindowInDays=7)

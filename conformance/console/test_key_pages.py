@@ -201,7 +201,7 @@ def test_the_policy_editor_keeps_an_invalid_policy_and_reports_a_concurrent_chan
     assert json.loads(account.kms.get_key_policy(KeyId=key)["Policy"])["Statement"][0]["Sid"] == "Mine"
 
 
-@pytest.mark.parametrize("spec", ["SYMMETRIC_DEFAULT", "ECC_NIST_P256"])
+@pytest.mark.parametrize("spec", ["SYMMETRIC_DEFAULT", pytest.param("ECC_NIST_P256", marks=pytest.mark.long)])
 def test_import_with_the_commands_on_the_page(console: Console, account: Account, tmp_path: Path, spec: str) -> None:
     usage = "ENCRYPT_DECRYPT" if spec == "SYMMETRIC_DEFAULT" else "SIGN_VERIFY"
     key = account.key("imported", Origin="EXTERNAL", KeySpec=spec, KeyUsage=usage)

@@ -6,6 +6,7 @@ from console_server import Account
 from playwright.sync_api import expect
 
 
+@pytest.mark.long
 def test_sign_in_create_a_key_and_schedule_its_deletion(console: Console, account: Account) -> None:
     user, keyboard = account.user("bob"), console.page.keyboard
     expect(console.field("Access key ID")).to_be_focused()

@@ -16,6 +16,7 @@ def check_names(console: Console, *names: str) -> None:
     expect(console.rows(LIST).locator("td:first-child a")).to_have_text(list(names))
 
 
+@pytest.mark.long
 def test_secrets_and_parameters_share_folders_and_search(console: Console, account: Account) -> None:
     ssm, secrets = account.client("ssm"), account.client("secretsmanager")
     for name in ["shop/db", "/shop/db", "aws/token", "a+b//c"]:
@@ -46,6 +47,7 @@ def test_secrets_and_parameters_share_folders_and_search(console: Console, accou
         assert console.alert.count() == 0
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("denied", "shown"), [("ssm:DescribeParameters", "secret"), ("secretsmanager:ListSecrets", "parameter")]
 )
@@ -136,6 +138,7 @@ def test_versions_labels_key_tags_and_deletion(console: Console, account: Accoun
     expect(console.main).to_contain_text("No secrets or parameters")
 
 
+@pytest.mark.long
 def test_a_key_the_report_and_the_events_lead_to_a_parameter(console: Console, account: Account) -> None:
     ssm, key = account.client("ssm"), account.key("orders")
     put(ssm, "/shop/own", KeyId=key)

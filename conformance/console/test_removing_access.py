@@ -109,6 +109,7 @@ def test_the_permissions_of_iam_are_enough_to_delete_a_user(console: Console, ac
     assert account.iam.list_virtual_mfa_devices()["VirtualMFADevices"] == []
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("action", ["iam:GetUserPolicy", "iam:PutUserPermissionsBoundary"])
 def test_a_user_without_policies_is_deleted_without_actions_on_policies(
     console: Console, account: Account, action: str

@@ -242,6 +242,7 @@ def test_rotation_and_its_last_failure(browser: Browser, tmp_path: Path) -> None
         expect(console.alert).to_contain_text("Someone else has changed this secret")
 
 
+@pytest.mark.long
 def test_tags_are_added_and_removed(console: Console, account: Account) -> None:
     secrets = account.client("secretsmanager")
     secrets.create_secret(Name="database", Tags=[{"Key": "old", "Value": "shop"}])

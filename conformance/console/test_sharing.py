@@ -42,7 +42,9 @@ def denials(account: Account) -> list[str]:
     return [event["EventName"] for event in account.access.search_events(Outcome="denied")["Events"]]
 
 
-@pytest.mark.parametrize("way", Visitor.WAYS)
+@pytest.mark.parametrize(
+    "way", [pytest.param(way, marks=() if way == "keyboard" else pytest.mark.long) for way in Visitor.WAYS]
+)
 def test_a_lead_shares_one_secret_and_a_colleague_reads_only_that(
     browser: Browser, console: Console, account: Account, way: str, tmp_path: Path
 ) -> None:
@@ -143,6 +145,7 @@ def test_a_shared_folder_shows_its_names_and_no_others(browser: Browser, console
     check_unreadable(account, erin, "shop/prod/token")
 
 
+@pytest.mark.long
 def test_go_to_offers_only_those_parameters_of_a_shared_folder_that_exist(console: Console, account: Account) -> None:
     add_secrets(account, "shop/db")
     account.client("ssm").put_parameter(Name="/shop/url", Value="https://shop.example", Type="String")
@@ -254,6 +257,7 @@ def test_a_new_user_s_file_works_and_a_failure_says_what_was_done(
     expect(console.flash).to_contain_text("Created the user. It has no access key")
 
 
+@pytest.mark.long
 def test_the_lines_to_copy_run_as_shown(console: Console, account: Account, tmp_path: Path) -> None:
     add_secrets(account, "--help")
     account.client("ssm").put_parameter(Name="/shop/url", Value="value of url", Type="SecureString")
@@ -294,6 +298,7 @@ def test_a_name_stays_one_word_in_the_lines_to_copy(console: Console, account: A
     assert name in [node.value for node in ast.walk(ast.parse(python)) if isinstance(node, ast.Constant)]
 
 
+@pytest.mark.long
 def test_a_shared_key_can_be_tried(console: Console, account: Account) -> None:
     account.key("files")
     signing = account.key("releases", KeySpec="ECC_NIST_P256", KeyUsage="SIGN_VERIFY")
@@ -317,6 +322,7 @@ def test_a_shared_key_can_be_tried(console: Console, account: Account) -> None:
     check_accessible(console)
 
 
+@pytest.mark.long
 def test_go_to_finds_each_kind_and_offers_a_choice(console: Console, account: Account) -> None:
     add_secrets(account, "shop", "/rooted/secret")
     account.key("shop")
@@ -343,6 +349,7 @@ def test_go_to_finds_each_kind_and_offers_a_choice(console: Console, account: Ac
     expect(console.alert).to_contain_text("kms:DescribeKey")
 
 
+@pytest.mark.long
 def test_go_to_finds_the_resources_that_have_only_a_list(console: Console, example: Example) -> None:
     console.sign_in(example.root)
     for name, heading, shown in [

@@ -46,6 +46,7 @@ def status_text(console: Console) -> str:
     return AGES.sub("", console.main.inner_text())
 
 
+@pytest.mark.long
 def test_a_broken_or_stopped_node_looks_the_same_through_the_others(
     browser: Browser, site: Site, tmp_path: Path
 ) -> None:
@@ -88,6 +89,7 @@ def test_a_broken_or_stopped_node_looks_the_same_through_the_others(
         expect(one.rows("Conditions").filter(has_text="node_unreachable")).to_contain_text("node remove")
 
 
+@pytest.mark.long
 def test_a_standby_shows_its_lag_or_why_that_is_unknown(browser: Browser, site: Site, tmp_path: Path) -> None:
     main, standby = site.single("a"), site.single("b")
     add_console(main, standby_metrics=["http://127.0.0.1:4600"])

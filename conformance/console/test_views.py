@@ -15,6 +15,9 @@ from playwright.sync_api import Browser, expect
 # A table, a form, an editor and charts.
 TYPICAL = {"keys", "create-key", "edit-policy-json", "dashboard"}
 every_view = pytest.mark.parametrize("name", VIEWS)
+typical_views_for_a_change = pytest.mark.parametrize(
+    "name", [pytest.param(name, marks=() if name in TYPICAL else pytest.mark.long) for name in VIEWS]
+)
 
 
 def signed_in(browser: Browser, example: Example, credentials: dict[str, str]) -> Iterator[Console]:
@@ -49,9 +52,7 @@ def test_an_administrator_sees_everything_and_markup_stays_text(
     assert administrator.page.title() == f"{administrator.heading.inner_text()} · Strongroom"
 
 
-@pytest.mark.parametrize(
-    "name", [pytest.param(name, marks=() if name in TYPICAL else pytest.mark.long) for name in VIEWS]
-)
+@typical_views_for_a_change
 def test_a_view_is_accessible(administrator: Console, example: Example, name: str) -> None:
     administrator.open(VIEWS[name].of(example))
     check_accessible_in_light_and_dark_and_narrow(administrator)
@@ -73,7 +74,7 @@ def test_a_user_with_few_permissions_sees_the_rest(reader: Console, example: Exa
         expect(reader.value("Key spec")).to_have_text("SYMMETRIC_DEFAULT")
 
 
-@every_view
+@typical_views_for_a_change
 def test_a_user_without_permissions_learns_which_one_is_missing(nobody: Console, example: Example, name: str) -> None:
     view = VIEWS[name]
     nobody.open(view.of(example))

@@ -97,6 +97,7 @@ def test_a_taken_or_malformed_alias_stops_the_second_step(console: Console, acco
         expect(console.field("Alias")).to_be_focused()
 
 
+@pytest.mark.long
 def test_a_denied_alias_leaves_one_key_and_offers_only_the_alias(console: Console, account: Account) -> None:
     only_team = deny("kms:CreateAlias", Resource=f"arn:aws:kms:*:{account.id}:alias/orders")
     start(console, account.user("alice", allow("kms:*"), only_team))

@@ -19,6 +19,7 @@ from swtpm import Swtpm
 MUST_REMAIN = "a tested passphrase or set of shares must remain"
 
 
+@pytest.mark.long
 def test_no_call_fails_while_the_server_moves_through_all_methods(
     own_server: Server, tpm: Swtpm, soft_token: SoftToken
 ) -> None:

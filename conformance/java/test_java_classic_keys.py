@@ -3,11 +3,13 @@
 import os
 import pathlib
 
+import pytest
 from classic_tools import ClassicHsm
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 from pages import blocks
 
 
+@pytest.mark.long
 def test_the_guides_program_encrypts_with_an_imported_key(jar: pathlib.Path, tmp_path: pathlib.Path) -> None:
     hsm, key = ClassicHsm(tmp_path), os.urandom(32)
     (tmp_path / "key").write_bytes(key)

@@ -9,6 +9,7 @@ import threading
 import time
 from collections.abc import Iterator
 
+import pytest
 from audit_history import History, accept_gap, cluster, search, segments, verify, wait_for_copy, wait_for_gap
 from cluster import until
 from journal_site import wait_for_digest_key
@@ -77,6 +78,7 @@ def test_a_reverted_node_keeps_its_earlier_and_later_calls(folder: pathlib.Path)
         assert {path: path.read_bytes() for path in files} == files
 
 
+@pytest.mark.long
 def test_a_revert_is_found_when_the_only_witness_returns(folder: pathlib.Path) -> None:
     with cluster(folder, "ab") as nodes:
         witness, node = nodes
@@ -159,6 +161,7 @@ def test_a_replacement_does_not_hide_an_edited_record(folder: pathlib.Path) -> N
         assert printed.endswith("the replaced log is absent\n")
 
 
+@pytest.mark.long
 def test_a_revert_that_only_the_list_of_logs_shows_is_a_gap(folder: pathlib.Path) -> None:
     with cluster(folder, "ab") as nodes:
         holder, node = nodes

@@ -4,12 +4,14 @@ import pathlib
 
 import alarms
 import nodes
+import pytest
 import troubles
 from subscriptions import accepted, table, wait_for
 
 NEEDED = "needed_key_pending_deletion"
 
 
+@pytest.mark.long
 def test_messages_arrive_once_after_an_outage_and_the_loss_of_the_leader(folder: pathlib.Path) -> None:
     with alarms.webhook() as webhook:
         settings = 'scope = "server"\nconditions = true\nevents = ["default", "value_read"]'

@@ -4,6 +4,7 @@ import json
 import pathlib
 
 import nodes
+import pytest
 from authorities import events
 from clients import refused
 from parameter_clients import history, put
@@ -35,6 +36,7 @@ def test_a_follower_recovers_the_root_and_a_key_on_all_nodes(folder: pathlib.Pat
         assert json.loads(event["responseElements"]["oldPolicy"]) == DENY_ALL
 
 
+@pytest.mark.long
 def test_a_parameter_that_exceeds_one_commit_is_recovered(folder: pathlib.Path) -> None:
     with nodes.running(folder) as cluster:
         follower = cluster.followers()[0]

@@ -35,6 +35,7 @@ def test_hsm_sessions_continue_and_logins_wait_for_etcd(folder: pathlib.Path) ->
             key.sign(session)
 
 
+@pytest.mark.long
 def test_secrets_are_read_across_restarts_and_each_read_reaches_the_trail_once(folder: pathlib.Path) -> None:
     (folder / "trails/audit").mkdir(parents=True)
 

@@ -94,7 +94,7 @@ def test_a_folder_with_another_file_of_the_same_number_is_not_shared(site: Site)
     first.reports(UNSHARED, "node b")
 
 
-@pytest.mark.parametrize("mode", ["required", "off"])
+@pytest.mark.parametrize("mode", ["required", pytest.param("off", marks=pytest.mark.long)])
 def test_the_condition_ends_when_the_nodes_share_a_folder(site: Site, mode: str) -> None:
     first = site.begin(site.node("a", journal=mode))
     site.admit(second := site.node("b", journal=mode, folder="own"))

@@ -28,6 +28,8 @@ from stored_services import Api, site
 
 # The stored version that each commit wrote.
 VERSIONS = {"56d01280": 1, "e282cf23": 2, "c308656c": 2}
+# Every change opens all folders, and the other forms from the last commit of each stored version.
+COMMITS = ["56d01280", pytest.param("e282cf23", marks=pytest.mark.long), "c308656c"]
 
 
 class StoredRelease(Stored):
@@ -89,7 +91,7 @@ def test_a_folder_works_before_and_after_finalizing(nodes: Nodes, monkeypatch: p
     check_audit_log(api.node, stored.known)
 
 
-@pytest.mark.parametrize("commit", VERSIONS)
+@pytest.mark.parametrize("commit", COMMITS)
 def test_a_backup_works_before_and_after_finalizing(nodes: Nodes, monkeypatch: pytest.MonkeyPatch, commit: str) -> None:
     stored = StoredRelease(nodes, f"{commit}-server", monkeypatch)
     node = stored.add("a")
@@ -102,7 +104,7 @@ def test_a_backup_works_before_and_after_finalizing(nodes: Nodes, monkeypatch: p
     stored.check(api, "backup_checkpoint")
 
 
-@pytest.mark.parametrize("commit", VERSIONS)
+@pytest.mark.parametrize("commit", COMMITS)
 def test_an_etcd_snapshot_works_before_and_after_finalizing(
     nodes: Nodes, monkeypatch: pytest.MonkeyPatch, commit: str
 ) -> None:

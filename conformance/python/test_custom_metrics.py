@@ -120,6 +120,7 @@ def test_two_weeks_can_be_filled_in_at_once(owner: Account) -> None:
     assert statistics(owner.cloudwatch, "Test", "m", **whole)["Sum"] == 335
 
 
+@pytest.mark.long
 def test_an_account_has_ten_thousand_custom_metrics(owner: Account) -> None:
     for part in range(10):
         put(owner, *({"Value": 1, "MetricName": f"m{part}-{number}"} for number in range(1000)))

@@ -51,7 +51,9 @@ def fit(spec, private, public):
         assert private.decapsulate(ciphertext) == secret
 
 
-@pytest.mark.parametrize("spec", PAIRS)
+@pytest.mark.parametrize(
+    "spec", [pytest.param(spec, marks=pytest.mark.long if spec in ("RSA_3072", "RSA_4096") else ()) for spec in PAIRS]
+)
 def test_pairs(kms, key, spec):
     arguments = {"KeyId": key, "KeyPairSpec": spec, "EncryptionContext": CONTEXT}
     reply = kms.generate_data_key_pair(**arguments)

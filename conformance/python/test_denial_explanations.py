@@ -234,8 +234,9 @@ def check_denied_calls(count: int) -> None:
     assert len(services) == 11
 
 
-def test_denied_calls_of_all_services_name_their_statement() -> None:
-    check_denied_calls(200)
+@pytest.mark.parametrize("count", [100, pytest.param(200, marks=pytest.mark.long)])
+def test_denied_calls_of_all_services_name_their_statement(count: int) -> None:
+    check_denied_calls(count)
 
 
 @pytest.fixture

@@ -14,6 +14,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import boto3
+import pytest
 from botocore.auth import SigV4Auth
 from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
@@ -93,6 +94,7 @@ def serving(folder: Path) -> Iterator[tuple[int, str, str]]:
         yield server.pid, api, metrics
 
 
+@pytest.mark.long
 def test_large_waiting_calls_leave_room_for_another_account(tmp_path: Path) -> None:
     with serving(tmp_path) as (server, api, metrics):
         busy, quiet = (Signer(api, digit * 12, MANY_VALUES) for digit in "12")

@@ -36,7 +36,7 @@ def test_decrypt(kms, key, key_of, enclave):
     assert opened(enclave, kms.decrypt(CiphertextBlob=blob, Recipient=enclave.recipient(), **rsa)) == b"x"
 
 
-@pytest.mark.parametrize("bits", [2048, 3072, 4096])
+@pytest.mark.parametrize("bits", [2048, *(pytest.param(bits, marks=pytest.mark.long) for bits in (3072, 4096))])
 def test_data_keys(kms, key, bits):
     enclave = Enclave(bits)
     reply = kms.generate_data_key(KeyId=key, KeySpec="AES_256", Recipient=enclave.recipient())

@@ -15,6 +15,7 @@ from pages import Shell, blocks
 NAMES = ["many-denied-calls", "material-expires", "pending-key-used"]
 
 
+@pytest.mark.long
 def test_three_alarms(tmp_path: pathlib.Path) -> None:
     create, test, respond = blocks("recipes/alarms.md")
     shell = Shell(tmp_path)

@@ -30,6 +30,7 @@ def database() -> Iterator[str]:
         server.kill()
 
 
+@pytest.mark.long
 def test_dynamodb(tmp_path: pathlib.Path, database: str) -> None:
     shell = Shell(tmp_path)
     create_key, create_table = blocks(PAGE)

@@ -28,6 +28,7 @@ http {
 """
 
 
+@pytest.mark.long
 def test_nginx_serves_the_renewed_certificate_without_a_failed_handshake(tmp_path: pathlib.Path) -> None:
     shell, [port], stop = Shell(tmp_path), free_ports(1), threading.Event()
     printed = shell.run(CREATE, *blocks("docs/operations/acm.md"), 'echo "$ARN"')

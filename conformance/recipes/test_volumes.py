@@ -245,7 +245,7 @@ def test_changing_the_key_keeps_the_data_key(machine: Machine) -> None:
     ("command", "program", "step", "number"),
     [
         ("copy volume", "cryptsetup", "reencrypt", signal.SIGKILL),
-        ("copy volume", "cryptsetup", "import", signal.SIGTERM),
+        pytest.param("copy volume", "cryptsetup", "import", signal.SIGTERM, marks=pytest.mark.long),
         ("encrypt plain", "qemu-img", "convert", signal.SIGKILL),
     ],
 )
@@ -316,7 +316,7 @@ def test_binding_keeps_the_data_and_the_passphrases(machine: Machine, version: s
     assert (machine.folder / "volume").read_bytes()[-len(data) :] == data
 
 
-@pytest.mark.parametrize("version", ["luks1", "luks2"])
+@pytest.mark.parametrize("version", [pytest.param("luks1", marks=pytest.mark.long), "luks2"])
 def test_a_kill_while_binding_keeps_the_passphrases(machine: Machine, version: str) -> None:
     format_foreign(machine, version)
     for step in ("luksAddKey", "import"):
@@ -384,7 +384,7 @@ def test_the_recovery_key_binds_a_volume_again(machine: Machine) -> None:
     machine.run("cryptsetup open --test-passphrase --key-file recovery volume")
 
 
-@pytest.mark.parametrize("damage", [{}, {"ciphertext": "?"}])
+@pytest.mark.parametrize("damage", [{}, pytest.param({"ciphertext": "?"}, marks=pytest.mark.long)])
 def test_binding_again_keeps_passphrases_that_the_token_names(machine: Machine, damage: dict[str, str]) -> None:
     format_foreign(machine, "luks2")
     bind = 'strongroom-volume bind volume --key "$KEY" <<< second'
@@ -608,7 +608,15 @@ def test_a_signal_does_not_hide_a_new_recovery_key(machine: Machine) -> None:
     assert machine.run("cryptsetup open --test-passphrase --key-file key volume && echo opened") == "opened\n"
 
 
-@pytest.mark.parametrize("closed", ["<&-", ">&-", "2>&-", "<&- >&- 2>&-"])
+@pytest.mark.parametrize(
+    "closed",
+    [
+        pytest.param("<&-", marks=pytest.mark.long),
+        pytest.param(">&-", marks=pytest.mark.long),
+        pytest.param("2>&-", marks=pytest.mark.long),
+        "<&- >&- 2>&-",
+    ],
+)
 def test_closed_standard_descriptors_do_not_replace_a_device(machine: Machine, closed: str) -> None:
     machine.blank("volume")
     machine.run(f'strongroom-volume encrypt plain volume --key "$KEY" {closed}')

@@ -220,8 +220,17 @@ def test_the_files_before_a_bad_last_one_are_recovered(site: Site, flaw: str) ->
     assert_in_service(node, ciphertext)
 
 
-@pytest.mark.parametrize("flaw", ["empty", "unreadable", "unlisted"])
-@pytest.mark.parametrize("history", ["own", "later"])
+@pytest.mark.parametrize(
+    ("history", "flaw"),
+    [
+        ("own", "empty"),
+        ("own", "unlisted"),
+        ("later", "unreadable"),
+        ("later", "unlisted"),
+        pytest.param("own", "unreadable", marks=pytest.mark.long),
+        pytest.param("later", "empty", marks=pytest.mark.long),
+    ],
+)
 def test_only_an_operator_does_without_the_end_of_a_journal(site: Site, history: str, flaw: str) -> None:
     node = site.begin(site.single("a"))
     node.stop()

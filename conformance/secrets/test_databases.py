@@ -74,7 +74,7 @@ def test_alternating_users_rotate_without_a_failed_login(site: Site, database: D
     assert [database.accepts(secret) for secret in secrets] == [False, False, True, True]
 
 
-@pytest.mark.parametrize("victim", ["server", "runner"])
+@pytest.mark.parametrize("victim", ["server", pytest.param("runner", marks=pytest.mark.long)])
 @pytest.mark.parametrize(
     "step", [pytest.param(step, marks=() if step == "setSecret" else pytest.mark.long) for step in STEPS]
 )
@@ -199,7 +199,7 @@ def test_a_pending_version_written_by_hand_is_used_if_its_fields_work(
     assert postgresql.accepts(site.read(arn))
 
 
-@pytest.mark.parametrize(("method", "rotations"), [(SINGLE, 1), (ALTERNATING, 2)])
+@pytest.mark.parametrize(("method", "rotations"), [(SINGLE, 1), pytest.param(ALTERNATING, 2, marks=pytest.mark.long)])
 def test_a_rotation_finishes_after_awscurrent_was_moved_back(
     site: Site, database: Database, method: str, rotations: int
 ) -> None:

@@ -221,13 +221,15 @@ def test_invalid_requests(runner: Runner, name: str, body: bytes, headers: dict[
 @pytest.mark.parametrize(
     ("options", "message"),
     [
-        ("--token-file=absent", "cannot read absent"),
+        pytest.param("--token-file=absent", "cannot read absent", marks=pytest.mark.long),
         ("--token-file=/dev/null", "must hold one line"),
         ("--listen=0.0.0.0:0", "use a loopback address"),
-        ("--listen=9001", "expected an IP address and a port"),
-        ("--listen=127.0.0.1:65536", "the port must be"),
-        ("--function=absent=absent.py", "is not a readable file"),
-        ("--function=mariadb-single-user=code/functions.py", "there is already a function"),
+        pytest.param("--listen=9001", "expected an IP address and a port", marks=pytest.mark.long),
+        pytest.param("--listen=127.0.0.1:65536", "the port must be", marks=pytest.mark.long),
+        pytest.param("--function=absent=absent.py", "is not a readable file", marks=pytest.mark.long),
+        pytest.param(
+            "--function=mariadb-single-user=code/functions.py", "there is already a function", marks=pytest.mark.long
+        ),
         ("--listen=127.0.0.1:0", "set SECRETS_MANAGER_ENDPOINT"),
     ],
 )

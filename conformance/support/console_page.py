@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from pages import ROOT
-from playwright.sync_api import Browser, Locator, Page, expect, sync_playwright
+from playwright.sync_api import Browser, Locator, Page, ViewportSize, expect, sync_playwright
 
 Json = dict[str, Any]
 AXE = ROOT / "crates/console/node_modules/axe-core/axe.min.js"
@@ -58,7 +58,9 @@ def chromium() -> Iterator[Browser]:
 @contextlib.contextmanager
 def opened(browser: Browser, url: str) -> Iterator["Console"]:
     """Opens the console in a new profile, and fails if the page logs a message or throws."""
-    with browser.new_context(viewport={"width": 1360, "height": 900}, timezone_id="UTC") as context:
+    size: ViewportSize = {"width": 1360, "height": 900}
+    # Without a GPU, animations take processor time from the server.
+    with browser.new_context(viewport=size, timezone_id="UTC", reduced_motion="reduce") as context:
         context.set_default_timeout(TIMEOUT_MILLISECONDS)
         messages: list[str] = []
         context.on("console", lambda message: messages.append(message.text))

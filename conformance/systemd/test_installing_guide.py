@@ -2,6 +2,7 @@
 
 import shutil
 
+import pytest
 from installed import AS_ADMINISTRATOR, READ_BACK, follow_setup
 from machines import Machine
 from pages import ROOT, block
@@ -16,6 +17,7 @@ CARGO = """cargo() {
 """
 
 
+@pytest.mark.long
 def test_programs_manual_pages_and_units(machine: Machine) -> None:
     machine.run("dpkg --purge strongroom")
     shutil.copytree(ROOT / "packaging", machine.path("packaging"))

@@ -67,8 +67,6 @@ pub(crate) const SUITES: &[Suite] = &[
     ci("key-stores", "key_stores", "custom key stores"),
     ci("kmip", "kmip_clients", "KMIP clients")
         .needs(&[Programs(FOR_NODES)]),
-    ci("prowler", "prowler", "Prowler under SecurityAudit")
-        .needs(&[PROWLER]),
     ci("tomcat", "java/test_java_tomcat.py", "Tomcat with the Java provider")
         .needs(&[Programs(&[JDK, TOMCAT])]),
     ci("openssl", "openssl", "OpenSSL and nginx with pkcs11-provider")
@@ -111,6 +109,8 @@ pub(crate) const SUITES: &[Suite] = &[
         .needs(&[Programs(FOR_VAULT_CLIENTS), COSIGN, NEWER_CEPH]),
     prove("pipelines", "pipelines", "Airflow, and Confluent's field encryption for Kafka")
         .needs(&[PIPELINES]),
+    prove("prowler", "prowler", "Prowler under SecurityAudit")
+        .needs(&[PROWLER]),
     prove("java-long", "java/long", "leaks and the newest JDK")
         .needs(&[Programs(FOR_JAVA_APPLICATIONS), NEWEST_JAVA]).kind(Kind::ByFile),
     prove("console-long", "console/long", "sign-in through a proxy, and the tokens of Kubernetes")
