@@ -29,7 +29,8 @@ from stored_services import Api, site
 # The stored version that each commit wrote.
 VERSIONS = {"56d01280": 1, "e282cf23": 2, "c308656c": 2}
 # Every change opens all folders, and the other forms from the last commit of each stored version.
-COMMITS = ["56d01280", pytest.param("e282cf23", marks=pytest.mark.long), "c308656c"]
+LAST_COMMITS = {version: commit for commit, version in VERSIONS.items()}.values()
+COMMITS = [pytest.param(commit, marks=() if commit in LAST_COMMITS else pytest.mark.long) for commit in VERSIONS]
 
 
 class StoredRelease(Stored):
