@@ -3,17 +3,14 @@
 import json
 import urllib.request
 from collections.abc import Iterator
-from subprocess import check_output
 from typing import Any
 
 import hvac
 import pytest
 from cluster import until
 from etcd import Etcd
-from nodes import REGION, Node, Nodes
+from nodes import Node, Nodes, add_vault_user
 from pages import free_ports
-
-ALLOW = json.dumps({"Version": "2012-10-17", "Statement": {"Effect": "Allow", "Action": "*", "Resource": "*"}})
 
 
 @pytest.fixture(scope="module")
@@ -56,19 +53,8 @@ def test_a_read_at_a_follower_sets_the_access_date_everywhere(nodes: Nodes) -> N
     until(lambda: other.describe_secret(SecretId="read"), lambda secret: "LastAccessedDate" in secret)
 
 
-def add_user(nodes: Nodes, name: str) -> tuple[str, str]:
-    """Returns the access key ID and the Vault token of a new user who may do anything."""
-    iam = nodes.all[0].connect("iam")
-    iam.create_user(UserName=name)
-    iam.put_user_policy(UserName=name, PolicyName="all", PolicyDocument=ALLOW)
-    key = iam.create_access_key(UserName=name)["AccessKey"]
-    variables = {"AWS_ACCESS_KEY_ID": key["AccessKeyId"], "AWS_SECRET_ACCESS_KEY": key["SecretAccessKey"]}
-    token = check_output([nodes.all[0].program, "vault-token", "--region", REGION], env=variables, text=True)
-    return key["AccessKeyId"], token.strip()
-
-
 def test_a_transit_key_and_a_login_of_one_node_work_on_the_others(nodes: Nodes) -> None:
-    _, token = add_user(nodes, "shop")
+    _, token = add_vault_user(nodes, "shop")
     first, second = nodes.followers()
     order = [first, second, *(node for node in nodes if node not in (first, second))]
     clients = [hvac.Client(f"http://{node.settings['vault']['listen']}", "") for node in order]
@@ -88,7 +74,7 @@ def test_a_transit_key_and_a_login_of_one_node_work_on_the_others(nodes: Nodes) 
 
 
 def test_every_vault_listener_writes_reads_and_honours_a_revocation(nodes: Nodes) -> None:
-    iam, (key_id, token) = nodes.all[0].connect("iam"), add_user(nodes, "database")
+    iam, (key_id, token) = nodes.all[0].connect("iam"), add_vault_user(nodes, "database")
     for version, writer in enumerate(nodes, 1):
         assert vault(writer, token, "db/data/key", {"node": writer.name})["version"] == version
         assert [vault(reader, token, "db/data/key")["data"] for reader in nodes] == [{"node": writer.name}] * 3

@@ -29,6 +29,7 @@ ACCOUNT = "111122223333"
 REGION = "us-east-1"
 NO_RETRIES = Config(retries={"total_max_attempts": 1}, connect_timeout=5, read_timeout=30)
 STANDARD_RETRIES = Config(retries={"mode": "standard"})
+ALLOW_ALL = json.dumps({"Version": "2012-10-17", "Statement": {"Effect": "Allow", "Action": "*", "Resource": "*"}})
 
 _SESSION = botocore.session.get_session()
 _DIRECT = urllib.request.build_opener(urllib.request.ProxyHandler({}))
@@ -319,6 +320,17 @@ class Nodes(contextlib.ExitStack):
         eventually(lambda: process.poll() is not None or not is_free(port))
         assert process.poll() is None, (self.folder / "haproxy.log").read_text()
         return f"http://127.0.0.1:{port}"
+
+
+def add_vault_user(nodes: Nodes, name: str) -> tuple[str, str]:
+    """Returns the access key ID and the Vault token of a new user who may do anything."""
+    iam = nodes.all[0].connect("iam")
+    iam.create_user(UserName=name)
+    iam.put_user_policy(UserName=name, PolicyName="all", PolicyDocument=ALLOW_ALL)
+    key = iam.create_access_key(UserName=name)["AccessKey"]
+    variables = {"AWS_ACCESS_KEY_ID": key["AccessKeyId"], "AWS_SECRET_ACCESS_KEY": key["SecretAccessKey"]}
+    token = subprocess.check_output([nodes.all[0].program, "vault-token", "--region", REGION], env=variables, text=True)
+    return key["AccessKeyId"], token.strip()
 
 
 @contextlib.contextmanager

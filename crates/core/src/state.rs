@@ -18,6 +18,7 @@ use crate::key_process::KeyProcess;
 use crate::metrics::Metrics;
 use crate::nodes::{Lead, Nodes};
 use crate::restriction::Activity;
+use crate::storage::propagation::{LAG_MAX, Propagation};
 use crate::storage::records::ClockRecord;
 use crate::storage::repository::{Changes, Repository, clock_store_name};
 use crate::threads::in_flight::{Entry, InFlight};
@@ -187,6 +188,14 @@ impl State {
     /// while one of them is held back, or was set back, the other would make it shorter.
     pub fn later_time(&self) -> UnixMillis {
         self.domain_time().max(self.env.clock.now())
+    }
+
+    /// Returns whether another node may still serve without a record's change at `changed`. The
+    /// date keeps a failed node from delaying records that were merely loaded into a cache again.
+    pub fn may_nodes_lack(&self, propagation: &Propagation, changed: UnixMillis) -> bool {
+        self.records.nodes().is_some()
+            && !propagation.is_complete()
+            && self.env.clock.now().since(changed) < LAG_MAX
     }
 
     /// Has domain time be `time`, unless it is later already.

@@ -6,6 +6,7 @@ pub mod entities;
 pub mod journal;
 pub mod key;
 pub mod managed_keys;
+pub mod propagation;
 pub mod records;
 pub mod repository;
 pub mod scan;

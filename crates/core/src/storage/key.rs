@@ -11,6 +11,7 @@ use strongroom_base::{UnixMillis, hex};
 use strongroom_hsm_api::key::MaterialId;
 
 use crate::failure::{Cause, Failure, refuse_with};
+use crate::storage::propagation::Propagation;
 use crate::storage::records::{
     KeyOrigin, KeyRecord, KeySpec, KeyState, KeyUsage, MaterialRecord, MaterialRole, Millis,
     RotationRecord, TimerKind,
@@ -100,6 +101,8 @@ pub struct Key {
     pub version: u64,
     /// Its record.
     pub record: KeyRecord,
+    /// Whether every node has this version.
+    pub propagation: Propagation,
     /// A time by which imported material in `record` had expired, although it is not deleted yet.
     expired_by: Option<UnixMillis>,
 }
@@ -113,6 +116,7 @@ impl Key {
             name,
             version,
             record,
+            propagation: Propagation::default(),
             expired_by: None,
         }
     }

@@ -8,6 +8,7 @@ use strongroom_base::id::{AccountId, Region};
 use strongroom_policy::{CompiledPolicy, Grammar};
 
 use super::entities::compile;
+use super::propagation::Propagation;
 use super::records::secrets::{SecretRecord, SecretValueRecord, VersionRecord};
 use super::records::{Millis, Stored, text};
 use crate::failure::Unreadable;
@@ -91,6 +92,8 @@ pub struct Secret {
     /// The version of the record, which a change must rely on.
     pub version: u64,
     pub record: SecretRecord,
+    /// Whether every node has this version.
+    pub propagation: Propagation,
     pub arn: String,
     pub policy: Option<Box<CompiledPolicy>>,
     /// The encrypted value of the current version, once it was read and if it is small.
@@ -107,6 +110,7 @@ impl Secret {
             arn: record.arn(),
             policy: policy.transpose()?,
             record,
+            propagation: Propagation::default(),
             current: OnceLock::new(),
         })
     }

@@ -66,7 +66,7 @@ impl Operation for GenerateDataKey {
             }
             Cipher::Store(key) => key.generate_data_key(context, length, recipient).await?,
         };
-        turns::confirm(&request)?;
+        turns::confirm_output(&request, sealing.key).await?;
         would_have_succeeded(input.dry_run)?;
         let shown = audience.show(plaintext);
         Ok(GenerateDataKeyResponse {
@@ -120,7 +120,7 @@ impl Operation for GenerateDataKeyWithoutPlaintext {
             }
             Cipher::Store(key) => key.generate_data_key(context, length, &[]).await?.1,
         };
-        turns::confirm(&request)?;
+        turns::confirm_output(&request, sealing.key).await?;
         would_have_succeeded(input.dry_run)?;
         Ok(GenerateDataKeyWithoutPlaintextResponse {
             ciphertext_blob: Some(CiphertextType(ciphertext)),
@@ -166,6 +166,7 @@ impl Operation for GenerateDataKeyPair {
             recipient: audience.key(),
         };
         let made = carried_out(request.kms().key_process.call(&command)).await?;
+        turns::confirm_output(&request, sealing.key).await?;
         would_have_succeeded(input.dry_run)?;
         let shown = audience.show(made.plaintext);
         Ok(GenerateDataKeyPairResponse {
@@ -213,6 +214,7 @@ impl Operation for GenerateDataKeyPairWithoutPlaintext {
             spec: pair_spec(&request, input.key_pair_spec)?,
         };
         let made = carried_out(request.kms().key_process.call(&command)).await?;
+        turns::confirm_output(&request, sealing.key).await?;
         would_have_succeeded(input.dry_run)?;
         Ok(GenerateDataKeyPairWithoutPlaintextResponse {
             private_key_ciphertext_blob: Some(CiphertextType(made.ciphertext)),

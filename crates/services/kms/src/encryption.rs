@@ -66,7 +66,7 @@ impl Operation for Encrypt {
         let ciphertext = side
             .encrypt(request.kms(), input.plaintext.0.expose())
             .await?;
-        turns::confirm(&request)?;
+        turns::confirm_output(&request, key).await?;
         would_have_succeeded(input.dry_run)?;
         Ok(EncryptResponse {
             ciphertext_blob: Some(ciphertext),
@@ -197,7 +197,7 @@ async fn re_encrypt(
     let from = Side::decrypting(request, key, algorithm, source)?;
     request.call().note_sides(from.used(), to.used());
     let made = moved(request, &from, source.ciphertext(), &to).await?;
-    turns::confirm(request)?;
+    turns::confirm_output(request, destination).await?;
     would_have_succeeded(input.dry_run)?;
     Ok(ReEncryptResponse {
         ciphertext_blob: Some(made),

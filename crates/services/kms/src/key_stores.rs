@@ -22,8 +22,8 @@ mod token;
 
 pub(super) use cipher::{StoreKey, generate_random};
 pub(super) use connection::{ConnectCustomKeyStore, DisconnectCustomKeyStore};
-pub(super) use description::DescribeCustomKeyStores;
 pub use description::key_metadata;
+pub(super) use description::{DescribeCustomKeyStores, propagated_key_metadata};
 pub(crate) use health::{findings, start_probes};
 pub(super) use keys::{NewKey, check_create_key};
 pub(super) use lifecycle::{CreateCustomKeyStore, DeleteCustomKeyStore, UpdateCustomKeyStore};

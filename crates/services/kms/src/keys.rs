@@ -269,8 +269,9 @@ impl Operation for DescribeKey {
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<DescribeKeyResponse, Failure> {
+        let metadata = key_stores::propagated_key_metadata(request.kms(), request.key()?).await?;
         Ok(DescribeKeyResponse {
-            key_metadata: Some(key_stores::key_metadata(request.kms(), request.key()?)?),
+            key_metadata: Some(metadata),
         })
     }
 }

@@ -1,9 +1,10 @@
-//! Authorizes a call again after it has waited for the key process or a custom key store, because
-//! its key or its permissions may have changed.
+//! Authorizes a call again after it has waited for the key process, a custom key store or other
+//! nodes, because its key or its permissions may have changed.
 
 use strongroom_core::access::authorize::{Authorized, Operation, authorize};
 use strongroom_core::failure::Failure;
 use strongroom_core::keys::material;
+use strongroom_core::storage::key::Key;
 use strongroom_core::storage::records::KeySpec;
 
 use crate::cipher::require_usable;
@@ -40,6 +41,25 @@ pub(crate) fn confirm<O: Operation>(request: &Authorized<'_, O>) -> Result<(), F
     if request.keys().all(|key| key.record.key_store.is_none()) {
         return Ok(());
     }
+    require_still_allowed(request)
+}
+
+/// As [`confirm`], for a call that returns a ciphertext or MAC under `key`. After a rotation, it
+/// first waits until every node has the new material, because the others would reject the output.
+pub(crate) async fn confirm_output<O: Operation>(
+    request: &Authorized<'_, O>,
+    key: &Key,
+) -> Result<(), Failure> {
+    let kms = request.kms();
+    let rotation = key.current_material().and_then(|material| material.rotated);
+    if !rotation.is_some_and(|mark| kms.may_nodes_lack(&key.propagation, mark.date.into())) {
+        return confirm(request);
+    }
+    kms.records.propagate(&key.propagation).await;
+    require_still_allowed(request)
+}
+
+fn require_still_allowed<O: Operation>(request: &Authorized<'_, O>) -> Result<(), Failure> {
     let (call, input) = (request.call(), request.input());
     let current = authorize::<O>(call, input, &O::targets(input))?;
     for (used, key) in request.keys().zip(current.keys()) {

@@ -32,6 +32,10 @@ impl Operation for DescribeSecret {
 
     async fn run(request: Authorized<'_, Self>) -> Result<DescribeSecretResponse, Failure> {
         let (kms, secret) = (request.kms(), existing(&request)?);
+        // Clients read a version as soon as they see its label, for example after a rotation.
+        if kms.may_nodes_lack(&secret.propagation, secret.record.changed.into()) {
+            kms.records.propagate(&secret.propagation).await;
+        }
         let entry = entry(kms, &secret);
         let replicas = cross_account_replicas(kms, &secret)?;
         Ok(DescribeSecretResponse {

@@ -10,6 +10,7 @@ use strongroom_store::{Cursor, Expect, Name, Table};
 
 use super::{Changes, Repository, Touched, cached};
 use crate::failure::Failure;
+use crate::storage::propagation::Propagation;
 use crate::storage::records::key_stores::{
     BackingKey, DiscardedHsmKeyRecord, KeyStoreKeyRecord, KeyStoreLink, KeyStoreRecord,
 };
@@ -36,6 +37,8 @@ pub struct KeyStore {
     pub name: KeyStoreName,
     pub version: u64,
     pub record: KeyStoreRecord,
+    /// Whether every node has this version.
+    pub propagation: Propagation,
     /// The state of its clients, such as a login. Any change of the store discards it.
     pub clients: Extensions,
 }
@@ -85,6 +88,7 @@ impl Repository {
                 name: name.clone(),
                 version,
                 record,
+                propagation: Propagation::default(),
                 clients: Extensions::default(),
             }))
         })

@@ -11,6 +11,7 @@ use strongroom_store::{Change, Commit, Engine, Expect, Name, Outcome, StoreError
 use super::{Changes, OutboxEntry, Repository, Touched};
 use crate::failure::{Cause, Failure};
 use crate::nodes::{LinkError, Message, NodeId, Nodes};
+use crate::storage::propagation::Propagation;
 
 /// Asks the leader for a commit that depends on no lock.
 #[derive(Encode, Decode)]
@@ -153,6 +154,27 @@ impl Repository {
             Stored::Full => StoreError::SharedFull.into(),
             Stored::Committed | Stored::Uncertain => StoreError::Uncertain.into(),
         })
+    }
+
+    /// Waits until no cache of a serving node holds a record older than the version that
+    /// `propagation` belongs to.
+    pub async fn propagate(&self, propagation: &Propagation) {
+        if propagation.is_complete() {
+            return;
+        }
+        // Boxed, so that it does not enlarge the future of every caller.
+        Box::pin(async {
+            match self.nodes() {
+                Some(nodes) => {
+                    // The copy shows a commit before the node's position includes it.
+                    nodes.replica().quiesce().await;
+                    nodes.settle().await;
+                }
+                None => self.changing.settle().await,
+            }
+        })
+        .await;
+        propagation.complete();
     }
 
     /// Returns the commit that puts an audit record into the outbox, for whichever node leads next.

@@ -1,4 +1,9 @@
 //! DescribeCustomKeyStores, and what DescribeKey shows of a key's store. Neither shows a secret.
+//!
+//! Clients poll both to learn that a store has connected, so they report a state only once every
+//! node has it.
+
+use std::sync::Arc;
 
 use strongroom_aws::error::{KmsException, Refusal};
 use strongroom_aws::kms::{
@@ -14,6 +19,7 @@ use strongroom_core::failure::Failure;
 use strongroom_core::kms::Kms;
 use strongroom_core::storage::key::{Key, wire_date};
 use strongroom_core::storage::records::key_stores::{Backend, KeyStoreRecord, ProxySettings};
+use strongroom_core::storage::repository::{KeyStore, KeyStoreName};
 use strongroom_core::usage::quotas::KEY_STORES_MAX;
 
 use super::rules::{is_unavailable, not_found, store_of, wire_state};
@@ -64,8 +70,15 @@ impl Operation for DescribeCustomKeyStores {
         };
         let limit = paging::limit(input.limit, KEY_STORES_MAX, KEY_STORES_MAX);
         let (page, next_marker) = list.page(&stores, |it| &it.id, input.marker.as_ref(), limit)?;
+        let mut entries = Vec::with_capacity(page.len());
+        for listed in &page {
+            let store = call.kms.records.key_store(&KeyStoreName::of(listed))?;
+            let store = store.ok_or(Failure::Conflict)?;
+            call.kms.records.propagate(&store.propagation).await;
+            entries.push(entry(&store.record));
+        }
         Ok(DescribeCustomKeyStoresResponse {
-            custom_key_stores: Some(CustomKeyStoresList(page.iter().map(entry).collect())),
+            custom_key_stores: Some(CustomKeyStoresList(entries)),
             truncated: Some(BooleanType(next_marker.is_some())),
             next_marker,
         })
@@ -74,11 +87,28 @@ impl Operation for DescribeCustomKeyStores {
 
 /// Returns the metadata of any key, including the members that depend on its store.
 pub fn key_metadata(kms: &Kms, key: &Key) -> Result<KeyMetadata, Failure> {
+    Ok(metadata_in(key, optional_store(kms, key)?.as_deref()))
+}
+
+/// As [`key_metadata`], once every node has the reported state of the key's store.
+pub(crate) async fn propagated_key_metadata(kms: &Kms, key: &Key) -> Result<KeyMetadata, Failure> {
+    let store = optional_store(kms, key)?;
+    if let Some(store) = &store {
+        kms.records.propagate(&store.propagation).await;
+    }
+    Ok(metadata_in(key, store.as_deref()))
+}
+
+fn optional_store(kms: &Kms, key: &Key) -> Result<Option<Arc<KeyStore>>, Failure> {
+    let link = key.record.key_store.as_ref();
+    link.map(|link| store_of(kms, key, link)).transpose()
+}
+
+fn metadata_in(key: &Key, store: Option<&KeyStore>) -> KeyMetadata {
     let mut metadata = key.metadata();
-    let Some(link) = &key.record.key_store else {
-        return Ok(metadata);
+    let (Some(link), Some(store)) = (&key.record.key_store, store) else {
+        return metadata;
     };
-    let store = store_of(kms, key, link)?;
     metadata.custom_key_store_id = Some(link.store.as_str().into());
     metadata.cloud_hsm_cluster_id = match &store.record.backend {
         Backend::Cluster(settings) => Some(settings.cluster.as_str().into()),
@@ -89,11 +119,11 @@ pub fn key_metadata(kms: &Kms, key: &Key) -> Result<KeyMetadata, Failure> {
         let id = Some(id.into());
         metadata.xks_key_configuration = Some(XksKeyConfigurationType { id });
     }
-    if is_unavailable(key, &store) {
+    if is_unavailable(key, store) {
         metadata.key_state = Some(wire::KeyState::Unavailable);
         metadata.enabled = Some(BooleanType(false));
     }
-    Ok(metadata)
+    metadata
 }
 
 fn entry(store: &KeyStoreRecord) -> CustomKeyStoresListEntry {

@@ -137,7 +137,7 @@ impl Operation for GenerateDataKey {
         let (_, cipher) = cipher_in_use(&request, key)?;
         let (plaintext, ciphertext) =
             ciphertext::seal_random(request.kms(), &cipher, input.context.as_ref(), length).await?;
-        turns::confirm(&request)?;
+        turns::confirm_output(&request, key).await?;
         let is_shown = request.call().op.name == "GenerateDataKey";
         Ok(CipherResponse {
             plaintext: is_shown.then_some(SecretBytes(plaintext)),
@@ -154,7 +154,7 @@ async fn encrypt<O: Operation<Input = CipherRequest>>(
     let version = current_version(key)?;
     let (_, cipher) = cipher_in_use(request, key)?;
     let ciphertext = ciphertext::seal(request.kms(), &cipher, context, plaintext).await?;
-    turns::confirm(request)?;
+    turns::confirm_output(request, key).await?;
     Ok(encrypted(version, ciphertext))
 }
 

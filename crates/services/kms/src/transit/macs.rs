@@ -12,6 +12,7 @@ use strongroom_hsm_api::command as hsm;
 
 use super::{Bytes, Number, SecretBytes, invalid, material};
 use crate::cryptography::{carried_out, note_material};
+use crate::turns;
 
 structure! {
     MacRequest {
@@ -62,6 +63,7 @@ impl Operation for Mac {
             _ => return Err(key.incompatible(input.algorithm.as_str())),
         };
         if request.call().op.name == "GenerateMac" {
+            turns::confirm_output(&request, key).await?;
             return Ok(MacResponse {
                 mac: Some(Bytes(mac)),
             });

@@ -1,0 +1,129 @@
+"""A client acts on the response of one node at another, which still has its lease but lacks the last change."""
+
+import pathlib
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
+
+import hvac
+import pytest
+from clients import refused
+from cluster import until
+from etcd import Etcd
+from fake_proxy import FakeProxy, self_signed
+from key_stores import HOST, Store, patient, proxy_settings
+from nodes import Nodes, add_vault_user, partition
+from pages import free_ports
+
+# Unlike the errors of an outdated copy, SDKs retry it.
+NO_LEASE = "ServiceUnavailableException"
+
+
+@pytest.fixture
+def nodes(folder: pathlib.Path) -> Iterator[Nodes]:
+    port, *vault_ports = free_ports(3)
+    certificate, key = self_signed(folder, "proxy", HOST)
+    endpoint = f'[[xks_endpoint]]\nuri = "https://{HOST}"\naddress = "127.0.0.1:{port}"\nca = "{certificate}"\n'
+    with (
+        FakeProxy(certificate, key, port),
+        Etcd(folder / "etcd") as etcd,
+        Nodes(folder, etcd, relays=True, configuration=endpoint) as nodes,
+    ):
+        for name, vault_port in zip("ab", vault_ports, strict=True):
+            node = nodes.add(name)
+            node.settings["vault"] = {"listen": f"127.0.0.1:{vault_port}"}
+            node.configure()
+            nodes.admit(node)
+        yield nodes
+
+
+def run_together(*tasks: Callable[[], object]) -> None:
+    """Runs all tasks at once, because only the first calls after a change can find a node that lacks it."""
+    with ThreadPoolExecutor(len(tasks)) as pool:
+        running = [pool.submit(task) for task in tasks]
+    if errors := [error for task in running if (error := task.exception())]:
+        raise BaseExceptionGroup("some tasks failed", errors)
+
+
+def test_no_node_denies_a_connection_that_another_has_reported(nodes: Nodes) -> None:
+    leader, [lagging] = nodes.leader(), nodes.followers()
+    kms, lagging_kms = patient(leader.connect("kms")), patient(lagging.connect("kms"))
+    store = Store(kms, **proxy_settings())
+    store.connect()
+    key = store.create_key()
+    store.disconnect()
+
+    def use_when(is_reported: Callable[[], bool]) -> None:
+        until(is_reported, bool)
+        refused(lagging_kms.encrypt, NO_LEASE, KeyId=key, Plaintext=b"text")
+
+    with partition(lagging.etcd_relays):
+        run_together(
+            store.connect,
+            partial(use_when, lambda: store.state() == "CONNECTED"),
+            partial(use_when, lambda: kms.describe_key(KeyId=key)["KeyMetadata"]["Enabled"]),
+        )
+    lagging.wait_until_ready()
+    assert lagging_kms.encrypt(KeyId=key, Plaintext=b"text")["KeyId"] == key
+
+
+def test_no_node_rejects_what_another_has_encrypted_during_a_rotation(nodes: Nodes) -> None:
+    _, token = add_vault_user(nodes, "shop")
+    leader, [lagging] = nodes.leader(), nodes.followers()
+    kms, lagging_kms = leader.connect("kms"), lagging.connect("kms")
+    transit, lagging_transit = (
+        hvac.Client(f"http://{node.settings['vault']['listen']}", token).secrets.transit for node in (leader, lagging)
+    )
+    old_text = transit.encrypt_data("k", "AAAA")["data"]["ciphertext"]
+    old = kms.encrypt(KeyId="alias/k", Plaintext=b"text")
+    key, blobs = old["KeyId"], []
+
+    def decrypt(produce: Callable[..., dict[str, bytes]], **parameters: object) -> None:
+        [blob] = (value for name, value in produce(**parameters).items() if name.endswith("CiphertextBlob"))
+        blobs.append(blob)
+        refused(lagging_kms.decrypt, NO_LEASE, CiphertextBlob=blob)
+
+    def decrypt_in_transit(produce: Callable[[str, str], dict[str, dict[str, str]]], argument: str) -> None:
+        text = produce("k", argument)["data"]["ciphertext"]
+        with pytest.raises(hvac.exceptions.VaultDown):
+            lagging_transit.decrypt_data("k", text)
+
+    def verify_in_transit() -> None:
+        mac = transit.generate_hmac("k", "AAAA")["data"]["hmac"]
+        with pytest.raises(hvac.exceptions.VaultDown):
+            lagging_transit.verify_signed_data("k", "AAAA", hmac=mac)
+
+    def use_new_material() -> None:
+        until(lambda: kms.list_key_rotations(KeyId=key)["Rotations"], bool)
+        run_together(
+            partial(decrypt, kms.encrypt, KeyId=key, Plaintext=b"text"),
+            partial(decrypt, kms.re_encrypt, DestinationKeyId=key, CiphertextBlob=old["CiphertextBlob"]),
+            partial(decrypt, kms.generate_data_key, KeyId=key, KeySpec="AES_256"),
+            partial(decrypt, kms.generate_data_key_without_plaintext, KeyId=key, KeySpec="AES_256"),
+            partial(decrypt, kms.generate_data_key_pair, KeyId=key, KeyPairSpec="ECC_NIST_P256"),
+            partial(decrypt, kms.generate_data_key_pair_without_plaintext, KeyId=key, KeyPairSpec="ECC_NIST_P256"),
+            partial(decrypt_in_transit, transit.encrypt_data, "AAAA"),
+            partial(decrypt_in_transit, transit.rewrap_data, old_text),
+            partial(decrypt_in_transit, transit.generate_data_key, "wrapped"),
+            verify_in_transit,
+        )
+
+    with partition(lagging.etcd_relays):
+        run_together(partial(kms.rotate_key_on_demand, KeyId=key), use_new_material)
+    lagging.wait_until_ready()
+    assert {lagging_kms.decrypt(CiphertextBlob=blob)["KeyId"] for blob in blobs} == {key}
+
+
+def test_no_node_lacks_a_secret_version_that_another_has_described(nodes: Nodes) -> None:
+    leader, [lagging] = nodes.leader(), nodes.followers()
+    secrets, lagging_secrets = leader.connect("secretsmanager"), lagging.connect("secretsmanager")
+    secrets.create_secret(Name="app", SecretString="first")
+
+    def read_new_version() -> None:
+        until(lambda: secrets.describe_secret(SecretId="app")["VersionIdsToStages"], lambda found: len(found) == 2)
+        refused(lagging_secrets.get_secret_value, NO_LEASE, SecretId="app")
+
+    with partition(lagging.etcd_relays):
+        run_together(partial(secrets.put_secret_value, SecretId="app", SecretString="second"), read_new_version)
+    lagging.wait_until_ready()
+    assert lagging_secrets.get_secret_value(SecretId="app")["SecretString"] == "second"

@@ -1,0 +1,26 @@
+//! Whether every node has one version of a cached record.
+//!
+//! A node can read a commit before the others have it. A response that the client will rely on at
+//! another node therefore waits with `Repository::propagate`.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+/// How long a serving node may seem to lack a change: the longest lease, plus the greatest
+/// difference between the clocks of two serving nodes.
+pub(crate) const LAG_MAX: Duration = Duration::from_secs(15 * 60);
+
+/// Belongs to one version of a cached record, so that only its first readers wait.
+#[derive(Debug, Default)]
+pub struct Propagation(AtomicBool);
+
+impl Propagation {
+    /// Returns whether every serving node is known to have this version or a later one.
+    pub(crate) fn is_complete(&self) -> bool {
+        self.0.load(Ordering::Acquire)
+    }
+
+    pub(super) fn complete(&self) {
+        self.0.store(true, Ordering::Release);
+    }
+}
