@@ -2,7 +2,7 @@
 
 import pathlib
 from collections.abc import Callable, Iterator
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import Future, ThreadPoolExecutor, wait
 from functools import partial
 
 import hvac
@@ -12,7 +12,7 @@ from cluster import until
 from etcd import Etcd
 from fake_proxy import FakeProxy, self_signed
 from key_stores import HOST, Store, patient, proxy_settings
-from nodes import Nodes, add_vault_user, partition
+from nodes import Client, Nodes, add_vault_user, partition
 from pages import free_ports
 
 # Unlike the errors of an outdated copy, SDKs retry it.
@@ -20,7 +20,12 @@ NO_LEASE = "ServiceUnavailableException"
 
 
 @pytest.fixture
-def nodes(folder: pathlib.Path) -> Iterator[Nodes]:
+def follower_lease_seconds() -> int:
+    return 5
+
+
+@pytest.fixture
+def nodes(folder: pathlib.Path, follower_lease_seconds: int) -> Iterator[Nodes]:
     port, *vault_ports = free_ports(3)
     certificate, key = self_signed(folder, "proxy", HOST)
     endpoint = f'[[xks_endpoint]]\nuri = "https://{HOST}"\naddress = "127.0.0.1:{port}"\nca = "{certificate}"\n'
@@ -29,9 +34,10 @@ def nodes(folder: pathlib.Path) -> Iterator[Nodes]:
         Etcd(folder / "etcd") as etcd,
         Nodes(folder, etcd, relays=True, configuration=endpoint) as nodes,
     ):
-        for name, vault_port in zip("ab", vault_ports, strict=True):
+        for name, vault_port, lease in zip("ab", vault_ports, (5, follower_lease_seconds), strict=True):
             node = nodes.add(name)
             node.settings["vault"] = {"listen": f"127.0.0.1:{vault_port}"}
+            node.settings["cluster"]["lease_seconds"] = lease
             node.configure()
             nodes.admit(node)
         yield nodes
@@ -127,3 +133,43 @@ def test_no_node_lacks_a_secret_version_that_another_has_described(nodes: Nodes)
         run_together(partial(secrets.put_secret_value, SecretId="app", SecretString="second"), read_new_version)
     lagging.wait_until_ready()
     assert lagging_secrets.get_secret_value(SecretId="app")["SecretString"] == "second"
+
+
+def start_delayed_data_key(pool: ThreadPoolExecutor, kms: Client, key: str) -> Future[object]:
+    """Rotates a key while a node lags, and returns a GenerateDataKey that waits for that node."""
+    count = len(kms.list_key_rotations(KeyId=key)["Rotations"])
+    pool.submit(kms.rotate_key_on_demand, KeyId=key)
+    until(lambda: len(kms.list_key_rotations(KeyId=key)["Rotations"]), count.__lt__)
+    delayed = pool.submit(kms.generate_data_key, KeyId=key, KeySpec="AES_256")
+    assert wait([delayed], timeout=1).not_done
+    return delayed
+
+
+@pytest.mark.parametrize("follower_lease_seconds", [60])
+def test_a_data_key_waits_only_for_a_change_of_keys_and_is_then_authorized_again(nodes: Nodes) -> None:
+    leader, lagging = nodes
+    kms = leader.connect("kms")
+    key = kms.create_key()["KeyMetadata"]["Arn"]
+    kms.rotate_key_on_demand(KeyId=key)
+    with ThreadPoolExecutor(4) as pool, partition(lagging.etcd_relays):
+        ssm = leader.connect("ssm")
+        unrelated = pool.submit(ssm.put_parameter, Name="unrelated", Value="text", Type="String")
+        until(lambda: ssm.describe_parameters()["Parameters"], bool)
+        kms.generate_data_key(KeyId=key, KeySpec="AES_256")
+        assert not unrelated.done()
+
+        delayed = start_delayed_data_key(pool, kms, key)
+        pool.submit(kms.disable_key, KeyId=key)
+        until(lambda: kms.describe_key(KeyId=key)["KeyMetadata"]["KeyState"], "Disabled".__eq__)
+    refused(delayed.result, "DisabledException")
+
+
+@pytest.mark.parametrize("follower_lease_seconds", [20])
+def test_a_node_that_loses_its_lease_during_the_wait_returns_no_data_key(nodes: Nodes) -> None:
+    leader, lagging = nodes
+    kms = leader.connect("kms")
+    key = kms.create_key()["KeyMetadata"]["Arn"]
+    with ThreadPoolExecutor(2) as pool, partition(lagging.etcd_relays):
+        delayed = start_delayed_data_key(pool, kms, key)
+        with partition(leader.etcd_relays + lagging.link_relays):
+            refused(delayed.result, "KMSInternalException")

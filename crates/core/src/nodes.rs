@@ -170,6 +170,10 @@ struct View {
     seal: SealVersion,
     /// The index at which the roster's seal last changed, and when that was.
     seal_changed: (u64, Instant),
+    /// The same for the opening or last reload of the copy, which may have changed any table.
+    loaded: (u64, Instant),
+    /// The same for each table that has changed since then, by its number.
+    tables_changed: BTreeMap<u8, (u64, Instant)>,
 }
 
 impl Lead {
@@ -181,6 +185,21 @@ impl View {
     /// Returns whether the key process has the domain keys that the records need.
     fn has_seal(&self) -> bool {
         self.roster.seal.is_none_or(|seal| seal == self.seal)
+    }
+
+    fn advance(&mut self, applied: &Applied<'_>, now: Instant) {
+        (self.position, self.reached) = (applied.position, now);
+        let change = (applied.position.index, now);
+        match applied.tables {
+            Some(tables) => {
+                let changes = tables.iter().map(|table| (*table, change));
+                self.tables_changed.extend(changes);
+            }
+            None => {
+                self.loaded = change;
+                self.tables_changed.clear();
+            }
+        }
     }
 
     fn set_roster(&mut self, roster: Roster, now: Instant) {
@@ -225,6 +244,8 @@ impl Nodes {
             since: BTreeMap::new(),
             seal,
             seal_changed: (0, now),
+            loaded: (replica.index(), now),
+            tables_changed: BTreeMap::new(),
         };
         // A copy without a commit of this history may still list the nodes of an earlier one.
         if view.position.index > 0 {
@@ -450,7 +471,7 @@ impl Nodes {
         self.view.send_modify(|view| {
             // Under the lock, so that no node is told the previous position after this moment.
             let now = self.now();
-            (view.position, view.reached) = (applied.position, now);
+            view.advance(applied, now);
             if let Some(roster) = roster {
                 view.set_roster(roster, now);
             }

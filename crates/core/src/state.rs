@@ -193,7 +193,7 @@ impl State {
     /// Returns whether another node may still serve without a record's change at `changed`. The
     /// date keeps a failed node from delaying records that were merely loaded into a cache again.
     pub fn may_nodes_lack(&self, propagation: &Propagation, changed: UnixMillis) -> bool {
-        self.records.nodes().is_some()
+        self.nodes().is_some()
             && !propagation.is_complete()
             && self.env.clock.now().since(changed) < LAG_MAX
     }

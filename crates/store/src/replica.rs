@@ -120,6 +120,8 @@ pub struct Replica {
     random: Arc<dyn Random>,
     /// Held from the decision to change the copy until `progress` shows the change.
     writing: tokio::sync::Mutex<()>,
+    /// Held within `writing`, from before the copy shows a change until it has been announced.
+    applying: tokio::sync::Mutex<()>,
     held: Mutex<Held>,
     progress: watch::Sender<Progress>,
     index: AtomicU64,
@@ -157,6 +159,7 @@ impl Replica {
             root_key: parts.root_key,
             random: parts.random,
             writing: tokio::sync::Mutex::default(),
+            applying: tokio::sync::Mutex::default(),
             held: Mutex::default(),
             progress: watch::Sender::default(),
             index: AtomicU64::new(0),
@@ -214,9 +217,10 @@ impl Replica {
         locked(&self.lag).clone()
     }
 
-    /// Waits until any change of the copy that is under way has been observed.
+    /// Waits until every change that the copy shows has been observed. It never waits for the
+    /// shared store.
     pub async fn quiesce(&self) {
-        drop(self.writing.lock().await);
+        drop(self.applying.lock().await);
     }
 
     /// Returns how `position` relates to the history of the copy.
@@ -300,6 +304,7 @@ impl Replica {
         tables.dedup();
         rows.push(layout::head_row(&head, sealed));
         let rows = Box::new(rows.into_iter().map(Ok));
+        let _applying = self.applying.lock().await;
         self.copy.overwrite(rows).await?;
         self.announce(head, revision, Some(&tables))
     }

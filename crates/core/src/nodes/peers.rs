@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use minicbor::{Decode, Encode};
 use strongroom_base::{Instant, UnixMillis};
+use strongroom_store::Table;
 use strongroom_store::replica::owners::Instance;
 use strongroom_store::replica::{Position, Relation};
 use tokio::task::JoinSet;
@@ -212,6 +213,18 @@ impl Nodes {
         let (index, reached) = {
             let view = self.view.borrow();
             (view.position.index, view.reached)
+        };
+        self.settle_at(index, reached).await;
+    }
+
+    /// As [`Nodes::settle`], for the records of `table` that this node has read so far.
+    pub(crate) async fn settle_table(&self, table: Table) {
+        // The copy shows a commit before the view includes it.
+        self.replica.quiesce().await;
+        let (index, reached) = {
+            let view = self.view.borrow();
+            let changed = view.tables_changed.get(&table.number());
+            changed.copied().unwrap_or(view.loaded)
         };
         self.settle_at(index, reached).await;
     }

@@ -9,6 +9,7 @@ use strongroom_aws::{text, transit};
 use strongroom_base::id::{AccountId, KeyId, Region};
 use strongroom_base::{UnixMillis, hex};
 use strongroom_hsm_api::key::MaterialId;
+use strongroom_store::Table;
 
 use crate::failure::{Cause, Failure, refuse_with};
 use crate::storage::propagation::Propagation;
@@ -116,7 +117,7 @@ impl Key {
             name,
             version,
             record,
-            propagation: Propagation::default(),
+            propagation: Propagation::new(Table::Keys),
             expired_by: None,
         }
     }

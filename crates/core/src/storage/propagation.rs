@@ -6,21 +6,34 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use strongroom_store::Table;
+
 /// How long a serving node may seem to lack a change: the longest lease, plus the greatest
 /// difference between the clocks of two serving nodes.
 pub(crate) const LAG_MAX: Duration = Duration::from_secs(15 * 60);
 
 /// Belongs to one version of a cached record, so that only its first readers wait.
-#[derive(Debug, Default)]
-pub struct Propagation(AtomicBool);
+#[derive(Debug)]
+pub struct Propagation {
+    pub(super) table: Table,
+    is_complete: AtomicBool,
+}
 
 impl Propagation {
+    /// Returns the state of a record that was just read from `table`.
+    pub(super) fn new(table: Table) -> Self {
+        Self {
+            table,
+            is_complete: AtomicBool::new(false),
+        }
+    }
+
     /// Returns whether every serving node is known to have this version or a later one.
     pub(crate) fn is_complete(&self) -> bool {
-        self.0.load(Ordering::Acquire)
+        self.is_complete.load(Ordering::Acquire)
     }
 
     pub(super) fn complete(&self) {
-        self.0.store(true, Ordering::Release);
+        self.is_complete.store(true, Ordering::Release);
     }
 }

@@ -6,6 +6,7 @@ use std::sync::{Arc, OnceLock};
 use minicbor::{Decode, Encode};
 use strongroom_base::id::{AccountId, Region};
 use strongroom_policy::{CompiledPolicy, Grammar};
+use strongroom_store::Table;
 
 use super::entities::compile;
 use super::propagation::Propagation;
@@ -110,7 +111,7 @@ impl Secret {
             arn: record.arn(),
             policy: policy.transpose()?,
             record,
-            propagation: Propagation::default(),
+            propagation: Propagation::new(Table::Secrets),
             current: OnceLock::new(),
         })
     }

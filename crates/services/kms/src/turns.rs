@@ -4,6 +4,7 @@
 use strongroom_core::access::authorize::{Authorized, Operation, authorize};
 use strongroom_core::failure::Failure;
 use strongroom_core::keys::material;
+use strongroom_core::restriction::Restriction;
 use strongroom_core::storage::key::Key;
 use strongroom_core::storage::records::KeySpec;
 
@@ -56,6 +57,10 @@ pub(crate) async fn confirm_output<O: Operation>(
         return confirm(request);
     }
     kms.records.propagate(&key.propagation).await;
+    // The wait can outlast this node's lease, after which its copy may lack a revocation.
+    if !kms.is_current() {
+        return Err(Restriction::Cluster.into());
+    }
     require_still_allowed(request)
 }
 

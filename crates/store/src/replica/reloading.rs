@@ -52,6 +52,7 @@ impl Replica {
         let rows = Box::new(until_complete(received));
         let writing = tokio::task::spawn_blocking(move || copy.overwrite(rows).wait());
         let compared = self.compare(&head, page.revision, &batches).await;
+        let _applying = self.applying.lock().await;
         if compared.is_ok() {
             // A writer that no longer receives reports its own error.
             let head_row = layout::head_row(&head, row.value);

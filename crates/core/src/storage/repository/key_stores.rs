@@ -88,7 +88,7 @@ impl Repository {
                 name: name.clone(),
                 version,
                 record,
-                propagation: Propagation::default(),
+                propagation: Propagation::new(Table::KeyStores),
                 clients: Extensions::default(),
             }))
         })

@@ -162,18 +162,11 @@ impl Repository {
         if propagation.is_complete() {
             return;
         }
-        // Boxed, so that it does not enlarge the future of every caller.
-        Box::pin(async {
-            match self.nodes() {
-                Some(nodes) => {
-                    // The copy shows a commit before the node's position includes it.
-                    nodes.replica().quiesce().await;
-                    nodes.settle().await;
-                }
-                None => self.changing.settle().await,
-            }
-        })
-        .await;
+        // Boxed, so that they do not enlarge the future of every caller.
+        match self.nodes() {
+            Some(nodes) => Box::pin(nodes.settle_table(propagation.table)).await,
+            None => Box::pin(self.changing.settle()).await,
+        }
         propagation.complete();
     }
 
