@@ -1,5 +1,6 @@
 """A client acts on the response of one node at another, which still has its lease but lacks the last change."""
 
+import contextlib
 import pathlib
 from collections.abc import Callable, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor, wait
@@ -12,7 +13,7 @@ from cluster import until
 from etcd import Etcd
 from fake_proxy import FakeProxy, self_signed
 from key_stores import HOST, Store, patient, proxy_settings
-from nodes import Client, Nodes, add_vault_user, partition
+from nodes import Client, Node, Nodes, add_vault_user, partition
 from pages import free_ports
 
 # Unlike the errors of an outdated copy, SDKs retry it.
@@ -20,13 +21,13 @@ NO_LEASE = "ServiceUnavailableException"
 
 
 @pytest.fixture
-def follower_lease_seconds() -> int:
+def lagging_lease_seconds() -> int:
     return 5
 
 
 @pytest.fixture
-def nodes(folder: pathlib.Path, follower_lease_seconds: int) -> Iterator[Nodes]:
-    port, *vault_ports = free_ports(3)
+def nodes(folder: pathlib.Path, lagging_lease_seconds: int) -> Iterator[Nodes]:
+    port, *vault_ports = free_ports(4)
     certificate, key = self_signed(folder, "proxy", HOST)
     endpoint = f'[[xks_endpoint]]\nuri = "https://{HOST}"\naddress = "127.0.0.1:{port}"\nca = "{certificate}"\n'
     with (
@@ -34,13 +35,21 @@ def nodes(folder: pathlib.Path, follower_lease_seconds: int) -> Iterator[Nodes]:
         Etcd(folder / "etcd") as etcd,
         Nodes(folder, etcd, relays=True, configuration=endpoint) as nodes,
     ):
-        for name, vault_port, lease in zip("ab", vault_ports, (5, follower_lease_seconds), strict=True):
+        for name, vault_port, lease in zip("abc", vault_ports, (5, 5, lagging_lease_seconds), strict=True):
             node = nodes.add(name)
             node.settings["vault"] = {"listen": f"127.0.0.1:{vault_port}"}
             node.settings["cluster"]["lease_seconds"] = lease
             node.configure()
             nodes.admit(node)
         yield nodes
+
+
+@contextlib.contextmanager
+def held_back(lagging: Node) -> Iterator[None]:
+    """Keeps further changes from a node. If it was the leader, another takes over first."""
+    with partition(lagging.etcd_relays):
+        until(lambda: any(node.is_leader() for node in lagging.nodes if node is not lagging), bool)
+        yield
 
 
 def run_together(*tasks: Callable[[], object]) -> None:
@@ -52,8 +61,8 @@ def run_together(*tasks: Callable[[], object]) -> None:
 
 
 def test_no_node_denies_a_connection_that_another_has_reported(nodes: Nodes) -> None:
-    leader, [lagging] = nodes.leader(), nodes.followers()
-    kms, lagging_kms = patient(leader.connect("kms")), patient(lagging.connect("kms"))
+    current, _, lagging = nodes
+    kms, lagging_kms = patient(current.connect("kms")), patient(lagging.connect("kms"))
     store = Store(kms, **proxy_settings())
     store.connect()
     key = store.create_key()
@@ -63,7 +72,7 @@ def test_no_node_denies_a_connection_that_another_has_reported(nodes: Nodes) -> 
         until(is_reported, bool)
         refused(lagging_kms.encrypt, NO_LEASE, KeyId=key, Plaintext=b"text")
 
-    with partition(lagging.etcd_relays):
+    with held_back(lagging):
         run_together(
             store.connect,
             partial(use_when, lambda: store.state() == "CONNECTED"),
@@ -75,10 +84,10 @@ def test_no_node_denies_a_connection_that_another_has_reported(nodes: Nodes) -> 
 
 def test_no_node_rejects_what_another_has_encrypted_during_a_rotation(nodes: Nodes) -> None:
     _, token = add_vault_user(nodes, "shop")
-    leader, [lagging] = nodes.leader(), nodes.followers()
-    kms, lagging_kms = leader.connect("kms"), lagging.connect("kms")
+    current, _, lagging = nodes
+    kms, lagging_kms = current.connect("kms"), lagging.connect("kms")
     transit, lagging_transit = (
-        hvac.Client(f"http://{node.settings['vault']['listen']}", token).secrets.transit for node in (leader, lagging)
+        hvac.Client(f"http://{node.settings['vault']['listen']}", token).secrets.transit for node in (current, lagging)
     )
     old_text = transit.encrypt_data("k", "AAAA")["data"]["ciphertext"]
     old = kms.encrypt(KeyId="alias/k", Plaintext=b"text")
@@ -114,22 +123,22 @@ def test_no_node_rejects_what_another_has_encrypted_during_a_rotation(nodes: Nod
             verify_in_transit,
         )
 
-    with partition(lagging.etcd_relays):
+    with held_back(lagging):
         run_together(partial(kms.rotate_key_on_demand, KeyId=key), use_new_material)
     lagging.wait_until_ready()
     assert {lagging_kms.decrypt(CiphertextBlob=blob)["KeyId"] for blob in blobs} == {key}
 
 
 def test_no_node_lacks_a_secret_version_that_another_has_described(nodes: Nodes) -> None:
-    leader, [lagging] = nodes.leader(), nodes.followers()
-    secrets, lagging_secrets = leader.connect("secretsmanager"), lagging.connect("secretsmanager")
+    current, _, lagging = nodes
+    secrets, lagging_secrets = current.connect("secretsmanager"), lagging.connect("secretsmanager")
     secrets.create_secret(Name="app", SecretString="first")
 
     def read_new_version() -> None:
         until(lambda: secrets.describe_secret(SecretId="app")["VersionIdsToStages"], lambda found: len(found) == 2)
         refused(lagging_secrets.get_secret_value, NO_LEASE, SecretId="app")
 
-    with partition(lagging.etcd_relays):
+    with held_back(lagging):
         run_together(partial(secrets.put_secret_value, SecretId="app", SecretString="second"), read_new_version)
     lagging.wait_until_ready()
     assert lagging_secrets.get_secret_value(SecretId="app")["SecretString"] == "second"
@@ -145,14 +154,14 @@ def start_delayed_data_key(pool: ThreadPoolExecutor, kms: Client, key: str) -> F
     return delayed
 
 
-@pytest.mark.parametrize("follower_lease_seconds", [60])
+@pytest.mark.parametrize("lagging_lease_seconds", [60])
 def test_a_data_key_waits_only_for_a_change_of_keys_and_is_then_authorized_again(nodes: Nodes) -> None:
-    leader, lagging = nodes
-    kms = leader.connect("kms")
+    current, _, lagging = nodes
+    kms = current.connect("kms")
     key = kms.create_key()["KeyMetadata"]["Arn"]
     kms.rotate_key_on_demand(KeyId=key)
-    with ThreadPoolExecutor(4) as pool, partition(lagging.etcd_relays):
-        ssm = leader.connect("ssm")
+    with ThreadPoolExecutor(4) as pool, held_back(lagging):
+        ssm = current.connect("ssm")
         unrelated = pool.submit(ssm.put_parameter, Name="unrelated", Value="text", Type="String")
         until(lambda: ssm.describe_parameters()["Parameters"], bool)
         kms.generate_data_key(KeyId=key, KeySpec="AES_256")
@@ -164,12 +173,12 @@ def test_a_data_key_waits_only_for_a_change_of_keys_and_is_then_authorized_again
     refused(delayed.result, "DisabledException")
 
 
-@pytest.mark.parametrize("follower_lease_seconds", [20])
+@pytest.mark.parametrize("lagging_lease_seconds", [20])
 def test_a_node_that_loses_its_lease_during_the_wait_returns_no_data_key(nodes: Nodes) -> None:
-    leader, lagging = nodes
-    kms = leader.connect("kms")
+    current, _, lagging = nodes
+    kms = current.connect("kms")
     key = kms.create_key()["KeyMetadata"]["Arn"]
-    with ThreadPoolExecutor(2) as pool, partition(lagging.etcd_relays):
+    with ThreadPoolExecutor(2) as pool, held_back(lagging):
         delayed = start_delayed_data_key(pool, kms, key)
-        with partition(leader.etcd_relays + lagging.link_relays):
+        with partition(current.etcd_relays + lagging.link_relays):
             refused(delayed.result, "KMSInternalException")
