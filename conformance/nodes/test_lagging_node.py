@@ -182,3 +182,26 @@ def test_a_node_that_loses_its_lease_during_the_wait_returns_no_data_key(nodes: 
         delayed = start_delayed_data_key(pool, kms, key)
         with partition(current.etcd_relays + lagging.link_relays):
             refused(delayed.result, "KMSInternalException")
+
+
+# A wait for this lease would exceed the client's timeout.
+@pytest.mark.parametrize("lagging_lease_seconds", [120])
+def test_a_node_that_restarts_without_etcd_waits_for_no_earlier_change(nodes: Nodes) -> None:
+    first, restarted, lost = nodes
+    kms, secrets = restarted.connect("kms"), restarted.connect("secretsmanager")
+    key = kms.create_key()["KeyMetadata"]["Arn"]
+    kms.rotate_key_on_demand(KeyId=key)
+    secret = secrets.create_secret(Name="app", SecretString="first")["ARN"]
+    store = Store(patient(kms), **proxy_settings())
+    nodes.stop_etcd()
+    lost.kill()
+    restarted.stop()
+    restarted.spawn()
+    for node in (first, restarted):
+        node.reports("node_not_serving", "these do not: c", "serve-read-only")
+    restarted.command("node", "serve-read-only", "--accept-risk")
+    restarted.wait_until_ready()
+
+    assert kms.encrypt(KeyId=key, Plaintext=b"text")["KeyId"] == key
+    assert secrets.describe_secret(SecretId="app")["ARN"] == secret
+    assert store.state() == "DISCONNECTED"

@@ -170,8 +170,8 @@ struct View {
     seal: SealVersion,
     /// The index at which the roster's seal last changed, and when that was.
     seal_changed: (u64, Instant),
-    /// The same for the opening or last reload of the copy, which may have changed any table.
-    loaded: (u64, Instant),
+    /// The same for the last reload of the copy, which may have changed any table.
+    reloaded: Option<(u64, Instant)>,
     /// The same for each table that has changed since then, by its number.
     tables_changed: BTreeMap<u8, (u64, Instant)>,
 }
@@ -196,7 +196,7 @@ impl View {
                 self.tables_changed.extend(changes);
             }
             None => {
-                self.loaded = change;
+                self.reloaded = Some(change);
                 self.tables_changed.clear();
             }
         }
@@ -244,7 +244,7 @@ impl Nodes {
             since: BTreeMap::new(),
             seal,
             seal_changed: (0, now),
-            loaded: (replica.index(), now),
+            reloaded: None,
             tables_changed: BTreeMap::new(),
         };
         // A copy without a commit of this history may still list the nodes of an earlier one.

@@ -217,16 +217,19 @@ impl Nodes {
         self.settle_at(index, reached).await;
     }
 
-    /// As [`Nodes::settle`], for the records of `table` that this node has read so far.
+    /// As [`Nodes::settle`], for the changes of `table` that this process has applied. Without
+    /// etcd no node acknowledges earlier ones, so waiting for them would stall it after a restart.
     pub(crate) async fn settle_table(&self, table: Table) {
         // The copy shows a commit before the view includes it.
         self.replica.quiesce().await;
-        let (index, reached) = {
+        let change = {
             let view = self.view.borrow();
             let changed = view.tables_changed.get(&table.number());
-            changed.copied().unwrap_or(view.loaded)
+            changed.copied().or(view.reloaded)
         };
-        self.settle_at(index, reached).await;
+        if let Some((index, reached)) = change {
+            self.settle_at(index, reached).await;
+        }
     }
 
     /// Waits until every other node can read what this one's key process now wraps.
