@@ -1,7 +1,10 @@
 """A store that started without the end of its journal is compared with those files when they return."""
 
+import fcntl
+import os
 import pathlib
 import shutil
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from journal_site import Site, accept, assert_decrypts, encrypt, keys, new_key, wait, wait_for_copy
@@ -82,6 +85,26 @@ def test_another_path_does_not_confirm_a_reverted_store(site: Site) -> None:
     start_unconfirmed(site, main)
     shutil.copytree(lost, site.target, dirs_exist_ok=True)
     changes.recover(main)
+
+
+def test_resume_waits_for_a_backup_that_reads_the_audit_log(site: Site) -> None:
+    main = site.begin(site.single("a"))
+    changes, lost = lose_changes(site, main, new_key(main))
+    start_unconfirmed(site, main)
+    shutil.copytree(lost, site.target, dirs_exist_ok=True)
+    changes.assert_listed(main)
+    resume = ("resume", "--keep", "journal", "--yes")
+
+    # A backup holds this lock for as long as it reads segments.
+    folder = os.open(main.data / "audit", os.O_RDONLY)
+    fcntl.flock(folder, fcntl.LOCK_SH)
+    assert "a backup is still reading" in main.command(*resume, status=1)
+    with ThreadPoolExecutor(1) as pool:
+        repeated = pool.submit(main.command, *resume)
+        wait(main, lambda: main.log().count("waiting for a backup") == 2)
+        os.close(folder)
+    repeated.result()
+    changes.assert_recovered(main)
 
 
 def test_a_former_target_that_was_left_does_not_confirm_a_reverted_store(site: Site) -> None:

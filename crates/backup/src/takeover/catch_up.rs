@@ -1,6 +1,8 @@
 //! Replaces the rows and the seal of a single server with those of a journal.
 
+use std::io::ErrorKind;
 use std::sync::Arc;
+use std::time::Duration;
 
 use minicbor::{Decode, Encode};
 use strongroom_core::audit::log::segments;
@@ -18,6 +20,9 @@ use crate::link::Link;
 
 /// Holds what follows the replacement of the rows, including a seal.
 pub const CATCH_UP_FILE: &str = "catch-up";
+/// How often a replacement of the audit log asks for the lock that a backup holds: for 15 seconds.
+const LOCK_ATTEMPTS_MAX: usize = 150;
+const LOCK_PAUSE: Duration = Duration::from_millis(100);
 
 /// The treatment of changes that only the store has.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -122,12 +127,21 @@ impl Backups {
         if link.cluster.is_some() {
             return Ok(());
         }
-        let (log, env) = (Arc::clone(&self.site.audit), self.site.env.clone());
+        let failed = |cause: &str| Fault::local(format!("cannot begin a new audit log: {cause}"));
         let segment = link.log_segment;
-        let replaced = detach(move || log.replace_reverted(&env, segment)).await;
-        replaced
-            .flatten()
-            .map_err(|error| Fault::local(format!("no new audit log can be begun: {error}")))
+        for attempt in 0..LOCK_ATTEMPTS_MAX {
+            let (log, env) = (Arc::clone(&self.site.audit), self.site.env.clone());
+            let replaced = detach(move || log.replace_reverted(&env, segment)).await;
+            match replaced.flatten() {
+                Err(error) if error.kind() == ErrorKind::WouldBlock => {}
+                done => return done.map_err(|error| failed(&error.to_string())),
+            }
+            if attempt == 0 {
+                tracing::info!("waiting for a backup to finish reading the audit log");
+            }
+            tokio::time::sleep(LOCK_PAUSE).await;
+        }
+        Err(failed("a backup is still reading the current one"))
     }
 
     /// Completes a catch-up or a restore, and returns whether there was a catch-up.
