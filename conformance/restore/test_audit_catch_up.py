@@ -4,8 +4,10 @@ import shutil
 
 import pytest
 from audit_history import History, wait_for_gap
-from journal_site import Site, accept, new_key, wait, wait_for_copy, wait_for_digest_key
+from journal_site import Site, accept, encrypt, new_key, reading_audit_log, wait, wait_for_copy, wait_for_digest_key
 from nodes import Node
+from snapshots import remedy, revert, take_snapshot
+from standbys import catch_up, create_standby, promote, start_standby
 from trails import delivered
 
 
@@ -65,3 +67,36 @@ def test_a_second_catch_up_keeps_the_log_that_the_first_replaced(site: Site, mai
     wait_for_gap(copy, "lacks the newest records")
     assert [condition["name"] for condition in copy.status()["conditions"]].count("audit_gap") == 2
     assert "start " not in copy.reports("audit_gap")["next_step"]
+
+
+def test_a_reverted_log_that_cannot_be_replaced_at_the_start_is_replaced_later(main: Node) -> None:
+    key = new_key(main)
+    take_snapshot(main)
+    encrypt(main, key)
+    main.stop()
+    revert(main)
+    with reading_audit_log(main):
+        main.spawn()
+        wait(main, lambda: "a backup is still reading" in main.log())
+    main.command(*remedy(main, "store_behind"), "--yes")
+    main.reports("audit_gap", "lacks the newest records")
+
+
+def test_a_standby_that_is_killed_before_it_replaces_its_log_does_so_later(site: Site, main: Node) -> None:
+    standby = create_standby(site.single("b"))
+    catch_up(standby, main)
+    standby.stop()
+    main.stop()
+    # The log of a restored server overtakes the segment numbers of the standby's.
+    restored = site.restored("c")
+    restored.command("resume", "--yes")
+    new_key(restored)
+    restored.stop()
+    with reading_audit_log(standby):
+        standby.spawn()
+        wait(standby, lambda: "waiting for a backup" in standby.log())
+        standby.kill()
+
+    start_standby(standby)
+    promote(standby)
+    assert "ReplaceAuditLog" in standby.command("audit", "list")

@@ -1,13 +1,11 @@
 """A store that started without the end of its journal is compared with those files when they return."""
 
-import fcntl
-import os
 import pathlib
 import shutil
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from journal_site import Site, accept, assert_decrypts, encrypt, keys, new_key, wait, wait_for_copy
+from journal_site import Site, accept, assert_decrypts, encrypt, keys, new_key, reading_audit_log, wait, wait_for_copy
 from moved_clock import MovedClock
 from nodes import Node
 from recovering import recover
@@ -95,14 +93,10 @@ def test_resume_waits_for_a_backup_that_reads_the_audit_log(site: Site) -> None:
     changes.assert_listed(main)
     resume = ("resume", "--keep", "journal", "--yes")
 
-    # A backup holds this lock for as long as it reads segments.
-    folder = os.open(main.data / "audit", os.O_RDONLY)
-    fcntl.flock(folder, fcntl.LOCK_SH)
-    assert "a backup is still reading" in main.command(*resume, status=1)
-    with ThreadPoolExecutor(1) as pool:
+    with ThreadPoolExecutor(1) as pool, reading_audit_log(main):
+        assert "a backup is still reading" in main.command(*resume, status=1)
         repeated = pool.submit(main.command, *resume)
         wait(main, lambda: main.log().count("waiting for a backup") == 2)
-        os.close(folder)
     repeated.result()
     changes.assert_recovered(main)
 

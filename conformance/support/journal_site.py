@@ -2,7 +2,9 @@
 
 import contextlib
 import errno
+import fcntl
 import json
+import os
 import pathlib
 import shutil
 import time
@@ -183,3 +185,14 @@ def recovery(node: Node, *options: str, status: int = 0) -> dict[str, Any]:
     """Runs `recover`, and returns its JSON."""
     printed = node.command("recover", *options, "--secret-file", "../secret", "--yes", "--json", status=status)
     return dict(json.JSONDecoder().raw_decode(printed)[0])
+
+
+@contextlib.contextmanager
+def reading_audit_log(node: Node) -> Iterator[None]:
+    """Holds the lock that a backup holds for as long as it reads segments."""
+    folder = os.open(node.data / "audit", os.O_RDONLY)
+    try:
+        fcntl.flock(folder, fcntl.LOCK_SH)
+        yield
+    finally:
+        os.close(folder)

@@ -169,8 +169,12 @@ impl Backups {
             Verdict::Current | Verdict::Retake(_) => return Ok(None),
         };
         // The store lacks no change, but the log lacks the calls that made none.
-        if let (Step::Hold(HoldCause::CaughtUp), Some(tip)) = (&step, &evidence.own.tip) {
-            self.replace_audit_log(&tip.file.link).await?;
+        if let (Step::Hold(HoldCause::CaughtUp), Some(tip)) = (&step, &evidence.own.tip)
+            && let Err(fault) = self.replace_audit_log(&tip.file.link).await
+        {
+            // `resume` replaces the log of a store that is behind.
+            tracing::error!(%fault, "the store cannot catch up with its journal");
+            return Ok(Some(Step::Hold(HoldCause::Behind)));
         }
         Ok(Some(step))
     }

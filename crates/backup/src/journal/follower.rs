@@ -173,12 +173,14 @@ impl Follower {
             .map_or((0, UnixMillis(0)), |it| (it.number, it.time.into()))
     }
 
+    /// Returns the link of the last applied file, unless a version up to 0.5.0 applied it.
+    pub(crate) fn stored_link(&self) -> Option<Link> {
+        locked(&self.position).as_ref()?.link.clone()
+    }
+
     /// Returns the link of the last applied file. Only after an upgrade does that need the target.
     pub(crate) fn link(&self) -> Result<Link, Fault> {
-        if let Some(link) = locked(&self.position)
-            .as_ref()
-            .and_then(|file| file.link.clone())
-        {
+        if let Some(link) = self.stored_link() {
             return Ok(link);
         }
         let (archive, (number, _)) = (self.archive(), self.position());

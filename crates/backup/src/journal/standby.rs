@@ -246,18 +246,18 @@ impl Standby {
         let update = move |_: &Archive| {
             follower.recover(&keys)?;
             let mut pass = follower.pass(Until::End, Some(&keys));
-            let stop = if lists {
+            Ok(if lists {
                 follow_live(&mut pass, id)
             } else {
                 pass.advance()
-            };
-            Ok((stop, pass.applied))
+            })
         };
-        let (stop, applied) = self.follower.archive().run(update).await?;
-        if let Some(file) = applied {
-            backups.keep_audit_log_after(&file.link).await?;
-        }
+        let stop = self.follower.archive().run(update).await?;
         if backups.is_unsealed_standby() {
+            // Also without a new file, because a failure or a crash may have prevented it before.
+            if let Some(link) = self.follower.stored_link() {
+                backups.keep_audit_log_after(&link).await?;
+            }
             backups.host()?.adopt_seal().await.map_err(Fault::Local)?;
         }
         stop

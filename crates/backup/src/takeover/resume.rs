@@ -22,6 +22,7 @@ use super::decision::Standing;
 use super::plan::Plan;
 use crate::Backups;
 use crate::identity::Provenance;
+use crate::journal::fault::Fault;
 use crate::link::Link;
 
 const STILL_RUNNING: &str = "the server has caught up, but stays on hold, because a journal has \
@@ -105,12 +106,7 @@ impl Backups {
                 };
                 self.catch_up(copy, cause, own_changes)
                     .await
-                    .map_err(|fault| {
-                        refused(&format!(
-                            "the server is not resumed: {fault}; see `strongroom status`, and \
-                             then repeat the command"
-                        ))
-                    })?;
+                    .map_err(not_resumed)?;
                 let next = self.plan(None).await?;
                 if next.source.is_some() || next.comparison.refusal.is_some() {
                     let has_changes = !next.comparison.differences.is_empty();
@@ -224,9 +220,7 @@ impl Backups {
             }
         };
         // This also starts the HSMs of a server that was behind.
-        self.reopen(replace_log)
-            .await
-            .map_err(|fault| refused(&format!("the server is not resumed: {fault}")))
+        self.reopen(replace_log).await.map_err(not_resumed)
     }
 
     /// Writes to the log itself, because the store's outbox may be replaced.
@@ -263,6 +257,12 @@ impl Backups {
     pub(super) fn unsealed(&self) -> Result<Arc<Kms>, Unchanged> {
         self.kms().ok_or_else(|| refused("the server is sealed"))
     }
+}
+
+fn not_resumed(fault: Fault) -> Unchanged {
+    refused(&format!(
+        "the server is not resumed: {fault}; see `strongroom status`, and then repeat the command"
+    ))
 }
 
 fn refused(reason: &str) -> Unchanged {
