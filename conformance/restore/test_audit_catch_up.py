@@ -7,7 +7,7 @@ from audit_history import History, wait_for_gap
 from journal_site import Site, accept, encrypt, new_key, reading_audit_log, wait, wait_for_copy, wait_for_digest_key
 from nodes import Node
 from snapshots import remedy, revert, take_snapshot
-from standbys import catch_up, create_standby, promote, start_standby
+from standbys import create_standby, promote
 from trails import delivered
 
 
@@ -82,10 +82,8 @@ def test_a_reverted_log_that_cannot_be_replaced_at_the_start_is_replaced_later(m
     main.reports("audit_gap", "lacks the newest records")
 
 
-def test_a_standby_that_is_killed_before_it_replaces_its_log_does_so_later(site: Site, main: Node) -> None:
+def test_a_standby_is_not_promoted_until_its_overtaken_log_is_replaced(site: Site, main: Node) -> None:
     standby = create_standby(site.single("b"))
-    catch_up(standby, main)
-    standby.stop()
     main.stop()
     # The log of a restored server overtakes the segment numbers of the standby's.
     restored = site.restored("c")
@@ -93,10 +91,7 @@ def test_a_standby_that_is_killed_before_it_replaces_its_log_does_so_later(site:
     new_key(restored)
     restored.stop()
     with reading_audit_log(standby):
-        standby.spawn()
-        wait(standby, lambda: "waiting for a backup" in standby.log())
-        standby.kill()
+        assert "a backup is still reading" in standby.command("promote", "--force", "--yes", status=1)
 
-    start_standby(standby)
     promote(standby)
-    assert "ReplaceAuditLog" in standby.command("audit", "list")
+    assert standby.command("audit", "list").count("ReplaceAuditLog") == 1

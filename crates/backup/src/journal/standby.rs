@@ -254,10 +254,6 @@ impl Standby {
         };
         let stop = self.follower.archive().run(update).await?;
         if backups.is_unsealed_standby() {
-            // Also without a new file, because a failure or a crash may have prevented it before.
-            if let Some(link) = self.follower.stored_link() {
-                backups.keep_audit_log_after(&link).await?;
-            }
             backups.host()?.adopt_seal().await.map_err(Fault::Local)?;
         }
         stop
@@ -291,6 +287,11 @@ impl Standby {
             }
         };
         self.freeze_and_check(backups).await?;
+        if let Some(link) = self.follower.stored_link() {
+            backups.keep_audit_log_after(&link).await.map_err(|fault| {
+                format!("the promotion is incomplete: {fault}; fix that, and repeat the command")
+            })?;
+        }
         let host = backups.host().map_err(|fault| fault.to_string())?;
         host.adopt_seal().await?;
         if problem.is_some() {
