@@ -283,10 +283,13 @@ impl Backups {
     /// Reports a journal with changes that a restored store lacks, and that nobody has discarded. A
     /// forked store has a condition of its own, and contests the live history instead.
     pub(crate) async fn check_held_store(&self) -> Option<Finding> {
+        // The cause outlasts the hold, and the history that `resume` begins must not contest.
+        let deciding = self.deciding.try_lock();
         let store = self.describe_open_store().await.ok()?;
-        if store.cause == Some(HoldCause::Forked) {
+        if deciding.is_ok() && store.is_held && store.cause == Some(HoldCause::Forked) {
             self.contest(&store).await;
         }
+        drop(deciding);
         if matches!(store.cause, Some(HoldCause::Behind | HoldCause::Forked)) {
             return None;
         }
