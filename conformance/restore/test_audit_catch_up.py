@@ -90,8 +90,10 @@ def test_a_standby_is_not_promoted_until_its_overtaken_log_is_replaced(site: Sit
     restored.command("resume", "--yes")
     new_key(restored)
     restored.stop()
+    files = site.files()
     with reading_audit_log(standby):
         assert "a backup is still reading" in standby.command("promote", "--force", "--yes", status=1)
+    assert site.files() == files, "the journal was ended"
 
     promote(standby)
     assert standby.command("audit", "list").count("ReplaceAuditLog") == 1

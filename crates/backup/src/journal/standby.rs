@@ -270,7 +270,7 @@ impl Standby {
     async fn promote(&self, backups: &Backups, force: bool) -> Result<Lag, String> {
         // Before the main server is stopped for a store that cannot be opened.
         let read = self.read_to_end(backups, true).await;
-        self.freeze_and_check(backups).await?;
+        self.freeze_for_promotion(backups).await?;
         self.set_frozen(false).await?;
         let (problem, not_ended) = match self.end_after_last_file(backups, read).await {
             Ok(()) => (None, None),
@@ -286,12 +286,7 @@ impl Standby {
                 ));
             }
         };
-        self.freeze_and_check(backups).await?;
-        if let Some(link) = self.follower.stored_link() {
-            backups.keep_audit_log_after(&link).await.map_err(|fault| {
-                format!("the promotion is incomplete: {fault}; fix that, and repeat the command")
-            })?;
-        }
+        self.freeze_for_promotion(backups).await?;
         let host = backups.host().map_err(|fault| fault.to_string())?;
         host.adopt_seal().await?;
         if problem.is_some() {
@@ -336,6 +331,17 @@ impl Standby {
             tracing::warn!(%failure, "only the end of its journal can stop the former main server");
         }
         Ok(lag)
+    }
+
+    /// Also replaces the audit log, if the main server's has overtaken it.
+    async fn freeze_for_promotion(&self, backups: &Backups) -> Result<(), String> {
+        self.freeze_and_check(backups).await?;
+        let Some(link) = self.follower.stored_link() else {
+            return Ok(());
+        };
+        backups.keep_audit_log_after(&link).await.map_err(|fault| {
+            format!("the standby was not promoted: {fault}; fix that, and repeat the command")
+        })
     }
 
     async fn freeze_and_check(&self, backups: &Backups) -> Result<(), String> {
