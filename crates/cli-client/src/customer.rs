@@ -2,20 +2,9 @@
 //! told with what to do next.
 
 mod advice;
-mod aws;
 mod data_keys;
-mod profile;
-mod remedies;
-mod role;
-mod selection;
-mod session;
-mod settings;
-mod sts;
-mod token;
-mod variables;
 
 use std::net::IpAddr;
-use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -24,24 +13,21 @@ use http::Uri;
 use serde_json::{Value, json};
 use strongroom_base::id::Region;
 use strongroom_base::{Env, Instant, percent};
-use strongroom_client::{Credentials, Endpoint, KmsClient, NotDone, Service, roots};
+use strongroom_client::{Credentials, Endpoint, KmsClient, NotDone, Service};
 use tokio::runtime::{Builder, Handle, Runtime};
 
 use crate::{Failed, confirmation, output};
 pub use advice::Asked;
-use selection::{Context, Selection};
-pub use settings::{Destination, Selected, development_endpoint};
-use settings::{PROCESS, Settings};
-pub(crate) use variables::redirecting_variable;
-pub use variables::without_login;
-pub use variables::{credentials_of_environment, variable};
+pub(crate) use strongroom_credentials::element;
+use strongroom_credentials::selection::{Context, Selection};
+pub use strongroom_credentials::settings::{Destination, Selected, development_endpoint};
+use strongroom_credentials::settings::{PROCESS, Settings};
+pub(crate) use strongroom_credentials::variables::redirecting_variable;
+pub use strongroom_credentials::variables::{credentials_of_environment, variable, without_login};
+use strongroom_credentials::{Options, STS, endpoint_at, variables};
 
 pub const IAM: Service = Service {
     signing_name: "iam",
-    target_prefix: None,
-};
-const STS: Service = Service {
-    signing_name: "sts",
     target_prefix: None,
 };
 pub const SECRETS_MANAGER: Service = Service {
@@ -89,29 +75,21 @@ const RESULTS: [(&str, &str); 16] = [
 /// Where the KMS API is, and whose certificates are trusted. Credentials are never arguments.
 #[derive(Clone, Default, clap::Args)]
 pub struct Api {
-    /// The API endpoint; defaults to AWS_ENDPOINT_URL, then that of your profile or login
-    #[arg(long, value_name = "URL")]
-    endpoint_url: Option<String>,
-    /// The Region; defaults to the Region in the key's ARN, then AWS_REGION
-    #[arg(long)]
-    region: Option<String>,
-    /// Trust the certificates in this PEM file instead of the system's; defaults to AWS_CA_BUNDLE
-    #[arg(long, value_name = "FILE")]
-    ca: Option<PathBuf>,
-    /// Use this profile of ~/.aws/config; defaults to AWS_PROFILE, and otherwise to none
-    #[arg(long, value_name = "NAME", value_parser = crate::input::identifier)]
-    profile: Option<String>,
+    #[command(flatten)]
+    pub(crate) options: Options,
 }
 
 impl Api {
     /// Returns whether an option names the endpoint or its certificates.
     pub fn is_named(&self) -> bool {
-        self.endpoint_url.is_some() || self.ca.is_some() || self.profile.is_some()
+        self.options.endpoint_url.is_some()
+            || self.options.ca.is_some()
+            || self.options.profile.is_some()
     }
 
     /// Returns the value of `--region`.
     pub fn region_option(&self) -> Option<&str> {
-        self.region.as_deref()
+        self.options.region.as_deref()
     }
 
     /// Gets ready to call; nothing is sent yet.
@@ -122,7 +100,7 @@ impl Api {
     /// As [`Api::open`], in the Region of `resource` if that is an ARN.
     pub fn open_for(&self, resource: &str) -> Result<Customer, Failed> {
         Customer::new(
-            Settings::find(self, &PROCESS, region_of(resource))?,
+            Settings::find(&self.options, &PROCESS, region_of(resource))?,
             resource,
         )
     }
@@ -144,7 +122,7 @@ impl Api {
             service_id: PARAMETER_STORE_ID,
             ..PROCESS
         };
-        if Selection::find(self, &context)?.endpoint != earlier.settings.endpoint {
+        if Selection::find(&self.options, &context)?.endpoint != earlier.settings.endpoint {
             return self.open_parameters();
         }
         earlier.go_to_own_region("")?;
@@ -162,9 +140,9 @@ impl Api {
             service_id,
             ..PROCESS
         };
-        let mut settings = Settings::find(self, &context, region_of(secret))?;
+        let mut settings = Settings::find(&self.options, &context, region_of(secret))?;
         // A forgotten variable must not send secrets to AWS.
-        if settings.endpoint.is_none() && self.profile.is_none() {
+        if settings.endpoint.is_none() && self.options.profile.is_none() {
             return Err("no endpoint is set; pass --endpoint-url or set \
                  AWS_ENDPOINT_URL, or pass --profile for AWS"
                 .into());
@@ -176,9 +154,9 @@ impl Api {
     /// Opens KMS or Secrets Manager with a second profile. Of the environment, which describes the
     /// first server, only the Region applies.
     pub fn open_other(profile: &str, service: Service) -> Result<Customer, Failed> {
-        let api = Self {
+        let api = Options {
             profile: Some(profile.to_owned()),
-            ..Self::default()
+            ..Options::default()
         };
         let context = Context {
             service_id: if service == SECRETS_MANAGER {
@@ -203,10 +181,10 @@ impl Api {
         profile: Option<String>,
         region: Option<String>,
     ) -> Result<(Arc<Credentials>, Region), Failed> {
-        let api = Self {
+        let api = Options {
             profile,
             region,
-            ..Self::default()
+            ..Options::default()
         };
         let settings = Settings::find(&api, &PROCESS, None)?;
         let key = settings
@@ -221,9 +199,13 @@ impl Api {
         &self,
         region: &Region,
     ) -> Result<impl Fn() -> KmsClient + Send + Sync + use<>, Failed> {
-        let api = Self {
-            region: self.region.clone().or_else(|| Some(region.to_string())),
-            ..self.clone()
+        let api = Options {
+            region: self
+                .options
+                .region
+                .clone()
+                .or_else(|| Some(region.to_string())),
+            ..self.options.clone()
         };
         // A service must not depend on a person's session, which expires.
         let context = Context {
@@ -608,14 +590,6 @@ fn endpoint(settings: &Settings, region: &Region) -> Result<Endpoint, Failed> {
     endpoint_at(&settings.url(region)?, settings.ca.as_deref())
 }
 
-fn endpoint_at(url: &str, ca: Option<&Path>) -> Result<Endpoint, Failed> {
-    let uri = crate::input::url(url)
-        .map_err(|reason| format!("--endpoint-url or AWS_ENDPOINT_URL: {reason}"))?;
-    let trusted = ca.map(roots).transpose()?;
-    let endpoint = Endpoint::new(uri, trusted);
-    Ok(endpoint.map_err(|error| format!("the endpoint {}: {error}", without_login(url)))?)
-}
-
 /// The Region that an ARN names.
 pub fn region_of(key: &str) -> Option<Region> {
     let mut parts = key.split(':');
@@ -628,12 +602,4 @@ pub fn region_of(key: &str) -> Option<Region> {
 pub fn unexpected() -> Failed {
     "unexpected response from the server; check that it runs the same version as this command"
         .into()
-}
-
-/// Returns the text of an element. Credentials and session ARNs contain nothing that XML escapes.
-pub(crate) fn element(xml: &str, name: &str) -> Result<String, Failed> {
-    let rest = xml.split_once(&format!("<{name}>"));
-    let text = rest.and_then(|(_, rest)| rest.split('<').next());
-    let text = text.ok_or_else(|| format!("the server's response has no {name}"))?;
-    Ok(text.to_owned())
 }

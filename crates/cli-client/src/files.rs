@@ -5,8 +5,9 @@ use std::io::{self, BufWriter, ErrorKind, IsTerminal, Read, Write};
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use strongroom_base::durable::{Draft, PRIVATE_MODE, folder_of};
+use strongroom_base::durable::{Draft, folder_of};
 use strongroom_base::{FileFault, Secret, access};
+pub(crate) use strongroom_credentials::platform::private_draft;
 use tokio::runtime::Handle;
 
 use crate::envelope::Done;
@@ -202,19 +203,6 @@ pub fn make(
         target: target.to_owned(),
         existing,
     }))
-}
-
-/// Begins a file that only this user can read.
-pub(crate) fn private_draft(target: &Path) -> io::Result<Draft> {
-    let mut draft = Draft::beside(target, PRIVATE_MODE)?;
-    // Elsewhere, the options of a mount decide who can read a file system without permissions.
-    if cfg!(windows) && !platform::is_private(draft.file())? {
-        return Err(io::Error::other(
-            "this drive did not keep the file's ACL, so other users could read it; choose a local \
-             folder on NTFS",
-        ));
-    }
-    Ok(draft)
 }
 
 /// What is written.

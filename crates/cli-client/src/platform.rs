@@ -8,12 +8,11 @@ mod files;
 #[cfg_attr(windows, path = "platform/windows/process.rs")]
 mod process;
 
-pub(crate) use files::{
-    cache_folder, copy_access, create_private_folder, is_private, is_same_file, is_write_protected,
-    link_count, revision,
-};
+pub(crate) use files::{copy_access, is_same_file, link_count, revision};
 pub use process::forbid_dumps;
 pub(crate) use process::{
-    BROWSER, command, hand_over, hide_memory, is_terminating, on_termination, run_in_foreground,
-    split_command_line,
+    BROWSER, hand_over, hide_memory, is_terminating, on_termination, run_in_foreground,
+};
+pub(crate) use strongroom_credentials::platform::{
+    cache_folder, command, create_private_folder, split_command_line,
 };

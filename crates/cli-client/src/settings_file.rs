@@ -83,14 +83,6 @@ pub fn export_ca(file: &str) -> String {
     export(&CA_VARIABLES, file)
 }
 
-/// Returns the command that loads `file` in the usual shell of this system.
-pub(crate) fn load_command(file: &str) -> String {
-    match cfg!(windows) {
-        true => format!("strongroom env {file} | Invoke-Expression"),
-        false => format!(". {file}"),
-    }
-}
-
 /// Returns a name that depends on the content, so that the files of two servers never collide.
 pub(crate) fn ca_file_name(pem: &str) -> String {
     let digest = hex::encode(&sha256(&[pem.as_bytes()]));

@@ -2,9 +2,12 @@
 
 #![expect(missing_docs, reason = "public only to this workspace")]
 
+pub mod documents;
 pub mod input;
 pub mod output;
 pub mod public_keys;
+pub mod shell;
+pub mod table;
 pub mod terminal;
 
 /// The error of a command, which is printed for the user.

@@ -56,6 +56,10 @@ const ALLOWED: &[(&str, &[&str])] = &[
         &["base", "crypto", "hsm-api", "hsm-client"],
     ),
     ("strongroom-cli-common", &["base", "client"]),
+    (
+        "strongroom-credentials",
+        &["base", "aws", "client", "cli-common"],
+    ),
     // The client is built without the server, and for other systems than Linux.
     (
         "strongroom-cli-client",
@@ -68,6 +72,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "client",
             "envelope",
             "cli-common",
+            "credentials",
         ],
     ),
     (

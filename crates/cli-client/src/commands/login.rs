@@ -7,13 +7,13 @@ use std::process::Stdio;
 use strongroom_aws::strongroom::sign_in::{Offer, PATH, Reply, Settings, Step};
 use strongroom_base::Secret;
 use strongroom_client::exchange::encode;
+use strongroom_credentials::login::Login;
 
 use crate::customer::{
     Api, Destination, credentials_of_environment, element, redirecting_variable, variable,
 };
-use crate::login::Login;
-use crate::login::exchange::Peer;
-use crate::login::flow;
+use crate::sign_in::exchange::Peer;
+use crate::sign_in::flow;
 use crate::table::printable;
 use crate::{Failed, output, platform};
 
@@ -56,7 +56,7 @@ pub fn run_with_fallback(
 ) -> Result<(), Failed> {
     // A damaged file is about to be replaced.
     let previous = Login::load().ok().flatten();
-    let destination = Destination::find(&arguments.api, previous.as_ref())?;
+    let destination = Destination::find(&arguments.api.options, previous.as_ref())?;
     let runtime = tokio::runtime::Runtime::new()?;
     let login = runtime.block_on(sign_in(arguments, destination, fallback))?;
     login.save()?;

@@ -4,11 +4,11 @@ use std::io::ErrorKind;
 
 use strongroom_base::id::Region;
 use strongroom_client::{KmsClient, NotDone, TlsFault, Unreachable};
+use strongroom_credentials::remedies::{CHECK_CLOCKS, CHECK_PORT, explain_request, is_about_time};
+use strongroom_credentials::settings::Settings;
+use strongroom_credentials::variables::without_login;
 
 use super::region_of;
-use super::remedies::{CHECK_CLOCKS, CHECK_PORT, explain_request, is_about_time};
-use super::settings::Settings;
-use super::variables::without_login;
 use crate::shell::quoted;
 use crate::table::printable;
 

@@ -1,40 +1,11 @@
 //! Files on Linux and macOS.
 
-use std::fs::{DirBuilder, File, Metadata};
+use std::fs::{File, Metadata};
 use std::io;
-use std::os::unix::fs::{DirBuilderExt, MetadataExt, fchown};
-use std::path::{Path, PathBuf};
+use std::os::unix::fs::{MetadataExt, fchown};
+use std::path::Path;
 
 use strongroom_base::durable::Draft;
-
-use crate::Failed;
-
-/// Returns the folder of the saved login.
-/// The XDG Base Directory Specification ignores relative paths.
-pub(crate) fn cache_folder() -> Result<PathBuf, Failed> {
-    let absolute = |name: &str| {
-        let path = std::env::var_os(name).map(PathBuf::from);
-        path.filter(|path| path.is_absolute())
-    };
-    let cache = absolute("XDG_CACHE_HOME").or_else(|| Some(absolute("HOME")?.join(".cache")));
-    let cache = cache.ok_or("set HOME or XDG_CACHE_HOME to an absolute path")?;
-    Ok(cache.join("strongroom"))
-}
-
-/// Creates a folder within the user's own, and any missing parents.
-pub(crate) fn create_private_folder(path: &Path) -> io::Result<()> {
-    DirBuilder::new().recursive(true).mode(0o700).create(path)
-}
-
-/// Returns whether only this user can use a file in [`cache_folder`].
-pub(crate) fn is_private(file: &File) -> io::Result<bool> {
-    is_own_without(file, 0o077)
-}
-
-/// Returns whether only this user can have written `file`.
-pub(crate) fn is_write_protected(file: &File) -> io::Result<bool> {
-    is_own_without(file, 0o022)
-}
 
 pub(crate) fn is_same_file(file: &File, path: &Path) -> bool {
     let files = (file.metadata(), path.metadata());
@@ -101,9 +72,4 @@ fn copy_acl(path: &Path, copy: &File) -> io::Result<()> {
         0 => Ok(()),
         _ => Err(io::Error::last_os_error()),
     }
-}
-
-fn is_own_without(file: &File, permissions: u32) -> io::Result<bool> {
-    let metadata = file.metadata()?;
-    Ok(metadata.uid() == rustix::process::geteuid().as_raw() && metadata.mode() & permissions == 0)
 }

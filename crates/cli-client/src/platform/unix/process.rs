@@ -1,6 +1,5 @@
 //! Processes and signals on Linux and macOS.
 
-use std::ffi::OsStr;
 use std::os::unix::process::CommandExt;
 use std::process::{Command, ExitStatus};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -38,16 +37,6 @@ pub(crate) fn hide_memory() -> Result<(), Failed> {
     #[cfg(target_os = "linux")]
     rustix::process::set_dumpable_behavior(rustix::process::DumpableBehavior::NotDumpable)?;
     Ok(())
-}
-
-/// Returns a command that finds `program` as a shell would.
-pub(crate) fn command(program: impl AsRef<OsStr>) -> Command {
-    Command::new(program)
-}
-
-/// Splits a configured command into words, unless a quote is not closed.
-pub(crate) fn split_command_line(line: &str) -> Option<Vec<String>> {
-    shlex::split(line)
 }
 
 /// Replaces this process with `command`. Returns only if the program does not start.

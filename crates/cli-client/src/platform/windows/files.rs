@@ -1,14 +1,13 @@
 //! Files on Windows.
 
-use std::fs::{self, File, Metadata};
+use std::fs::{File, Metadata};
 use std::io;
 use std::os::windows::fs::MetadataExt;
 use std::os::windows::io::AsRawHandle;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
-use strongroom_base::durable::{Draft, folder_of};
-pub(crate) use strongroom_base::windows::private::is_private;
-use strongroom_base::windows::{check, private, wide_path};
+use strongroom_base::durable::Draft;
+use strongroom_base::windows::{check, wide_path};
 use windows_sys::Win32::Security::{
     DACL_SECURITY_INFORMATION, GetFileSecurityW, OWNER_SECURITY_INFORMATION, SetFileSecurityW,
 };
@@ -16,33 +15,8 @@ use windows_sys::Win32::Storage::FileSystem::{
     BY_HANDLE_FILE_INFORMATION, GetFileInformationByHandle,
 };
 
-use crate::Failed;
-
 /// Twice the longest ACL.
 const DESCRIPTOR_BYTES_MAX: u32 = 128 << 10;
-
-/// Returns the folder of the saved login, which does not roam to other machines.
-pub(crate) fn cache_folder() -> Result<PathBuf, Failed> {
-    let local = std::env::var_os("LOCALAPPDATA")
-        .map(PathBuf::from)
-        .filter(|path| path.is_absolute())
-        .ok_or("set LOCALAPPDATA to an absolute path")?;
-    Ok(local.join("strongroom"))
-}
-
-/// Creates a folder that only this user can use, and any missing parents.
-pub(crate) fn create_private_folder(path: &Path) -> io::Result<()> {
-    fs::create_dir_all(folder_of(path))?;
-    match private::create_folder(path) {
-        Err(_) if path.is_dir() => Ok(()),
-        created => created,
-    }
-}
-
-/// Outside a profile, all users can write by default, so no file is trusted unasked.
-pub(crate) fn is_write_protected(_file: &File) -> io::Result<bool> {
-    Ok(false)
-}
 
 pub(crate) fn is_same_file(file: &File, path: &Path) -> bool {
     let id = |file: &File| {

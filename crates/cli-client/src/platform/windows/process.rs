@@ -1,12 +1,10 @@
 //! Processes and console events on Windows.
 
-use std::ffi::OsStr;
 use std::os::windows::io::{AsRawHandle, FromRawHandle, OwnedHandle};
-use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus};
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::{env, io, ptr};
+use std::{io, ptr};
 
 use strongroom_base::windows::{check, length_of};
 use tokio::runtime::Handle;
@@ -26,9 +24,6 @@ use crate::Failed;
 /// The program that opens a URL, and its arguments before the URL. No shell sees the URL.
 pub(crate) const BROWSER: (&str, &[&str]) = ("rundll32", &["url.dll,FileProtocolHandler"]);
 
-/// The extensions that [`Command`] can start, in the default order of PATHEXT.
-const EXTENSIONS: [&str; 4] = ["com", "exe", "bat", "cmd"];
-
 static IS_TERMINATING: AtomicBool = AtomicBool::new(false);
 static EXIT: OnceLock<fn() -> !> = OnceLock::new();
 
@@ -40,38 +35,6 @@ pub fn forbid_dumps() -> Result<(), Failed> {
 }
 
 pub(crate) use forbid_dumps as hide_memory;
-
-/// Returns a command that finds `program` as PowerShell would: `npm` is `npm.cmd`.
-pub(crate) fn command(program: impl AsRef<OsStr>) -> Command {
-    let program = Path::new(&program);
-    let places: Vec<PathBuf> = match program.components().count() {
-        1 => env::split_paths(&env::var_os("PATH").unwrap_or_default())
-            .filter(|folder| folder.is_absolute())
-            .map(|folder| folder.join(program))
-            .collect(),
-        _ => vec![program.to_owned()],
-    };
-    let found = places
-        .iter()
-        .flat_map(|place| EXTENSIONS.map(|extension| place.with_added_extension(extension)))
-        .find(|file| file.is_file());
-    Command::new(found.as_deref().unwrap_or(program))
-}
-
-/// Splits a configured command into words, unless a quote is not closed. Only `"` quotes, because
-/// paths contain backslashes and apostrophes.
-pub(crate) fn split_command_line(line: &str) -> Option<Vec<String>> {
-    let mut is_quoted = false;
-    let words = line
-        .split(|letter: char| {
-            is_quoted ^= letter == '"';
-            letter.is_ascii_whitespace() && !is_quoted
-        })
-        .filter(|word| !word.is_empty())
-        .map(|word| word.replace('"', ""))
-        .collect();
-    (!is_quoted).then_some(words)
-}
 
 /// Runs `command`, and exits with its status. Returns only if the program does not start.
 pub(crate) fn hand_over(command: &mut Command) -> io::Error {

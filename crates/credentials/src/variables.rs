@@ -9,7 +9,7 @@ use strongroom_base::{FileFault, Secret, input, saved};
 use strongroom_client::Credentials;
 
 use crate::login::Login;
-use crate::settings_file::load_command;
+use crate::shell::load_command;
 use crate::{Failed, platform};
 
 /// What `strongroom dev` leaves for shells.
@@ -19,7 +19,7 @@ const DEVELOPMENT_BYTES_MAX: u64 = 4096;
 pub(super) const ENDPOINT: [&str; 2] = ["AWS_ENDPOINT_URL_KMS", "AWS_ENDPOINT_URL"];
 pub(super) const STS_ENDPOINT: &str = "AWS_ENDPOINT_URL_STS";
 const IGNORE_ENDPOINTS: &str = "AWS_IGNORE_CONFIGURED_ENDPOINT_URLS";
-pub(super) const REGION: [&str; 2] = ["AWS_REGION", "AWS_DEFAULT_REGION"];
+pub const REGION: [&str; 2] = ["AWS_REGION", "AWS_DEFAULT_REGION"];
 pub(super) const ACCESS_KEY_ID: &str = "AWS_ACCESS_KEY_ID";
 pub(super) const SECRET_ACCESS_KEY: &str = "AWS_SECRET_ACCESS_KEY";
 pub(super) const PROFILE: &str = "AWS_PROFILE";
@@ -33,7 +33,7 @@ pub fn credentials_of_environment() -> Option<Credentials> {
 }
 
 /// Returns a variable that would make the AWS CLI call another endpoint than that of `login`.
-pub(crate) fn redirecting_variable(login: &Login) -> Option<&'static str> {
+pub fn redirecting_variable(login: &Login) -> Option<&'static str> {
     if ignores_endpoints(&variable) {
         return Some(IGNORE_ENDPOINTS);
     }

@@ -5,28 +5,28 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Once;
 
-use super::Api;
+use super::Options;
 use super::profile::Profile;
 use super::variables::{
     ACCESS_KEY_ID, DEVELOPMENT, ENDPOINT, PROFILE, REGION, SECRET_ACCESS_KEY, TOKEN_FILE,
     configured_endpoint, first, ignores_endpoints, left_by_development, without_login,
 };
 use crate::login::Login;
-use crate::settings_file::load_command;
+use crate::shell::load_command;
 use crate::table::printable;
 use crate::{Failed, output};
 
 /// The chosen server and caller.
-pub(super) struct Selection {
+pub struct Selection {
     /// `None` stands for AWS.
-    pub(super) endpoint: Option<String>,
-    pub(super) region: Option<String>,
-    pub(super) ca: Option<String>,
-    pub(super) source: Source,
+    pub endpoint: Option<String>,
+    pub region: Option<String>,
+    pub ca: Option<String>,
+    pub source: Source,
 }
 
 /// Where the credentials come from.
-pub(super) enum Source {
+pub enum Source {
     Environment,
     /// The path of a workload's token.
     Token(String),
@@ -38,15 +38,15 @@ pub(super) enum Source {
 }
 
 /// The inputs of the rule besides the options.
-pub(super) struct Context<'a> {
+pub struct Context<'a> {
     /// The name of the service in variables and profiles, such as `secrets_manager`.
-    pub(super) service_id: &'a str,
-    pub(super) variable: &'a dyn Fn(&str) -> Option<String>,
-    pub(super) load_login: fn() -> Result<Option<Login>, Failed>,
+    pub service_id: &'a str,
+    pub variable: &'a dyn Fn(&str) -> Option<String>,
+    pub load_login: fn() -> Result<Option<Login>, Failed>,
 }
 
 impl Selection {
-    pub(super) fn find(api: &Api, context: &Context<'_>) -> Result<Self, Failed> {
+    pub fn find(api: &Options, context: &Context<'_>) -> Result<Self, Failed> {
         let variable = context.variable;
         let mut selection = Self {
             endpoint: api.endpoint_url.clone(),
@@ -174,7 +174,7 @@ impl Selection {
         self.add(endpoint, profile.get("region"), profile.get("ca_bundle"));
     }
 
-    pub(super) fn add_login(&mut self, login: &Login) {
+    pub fn add_login(&mut self, login: &Login) {
         self.add(
             Some(login.endpoint.clone()),
             Some(login.region.clone()),

@@ -1,7 +1,7 @@
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt;
 
-use super::{Api, Context, Settings, left_by_development};
+use super::{Context, Options, Settings, left_by_development};
 use crate::Failed;
 
 const KEYS: [(&str, &str); 2] = [
@@ -9,15 +9,15 @@ const KEYS: [(&str, &str); 2] = [
     ("AWS_SECRET_ACCESS_KEY", "secret"),
 ];
 
-fn api(endpoint_url: Option<&str>, region: Option<&str>) -> Api {
-    Api {
+fn api(endpoint_url: Option<&str>, region: Option<&str>) -> Options {
+    Options {
         endpoint_url: endpoint_url.map(str::to_owned),
         region: region.map(str::to_owned),
-        ..Api::default()
+        ..Options::default()
     }
 }
 
-fn find(api: &Api, variable: &dyn Fn(&str) -> Option<String>) -> Result<Settings, Failed> {
+fn find(api: &Options, variable: &dyn Fn(&str) -> Option<String>) -> Result<Settings, Failed> {
     let context = Context {
         service_id: "kms",
         variable,
@@ -26,7 +26,7 @@ fn find(api: &Api, variable: &dyn Fn(&str) -> Option<String>) -> Result<Settings
     Settings::find(api, &context, None)
 }
 
-fn settings(api: &Api, variables: &[(&str, &str)]) -> Result<Settings, String> {
+fn settings(api: &Options, variables: &[(&str, &str)]) -> Result<Settings, String> {
     let variable = |wanted: &str| {
         let mut all = variables.iter().chain(&KEYS);
         let found = all.find(|(name, _)| *name == wanted);
@@ -36,7 +36,7 @@ fn settings(api: &Api, variables: &[(&str, &str)]) -> Result<Settings, String> {
 }
 
 /// Where a call goes, with these arguments and variables.
-fn check(api: &Api, variables: &[(&str, &str)], url: &str) {
+fn check(api: &Options, variables: &[(&str, &str)], url: &str) {
     let settings = settings(api, variables).unwrap();
     assert_eq!(settings.url(&settings.region).unwrap(), url);
 }

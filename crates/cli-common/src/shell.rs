@@ -11,3 +11,11 @@ pub fn quoted(text: &str) -> String {
         false => format!("'{}'", text.replace('\'', r"'\''")),
     }
 }
+
+/// Returns the command that loads `file` in the usual shell of this system.
+pub fn load_command(file: &str) -> String {
+    match cfg!(windows) {
+        true => format!("strongroom env {file} | Invoke-Expression"),
+        false => format!(". {file}"),
+    }
+}

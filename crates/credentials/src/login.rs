@@ -1,10 +1,6 @@
 //! A person's session from single sign-on. It is bound to the endpoint that issued it, and saved in
 //! a file that only its owner can read.
 
-mod callback;
-pub(crate) mod exchange;
-pub(crate) mod flow;
-
 use std::fs::{self, File};
 use std::io::{ErrorKind, Write};
 
@@ -12,28 +8,28 @@ use jiff::Timestamp;
 use serde_json::{Value, json};
 use strongroom_base::{Env, FileFault, Secret, input, saved};
 
-use crate::{Failed, files, platform};
+use crate::{Failed, platform};
 
 const FILE_BYTES_MAX: u64 = 64 * 1024;
 const FILE_NAME: &str = "login.json";
 const VERSION: u64 = 1;
 
 /// The session of a role.
-pub(crate) struct Login {
-    pub(crate) endpoint: String,
-    pub(crate) region: String,
+pub struct Login {
+    pub endpoint: String,
+    pub region: String,
     /// The absolute path of the certificates that were trusted for the endpoint.
-    pub(crate) ca: Option<String>,
-    pub(crate) arn: String,
-    pub(crate) access_key_id: String,
-    pub(crate) secret_access_key: Secret<String>,
-    pub(crate) session_token: Secret<String>,
-    pub(crate) expiration: Timestamp,
+    pub ca: Option<String>,
+    pub arn: String,
+    pub access_key_id: String,
+    pub secret_access_key: Secret<String>,
+    pub session_token: Secret<String>,
+    pub expiration: Timestamp,
 }
 
 impl Login {
     /// Reads the saved session, which may have expired.
-    pub(crate) fn load() -> Result<Option<Self>, Failed> {
+    pub fn load() -> Result<Option<Self>, Failed> {
         let Ok(path) = platform::cache_folder().map(|folder| folder.join(FILE_NAME)) else {
             return Ok(None);
         };
@@ -55,7 +51,7 @@ impl Login {
     }
 
     /// Replaces the saved session atomically.
-    pub(crate) fn save(&self) -> Result<(), Failed> {
+    pub fn save(&self) -> Result<(), Failed> {
         let folder = platform::cache_folder()?;
         let content = json!({
             "Version": VERSION,
@@ -67,7 +63,7 @@ impl Login {
         });
         let write = || -> std::io::Result<()> {
             platform::create_private_folder(&folder)?;
-            let mut file = files::private_draft(&folder.join(FILE_NAME))?;
+            let mut file = platform::private_draft(&folder.join(FILE_NAME))?;
             file.write_all(content.to_string().as_bytes())?;
             file.replace()
         };
@@ -77,7 +73,7 @@ impl Login {
     }
 
     /// Deletes the saved session, and returns whether there was one.
-    pub(crate) fn delete() -> Result<bool, Failed> {
+    pub fn delete() -> Result<bool, Failed> {
         let path = platform::cache_folder()?.join(FILE_NAME);
         match fs::remove_file(&path) {
             Ok(()) => Ok(true),
@@ -87,12 +83,12 @@ impl Login {
     }
 
     /// Returns whether `endpoint` is the one that issued the session.
-    pub(crate) fn is_for(&self, endpoint: &str) -> bool {
+    pub fn is_for(&self, endpoint: &str) -> bool {
         input::trim(endpoint).trim_end_matches('/') == self.endpoint
     }
 
     /// Fails if the session has expired.
-    pub(crate) fn check_expiration(&self) -> Result<(), Failed> {
+    pub fn check_expiration(&self) -> Result<(), Failed> {
         if Env::system().clock.now().seconds() < self.expiration.as_second() {
             return Ok(());
         }
@@ -102,7 +98,7 @@ impl Login {
 
     /// Returns the output of a `credential_process` (AWS SDKs and Tools Reference Guide, "Process
     /// credential provider").
-    pub(crate) fn process_credentials(&self) -> Value {
+    pub fn process_credentials(&self) -> Value {
         json!({
             "Version": 1,
             "AccessKeyId": self.access_key_id,

@@ -14,14 +14,14 @@ use super::variables::{
     ACCESS_KEY_ID, DEVELOPMENT, PROFILE, ROLE_ARN, SECRET_ACCESS_KEY, TOKEN_FILE, credentials,
     left_by_development, variable, without_login,
 };
-use super::{Api, aws};
+use super::{Options, aws};
 use crate::login::Login;
-use crate::settings_file::load_command;
+use crate::shell::load_command;
 use crate::table::printable;
 use crate::{Failed, output};
 
 /// The environment and login of this process.
-pub(super) const PROCESS: Context<'static> = Context {
+pub const PROCESS: Context<'static> = Context {
     service_id: "kms",
     variable: &variable,
     load_login: Login::load,
@@ -31,22 +31,22 @@ pub(super) const PROCESS: Context<'static> = Context {
 const WORKLOAD_SIGNS: [&str; 3] = [TOKEN_FILE, ROLE_ARN, "KUBERNETES_SERVICE_HOST"];
 
 /// Where and as whom to call.
-pub(super) struct Settings {
+pub struct Settings {
     /// Nothing for AWS itself.
-    pub(super) endpoint: Option<String>,
-    pub(super) region: Region,
+    pub endpoint: Option<String>,
+    pub region: Region,
     /// Whether it was an argument, which counts more than that of a key.
-    pub(super) is_region_asked_for: bool,
-    pub(super) credentials: Arc<dyn CredentialSource>,
+    pub is_region_asked_for: bool,
+    pub credentials: Arc<dyn CredentialSource>,
     /// The same credentials, unless they are those of a role that this process assumes.
-    pub(super) access_key: Option<Arc<Credentials>>,
+    pub access_key: Option<Arc<Credentials>>,
     /// Whether they depend on a session that this process cannot renew.
-    pub(super) expires: bool,
+    pub expires: bool,
     /// Where the credentials come from, for people.
-    pub(super) source: String,
-    pub(super) ca: Option<PathBuf>,
+    pub source: String,
+    pub ca: Option<PathBuf>,
     /// The service of the following calls.
-    pub(super) service: Service,
+    pub service: Service,
 }
 
 /// Where `strongroom login` signs in.
@@ -65,7 +65,7 @@ pub struct Selected {
 
 impl Selected {
     pub fn find() -> Option<Self> {
-        let selection = Selection::find(&Api::default(), &PROCESS).ok()?;
+        let selection = Selection::find(&Options::default(), &PROCESS).ok()?;
         match selection.source {
             Source::Development(_) => None,
             source => Some(Self {
@@ -85,7 +85,7 @@ pub fn development_endpoint() -> Option<String> {
 
 impl Destination {
     /// Consults the arguments, then the environment, then the previous login to the same endpoint.
-    pub(crate) fn find(api: &Api, previous: Option<&Login>) -> Result<Self, Failed> {
+    pub fn find(api: &Options, previous: Option<&Login>) -> Result<Self, Failed> {
         let mut selection = Selection::find(api, &PROCESS)?;
         let endpoint = selection.endpoint.as_ref();
         if let Some(login) = previous.filter(|login| endpoint.is_none_or(|url| login.is_for(url))) {
@@ -105,8 +105,8 @@ impl Destination {
 
 impl Settings {
     /// Selects the server and gets its credentials. `default_region` applies if no Region is set.
-    pub(super) fn find(
-        api: &Api,
+    pub fn find(
+        api: &Options,
         context: &Context<'_>,
         default_region: Option<Region>,
     ) -> Result<Self, Failed> {
@@ -149,12 +149,12 @@ impl Settings {
     }
 
     /// Whether the API is AWS's own.
-    pub(super) fn is_aws(&self) -> bool {
+    pub fn is_aws(&self) -> bool {
         self.endpoint.as_deref().is_none_or(aws::is_api)
     }
 
     /// Where the API of a Region is.
-    pub(super) fn url(&self, region: &Region) -> Result<String, Failed> {
+    pub fn url(&self, region: &Region) -> Result<String, Failed> {
         let url = self
             .endpoint
             .clone()
@@ -241,7 +241,7 @@ fn authenticate(
     }
 }
 
-fn trusted(api: &Api, bundle: Option<String>) -> Result<Option<PathBuf>, Failed> {
+fn trusted(api: &Options, bundle: Option<String>) -> Result<Option<PathBuf>, Failed> {
     let bundle = bundle.filter(|_| api.ca.is_none());
     let bundle = bundle.map(|path| input::path::expand(Path::new(""), Path::new(&path)));
     let bundle = bundle

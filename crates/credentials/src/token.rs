@@ -9,7 +9,7 @@ use serde_json::Value;
 use strongroom_aws::text::sts::{TOKEN_NOT_YET_VALID, WRONG_AUDIENCE};
 use strongroom_base::{FileFault, Secret, input, saved};
 
-use crate::{Failed, json};
+use crate::Failed;
 
 /// The API accepts 20,000 characters, and the file may be in UTF-16.
 const FILE_BYTES_MAX: u64 = 64 << 10;
@@ -61,8 +61,8 @@ impl Token {
 
     /// Returns the cause and remedy of an error of AssumeRoleWithWebIdentity.
     pub(super) fn advice(&self, code: &str, message: &str) -> Option<String> {
-        let claim = |name| json::member(&self.claims, name);
-        let issuer = json::text(&self.claims, "iss");
+        let claim = |name| self.claims.get(name).unwrap_or(&Value::Null);
+        let issuer = claim("iss").as_str().unwrap_or_default();
         let audience = self.claims.get("azp").unwrap_or(claim("aud"));
         Some(match code {
             "ExpiredTokenException" => format!(

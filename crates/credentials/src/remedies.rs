@@ -2,12 +2,11 @@
 
 use crate::shell::quoted;
 
-pub(super) const CHECK_PORT: &str =
-    "use the port of the server's `listen` setting, by default 4599";
-pub(super) const CHECK_CLOCKS: &str = "the clocks of this machine and the server differ; compare `date -u` on \
+pub const CHECK_PORT: &str = "use the port of the server's `listen` setting, by default 4599";
+pub const CHECK_CLOCKS: &str = "the clocks of this machine and the server differ; compare `date -u` on \
                             both, and correct the wrong one";
 
-pub(super) fn explain_request(id: &str) -> String {
+pub fn explain_request(id: &str) -> String {
     format!(
         "to see why, an administrator can run: strongroom explain --request {}",
         quoted(id)
@@ -15,7 +14,7 @@ pub(super) fn explain_request(id: &str) -> String {
 }
 
 /// Returns the remedy if a role cannot be assumed for another reason than its token or trust policy.
-pub(super) fn after_failed_assumption(code: &str, message: &str) -> Option<&'static str> {
+pub fn after_failed_assumption(code: &str, message: &str) -> Option<&'static str> {
     match code {
         "SignatureDoesNotMatch" if is_about_time(message) => Some(CHECK_CLOCKS),
         "SignatureDoesNotMatch" | "InvalidClientTokenId" | "ExpiredToken" => {
@@ -26,6 +25,6 @@ pub(super) fn after_failed_assumption(code: &str, message: &str) -> Option<&'sta
     }
 }
 
-pub(super) fn is_about_time(message: &str) -> bool {
+pub fn is_about_time(message: &str) -> bool {
     message.starts_with("Signature expired") || message.starts_with("Signature not yet current")
 }

@@ -29,7 +29,7 @@ const UNSUPPORTED: [&str; 3] = ["sso_session", "sso_start_url", "login_session"]
 /// A nested setting has the name `parent.child`.
 type Section = BTreeMap<String, String>;
 
-pub(super) struct Profile {
+pub struct Profile {
     pub(super) name: String,
     settings: Section,
     services: Section,
