@@ -10,6 +10,7 @@ mod node_conditions;
 mod nodes;
 pub mod processes;
 pub mod proof;
+pub mod providers;
 pub mod read_only;
 pub mod recovery;
 pub mod resume;

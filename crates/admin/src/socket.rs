@@ -49,6 +49,7 @@ use crate::hsms::{self, HsmAnswer};
 use crate::node_conditions;
 use crate::nodes;
 use crate::processes::{self, KEY_PROCESS_TIMEOUT, Processes};
+use crate::providers::{self, ListedProvider, NewProvider, Trusted};
 use crate::read_only;
 use crate::resume::{self, WorkGroup};
 use crate::upgrade::{self, UpgradeStatus};
@@ -160,6 +161,15 @@ pub enum Question {
         account: String,
         /// Whether it does.
         strict: bool,
+    },
+    /// Trust an identity provider, or renew its keys.
+    AddProvider(NewProvider),
+    /// List the identity providers.
+    ListProviders,
+    /// Stop trusting an identity provider that was added.
+    RemoveProvider {
+        /// Its issuer.
+        issuer: String,
     },
     /// Stop reporting the audit records that were lost with former nodes.
     AcceptAuditGaps,
@@ -355,6 +365,13 @@ pub enum Answer {
     Guardrail {
         /// The document as it was given.
         document: Option<String>,
+    },
+    /// An identity provider is trusted.
+    ProviderAdded(Trusted),
+    /// The identity providers.
+    Providers {
+        /// All of them.
+        providers: Vec<ListedProvider>,
     },
     /// What was removed from the audit log.
     AuditPruned(Pruned),
@@ -786,6 +803,9 @@ async fn dispatch(server: &Arc<Server>, question: Question, asking: NodeId) -> A
         Question::SetStrictAudit { account, strict } => {
             change_strictness(server, &account, strict.into()).await
         }
+        Question::AddProvider(new) => add_provider(server, new).await,
+        Question::ListProviders => list_providers(server),
+        Question::RemoveProvider { issuer } => remove_provider(server, &issuer).await,
         Question::AcceptAuditGaps => {
             let accepted = server.accept_audit_gaps().await;
             accepted.map_or_else(refused, |gaps| Answer::AuditGapsAccepted { gaps })
@@ -1134,6 +1154,36 @@ async fn change_strictness(server: &Server, account: &str, strictness: Strictnes
         return sealed();
     };
     match strictness::change(&kms, account, strictness).await {
+        Ok(()) => Answer::Done,
+        Err(Unchanged::Refused(reason)) => Answer::Refused { reason },
+        Err(Unchanged::Failed(failure)) => failed(&failure),
+    }
+}
+
+async fn add_provider(server: &Server, new: NewProvider) -> Answer {
+    let Some(kms) = server.kms() else {
+        return sealed();
+    };
+    match providers::add(&kms, new).await {
+        Ok(trusted) => Answer::ProviderAdded(trusted),
+        Err(Unchanged::Refused(reason)) => Answer::Refused { reason },
+        Err(Unchanged::Failed(failure)) => failed(&failure),
+    }
+}
+
+fn list_providers(server: &Server) -> Answer {
+    match server.kms().map(|kms| providers::list(&kms)) {
+        Some(Ok(providers)) => Answer::Providers { providers },
+        Some(Err(failure)) => failed(&failure),
+        None => sealed(),
+    }
+}
+
+async fn remove_provider(server: &Server, issuer: &str) -> Answer {
+    let Some(kms) = server.kms() else {
+        return sealed();
+    };
+    match providers::remove(&kms, issuer).await {
         Ok(()) => Answer::Done,
         Err(Unchanged::Refused(reason)) => Answer::Refused { reason },
         Err(Unchanged::Failed(failure)) => failed(&failure),

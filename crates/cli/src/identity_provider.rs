@@ -8,7 +8,9 @@ use std::time::Duration;
 use serde::Deserialize;
 use strongroom_client::exchange::secure_origin;
 use strongroom_client::roots;
-use strongroom_core::identity::oidc::discovery::{Discovery, Options, ReadSecret};
+use strongroom_core::identity::oidc::discovery::{
+    Discovery, Options, REFRESH_INTERVAL, ReadSecret,
+};
 use strongroom_server::protocol::sign_in::SignIn;
 
 use crate::config_paths::place_file;
@@ -17,7 +19,6 @@ use crate::input::fields;
 use crate::{Failed, sign_in};
 
 const REFRESH_SECONDS: RangeInclusive<u64> = 1..=86_400;
-const REFRESH_SECONDS_DEFAULT: u64 = 300;
 const TOKEN_FILE: &str = "[[oidc]] token_file";
 const SECRET_FILE: &str = "[oidc.sign_in] client_secret_file";
 
@@ -103,7 +104,7 @@ impl IdentityProvider {
 
     /// Checks the settings for fetching keys, and reads their files. Nothing is sent.
     pub(crate) fn discovery(&self) -> Result<Discovery, Failed> {
-        let seconds = self.refresh_seconds.unwrap_or(REFRESH_SECONDS_DEFAULT);
+        let seconds = self.refresh_seconds.unwrap_or(REFRESH_INTERVAL.as_secs());
         if !REFRESH_SECONDS.contains(&seconds) {
             let (least, most) = REFRESH_SECONDS.into_inner();
             return Err(format!("refresh_seconds must be from {least} to {most}").into());

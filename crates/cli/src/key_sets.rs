@@ -2,7 +2,6 @@
 //! keeps no other from being renewed.
 
 use std::fs::File;
-use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -14,7 +13,7 @@ use crate::Failed;
 use crate::identity_provider::IdentityProvider;
 
 /// The longest file of an identity provider's keys.
-pub(crate) const JWK_SET_BYTES_MAX: u64 = 256 * 1024;
+const JWK_SET_BYTES_MAX: u64 = 256 * 1024;
 
 /// The providers that are configured, each with its keys as they were read last.
 pub(crate) struct KeySets(Vec<(IdentityProvider, Keys)>);
@@ -79,18 +78,13 @@ impl KeySets {
     }
 }
 
-/// Reads a file with a JWK set.
-pub(crate) fn read_key_set(file: &Path) -> io::Result<Vec<u8>> {
-    Ok(saved::read(File::open(file)?, JWK_SET_BYTES_MAX)?
-        .expose()
-        .clone())
-}
-
 fn read_keys(provider: &IdentityProvider, file: &Path) -> Result<Keys, Failed> {
     provider
         .check_offline()
         .map_err(|error| fault(provider, &error))?;
-    let keys = Keys::File(read_key_set(file).map_err(|error| fault(provider, &error))?);
+    let read = File::open(file).and_then(|file| saved::read(file, JWK_SET_BYTES_MAX));
+    let content = read.map_err(|error| fault(provider, &error))?;
+    let keys = Keys::File(content.expose().clone());
     // Whether they can be used, each is asked for itself.
     add(&mut Providers::default(), provider, &keys)?;
     Ok(keys)

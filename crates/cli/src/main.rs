@@ -145,10 +145,12 @@ enum Command {
         "strongroom tls renew --add-name kms.example.org --remove-name kms.example.com",
     ]))]
     Tls(commands::tls::Arguments),
-    /// Trust the service accounts of a Kubernetes cluster
+    /// Trust the tokens of a Kubernetes cluster or GitHub Actions
     #[command(after_help = help::examples(&[
-        "strongroom provider add --context staging --config strongroom.toml",
-        "strongroom provider add --issuer https://k8s.example.com --keys jwks.json --config strongroom.toml",
+        "strongroom provider add --context staging",
+        "strongroom provider add --github",
+        "strongroom provider add --issuer https://k8s.example.com --keys jwks.json",
+        "strongroom provider list",
     ]))]
     Provider(commands::provider::Arguments),
     /// Unseal a server with its passphrase or shares

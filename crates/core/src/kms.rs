@@ -37,6 +37,7 @@ use crate::usage::last_use::LastUses;
 use crate::usage::quotas::Quotas;
 use crate::usage::series::Measurements;
 
+pub mod added_providers;
 pub mod deletion_grace;
 mod hooks;
 pub mod provider_keys;

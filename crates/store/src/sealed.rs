@@ -133,6 +133,8 @@ tables! {
     OidcProviders = 40,
     /// Issuer, discovery URL -> the public keys that were last fetched from an identity provider.
     OidcKeySets = 160,
+    /// Issuer -> an identity provider that an operator has added for all accounts.
+    AddedProviders = 161,
     /// Account, name in lower case -> instance profile.
     InstanceProfiles = 28,
     /// Unique id of a user -> what the password is compared with.

@@ -110,12 +110,15 @@ fn place(question: &Question) -> Place {
         | Question::ListKeys { .. }
         | Question::FindMissing { .. }
         | Question::GetGuardrail { .. }
+        | Question::ListProviders
         | Question::Explain(_)
         | Question::GetBucketId { .. } => Place::Copy,
         Question::BackUpHsms { .. }
         | Question::SetGuardrail { .. }
         | Question::RemoveGuardrail { .. }
         | Question::SetStrictAudit { .. }
+        | Question::AddProvider(_)
+        | Question::RemoveProvider { .. }
         | Question::AdoptBucket(_)
         | Question::ForgetObjectStore
         | Question::ConfirmClock { .. }

@@ -16,14 +16,15 @@ use strongroom_aws::error::{QueryException, Refusal};
 use strongroom_aws::json::Json;
 use strongroom_aws::text::sts as text;
 
-use discovery::Discovery;
+use crate::storage::records::{AddedProviderRecord, ProviderKeys};
+use discovery::{Discovery, Options, REFRESH_INTERVAL};
 use jwk::Key;
 use jwt::Token;
 pub use registered::{host_in_arn, provider_arn, provider_with_arn, providers_of};
 pub use web_identity::WebIdentity;
 
-/// The most providers.
-const PROVIDERS_MAX: usize = 100;
+/// The most providers in the configuration, and the most in the store.
+pub const PROVIDERS_MAX: usize = 100;
 /// The most audiences of a provider (IAM quotas, "Client IDs per OpenID Connect provider").
 pub const AUDIENCES_MAX: usize = 100;
 /// The longest issuer, in characters (IAM API, OpenIDConnectProviderUrlType).
@@ -44,6 +45,35 @@ struct Provider {
     issuer: String,
     audiences: Vec<String>,
     keys: KeySource,
+}
+
+/// A provider as operators see it.
+pub struct Summary {
+    /// The issuer, as its tokens write it.
+    pub issuer: String,
+    /// The client IDs that its tokens may be issued to.
+    pub audiences: Vec<String>,
+    /// Whether the server fetches its keys.
+    pub is_fetched: bool,
+    keys: Arc<Vec<Key>>,
+}
+
+impl Summary {
+    /// Returns the number of its present keys.
+    pub fn key_count(&self) -> usize {
+        self.keys.len()
+    }
+
+    /// Returns whether both have one public key, under whatever ID.
+    pub fn shares_key_with(&self, other: &Self) -> bool {
+        let mut keys = self.keys.iter();
+        keys.any(|key| other.keys.iter().any(|it| it.spki == key.spki))
+    }
+
+    /// Returns whether both have the same keys.
+    pub fn has_keys_of(&self, other: &Self) -> bool {
+        self.keys.len() == other.keys.len() && self.keys.iter().all(|key| other.keys.contains(key))
+    }
 }
 
 enum KeySource {
@@ -73,7 +103,8 @@ impl Provider {
                 tracing::warn!(
                     issuer = self.issuer,
                     "a token names a key that is not in the provider's key file; if the provider \
-                     has rotated its keys, update the file, or remove `keys` to have them fetched"
+                     has rotated its keys, repeat `strongroom provider add`; for an [[oidc]] table, \
+                     update the file, or remove `keys` to have them fetched"
                 );
             }),
             // SDKs retry this error.
@@ -131,6 +162,35 @@ impl<'t> Unverified<'t> {
 }
 
 impl Providers {
+    /// Returns the one provider that `record` describes. Nothing is sent yet.
+    pub fn of_record(record: &AddedProviderRecord) -> Result<Self, InvalidProvider> {
+        let (mut providers, audiences) = (Self::default(), record.audiences.clone());
+        match &record.keys {
+            ProviderKeys::Set(set) => providers.add(&record.issuer, audiences, set.as_bytes())?,
+            ProviderKeys::Discovery(url) => {
+                let discovery = Discovery::new(Options {
+                    issuer: record.issuer.clone(),
+                    url: url.clone(),
+                    trusted: None,
+                    token: None,
+                    interval: REFRESH_INTERVAL,
+                });
+                providers.add_discovered(&Arc::new(discovery), audiences)?;
+            }
+        }
+        Ok(providers)
+    }
+
+    /// Describes each provider.
+    pub fn summaries(&self) -> impl Iterator<Item = Summary> {
+        self.0.iter().map(|provider| Summary {
+            issuer: provider.issuer.clone(),
+            audiences: provider.audiences.clone(),
+            is_fetched: provider.discovery().is_some(),
+            keys: provider.keys(),
+        })
+    }
+
     /// Adds the provider `issuer`, an https URL as its tokens write it, with the audiences it may issue tokens to
     /// and its keys as a JWK set (RFC 7517 §5). Keys of other kinds than tokens are verified with are passed over.
     pub fn add(

@@ -5,6 +5,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use strongroom_store::{Expect, Name, StoreError, Table};
+use tokio::runtime::Handle;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use super::Kms;
@@ -22,36 +23,43 @@ const COMMIT_TIMEOUT: Duration = Duration::from_secs(5);
 
 type Saved = Result<(Expect, Option<OidcKeySetRecord>), Failure>;
 
-/// Starts one task for each provider, which ends after `kms` is closed.
-pub fn start(kms: &Arc<Kms>) {
-    let providers = kms.settings.identity_providers.load_full();
-    for discovery in providers.discoveries() {
-        discovery.reset();
-        let options = &discovery.options;
-        let name = Name::new(
-            Table::OidcKeySets,
-            &[options.issuer.as_bytes(), options.url.as_bytes()],
-        );
-        let task = Refresher {
-            kms: Arc::downgrade(kms),
-            discovery: Arc::clone(discovery),
-            name,
-            superseded: Expect::Absent,
-        };
-        tokio::spawn(task.run());
-    }
-}
+/// Returns whether the keys of a provider are still needed.
+type IsInUse = fn(&Kms, &Arc<Discovery>) -> bool;
 
-struct Refresher {
+pub(super) struct Refresher {
     /// Not held during a fetch, so that a slow provider cannot delay sealing.
     kms: Weak<Kms>,
     discovery: Arc<Discovery>,
+    is_in_use: IsInUse,
     name: Name,
     /// What the store had before the last successful fetch. It must not come back into use.
     superseded: Expect,
 }
 
 impl Refresher {
+    /// Starts a task that ends after `kms` is closed, or once the provider is not in use.
+    pub(super) fn start(
+        kms: Weak<Kms>,
+        discovery: &Arc<Discovery>,
+        is_in_use: IsInUse,
+        runtime: &Handle,
+    ) {
+        discovery.reset();
+        let options = &discovery.options;
+        let name = Name::new(
+            Table::OidcKeySets,
+            &[options.issuer.as_bytes(), options.url.as_bytes()],
+        );
+        let task = Self {
+            kms,
+            discovery: Arc::clone(discovery),
+            is_in_use,
+            name,
+            superseded: Expect::Absent,
+        };
+        runtime.spawn(task.run());
+    }
+
     async fn run(mut self) {
         // Read before the fetch, so that a slow node cannot overwrite another's newer keys.
         while let Some(saved) = self.read() {
@@ -65,7 +73,8 @@ impl Refresher {
     }
 
     fn read(&self) -> Option<Saved> {
-        Some(self.kms.upgrade()?.records.read_replaceable(&self.name))
+        let kms = self.kms.upgrade()?;
+        (self.is_in_use)(&kms, &self.discovery).then(|| kms.records.read_replaceable(&self.name))
     }
 
     /// Returns the pause before a retry, unless the keys were fetched and stored.

@@ -51,7 +51,7 @@ pub use identities::{
 pub use instance_profiles::InstanceProfileRecord;
 pub(crate) use mfa_devices::HeldDeviceRecord;
 pub use mfa_devices::{DeviceHolderRecord, MfaDeviceRecord};
-pub use oidc_providers::{OidcKeySetRecord, OidcProviderRecord};
+pub use oidc_providers::{AddedProviderRecord, OidcKeySetRecord, OidcProviderRecord, ProviderKeys};
 pub use secret_fields::{SecretBytes, SecretText};
 pub(crate) use series::SeriesRecord;
 pub use series::{
@@ -699,6 +699,7 @@ records!(
     ServiceKeyRecord,
     OidcKeySetRecord,
     SpaceSharesRecord,
+    AddedProviderRecord,
 );
 
 #[cfg(test)]

@@ -13,7 +13,7 @@ mod journaling;
 mod key_stores;
 mod members;
 mod mfa_devices;
-mod oidc_providers;
+pub mod oidc_providers;
 mod policy_uses;
 mod recovery;
 mod replication;

@@ -24,7 +24,7 @@ use strongroom_core::call::Call;
 use strongroom_core::catalog::{Definition, Job, Schedule};
 use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::identity::{Caller, second_factors};
-use strongroom_core::kms::provider_keys;
+use strongroom_core::kms::{added_providers, provider_keys};
 use strongroom_core::operation::{ErrorForm, Limit, Most, Place, Service};
 use strongroom_core::request::query;
 use strongroom_core::table;
@@ -33,17 +33,11 @@ use strongroom_core::table;
 pub static DEFINITION: Definition = Definition {
     // Fetching changes no other system, and people must sign in to a restored server too.
     jobs: &[Job::new(provider_keys::JOB, Schedule::Start, |kms| {
-        provider_keys::start(kms);
+        added_providers::start(kms);
         Box::pin(async { Ok(()) })
     })
     .even_on_hold()],
-    health: |kms, _| {
-        let providers = kms.settings.identity_providers.load();
-        let findings = providers
-            .discoveries()
-            .filter_map(|discovery| discovery.finding());
-        Ok(findings.collect())
-    },
+    health: |kms, _| Ok(added_providers::findings(kms)),
     ..Definition::new(&SERVICE, &[OPERATIONS])
 };
 

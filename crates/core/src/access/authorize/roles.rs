@@ -117,7 +117,7 @@ impl<'r> Asking<'r, '_> {
             None => Registration::None,
         };
         let now = kms.access_time().seconds();
-        let providers = kms.settings.identity_providers.load();
+        let providers = kms.providers_for(unverified.issuer())?;
         let who = providers.verify(unverified, &registration, now)?;
         Ok(call.web_identity.get_or_init(|| who))
     }

@@ -18,8 +18,11 @@ use tokio::time::{Instant, timeout};
 use super::InvalidProvider;
 use super::jwk::{self, Key};
 
+pub use fetch::FetchError;
 pub use strongroom_aws::strongroom::sign_in::Metadata;
 
+/// The default time between two refreshes.
+pub const REFRESH_INTERVAL: Duration = Duration::from_secs(300);
 /// For this long after such a request or a failure, unauthenticated callers cause no round.
 const REQUEST_PAUSE: Duration = Duration::from_secs(10);
 const WAIT_MAX: Duration = Duration::from_secs(15);

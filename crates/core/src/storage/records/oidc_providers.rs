@@ -49,5 +49,30 @@ pub struct OidcKeySetRecord {
     pub set: String,
 }
 
+/// A provider that an operator has added for all accounts.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct AddedProviderRecord {
+    /// The issuer, as its tokens write it.
+    #[n(0)]
+    pub issuer: String,
+    /// The client IDs that its tokens may be issued to.
+    #[n(1)]
+    pub audiences: Vec<String>,
+    /// The source of its keys.
+    #[n(2)]
+    pub keys: ProviderKeys,
+}
+
+/// The source of a provider's keys.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub enum ProviderKeys {
+    /// This JWK set.
+    #[n(0)]
+    Set(#[n(0)] String),
+    /// The metadata at this URL.
+    #[n(1)]
+    Discovery(#[n(0)] String),
+}
+
 #[cfg(test)]
 mod tests;

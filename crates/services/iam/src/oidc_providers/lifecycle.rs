@@ -218,10 +218,9 @@ impl Operation for DeleteProvider {
 fn deletion(call: &Call<'_>, host: &str) -> Result<Option<Changes>, Failure> {
     let account = call.caller.account;
     let known = call.kms.records.oidc_provider(&account, host)?;
-    let configured = call.kms.settings.identity_providers.load();
     // What was deleted stays so when the configuration gets it back.
     let expect = match &known {
-        None if !configured.has_host(host) => return Ok(None),
+        None if !call.kms.provider_hosts()?.iter().any(|it| it == host) => return Ok(None),
         None => Expect::Absent,
         Some(known) if known.record.is_deleted => return Ok(None),
         Some(known) => Expect::At(known.version),

@@ -52,9 +52,8 @@ impl Operation for AssumeRoleWithWebIdentity {
         call: &Call<'_>,
         input: &AssumeRoleWithWebIdentityRequest,
     ) -> Result<(), Failure> {
-        let providers = call.kms.settings.identity_providers.load_full();
         let token = input.web_identity_token.0.expose();
-        Ok(providers.refresh_for(token).await?)
+        call.kms.refresh_provider_of(token).await
     }
 
     async fn run(

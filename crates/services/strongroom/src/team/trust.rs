@@ -16,7 +16,7 @@ use super::{invalid, not_found};
 
 const GITHUB: &str = "token.actions.githubusercontent.com";
 const ADD_PROVIDER: &str =
-    " An operator adds a provider with an [[oidc]] table in the server's configuration.";
+    " An operator adds a provider on the server, with `strongroom provider add`.";
 
 /// Returns the trust policy for `trust`.
 pub(super) fn document(call: &Call<'_>, trust: &RoleTrust) -> Result<String, Failure> {
@@ -147,10 +147,13 @@ pub(super) fn principal_name(principal: &Principal) -> Option<String> {
 /// Returns the host of the named provider, or of the only one that can be meant.
 fn provider(call: &Call<'_>, trust: &RoleTrust) -> Result<String, Failure> {
     let mut hosts = Vec::new();
-    for host in call.kms.settings.identity_providers.load().hosts() {
-        let registered = call.kms.records.oidc_provider(&call.caller.account, host)?;
+    for host in call.kms.provider_hosts()? {
+        let registered = call
+            .kms
+            .records
+            .oidc_provider(&call.caller.account, &host)?;
         if registered.is_none_or(|registered| !registered.record.is_deleted) {
-            hosts.push(host.to_owned());
+            hosts.push(host);
         }
     }
     let named = trust

@@ -110,9 +110,8 @@ impl Operation for RefuseLongLived {
     }
 
     async fn prepare(call: &Call<'_>, input: &Self::Input) -> Result<(), Failure> {
-        let providers = call.kms.settings.identity_providers.load_full();
         let token = input.web_identity_token.0.expose();
-        Ok(providers.refresh_for(token).await?)
+        call.kms.refresh_provider_of(token).await
     }
 
     async fn run(_: Authorized<'_, Self>) -> Result<NoOutput, Failure> {

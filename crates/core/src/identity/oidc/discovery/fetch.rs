@@ -19,7 +19,7 @@ const QUOTE_LENGTH_MAX: usize = 300;
 const KEY_MEMBERS: [&str; 9] = ["alg", "crv", "e", "kid", "kty", "n", "use", "x", "y"];
 
 /// Why a document cannot be used, for the operator.
-pub(crate) struct FetchError {
+pub struct FetchError {
     url: String,
     reason: String,
 }
@@ -40,7 +40,7 @@ impl Discovery {
     }
 
     /// Fetches and installs the keys, and returns them as a JWK set in a stable form.
-    pub(crate) async fn fetch(&self) -> Result<String, FetchError> {
+    pub async fn fetch(&self) -> Result<String, FetchError> {
         let (url, deadline) = (&self.options.url, Instant::now() + TIMEOUT);
         let body = self.get(url, deadline).await?;
         let metadata: Metadata = serde_json::from_slice(&body)

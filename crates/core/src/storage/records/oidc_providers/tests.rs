@@ -1,6 +1,6 @@
 use strongroom_base::hex;
 
-use super::{OidcKeySetRecord, OidcProviderRecord};
+use super::{AddedProviderRecord, OidcKeySetRecord, OidcProviderRecord, ProviderKeys};
 use crate::storage::records::{Millis, Record, TagRecord};
 
 #[test]
@@ -38,4 +38,23 @@ fn key_set_record_bytes_do_not_change() {
     let record = OidcKeySetRecord { set: "{}".into() };
     assert_eq!(hex::encode(&record.to_bytes()), "0181627b7d");
     assert_eq!(OidcKeySetRecord::from_bytes(&record.to_bytes()), Ok(record));
+}
+
+#[test]
+fn added_provider_record_bytes_do_not_change() {
+    for (keys, golden) in [
+        (ProviderKeys::Set("s".into()), "018361698161618200816173"),
+        (
+            ProviderKeys::Discovery("u".into()),
+            "018361698161618201816175",
+        ),
+    ] {
+        let record = AddedProviderRecord {
+            issuer: "i".into(),
+            audiences: vec!["a".into()],
+            keys,
+        };
+        assert_eq!(hex::encode(&record.to_bytes()), golden);
+        assert_eq!(Record::from_bytes(&record.to_bytes()), Ok(record));
+    }
 }

@@ -1,0 +1,297 @@
+//! Adds, lists and removes the identity providers in the store.
+//!
+//! INVARIANT: trusting one cluster never changes the trust in another. A token names only its
+//! issuer, so two clusters with one issuer could act as each other's service accounts.
+
+use serde::{Deserialize, Serialize};
+use strongroom_audit::{Record, Value};
+use strongroom_base::hex;
+use strongroom_core::access::guardrails::Unchanged;
+use strongroom_core::audit::server_events::{encoded, of_server};
+use strongroom_core::failure::Failure;
+use strongroom_core::identity::oidc::{PROVIDERS_MAX, Providers, Summary};
+use strongroom_core::kms::Kms;
+use strongroom_core::storage::records::{AddedProviderRecord, ProviderKeys};
+use strongroom_core::storage::repository::Changes;
+use strongroom_core::storage::repository::oidc_providers::added_provider_name;
+use strongroom_crypto::digest::sha256;
+use strongroom_store::Expect;
+
+/// The largest JWK set that is stored.
+pub const KEY_SET_BYTES_MAX: usize = 64 << 10;
+/// The longest audience or discovery URL.
+const TEXT_BYTES_MAX: usize = 255;
+/// The audience that AWS's SDKs and Kubernetes examples use.
+const AUDIENCE: &str = "sts.amazonaws.com";
+const OWN_ISSUER: &str = "if this is another cluster, give it an issuer of its own: put a new \
+                          --service-account-issuer first in the flags of its API server";
+
+/// A provider to trust, or its new keys.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct NewProvider {
+    /// The issuer, as its tokens write it.
+    pub issuer: String,
+    /// If empty, the former ones, or else `sts.amazonaws.com`.
+    pub audiences: Vec<String>,
+    /// Its JWK set. Without one, the server fetches the keys.
+    pub keys: Option<String>,
+    /// Its metadata, if that is not below the issuer.
+    pub discovery_url: Option<String>,
+    /// Whether the operator confirms that it is the trusted provider, despite other keys.
+    pub replaces_keys: bool,
+}
+
+/// The effect of [`NewProvider`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Effect {
+    /// The issuer was not trusted before.
+    Added,
+    /// Its keys or audiences have changed.
+    Renewed,
+    /// It was already trusted in this way.
+    Unchanged,
+}
+
+/// The outcome of [`NewProvider`].
+#[derive(Serialize, Deserialize)]
+pub struct Trusted {
+    /// What has changed.
+    pub effect: Effect,
+    /// The other issuers that have one of its keys, and whose tokens it can therefore sign.
+    pub shares_keys_with: Vec<String>,
+}
+
+/// A provider that the server trusts.
+#[derive(Serialize, Deserialize)]
+pub struct ListedProvider {
+    /// The issuer, as its tokens write it.
+    pub issuer: String,
+    /// The client IDs that its tokens may be issued to.
+    pub audiences: Vec<String>,
+    /// Whether it is an `[[oidc]]` table.
+    pub is_configured: bool,
+    /// Whether the server fetches its keys.
+    pub is_fetched: bool,
+    /// The number of keys that this node has.
+    pub keys: usize,
+}
+
+/// Makes concurrent operators take turns.
+#[derive(Default)]
+struct Turn(tokio::sync::Mutex<()>);
+
+/// Stores the provider, or renews it. Call it on the leader.
+pub(super) async fn add(kms: &Kms, new: NewProvider) -> Result<Trusted, Unchanged> {
+    kms.check_reserve()?;
+    let turn = kms.extensions.get::<Turn>();
+    let _turn = turn.0.lock().await;
+    let (issuer, name) = (&new.issuer, added_provider_name(&new.issuer));
+    let (expect, before) = kms.records.read_replaceable::<AddedProviderRecord>(&name)?;
+    let record = new.record(before.as_ref())?;
+    let wanted = examine(&record).await?;
+    let (configured, added) = (configured(kms), added(kms)?);
+    let others = configured.iter().chain(&added);
+    let others = others.filter(|it| it.issuer != *issuer && it.shares_key_with(&wanted));
+    let shares_keys_with = others.map(|it| it.issuer.clone()).collect();
+    let effect = match configured.iter().find(|it| it.issuer == *issuer) {
+        Some(table) if expect == Expect::Absent => compare_with_table(table, &wanted, &new)?,
+        _ if expect == Expect::Absent && added.len() >= PROVIDERS_MAX => {
+            return Err(refuse(format!(
+                "{PROVIDERS_MAX} providers are stored; nothing was changed\n  remove one first"
+            )));
+        }
+        _ if expect == Expect::Absent => Effect::Added,
+        _ if before.as_ref() == Some(&record) => Effect::Unchanged,
+        _ => {
+            let known = added.iter().find(|it| it.issuer == *issuer);
+            let is_same = before.is_some_and(|before| before.keys == record.keys)
+                || known.is_some_and(|known| known.shares_key_with(&wanted));
+            if !is_same && !new.replaces_keys {
+                return Err(refuse(format!(
+                    "a provider with other keys already has the issuer {issuer}; nothing was changed\n  \
+                     {OWN_ISSUER}\n  if it is the same one with new keys, pass --replace-keys"
+                )));
+            }
+            Effect::Renewed
+        }
+    };
+    if effect != Effect::Unchanged {
+        let (audiences, keys) = (record.audiences.join(" "), describe(&record.keys));
+        let details = [
+            ("issuer", issuer.as_str()),
+            ("audiences", audiences.as_str()),
+            ("keys", keys.as_str()),
+        ];
+        let changes = Changes::default().put(name, expect, &record);
+        commit(kms, changes, "AddIdentityProvider", &details).await?;
+    }
+    Ok(Trusted {
+        effect,
+        shares_keys_with,
+    })
+}
+
+/// Removes a stored provider, even a damaged one. Call it on the leader.
+pub(super) async fn remove(kms: &Kms, issuer: &str) -> Result<(), Unchanged> {
+    kms.check_reserve()?;
+    let turn = kms.extensions.get::<Turn>();
+    let _turn = turn.0.lock().await;
+    let name = added_provider_name(issuer);
+    let (expect, _) = kms.records.read_replaceable::<AddedProviderRecord>(&name)?;
+    let Expect::At(version) = expect else {
+        let is_configured = configured(kms).iter().any(|it| it.issuer == *issuer);
+        return Err(refuse(match is_configured {
+            true => format!(
+                "{issuer} is in the configuration; remove its [[oidc]] table, and restart each node"
+            ),
+            false => "no provider has this issuer; see `strongroom provider list`".to_owned(),
+        }));
+    };
+    let changes = Changes::default().delete(name, version);
+    Ok(commit(
+        kms,
+        changes,
+        "RemoveIdentityProvider",
+        &[("issuer", issuer)],
+    )
+    .await?)
+}
+
+/// Returns the stored and the configured providers, by issuer.
+pub(super) fn list(kms: &Kms) -> Result<Vec<ListedProvider>, Failure> {
+    let added = added(kms)?.into_iter().map(|it| (it, false));
+    let all = added.chain(configured(kms).into_iter().map(|it| (it, true)));
+    let mut listed = Vec::from_iter(all.map(|(provider, is_configured)| ListedProvider {
+        keys: provider.key_count(),
+        is_fetched: provider.is_fetched,
+        issuer: provider.issuer,
+        audiences: provider.audiences,
+        is_configured,
+    }));
+    listed.sort_by(|one, other| one.issuer.cmp(&other.issuer));
+    Ok(listed)
+}
+
+impl NewProvider {
+    fn record(
+        &self,
+        before: Option<&AddedProviderRecord>,
+    ) -> Result<AddedProviderRecord, Unchanged> {
+        let mut texts = self.audiences.iter().chain(&self.discovery_url);
+        if texts.any(|text| !(1..=TEXT_BYTES_MAX).contains(&text.len())) {
+            return Err(refuse(format!(
+                "an audience or discovery URL has 1 to {TEXT_BYTES_MAX} bytes"
+            )));
+        }
+        let keys = match (&self.keys, &self.discovery_url, before.map(|it| &it.keys)) {
+            (Some(_), Some(_), _) => return Err(refuse("name keys or a discovery URL, not both")),
+            (Some(set), None, _) if set.len() > KEY_SET_BYTES_MAX => {
+                return Err(refuse(format!("the keys exceed {KEY_SET_BYTES_MAX} bytes")));
+            }
+            (Some(set), None, _) => ProviderKeys::Set(set.clone()),
+            (None, Some(url), _) | (None, None, Some(ProviderKeys::Discovery(url))) => {
+                ProviderKeys::Discovery(url.clone())
+            }
+            // OpenID Connect Discovery §4.1.
+            (None, None, _) => ProviderKeys::Discovery(format!(
+                "{}/.well-known/openid-configuration",
+                self.issuer.trim_end_matches('/')
+            )),
+        };
+        let audiences = match (self.audiences.is_empty(), before) {
+            (false, _) => self.audiences.clone(),
+            (true, Some(before)) => before.audiences.clone(),
+            (true, None) => vec![AUDIENCE.to_owned()],
+        };
+        Ok(AddedProviderRecord {
+            issuer: self.issuer.clone(),
+            audiences,
+            keys,
+        })
+    }
+}
+
+/// Validates the provider, and fetches its keys if it has none.
+async fn examine(record: &AddedProviderRecord) -> Result<Summary, Unchanged> {
+    let provider = Providers::of_record(record)
+        .map_err(|reason| refuse(format!("{reason}; nothing was changed")))?;
+    if let Some(discovery) = provider.discovery(&record.issuer) {
+        discovery.fetch().await.map_err(|error| {
+            refuse(format!(
+                "the server cannot fetch the keys: {error}; nothing was changed\n  \
+                 let it reach the provider, if need be through [proxy], or pass --keys"
+            ))
+        })?;
+    }
+    let summary = provider.summaries().next();
+    summary.ok_or_else(|| refuse("the provider is invalid"))
+}
+
+/// The configuration belongs to the operator's own tools, so its providers are never changed here.
+fn compare_with_table(
+    table: &Summary,
+    wanted: &Summary,
+    new: &NewProvider,
+) -> Result<Effect, Unchanged> {
+    let has_audiences = wanted
+        .audiences
+        .iter()
+        .all(|it| table.audiences.contains(it));
+    if table.has_keys_of(wanted) && has_audiences {
+        return Ok(Effect::Unchanged);
+    }
+    let remedy =
+        "change its table or key file, or remove the table, restart and repeat this command";
+    Err(refuse(format!(
+        "the configuration has the issuer {} with other keys or audiences; nothing was changed\n  {}",
+        new.issuer,
+        match table.shares_key_with(wanted) {
+            true => remedy.to_owned(),
+            false => format!("{OWN_ISSUER}\n  if it is the same one, {remedy}"),
+        }
+    )))
+}
+
+fn configured(kms: &Kms) -> Vec<Summary> {
+    kms.settings.identity_providers.load().summaries().collect()
+}
+
+fn added(kms: &Kms) -> Result<Vec<Summary>, Failure> {
+    let all = kms.added_providers()?;
+    Ok(all.iter().flat_map(|it| it.summaries()).collect())
+}
+
+fn describe(keys: &ProviderKeys) -> String {
+    match keys {
+        ProviderKeys::Set(set) => format!("sha256:{}", hex::encode(&sha256(&[set.as_bytes()]))),
+        ProviderKeys::Discovery(url) => url.clone(),
+    }
+}
+
+/// Both a removal and a renewal can end access, so they may use the reserve of a full store.
+async fn commit(
+    kms: &Kms,
+    changes: Changes,
+    operation: &str,
+    details: &[(&str, &str)],
+) -> Result<(), Failure> {
+    let event = Record {
+        details: Some(Value::texts(details.iter().copied())),
+        ..of_server(&kms.env, operation)?
+    };
+    let changes = changes
+        .using_reserve()
+        .put_outbox(&event.event_id, &encoded(&event)?);
+    kms.records.commit(changes).await?;
+    // This starts or ends the task that fetches the keys. The next token would do so too.
+    if let Err(failure) = kms.added_providers() {
+        tracing::warn!(%failure, "cannot read the stored identity providers");
+    }
+    Ok(())
+}
+
+fn refuse(reason: impl Into<String>) -> Unchanged {
+    Unchanged::Refused(reason.into())
+}

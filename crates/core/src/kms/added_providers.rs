@@ -1,0 +1,149 @@
+//! The identity providers that `strongroom provider add` has stored. Each token's issuer is read from
+//! the store, so a change applies on every node when it is acknowledged.
+//!
+//! INVARIANT: a stored provider comes before an `[[oidc]]` table with its issuer. The command refuses
+//! a configured issuer, so that table came later, and must not replace the trust in another cluster.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, OnceLock, Weak};
+
+use strongroom_health::{Condition, Finding};
+use tokio::runtime::Handle;
+
+use super::Kms;
+use super::provider_keys::Refresher;
+use crate::failure::{Failure, Unreadable};
+use crate::identity::oidc::discovery::Discovery;
+use crate::identity::oidc::{Providers, Unverified, host_of};
+use crate::storage::records::AddedProviderRecord;
+use crate::threads::sharded::locked;
+
+/// The parsed form of the records that this node has used.
+#[derive(Default)]
+struct Loaded {
+    /// Where the tasks that fetch keys run. Absent until the server's jobs start.
+    owner: OnceLock<(Weak<Kms>, Handle)>,
+    by_issuer: Mutex<BTreeMap<String, (AddedProviderRecord, Arc<Providers>)>>,
+}
+
+/// Starts to fetch the keys of the configured and the stored providers.
+pub fn start(kms: &Arc<Kms>) {
+    let runtime = Handle::current();
+    for discovery in kms.settings.identity_providers.load().discoveries() {
+        Refresher::start(Arc::downgrade(kms), discovery, |_, _| true, &runtime);
+    }
+    let loaded = kms.extensions.get::<Loaded>();
+    loaded.owner.get_or_init(|| (Arc::downgrade(kms), runtime));
+    // An earlier token may have loaded a provider without a task.
+    locked(&loaded.by_issuer).clear();
+    if let Err(failure) = kms.added_providers() {
+        tracing::warn!(%failure, "cannot read the stored identity providers");
+    }
+}
+
+/// Returns the providers whose keys cannot be fetched, and the `[[oidc]]` tables that are not used.
+pub fn findings(kms: &Kms) -> Vec<Finding> {
+    let configured = kms.settings.identity_providers.load();
+    let mut findings = Vec::from_iter(configured.discoveries().filter_map(|it| it.finding()));
+    let loaded = kms.extensions.get::<Loaded>();
+    let added = Vec::from_iter(
+        locked(&loaded.by_issuer)
+            .values()
+            .flat_map(|(_, providers)| providers.discoveries().cloned()),
+    );
+    for discovery in added {
+        findings.extend(discovery.finding().filter(|_| is_in_use(kms, &discovery)));
+    }
+    for provider in configured.summaries() {
+        let issuer = &provider.issuer;
+        if matches!(kms.records.added_provider(issuer), Ok(Some(_))) {
+            findings.push(Condition::OidcRefreshFailing.found(
+                format!("the [[oidc]] table of {issuer} is not used, because `strongroom provider add` has stored that issuer"),
+                format!("remove the table and restart, or run `strongroom provider remove {issuer}`"),
+            ));
+        }
+    }
+    findings
+}
+
+impl Kms {
+    /// Returns the providers among which the tokens of `issuer` are verified.
+    pub fn providers_for(&self, issuer: Option<&str>) -> Result<Arc<Providers>, Failure> {
+        let added = issuer.map(|issuer| self.added_provider(issuer));
+        Ok(added
+            .transpose()?
+            .flatten()
+            .unwrap_or_else(|| self.settings.identity_providers.load_full()))
+    }
+
+    /// Refreshes the keys of the token's issuer if they do not verify it. Errors: IDPCommunicationError.
+    pub async fn refresh_provider_of(&self, token: &str) -> Result<(), Failure> {
+        // Verification reports a malformed token.
+        let Ok(unverified) = Unverified::read(token) else {
+            return Ok(());
+        };
+        let providers = self.providers_for(unverified.issuer())?;
+        Ok(providers.refresh_for(token).await?)
+    }
+
+    /// Returns the host and path of every provider.
+    pub fn provider_hosts(&self) -> Result<Vec<String>, Failure> {
+        let configured = self.settings.identity_providers.load();
+        let mut hosts = Vec::from_iter(configured.hosts().map(str::to_owned));
+        for record in self.records.added_providers()? {
+            let host = host_of(&record.issuer);
+            if !configured.has_host(host) {
+                hosts.push(host.to_owned());
+            }
+        }
+        Ok(hosts)
+    }
+
+    /// Returns each stored provider that can be read.
+    pub fn added_providers(&self) -> Result<Vec<Arc<Providers>>, Failure> {
+        let records = self.records.added_providers()?;
+        let loaded = self.extensions.get::<Loaded>();
+        locked(&loaded.by_issuer)
+            .retain(|issuer, _| records.iter().any(|record| record.issuer == *issuer));
+        records.into_iter().map(|it| loaded.parse(it)).collect()
+    }
+
+    fn added_provider(&self, issuer: &str) -> Result<Option<Arc<Providers>>, Failure> {
+        let loaded = self.extensions.get::<Loaded>();
+        let Some(record) = self.records.added_provider(issuer)? else {
+            locked(&loaded.by_issuer).remove(issuer);
+            return Ok(None);
+        };
+        loaded.parse(record).map(Some)
+    }
+}
+
+impl Loaded {
+    fn parse(&self, record: AddedProviderRecord) -> Result<Arc<Providers>, Failure> {
+        let mut by_issuer = locked(&self.by_issuer);
+        if let Some((known, providers)) = by_issuer.get(&record.issuer)
+            && *known == record
+        {
+            return Ok(Arc::clone(providers));
+        }
+        let providers = Arc::new(Providers::of_record(&record).map_err(|_| Unreadable)?);
+        if let Some((kms, runtime)) = self.owner.get() {
+            for discovery in providers.discoveries() {
+                Refresher::start(Weak::clone(kms), discovery, is_in_use, runtime);
+            }
+        }
+        by_issuer.insert(record.issuer.clone(), (record, Arc::clone(&providers)));
+        Ok(providers)
+    }
+}
+
+/// Returns false once the provider of `discovery` has been changed or removed.
+fn is_in_use(kms: &Kms, discovery: &Arc<Discovery>) -> bool {
+    match kms.added_provider(&discovery.options.issuer) {
+        Ok(found) => {
+            found.is_some_and(|it| it.discoveries().any(|own| Arc::ptr_eq(own, discovery)))
+        }
+        // The store may be readable again before the next round.
+        Err(_) => true,
+    }
+}
