@@ -7,6 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
+from deployment import eventually
 from workstation import Workstation
 
 FIELDS = b'{"user": "shop", "password": "hunter2", "rate": 1.10}'
@@ -94,6 +95,29 @@ def test_edit_loses_neither_of_two_changes(me: Workstation) -> None:
     assert me.run("secret get db --field user") == b"theirs"
     me.run(refusal.rpartition("strongroom ")[2])
     assert me.run("secret get db --field user") == b"mine"
+
+
+def test_versions_marks_those_that_were_never_current(me: Workstation) -> None:
+    def unused(options: str = "") -> list[str]:
+        rows = me.run(f"secret versions db {options}").decode().splitlines()
+        found = [row.split()[0] for row in rows if "never current" in row]
+        assert found == [one["VersionId"] for one in me.json(f"secret versions db {options}") if "NeverCurrent" in one]
+        return found
+
+    secrets = me.client("secretsmanager")
+    secrets.replicate_secret_to_regions(SecretId="db", AddReplicaRegions=[{"Region": "eu-west-1"}])
+    script = 'printf theirs | strongroom secret put db --field user && sed -i s/shop/mine/ "$0"'
+    loser = me.refused("secret edit db", EDITOR=editor(script)).split()[-1]
+    staged = secrets.put_secret_value(SecretId="db", SecretString="next", VersionStages=["next"])["VersionId"]
+    for value in [b"third", b"fourth"]:
+        me.run("secret put db", value)
+    assert unused() == [staged, loser]
+    eventually(lambda: staged in unused("--region eu-west-1"))
+    me.run(f"secret rollback db --version-id {staged}")
+    for value in [b"fifth", b"sixth"]:
+        me.run("secret put db", value)
+    assert unused() == [loser]
+    eventually(lambda: unused("--region eu-west-1") == [loser])
 
 
 def test_edit_refuses_a_repeated_field_and_put_warns_of_it(me: Workstation) -> None:

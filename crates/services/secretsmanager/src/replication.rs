@@ -436,9 +436,11 @@ fn copy_metadata(primary: &SecretRecord, copy: &mut SecretRecord) {
     copy.description.clone_from(&primary.description);
     copy.last_number = primary.last_number;
     let versions = primary.versions.iter();
-    let deleted: BTreeMap<_, _> = versions.map(|one| (one.number, one.deleted)).collect();
+    let originals: BTreeMap<_, _> = versions.map(|one| (one.number, one)).collect();
     for version in &mut copy.versions {
-        version.deleted = *deleted.get(&version.number).unwrap_or(&version.deleted);
+        if let Some(original) = originals.get(&version.number) {
+            (version.deleted, version.never_current) = (original.deleted, original.never_current);
+        }
     }
     if let Some(link) = &mut copy.primary {
         link.was_associated = true;

@@ -3,11 +3,11 @@
 use strongroom_aws::json::Json;
 use strongroom_aws::secretsmanager::{
     CreatedDateType, KmsKeyIdListType, LastAccessedDateType, ListSecretVersionIdsRequest,
-    NextTokenType, SecretARNType, SecretNameType, SecretVersionsListEntry, SecretVersionsListType,
+    NextTokenType, SecretARNType, SecretNameType, SecretVersionIdType, SecretVersionStagesType,
     UpdateSecretVersionStageRequest, UpdateSecretVersionStageResponse,
 };
 use strongroom_aws::text::secretsmanager as text;
-use strongroom_aws::{integer, structure};
+use strongroom_aws::{boolean, integer, list, structure};
 use strongroom_core::access::authorize::{Authorized, Keys, Operation, Target};
 use strongroom_core::call::Call;
 use strongroom_core::failure::Failure;
@@ -33,8 +33,24 @@ const VALUES_AT_ONCE: usize = 8;
 /// The input member with which an import asks for the last number that a version got, even if that
 /// version was destroyed. AWS has no such member.
 const INCLUDE_LAST_NUMBER: &str = "IncludeLastNumber";
+/// Likewise, the member with which `strongroom secret versions` asks which versions were never current.
+const INCLUDE_NEVER_CURRENT: &str = "IncludeNeverCurrent";
 
 integer!(LastNumber);
+boolean!(NeverCurrent);
+list!(SecretVersionsListType of SecretVersionsListEntry);
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    SecretVersionsListEntry {
+        version_id: SecretVersionIdType = "VersionId";
+        version_stages: SecretVersionStagesType = "VersionStages";
+        last_accessed_date: LastAccessedDateType = "LastAccessedDate";
+        created_date: CreatedDateType = "CreatedDate";
+        kms_key_ids: KmsKeyIdListType = "KmsKeyIds";
+        never_current: NeverCurrent = "NeverCurrent";
+    }
+}
 
 structure! {
     VersionsPage {
@@ -163,17 +179,20 @@ impl Operation for ListSecretVersionIds {
         });
         let page: Vec<_> = listed.by_ref().take(limit.unwrap_or(PAGE_SIZE)).collect();
         let last = listed.next().and(page.last()).and_then(|last| last.number);
+        let asks_for = |member: &str| matches!(&request.call().input, Input::Json(input) if input.get(member) == Some(&Json::Bool(true)));
+        let (has_last_number, has_never_current) = (
+            asks_for(INCLUDE_LAST_NUMBER),
+            asks_for(INCLUDE_NEVER_CURRENT),
+        );
         let mut entries = Vec::new();
         for (count, version) in (1..).zip(page) {
             if count % VALUES_AT_ONCE == 0 {
                 aside().await;
             }
-            entries.push(entry(request.kms(), &secret, version)?);
+            let mut entry = entry(request.kms(), &secret, version)?;
+            entry.never_current.take_if(|_| !has_never_current);
+            entries.push(entry);
         }
-        let has_last_number = matches!(
-            &request.call().input,
-            Input::Json(input) if input.get(INCLUDE_LAST_NUMBER) == Some(&Json::Bool(true))
-        );
         let last_number = i32::try_from(record.last_number).unwrap_or(i32::MAX);
         Ok(VersionsPage {
             versions: Some(SecretVersionsListType(entries)),
@@ -204,5 +223,6 @@ fn entry(
             .map(LastAccessedDateType),
         created_date: Some(CreatedDateType(version.created.into())),
         kms_key_ids: Some(KmsKeyIdListType(keys.collect())),
+        never_current: version.never_current.map(NeverCurrent),
     })
 }

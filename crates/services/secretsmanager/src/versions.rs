@@ -18,6 +18,9 @@ use super::rules::{invalid_parameter, invalid_request, limit_exceeded};
 
 /// A secret with this tag keeps all its versions, as databases need for their old keys.
 pub const KEEP_VERSIONS_TAG: &str = "strongroom:keep-versions";
+/// `strongroom secret import` writes earlier versions under this label. They may have been current
+/// at their source.
+const IMPORT_LABEL: &str = "strongroom-import";
 /// The labels of the versions whose fields a rotation may copy under the secret's present key.
 pub(super) const ROTATED: [&str; 2] = [CURRENT, PENDING];
 /// The maximum number of versions, including those that are too new to delete.
@@ -52,6 +55,7 @@ pub(super) fn add(record: &mut SecretRecord, id: &str, value: ValueId, created: 
         number: Some(record.last_number),
         accessed: None,
         deleted: None,
+        never_current: Some(true),
     });
 }
 
@@ -69,6 +73,7 @@ pub(super) fn add_pending(
         number: None,
         accessed: None,
         deleted: None,
+        never_current: Some(true),
     });
     set_label(record, PENDING, id);
 }
@@ -207,6 +212,11 @@ fn set_label(record: &mut SecretRecord, label: &str, id: &str) {
         return;
     }
     detach(record, label);
+    if [CURRENT, IMPORT_LABEL].contains(&label)
+        && let Some(version) = record.versions.iter_mut().find(|version| version.id == id)
+    {
+        version.never_current = None;
+    }
     record.labels.push(LabelRecord {
         label: label.to_owned(),
         version_id: id.to_owned(),

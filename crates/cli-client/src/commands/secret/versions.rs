@@ -26,10 +26,13 @@ pub(super) fn list(target: &Target) -> Result<(), Failed> {
         return Ok(json::print(&versions.into())?);
     }
     let row = |version| {
-        let labels: Vec<_> = items(version, "VersionStages")
+        let mut labels: Vec<_> = items(version, "VersionStages")
             .iter()
             .filter_map(Value::as_str)
             .collect();
+        if member(version, "NeverCurrent") == &Value::Bool(true) {
+            labels.push("(never current)");
+        }
         [
             text(version, "VersionId").to_owned(),
             shown(member(version, "CreatedDate")),

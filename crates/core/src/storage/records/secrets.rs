@@ -84,6 +84,9 @@ pub struct VersionRecord {
     /// When a Vault client deleted it. Only stored version 3 and later have this field.
     #[n(5)]
     pub deleted: Option<Millis>,
+    /// True if it is known never to have had AWSCURRENT. An older program drops this field.
+    #[n(6)]
+    pub never_current: Option<bool>,
 }
 
 /// A staging label.

@@ -73,6 +73,7 @@ fn a_secret_has_fixed_bytes() {
             number: Some(5),
             accessed: Some(Millis(6)),
             deleted: None,
+            never_current: None,
         }],
         labels: vec![LabelRecord {
             label: "l".into(),
@@ -117,9 +118,16 @@ fn a_deleted_version_has_fixed_bytes() {
         number: Some(5),
         accessed: None,
         deleted: Some(Millis(7)),
+        never_current: None,
     };
     let bytes = [0x86, 0x61, b'v', 4, 0xf6, 5, 0xf6, 7];
     assert_eq!(minicbor::to_vec(&version).unwrap(), bytes);
+    let unused = VersionRecord {
+        never_current: Some(true),
+        ..version
+    };
+    let bytes = [0x87, 0x61, b'v', 4, 0xf6, 5, 0xf6, 7, 0xf5];
+    assert_eq!(minicbor::to_vec(&unused).unwrap(), bytes);
 }
 
 #[test]
