@@ -12,6 +12,7 @@ mod key;
 pub mod login;
 mod man;
 mod parameter;
+mod profile;
 mod reencrypt;
 mod report;
 mod run;
@@ -101,6 +102,7 @@ pub enum Command {
     #[command(after_help = help::examples(&[
         "strongroom run --clean-env --secret shop/env -- ./server --port 8080",
         "strongroom run --secret PGPASSWORD=shop/db#password -- psql",
+        "strongroom run --file KUBECONFIG=shop/kubeconfig -- kubectl get pods",
     ]))]
     Run(run::Arguments),
     /// Show the server and the identity that commands use
@@ -108,13 +110,21 @@ pub enum Command {
     /// Sign in through the server's identity provider
     ///
     /// The commands that call the API then use the session, unless the
-    /// environment has an access key. The endpoint defaults to that of the saved login.
+    /// environment has an access key. Each server keeps its session, and the endpoint defaults to
+    /// that of the latest.
     #[command(after_help = help::examples(&[
         "strongroom login --endpoint-url https://kms.example.com:4599 --role admin",
     ]))]
     Login(login::Arguments),
-    /// Delete the session that `strongroom login` saved
-    Logout,
+    /// Delete the sessions that `strongroom login` saved
+    Logout(login::LogoutArguments),
+    /// Name a server, as a profile that the AWS CLI and SDKs use too
+    #[command(after_help = help::examples(&[
+        "strongroom profile add staging dave.env",
+        "strongroom --profile staging secret list",
+        "strongroom profile list",
+    ]))]
+    Profile(profile::Arguments),
     /// Add, list and remove users, and replace their access keys
     #[command(after_help = help::examples(&[
         "strongroom user add dave --group shop",
@@ -201,7 +211,8 @@ impl Command {
             Self::Run(arguments) => return run::run(arguments),
             Self::Whoami(arguments) => whoami::run(arguments),
             Self::Login(arguments) => login::run(arguments),
-            Self::Logout => login::logout(),
+            Self::Logout(arguments) => login::logout(arguments),
+            Self::Profile(arguments) => profile::run(arguments),
             Self::User(arguments) => team::principals::user(arguments),
             Self::Group(arguments) => team::principals::group(arguments),
             Self::Role(arguments) => team::principals::role(arguments),

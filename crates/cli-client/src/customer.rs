@@ -209,7 +209,7 @@ impl Api {
         };
         // A service must not depend on a person's session, which expires.
         let context = Context {
-            load_login: || Ok(None),
+            load_login: |_| Ok(None),
             ..PROCESS
         };
         let settings = Settings::find(&api, &context, None)?;
@@ -415,6 +415,7 @@ impl Customer {
             .runtime
             .block_on(self.client.call(action, form.as_bytes()))
             .map_err(|error| self.explained(&error, &Asked::of(action)))?;
+        self.name_server_after(action);
         Ok(String::from_utf8_lossy(&output).into_owned())
     }
 
@@ -512,15 +513,21 @@ impl Customer {
                 output => break output?,
             }
         };
+        if input.get("DryRun") != Some(&Value::Bool(true)) {
+            self.name_server_after(operation);
+        }
+        Ok(output)
+    }
+
+    /// Names the server after the first destructive call.
+    fn name_server_after(&mut self, operation: &str) {
         if DESTRUCTIVE.iter().any(|verb| operation.starts_with(verb))
-            && input.get("DryRun") != Some(&Value::Bool(true))
             && !std::mem::replace(&mut self.has_named_server, true)
             && let Ok(url) = self.url()
         {
             let region = self.current_region();
             output::note(&format!("strongroom: the server is {url}, in {region}"));
         }
-        Ok(output)
     }
 
     /// Leaves out the members of `input` that are null.

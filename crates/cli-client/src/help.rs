@@ -23,6 +23,7 @@ pub const GROUPS: [(&str, &[&str]); 8] = [
             "whoami",
             "login",
             "logout",
+            "profile",
         ],
     ),
     (

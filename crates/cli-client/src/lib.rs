@@ -14,6 +14,7 @@ pub mod json;
 pub mod name_lookups;
 pub mod package;
 pub mod platform;
+mod private_folder;
 pub mod program;
 pub mod progress;
 mod secrets;

@@ -7,12 +7,22 @@ mod files;
 #[cfg_attr(unix, path = "platform/unix/process.rs")]
 #[cfg_attr(windows, path = "platform/windows/process.rs")]
 mod process;
+#[cfg(unix)]
+#[path = "platform/unix/supervision.rs"]
+mod supervision;
 
-pub(crate) use files::{copy_access, is_same_file, link_count, revision};
+pub(crate) use files::{
+    copy_access, is_error_output_piped, is_same_file, link_count, revision,
+    wait_until_error_output_is_read,
+};
 pub use process::forbid_dumps;
 pub(crate) use process::{
     BROWSER, hand_over, hide_memory, is_terminating, on_termination, run_in_foreground,
 };
+#[cfg(windows)]
+pub(crate) use process::{exit_with, hold_signals, supervise};
 pub(crate) use strongroom_credentials::platform::{
-    cache_folder, command, create_private_folder, split_command_line,
+    cache_folder, command, create_private_folder, is_private, split_command_line,
 };
+#[cfg(unix)]
+pub(crate) use supervision::{exit_with, hold_signals, supervise};

@@ -66,6 +66,7 @@ enum Audit {
 /// Runs the command of this process's arguments.
 pub fn run() -> ExitCode {
     name_lookups::stay_inside();
+    strongroom_credentials::remedies::note_client_only();
     if !cfg!(windows) {
         return dispatch();
     }
@@ -116,7 +117,12 @@ fn server_only(error: &clap::Error, words: &[OsString]) -> Option<String> {
         ErrorKind::UnknownArgument => error.get(ContextKind::InvalidArg)?.to_string(),
         _ => return None,
     };
-    let command = words.iter().skip(1).find(|word| *word != "help")?;
+    let skipped = match words.get(1).and_then(|word| word.to_str()) {
+        Some("--profile") => 3,
+        Some(word) if word.starts_with("--profile=") => 2,
+        _ => 1,
+    };
+    let command = words.iter().skip(skipped).find(|word| *word != "help")?;
     if command == "audit" || command == "explain" {
         return LOCAL_FORMS
             .contains(&refused.as_str())

@@ -5,6 +5,7 @@ pub(crate) mod dotenv;
 pub(crate) mod environment;
 pub(crate) mod fields;
 pub(crate) mod formats;
+pub(crate) mod masks;
 pub(crate) mod parameters;
 pub(crate) mod protected;
 pub(crate) mod references;
@@ -233,7 +234,7 @@ impl Secrets {
 
     /// Returns the descriptions of all versions, oldest first.
     pub(crate) fn versions(&mut self, name: &str) -> Result<Vec<Value>, Failed> {
-        let input = json!({ "SecretId": name, "IncludeDeprecated": true, "MaxResults": 100 });
+        let input = json!({ "SecretId": name, "IncludeDeprecated": true, "IncludeNeverCurrent": true, "MaxResults": 100 });
         let mut versions = self
             .0
             .list_pages(

@@ -1,5 +1,9 @@
 //! Writes the shell scripts that point clients at a server, such as `aws.env` and `admin.env`.
 
+pub(crate) mod reading;
+#[cfg(test)]
+mod tests;
+
 use std::path::Path;
 
 use strongroom_aws::pem;

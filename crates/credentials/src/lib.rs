@@ -4,9 +4,10 @@
 #![expect(missing_docs, reason = "public only to this workspace")]
 
 mod aws;
+pub mod github;
 pub mod login;
 pub mod platform;
-mod profile;
+pub mod profile;
 pub mod remedies;
 mod role;
 pub mod selection;

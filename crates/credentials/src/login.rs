@@ -1,17 +1,23 @@
 //! A person's session from single sign-on. It is bound to the endpoint that issued it, and saved in
-//! a file that only its owner can read.
+//! a file that only its owner can read. `login.json` has the latest session, and each other server's
+//! has a file of its own.
 
 use std::fs::{self, File};
 use std::io::{ErrorKind, Write};
+use std::path::{Path, PathBuf};
 
 use jiff::Timestamp;
 use serde_json::{Value, json};
-use strongroom_base::{Env, FileFault, Secret, input, saved};
+use strongroom_base::{Env, FileFault, Secret, hex, input, saved};
+use strongroom_crypto::digest::sha256;
 
 use crate::{Failed, platform};
 
 const FILE_BYTES_MAX: u64 = 64 * 1024;
 const FILE_NAME: &str = "login.json";
+const EARLIER_PREFIX: &str = "login-";
+/// The most sessions besides the latest. The oldest are forgotten first.
+const EARLIER_MAX: usize = 32;
 const VERSION: u64 = 1;
 
 /// The session of a role.
@@ -28,15 +34,27 @@ pub struct Login {
 }
 
 impl Login {
-    /// Reads the saved session, which may have expired.
-    pub fn load() -> Result<Option<Self>, Failed> {
-        let Ok(path) = platform::cache_folder().map(|folder| folder.join(FILE_NAME)) else {
+    /// Reads the session of `endpoint`, or else the latest one. It may have expired.
+    pub fn load(endpoint: Option<&str>) -> Result<Option<Self>, Failed> {
+        let Ok(folder) = platform::cache_folder() else {
             return Ok(None);
         };
-        let file = match File::open(&path) {
+        let latest = Self::read(&folder.join(FILE_NAME));
+        match (endpoint, &latest) {
+            (Some(url), Ok(Some(login))) if login.is_for(url) => latest,
+            (Some(url), _) => match Self::read(&earlier_file(&folder, url))? {
+                None => latest,
+                earlier => Ok(earlier),
+            },
+            (None, _) => latest,
+        }
+    }
+
+    fn read(path: &Path) -> Result<Option<Self>, Failed> {
+        let file = match File::open(path) {
             Ok(file) => file,
             Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
-            Err(error) => return Err(FileFault::unreadable(&path, &error).into()),
+            Err(error) => return Err(FileFault::unreadable(path, &error).into()),
         };
         let unusable = |reason: &str| -> Failed {
             format!("{} {reason}; run `strongroom login` again", path.display()).into()
@@ -45,14 +63,29 @@ impl Login {
             return Err(unusable("is accessible to other users"));
         }
         let content = saved::read(file, FILE_BYTES_MAX);
-        let content = content.map_err(|error| FileFault::unreadable(&path, &error))?;
+        let content = content.map_err(|error| FileFault::unreadable(path, &error))?;
         let login = Self::parse(content.expose()).ok_or_else(|| unusable("is damaged"))?;
         Ok(Some(login))
     }
 
-    /// Replaces the saved session atomically.
+    /// Makes this the latest session, and keeps those of other servers.
     pub fn save(&self) -> Result<(), Failed> {
         let folder = platform::cache_folder()?;
+        let latest = folder.join(FILE_NAME);
+        if let Ok(Some(other)) = Self::read(&latest)
+            && !other.is_for(&self.endpoint)
+        {
+            other.write(&folder, &earlier_file(&folder, &other.endpoint))?;
+        }
+        self.write(&folder, &latest)?;
+        remove(&earlier_file(&folder, &self.endpoint))?;
+        for file in earlier_files(&folder).iter().skip(EARLIER_MAX) {
+            remove(file)?;
+        }
+        Ok(())
+    }
+
+    fn write(&self, folder: &Path, path: &Path) -> Result<(), Failed> {
         let content = json!({
             "Version": VERSION,
             "Endpoint": self.endpoint,
@@ -62,8 +95,8 @@ impl Login {
             "Credentials": self.process_credentials(),
         });
         let write = || -> std::io::Result<()> {
-            platform::create_private_folder(&folder)?;
-            let mut file = platform::private_draft(&folder.join(FILE_NAME))?;
+            platform::create_private_folder(folder)?;
+            let mut file = platform::private_draft(path)?;
             file.write_all(content.to_string().as_bytes())?;
             file.replace()
         };
@@ -72,19 +105,27 @@ impl Login {
         })
     }
 
-    /// Deletes the saved session, and returns whether there was one.
-    pub fn delete() -> Result<bool, Failed> {
-        let path = platform::cache_folder()?.join(FILE_NAME);
-        match fs::remove_file(&path) {
-            Ok(()) => Ok(true),
-            Err(error) if error.kind() == ErrorKind::NotFound => Ok(false),
-            Err(error) => Err(format!("cannot delete {}: {error}", path.display()).into()),
+    /// Deletes the session of `endpoint`, or else all, and returns whether there was one. No other
+    /// session becomes the latest, so no command moves to another server.
+    pub fn delete(endpoint: Option<&str>) -> Result<bool, Failed> {
+        let folder = platform::cache_folder()?;
+        let latest = folder.join(FILE_NAME);
+        let mut files = match endpoint {
+            Some(url) => vec![earlier_file(&folder, url)],
+            None => earlier_files(&folder),
+        };
+        let is_other = |url| matches!(Self::read(&latest), Ok(Some(login)) if !login.is_for(url));
+        if !endpoint.is_some_and(is_other) {
+            files.push(latest);
         }
+        files
+            .iter()
+            .try_fold(false, |found, file| Ok(remove(file)? || found))
     }
 
     /// Returns whether `endpoint` is the one that issued the session.
     pub fn is_for(&self, endpoint: &str) -> bool {
-        input::trim(endpoint).trim_end_matches('/') == self.endpoint
+        normalized(endpoint) == self.endpoint
     }
 
     /// Fails if the session has expired.
@@ -124,5 +165,38 @@ impl Login {
             session_token: Secret::new(text("/Credentials/SessionToken")?),
             expiration: text("/Credentials/Expiration")?.parse().ok()?,
         })
+    }
+}
+
+fn normalized(endpoint: &str) -> &str {
+    input::trim(endpoint).trim_end_matches('/')
+}
+
+fn earlier_file(folder: &Path, endpoint: &str) -> PathBuf {
+    let digest = hex::encode(&sha256(&[normalized(endpoint).as_bytes()]));
+    folder.join(format!("{EARLIER_PREFIX}{digest:.32}.json"))
+}
+
+/// Returns the files of the sessions besides the latest, newest first.
+fn earlier_files(folder: &Path) -> Vec<PathBuf> {
+    let entries = fs::read_dir(folder).into_iter().flatten().flatten();
+    let sessions = entries.filter(|entry| {
+        entry
+            .file_name()
+            .to_string_lossy()
+            .starts_with(EARLIER_PREFIX)
+    });
+    let mut files = Vec::from_iter(sessions.map(|entry| entry.path()));
+    files.sort_by_cached_key(|file| file.metadata().and_then(|found| found.modified()).ok());
+    files.reverse();
+    files
+}
+
+/// Returns whether the file existed.
+fn remove(path: &Path) -> Result<bool, Failed> {
+    match fs::remove_file(path) {
+        Ok(()) => Ok(true),
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(false),
+        Err(error) => Err(format!("cannot delete {}: {error}", path.display()).into()),
     }
 }

@@ -6,7 +6,7 @@ mod tests;
 
 use std::collections::BTreeMap;
 use std::io::{self, IsTerminal};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Stdio;
 
 use serde::Deserialize;
@@ -15,10 +15,13 @@ use strongroom_client::Credentials;
 
 use super::role::{Identity, Proof, Role, RoleRequest, role_arn};
 use super::selection::Context;
-use super::token::TokenFile;
+use super::token::{TokenFile, TokenSource};
 use super::variables::{ENDPOINT, PROFILE, STS_ENDPOINT, credentials, variable};
 use crate::{Failed, documents, platform};
 
+/// The variable that names each file, and its default.
+pub const CONFIG_FILE: [&str; 2] = ["AWS_CONFIG_FILE", "~/.aws/config"];
+pub const CREDENTIALS_FILE: [&str; 2] = ["AWS_SHARED_CREDENTIALS_FILE", "~/.aws/credentials"];
 const FILE_BYTES_MAX: u64 = 4 << 20;
 const OUTPUT_BYTES_MAX: u64 = 64 << 10;
 const CHAIN_LENGTH_MAX: usize = 32;
@@ -27,7 +30,7 @@ const TOKEN_FILE: &str = "web_identity_token_file";
 const UNSUPPORTED: [&str; 3] = ["sso_session", "sso_start_url", "login_session"];
 
 /// A nested setting has the name `parent.child`.
-type Section = BTreeMap<String, String>;
+pub type Section = BTreeMap<String, String>;
 
 pub struct Profile {
     pub(super) name: String,
@@ -46,9 +49,9 @@ struct ProcessOutput {
 }
 
 impl Profile {
-    pub(super) fn load(name: &str) -> Result<Self, Failed> {
-        let mut config = read("AWS_CONFIG_FILE", "~/.aws/config")?;
-        let mut credentials = read("AWS_SHARED_CREDENTIALS_FILE", "~/.aws/credentials")?;
+    pub fn load(name: &str) -> Result<Self, Failed> {
+        let mut config = read(CONFIG_FILE)?;
+        let mut credentials = read(CREDENTIALS_FILE)?;
         let sections = [
             config.remove("default").filter(|_| name == "default"),
             config.remove(&format!("profile {name}")),
@@ -57,7 +60,7 @@ impl Profile {
         if sections.iter().all(Option::is_none) {
             return Err(format!(
                 "the profile {name} does not exist\n  check --profile and {PROFILE}, or add \
-                 [profile {name}] to ~/.aws/config or AWS_CONFIG_FILE"
+                 [profile {name}] to ~/.aws/config or AWS_CONFIG_FILE with `strongroom profile add`"
             )
             .into());
         }
@@ -78,7 +81,7 @@ impl Profile {
     }
 
     /// Returns the endpoint for a service ID such as `kms`.
-    pub(super) fn endpoint(&self, service_id: &str) -> Option<String> {
+    pub fn endpoint(&self, service_id: &str) -> Option<String> {
         let ignored = self.get("ignore_configured_endpoint_urls");
         if ignored.is_some_and(|text| text.eq_ignore_ascii_case("true")) {
             return None;
@@ -90,7 +93,7 @@ impl Profile {
             .cloned()
     }
 
-    pub(super) fn get(&self, setting: &str) -> Option<String> {
+    pub fn get(&self, setting: &str) -> Option<String> {
         self.settings
             .get(setting)
             .filter(|value| !value.is_empty())
@@ -158,7 +161,9 @@ impl Profile {
     ) -> Result<Proof<Identity>, Failed> {
         let name = &self.name;
         match [TOKEN_FILE, "source_profile", "credential_source"].map(|setting| self.get(setting)) {
-            [Some(file), None, None] => TokenFile::new(TOKEN_FILE, &file).map(Proof::Token),
+            [Some(file), None, None] => {
+                TokenFile::new(TOKEN_FILE, &file).map(|file| Proof::Token(TokenSource::File(file)))
+            }
             [None, Some(source), None] => Self::load(&source)
                 .map_err(|error| format!("source_profile of the profile {name}: {error}"))?
                 .resolve(endpoint, context, chain)
@@ -264,9 +269,15 @@ fn run_process(line: &str, other_endpoint: Option<&str>) -> Result<Credentials, 
     })
 }
 
-fn read(path_variable: &str, default: &str) -> Result<BTreeMap<String, Section>, Failed> {
+/// Returns the path of [`CONFIG_FILE`] or [`CREDENTIALS_FILE`], unless there is no home folder.
+pub fn path_of([path_variable, default]: [&str; 2]) -> Option<PathBuf> {
     let path = variable(path_variable).unwrap_or_else(|| default.to_owned());
-    let path = input::path::expand(Path::new(""), Path::new(&path)).ok();
+    input::path::expand(Path::new(""), Path::new(&path)).ok()
+}
+
+/// Returns the sections of [`CONFIG_FILE`] or [`CREDENTIALS_FILE`].
+pub fn read(file: [&str; 2]) -> Result<BTreeMap<String, Section>, Failed> {
+    let path = path_of(file);
     let Some(path) = path.filter(|path| path.try_exists().unwrap_or(true)) else {
         return Ok(BTreeMap::new());
     };
@@ -279,7 +290,7 @@ fn read(path_variable: &str, default: &str) -> Result<BTreeMap<String, Section>,
 
 /// Returns the sections, or the number of an invalid line. Unlike in other INI files, a setting
 /// that is indented below another belongs to it, and `#` in a value starts no comment.
-fn parse(text: &str) -> Result<BTreeMap<String, Section>, usize> {
+pub fn parse(text: &str) -> Result<BTreeMap<String, Section>, usize> {
     let mut sections = BTreeMap::<String, Section>::new();
     let mut section = None;
     let mut parent: Option<(usize, String)> = None;
@@ -289,11 +300,12 @@ fn parse(text: &str) -> Result<BTreeMap<String, Section>, usize> {
         if line.is_empty() || line.starts_with(['#', ';']) {
             continue;
         }
-        if let Some(header) = line.strip_prefix('[') {
-            let words = header
-                .split_once(']')
-                .and_then(|(name, _)| shlex::split(name));
-            section = Some(sections.entry(words.ok_or(number)?.join(" ")).or_default());
+        if line.starts_with('[') {
+            section = Some(
+                sections
+                    .entry(section_name(line).ok_or(number)?)
+                    .or_default(),
+            );
             parent = None;
             continue;
         }
@@ -309,4 +321,10 @@ fn parse(text: &str) -> Result<BTreeMap<String, Section>, usize> {
             .insert(name, value.trim().to_owned());
     }
     Ok(sections)
+}
+
+/// Returns the name in a line such as `[profile "a"] # comment`.
+pub fn section_name(line: &str) -> Option<String> {
+    let (name, _) = line.strip_prefix('[')?.split_once(']')?;
+    Some(shlex::split(name)?.join(" "))
 }

@@ -1,10 +1,23 @@
 //! The remedies that need no settings, for failed calls and for roles that cannot be assumed.
 
+use std::sync::atomic::{AtomicBool, Ordering};
+
 use crate::shell::quoted;
 
 pub const CHECK_PORT: &str = "use the port of the server's `listen` setting, by default 4599";
 pub const CHECK_CLOCKS: &str = "the clocks of this machine and the server differ; compare `date -u` on \
                             both, and correct the wrong one";
+
+static IS_CLIENT_ONLY: AtomicBool = AtomicBool::new(false);
+
+/// Notes that this program lacks the server's commands, so that no remedy names one.
+pub fn note_client_only() {
+    IS_CLIENT_ONLY.store(true, Ordering::Relaxed);
+}
+
+pub fn is_client_only() -> bool {
+    IS_CLIENT_ONLY.load(Ordering::Relaxed)
+}
 
 pub fn explain_request(id: &str) -> String {
     format!(

@@ -2,7 +2,7 @@
 
 use strongroom_client::Credentials;
 
-use super::token::TokenFile;
+use super::token::TokenSource;
 use super::variables::{ROLE_ARN, ROLE_SESSION_NAME, TOKEN_FILE};
 use crate::Failed;
 
@@ -27,14 +27,14 @@ pub(super) struct RoleRequest {
 
 /// The evidence that the role's trust policy examines.
 pub(super) enum Proof<Principal> {
-    Token(TokenFile),
+    Token(TokenSource),
     Signature(Principal),
 }
 
 impl Identity {
-    /// Returns the role of a pod or pipeline whose token is in `file`.
+    /// Returns the role of a pod or pipeline.
     pub(super) fn of_workload(
-        file: &str,
+        token: TokenSource,
         variable: &dyn Fn(&str) -> Option<String>,
     ) -> Result<Self, Failed> {
         let arn = variable(ROLE_ARN).ok_or_else(|| {
@@ -46,7 +46,7 @@ impl Identity {
             duration_seconds: None,
             external_id: None,
         };
-        let proof = Proof::Token(TokenFile::new(TOKEN_FILE, file)?);
+        let proof = Proof::Token(token);
         Ok(Self::Role(Box::new(Role { request, proof })))
     }
 

@@ -6,9 +6,10 @@ use std::path::Path;
 use std::sync::Once;
 
 use super::Options;
+use super::github::Job;
 use super::profile::Profile;
 use super::variables::{
-    ACCESS_KEY_ID, DEVELOPMENT, ENDPOINT, PROFILE, REGION, SECRET_ACCESS_KEY, TOKEN_FILE,
+    ACCESS_KEY_ID, DEVELOPMENT, ENDPOINT, PROFILE, REGION, ROLE_ARN, SECRET_ACCESS_KEY, TOKEN_FILE,
     configured_endpoint, first, ignores_endpoints, left_by_development, without_login,
 };
 use crate::login::Login;
@@ -30,6 +31,7 @@ pub enum Source {
     Environment,
     /// The path of a workload's token.
     Token(String),
+    Job(Job),
     Profile(Profile),
     Login(Login),
     Development(BTreeMap<String, String>),
@@ -42,7 +44,8 @@ pub struct Context<'a> {
     /// The name of the service in variables and profiles, such as `secrets_manager`.
     pub service_id: &'a str,
     pub variable: &'a dyn Fn(&str) -> Option<String>,
-    pub load_login: fn() -> Result<Option<Login>, Failed>,
+    /// Returns the login to an endpoint, or else the latest one.
+    pub load_login: fn(Option<&str>) -> Result<Option<Login>, Failed>,
 }
 
 impl Selection {
@@ -60,7 +63,7 @@ impl Selection {
         }
         selection.add_variables(context.service_id, variable);
         selection.source = match option {
-            Some(profile) => Source::Profile(profile),
+            Some(profile) => selection.source_of_option(profile, context),
             None => selection
                 .find_source(context)
                 .unwrap_or_else(|error| Source::Missing(Some(error))),
@@ -69,6 +72,25 @@ impl Selection {
             selection.warn_of_overruled_profile(context);
         }
         Ok(selection)
+    }
+
+    /// A profile that only names a server uses the login to that server.
+    fn source_of_option(&mut self, profile: Profile, context: &Context<'_>) -> Source {
+        let Some(url) = self
+            .endpoint
+            .as_deref()
+            .filter(|_| !profile.has_credentials())
+        else {
+            return Source::Profile(profile);
+        };
+        match (context.load_login)(Some(url)) {
+            Ok(Some(login)) if login.is_for(url) => {
+                self.add_login(&login);
+                Source::Login(login)
+            }
+            Ok(_) => Source::Profile(profile),
+            Err(error) => Source::Missing(Some(error)),
+        }
     }
 
     /// The variables of one server take precedence over a profile that names another.
@@ -105,17 +127,19 @@ impl Selection {
             self.add_profile(profile, context);
         }
         // Without an endpoint, the token is for AWS itself, as in a pod of EKS.
-        if let Some(file) = variable(TOKEN_FILE).filter(|_| self.endpoint.is_some())
+        let job = || variable(ROLE_ARN).and(Job::find(variable)).map(Source::Job);
+        if let Some(source) = variable(TOKEN_FILE).map(Source::Token).or_else(job)
+            && self.endpoint.is_some()
             && !loaded.is_some_and(Profile::has_credentials)
         {
             if let Some(profile) = profile.transpose()? {
                 self.add_profile(&profile, context);
             }
-            return Ok(Source::Token(file));
+            return Ok(source);
         }
         let login = match of_server.is_some_and(Profile::has_credentials) {
             true => None,
-            false => (context.load_login)()?,
+            false => (context.load_login)(self.endpoint.as_deref())?,
         };
         match (login, profile) {
             (Some(login), _) if self.endpoint.as_ref().is_none_or(|url| login.is_for(url)) => {

@@ -10,11 +10,12 @@ use strongroom_client::{CredentialSource, Credentials, Service};
 use super::role::Identity;
 use super::selection::{Context, Selection, Source};
 use super::sts::Sts;
+use super::token::{TokenFile, TokenSource};
 use super::variables::{
     ACCESS_KEY_ID, DEVELOPMENT, PROFILE, ROLE_ARN, SECRET_ACCESS_KEY, TOKEN_FILE, credentials,
     left_by_development, variable, without_login,
 };
-use super::{Options, aws};
+use super::{Options, aws, github, remedies};
 use crate::login::Login;
 use crate::shell::load_command;
 use crate::table::printable;
@@ -85,11 +86,13 @@ pub fn development_endpoint() -> Option<String> {
 
 impl Destination {
     /// Consults the arguments, then the environment, then the previous login to the same endpoint.
-    pub fn find(api: &Options, previous: Option<&Login>) -> Result<Self, Failed> {
+    pub fn find(api: &Options) -> Result<Self, Failed> {
         let mut selection = Selection::find(api, &PROCESS)?;
-        let endpoint = selection.endpoint.as_ref();
+        let endpoint = selection.endpoint.as_deref();
+        // A damaged file is about to be replaced.
+        let previous = Login::load(endpoint).ok().flatten();
         if let Some(login) = previous.filter(|login| endpoint.is_none_or(|url| login.is_for(url))) {
-            selection.add_login(login);
+            selection.add_login(&login);
         }
         let endpoint = selection
             .endpoint
@@ -179,7 +182,7 @@ fn authenticate(
     }
     match source {
         Source::Environment => {
-            if let Ok(Some(login)) = (context.load_login)()
+            if let Ok(Some(login)) = (context.load_login)(endpoint)
                 && endpoint.is_none_or(|url| login.is_for(url))
                 && login.check_expiration().is_ok()
             {
@@ -194,8 +197,15 @@ fn authenticate(
             ))
         }
         Source::Token(file) => Ok((
-            Identity::of_workload(&file, context.variable)?,
+            Identity::of_workload(
+                TokenSource::File(TokenFile::new(TOKEN_FILE, &file)?),
+                context.variable,
+            )?,
             "web identity".to_owned(),
+        )),
+        Source::Job(job) => Ok((
+            Identity::of_workload(TokenSource::Job(job), context.variable)?,
+            github::SOURCE.to_owned(),
         )),
         Source::Profile(profile) => {
             let own = profile.endpoint(context.service_id);
@@ -253,7 +263,8 @@ fn trusted(api: &Options, bundle: Option<String>) -> Result<Option<PathBuf>, Fai
 /// Names the variables that a pod or pipeline lacks, if this process seems to run in one.
 fn missing_in_workload(endpoint: Option<&str>, context: &Context<'_>) -> Option<String> {
     let is_set = |name: &&str| (context.variable)(name).is_some();
-    if !WORKLOAD_SIGNS.iter().any(is_set) {
+    let is_job = is_set(&"GITHUB_ACTIONS") && !is_set(&TOKEN_FILE);
+    if !is_job && !WORKLOAD_SIGNS.iter().any(is_set) {
         return None;
     }
     if [ACCESS_KEY_ID, SECRET_ACCESS_KEY].iter().any(is_set) {
@@ -261,9 +272,16 @@ fn missing_in_workload(endpoint: Option<&str>, context: &Context<'_>) -> Option<
             "set both {ACCESS_KEY_ID} and {SECRET_ACCESS_KEY}, or neither to use a token"
         ));
     }
-    let mut missing = vec![TOKEN_FILE, ROLE_ARN];
+    let mut missing = if is_job {
+        vec![ROLE_ARN]
+    } else {
+        vec![TOKEN_FILE, ROLE_ARN]
+    };
     missing.retain(|name| !is_set(name));
     missing.extend(endpoint.is_none().then_some("AWS_ENDPOINT_URL"));
+    if is_job && !github::REQUEST_VARIABLES.iter().all(is_set) {
+        missing.push("`id-token: write` in the job's permissions");
+    }
     Some(format!(
         "to use this workload's identity, set {}",
         missing.join(", ")
@@ -275,7 +293,8 @@ fn no_credentials(endpoint: Option<&str>, context: &Context<'_>) -> Failed {
         return format!("no credentials found: {remedy}").into();
     }
     let load = format!(
-        "run `strongroom login`, or load your settings, such as the admin.env of `strongroom setup` ({})",
+        "run `strongroom login`, or load your settings, such as the server's admin.env ({}), \
+         or pass a --profile from `strongroom profile add`",
         load_command("FILE")
     );
     // A development server has no TLS by default.
@@ -285,7 +304,7 @@ fn no_credentials(endpoint: Option<&str>, context: &Context<'_>) -> Failed {
             "use those of the development server in this folder: {}",
             load_command(DEVELOPMENT)
         )
-    } else if is_production {
+    } else if is_production || remedies::is_client_only() {
         load
     } else {
         format!("{load}, or start a development server: strongroom dev")

@@ -63,10 +63,10 @@ impl Sts {
     /// Returns the credentials of `role`. The first call that needs them assumes it.
     pub(super) fn credentials(&self, role: Role) -> Result<Arc<dyn CredentialSource>, Failed> {
         let proof: Proof<Arc<dyn CredentialSource>> = match role.proof {
-            Proof::Token(file) => {
+            Proof::Token(source) => {
                 secure_origin(&self.url)
                     .map_err(|reason| format!("the endpoint for a token {reason}"))?;
-                Proof::Token(file)
+                Proof::Token(source)
             }
             Proof::Signature(Identity::Key(key)) => Proof::Signature(Arc::new(key)),
             Proof::Signature(Identity::Role(source)) => {
@@ -114,9 +114,9 @@ impl Sts {
 impl Issuer for RoleIssuer {
     async fn issue(&self) -> Result<Session, NotDone> {
         let output = match &self.proof {
-            Proof::Token(file) => {
-                self.present(&file.read().map_err(|error| self.failure(error))?)
-                    .await?
+            Proof::Token(source) => {
+                let token = source.get().await.map_err(|error| self.failure(error))?;
+                self.present(&token).await?
             }
             Proof::Signature(source) => self.assume(Arc::clone(source)).await?,
         };

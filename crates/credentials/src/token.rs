@@ -9,6 +9,7 @@ use serde_json::Value;
 use strongroom_aws::text::sts::{TOKEN_NOT_YET_VALID, WRONG_AUDIENCE};
 use strongroom_base::{FileFault, Secret, input, saved};
 
+use super::github::Job;
 use crate::Failed;
 
 /// The API accepts 20,000 characters, and the file may be in UTF-16.
@@ -16,6 +17,12 @@ const FILE_BYTES_MAX: u64 = 64 << 10;
 const SESSION_NAME_CLAIM: &str = "https://aws.amazon.com/role_session_name";
 const EXPECTED: &str = "it must name a file with a current token, such as the serviceAccountToken \
     of a projected volume";
+
+/// Where a workload gets its token.
+pub(super) enum TokenSource {
+    File(TokenFile),
+    Job(Job),
+}
 
 /// A file whose token the platform replaces before it expires.
 pub(super) struct TokenFile {
@@ -29,6 +36,21 @@ pub(super) struct Token {
     claims: Value,
 }
 
+impl TokenSource {
+    /// Returns the current token.
+    pub(super) async fn get(&self) -> Result<Token, Failed> {
+        match self {
+            Self::File(file) => file.read(),
+            Self::Job(job) => {
+                let text = job.request_token().await?;
+                let claims =
+                    claims(text.expose()).ok_or("GitHub's token is not a JSON Web Token")?;
+                Ok(Token { text, claims })
+            }
+        }
+    }
+}
+
 impl TokenFile {
     pub(super) fn new(setting: &'static str, path: &str) -> Result<Self, Failed> {
         let path = input::path::expand(Path::new(""), Path::new(path))
@@ -36,7 +58,7 @@ impl TokenFile {
         Ok(Self { setting, path })
     }
 
-    pub(super) fn read(&self) -> Result<Token, Failed> {
+    fn read(&self) -> Result<Token, Failed> {
         let Self { setting, path } = self;
         let content = File::open(path)
             .and_then(|file| saved::read_text(file, FILE_BYTES_MAX))
@@ -72,10 +94,11 @@ impl Token {
             ),
             "InvalidIdentityToken" if message == WRONG_AUDIENCE => format!(
                 "the token has the audience {audience}; request one of the `audiences` of the \
-                 server's [[oidc]] table, usually sts.amazonaws.com"
+                 server's provider, usually sts.amazonaws.com"
             ),
             "InvalidIdentityToken" => format!(
-                "check the server's clock, and its [[oidc]] table and keys for the issuer {issuer}"
+                "ask the server's operator to check its clock, and to add the provider or renew \
+                 the keys for the issuer {issuer}"
             ),
             "IDPRejectedClaim" if message == TOKEN_NOT_YET_VALID => {
                 format!("compare the clocks of the server and the issuer {issuer}")

@@ -58,7 +58,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("strongroom-cli-common", &["base", "client"]),
     (
         "strongroom-credentials",
-        &["base", "aws", "client", "cli-common"],
+        &["base", "crypto", "aws", "client", "cli-common"],
     ),
     // The client is built without the server, and for other systems than Linux.
     (

@@ -8,6 +8,7 @@ use strongroom_aws::strongroom::sign_in::{Offer, PATH, Reply, Settings, Step};
 use strongroom_base::Secret;
 use strongroom_client::exchange::encode;
 use strongroom_credentials::login::Login;
+use strongroom_credentials::profile::Profile;
 
 use crate::customer::{
     Api, Destination, credentials_of_environment, element, redirecting_variable, variable,
@@ -16,6 +17,8 @@ use crate::sign_in::exchange::Peer;
 use crate::sign_in::flow;
 use crate::table::printable;
 use crate::{Failed, output, platform};
+
+const PROFILE_NAME: &str = "strongroom";
 
 #[derive(clap::Args)]
 pub struct Arguments {
@@ -33,6 +36,16 @@ pub struct Arguments {
     /// End the session after this time; defaults to the role's maximum
     #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(i64).range(900..=43_200))]
     duration_seconds: Option<i64>,
+}
+
+#[derive(clap::Args)]
+pub struct LogoutArguments {
+    /// Delete only the session of this server [default: those of all servers]
+    #[arg(long, value_name = "URL")]
+    endpoint_url: Option<String>,
+    /// Delete only the session of this profile's server
+    #[arg(long, value_name = "NAME", conflicts_with = "endpoint_url")]
+    profile: Option<String>,
 }
 
 #[derive(clap::Args)]
@@ -54,27 +67,13 @@ pub fn run_with_fallback(
     arguments: &Arguments,
     fallback: impl AsyncFn(&Settings, &Step) -> Reply,
 ) -> Result<(), Failed> {
-    // A damaged file is about to be replaced.
-    let previous = Login::load().ok().flatten();
-    let destination = Destination::find(&arguments.api.options, previous.as_ref())?;
+    let destination = Destination::find(&arguments.api.options)?;
     let runtime = tokio::runtime::Runtime::new()?;
     let login = runtime.block_on(sign_in(arguments, destination, fallback))?;
     login.save()?;
     let (arn, expiration) = (printable(&login.arn), login.expiration);
     output::print(&format!("Signed in as {arn} until {expiration}\n"))?;
-    let (endpoint, region) = (&login.endpoint, &login.region);
-    let ca = login.ca.as_ref().map(|ca| format!("\nca_bundle = {ca}"));
-    output::note(&format!(
-        "\nFor the AWS CLI, add this to ~/.aws/config and pass --profile strongroom:\n\n\
-         [profile strongroom]\n\
-         credential_process = strongroom credentials --endpoint-url {endpoint}\n\
-         endpoint_url = {endpoint}\n\
-         services = strongroom\n\
-         region = {region}{}\n\
-         [services strongroom]\n\
-         sts =\n  endpoint_url = {endpoint}\n",
-        ca.unwrap_or_default()
-    ));
+    suggest_profile(&login);
     if credentials_of_environment().is_some() {
         let unset = match cfg!(windows) {
             true => {
@@ -94,8 +93,43 @@ pub fn run_with_fallback(
     Ok(())
 }
 
-pub(crate) fn logout() -> Result<(), Failed> {
-    let text = match Login::delete()? {
+/// Prints a profile for the AWS CLI, under a name that no other server's profile has.
+fn suggest_profile(login: &Login) {
+    let (endpoint, region) = (&login.endpoint, &login.region);
+    let usual = Profile::load(PROFILE_NAME)
+        .ok()
+        .and_then(|it| it.endpoint("kms"));
+    let name = match usual.is_some_and(|url| !login.is_for(&url)) {
+        true => {
+            let host = endpoint.rsplit("//").next().unwrap_or_default();
+            let host = host.replace(|letter: char| !letter.is_ascii_alphanumeric(), "-");
+            format!("{PROFILE_NAME}-{host}")
+        }
+        false => PROFILE_NAME.to_owned(),
+    };
+    let ca = login.ca.as_ref().map(|ca| format!("\nca_bundle = {ca}"));
+    output::note(&format!(
+        "\nFor the AWS CLI, add this to ~/.aws/config and pass --profile {name}:\n\n\
+         [profile {name}]\n\
+         credential_process = strongroom credentials --endpoint-url {endpoint}\n\
+         endpoint_url = {endpoint}\n\
+         services = {name}\n\
+         region = {region}{}\n\
+         [services {name}]\n\
+         sts =\n  endpoint_url = {endpoint}\n",
+        ca.unwrap_or_default()
+    ));
+}
+
+pub(crate) fn logout(arguments: &LogoutArguments) -> Result<(), Failed> {
+    let of_profile = arguments.profile.as_deref().map(|name| {
+        let endpoint = Profile::load(name)?.endpoint("kms");
+        endpoint.ok_or_else(|| Failed::from(format!("the profile {name} names no server")))
+    });
+    let endpoint = of_profile
+        .transpose()?
+        .or_else(|| arguments.endpoint_url.clone());
+    let text = match Login::delete(endpoint.as_deref())? {
         true => "Signed out. Copies of the credentials stay valid until they expire.\n",
         false => "You are not signed in.\n",
     };
@@ -103,7 +137,8 @@ pub(crate) fn logout() -> Result<(), Failed> {
 }
 
 pub(crate) fn print_credentials(arguments: &ProcessArguments) -> Result<(), Failed> {
-    let login = Login::load()?.ok_or("you are not signed in; run `strongroom login`")?;
+    let login = Login::load(Some(&arguments.endpoint_url))?
+        .ok_or("you are not signed in; run `strongroom login`")?;
     let endpoint = &login.endpoint;
     if !login.is_for(&arguments.endpoint_url) {
         return Err(format!(

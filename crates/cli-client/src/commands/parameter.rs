@@ -11,6 +11,7 @@ use super::key::shown;
 use crate::confirmation::Confirmation;
 use crate::customer::{Api, Asked, Customer};
 use crate::export::Destination;
+use crate::files::Existing;
 use crate::json::{self, member, text};
 use crate::secrets::{Content, TOKENS, transfer};
 use crate::table::{printable, table};
@@ -37,6 +38,9 @@ enum Action {
     Get(Get),
     /// Create a parameter or give it a new value, from a prompt, a file or standard input
     Put(Put),
+    /// As `put`, but fails if the parameter exists
+    #[command(hide = true)]
+    Create(Put),
     /// List the parameters of a Region, without their values
     List(List),
     /// Delete a parameter with all its versions
@@ -103,7 +107,8 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     platform::forbid_dumps()?;
     match &arguments.action {
         Action::Get(arguments) => get(arguments),
-        Action::Put(arguments) => put(arguments),
+        Action::Put(arguments) => put(arguments, Existing::IsReplaced),
+        Action::Create(arguments) => put(arguments, Existing::Stays),
         Action::List(arguments) => list(arguments),
         Action::Delete(arguments) => delete(arguments),
     }
@@ -154,6 +159,7 @@ fn put(
         key,
         target,
     }: &Put,
+    existing: Existing,
 ) -> Result<(), Failed> {
     let mut client = target.open()?;
     let content = transfer::read_value(file.as_deref())?;
@@ -171,6 +177,11 @@ fn put(
     // Only a new parameter gets the default type: the readers of a String do not ask to decrypt it.
     let response = match client.try_call("PutParameter", &input(kind.or(Some(SECURE)), false)) {
         Err(NotDone::Refused { code, .. }) if code == "ParameterAlreadyExists" => {
+            if existing == Existing::Stays {
+                return Err(
+                    "the parameter exists, and was not changed; to replace it, use `put`".into(),
+                );
+            }
             client.call(&asked, &input(kind, true))?
         }
         result => result.map_err(|error| client.explained(&error, &asked))?,

@@ -1,19 +1,25 @@
 //! `strongroom run`. The program replaces this process, so it keeps the process ID and receives
-//! signals directly. Windows cannot do that, so this process waits for it there.
+//! signals directly. This process waits for it instead on Windows, and if it has files to remove.
 
 mod inherited;
+mod secret_files;
 
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::ffi::OsString;
 use std::io::ErrorKind;
 use std::process::{Command, ExitCode};
 use std::time::Duration;
 
 use strongroom_aws::time::typed;
-use strongroom_base::Env;
+use strongroom_base::{Env, Secret};
+use strongroom_credentials::github;
 
 use crate::customer::{Api, Customer};
+use crate::private_folder::PrivateFolder;
 use crate::secrets::environment::{Environment, Naming, Variables, is_variable};
-use crate::secrets::{self, Secrets, parameters};
+use crate::secrets::masks::Masking;
+use crate::secrets::{self, Content, Secrets, parameters};
 use crate::{Failed, input, output, platform};
 
 // The exit statuses of env(1).
@@ -27,11 +33,16 @@ pub struct Arguments {
     ///
     /// Each field of a JSON object becomes a variable. Another value is named after the secret:
     /// shop/api-key sets API_KEY. VARIABLE= chooses the name, and #FIELD selects one field.
-    #[arg(short, long, value_name = "[VARIABLE=]NAME[#FIELD]", value_parser = reference, required_unless_present_any = ["prefix", "parameter_path"])]
+    #[arg(short, long, value_name = "[VARIABLE=]NAME[#FIELD]", value_parser = reference, required_unless_present_any = ["prefix", "parameter_path", "file"])]
     secret: Vec<Reference>,
     /// A secret whose variables replace those of all others; may be repeated, and the last one wins
     #[arg(long = "override", value_name = "[VARIABLE=]NAME[#FIELD]", value_parser = reference)]
     overrides: Vec<Reference>,
+    /// A secret to pass as a private file, whose path is in VARIABLE; may be repeated
+    ///
+    /// The file is removed when the program ends. On Linux, it is in memory.
+    #[arg(long, value_name = "VARIABLE=NAME[#FIELD]", value_parser = file_reference)]
+    file: Vec<(String, Reference)>,
     /// Pass each secret below this prefix, named by the rest of its name; may be repeated
     #[arg(long, value_parser = secrets::prefix)]
     prefix: Vec<String>,
@@ -50,6 +61,8 @@ pub struct Arguments {
     #[command(flatten)]
     naming: Naming,
     #[command(flatten)]
+    masking: Masking,
+    #[command(flatten)]
     api: Api,
     /// The program and its arguments
     #[arg(required = true, last = true)]
@@ -63,12 +76,29 @@ struct Reference {
     field: Option<String>,
 }
 
+/// Reads each secret once: its fields, such as a user and a password, must be of the same version.
+struct Reader {
+    secrets: Secrets,
+    /// The name and the value, by the name or ARN in the options.
+    known: BTreeMap<String, (String, Content)>,
+}
+
 pub(crate) fn run(arguments: &Arguments) -> ExitCode {
-    let mut command = match prepare(arguments) {
-        Ok(command) => command,
+    let (mut command, folder) = match prepare(arguments) {
+        Ok(prepared) => prepared,
         Err(error) => return output::exit_code(&*error, NOT_STARTED.into()),
     };
-    let error = platform::hand_over(&mut command);
+    let error = match folder {
+        None => platform::hand_over(&mut command),
+        Some(folder) => {
+            let ended = platform::supervise(&mut command);
+            drop(folder);
+            match ended {
+                Ok(status) => platform::exit_with(status),
+                Err(error) => error,
+            }
+        }
+    };
     output::note(&format!(
         "strongroom: cannot run {}: {error}",
         command.get_program().display()
@@ -79,43 +109,78 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
     }
 }
 
-fn prepare(arguments: &Arguments) -> Result<Command, Failed> {
+fn prepare(arguments: &Arguments) -> Result<(Command, Option<PrivateFolder>), Failed> {
     platform::hide_memory()?;
     let mut environment = Environment::new(&arguments.naming);
     let start = Env::system().clock.monotonic();
     let patience = arguments
         .wait
         .map(|seconds| (start, Duration::from_secs(seconds.into())));
-    let (mut customer, mut overrides) = (None, Variables::new());
-    let first = arguments.secret.iter().chain(&arguments.overrides).next();
+    let (mut customer, mut overrides, mut files) = (None, Variables::new(), Vec::new());
+    let of_files = arguments.file.iter().map(|(_, reference)| reference);
+    let first = arguments
+        .secret
+        .iter()
+        .chain(&arguments.overrides)
+        .chain(of_files)
+        .next();
     if first.is_some() || !arguments.prefix.is_empty() {
         let name = first.map_or("", |secret| &secret.name);
-        let mut secrets = Secrets(arguments.api.open_secrets(name)?.waiting(patience));
-        add_secrets(arguments, &mut secrets, &mut environment)?;
+        let mut reader = Reader {
+            secrets: Secrets(arguments.api.open_secrets(name)?.waiting(patience)),
+            known: BTreeMap::new(),
+        };
+        reader.add_secrets(arguments, &mut environment)?;
         for reference in &arguments.overrides {
             let mut layer = Environment::new(&arguments.naming);
-            add_references(&mut secrets, &[reference], &mut layer)?;
+            reader.add(reference, &mut layer)?;
             overrides.extend(layer.finish()?);
         }
-        customer = Some(secrets.0);
+        for (variable, reference) in &arguments.file {
+            if overrides.contains_key(variable) {
+                return Err(format!("both --file and --override set {variable}; omit one").into());
+            }
+            // This finds a variable that is set twice. The path follows when the file exists.
+            environment.set(&reference.name, variable, &Content::of_text(""));
+            files.push((variable.clone(), reader.value(reference)?));
+        }
+        customer = Some(reader.secrets.0);
     }
     if !arguments.parameter_path.is_empty() {
-        let customer = match customer {
+        let opened = match customer {
             Some(customer) => arguments.api.open_parameters_after(customer)?,
             None => arguments.api.open_parameters()?,
         };
-        add_parameters(arguments, customer.waiting(patience), &mut environment)?;
+        let mut opened = opened.waiting(patience);
+        add_parameters(arguments, &mut opened, &mut environment)?;
+        customer = Some(opened);
     }
+    let is_job = customer.is_some_and(|customer| customer.source() == github::SOURCE);
     let mut variables = environment.finish()?;
     variables.extend(overrides);
+    let texts = variables.values().map(|value| value.expose().as_str());
+    let of_files = files.iter().filter_map(|(_, content)| content.text());
+    arguments.masking.hide(texts.chain(of_files))?;
+    let mut command = command(arguments, &variables, is_job)?;
+    let folder = (!files.is_empty()).then(|| secret_files::write(files, &mut command));
+    Ok((command, folder.transpose()?))
+}
+
+/// `is_job` says that the token of a job of GitHub Actions has read the secrets.
+fn command(arguments: &Arguments, variables: &Variables, is_job: bool) -> Result<Command, Failed> {
     let (program, words) = arguments.program.split_first().ok_or("name a program")?;
     let mut command = platform::command(program);
     command.args(words);
     match arguments.clean_env {
         true => inherited::withhold(&mut command),
-        false => inherited::warn_of_credentials(&variables),
+        false => inherited::warn_of_credentials(variables),
     }
-    for (name, value) in &variables {
+    if arguments.clean_env && is_job {
+        for name in github::REQUEST_VARIABLES {
+            command.env_remove(name);
+        }
+    }
+    for (name, value) in variables {
         let is_withheld = arguments.clean_env && inherited::is_setting(name);
         if std::env::var_os(name).is_some() && !is_withheld {
             output::note(&format!(
@@ -127,56 +192,64 @@ fn prepare(arguments: &Arguments) -> Result<Command, Failed> {
     Ok(command)
 }
 
-fn add_secrets(
-    arguments: &Arguments,
-    secrets: &mut Secrets,
-    environment: &mut Environment<'_>,
-) -> Result<(), Failed> {
-    for prefix in &arguments.prefix {
-        let values = secrets.get_all(prefix, |name| {
-            Err(format!("{name} has no value; store one, or delete the secret").into())
-        })?;
-        environment.add_all(prefix, &values);
+impl Reader {
+    fn add_secrets(
+        &mut self,
+        arguments: &Arguments,
+        environment: &mut Environment<'_>,
+    ) -> Result<(), Failed> {
+        for prefix in &arguments.prefix {
+            let values = self.secrets.get_all(prefix, |name| {
+                Err(format!("{name} has no value; store one, or delete the secret").into())
+            })?;
+            environment.add_all(prefix, &values);
+        }
+        let mut references = arguments.secret.iter();
+        references.try_for_each(|reference| self.add(reference, environment))
     }
-    // Two fields of a secret, such as a user and a password, must come from the same version.
-    let mut references: Vec<_> = arguments.secret.iter().collect();
-    references.sort_by_key(|reference| &reference.name);
-    references
-        .chunk_by(|one, other| one.name == other.name)
-        .try_for_each(|group| add_references(secrets, group, environment))
-}
 
-/// Reads the one secret that all of `group` refer to.
-fn add_references(
-    secrets: &mut Secrets,
-    group: &[&Reference],
-    environment: &mut Environment<'_>,
-) -> Result<(), Failed> {
-    let id = group.first().map_or("", |reference| &reference.name);
-    let (name, content) = secrets.get(id)?;
-    let name = name.as_str();
-    for reference in group {
+    fn add(
+        &mut self,
+        reference: &Reference,
+        environment: &mut Environment<'_>,
+    ) -> Result<(), Failed> {
+        let value = self.value(reference)?;
+        let (name, _) = self.get(&reference.name)?;
         match (&reference.variable, &reference.field) {
-            (None, None) => environment.add_secret(name, &content),
-            (None, Some(field)) => {
-                environment.add_all(name, &[(field.clone(), content.field(name, field)?)]);
-            }
-            (Some(variable), None) => environment.set(name, variable, &content),
-            (Some(variable), Some(field)) => {
-                environment.set(name, variable, &content.field(name, field)?);
+            (None, None) => environment.add_secret(name, &value),
+            (None, Some(field)) => environment.add_all(name, &[(field.clone(), value)]),
+            (Some(variable), _) => environment.set(name, variable, &value),
+        }
+        Ok(())
+    }
+
+    /// Returns the field that `reference` selects, or else the whole value.
+    fn value(&mut self, reference: &Reference) -> Result<Content, Failed> {
+        let (name, content) = self.get(&reference.name)?;
+        match (&reference.field, content) {
+            (Some(field), _) => content.field(name, field),
+            (None, Content::Text(text)) => Ok(Content::of_text(text.expose())),
+            (None, Content::Binary(bytes)) => {
+                Ok(Content::Binary(Secret::new(bytes.expose().clone())))
             }
         }
     }
-    Ok(())
+
+    fn get(&mut self, id: &str) -> Result<&(String, Content), Failed> {
+        Ok(match self.known.entry(id.to_owned()) {
+            Entry::Occupied(known) => known.into_mut(),
+            Entry::Vacant(free) => free.insert(self.secrets.get(id)?),
+        })
+    }
 }
 
 fn add_parameters(
     arguments: &Arguments,
-    mut customer: Customer,
+    customer: &mut Customer,
     environment: &mut Environment<'_>,
 ) -> Result<(), Failed> {
     for path in &arguments.parameter_path {
-        let found = parameters::get_all(&mut customer, path)?;
+        let found = parameters::get_all(customer, path)?;
         if found.is_partial && !arguments.allow_partial {
             return Err(format!(
                 "a policy denies you some parameters below {path}\n  \
@@ -195,6 +268,15 @@ fn seconds(text: &str) -> Result<u32, &'static str> {
     time.and_then(|time| u32::try_from(time.as_secs()).ok())
         .filter(|seconds| (1..=86_400).contains(seconds))
         .ok_or("expected a duration from 1s to 1d, such as 30s or 2m")
+}
+
+fn file_reference(text: &str) -> Result<(String, Reference), &'static str> {
+    let mut reference = reference(text)?;
+    let variable = reference.variable.take();
+    Ok((
+        variable.ok_or("name the variable for the path, as in TLS_KEY=shop/key")?,
+        reference,
+    ))
 }
 
 fn reference(text: &str) -> Result<Reference, &'static str> {

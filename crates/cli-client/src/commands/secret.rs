@@ -40,6 +40,9 @@ enum Action {
     Get(Get),
     /// Create a secret or give it a new value, from a prompt, a file or standard input
     Put(put::Arguments),
+    /// As `put --no-overwrite`
+    #[command(hide = true)]
+    Create(put::Arguments),
     /// Change a secret in the editor that VISUAL or EDITOR names
     ///
     /// The editor gets a file in a private folder, which is removed afterwards. On Linux, the folder
@@ -83,7 +86,7 @@ enum Action {
     Export(export::Arguments),
 }
 
-#[derive(clap::Args)]
+#[derive(Clone, clap::Args)]
 struct Target {
     /// The name or ARN of the secret
     #[arg(value_parser = input::identifier)]
@@ -129,6 +132,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     match &arguments.action {
         Action::Get(arguments) => get(arguments),
         Action::Put(arguments) => put::run(arguments),
+        Action::Create(arguments) => put::create(arguments),
         Action::Edit(target) => edit::run(target),
         Action::Versions(target) => versions::list(target),
         Action::Rollback(arguments) => versions::roll_back(arguments),

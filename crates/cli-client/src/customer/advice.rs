@@ -4,7 +4,9 @@ use std::io::ErrorKind;
 
 use strongroom_base::id::Region;
 use strongroom_client::{KmsClient, NotDone, TlsFault, Unreachable};
-use strongroom_credentials::remedies::{CHECK_CLOCKS, CHECK_PORT, explain_request, is_about_time};
+use strongroom_credentials::remedies::{
+    CHECK_CLOCKS, CHECK_PORT, explain_request, is_about_time, is_client_only,
+};
 use strongroom_credentials::settings::Settings;
 use strongroom_credentials::variables::without_login;
 
@@ -111,6 +113,7 @@ fn after_closed_port(url: &str) -> &'static str {
         true if crate::package::has_unit_for(crate::package::CONFIG.as_ref()) => {
             "check the port, or start the server: systemctl start strongroom"
         }
+        true if is_client_only() => "check the port, and that the server runs",
         true if url.starts_with("http:") => {
             "check the port, or start the server: strongroom serve, or for development strongroom dev"
         }
@@ -162,6 +165,9 @@ fn after_unknown_key(settings: &Settings) -> String {
     let next = if key.session_token.is_some() {
         "unset AWS_SESSION_TOKEN if it is left over from another session"
     } else if key.access_key_id == "test" {
+        if is_client_only() {
+            return "only a development server accepts test/test; ask your administrator for a settings file".to_owned();
+        }
         "only a development server accepts test/test; load the admin.env of `strongroom setup`, \
          or use the key that `strongroom init` printed"
     } else {

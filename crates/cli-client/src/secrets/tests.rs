@@ -265,3 +265,20 @@ proptest! {
         assert!(fields::split(&text).err().is_none_or(|line| line <= text.split('\n').count()));
     }
 }
+
+#[test]
+fn masks_cover_each_line_and_member_but_no_bare_punctuation() {
+    for (value, masks) in [
+        ("50%0A", vec!["50%250A"]),
+        ("a\r\n\n ::error::b\rc", vec!["::error::b", "a", "c"]),
+        (
+            "{\n\"k\": [\"x\\ny\"]\n}",
+            vec![r#""k": ["x\ny"]"#, "x", "y"],
+        ),
+        (" ", vec![]),
+    ] {
+        let expected = String::from_iter(masks.iter().map(|it| format!("::add-mask::{it}\n")));
+        let requests = super::masks::requests([value].into_iter());
+        assert_eq!(requests, format!("\n{expected}"), "{value:?}");
+    }
+}

@@ -2,7 +2,7 @@
 
 use std::ffi::OsString;
 
-use clap::Command;
+use clap::{Arg, ArgAction, Command};
 
 const SYNONYMS: [[&str; 2]; 3] = [
     ["add", "create"],
@@ -11,6 +11,7 @@ const SYNONYMS: [[&str; 2]; 3] = [
 ];
 
 /// Adds hidden aliases to the subcommands of `command`, and `-y` to `--yes`, wherever those are free.
+/// A removal that asks no question accepts `--yes` too.
 pub(super) fn add_synonyms(mut command: Command) -> Command {
     let pairs = SYNONYMS
         .into_iter()
@@ -22,6 +23,18 @@ pub(super) fn add_synonyms(mut command: Command) -> Command {
                 false => action,
             });
         }
+    }
+    if ["delete", "remove"].contains(&command.get_name())
+        && command
+            .get_arguments()
+            .all(|it| it.get_long() != Some("yes"))
+    {
+        command = command.arg(
+            Arg::new("yes")
+                .long("yes")
+                .action(ArgAction::SetTrue)
+                .hide(true),
+        );
     }
     let is_free = command
         .get_arguments()

@@ -90,6 +90,7 @@ enum GuardrailAction {
         file: guardrail_file::GuardrailFile,
     },
     /// Print the guardrail of an account
+    #[command(aliases = ["describe", "show"])]
     Get {
         #[command(flatten)]
         of: OfAccount,

@@ -195,6 +195,7 @@ impl Arguments {
         owner: Owner,
     ) -> Result<Restored, Failed> {
         let (data, request) = (&config.data, format!("{:?} {:?}", self.source, self.point));
+        crate::confirmation::name_server(&format!("that of {}", data.display()));
         let explain = |error| data_folder::explain(data, &error);
         if !owner.run(|| FolderDraft::can_begin(data).map_err(explain))? {
             let doubts = check_interrupted(data, &request)?;

@@ -21,7 +21,7 @@ fn find(api: &Options, variable: &dyn Fn(&str) -> Option<String>) -> Result<Sett
     let context = Context {
         service_id: "kms",
         variable,
-        load_login: || Ok(None),
+        load_login: |_| Ok(None),
     };
     Settings::find(api, &context, None)
 }

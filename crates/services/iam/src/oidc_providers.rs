@@ -1,5 +1,5 @@
 //! Providers of OpenID Connect identities, as an account knows them: whom their tokens may be for. Their keys are the
-//! configuration's; nothing is fetched from a URL that an account supplies.
+//! operator's; nothing is fetched from a URL that an account supplies.
 
 mod changes;
 mod lifecycle;

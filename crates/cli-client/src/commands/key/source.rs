@@ -72,7 +72,7 @@ fn parse(mut output: Value) -> Page {
     }
     let failure = keys.iter().find(|key| key.get("Damaged").is_some()).map(|key| {
         let id = printable(text(key, "KeyId"));
-        Failed::from(format!("the list is incomplete: a record of the key {id} is damaged; run `strongroom status` on the server"))
+        Failed::from(format!("the list is incomplete: a record of the key {id} is damaged; the server's operator can run `strongroom status`"))
     });
     Page {
         keys,

@@ -9,6 +9,7 @@ use crate::customer::Api;
 use crate::export::Destination;
 use crate::secrets::environment::{Environment, Naming, Variables};
 use crate::secrets::formats::Format;
+use crate::secrets::masks::Masking;
 use crate::secrets::{self, Content, Secrets};
 use crate::{Failed, input, output};
 
@@ -33,6 +34,8 @@ pub(super) struct Arguments {
     #[command(flatten)]
     naming: Naming,
     #[command(flatten)]
+    masking: Masking,
+    #[command(flatten)]
     destination: Destination,
     #[command(flatten)]
     api: Api,
@@ -40,11 +43,16 @@ pub(super) struct Arguments {
 
 pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
     let mut out = arguments.destination.open_for_secrets()?;
-    out.write_text(&render(arguments)?)?;
+    let (text, variables) = render(arguments)?;
+    // A value with quotes or escapes looks different in the export.
+    let values = variables.values().map(|value| value.expose().as_str());
+    arguments.masking.hide(values.chain([text.as_str()]))?;
+    out.write_text(&text)?;
     out.finish()
 }
 
-fn render(arguments: &Arguments) -> Result<String, Failed> {
+/// Returns the export, and its variables unless it is JSON.
+fn render(arguments: &Arguments) -> Result<(String, Variables), Failed> {
     let extension = arguments.destination.path().and_then(Path::extension);
     let is_json = arguments.json
         || arguments.format.is_none()
@@ -62,8 +70,10 @@ fn render(arguments: &Arguments) -> Result<String, Failed> {
         let (name, content) = secrets.get(id)?;
         let name = name.as_str();
         match content.text() {
-            Some(object) if is_json && content.fields().is_some() => return Ok(object.to_owned()),
-            _ if is_json => return Ok(to_json(&[(name.to_owned(), content)])),
+            Some(object) if is_json && content.fields().is_some() => {
+                return Ok((object.to_owned(), Variables::new()));
+            }
+            _ if is_json => return Ok((to_json(&[(name.to_owned(), content)]), Variables::new())),
             _ => environment.add_secret(name, &content),
         }
     } else {
@@ -73,7 +83,7 @@ fn render(arguments: &Arguments) -> Result<String, Failed> {
             Ok(())
         })?;
         if is_json {
-            return Ok(to_json(&values));
+            return Ok((to_json(&values), Variables::new()));
         }
         environment.add_all(prefix.unwrap_or("the export"), &values);
     }
@@ -87,7 +97,10 @@ fn render(arguments: &Arguments) -> Result<String, Failed> {
         }
         Some(_) => {}
     }
-    arguments.format.unwrap_or_default().write(&variables)
+    Ok((
+        arguments.format.unwrap_or_default().write(&variables)?,
+        variables,
+    ))
 }
 
 /// Returns whether Compose may read a `value` without quotes differently than `docker run` does.

@@ -29,7 +29,7 @@ const REPLACEMENT: Confirmation = Confirmation {
 /// The response and what happened, or `None` if another writer was first.
 type Attempt = Result<Option<(Value, &'static str)>, Failed>;
 
-#[derive(clap::Args)]
+#[derive(Clone, clap::Args)]
 pub(super) struct Arguments {
     /// Store the exact content of this file; defaults to standard input, or a prompt
     #[arg(short, long, value_name = "FILE")]
@@ -52,6 +52,13 @@ pub(super) struct Arguments {
     yes: bool,
     #[command(flatten)]
     target: Target,
+}
+
+pub(super) fn create(arguments: &Arguments) -> Result<(), Failed> {
+    run(&Arguments {
+        no_overwrite: true,
+        ..arguments.clone()
+    })
 }
 
 pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
@@ -185,7 +192,7 @@ impl Arguments {
 
 fn exists(what: &str) -> String {
     printable(&format!(
-        "{what} exists, and was not changed; to replace it, omit --no-overwrite"
+        "{what} exists, and was not changed; to replace it, use `put` without --no-overwrite"
     ))
 }
 

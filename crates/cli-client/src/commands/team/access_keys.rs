@@ -117,7 +117,8 @@ impl Draft {
         }
         if !files::is_standard(&self.path) {
             note(&format!(
-                "Wrote {}, with access key {id}. Pass it on privately, and delete your copy.",
+                "Wrote {}, with access key {id}. Pass it on privately, and delete your copy. \
+                 Its owner runs: strongroom profile add NAME FILE",
                 self.path.display()
             ));
         }

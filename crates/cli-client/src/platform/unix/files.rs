@@ -5,7 +5,33 @@ use std::io;
 use std::os::unix::fs::{MetadataExt, fchown};
 use std::path::Path;
 
+use rustix::event::{Timespec, poll};
+use rustix::fs::{FileType, fstat};
 use strongroom_base::durable::Draft;
+
+/// How often, and how long each time, the reader of standard error is waited for: two seconds in all.
+const LOOKS_MAX: usize = 400;
+const LOOK_PAUSE: Timespec = Timespec {
+    tv_sec: 0,
+    tv_nsec: 5_000_000,
+};
+
+/// Returns whether another program reads standard error.
+pub(crate) fn is_error_output_piped() -> bool {
+    let kind = fstat(io::stderr()).map(|found| FileType::from_raw_mode(found.st_mode));
+    matches!(kind, Ok(FileType::Fifo | FileType::Socket))
+}
+
+/// Waits briefly until the pipe of standard error is empty.
+pub(crate) fn wait_until_error_output_is_read() {
+    for _ in 0..LOOKS_MAX {
+        if rustix::io::ioctl_fionread(io::stderr()).unwrap_or(0) == 0 {
+            return;
+        }
+        // A signal only shortens the pause.
+        let _interrupted = poll(&mut [], Some(&LOOK_PAUSE));
+    }
+}
 
 pub(crate) fn is_same_file(file: &File, path: &Path) -> bool {
     let files = (file.metadata(), path.metadata());

@@ -39,7 +39,7 @@ pub(crate) use forbid_dumps as hide_memory;
 /// Runs `command`, and exits with its status. Returns only if the program does not start.
 pub(crate) fn hand_over(command: &mut Command) -> io::Error {
     match supervise(command) {
-        Ok(status) => std::process::exit(status.code().unwrap_or(1)),
+        Ok(status) => exit_with(status),
         Err(error) => error,
     }
 }
@@ -66,7 +66,16 @@ pub(crate) fn is_terminating() -> bool {
     IS_TERMINATING.load(Ordering::SeqCst)
 }
 
-fn supervise(command: &mut Command) -> io::Result<ExitStatus> {
+/// Does nothing: [`supervise`] handles the events of the console.
+pub(crate) fn hold_signals() {}
+
+/// Ends this process with the status of a program.
+pub(crate) fn exit_with(status: ExitStatus) -> ! {
+    std::process::exit(status.code().unwrap_or(1))
+}
+
+/// Runs `command` to its end.
+pub(crate) fn supervise(command: &mut Command) -> io::Result<ExitStatus> {
     // The console sends each event to the program too, which decides whether to exit.
     extern "system" fn keep_waiting(event: u32) -> BOOL {
         // HandlerRoutine: after any other event, returning ends this process, and with it the program.

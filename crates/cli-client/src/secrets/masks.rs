@@ -1,0 +1,82 @@
+//! Asks the runner of GitHub Actions to hide values in a job's log (GitHub Docs, "Workflow commands",
+//! `add-mask`). A request contains the value, so only the runner may get it.
+
+use std::collections::BTreeSet;
+use std::io::{self, Write};
+
+use serde_json::Value;
+use strongroom_base::Secret;
+
+use crate::customer::variable;
+use crate::{Failed, output, platform};
+
+/// The option that turns masks off.
+#[derive(clap::Args)]
+pub(crate) struct Masking {
+    /// In GitHub Actions, do not hide the values in the job's log
+    #[arg(long)]
+    no_mask: bool,
+}
+
+impl Masking {
+    /// Hides `values` from now on, if this process is a step of a job. Standard output may be data,
+    /// and the runner reads standard error too.
+    pub(crate) fn hide<'v>(&self, values: impl Iterator<Item = &'v str>) -> Result<(), Failed> {
+        // A service container also has GITHUB_ACTIONS, but the runner does not filter its log.
+        let is_step = variable("GITHUB_ACTIONS").is_some_and(|text| text == "true")
+            && variable("GITHUB_ENV").is_some();
+        if self.no_mask || !is_step {
+            return Ok(());
+        }
+        if !platform::is_error_output_piped() {
+            output::note(
+                "strongroom: warning: the values are not masked in the job's log, because standard \
+                 error is redirected; to accept that, pass --no-mask",
+            );
+            return Ok(());
+        }
+        let requests = Secret::new(requests(values));
+        io::stderr()
+            .write_all(requests.expose().as_bytes())
+            .map_err(|error| format!("cannot mask the values in the job's log: {error}"))?;
+        // The runner reads the two outputs separately, and must know the masks first.
+        platform::wait_until_error_output_is_read();
+        Ok(())
+    }
+}
+
+pub(super) fn requests<'v>(values: impl Iterator<Item = &'v str>) -> String {
+    let mut masks = BTreeSet::new();
+    values.for_each(|value| add_value(value, &mut masks));
+    let request = |mask: &String| format!("::add-mask::{}\n", mask.replace('%', "%25"));
+    // An unfinished line of an earlier program would turn the first request into text.
+    ["\n".to_owned()]
+        .into_iter()
+        .chain(masks.iter().map(request))
+        .collect()
+}
+
+/// A program that gets JSON prints its members without the rest, and these may be JSON again.
+fn add_value(value: &str, masks: &mut BTreeSet<String>) {
+    add_lines(value, masks);
+    if let Ok(document) = serde_json::from_str(value) {
+        add_strings(&document, masks);
+    }
+}
+
+/// The runner filters each line by itself. A line such as `}` would hide that character everywhere.
+fn add_lines(value: &str, masks: &mut BTreeSet<String>) {
+    let lines = value.split(['\r', '\n']).map(str::trim);
+    let is_content = |line: &&str| !line.chars().all(|letter| "{}[],'\"".contains(letter));
+    masks.extend(lines.filter(is_content).map(str::to_owned));
+}
+
+/// The parser limits the depth, and each level of quoting doubles the escapes.
+fn add_strings(document: &Value, masks: &mut BTreeSet<String>) {
+    match document {
+        Value::String(text) => add_value(text, masks),
+        Value::Array(items) => items.iter().for_each(|item| add_strings(item, masks)),
+        Value::Object(members) => members.values().for_each(|item| add_strings(item, masks)),
+        Value::Null | Value::Bool(_) | Value::Number(_) => {}
+    }
+}
