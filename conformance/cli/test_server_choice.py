@@ -93,6 +93,11 @@ def test_questions_and_destructive_results_name_the_server(me: Workstation) -> N
         assert me.notes(f"{command} --yes").count(me.endpoint) == 1, command
 
 
+def test_deleting_an_access_key_names_the_server(me: Workstation) -> None:
+    me.run("user add dave")
+    assert f"the server is {me.endpoint}" in me.notes("user rotate-key dave --now --force")
+
+
 def test_the_profile_may_come_before_the_command(me: Workstation, development: Workstation) -> None:
     me.write(".aws/config", development.profile("staging"))
     for option in ["--profile staging", "--profile=staging"]:

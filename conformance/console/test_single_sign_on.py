@@ -1,6 +1,7 @@
 """Single sign-on against a real provider with a key file, in the console and with `strongroom login`."""
 
 import json
+import re
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -161,6 +162,28 @@ def test_login_gives_both_command_lines_one_identity(browser: Browser, server: C
     assert "expired" in terminal.run(credentials, 1)
     terminal.run("strongroom logout")
     assert "not signed in" in terminal.run(credentials, 1)
+
+
+def test_each_server_keeps_its_session(browser: Browser, server: ConsoleServer, tmp_path: Path) -> None:
+    # The client knows a server only by its URL.
+    terminal, other = Terminal(tmp_path, server, browser), server.endpoint.replace("127.0.0.1", "localhost")
+    config = tmp_path / ".aws/config"
+    config.parent.mkdir()
+    with config.open("a", buffering=1) as profiles:
+        for person, role, endpoint in [("alice", "admin", server.endpoint), ("bob", "viewer", other)]:
+            output = terminal.login(person, "--role", role, endpoint=endpoint)
+            profiles.write(output[output.index("[profile ") :])
+    first, second = re.findall(r"\[profile (.*)\]", config.read_text())
+    assert "/viewer/" in terminal.run("strongroom whoami")
+    assert ALICE in terminal.run(f"strongroom whoami --endpoint-url {server.endpoint}")
+    assert ALICE in terminal.run(f"aws --profile {first} sts get-caller-identity")
+    assert "/viewer/" in terminal.run(f"strongroom --profile {second} whoami")
+
+    terminal.run(f"strongroom --profile {second} logout")
+    assert "no credentials found" in terminal.run("strongroom whoami", 1)
+    assert ALICE in terminal.run(f"strongroom --profile {first} whoami")
+    terminal.run("strongroom logout")
+    assert list((tmp_path / ".cache/strongroom").iterdir()) == []
 
 
 def test_login_saves_nothing_after_a_refusal(

@@ -1,6 +1,7 @@
 """The container recipe's "Trust the cluster" as printed, with the real API servers of two clusters."""
 
 import contextlib
+import json
 import os
 import re
 from collections.abc import Iterator
@@ -8,6 +9,7 @@ from pathlib import Path
 from typing import Self
 
 import pytest
+import yaml
 from botocore.exceptions import ClientError
 from deployment import eventually
 from etcd import Authority, Etcd
@@ -33,8 +35,9 @@ class Server:
         self.process = self.new.start()
         self.new.unseal(self.shares)
 
-    def settings(self) -> dict[str, bytes]:
-        return {path.name: path.read_bytes() for path in self.new.folder.iterdir() if path.is_file()}
+    def providers(self) -> dict[str, int]:
+        """Returns the number of keys of each issuer."""
+        return {one["issuer"]: one["keys"] for one in json.loads(self.new.operate("provider", "list", "--json"))}
 
     def assumable(self, token: str, *roles: str) -> list[str]:
         """Returns those of the `roles` that the token can assume."""
@@ -55,7 +58,8 @@ class Cluster(contextlib.ExitStack):
         super().__init__()
         folder.mkdir()
         self.server, self.shell = server, Shell(folder)
-        self.api = ApiServer(folder, etcd, {"etcd-prefix": folder.name, "service-account-issuer": DEFAULT_ISSUER})
+        flags = {"etcd-prefix": folder.name, "service-account-issuer": DEFAULT_ISSUER, "authorization-mode": "RBAC"}
+        self.api = ApiServer(folder, etcd, flags)
         (folder / "programs/kubectl").symlink_to(os.environ["KUBECTL"])
         self.shell.environment |= {
             "KUBECONFIG": str(self.api.kubeconfig()),
@@ -83,7 +87,6 @@ class Cluster(contextlib.ExitStack):
         """Returns the ARN of a role for shop/orders."""
         [add] = re.findall(r"^ROLE=.*", block(RECIPE, "role add"), re.MULTILINE)
         self.shell.environment["ISSUER"] = self.trust('echo "$ISSUER"').splitlines()[-1]
-        self.server.restart()
         return self.run(add.replace("add orders", f"add {name}"), 'echo "$ROLE"').splitlines()[-1]
 
     def token(self) -> str:
@@ -114,11 +117,10 @@ def test_trusting_one_cluster_never_changes_the_trust_in_another(
 ) -> None:
     production, staging = clusters
     production_role = production.trust_and_add_role("production")
-    alone = server.settings()
 
     with pytest.raises(AssertionError, match=r"(?s)nothing was changed.*--service-account-issuer"):
         staging.trust()
-    assert server.settings() == alone
+    assert server.providers() == {DEFAULT_ISSUER: 1}
     with_default_issuer = staging.token()
     assert server.assumable(with_default_issuer, production_role) == []
     assert server.assumable(production.token(), production_role) == [production_role]
@@ -126,8 +128,6 @@ def test_trusting_one_cluster_never_changes_the_trust_in_another(
     [issuer] = re.findall(r"`--service-account-issuer=(\S+)`", (ROOT / RECIPE).read_text())
     staging.restart({"service-account-issuer": [issuer, DEFAULT_ISSUER]})
     staging_role = staging.trust_and_add_role("staging")
-    both = server.settings()
-    [staging_keys] = both.keys() - alone.keys()
     roles = production_role, staging_role
     expected = {production.token(): [production_role], staging.token(): [staging_role], with_default_issuer: []}
     assert {token: server.assumable(token, *roles) for token in expected} == expected
@@ -137,11 +137,17 @@ def test_trusting_one_cluster_never_changes_the_trust_in_another(
     staging.restart({"service-account-key-file": keys, "service-account-signing-key-file": f"{tmp_path}/next.key"})
     with_next_key = staging.token()
     assert server.assumable(with_next_key, *roles) == []
-    assert "Renewed the keys" in staging.trust()
-    assert {name for name, _ in server.settings().items() ^ both.items()} == {staging_keys}
-    eventually(lambda: server.assumable(with_next_key, *roles))
+    assert "Renewed the" in staging.trust()
+    assert server.providers() == {DEFAULT_ISSUER: 1, issuer: 2}
     expected[with_next_key] = [staging_role]
     assert {token: server.assumable(token, *roles) for token in expected} == expected
 
     server.restart()
     assert {token: server.assumable(token, *roles) for token in expected} == expected
+
+    [label] = re.findall(r"^kubectl label .*", block(RECIPE, "role add"), re.MULTILINE)
+    production.run(label)
+    pod, path = yaml.safe_load(block(RECIPE, "kind: Pod", "yaml")), "/api/v1/namespaces/shop/pods?dryRun=All"
+    production.api.call("POST", path, pod)
+    del pod["spec"]["securityContext"]
+    assert "violates PodSecurity" in production.api.request("POST", path, pod)[1]

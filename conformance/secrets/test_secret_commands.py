@@ -28,7 +28,9 @@ def test_the_guide(tmp_path: Path) -> None:
     assert "\npostgres://shop:pa$$word@db\ncorrect horse\n" in printed
     assert "\npostgres://localhost/shop\npa$$word\n" in printed
     assert printed.endswith("DB_PASSWORD='pa$$word'\nDB_URL='postgres://shop:pa$$word@db'\n")
-    rows = re.findall(r"^\| `(--(?:secret|prefix) \S+)`.*?\| (?:`(\w+)`)?", (ROOT / page).read_text(), re.MULTILINE)
+    rows = re.findall(
+        r"^\| `(--(?:secret|prefix|file) \S+)`.*?\| (?:`(\w+)`)?", (ROOT / page).read_text(), re.MULTILINE
+    )
     assert rows
     for option, variable in rows:
         shell.run(f"strongroom run {option} -- printenv {variable or 'DB_URL'}")

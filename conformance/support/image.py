@@ -41,6 +41,21 @@ class Image:
                 self._add_libraries(root, old)
                 self.archives.append(self._export(server, f"{IMAGE}:{release}"))
 
+    def build_application(self, name: str, client: Path, script: str) -> Path:
+        """Returns the archive of an image with BusyBox, `/client/strongroom`, and `script` as `/app/server`."""
+        container = self._buildah("from", "scratch")
+        root = Path(self._buildah("mount", container))
+        for folder in ("app", "bin", "client"):
+            (root / folder).mkdir()
+        shutil.copy(str(shutil.which("busybox")), root / "bin/sh")
+        (root / "bin/cp").symlink_to("sh")
+        (root / "app/server").write_text(f"#!/bin/sh\n{script}\n")
+        (root / "app/server").chmod(0o755)
+        subprocess.run(["strip", "-o", root / "client/strongroom", client], check=True)
+        self._add_libraries(root, str(client))
+        self._buildah("config", "--env=PATH=/bin", container)
+        return self._export(container, name)
+
     def _buildah(self, *arguments: str) -> str:
         storage = [f"--root={self.folder / 'images'}", f"--runroot={self.folder / 'run'}", "--storage-driver=vfs"]
         # Buildah would leave a lock in /etc/cni and a cache in /var/lib/containers.

@@ -59,6 +59,11 @@ class Node:
         status, text = self.api.request("GET", f"/api/v1/nodes/{self.name}")
         return status == 200 and not json.loads(text)["spec"].get("taints")
 
+    def load(self, archive: Path) -> None:
+        """Adds an image to the running node."""
+        command = ["ctr", f"--address={self._socket}", "--namespace=k8s.io", "images", "import", str(archive)]
+        subprocess.run(command, check=True, capture_output=True)
+
     def signal(self, container: str, number: signal.Signals) -> None:
         """Signals all processes of a container, without the kubelet's knowledge."""
         command = ["ctr", f"--address={self._socket}", "--namespace=k8s.io", "tasks", "kill", "--all"]

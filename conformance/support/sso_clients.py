@@ -57,8 +57,8 @@ class Terminal:
         assert result.returncode == status, result.stderr
         return result.stdout + result.stderr
 
-    def login(self, person: str, *options: str, status: int = 0) -> str:
-        command = ["strongroom", "login", "--no-browser", "--endpoint-url", self.server.endpoint, *options]
+    def login(self, person: str, *options: str, status: int = 0, endpoint: str = "") -> str:
+        command = ["strongroom", "login", "--no-browser", "--endpoint-url", endpoint or self.server.endpoint, *options]
         with (
             subprocess.Popen(
                 command,

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 import pytest
 from exported_values import export
-from installed import CONFIG, READ_BACK, configure, set_up
+from installed import CONFIG, READ_BACK, configure, set_up, step
 from machines import Machine, Network
 from workstation import Workstation
 
@@ -78,3 +78,25 @@ def test_systemd_reads_an_export_exactly(server: Machine, tmp_path: pathlib.Path
     entries = base64.b64decode(server.run("base64 /run/variables")).decode().split("\0")[:-1]
     variables = dict(entry.split("=", 1) for entry in entries)
     assert {name: variables.get(name) for name in values} == values
+
+
+def test_the_unit_of_the_guide_waits_for_its_secrets_and_leaves_no_file(server: Machine) -> None:
+    server.run("""useradd --create-home shop
+        . /etc/strongroom/admin.env
+        echo 'DB_PASSWORD=pa$word9' | strongroom secret import - --name shop/env
+        printf 'a key' | strongroom secret put shop/tls-key
+        strongroom user add shop
+        strongroom allow shop --secret shop/env --secret shop/tls-key""")
+    server.run(step("environments", "runuser"))
+    program = 'echo "$DB_PASSWORD,$(cat "$TLS_KEY"),$TLS_KEY" > ~/seen\nexec sleep 600\n'
+    server.write("/opt/shop/server", f"#!/bin/sh\n{program}")
+    server.write("/etc/systemd/system/shop.service", step("environments", "[Service]", "ini"))
+    server.run("""chmod +x /opt/shop/server
+        systemctl stop strongroom
+        systemctl start shop
+        systemctl start strongroom""")
+    server.wait("test -s ~shop/seen")
+    password, key, file = server.run("cat ~shop/seen").strip().split(",")
+    assert (password, key) == ("pa$word9", "a key")
+    server.run(f"test -e {file}\nsystemctl stop shop\ntest ! -e {file}")
+    assert server.show("shop", "Result") == "success"

@@ -20,10 +20,10 @@ use crate::Outcome;
 use crate::run::root;
 use crate::tidy;
 use crate::tools::{
-    self, CEPH, CERTIFICATE_CLIENTS, CHROMIUM, DATABASES, EXPECT, FOR_BOOTING, FOR_CRYPTENROLL,
-    FOR_DISKS, FOR_HARDWARE, FOR_JAVA_APPLICATIONS, FOR_NODES, FOR_OPENSSL, FOR_OPENTOFU,
-    FOR_RECIPES, FOR_SYSTEMD, FOR_TPM2_PKCS11, FOR_UNATTENDED, FOR_VAULT_CLIENTS, JDK,
-    KEY_CONSUMERS, MICROMAMBA, OPENSC, OPENSSL, PKCS11_CLIENTS, ROOT_ON_DEBIAN, TOMCAT, Tool,
+    self, CEPH, CERTIFICATE_CLIENTS, CHROMIUM, DATABASES, DIRENV, EXPECT, FOR_BOOTING,
+    FOR_CRYPTENROLL, FOR_DISKS, FOR_HARDWARE, FOR_JAVA_APPLICATIONS, FOR_NODES, FOR_OPENSSL,
+    FOR_OPENTOFU, FOR_RECIPES, FOR_SYSTEMD, FOR_TPM2_PKCS11, FOR_UNATTENDED, FOR_VAULT_CLIENTS,
+    JDK, KEY_CONSUMERS, MICROMAMBA, OPENSC, OPENSSL, PKCS11_CLIENTS, ROOT_ON_DEBIAN, TOMCAT, Tool,
 };
 
 /// The suites of a tier start in this order, so the longest come first. One that mostly waits
@@ -44,7 +44,7 @@ pub(crate) const SUITES: &[Suite] = &[
     ci("systemd", "systemd", "as root: the package under systemd")
         .needs(&[Programs(&[ROOT_ON_DEBIAN]), Programs(FOR_SYSTEMD), SYSTEMD_IMAGE]),
     ci("secrets", "secrets", "Secrets Manager, with real databases")
-        .needs(&[Programs(DATABASES), JAVASCRIPT_SDK, COMPOSE]),
+        .needs(&[Programs(DATABASES), Programs(&[DIRENV]), JAVASCRIPT_SDK, COMPOSE]),
     ci("terraform", "terraform", "OpenTofu with the AWS provider")
         .needs(&[Programs(FOR_OPENTOFU), OPENTOFU]),
     ci("console", "console", "the web console in Chromium")

@@ -182,6 +182,7 @@ pub(crate) const CERTIFICATE_CLIENTS: &[Tool] = &[
 /// systemd-cryptenroll, and the programs that prepare its key and open its disk.
 pub(crate) const FOR_CRYPTENROLL: &[Tool] = &[CRYPTSETUP, OPENSC, SYSTEMD];
 /// Drives the classic CloudHSM tools, as the scripts of tutorials do.
+pub(crate) const DIRENV: Tool = tool(&["direnv", "version"], "direnv", "direnv");
 pub(crate) const EXPECT: Tool = tool(&["expect", "-v"], "expect", "expect");
 /// Servers that keep their keys in the HSM or behind KMIP.
 pub(crate) const KEY_CONSUMERS: &[Tool] = &[
@@ -273,6 +274,7 @@ const FOR_PODS: &[Tool] = &[
     tool(&["containerd", "--version"], "containerd", "containerd"),
     tool(&["runc", "--version"], "runc", "runc"),
     tool(&["iptables", "--version"], "iptables", "iptables"),
+    tool(&["busybox", "true"], "busybox-static", "BusyBox"),
     tool(&["ls", "/usr/bin/catatonit"], "catatonit", "catatonit"),
     tool(
         &["ls", "/usr/lib/cni/ptp"],

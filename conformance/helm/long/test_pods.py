@@ -10,20 +10,28 @@ import ssl
 import subprocess
 import threading
 import time
+import uuid
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
+import yaml
 from botocore.exceptions import BotoCoreError, ClientError
 from chart import IMAGE, Object, previous_chart
 from deployment import eventually
 from dev_server import Client
+from etcd import Authority
 from helm_site import GUIDE, Site
-from kube_cluster import Cluster
+from kube_apiserver import ApiServer
+from kube_cluster import Cluster, ip
 from kube_namespace import Forward
+from kube_node import Node
 from pages import ROOT, block
 from previous_release import RELEASES, Release
+from workload import CLIENT as CLIENT_PROGRAM
 
+RECIPE = "recipes/containers.md"
+APPLICATION = "registry.example.com/orders:1"
 ROLE = "arn:aws:iam::111122223333:role/orders"
 CLIENT = ". ./admin.env"
 RECOVER = "strongroom recover"
@@ -292,6 +300,89 @@ def test_a_service_account_gets_its_role(site: Site) -> None:
     site.run(f"configure --wait --set-file oidc.keys={ROOT}/conformance/support/oidc-keys.json")
     eventually(lambda: "InvalidIdentityToken" in assume(site, "orders"))
     assert site.pods() == before
+    site.check_clean()
+
+
+@contextlib.contextmanager
+def staging_node(folder: Path, api: ApiServer, archives: list[Path]) -> Iterator[None]:
+    """Gives a second cluster a node, on the network of the first."""
+    node = Node(folder, api, 4)
+    ip(f"route replace {node.pod_range} via {node.address}")
+    with api.scheduler(), api.controllers("nodelifecycle", "root-ca-cert-publisher"), node.running(archives):
+        eventually(node.is_ready)
+        yield
+
+
+def read_in_pod(site: Site, context: str, owner: str, role: str) -> str:
+    """Runs the recipe's pod with the secret of `owner` and with `role`, and returns its log."""
+    pod = yaml.safe_load(block(RECIPE, "kind: Pod", "yaml").replace("shop/env", f"{owner}/env"))
+    pod["metadata"] = {"name": f"orders-{uuid.uuid4().hex[:8]}", "namespace": "store"}
+    pod["spec"]["restartPolicy"] = "Never"
+    for container in pod["spec"]["initContainers"] + pod["spec"]["containers"]:
+        container["image"] = APPLICATION
+    pod["spec"]["containers"][0]["env"] = [{"name": "AWS_ROLE_ARN", "value": ROLE.replace("orders", role)}]
+    (site.folder / "pod.json").write_text(json.dumps(pod))
+    kubectl, name = f"kubectl --context {context} --namespace store", pod["metadata"]["name"]
+    site.run(f"{kubectl} apply --filename pod.json")
+    eventually(lambda: site.run(f"{kubectl} get pod {name} -o jsonpath={{.status.phase}}") in {"Succeeded", "Failed"})
+    return site.run(f"{kubectl} logs {name} --container orders")
+
+
+def test_the_pods_of_two_clusters_get_only_their_own_secrets(site: Site, tmp_path: Path) -> None:
+    contexts = {"production": "test", "staging": "staging"}
+
+    def check_isolation() -> None:
+        for own, other in itertools.permutations(contexts):
+            assert read_in_pod(site, contexts[own], own, own) == f"password of {own}\n"
+            assert "AccessDenied" in read_in_pod(site, contexts[own], other, own)
+            assert "cannot assume" in read_in_pod(site, contexts[own], other, other)
+
+    def trust(name: str) -> str:
+        return site.run(block(GUIDE, "provider add").replace("staging", contexts[name]), 'echo "$ISSUER"').split()[-1]
+
+    def restart(flags: dict[str, str | list[str]]) -> None:
+        running.close()
+        staging.flags = {**staging.flags, **flags}
+        running.enter_context(staging.running())
+        eventually(staging.is_ready)
+
+    install(site, replicas=3)
+    image = site.image.build_application(APPLICATION, CLIENT_PROGRAM, 'echo "$PASSWORD"')
+    for node in site.cluster.nodes.values():
+        node.load(image)
+    own_flags = {"etcd-prefix": "staging", "service-cluster-ip-range": "10.97.0.0/24"}
+    staging = ApiServer(tmp_path, site.api.etcd, {**site.api.flags, **own_flags})
+    site.run(
+        f"kubectl config set-cluster staging --server {staging.url} --certificate-authority {tmp_path}/ca.pem",
+        "kubectl config set-context staging --cluster staging --user test",
+    )
+    with contextlib.ExitStack() as running:
+        restart({})
+        issuers = {"production": trust("production")}
+        with pytest.raises(AssertionError, match="nothing was changed"):
+            trust("staging")
+        restart({"service-account-issuer": ["https://staging.example.com", issuers["production"]]})
+        issuers["staging"] = trust("staging")
+
+        eventually(site.services[4599].connects)
+        for name, context in contexts.items():
+            steps = block(RECIPE, "role add").replace("shop/env", f"{name}/env").replace("shop", "store")
+            steps = re.sub(r"(add|allow) orders", rf"\1 {name}", steps).replace("correct horse", f"password of {name}")
+            steps = steps.replace("=$AWS_ENDPOINT_URL", f"=https://strongroom.{site.namespace}.svc:4599")
+            steps = steps.replace("kubectl", f"kubectl --context {context}")
+            site.run(block(GUIDE, CLIENT), f"ISSUER={issuers[name]}", steps)
+        with staging_node(tmp_path, staging, [site.image.archives[1], image]):
+            check_isolation()
+            site.run("kubectl rollout restart statefulset/strongroom", "kubectl rollout status statefulset/strongroom")
+            check_isolation()
+
+            (tmp_path / "keys").mkdir()
+            Authority(tmp_path / "keys").issue("next")
+            keys = ["api.pem", "keys/next.pem"]
+            restart({"service-account-key-file": keys, "service-account-signing-key-file": "keys/next.key"})
+            assert "renew the keys" in read_in_pod(site, "staging", "staging", "staging")
+            trust("staging")
+            check_isolation()
     site.check_clean()
 
 
