@@ -307,6 +307,8 @@ def test_a_service_account_gets_its_role(site: Site) -> None:
 def staging_node(folder: Path, api: ApiServer, archives: list[Path]) -> Iterator[None]:
     """Gives a second cluster a node, on the network of the first."""
     node = Node(folder, api, 4)
+    # The first cluster translates the addresses of outsiders, so that its replies take the same way back.
+    node.pod_range = "10.245.0.0/24"
     ip(f"route replace {node.pod_range} via {node.address}")
     with api.scheduler(), api.controllers("nodelifecycle", "root-ca-cert-publisher"), node.running(archives):
         eventually(node.is_ready)
